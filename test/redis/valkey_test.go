@@ -68,19 +68,23 @@ func runScriptsByEvalOnly(t *testing.T, dir string) {
 // writeSkipFile writes the names of the tests to leave out as Valkey reads them, one a line, and
 // returns the path.
 func writeSkipFile(t *testing.T, dir string) string {
-	text, err := os.ReadFile("testdata/skipped.txt")
+	path, names := filepath.Join(dir, "skipped"), readSkipped(t, "testdata/skipped-valkey.txt")
+	cluster.Must(t, os.WriteFile(path, []byte(strings.Join(names, "\n")+"\n"), 0o600))
+	return path
+}
+
+// readSkipped returns the names of the tests in a file whose lines are of the form REASON: TEST.
+func readSkipped(t *testing.T, path string) (names []string) {
+	text, err := os.ReadFile(path)
 	cluster.Must(t, err)
-	var names strings.Builder
 	for line := range strings.Lines(string(text)) {
 		reason, name, found := strings.Cut(strings.TrimSpace(line), ": ")
 		if !found || reason == "" {
 			t.Fatalf("%q is not of the form REASON: TEST", line)
 		}
-		names.WriteString(name + "\n")
+		names = append(names, name)
 	}
-	path := filepath.Join(dir, "skipped")
-	cluster.Must(t, os.WriteFile(path, []byte(names.String()), 0o600))
-	return path
+	return names
 }
 
 func runUnit(t *testing.T, dir, skipped, unit string, port int) []byte {
