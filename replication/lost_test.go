@@ -103,6 +103,58 @@ func TestRecordsOfUnknownKeysArePulled(t *testing.T) {
 	})
 }
 
+// The store would take the older record of b, and a read of a and b would return it.
+func TestARecordOfAnUnknownKeyIsNotPulledFromANodeThatLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl, _ := twins(t, "abc", 5)
+		a := cl["a"]
+		cl["b"].peers.open = func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, errRefused }
+		a.peers.set("c", refuses)
+		cl.put(t, "ac", record("k3", "acknowledged", at(-1)))
+		a.store.Lose("k3")
+		a.store.Damage("k3")
+		time.Sleep(time.Minute)
+		cl.wantHeld(t, "k3", "k3", "b")
+		cl.wantHeld(t, "k3", "damaged", "a")
+		a.peers.set("c", nil)
+		time.Sleep(time.Minute)
+		cl.wantHeld(t, "k3", "acknowledged", "a")
+	})
+}
+
+// Differs leads to the advice to give up all data of the node.
+func TestANodeDoesNotDifferForWhatIsRepairedOrKnownDamage(t *testing.T) {
+	for name, happen := range map[string]func(t *testing.T, cl cluster){
+		"repaired, and no exchange with equal seen sets since": func(t *testing.T, cl cluster) {
+			for _, n := range cl {
+				n.peers.open = func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, errRefused }
+			}
+			a := cl["a"]
+			a.store.Revert(record("old", "older", at(-50)))
+			time.Sleep(15 * time.Second)
+			a.wantLost(t, 2, 0, 0)
+			cl.put(t, "a", record("x", "the others never get it", at(-1)))
+			a.peers.open = nil
+			time.Sleep(10 * time.Minute)
+			cl.wantHeld(t, "old", "newer", "a")
+		},
+		"damaged on a full disk": func(_ *testing.T, cl cluster) {
+			cl["a"].store.FailWrites(replication.ErrDiskFull)
+			cl["a"].store.Damage("k1")
+			time.Sleep(10 * time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cl, _ := twins(t, "abc", 5)
+				if happen(t, cl); cl["a"].Syncer.Differs() {
+					t.Error("the node says that it differs from most members")
+				}
+			})
+		})
+	}
+}
+
 // A node that has an older record than its seen set says finds out by digest.
 func TestRevertedRecordsArePulled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -17,7 +17,15 @@ type mismatch struct {
 	seenHash uint64    // of what both had seen at the last exchange, if the digests differed then
 	since    time.Time // when two exchanges in a row had shown it first
 	isFound  bool      // it has lasted for mismatchAfter, and is counted and logged
+	// isPulled: a pull has compared all records since the digests were last seen to differ. Under
+	// load it may take long until two exchanges show whether that has helped.
+	isPulled bool
+	// pullsInVain is how often the digests still differed after such a pull, with no damage here.
+	pullsInVain int
 }
+
+// needsPull reports whether the digests are known to differ.
+func (m *mismatch) needsPull() bool { return m.isFound && !m.isPulled }
 
 // compareDigests takes what this node and a peer reported of themselves in one exchange.
 //
@@ -39,6 +47,10 @@ func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 		*m = mismatch{}
 	case m.seenHash != local.SeenHash:
 		m.seenHash = local.SeenHash
+	case m.isPulled:
+		if m.isPulled = false; s.damaged == 0 {
+			m.pullsInVain++
+		}
 	case m.since.IsZero():
 		m.since = time.Now()
 	case !m.isFound && time.Since(m.since) >= mismatchAfter:
@@ -58,6 +70,6 @@ func (s *Syncer) Differs() bool {
 	defer s.mu.Unlock()
 	return view.HasMajority(func(i int) bool {
 		p := s.byID[view.Members[i].ID]
-		return p != nil && p.mismatch.isFound && p.repair.failures > 1
+		return p != nil && p.mismatch.pullsInVain > 1
 	})
 }

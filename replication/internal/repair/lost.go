@@ -27,6 +27,7 @@ const (
 func (s *Syncer) updateDamage() {
 	damaged, _ := s.cfg.Store.Damaged()
 	if damaged > s.damaged {
+		s.seenAtDamage = s.cfg.Replica.Seen()
 		for _, p := range s.byID {
 			p.repair = retry{}
 		}
@@ -36,12 +37,15 @@ func (s *Syncer) updateDamage() {
 
 // mayReplaceLost reports whether a pull from p is to bring lost records, too. The caller holds s.mu.
 func (s *Syncer) mayReplaceLost(p *peer) bool {
-	return (s.damaged > 0 || p.mismatch.isFound) && !time.Now().Before(p.repair.nextAt)
+	return (s.damaged > 0 || p.mismatch.needsPull()) && !time.Now().Before(p.repair.nextAt)
 }
 
 // recordReplaced records the end of a pull from p that was to bring lost records. The caller holds
 // s.mu.
-func (s *Syncer) recordReplaced(p *peer) {
+func (s *Syncer) recordReplaced(p *peer, err error) {
+	if err == nil && p.mismatch.isFound {
+		p.mismatch.isPulled, p.mismatch.seenHash = true, 0
+	}
 	before := s.damaged
 	if s.updateDamage(); s.damaged < before {
 		s.stats.Mended += uint64(before - s.damaged)
@@ -54,11 +58,15 @@ func (s *Syncer) recordReplaced(p *peer) {
 // to bring lost records: then their dots are left out. Those of damaged records are known. If a key
 // is not, or the digest of the peer differs, only those dots are left that have a record here. To
 // find these takes a look at all keys.
+//
+// The store takes any record for a file whose key is unknown, also an older one than it had. So
+// only a peer is asked for it that has seen all that this node had seen when it found the damage.
 func (s *Syncer) seenForPull(id string) (local *seen.Set, replacesLost bool) {
 	isSynced := s.Synced()
 	s.mu.Lock()
 	p := s.peer(id)
 	replacesLost, comparesAll := isSynced && s.mayReplaceLost(p), p.mismatch.isFound
+	hasSeenAll := p.seen != nil && s.seenAtDamage != nil && s.seenAtDamage.Missing(p.seen) == 0
 	s.mu.Unlock()
 	if !replacesLost {
 		return s.cfg.Replica.Seen(), false
@@ -67,7 +75,9 @@ func (s *Syncer) seenForPull(id string) (local *seen.Set, replacesLost bool) {
 	_, damaged := s.cfg.Store.Damaged()
 	for key, meta := range damaged {
 		lost = append(lost, meta.Version.Dot)
-		comparesAll = comparesAll || key == ""
+		if key == "" {
+			comparesAll = hasSeenAll
+		}
 	}
 	if !comparesAll {
 		return s.cfg.Replica.Seen().Without(seen.Of(lost...)), true

@@ -55,7 +55,9 @@ type Syncer struct {
 	lastHeard  time.Time // of any peer
 	returnedAt time.Time // when this node heard of a peer again after it had been away
 	damaged    int       // how many records were damaged at the last check
-	stats      SyncStats
+	// seenAtDamage is what this node had seen when it last found more damage; nil if it never did.
+	seenAtDamage *seen.Set
+	stats        SyncStats
 }
 
 // SyncStats counts what a Syncer did since it was made.
@@ -301,7 +303,7 @@ func (s *Syncer) pullFrom(ctx context.Context, id string) {
 	defer s.mu.Unlock()
 	p := s.peer(id)
 	if replacesLost {
-		s.recordReplaced(p)
+		s.recordReplaced(p, err)
 	}
 	p.isUpToDate = p.isUpToDate || !began.Before(s.returnedAt) && (err == nil || errors.Is(err, kv.ErrIncomplete))
 	if err == nil {
