@@ -103,8 +103,8 @@ func (s *SyncState) Enter(view *quorum.View) bool {
 	if isMember && s.mark == s.markOf(view) {
 		next = Comparing
 	}
-	if s.phase.Swap(next) == OldCopy {
-		s.phase.Store(OldCopy)
+	for before := s.Phase(); before != OldCopy && !s.phase.CompareAndSwap(before, next); {
+		before = s.Phase()
 	}
 	return true
 }
