@@ -62,8 +62,12 @@ func (s *Store) Adopt(r replication.Record) replication.Outcome {
 
 // RefuseConflicts implements replication.Store.
 func (s *Store) RefuseConflicts(isConflict func(loser, winner version.Version) bool) {
-	s.isConflict = isConflict
+	if s.isConflict = isConflict; isConflict == nil {
+		s.isConflict = noConflict
+	}
 }
+
+func noConflict(_, _ version.Version) bool { return false }
 
 // stackCapacity is the capacity of slices that are allocated on the stack.
 const stackCapacity = 16

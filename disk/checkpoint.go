@@ -140,7 +140,7 @@ func (s *Store) flushWhileQuiet() error {
 			return true
 		}
 		checked = time.Now()
-		return !s.canDelayFlush() // otherwise the writes have woken the flusher for another round
+		return s.dirty.takeAdded() < busyWrites // otherwise the writes have woken the flusher for another round
 	})
 }
 

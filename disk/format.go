@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// Format is the first line of the file "format" in a data directory of preview 1 (commit
-	// e7419cd). Open replaces it by currentFormat: preview 1 then refuses the directory, instead of
-	// taking records that it does not know for damaged.
+	// Format is the first line of the file "format" in a data directory that preview 1 (commit
+	// e7419cd) can read. Open replaces it by currentFormat: preview 1 then refuses the directory,
+	// instead of taking records that it does not know for damaged.
 	Format        = "snakes data format 1"
 	currentFormat = "snakes data format 2"
 )

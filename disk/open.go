@@ -86,7 +86,7 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		logger:          cfg.Logger,
 		lock:            lock,
 		index:           index.New(0, keyPath),
-		isConflict:      func(loser, winner version.Version) bool { return false },
+		isConflict:      noConflict,
 		history:         newHistory(),
 		segmentBytes:    cfg.segmentBytes,
 		checkpointBytes: cfg.CheckpointBytes,
