@@ -18,7 +18,7 @@ import (
 //
 // To add a route:
 //
-//   - describe it in one of the tables. its role is the one that it asks for;
+//   - describe it in one of the tables, with the role that it needs;
 //   - write its handler, a method of API. It gets the key and the parameters as arguments;
 //     parameters that are not under Query have been refused;
 //   - add a request for it to the test of the document in test/programs;

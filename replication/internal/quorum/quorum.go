@@ -81,20 +81,20 @@ func (l Level) needOf(n, live int) int {
 	return max(1, min(int(l), n)) // no request passes in a roster without members
 }
 
-// ReplicaState is the state of one replica in one request.
-type ReplicaState uint8
+// VoteState is how far one replica has answered one request.
+type VoteState uint8
 
 const (
-	NotAsked   ReplicaState = iota // was not asked, so it cannot have answered
-	Pending                        // was asked and is expected to answer
-	Silent                         // was asked and has not answered in time, but still may
-	Acked                          // took part
-	Superseded                     // has something newer than it was sent, which is no acknowledgement
-	Failed                         // will not take part: an error, or an answer that makes no sense
+	NotAsked   VoteState = iota // was not asked, so it cannot have answered
+	Pending                     // was asked and is expected to answer
+	Silent                      // was asked and has not answered in time, but still may
+	Acked                       // took part
+	Superseded                  // has something newer than it was sent, which is no acknowledgement
+	Failed                      // will not take part: an error, or an answer that makes no sense
 )
 
 // Result returns the result of a request that needs this replica.
-func (s ReplicaState) Result() VoteResult {
+func (s VoteState) Result() VoteResult {
 	switch s {
 	case Acked:
 		return VoteWon
@@ -165,7 +165,7 @@ func (q Rule) isUsable(i int) bool {
 }
 
 // Evaluate returns the result of a request: that of the roster where it is worst.
-func (q Rule) Evaluate(stateOf func(i int) ReplicaState) VoteResult {
+func (q Rule) Evaluate(stateOf func(i int) VoteState) VoteResult {
 	worst := VoteWon
 	for _, roster := range q.Indexes {
 		worst = min(worst, q.Tally(roster, stateOf).Result())
@@ -174,7 +174,7 @@ func (q Rule) Evaluate(stateOf func(i int) ReplicaState) VoteResult {
 }
 
 // Tally counts the states of the replicas in one of q.Indexes.
-func (q Rule) Tally(roster []int, stateOf func(i int) ReplicaState) Tally {
+func (q Rule) Tally(roster []int, stateOf func(i int) VoteState) Tally {
 	t := Tally{Known: len(roster)}
 	available := 0
 	for _, i := range roster {

@@ -18,7 +18,7 @@ import (
 //   - acknowledged        ? asked, expected to answer     ~ asked and silent
 //     < superseded          ! failed, though live           - live, not asked
 //     . not live            n live, not synced
-func picture(level Level, read bool, replicas string, rosters ...string) (Rule, func(id string) ReplicaState) {
+func picture(level Level, read bool, replicas string, rosters ...string) (Rule, func(id string) VoteState) {
 	view := View{Self: "a"}
 	var everybody []string
 	for i, c := range replicas {
@@ -32,8 +32,8 @@ func picture(level Level, read bool, replicas string, rosters ...string) (Rule, 
 	if len(rosters) == 0 {
 		view.Rosters = [][]string{everybody}
 	}
-	states := map[byte]ReplicaState{'+': Acked, '?': Pending, '~': Silent, '<': Superseded, '!': Failed}
-	return Rule{NewView(view, nil), level, read}, func(id string) ReplicaState {
+	states := map[byte]VoteState{'+': Acked, '?': Pending, '~': Silent, '<': Superseded, '!': Failed}
+	return Rule{NewView(view, nil), level, read}, func(id string) VoteState {
 		if i := int(id[0] - 'a'); i < len(replicas) {
 			return states[replicas[i]]
 		}
@@ -42,8 +42,8 @@ func picture(level Level, read bool, replicas string, rosters ...string) (Rule, 
 }
 
 // byPlace returns of for the places of members.
-func (q Rule) byPlace(of func(id string) ReplicaState) func(place int) ReplicaState {
-	return func(place int) ReplicaState { return of(q.View.Members[place].ID) }
+func (q Rule) byPlace(of func(id string) VoteState) func(place int) VoteState {
+	return func(place int) VoteState { return of(q.View.Members[place].ID) }
 }
 
 func TestOutlookOfPictures(t *testing.T) {
@@ -147,7 +147,7 @@ func TestMemberThatIsAloneReadsWhatItHasAtLevelOneOnly(t *testing.T) {
 		{LevelOne, "n-..", []string{"acd"}, VotePending}, // a learner is nobody to ask
 	} {
 		q, _ := picture(row.level, true, row.replicas, row.rosters...)
-		of := func(place int) ReplicaState {
+		of := func(place int) VoteState {
 			if q.isUsable(place) {
 				return Pending
 			}
@@ -191,8 +191,8 @@ func dumbNeed(level Level, n, live int) int {
 }
 
 // dumbOutlook tries out what would be if the replicas that may still answer did.
-func dumbOutlook(q Rule, of func(id string) ReplicaState) VoteResult {
-	passes := func(counting ...ReplicaState) bool {
+func dumbOutlook(q Rule, of func(id string) VoteState) VoteResult {
+	passes := func(counting ...VoteState) bool {
 		for _, roster := range q.View.Rosters {
 			live, acks := 0, 0
 			for _, id := range roster {
@@ -223,7 +223,7 @@ func dumbOutlook(q Rule, of func(id string) ReplicaState) VoteResult {
 	return VoteLost
 }
 
-func drawPicture(t *rapid.T) (Rule, func(id string) ReplicaState, string) {
+func drawPicture(t *rapid.T) (Rule, func(id string) VoteState, string) {
 	replicas := rapid.StringOfN(rapid.RuneFrom([]rune("+?~<!-.n")), 1, 9, -1).Draw(t, "replicas")
 	level := rapid.Custom(func(t *rapid.T) Level { return Level(rapid.IntRange(-2, 10).Draw(t, "level")) }).Draw(t, "level")
 	rosters := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) string {
@@ -251,13 +251,13 @@ func TestNoTwoSidesOfASplitBothPass(t *testing.T) {
 		q, _, _ := drawPicture(t)
 		q.Level = rapid.SampledFrom([]Level{LevelDefault, LevelQuorum, LevelAll}).Draw(t, "level")
 		left := rapid.SliceOf(rapid.StringMatching("[a-j]")).Draw(t, "left")
-		here := func(id string) ReplicaState {
+		here := func(id string) VoteState {
 			if slices.Contains(left, id) {
 				return Acked
 			}
 			return Failed
 		}
-		there := func(id string) ReplicaState { return Acked - here(id) + Failed }
+		there := func(id string) VoteState { return Acked - here(id) + Failed }
 		thereView := View{Self: "a", Rosters: [][]string{rapid.SampledFrom(q.View.Rosters).Draw(t, "roster there")}}
 		hereView := View{Self: "a", Rosters: q.View.Rosters}
 		for _, id := range strings.Split("abcdefghij", "") {
@@ -292,7 +292,7 @@ func TestANodeThatHasNotJoinedServesLevelOneFromItself(t *testing.T) {
 		if err := q.CheckReady(); err != nil {
 			t.Errorf("level one: got %v, want none", err)
 		}
-		if got := q.Evaluate(func(int) ReplicaState { return Acked }); got != VoteWon {
+		if got := q.Evaluate(func(int) VoteState { return Acked }); got != VoteWon {
 			t.Errorf("own acknowledgement: got result %d, want met", got)
 		}
 		for _, level := range []Level{LevelDefault, LevelQuorum, LevelAll, 2} {

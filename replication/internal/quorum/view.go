@@ -103,7 +103,7 @@ func NewView(v View, before *View) *View {
 	v.Synced = v.SelfIndex != NotFound && v.Members[v.SelfIndex].Synced
 	v.Alone = v.SelfIndex != NotFound && v.counts[v.SelfIndex] && !slices.ContainsFunc(v.Others, func(m Member) bool { return m.Live })
 	read := Rule{View: &v, Level: LevelOne, Read: true}
-	v.ServesOne = read.CanAsk(v.SelfIndex) && read.Evaluate(func(i int) ReplicaState {
+	v.ServesOne = read.CanAsk(v.SelfIndex) && read.Evaluate(func(i int) VoteState {
 		if i == v.SelfIndex {
 			return Acked
 		}

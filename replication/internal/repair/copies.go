@@ -45,7 +45,7 @@ func (m *Monitor) UnderReplicated(set *seen.Set) (writes uint64, known bool) {
 	rule := quorum.Rule{View: m.cfg.Members.View(), Level: quorum.LevelDefault}
 	lacking := m.countLacking(rule.View, set)
 	for _, most := range slices.Sorted(maps.Values(lacking)) {
-		stateOf := func(i int) quorum.ReplicaState {
+		stateOf := func(i int) quorum.VoteState {
 			member := &rule.Members[i]
 			if count, found := lacking[member.ID]; found && count <= most {
 				return quorum.Acked

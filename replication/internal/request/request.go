@@ -147,7 +147,7 @@ func (r *Request) VoteOf(member int) *Vote {
 }
 
 // StateOf returns the state of a member's replica.
-func (r *Request) StateOf(member int) quorum.ReplicaState {
+func (r *Request) StateOf(member int) quorum.VoteState {
 	if vote := r.VoteOf(member); vote != nil {
 		return vote.State
 	}
@@ -155,7 +155,7 @@ func (r *Request) StateOf(member int) quorum.ReplicaState {
 }
 
 // bestCase returns the state of a member's replica as if all were asked that can be.
-func (r *Request) bestCase(q quorum.Rule, member int) quorum.ReplicaState {
+func (r *Request) bestCase(q quorum.Rule, member int) quorum.VoteState {
 	if state := r.StateOf(member); state != quorum.NotAsked || !q.CanAsk(member) {
 		return state
 	}
@@ -165,7 +165,7 @@ func (r *Request) bestCase(q quorum.Rule, member int) quorum.ReplicaState {
 // canPass reports whether the request could succeed if all replicas were asked that can be.
 func (r *Request) canPass() bool {
 	q := r.Quorum()
-	return q.Evaluate(func(member int) quorum.ReplicaState { return r.bestCase(q, member) }) != quorum.VoteLost
+	return q.Evaluate(func(member int) quorum.VoteState { return r.bestCase(q, member) }) != quorum.VoteLost
 }
 
 // Result returns whether the request has met its level or still can.
@@ -202,8 +202,8 @@ func (r *Request) IsCommitted(v version.Version) bool {
 }
 
 // ResultIf returns Result as if the preempted replicas had the given state.
-func (r *Request) ResultIf(preempted quorum.ReplicaState) quorum.VoteResult {
-	return r.Quorum().Evaluate(func(member int) quorum.ReplicaState {
+func (r *Request) ResultIf(preempted quorum.VoteState) quorum.VoteResult {
+	return r.Quorum().Evaluate(func(member int) quorum.VoteState {
 		if vote := r.VoteOf(member); vote != nil && vote.IsPreempted() {
 			return preempted
 		}
@@ -287,7 +287,7 @@ func (r *Request) QuorumError(written kv.Written, err error) *kv.QuorumError {
 	q := r.Quorum()
 	var worst quorum.Tally // that of the roster where the result is worst
 	for i, roster := range q.Indexes {
-		t := q.Tally(roster, func(member int) quorum.ReplicaState { return r.bestCase(q, member) })
+		t := q.Tally(roster, func(member int) quorum.VoteState { return r.bestCase(q, member) })
 		if i == 0 || t.Result() < worst.Result() {
 			worst = t
 		}

@@ -14,7 +14,7 @@ func TestSilenceTakesTwoChecks(t *testing.T) {
 	for name, tc := range map[string]struct {
 		waited time.Duration
 		checks []time.Duration // after the first
-		want   quorum.ReplicaState
+		want   quorum.VoteState
 	}{
 		"checked too soon":       {waited: kv.DefaultSilence - last - 1, checks: []time.Duration{0}, want: quorum.Pending},
 		"checked once":           {waited: time.Minute, want: quorum.Pending},

@@ -12,7 +12,7 @@ import (
 type Vote struct {
 	ID    string // of the node
 	index int    // in Request.Votes
-	State quorum.ReplicaState
+	State quorum.VoteState
 	Err   error // the reason, if State is Failed or Silent
 	// Current is the version that the replica has of the key, once it has Reported one.
 	Current  kv.Meta
