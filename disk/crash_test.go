@@ -506,11 +506,11 @@ func TestEachSyncIsNeeded(t *testing.T) {
 		is    func(step) bool
 		phase phase
 	}{
-		"header of a segment":                {is: isStep("sync", "journal/spare")},
+		"header of a segment":                {is: isStep("sync", "journal/spare*")},
 		"entry of the journal":               {is: isStep("sync", "journal/0*")},
 		"name of a segment":                  {is: isStep("syncdir", "journal")},
 		"fence":                              {is: isStep("sync", "fences/0*")},
-		"header of a segment of fences":      {is: isStep("sync", "fences/spare")},
+		"header of a segment of fences":      {is: isStep("sync", "fences/spare*")},
 		"name of a segment of fences":        {is: isStep("syncdir", "fences")},
 		"files of a checkpoint":              {is: isStep("syncall", "keys")},
 		"content of a save":                  {is: isStep("sync", "index-?")},

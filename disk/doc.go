@@ -67,6 +67,7 @@
 //	keys/2c/foo         a record other than a tombstone: one header line, then the value as it is
 //	keys/held/<64 hex>  only in archives: a journal-only record, named by the SHA-256 of its key
 //	journal/<16 hex>    a segment of the journal; see package journal
+//	journal/spare*      files of removed segments, for reuse; removed by Open and Close
 //	index-a, index-b    the two snapshots
 //	fences/<16 hex>     a segment of the journal of promises; exists from the first promise on
 //	begin               after data was archived: the origins and clock floor to continue with

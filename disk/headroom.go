@@ -126,7 +126,10 @@ func (s *Store) checkValueSpace() error {
 // findSpace flushes the dirty set and returns nil if values can be accepted. After the disk was
 // full, this takes three things: every record is flushed, the ballast exists, and there is headroom.
 func (s *Store) findSpace() error {
-	err := s.flushing.run(s.flush)
+	err := s.trimSpares()
+	if err == nil {
+		err = s.flushing.run(s.flush)
+	}
 	if err == nil {
 		err = s.volume.restoreBallast()
 	}
@@ -144,6 +147,15 @@ func (s *Store) findSpace() error {
 	}
 	s.volume.clearFull()
 	return nil
+}
+
+// trimSpares frees the space that the journal keeps for speed alone, if space is scarce.
+func (s *Store) trimSpares() error {
+	if s.volume.hasSpace() && !s.isSpaceScarce() {
+		return nil
+	}
+	defer s.freeSpace.invalidate()
+	return s.volume.handleError(s.journal.TrimSpares())
 }
 
 // reclaimSpace is findSpace, but also makes a checkpoint if that would shorten the journal.

@@ -167,6 +167,7 @@ func (s *Store) loadRecords(synced func(time.Duration), progress *progressReport
 	s.journal, err = s.openJournal(journalDir, journal.Config{
 		SegmentBytes:  s.segmentBytes,
 		ReservedBytes: min(maxReservedBytes, s.segmentBytes/4),
+		Spares:        int(s.checkpointBytes / s.segmentBytes), // as many as are needed until the next checkpoint
 		OnSync:        synced,
 		OnProgress:    func(done, total int) error { return progress.report("journal", done, total) },
 	}, from, replayed.replayEntry)

@@ -20,7 +20,7 @@
 //     checksum of the segment.
 //   - frame: what one write appends to a segment: a head and one or more entries. A frame is
 //     written only after the frame before it has been synced.
-//   - spare: a removed segment, kept to become the next one. Its blocks are allocated already, so
+//   - spare: a removed segment, kept to become a later one. Its blocks are allocated already, so
 //     that reusing it takes no space and no time.
 //
 // # Damage

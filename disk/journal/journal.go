@@ -57,6 +57,9 @@ type Config struct {
 	SegmentBytes int64
 	// ReservedBytes at the end of each segment are for AppendReserved only. Default 4 KiB.
 	ReservedBytes int64
+	// Spares is how many files of removed segments are kept for reuse. Default 1. Each takes the space
+	// of a segment, and saves writing as many zeros.
+	Spares int
 	// IsTemporary reports whether an error means that the machine lacks a resource that it may get
 	// back, such as disk space. It is never asked about a failed sync of appended entries. Default:
 	// no error is temporary.
@@ -91,6 +94,7 @@ type Journal struct {
 	dir           Directory
 	segmentBytes  int64
 	reservedBytes int64
+	maxSpares     int
 	isTemporary   func(error) bool
 	onSync        func(took time.Duration)
 
@@ -102,7 +106,10 @@ type Journal struct {
 	end         int64 // where the next frame goes in current
 	previousEnd int64 // where the segment before current ended
 
-	prepareMu sync.Mutex // held while next or the spare is created or taken
+	prepareMu sync.Mutex // guards spares, and is held while next is created or taken
+	// spares has the names of the spares. They are reused in the order of their removal: a power cut
+	// may undo their renaming, and then only the oldest segment must have been overwritten.
+	spares []string
 
 	mu          sync.RWMutex // guards the fields below
 	queue       []*batch
@@ -112,7 +119,6 @@ type Journal struct {
 	oldest      uint64
 	current     *segment
 	next        *segment // the segment after current; nil until it is prepared
-	spare       bool     // the file "spare" exists
 }
 
 // batch collects the entries of one frame until a leader writes it.
@@ -334,15 +340,22 @@ func (j *Journal) setFailed(err error) error {
 	return j.failed
 }
 
-// Close waits for writes in progress and closes the files. j must not be used afterwards.
+// Close waits for writes in progress, removes the spares and closes the files. j must not be used
+// afterwards.
 func (j *Journal) Close() error {
 	j.leader <- struct{}{}
 	j.prepareMu.Lock()
 	defer j.prepareMu.Unlock()
+	var err error
+	if j.failure() == nil {
+		if err = j.removeSpares(0); err != nil && j.isTemporary(err) {
+			err = nil // Open removes what is left
+		}
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.failed = errors.New("journal is closed")
-	return j.closeFiles()
+	return errors.Join(err, j.closeFiles())
 }
 
 func (j *Journal) closeFiles() error {

@@ -433,7 +433,7 @@ func TestOldBytesOfAUsedSegmentAreNoEntries(t *testing.T) {
 	var want []string
 	reused := false
 	files.on = func(op, file string) error {
-		reused = reused || op == "rename" && file == spareName
+		reused = reused || op == "rename" && strings.HasPrefix(file, spareName+"-")
 		return nil
 	}
 	for i := range 200 {

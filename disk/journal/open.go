@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -42,6 +43,7 @@ func Open(cfg Config, from uint64, replay Replay) (*Journal, error) {
 		dir:           cfg.Directory,
 		segmentBytes:  cmp.Or(cfg.SegmentBytes, defaultSegmentBytes),
 		reservedBytes: cmp.Or(cfg.ReservedBytes, defaultReservedBytes),
+		maxSpares:     cmp.Or(cfg.Spares, 1),
 		isTemporary:   cfg.IsTemporary,
 		onSync:        cfg.OnSync,
 		retryLeft:     cmp.Or(cfg.RetryTimeout, defaultRetryTimeout),
@@ -78,7 +80,7 @@ func Open(cfg Config, from uint64, replay Replay) (*Journal, error) {
 	return j, nil
 }
 
-// listSegments returns the numbers of all segments in order, and removes the spare.
+// listSegments returns the numbers of all segments in order, and removes the spares.
 func (j *Journal) listSegments() ([]uint64, error) {
 	names, err := j.dir.List()
 	if err != nil {
@@ -86,8 +88,8 @@ func (j *Journal) listSegments() ([]uint64, error) {
 	}
 	var numbers []uint64
 	for _, file := range names {
-		if file == spareName {
-			if err := j.dir.Remove(file); err != nil { // the spare may be half written
+		if strings.HasPrefix(file, spareName) {
+			if err := j.dir.Remove(file); err != nil { // a spare may be half written
 				return nil, err
 			}
 		} else if number, err := strconv.ParseUint(file, 16, 64); err == nil && segmentName(number) == file {

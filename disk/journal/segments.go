@@ -56,8 +56,6 @@ func (j *Journal) Prepare() error {
 	return j.prepareNext()
 }
 
-const spareName = "spare"
-
 // prepareNext creates the next segment. A file gets the name of a segment only when its header and
 // its full length are synced.
 func (j *Journal) prepareNext() error {
@@ -65,7 +63,7 @@ func (j *Journal) prepareNext() error {
 		return err
 	}
 	j.mu.RLock()
-	number, spare, prepared := j.oldest, j.spare, j.next != nil
+	number, prepared := j.oldest, j.next != nil
 	if j.current != nil {
 		number = j.current.number + 1
 	}
@@ -77,7 +75,7 @@ func (j *Journal) prepareNext() error {
 	var nonce [8]byte
 	rand.Read(nonce[:]) // never fails
 	s.nonce = binary.BigEndian.Uint64(nonce[:])
-	if err := j.createSegment(s, spare); err != nil {
+	if err := j.createSegment(s); err != nil {
 		return err
 	}
 	j.mu.Lock()
@@ -86,10 +84,11 @@ func (j *Journal) prepareNext() error {
 	return nil
 }
 
-// createSegment fills in the file of s: the spare if there is one, otherwise a new file.
-func (j *Journal) createSegment(s *segment, spare bool) (err error) {
-	if spare {
-		s.file, err = j.dir.Open(spareName)
+// createSegment fills in the file of s: the first spare if there is one, otherwise a new file.
+func (j *Journal) createSegment(s *segment) (err error) {
+	isNew := len(j.spares) == 0
+	if !isNew {
+		s.file, err = j.dir.Open(j.spares[0])
 	} else if s.file, err = j.dir.Create(spareName); err == nil {
 		err = writeBlank(s.file, j.segmentBytes) // a full disk reported here does no harm yet
 	}
@@ -103,12 +102,14 @@ func (j *Journal) createSegment(s *segment, spare bool) (err error) {
 		err = errors.Join(err, s.file.Close()) // some systems cannot rename an open file
 	}
 	if err != nil {
-		if !spare && j.isTemporary(err) {
+		if isNew && j.isTemporary(err) {
 			_ = j.dir.Remove(spareName) // Open removes it if this fails
 		}
 		return j.handleSegmentError(err)
 	}
-	j.setSpare(true)
+	if isNew {
+		j.spares = append(j.spares, spareName)
+	}
 	return j.publishSegment(s)
 }
 
@@ -119,13 +120,6 @@ func (j *Journal) handleSegmentError(err error) error {
 		return fmt.Errorf("%w: new segment: %w", ErrNotWritten, err)
 	}
 	return j.setFailed(fmt.Errorf("new segment of the journal: %w", err))
-}
-
-// setSpare records whether the file "spare" exists.
-func (j *Journal) setSpare(exists bool) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.spare = exists
 }
 
 // blank is what writeBlank writes. Nothing changes it, so it takes no memory: the kernel maps all
@@ -146,12 +140,12 @@ func writeBlank(f File, length int64) error {
 	return nil
 }
 
-// publishSegment renames the spare file, which has the header of s, to the name of s and opens it.
+// publishSegment renames the first spare, which has the header of s, to the name of s and opens it.
 func (j *Journal) publishSegment(s *segment) error {
-	if err := j.dir.Rename(spareName, segmentName(s.number)); err != nil {
+	if err := j.dir.Rename(j.spares[0], segmentName(s.number)); err != nil {
 		return j.handleSegmentError(err)
 	}
-	j.setSpare(false)
+	j.spares = j.spares[1:]
 	if err := j.dir.SyncNames(); err != nil { // never temporary, because a second sync proves nothing
 		return j.setFailed(fmt.Errorf("new segment of the journal: %w", err))
 	}
@@ -163,45 +157,6 @@ func (j *Journal) publishSegment(s *segment) error {
 }
 
 func segmentName(number uint64) string { return fmt.Sprintf("%016x", number) }
-
-// Remove removes all segments up to the given number, oldest first, except the current one. After a
-// power cut some of them may exist again.
-func (j *Journal) Remove(upto uint64) error {
-	j.prepareMu.Lock() // guards the file "spare"
-	defer j.prepareMu.Unlock()
-	for {
-		j.mu.Lock()
-		s, number := j.segments[j.oldest], j.oldest
-		if number > upto || number >= j.current.number {
-			j.mu.Unlock()
-			return nil
-		}
-		delete(j.segments, number)
-		j.oldest++
-		reuse := s != nil && s.number == number && !s.unreadable.Load() && !j.spare && s.length == j.segmentBytes && j.failed == nil
-		j.mu.Unlock()
-		if s == nil { // the segment was missing when the journal was opened
-			continue
-		}
-		if err := s.file.Close(); err != nil {
-			return fmt.Errorf("remove segment %d: %w", number, err)
-		}
-		var err error
-		if reuse {
-			err = j.dir.Rename(segmentName(number), spareName)
-			reuse = err == nil
-		}
-		if !reuse && (err == nil || j.isTemporary(err)) {
-			err = j.dir.Remove(segmentName(number))
-		}
-		if err != nil {
-			return fmt.Errorf("remove segment %d: %w", number, err)
-		}
-		if reuse {
-			j.setSpare(true)
-		}
-	}
-}
 
 // Count returns the number of segments. A prepared next segment does not count.
 func (j *Journal) Count() int {

@@ -73,7 +73,7 @@ var mutants = []struct {
 	anew  bool // each round begins with an empty directory
 }{
 	{"entries of the journal", []string{"sync journal/0*"}, false},
-	{"content of a segment", []string{"sync journal/spare"}, false},
+	{"content of a segment", []string{"sync journal/spare*"}, false},
 	{"names of segments", []string{"syncdir journal"}, false},
 	{"files at a checkpoint", []string{"syncall keys"}, false},
 	{"state files", []string{"sync tmp/*-state"}, true},

@@ -120,7 +120,7 @@ func (m moment) String() string {
 
 // kinds are the syncs of a node that is written to.
 var kinds = []string{
-	"sync journal/0*", "sync journal/spare", "syncdir journal", "syncall keys", "sync index-?",
+	"sync journal/0*", "sync journal/spare*", "syncdir journal", "syncall keys", "sync index-?",
 }
 
 // anySync stands for all kinds.

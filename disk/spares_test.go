@@ -1,0 +1,86 @@
+package disk
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// busyStore returns a store that has made some checkpoints, and a function that writes until the
+// next one is made.
+func busyStore(t *testing.T, files *memFS, room *Room) (*Store, func()) {
+	s := mustOpen(t, Config{
+		fs: files, segmentBytes: 128 << 10, CheckpointBytes: 1 << 20, noGoroutines: true,
+		queryRoom: func() (Room, error) { return *room, nil },
+	})
+	n := 0
+	round := func() {
+		for s.bytesSinceCheckpoint() < s.checkpointThreshold()-s.segmentBytes { // the checkpoint begins one more
+			n++
+			apply(t, s, put("foo", n, strings.Repeat("v", 10<<10)))
+		}
+		must(t, s.checkpoint())
+	}
+	round()
+	round()
+	return s, round
+}
+
+func countSpares(t *testing.T, files *memFS) int {
+	names, err := files.List(journalDir)
+	must(t, err)
+	return len(slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "spare") }))
+}
+
+func TestABusyStoreFillsNoSegmentsWithZeros(t *testing.T) {
+	files, created := newMemFS(), 0
+	_, round := busyStore(t, files, new(Room))
+	files.on = func(s step) error {
+		if isStep("create", "journal/*")(s) {
+			created++
+		}
+		return nil
+	}
+	for range 3 {
+		round()
+	}
+	if created > 0 {
+		t.Errorf("%d files were created for segments, want all to be reused", created)
+	}
+}
+
+func TestSparesGiveTheirSpaceBack(t *testing.T) {
+	for name, test := range map[string]struct {
+		act  func(t *testing.T, s *Store, files *memFS, room *Room) *memFS
+		want int
+	}{
+		"not while there is plenty": {func(t *testing.T, s *Store, files *memFS, _ *Room) *memFS {
+			must(t, s.findSpace())
+			return files
+		}, 6}, // the segments between two checkpoints, less the current one and the next
+		"when space is scarce": {func(t *testing.T, s *Store, files *memFS, room *Room) *memFS {
+			must(t, s.prepareSegment())
+			*room = Room{Free: 3 * uint64(s.segmentBytes), Size: 1 << 40}
+			s.freeSpace.invalidate()
+			must(t, s.findSpace())
+			return files
+		}, 1},
+		"at Close": {func(t *testing.T, s *Store, files *memFS, _ *Room) *memFS {
+			must(t, s.Close())
+			return files
+		}, 0},
+		"after a crash": {func(t *testing.T, _ *Store, files *memFS, _ *Room) *memFS {
+			files = files.kill()
+			mustOpen(t, Config{fs: files, segmentBytes: 128 << 10, noGoroutines: true})
+			return files
+		}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			files, room := newMemFS(), new(Room)
+			s, _ := busyStore(t, files, room)
+			if got := countSpares(t, test.act(t, s, files, room)); got != test.want {
+				t.Errorf("got %d spares, want %d", got, test.want)
+			}
+		})
+	}
+}
