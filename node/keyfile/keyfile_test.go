@@ -323,9 +323,11 @@ func TestShellsReadWhatIsWritten(t *testing.T) {
 	if want := string(entries[0].Value) + "|" + string(entries[1].Value) + "||"; err != nil || string(out) != want {
 		t.Errorf("variables: got %q, %v, want %q", out, err, want)
 	}
-	out, err = exec.Command(shell, "-c", `etcdctl() { echo "$3"; cat >&2; echo "|" >&2; }; `+strings.ReplaceAll(puts.String(), "> /dev/null", "")).CombinedOutput()
+	// Like etcdctl (argOrStdin), the fake takes the value from an argument, or from input that is not empty.
+	const etcdctl = `etcdctl() { echo "$3"; if [ $# = 4 ]; then value=$4; else value=$(cat); [ -n "$value" ] || return; fi; printf '%s|\n' "$value"; }; `
+	out, err = exec.Command(shell, "-c", etcdctl+strings.ReplaceAll(puts.String(), "> /dev/null", "")).CombinedOutput()
 	for _, e := range entries {
-		if err != nil || !strings.Contains(string(out), e.Key+"\n") || !strings.Contains(string(out), string(e.Value)+"|\n") {
+		if err != nil || !strings.Contains(string(out), e.Key+"\n"+string(e.Value)+"|\n") {
 			t.Errorf("commands: got %q, %v, want %+v in it", out, err, e)
 		}
 	}

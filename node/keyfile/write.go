@@ -90,12 +90,16 @@ func (w *Writer) formatRow(e Entry) (string, error) {
 }
 
 // formatPut returns a line of a shell script that puts the entry into etcd. The value goes by standard
-// input, since arguments are limited and have no zero bytes.
+// input, since arguments are limited and have no zero bytes. An empty value is an argument, because
+// etcdctl refuses empty input.
 func formatPut(e Entry) (string, error) {
 	if strings.ContainsRune(e.Key, 0) {
 		return "", fmt.Errorf("key %q has a zero byte, which no argument of a command has; use --format etcd", e.Key)
 	}
 	key := "'" + strings.ReplaceAll(e.Key, "'", `'\''`) + "'"
+	if len(e.Value) == 0 {
+		return fmt.Sprintf("etcdctl put -- %s '' > /dev/null || exit\n", key), nil
+	}
 	return fmt.Sprintf("printf %%s '%s' | base64 -d | etcdctl put -- %s > /dev/null || exit\n", base64.StdEncoding.EncodeToString(e.Value), key), nil
 }
 
