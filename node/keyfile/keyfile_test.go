@@ -249,6 +249,7 @@ func TestSettingsVariablesAndTablesNameWhatIsWrong(t *testing.T) {
 		{keyfile.Table, "key,value\n,1\n", "line 2 has no key"},
 		{keyfile.Table, "key,value\na,\"1\n", "line 2: "},
 		{keyfile.Table, "key,value,base64\na,1,aGk=\n", "line 2 has both"},
+		{keyfile.Table, "key,value\na,1,,\nb,hello, world\n", `line 3 has more cells than the header has columns; put a value with ',' in double quotes`},
 	} {
 		if _, err := read(t, []byte(row.text), row.format); !errors.Is(err, keyfile.ErrFormat) || !strings.Contains(err.Error(), row.want) {
 			t.Errorf("%s %.40q: got %v, want %s", row.format, row.text, err, row.want)

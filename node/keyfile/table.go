@@ -27,7 +27,8 @@ const formulaStart = "=+-@\t"
 // readTable reads CSV as spreadsheets save it: with commas, semicolons or tabs, and perhaps rows above the
 // one that names the columns.
 func readTable(text []byte, yield func(Entry) bool) error {
-	in, columns, err := findHeader(unifyLineEnds(text))
+	in, header, err := findHeader(unifyLineEnds(text))
+	columns := indexColumns(header)
 	for err == nil {
 		var row []string
 		if row, err = in.Read(); err != nil {
@@ -41,10 +42,12 @@ func readTable(text []byte, yield func(Entry) bool) error {
 		}
 		line, _ := in.FieldPos(0)
 		switch {
-		case !slices.ContainsFunc(row, func(cell string) bool { return cell != "" }), len(row) == 1 && strings.TrimSpace(row[0]) == "":
+		case !hasText(row), len(row) == 1 && strings.TrimSpace(row[0]) == "":
 			continue
 		case len(row) == 1:
 			return fmt.Errorf("%w: line %d has one cell, %.80q, and no value", ErrFormat, line, row[0])
+		case len(row) > len(header) && hasText(row[len(header):]):
+			return fmt.Errorf("%w: line %d has more cells than the header has columns; put a value with %q in double quotes", ErrFormat, line, in.Comma)
 		}
 		e := Entry{Key: unguard(cell(columnKey)), Value: []byte(unguard(cell(columnValue)))}
 		switch encoded := strings.TrimSpace(cell(columnBase64)); {
@@ -70,6 +73,10 @@ func readTable(text []byte, yield func(Entry) bool) error {
 	return nil
 }
 
+func hasText(cells []string) bool {
+	return slices.ContainsFunc(cells, func(cell string) bool { return cell != "" })
+}
+
 // unifyLineEnds returns text with "\n" in place of "\r", if that alone ends its lines, as in files of
 // spreadsheets on older Macs.
 func unifyLineEnds(text []byte) []byte {
@@ -79,8 +86,8 @@ func unifyLineEnds(text []byte) []byte {
 	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 }
 
-// findHeader returns a reader that stands behind the row that names the columns, and their places.
-func findHeader(text []byte) (*csv.Reader, map[string]int, error) {
+// findHeader returns a reader that stands behind the row that names the columns, and that row.
+func findHeader(text []byte) (*csv.Reader, []string, error) {
 	const searched = 20 // rows
 	for _, comma := range []rune{',', ';', '\t', '|'} {
 		in := csv.NewReader(bytes.NewReader(text))
@@ -90,19 +97,25 @@ func findHeader(text []byte) (*csv.Reader, map[string]int, error) {
 			if err != nil {
 				break // with another comma it may be right
 			}
-			columns := make(map[string]int)
-			for i, name := range row {
-				columns[strings.ToLower(strings.TrimSpace(name))] = i
-			}
+			columns := indexColumns(row)
 			_, hasKey := columns[columnKey]
 			_, hasValue := columns[columnValue]
 			_, hasBase64 := columns[columnBase64]
 			if hasKey && (hasValue || hasBase64) {
-				return in, columns, nil
+				return in, row, nil
 			}
 		}
 	}
 	return nil, nil, fmt.Errorf("%w: no row names the columns key and value", ErrFormat)
+}
+
+// indexColumns returns the places of the columns, by their names in lower case.
+func indexColumns(header []string) map[string]int {
+	columns := make(map[string]int)
+	for i, name := range header {
+		columns[strings.ToLower(strings.TrimSpace(name))] = i
+	}
+	return columns
 }
 
 // formatRow returns the row of a table for an entry.
