@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -158,6 +159,9 @@ func FuzzEntries(f *testing.F) {
 					return
 				}
 				if err := w.Write(e); err != nil {
+					if format == keyfile.Table && strings.Contains(e.Key, ";") { // a formula may follow
+						return
+					}
 					t.Fatalf("write %+v: %v", e, err)
 				}
 				want[i] = keyfile.Entry{Key: e.Key, Value: e.Value}
@@ -302,6 +306,27 @@ func TestWhatIsWrittenIsReadBack(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A spreadsheet may split lines at semicolons or tabs. It does not see the quotes around a value then.
+func TestNoCellIsAFormulaWhereverLinesAreSplit(t *testing.T) {
+	formula := regexp.MustCompile(`[,;\t\n][ "]*[=+@-]`)
+	for _, text := range []string{"x;=1+1", "x\t=1+1", "x\n=1+1", `x;"=1+1"`, "x; @A1", "\t-1", "\xf8\x00", "a;b-c"} {
+		for _, e := range entriesOf("a", text, text, "a") {
+			var file bytes.Buffer
+			err := keyfile.NewWriter(&file, keyfile.Table).Write(e)
+			if err != nil && e.Key == text && text != "a;b-c" { // keys have no column for base64
+				continue
+			}
+			if err != nil || formula.Match(file.Bytes()) {
+				t.Errorf("%q: got %q, %v, want no formula", text, file.Bytes(), err)
+			}
+			got, err := read(t, file.Bytes(), keyfile.Table)
+			if diff := cmp.Diff([]keyfile.Entry{e}, got); err != nil || diff != "" {
+				t.Errorf("%q: %v (-want +got):\n%s", text, err, diff)
+			}
+		}
+	}
 }
 
 // Shells read the variables and the commands for etcdctl as they were.

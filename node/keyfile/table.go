@@ -7,13 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 )
 
-// The columns of a table. A row has its value in one of the last two: base64 is for what is no text.
+// The columns of a table. A row has its value in one of the last two: base64 is for what is no text,
+// or has an innerFormula.
 const (
 	columnKey    = "key"
 	columnValue  = "value"
@@ -23,6 +25,10 @@ const (
 // formulaStart are the characters with which spreadsheets begin a formula, see OWASP, CSV Injection.
 // Such a value is written with a ' before it, which makes it text there, and is read without that.
 const formulaStart = "=+-@\t"
+
+// innerFormula matches a formula inside a text, such as "x;=1+1". A spreadsheet that splits lines at
+// semicolons or tabs begins a cell there, and quotes around the text do not prevent that.
+var innerFormula = regexp.MustCompile(`[;\t\n][ "]*[=+@-]`)
 
 // readTable reads CSV as spreadsheets save it: with commas, semicolons or tabs, and perhaps rows above the
 // one that names the columns.
@@ -50,7 +56,7 @@ func readTable(text []byte, yield func(Entry) bool) error {
 			return fmt.Errorf("%w: line %d has more cells than the header has columns; put a value with %q in double quotes", ErrFormat, line, in.Comma)
 		}
 		e := Entry{Key: unguard(cell(columnKey)), Value: []byte(unguard(cell(columnValue)))}
-		switch encoded := strings.TrimSpace(cell(columnBase64)); {
+		switch encoded := unguard(strings.TrimSpace(cell(columnBase64))); {
 		case e.Key == "":
 			return fmt.Errorf("%w: line %d has no key", ErrFormat, line)
 		case encoded != "" && len(e.Value) > 0:
@@ -123,8 +129,11 @@ func formatRow(e Entry) ([]string, error) {
 	if !isCell(e.Key) {
 		return nil, fmt.Errorf("key %q is no text that a table can have; use --format json", e.Key)
 	}
-	if !isCell(string(e.Value)) {
-		return []string{guard(e.Key), "", base64.StdEncoding.EncodeToString(e.Value)}, nil
+	if innerFormula.MatchString(e.Key) {
+		return nil, fmt.Errorf("a spreadsheet could run a part of key %q as a formula; use --format json", e.Key)
+	}
+	if !isCell(string(e.Value)) || innerFormula.Match(e.Value) {
+		return []string{guard(e.Key), "", guard(base64.StdEncoding.EncodeToString(e.Value))}, nil // base64 may begin with +
 	}
 	return []string{guard(e.Key), guard(string(e.Value)), ""}, nil
 }
