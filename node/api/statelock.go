@@ -13,8 +13,9 @@ import (
 
 // OpenTofu and Terraform keep their state under a key by the backend "http" (in both
 // internal/backend/remote-state/http/client.go). LOCK has JSON with an ID, each PUT then has that ID
-// as a parameter, and UNLOCK has the JSON again, or no body if an operator forces it. They renew
-// nothing, so the lock stays until UNLOCK. It is the JSON of LOCK, as the value of a key of its own.
+// as a parameter, and UNLOCK has the JSON again. If an operator forces it, UNLOCK has no body, or JSON
+// with the ID that the operator gave. They renew nothing, so the lock stays until UNLOCK. It is the
+// JSON of LOCK, as the value of a key of its own.
 
 const (
 	// stateLockSuffix is what the key of the lock has after that of the state.
@@ -61,7 +62,9 @@ func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) erro
 		if err != nil {
 			return err
 		}
-		id = lockID(body)
+		if id = lockID(body); id == "" && len(body) > 0 { // a body in chunks may be empty
+			return web.Errorf(web.ErrBadParameter, "The body of UNLOCK is JSON with an ID. To take the lock from whatever client has it, send no body.")
+		}
 	}
 	lock, err := a.updateLock(w, r, args.key, func(lock []byte) (next []byte) {
 		if id == "" || lockID(lock) == id {

@@ -27,12 +27,16 @@ func TestAStateIsWrittenByTheClientThatHasLockedIt(t *testing.T) {
 		{"PUT /state?ID=a-1", `{"version":4}`, 201, ""},
 		{"PUT /state?ID=b-2", "x", 423, ann},
 		{"UNLOCK /state", bob, 423, ann},
+		{"UNLOCK /state", "{}", 400, "JSON with an ID"},
+		{"UNLOCK /state", `{"ID":"a-1"`, 400, "JSON with an ID"},
 		{"GET /state.lock", "", 200, ann},
 		{"UNLOCK /state", ann, 200, ""},
 		{"UNLOCK /state", ann, 200, ""},
 		{"PUT /state?ID=a-1", "x", 423, ""}, // an operator has taken the lock away
 		{"LOCK /state", bob, 200, bob},
-		{"UNLOCK /state", "", 200, ""}, // as force-unlock does
+		{"UNLOCK /state", "", 200, ""}, // as the force-unlock of Terraform does
+		{"LOCK /state", bob, 200, bob},
+		{"UNLOCK /state", `{"ID":"b-2","Who":""}`, 200, ""}, // as that of OpenTofu does
 		{"LOCK /state", ann, 200, ann},
 		{"LOCK /other", bob, 200, bob},
 		{"LOCK /state", "{}", 400, "JSON with an ID"},
