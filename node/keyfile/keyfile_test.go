@@ -96,6 +96,8 @@ func TestOtherFilesAreRefusedWithTheCause(t *testing.T) {
 		`[{"key":"a","value":"b"}]`:           "line 1: it is a list, but not one of 'consul kv export'",
 		`[{"key":"a","flags":0,"value":"b"}]`: "illegal base64",
 		"[\n{\"key\":\"a\",\"flags\":0,":      "line 2: the file ends early",
+		`{"header":"Hello","port":1}`:         "--format tree",
+		`{"header":{"title":"Hello"}}`:        "--format tree",
 		`[] []`:                               "something follows the list",
 		"{\"key\":\"a\",\"value\":\"b\"}\n{\"key\":1}": "line 2: key is a number",
 		`{"key":"a","value":1}`:                        "line 1: value is a number where",
@@ -106,6 +108,14 @@ func TestOtherFilesAreRefusedWithTheCause(t *testing.T) {
 		if _, err := read(t, []byte(text), ""); !errors.Is(err, keyfile.ErrFormat) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", text, err, want)
 		}
+	}
+}
+
+// etcdctl leaves out "kvs" if it finds no key.
+func TestAnAnswerOfEtcdWithoutKeysIsRead(t *testing.T) {
+	const text = `{"header":{"cluster_id":15118495548433857066,"member_id":13668033151171901709,"revision":6,"raft_term":2}}`
+	if got, err := read(t, []byte(text), ""); len(got) != 0 || err != nil {
+		t.Errorf("got %+v, %v, want no keys and no error", got, err)
 	}
 }
 

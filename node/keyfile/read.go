@@ -79,12 +79,19 @@ func detectFormat(text []byte) (Format, error) {
 		switch {
 		case first["key"] != nil:
 			return Lines, nil
-		case first["header"] != nil, first["kvs"] != nil:
+		case first["kvs"] != nil, isEtcdHeader(first["header"]):
 			return Etcd, nil
 		}
 	}
 	return "", fmt.Errorf("%w: it is not JSON as 'snakes export', 'etcdctl get --prefix KEY -w json' or 'consul kv export' write it; "+
 		"for settings, variables or a table, name the format: --format tree, env or csv", ErrFormat)
+}
+
+// isEtcdHeader reports whether raw is the header of a response of etcd. A response without keys has
+// nothing else, and settings may have a "header" too.
+func isEtcdHeader(raw json.RawMessage) bool {
+	var header map[string]json.RawMessage
+	return json.Unmarshal(raw, &header) == nil && header["cluster_id"] != nil && header["member_id"] != nil
 }
 
 // lineError returns an error for invalid JSON, with the number of the line.
