@@ -109,7 +109,7 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 }
 
 func (x *exporter) writeKey(key client.Key) error {
-	name := strings.TrimPrefix(client.NameOf(key.Key), x.leftOut)
+	name := trimName(client.NameOf(key.Key), x.leftOut)
 	if x.isConsul && len(key.Value.Data) > maxConsulValue {
 		x.large = append(x.large, key.Key)
 	}
@@ -120,6 +120,18 @@ func (x *exporter) writeKey(key client.Key) error {
 		x.typed++
 	}
 	return x.out.Write(keyfile.Entry{Key: x.keyPrefix + name, Value: key.Value.Data, Type: key.Value.ContentType, Ends: key.Ends})
+}
+
+// trimName returns a name without prefix: app/db/host is db/host, by both app/ and app. A name that is
+// the whole prefix keeps its last part, because a setting needs a name.
+func trimName(name, prefix string) string {
+	switch {
+	case prefix == "" || strings.HasSuffix(prefix, "/"):
+		return strings.TrimPrefix(name, prefix)
+	case name == prefix:
+		return name[strings.LastIndexByte(name, '/')+1:]
+	}
+	return strings.TrimPrefix(strings.TrimPrefix(name, prefix), "/")
 }
 
 // maxConsulValue is the largest value that Consul takes, unless its kv_max_value_size is higher
