@@ -109,9 +109,6 @@ type importer struct {
 	started      time.Time
 }
 
-// maxNamed is how many keys an error names.
-const maxNamed = 20
-
 // entries yields the entries of the file with the prefix, and the keys under which they are stored. The
 // error is that of reading the file, or wraps keyfile.ErrBadKey.
 func (i *importer) entries(yield func(stored, error) bool) {
@@ -203,10 +200,7 @@ func (i *importer) reportInvalid(invalid []string) error {
 	if len(invalid) == 0 {
 		return nil
 	}
-	text := strings.Join(invalid[:min(len(invalid), maxNamed)], "\n")
-	if more := len(invalid) - maxNamed; more > 0 {
-		text += fmt.Sprintf("\nand %d more", more)
-	}
+	text := strings.Join(invalid, "\n")
 	if i.skipInvalid {
 		fmt.Fprintf(i.stderr, "left out %s:\n%s\n", pluralize(len(invalid), "name"), text)
 		return nil
