@@ -25,7 +25,7 @@ import (
 )
 
 // etcdctl.json was written by etcdctl 3.4.23, and consul.json is in the format of command/kv/impexp
-// of Consul.
+// of Consul. consulate.json is in that of kv_backup in consulate/cli.py.
 var samples = map[string][]keyfile.Entry{
 	"etcdctl.json": {
 		{Key: "/app/bytes", Value: []byte("a\x00b")},
@@ -36,6 +36,9 @@ var samples = map[string][]keyfile.Entry{
 	},
 	"consul.json": {
 		{Key: "app/name", Value: []byte("Ann B.")}, {Key: "app/folder/", Value: []byte{}, Folder: true}, {Key: "app/größe", Value: []byte("1 Ω"), Flagged: true},
+	},
+	"consulate.json": {
+		{Key: "app/name", Value: []byte("Ann B.")}, {Key: "app/folder/", Folder: true}, {Key: "app/empty"}, {Key: "app/größe", Value: []byte("1 Ω"), Flagged: true},
 	},
 	"lines.json": {
 		{Key: "greeting", Value: []byte("hello"), Type: "text/plain"},
@@ -84,6 +87,13 @@ func TestFilesAreReadHoweverTheyWereSaved(t *testing.T) {
 				t.Errorf("%s %s: %v (-want +got):\n%s", name, how, err, diff)
 			}
 		}
+	}
+}
+
+func TestPairsOfConsulNeedNoFlagsIfTheFormatIsNamed(t *testing.T) {
+	got, err := read(t, []byte(`[{"key":"a","value":"b25l"},{"key":"b","value":"dHdv"}]`), keyfile.Consul)
+	if diff := cmp.Diff(entriesOf("a", "one", "b", "two"), got); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 }
 

@@ -273,7 +273,7 @@ func (r *Reader) parseConsulPair(raw json.RawMessage) (Entry, error) {
 }
 
 // parseConsulate parses an item of 'consulate kv backup': key, flags and value, which is text
-// (consulate/cli.py, kv_backup).
+// (consulate/cli.py, kv_backup). Consul has null for every empty value, not only for folders.
 func parseConsulate(raw json.RawMessage) (Entry, error) {
 	var item []json.RawMessage
 	var key string
@@ -284,7 +284,7 @@ func parseConsulate(raw json.RawMessage) (Entry, error) {
 	if err := errors.Join(json.Unmarshal(item[0], &key), json.Unmarshal(item[2], &value)); err != nil {
 		return Entry{}, err
 	}
-	e := Entry{Key: key, Flagged: isSet(item[1]), Folder: value == nil}
+	e := Entry{Key: key, Flagged: isSet(item[1]), Folder: value == nil && strings.HasSuffix(key, "/")}
 	if value != nil {
 		e.Value = []byte(*value)
 	}
