@@ -43,7 +43,7 @@ func emergencies() []emergency {
 		{
 			name:    "all are down",
 			happens: func(_ *testing.T, c *cluster.Cluster) { c.Node(0).Kill(); c.Node(1).Kill(); c.Node(2).Kill() },
-			first:   `(?s)^snakes: .*no server answered.*\nNo node runs here\. Start it (as before|, and see its log)`,
+			first:   `(?s)^snakes: .*no server answered.*\nNo node runs at .*\nOtherwise start it( as before|, and see its log)`,
 		},
 		{
 			name: "one clock is wrong",

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,10 +12,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 // Where the Debian package has the unit, the options and the data of the node of a machine, see
@@ -27,11 +30,13 @@ const (
 
 var unitDirectories = []string{"etc/systemd/system", "lib/systemd/system", "usr/lib/systemd/system"}
 
-// localNode is what this machine has of a node that does not run.
+// localNode is what this machine has of a node that does not answer.
 type localNode struct {
 	unit    string   // of systemd; empty if there is none
 	others  []string // addresses that the data directory or the options of the node name
 	refused string   // a data directory that belongs to another user, if no other was found
+	bind    string   // SNAKES_BIND of the node; empty if it is not set
+	port    string   // SNAKES_PORT of the node; empty if it is not set
 }
 
 // findLocalNode looks for the node of this machine: its unit, its options and its data.
@@ -42,6 +47,8 @@ func (p program) findLocalNode(root string) (found localNode) {
 		}
 	}
 	options := readOptions(filepath.Join(root, packageOptions))
+	found.bind = cmp.Or(p.setting("SNAKES_BIND"), options["SNAKES_BIND"])
+	found.port = cmp.Or(p.setting("SNAKES_PORT"), options["SNAKES_PORT"])
 	directories := []string{p.setting("SNAKES_DATA"), options["SNAKES_DATA"], "data", filepath.Join(root, packageData)}
 	for _, dir := range directories {
 		if dir == "" {
@@ -84,17 +91,72 @@ func isLocal(server string) bool {
 	return at.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// explainLocalNode says on standard error that no node runs on this machine and how to start it, and
-// shows what the other members say. c is the client that reached nothing; they are asked as it asked,
-// with TLS or without.
-func (r *remoteCommands) explainLocalNode(ctx context.Context, c *client.Client) error {
+// isRefused reports whether err says that no program listens at the address of a server.
+func isRefused(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "dial" && !failed.Timeout() && !errors.Is(err, context.Canceled)
+}
+
+// isLocalNodeSilent reports whether c asks only this machine, and got err because no node listens or
+// none answers in time. Other errors, such as a wrong certificate, come from a program that runs.
+func isLocalNodeSilent(c *client.Client, err error) bool {
+	return len(c.Servers()) == 1 && isLocal(c.Servers()[0]) && errors.Is(err, client.ErrUnreachable) &&
+		(isRefused(err) || errors.Is(err, context.DeadlineExceeded))
+}
+
+// explainLocalNode says on standard error what to do about the node of this machine, and shows what
+// the members say. server is the URL that gave the error cause. The members are asked in the same
+// way, with TLS or without.
+func (r *remoteCommands) explainLocalNode(ctx context.Context, server string, cause error) error {
 	found := r.findLocalNode("/")
-	scheme, _, _ := strings.Cut(c.Servers()[0], "://")
-	if found.unit != "" {
-		fmt.Fprintf(r.stderr, "No node runs here. Start it, and see its log:\n  $ sudo systemctl start %s\n  $ sudo journalctl -u %s -n 50\n", found.unit, found.unit)
-	} else {
-		fmt.Fprintln(r.stderr, "No node runs here. Start it as before; if it ended by itself, the last lines of its output say why.")
+	asked, err := url.Parse(server)
+	if err != nil {
+		return err
 	}
+	switch elsewhere := found.address(asked); {
+	case !isRefused(cause):
+		fmt.Fprintf(r.stderr, "No answer came from %s in time. If a node runs there, it hangs or is very busy: see its log.\n", asked.Host)
+		if found.unit != "" {
+			fmt.Fprintf(r.stderr, "  $ sudo journalctl -u %s -n 50\n", found.unit)
+		}
+	case elsewhere != asked.Host && acceptsConnections(ctx, elsewhere):
+		ask := []verdict.Problem{{Command: "snakes status --server " + verdict.Quote(asked.Scheme+"://"+elsewhere)}}
+		r.completeCommands(ask)
+		fmt.Fprintf(r.stderr, "SNAKES_PORT or SNAKES_BIND gives the node of this machine another address. Ask it there:\n  $ %s\n", ask[0].Command)
+		return nil
+	default:
+		fmt.Fprintf(r.stderr, "No node runs at %s. If the node of this machine has another port or address, name that with --server.\n", asked.Host)
+		if found.unit != "" {
+			fmt.Fprintf(r.stderr, "Otherwise start it, and see its log:\n  $ sudo systemctl start %s\n  $ sudo journalctl -u %s -n 50\n", found.unit, found.unit)
+		} else {
+			fmt.Fprintln(r.stderr, "Otherwise start it as before; if it ended by itself, the last lines of its output say why.")
+		}
+	}
+	return r.askKnownMembers(ctx, found, asked.Scheme)
+}
+
+// address returns the HOST:PORT at which the options have the node listen. What they leave open is
+// as in asked.
+func (l localNode) address(asked *url.URL) string {
+	host := asked.Hostname()
+	if ip := net.ParseIP(l.bind); ip != nil && !ip.IsUnspecified() {
+		host = l.bind
+	}
+	return net.JoinHostPort(host, cmp.Or(l.port, asked.Port()))
+}
+
+// acceptsConnections reports whether a program listens at an address of this machine.
+func acceptsConnections(ctx context.Context, address string) bool {
+	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return err == nil
+}
+
+// askKnownMembers prints the status of the members that the node of this machine knew, or why each
+// of them gave none.
+func (r *remoteCommands) askKnownMembers(ctx context.Context, found localNode, scheme string) error {
 	if found.refused != "" {
 		fmt.Fprintf(r.stderr, "Who the other members are is in %s, which another user owns: try sudo snakes status\n", found.refused)
 	}
@@ -115,10 +177,14 @@ func (r *remoteCommands) explainLocalNode(ctx context.Context, c *client.Client)
 	defer others.Close()
 	views, err := others.Survey(ctx)
 	if err != nil {
-		fmt.Fprintf(r.stderr, "No node answers at the addresses that it knew: %s\n", strings.Join(found.others, ", "))
+		fmt.Fprintln(r.stderr, "No status came from the addresses that the node of this machine knew:")
+		for _, v := range views {
+			why := strings.TrimPrefix(errorText(v.Err), fmt.Sprintf("%v: %s: ", client.ErrUnreachable, v.Server))
+			fmt.Fprintf(r.stderr, "  %s: %s\n", v.Server, why)
+		}
 		return nil
 	}
-	fmt.Fprintln(r.stderr, "The other members say:")
+	fmt.Fprintln(r.stderr, "The members say:")
 	_, err = r.printStatus(views)
 	return err
 }

@@ -128,9 +128,9 @@ func newStatusReport(views []client.View, now time.Time) statusReport {
 
 func (r *remoteCommands) showStatus(ctx context.Context, c *client.Client) error {
 	views, err := c.Survey(ctx)
-	if errors.Is(err, client.ErrUnreachable) && len(c.Servers()) == 1 && isLocal(c.Servers()[0]) && !r.wantsJSON() {
+	if isLocalNodeSilent(c, err) && !r.wantsJSON() {
 		fmt.Fprintln(r.stderr, "snakes:", errorText(err))
-		return cmp.Or(r.explainLocalNode(ctx, c), error(&silentExit{5}))
+		return cmp.Or(r.explainLocalNode(ctx, c.Servers()[0], err), error(&silentExit{5}))
 	}
 	if err != nil {
 		return err

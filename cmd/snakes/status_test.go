@@ -3,6 +3,11 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -183,5 +188,37 @@ func TestLocalNodeIsFoundByItsUnitItsOptionsAndItsData(t *testing.T) {
 	got := p.findLocalNode(root)
 	if want := []string{"10.0.0.1:9000", "10.0.0.2:9000", "10.0.0.3:9000", "10.0.0.9:9000"}; got.unit != "snakes.service" || !slices.Equal(got.others, want) {
 		t.Errorf("got %+v, want the unit and %v", got, want)
+	}
+}
+
+// A node that hangs, listens elsewhere or shows an unknown certificate needs no start.
+func TestStatusTakesNoRunningNodeForOneThatIsDown(t *testing.T) {
+	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the system accepts, and no program answers
+	cluster.Must(t, err)
+	defer hanging.Close()
+	address := hanging.Addr().String()
+	_, port, _ := net.SplitHostPort(address) // always valid
+	untrusted := httptest.NewUnstartedServer(http.NotFoundHandler())
+	untrusted.Config.ErrorLog = log.New(io.Discard, "", 0)
+	untrusted.StartTLS()
+	defer untrusted.Close()
+
+	for _, row := range []struct {
+		name, server string
+		environment  map[string]string
+		want         string
+	}{
+		{"it hangs", address, nil, "No answer came from " + address + " in time."},
+		{"another port", "127.0.0.1:1", map[string]string{"SNAKES_PORT": port}, "  $ snakes status --server http://" + address + "\n"},
+		{"another address", "[::1]:1", map[string]string{"SNAKES_BIND": "127.0.0.1", "SNAKES_PORT": port}, "  $ snakes status --server http://" + address + "\n"},
+		{"an unknown certificate", untrusted.URL, nil, untrusted.URL},
+	} {
+		var said strings.Builder
+		r := newRemoteCommands(program{stdout: &said, stderr: &said, getenv: func(name string) string { return row.environment[name] }})
+		r.servers = []string{row.server}
+		err := r.sendRequest(t.Context(), r.showStatus)
+		if got := said.String() + errorText(err); !strings.Contains(got, row.want) || strings.Contains(got, "No node runs") {
+			t.Errorf("%s: got\n%s\nwant %q, and not that no node runs", row.name, got, row.want)
+		}
 	}
 }
