@@ -291,6 +291,9 @@ func formatStatus(report statusReport, now time.Time) string {
 			fmt.Fprintf(&b, "  %s\n  $ %s\n", last.Do, last.Command)
 		}
 	}
+	if report.Word != verdict.OK && report.Word != verdict.Insecure {
+		b.WriteString("\nFor rare cases, see node/docs/emergencies.md at https://github.com/protocol7/snakes\n")
+	}
 	return b.String()
 }
 

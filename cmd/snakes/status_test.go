@@ -61,6 +61,8 @@ DEGRADED  c failed at 2026-11-22T12:00:00Z (4m12s ago), and 7 tombstones are kep
   $ snakes status --wait alive=3 --timeout 10m --server http://10.0.0.1:9000
   Only if it will never return, start a new node with its name and --join, or make the cluster forget it:
   $ snakes forget c --server http://10.0.0.1:9000
+
+For rare cases, see node/docs/emergencies.md at https://github.com/protocol7/snakes
 `
 	if diff := cmp.Diff(want, formatStatus(newStatusReport(oneIsGone(now), now), now)); diff != "" {
 		t.Errorf("screen (-want +got):\n%s", diff)
