@@ -3,20 +3,35 @@ package node
 import (
 	"os"
 	"path"
+	"strconv"
 	"strings"
 )
 
-// findUnit returns the systemd unit of the system that runs this process, or "". It is the last part
-// of the control group whose name ends with .service, see systemd.unit(5) and cgroups(7). The
-// services of a user's own manager are below user.slice: another command starts these.
+// findUnit returns the systemd unit whose start starts this process, or "".
 func findUnit() string {
 	groups, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return "" // not on Linux
 	}
-	return parseUnit(string(groups))
+	return ownUnit(string(groups), os.Getenv, os.Getpid())
 }
 
+// ownUnit returns the unit in groups if pid is the process that systemd started for it, or "". A
+// node that cron started is in cron.service, too, but a start of that unit starts no node.
+//
+// systemd names its process in SYSTEMD_EXEC_PID from release 248 on, see systemd.exec(5). With
+// older ones, a process counts that is asked to report its state.
+func ownUnit(groups string, getenv func(string) string, pid int) string {
+	started := getenv("SYSTEMD_EXEC_PID")
+	if started == strconv.Itoa(pid) || started == "" && getenv("NOTIFY_SOCKET") != "" {
+		return parseUnit(groups)
+	}
+	return ""
+}
+
+// parseUnit returns the last part of the control group whose name ends with .service, see
+// systemd.unit(5) and cgroups(7). It returns "" for the services of a user's own manager, which are
+// below user.slice: another command starts these.
 func parseUnit(groups string) string {
 	for line := range strings.Lines(groups) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3)

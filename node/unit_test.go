@@ -17,3 +17,19 @@ func TestUnitIsThatOfTheControlGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestUnitIsOnlyOneThatStartsThisProcess(t *testing.T) {
+	const pid = 70
+	for _, row := range []struct{ name, started, socket, want string }{
+		{"the process of the service", "70", "/run/systemd/notify", "some.service"},
+		{"the same without Type=notify", "70", "", "some.service"},
+		{"the same under an old systemd", "", "/run/systemd/notify", "some.service"},
+		{"a job of cron", "", "", ""},
+		{"a child that has the variables of the service", "12", "/run/systemd/notify", ""},
+	} {
+		environment := map[string]string{"SYSTEMD_EXEC_PID": row.started, "NOTIFY_SOCKET": row.socket}
+		if got := ownUnit("0::/system.slice/some.service\n", func(name string) string { return environment[name] }, pid); got != row.want {
+			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package debian
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -92,7 +93,7 @@ func (f *fleet) on(i int) readme.Options {
 }
 
 // What the manual does on three machines: it makes a cluster that is closed to strangers, replaces
-// its secret, and restarts all nodes.
+// its secret, and restarts all nodes. Status leads to the start of a node that is stopped.
 func TestTheManualOnThreeMachines(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
@@ -125,7 +126,26 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 			t.Errorf("machine %d was not restarted: process %s, then %s", i, began[i], now)
 		}
 	}
+	f.startAsStatusSays(t)
 	equal(t, "the value in the end", f.machines[0].Run("snakes get app/greeting --token-file "+f.homes[0]+"/tokens.txt"), "hello there")
+}
+
+// startAsStatusSays stops the node of the last machine, and runs the first command there that status
+// offers on the first machine.
+func (f *fleet) startAsStatusSays(t *testing.T) {
+	t.Helper()
+	status := "snakes status --token-file " + f.homes[0] + "/tokens.txt"
+	f.machines[2].Run("systemctl stop snakes")
+	const want = "sudo systemctl start snakes.service"
+	cluster.Await(t, time.Minute, "status to offer "+want, func() error {
+		text, _ := f.machines[0].Try(status) // which exits with 1 while a member is missing
+		if _, offered, _ := strings.Cut(text, "\n  $ "); !strings.HasPrefix(offered, want+"\n") {
+			return errors.New(text)
+		}
+		return nil
+	})
+	f.machines[2].Run(want)
+	f.machines[0].Run(status + " --wait ready")
 }
 
 // secret returns the secret file, which has to be the same on all machines.
