@@ -259,18 +259,25 @@ func protectedPair(t *testing.T) (a *running, file string, reload chan os.Signal
 func TestASecretInUseIsNotDropped(t *testing.T) {
 	t.Parallel()
 	a, file, reload, log := protectedPair(t)
-	for _, row := range []struct{ text, want string }{
-		{newSecret + "\nshort", "line 2 has 5 bytes"},
-		{newSecret, "no secret that is in use is in it"},
-		{oldSecret + newSecret, "line 1 is a secret that is in use and another one"}, // as >> writes them if the first has no line end
-		{newSecret + oldSecret, "line 1 is a secret that is in use and another one"},
+	for _, row := range []struct {
+		text, want string
+		starts     bool // a node would start with the file
+	}{
+		{newSecret + "\nshort", "line 2 has 5 bytes", false},
+		{newSecret, "no secret that is in use is in it", true},
+		{oldSecret + newSecret, "line 1 is a secret that is in use and another one", true}, // as >> writes them if the first has no line end
+		{newSecret + oldSecret, "line 1 is a secret that is in use and another one", true},
+		{"short", "line 1 has 5 bytes", false},
 	} {
 		log.Take(t) // the same mistake is told again
 		writeSecrets(t, file, row.text)
 		reload <- os.Interrupt
 		await(t, "word of it", func() bool { return strings.Contains(log.String(), row.want) })
-		await(t, "a remark for operators, without the directory", func() bool {
+		await(t, "a remark without the directory, only if a start would fail", func() bool {
 			text := strings.Join(a.fileProblems(), "; ")
+			if row.starts {
+				return text == ""
+			}
 			return strings.HasPrefix(text, "secret file "+filepath.Base(file)+": ") && strings.Contains(text, row.want)
 		})
 		a.peers.Renew() // so that it has to prove itself anew

@@ -28,7 +28,8 @@ const (
 type watchedFiles struct {
 	// hash returns a hash of the content, or of the errors if files cannot be read.
 	hash func() [sha256.Size]byte
-	// load makes the node use the content, and logs the result. It returns why it could not.
+	// load makes the node use the content, and logs the result. It returns an error if a node
+	// would not start with that content.
 	load func(*Node, hclog.Logger) error
 	// failure is what load returned last, without directories; nil if that was no error.
 	failure atomic.Pointer[string]
@@ -164,12 +165,15 @@ func (n *Node) reloadTokens(logger hclog.Logger) error {
 }
 
 func (n *Node) reloadSecrets(logger hclog.Logger) error {
+	const notLoaded = "secret file not loaded; the present secrets stay in use"
 	secrets, err := secret.Reread(n.cfg.SecretFile, *n.secrets.Load(), n.isAlone())
-	if err == nil {
-		err = n.useSecrets(secrets)
-	}
 	if err != nil {
-		logger.Error("secret file not loaded; the present secrets stay in use", "file", err)
+		logger.Error(notLoaded, "file", err)
+		_, err = secret.Read(n.cfg.SecretFile) // a start accepts more, such as a new secret alone
+		return err
+	}
+	if err := n.useSecrets(secrets); err != nil {
+		logger.Error(notLoaded, "file", err)
 		return err
 	}
 	n.logDoubts(logger, secrets)
