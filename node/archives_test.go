@@ -4,8 +4,13 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/verdict"
 )
 
 // A fetches so slowly that b is restarted before a has what only b had.
@@ -30,6 +35,16 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 
 	end := serve(t, cfg)
 	await(t, "b to count what a lacks", func() bool { return waits.MatchString(ready()) })
+	c, err := client.New(client.Config{Servers: []string{a.Address()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	counts := regexp.MustCompile(`: [1-4] records? (is|are) on too few members yet, and reads through others may answer 404`)
+	await(t, "snakes status at a to have the count", func() bool {
+		views, err := c.Survey(t.Context())
+		return err == nil && slices.ContainsFunc(verdict.Of(views, time.Now()).Problems, func(p verdict.Problem) bool { return counts.MatchString(p.What) })
+	})
 	if err := end(); err != nil || isSettled() {
 		t.Fatalf("b ended with %v, and its archive is settled: %t, want that a restart goes on", err, isSettled())
 	}

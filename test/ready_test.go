@@ -1,6 +1,7 @@
 package test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"net/http"
@@ -13,17 +14,21 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-var readyRounds = flag.Int("ready-rounds", 2, "how often nodes with data join a cluster and are lost when they say that they are ready")
+var readyRounds = flag.Int("ready-rounds", 3, "how often nodes with data join a cluster and are lost when they say that they are ready")
 
 // A load balancer, a rolling restart and an operator take "ready" for a promise: this machine may
 // be lost like any other.
+//
+// Rounds differ in their data, and in whether one node joins or two at once. For twenty of them:
+//
+//	go test ./test -run TestANodeThatIsReadyHasNothingAlone -ready-rounds 20
 func TestANodeThatIsReadyHasNothingAlone(t *testing.T) {
 	t.Parallel()
+	// Their number is odd, so that each amount comes with one node and with two.
+	amounts := []struct{ keys, size int }{{2000, 20}, {40, 64 << 10}, {1, 20}}
 	for round := range *readyRounds {
-		alone, keys, size := 1+round%2, 1+(round+1)*(round+1)*4, 20
-		if round%4 > 1 {
-			size = 16 << 10
-		}
+		amount := amounts[round%len(amounts)]
+		alone, keys, size := 1+round%2, amount.keys*(1+round/len(amounts)), amount.size
 		t.Run(fmt.Sprintf("%d with %d values of %d bytes", alone, keys, size), func(t *testing.T) {
 			c := cluster.New(t, cluster.Options{Nodes: 3 + alone})
 			members, founders := c.Nodes()[:3], c.Nodes()[3:]
@@ -57,17 +62,19 @@ func TestANodeThatIsReadyHasNothingAlone(t *testing.T) {
 func loseWhenReady(t *testing.T, nodes []*cluster.Node) {
 	t.Helper()
 	cluster.Await(t, time.Minute, "all to be ready", func() error {
-		var waiting error
+		var waiting []error
 		for _, n := range nodes {
 			if !n.Running() {
 				continue
 			}
-			if waiting = n.Do(http.MethodGet, "/-/ready", "").Expect(200); waiting == nil {
-				n.Kill()
-				n.Wipe()
+			if err := n.Do(http.MethodGet, "/-/ready", "").Expect(200); err != nil {
+				waiting = append(waiting, err)
+				continue
 			}
+			n.Kill()
+			n.Wipe()
 		}
-		return waiting
+		return errors.Join(waiting...)
 	})
 }
 
