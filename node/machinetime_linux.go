@@ -56,7 +56,7 @@ func bootID() string {
 // isUnsynchronised reports whether the kernel says that no program keeps the wall clock right. It
 // is false if the kernel says nothing. See adjtimex(2): without a mode it changes nothing, and needs
 // no capability.
-func isUnsynchronised() bool {
-	state, err := unix.Adjtimex(new(unix.Timex))
-	return err == nil && state == unix.TIME_ERROR
-}
+func isUnsynchronised() bool { return saysUnsynchronised(unix.Adjtimex(new(unix.Timex))) }
+
+// saysUnsynchronised reports whether the results of adjtimex mean a clock that is not synchronised.
+func saysUnsynchronised(state int, err error) bool { return err == nil && state == unix.TIME_ERROR }

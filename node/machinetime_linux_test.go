@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/protocol7/snakes/test/clock"
 )
 
@@ -35,6 +37,28 @@ func TestTheUptimeGoesOnWhileTheMachineSleeps(t *testing.T) {
 	}
 	if got, want := newUptime()(), readUptime(); want-got > time.Minute || got > want {
 		t.Errorf("the machine is up for %v, and a moment later for %v", got, want)
+	}
+}
+
+func TestOnlyTheKernelSaysThatTheClockIsUnsynchronised(t *testing.T) {
+	for _, row := range []struct {
+		name  string
+		state int
+		err   error
+		want  bool
+	}{
+		{"no program keeps it right", unix.TIME_ERROR, nil, true},
+		{"it is synchronised", unix.TIME_OK, nil, false},
+		{"a leap second comes", unix.TIME_INS, nil, false},
+		{"a sandbox forbids the call", -1, unix.EPERM, false},
+	} {
+		if got := saysUnsynchronised(row.state, row.err); got != row.want {
+			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
+		}
+	}
+	var clock unix.Timex
+	if _, err := unix.Adjtimex(&clock); err == nil && clock.Status&unix.STA_UNSYNC != 0 && !isUnsynchronised() {
+		t.Errorf("got a synchronised clock, but the kernel has the status %#x", clock.Status)
 	}
 }
 

@@ -196,6 +196,12 @@ func TestReadyRemarksWhatIsToBeDoneSoon(t *testing.T) {
 	if a := start(t, config).Ask("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.HasSuffix(a.Text, remark) {
 		t.Errorf("a file that cannot be read again: got %d %q, want 200 with %q", a.StatusCode, a.Text, remark)
 	}
+	config, _ = fakes()
+	config.ClockAlone = func() bool { return true }
+	const clock = "\n[!] this machine's clock is not synchronised: "
+	if a := start(t, config).Ask("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.Contains(a.Text, clock) {
+		t.Errorf("a clock that no program keeps right: got %d %q, want 200 with %q", a.StatusCode, a.Text, clock)
+	}
 	for want, store := range map[string]fakeStore{
 		"": {room: disk.Room{Free: 5, Size: 100, FreeFiles: 5, Files: 100}},
 		"[!] nearly full: the disk has 4% of its room left\n":   {room: disk.Room{Free: 49, Size: 1000, FreeFiles: 0, Files: 0}},

@@ -41,6 +41,17 @@ func TestTheServiceKnowsWhoAsks(t *testing.T) {
 	m.Run("snakes drain && snakes undrain") // as root
 }
 
+// The node takes a refused adjtimex for a clock that is right, so the refusal shows nowhere. Here a
+// script makes the call in the same sandbox, whether the clock of this machine is synchronised or not.
+func TestTheServiceMayAskWhetherTheClockIsSynchronised(t *testing.T) {
+	t.Parallel()
+	m := install(t)
+	const script = `my $timex = "\0" x 512; syscall(159, $timex) >= 0 or die "adjtimex: $!"` // its number on amd64; zeros set nothing
+	m.Run("printf %s '" + script + "' > /usr/local/lib/adjtimex.pl")
+	configure(m, "ExecStartPre=/usr/bin/perl /usr/local/lib/adjtimex.pl")
+	m.Run("systemctl restart snakes || { journalctl -u snakes -n 20; false; }")
+}
+
 // configure does what "systemctl edit snakes" does, with all settings of the service.
 func configure(m *machine.Machine, settings ...string) {
 	m.Run("mkdir -p /etc/systemd/system/snakes.service.d && printf '%s\\n' '[Service]' '" + strings.Join(settings, "' '") +
