@@ -13,13 +13,15 @@ import (
 )
 
 // limitMemory sets Go's memory limit to nine tenths of what the control group or the machine has,
-// or of MemoryHigh= of the systemd unit, above which the kernel slows the process down. Near the limit, garbage is collected more often, before the kernel would kill the process.
-// GOMEMLIMIT overrides it.
-func limitMemory(logger hclog.Logger) {
+// or of MemoryHigh= of the systemd unit, above which the kernel slows the process down. Near the
+// limit, garbage is collected more often, before the kernel would kill the process. GOMEMLIMIT
+// overrides it. root has proc and sys below it: it is "/", except in tests.
+func limitMemory(root string, logger hclog.Logger) {
 	most := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	available := func() (uint64, error) {
 		memory, err := most()
-		if high, found := findMemoryHigh("/proc/self/cgroup", "/sys/fs/cgroup"); found && (err != nil || high < memory) {
+		high, found := findMemoryHigh(filepath.Join(root, "proc/self/cgroup"), filepath.Join(root, "sys/fs/cgroup"))
+		if found && (err != nil || high < memory) {
 			return high, nil
 		}
 		return memory, err

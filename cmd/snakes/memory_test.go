@@ -3,8 +3,28 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/test/cluster"
 )
+
+func TestMemoryHighLimitsTheMemory(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "") // for the cleanup, which puts its value back
+	cluster.Must(t, os.Unsetenv("GOMEMLIMIT"))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	root := t.TempDir()
+	for name, text := range map[string]string{"proc/self/cgroup": "0::/snakes.service\n", "sys/fs/cgroup/snakes.service/memory.high": "200000000\n"} {
+		cluster.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))
+		cluster.Must(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o644))
+	}
+	limitMemory(root, hclog.NewNullLogger())
+	if got, want := debug.SetMemoryLimit(-1), int64(180_000_000); got != want {
+		t.Errorf("got a limit of %d bytes, want %d", got, want)
+	}
+}
 
 func TestTheLeastMemoryHighCounts(t *testing.T) {
 	for name, test := range map[string]struct {

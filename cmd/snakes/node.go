@@ -173,7 +173,7 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 		defer signal.Stop(hangups)
 		cfg.Reload = hangups
 	}
-	limitMemory(cfg.Logger)
+	limitMemory("/", cfg.Logger)
 	defer runtime.KeepAlive(allocateHeapBallast())
 	useLargePages()
 	err = explainStartError(node.Serve(cmd.Context(), cfg), cfg.Data, used)
