@@ -149,6 +149,16 @@ func TestRequestsAreThoseOfTheAPI(t *testing.T) {
 	}
 }
 
+func TestAServerMayBeAnIPv6AddressWithoutBrackets(t *testing.T) {
+	for server, want := range map[string]string{
+		"fd77::1": "http://[fd77::1]:9000", "[fd77::1]": "http://[fd77::1]:9000", "[fd77::1]:9001": "http://[fd77::1]:9001",
+	} {
+		if got := newClient(t, server).Servers()[0]; got != want {
+			t.Errorf("server %q: got %s, want %s", server, got, want)
+		}
+	}
+}
+
 func TestServersAreURLsOrHostAndPort(t *testing.T) {
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.RequestURI) })
 	address := strings.TrimPrefix(url, "http://")

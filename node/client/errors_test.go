@@ -148,6 +148,16 @@ func TestAnyWebServerIsNoNode(t *testing.T) {
 	}
 }
 
+// A node with TLS answers a request without it as every server of net/http does.
+func TestAServerWithTLSIsNotSaidToBeNoNode(t *testing.T) {
+	s := httptest.NewTLSServer(http.HandlerFunc(accept))
+	t.Cleanup(s.Close)
+	_, err := newClient(t, "http://"+s.Listener.Addr().String()).Members(t.Context())
+	if text := fmt.Sprint(err); !strings.Contains(text, "use https://") || strings.Contains(text, client.ErrNotSnakes.Error()) {
+		t.Errorf("got %q, want the advice to use https:// alone", text)
+	}
+}
+
 func TestMembersThatAreNoJSONAreNonsense(t *testing.T) {
 	for _, body := range []string{"", "<html>", "[]", `{"known":"three"}`, `{"known":3`} {
 		c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, body) }))
