@@ -53,7 +53,9 @@ func emergencies() []emergency {
 				c.Start()
 			},
 			happens: func(t *testing.T, _ *cluster.Cluster) { wrong.Move(t, 7*time.Minute) },
-			first:   `(?s)^DEGRADED  [^\n]*clock.*Reads and writes continue.* 7m0s `, offers: `^timedatectl status`,
+			first:   `(?s)^DEGRADED  [^\n]*clock.*Reads and writes continue.* 7m0s .*\nDEGRADED  n2: [^\n]*\n  On its machine, correct the clock:`,
+			// Without systemd, the command is missing or finds no bus. It must not refuse its arguments.
+			offers: `^timedatectl status$`, leads: `System clock synchronized: |timedatectl: (command )?not found|Failed to (connect to|create) .*bus|Failed to query server`,
 			act: func(t *testing.T, _ *cluster.Cluster) { wrong.Move(t, 0) }, then: `^OK  All 3 members`,
 		},
 		{
@@ -122,6 +124,9 @@ func (e emergency) run(t *testing.T, c *cluster.Cluster) {
 	operator := c.Node(e.asked)
 	text := awaitStatus(t, c, operator, e.first)
 	if e.offers != "" {
+		if e.leads == "" {
+			t.Fatal("the row does not say what its command prints, so that any output would pass")
+		}
 		offered := firstCommand.FindStringSubmatch(text)
 		if offered == nil || !regexp.MustCompile(e.offers).MatchString(offered[1]) {
 			t.Fatalf("the first command is %q, want %s, in\n%s", offered, e.offers, text)
