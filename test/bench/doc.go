@@ -72,6 +72,9 @@
 //   - An event loop that reads from all connections of Redis clients, in place of a goroutine for
 //     each, saves 1.5 µs of a GET at most, if the server does nothing else. Each command that waits
 //     would have to be handed to a goroutine.
+//   - SET by the Redis protocol gains less than two runs differ by if garbage is collected an eighth
+//     as often, or if the next batch waits for half of the returning clients, or three times as long.
+//     No function takes a twentieth of its processor time.
 //   - One processor more for Go's scheduler than there are gains 2 % at most.
 //   - Profile-guided optimization gains 2 %, for two more minutes of processor time in each build.
 //   - Syncs by Linux AIO, which block no thread, save a single node a sixth of its processor time.
