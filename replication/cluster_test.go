@@ -528,6 +528,19 @@ func (p *peers) set(ids string, l link) {
 	}
 }
 
+// setHook sets p.open, p.page or p.lost while the node runs, which then reads them by hookOf.
+func setHook[F any](p *peers, hook *F, to F) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	*hook = to
+}
+
+func hookOf[F any](p *peers, hook *F) F {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return *hook
+}
+
 // ask has a node answer a request, unless the request or its answer is lost.
 func ask[A any](ctx context.Context, p *peers, what, id string, answer func(r *replication.Replica) (A, error)) (A, error) {
 	p.calls.add(what + " " + id)
@@ -545,8 +558,8 @@ func ask[A any](ctx context.Context, p *peers, what, id string, answer func(r *r
 	if p.answered != nil {
 		p.answered(what, id)
 	}
-	if p.lost != nil {
-		err = cmp.Or(p.lost(ctx, what, id), err)
+	if lost := hookOf(p, &p.lost); lost != nil {
+		err = cmp.Or(lost(ctx, what, id), err)
 	}
 	return got, err
 }
@@ -650,8 +663,8 @@ func (p *peers) Range(ctx context.Context, id string, span replication.Span) (re
 
 func (p *peers) OpenPull(ctx context.Context, id string, mine *seen.Set) (replication.Pull, error) {
 	return ask(ctx, p, "open", id, func(r *replication.Replica) (replication.Pull, error) {
-		if p.open != nil {
-			return p.open(id, mine)
+		if open := hookOf(p, &p.open); open != nil {
+			return open(id, mine)
 		}
 		return r.OpenPull(p.self.id, mine)
 	})
@@ -659,8 +672,8 @@ func (p *peers) OpenPull(ctx context.Context, id string, mine *seen.Set) (replic
 
 func (p *peers) NextPage(ctx context.Context, id string, pull, from uint64) (replication.Page, error) {
 	return ask(ctx, p, "page", id, func(*replication.Replica) (replication.Page, error) {
-		if p.page != nil {
-			return p.page(id, pull, from)
+		if page := hookOf(p, &p.page); page != nil {
+			return page(id, pull, from)
 		}
 		return p.paged(id, pull, from)
 	})

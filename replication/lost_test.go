@@ -43,6 +43,11 @@ func twins(t *testing.T, ids string, keys int) (cluster, map[string]*logged) {
 	return cl, logs
 }
 
+// refusePulls has all pulls of a node fail.
+func (n *node) refusePulls() {
+	setHook(n.peers, &n.peers.open, func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, errRefused })
+}
+
 // wantLost checks what a node has counted.
 func (n *node) wantLost(t *testing.T, mismatches, mended, unexplained uint64) {
 	t.Helper()
@@ -108,7 +113,7 @@ func TestARecordOfAnUnknownKeyIsNotPulledFromANodeThatLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "abc", 5)
 		a := cl["a"]
-		cl["b"].peers.open = func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, errRefused }
+		cl["b"].refusePulls()
 		a.peers.set("c", refuses)
 		cl.put(t, "ac", record("k3", "acknowledged", at(-1)))
 		a.store.Lose("k3")
@@ -127,14 +132,14 @@ func TestANodeDoesNotDifferForWhatIsRepairedOrKnownDamage(t *testing.T) {
 	for name, happen := range map[string]func(t *testing.T, cl cluster){
 		"repaired, and no exchange with equal seen sets since": func(t *testing.T, cl cluster) {
 			for _, n := range cl {
-				n.peers.open = func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, errRefused }
+				n.refusePulls()
 			}
 			a := cl["a"]
 			a.store.Revert(record("old", "older", at(-50)))
 			time.Sleep(15 * time.Second)
 			a.wantLost(t, 2, 0, 0)
 			cl.put(t, "a", record("x", "the others never get it", at(-1)))
-			a.peers.open = nil
+			setHook(a.peers, &a.peers.open, nil)
 			time.Sleep(10 * time.Minute)
 			cl.wantHeld(t, "old", "newer", "a")
 		},
@@ -280,11 +285,11 @@ func TestWritesOnTheirWayAreNotTakenForLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "ab", 5)
 		a := cl["a"]
-		a.peers.open = func(id string, mine *seen.Set) (replication.Pull, error) {
+		setHook(a.peers, &a.peers.open, func(id string, mine *seen.Set) (replication.Pull, error) {
 			cl.put(t, "b", record("k9", "new", at(-1)))
 			cl.put(t, "b", record("k1", "new", at(-2)))
 			return cl[id].Replica.OpenPull("a", mine)
-		}
+		})
 		a.store.Damage("k2")
 		time.Sleep(5 * time.Second)
 		a.wantLost(t, 0, 1, 0)
@@ -296,19 +301,17 @@ func TestWritesOnTheirWayAreNotTakenForLost(t *testing.T) {
 
 func TestPeerThatCannotReplaceLostRecordsIsAskedEverMoreRarely(t *testing.T) {
 	for name, change := range map[string]func(n *node){
-		"no pull": func(n *node) {
-			n.peers.open = func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, errRefused }
-		},
+		"no pull": (*node).refusePulls,
 		"no page": func(n *node) {
-			n.peers.page = func(string, uint64, uint64) (replication.Page, error) { return replication.Page{}, errRefused }
+			setHook(n.peers, &n.peers.page, func(string, uint64, uint64) (replication.Page, error) { return replication.Page{}, errRefused })
 		},
 		"hangs": func(n *node) {
-			n.peers.lost = func(ctx context.Context, what, _ string) error {
+			setHook(n.peers, &n.peers.lost, func(ctx context.Context, what, _ string) error {
 				if what == "open" {
 					return freezes(ctx)
 				}
 				return nil
-			}
+			})
 		},
 		"own disk is full": func(n *node) { n.store.FailWrites(replication.ErrDiskFull) },
 	} {
