@@ -307,6 +307,30 @@ func TestAClockThatIsSetIsReported(t *testing.T) {
 	}
 }
 
+// Requests that were under way when all clocks were set have the wall clock of before.
+func TestRequestsFromBeforeClocksWereSetShowNoSkew(t *testing.T) {
+	inCluster(t, "abc", setup{jumps: new(atomic.Int64), jumping: "abc"}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		cl.run(t)
+		time.Sleep(10 * time.Second)
+		cl.spoil("a", refuses) // no later request corrects what these say
+		synctest.Wait()
+		before := a.now()
+		a.with.jumps.Store(int64(2 * time.Hour))
+		for _, id := range []string{"b", "c"} {
+			request := cl[id].Replica.Status("a", replication.Status{})
+			request.Wall = before
+			a.Monitor.Answer(id, request)
+		}
+		for range 100 {
+			time.Sleep(100 * time.Millisecond)
+			if err := a.Monitor.Skew(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
 func TestOldSamplesOfClocksCountNoMore(t *testing.T) {
 	inCluster(t, "abc", setup{skew: map[string]time.Duration{"b": time.Second, "c": time.Second}}, func(t *testing.T, cl cluster) {
 		m := cl["a"].monitor(t)

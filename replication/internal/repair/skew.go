@@ -23,9 +23,9 @@ type peerClock struct {
 	at      replica.Reading // this node's clocks at that moment; zero if it was never measured
 	// ahead is how far the peer's wall clock is ahead of its cluster time, and toldAt this node's
 	// clocks when the peer told that. Until it does, the two are taken to agree since the first
-	// measurement. lastAhead is by its last request alone.
+	// measurement. lastAhead is by its last request alone, which came at lastAt.
 	ahead, lastAhead time.Duration
-	toldAt           replica.Reading
+	toldAt, lastAt   replica.Reading
 }
 
 // now returns the peer's cluster time at a reading of this node's clocks.
@@ -84,7 +84,7 @@ func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading
 	if rtt <= maxSkewRTT {
 		p.clock.cluster, p.clock.at = remote, local
 		if p.clock.toldAt == (replica.Reading{}) {
-			p.clock.toldAt = local
+			p.clock.toldAt, p.clock.lastAt = local, local
 		}
 		p.status.Skew = remote.Add(p.clock.ahead).Sub(local.Wall)
 		// If this node's clock was set, that of the peer probably was, too.
@@ -129,8 +129,8 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 }
 
 // recordWall records by a request of a peer how far its wall clock is ahead of its cluster time. A
-// request may be old when this process was paused, so two in a row have to agree. The caller holds
-// m.mu.
+// request may be old when this process was paused, or from before all clocks were set. So two in a row
+// have to agree, with no setting of this node's clock between them. The caller holds m.mu.
 func (m *Monitor) recordWall(p *peer, wall time.Time) {
 	if p.clock.at == (replica.Reading{}) {
 		return
@@ -140,8 +140,8 @@ func (m *Monitor) recordWall(p *peer, wall time.Time) {
 	if ahead.Abs() <= replica.ExpiryMargin {
 		ahead = 0
 	}
-	if (ahead - p.clock.lastAhead).Abs() <= replica.ExpiryMargin {
+	if (ahead-p.clock.lastAhead).Abs() <= replica.ExpiryMargin && !local.IsSetSince(p.clock.lastAt) {
 		p.clock.ahead, p.clock.toldAt = ahead, local
 	}
-	p.clock.lastAhead = ahead
+	p.clock.lastAhead, p.clock.lastAt = ahead, local
 }
