@@ -128,8 +128,8 @@ func TestALargeReplyIsRefused(t *testing.T) {
 		client.send("get k1")
 	}
 	for range 70 {
-		if got := client.reply(); len(got) < 1<<20 {
-			t.Fatalf("got %.50s", got)
+		if got, want := client.skip(), fmt.Sprint("$", 1<<20); got != want {
+			t.Fatalf("got %.50s, want %s", got, want)
 		}
 	}
 }

@@ -270,8 +270,12 @@ func (m *Memory) Damaged() (count int, records iter.Seq2[string, kv.Meta]) {
 
 // Digest implements kv.Store. It goes through all records.
 func (m *Memory) Digest() (digest uint64) {
-	for _, bucket := range kv.BucketsOf(m) {
-		digest ^= bucket
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, r := range m.records {
+		if !r.Deleted && !m.damaged[key] {
+			digest ^= kv.DigestOf(key, r.Version)
+		}
 	}
 	return digest
 }
