@@ -48,8 +48,9 @@
 // out, and these packages must detect that. A third of the bugs is tested with each commit. So is a
 // sixth of the shortcuts that package replication/model must notice; without a commit, go test tries
 // always the same sixth. Clocks that jump, for which the standard library is compiled again, are
-// tested with one commit in four. The program is built for Linux and one other of the systems that
-// releases are for; go run ./deploy/release builds all.
+// tested with one commit in four. All code is vetted for Linux, macOS and Windows with each commit.
+// The program is built for linux/amd64 and one of the five other systems that releases are for;
+// go run ./deploy/release builds all.
 //
 // A change of replication, disk or membership needs all planted bugs, shortcuts and clocks:
 //

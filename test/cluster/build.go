@@ -98,17 +98,24 @@ func SkipSlow(t testing.TB) {
 func SkipUnlessTurn(t testing.TB, i, n int) {
 	t.Helper()
 	SkipSlow(t)
+	if turn, isSet := Turn(t, n); isSet && i%n != turn {
+		t.Skipf("only one in %d runs for each commit; unset TEST_SHARE to run all", n)
+	}
+}
+
+// Turn returns the index of the one among n choices that TEST_SHARE selects. Without that variable
+// it returns 0 and false.
+func Turn(t testing.TB, n int) (index int, isSet bool) {
+	t.Helper()
 	text := os.Getenv("TEST_SHARE")
 	if text == "" {
-		return
+		return 0, false
 	}
 	share, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
 		t.Fatalf("TEST_SHARE: %v", err)
 	}
-	if uint64(i)%uint64(n) != share%uint64(n) {
-		t.Skipf("only one in %d runs for each commit; unset TEST_SHARE to run all", n)
-	}
+	return int(share % uint64(n)), true
 }
 
 // Seed returns the seed for random values in tests: the number in RAPID_SEED, as in property tests,

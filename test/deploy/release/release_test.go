@@ -60,10 +60,14 @@ func TestReleaseIsTheSameBytesWhereverItIsBuilt(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
 		cluster.SkipMissing(t, "this test needs the repository: %v", err)
 	}
+	// Each system takes two minutes of a processor to build, so they take turns.
+	others := []string{"windows/arm64", "linux/arm64", "darwin/arm64", "windows/amd64", "darwin/amd64"}
+	turn, _ := cluster.Turn(t, len(others))
+	systems := "linux/amd64," + others[turn]
 	here, elsewhere := copied(t), copied(t)
-	first := run(t, here, nil, "go", "run", "./deploy/release", "-version", "1.2.3-test", "-o", "dist", "-only", "linux/amd64,windows/arm64")
+	first := run(t, here, nil, "go", "run", "./deploy/release", "-version", "1.2.3-test", "-o", "dist", "-only", systems)
 	second := run(t, elsewhere, []string{"GOFLAGS=-tags=other", "CGO_ENABLED=1", "GOARM64=v9.0"},
-		"go", "run", "./deploy/release", "-version", "1.2.3-test", "-o", "out/put", "-only", "linux/amd64,windows/arm64")
+		"go", "run", "./deploy/release", "-version", "1.2.3-test", "-o", "out/put", "-only", systems)
 	if first != second || strings.Count(first, "\n") != 2 {
 		t.Errorf("got\n%s and elsewhere\n%swant the same two files", first, second)
 	}
