@@ -180,16 +180,18 @@ func applyAll(updates []*update, current kv.Meta, ballot version.Version, fetch 
 }
 
 // settle ends the updates that took part in a round, or all that waited when it began if it failed
-// before it came to them. If it failed, those that have waited long for it are not made to wait for
-// another one, and none is left if it panicked. settle returns false if none is left.
+// before it came to them. If it had no quorum, those that have waited long for it are not made to
+// wait for another one, and none is left if it panicked. settle returns false if none is left.
 func (q *updateQueue) settle(t target, began time.Time, done decision, err error) (more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	all := q.waiting[t]
 	failedBefore := !slices.ContainsFunc(all, func(u *update) bool { return u.state != waits })
+	missed, _ := errors.AsType[*kv.QuorumError](err)
+	hadQuorum := err == nil || !failedBefore && missed != nil && missed.Acks >= missed.Need // it was overtaken, or too slow
 	goesOn := func(u *update) bool {
 		isLater := !failedBefore || u.began.After(began)
-		return err == nil || isLater && !errors.Is(err, errPanicked) && time.Since(u.began) < kv.DefaultSilence
+		return hadQuorum || isLater && !errors.Is(err, errPanicked) && time.Since(u.began) < kv.DefaultSilence
 	}
 	var next []*update
 	for _, u := range all {
