@@ -57,7 +57,8 @@
 //	CI=true go test -timeout 60m ./replication/model ./test/faults ./test/power ./test/machines -run 'Shortcuts|Planted|Missing|ClocksJump' -v
 //
 // The race detector runs with the tests of all other packages, except searches that do one thing
-// after another, and with the tests here whose nodes do much at once. All of them:
+// after another and three long simulations, and with the tests here whose nodes do much at once.
+// All of them:
 //
-//	go test -race -shuffle=on -timeout 60m -p 1 ./disk ./test/...
+//	go test -race -shuffle=on -timeout 60m -p 1 ./disk ./replication ./test/...
 package test
