@@ -5,13 +5,13 @@ mount --make-rprivate /
 mount -t cgroup2 none "$1"
 group=$1/snakes-test-$$
 mkdir "$group"
-(
-  echo $BASHPID >"$group/cgroup.procs"
-  exec unshare --mount --pid --fork --kill-child --net --uts --ipc --cgroup bash -c '
-    read -r pid _ </proc/self/stat # as the processes outside see it
-    echo "$pid"
-    exec bash -c "$COPY" bash "$0" bash -c "$INIT"' "$1" </dev/null
-) &
+# Only the child of unshare enters the group. systemd could not move the parent on, and a group with a process of its own
+# gives no controllers to its children (cgroups(7), "no internal processes" rule).
+unshare --mount --pid --fork --kill-child --net --uts --ipc bash -ec '
+  read -r pid _ </proc/self/stat # as the processes outside see it
+  echo "$pid"
+  echo 0 >"$1/cgroup.procs"
+  exec unshare --cgroup bash -c "$COPY" bash "$0" bash -c "$INIT"' "$1" "$group" </dev/null &
 cat >/dev/null
 kill -9 $(cat /proc/$!/task/$!/children) 2>/dev/null || true # systemd, which all others end with
 wait
