@@ -78,6 +78,7 @@ func findSocketOwner(table io.Reader, from, to netip.AddrPort) (uid int, found b
 		uid, err := strconv.Atoi(fields[7])
 		return uid, err == nil
 	}
+	_ = lines.Err() // a table that cannot be read names no owner, like one that lacks the socket
 	return 0, false
 }
 

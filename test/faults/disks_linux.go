@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"net/http"
@@ -200,8 +201,7 @@ func attachStrace(pid int, calls, how string) (stop func() error, err error) {
 	drained := make(chan struct{})
 	go func() {
 		defer close(drained)
-		for lines.Scan() { // else it would wait for a reader
-		}
+		_, _ = io.Copy(io.Discard, said) // else strace would wait for a reader; Wait reports how it ended
 	}()
 	return func() error { // its process has ended
 		<-drained
