@@ -1,7 +1,3 @@
-// Command vet runs the checks of go vet, for the system that GOOS and GOARCH name.
-//
-// It reads all imported packages as source. go vet has them compiled first, which takes minutes for
-// each system.
 package main
 
 import (
