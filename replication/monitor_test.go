@@ -312,8 +312,8 @@ func TestRequestsFromBeforeClocksWereSetShowNoSkew(t *testing.T) {
 	inCluster(t, "abc", setup{jumps: new(atomic.Int64), jumping: "abc"}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		cl.run(t)
-		time.Sleep(10 * time.Second)
-		cl.spoil("a", refuses) // no later request corrects what these say
+		time.Sleep(10 * time.Second) // the nodes measure each other's clocks
+		cl.spoil("a", refuses)       // no later request corrects what these say
 		synctest.Wait()
 		before := a.now()
 		a.with.jumps.Store(int64(2 * time.Hour))
@@ -322,7 +322,7 @@ func TestRequestsFromBeforeClocksWereSetShowNoSkew(t *testing.T) {
 			request.Wall = before
 			a.Monitor.Answer(id, request)
 		}
-		for range 100 {
+		for range 100 { // the skew must not show even for a moment
 			time.Sleep(100 * time.Millisecond)
 			if err := a.Monitor.Skew(); err != nil {
 				t.Fatal(err)

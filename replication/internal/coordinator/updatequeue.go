@@ -188,7 +188,8 @@ func (q *updateQueue) settle(t target, began time.Time, done decision, err error
 	all := q.waiting[t]
 	failedBefore := !slices.ContainsFunc(all, func(u *update) bool { return u.state != waits })
 	missed, _ := errors.AsType[*kv.QuorumError](err)
-	hadQuorum := err == nil || !failedBefore && missed != nil && missed.Acks >= missed.Need // it was overtaken, or too slow
+	// A round also fails with a quorum, when another proposer overtakes it. The next one can succeed.
+	hadQuorum := err == nil || !failedBefore && missed != nil && missed.Acks >= missed.Need
 	goesOn := func(u *update) bool {
 		isLater := !failedBefore || u.began.After(began)
 		return hadQuorum || isLater && !errors.Is(err, errPanicked) && time.Since(u.began) < kv.DefaultSilence

@@ -129,8 +129,9 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 }
 
 // recordWall records by a request of a peer how far its wall clock is ahead of its cluster time. A
-// request may be old when this process was paused, or from before all clocks were set. So two in a row
-// have to agree, with no setting of this node's clock between them. The caller holds m.mu.
+// request may be old when this process was paused, or from before all clocks were set. So two
+// requests in a row have to agree, with no setting of this node's clock between them. The caller
+// holds m.mu.
 func (m *Monitor) recordWall(p *peer, wall time.Time) {
 	if p.clock.at == (replica.Reading{}) {
 		return
