@@ -3,18 +3,21 @@ package machine
 import (
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strconv"
-	"strings"
 	"testing"
+
+	"github.com/protocol7/snakes/test/cluster"
 )
 
 // What runs on a machine must change nothing on this one, whose tests go on.
 func TestAMachineLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	var m *Machine
+	var group string
 	t.Run("boots", func(t *testing.T) {
 		m = Boot(t, map[string]string{"/srv/here": t.TempDir()})
+		group = findGroup(t, m)
 		m.Run("systemd-run --wait true && journalctl --no-pager | grep -q systemd")
 		if _, err := m.Try("echo 1 > /proc/sys/vm/panic_on_oom"); err == nil {
 			t.Error("a setting of the kernel can be changed")
@@ -30,15 +33,25 @@ func TestAMachineLeavesNothingBehind(t *testing.T) {
 	if _, err := os.Stat(filepath.Join("/proc", strconv.Itoa(m.init))); err == nil {
 		t.Error("its systemd still runs")
 	}
-	for _, at := range []string{"/sys/fs/cgroup/snakes-test-*", "/sys/fs/cgroup/unified/snakes-test-*"} {
-		if left, _ := filepath.Glob(at); slices.ContainsFunc(left, isEmptyGroup) {
-			t.Errorf("control groups are left: %q", left)
-		}
+	if _, err := os.Stat(group); err == nil {
+		t.Errorf("its control group is left: %s", group)
 	}
 }
 
-// isEmptyGroup reports whether a control group has no process: a machine of another test has some.
-func isEmptyGroup(dir string) bool {
-	events, err := os.ReadFile(filepath.Join(dir, "cgroup.events"))
-	return err == nil && strings.HasPrefix(string(events), "populated 0")
+// findGroup returns the directory of the control group of m. Machines of other tests have theirs
+// beside it, which are empty while they boot and end.
+func findGroup(t *testing.T, m *Machine) string {
+	t.Helper()
+	groups, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(m.init), "cgroup"))
+	cluster.Must(t, err)
+	if name := regexp.MustCompile(`snakes-test-\d+`).Find(groups); name != nil {
+		for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
+			dir := filepath.Join(root, string(name))
+			if _, err := os.Stat(dir); err == nil {
+				return dir
+			}
+		}
+	}
+	t.Fatalf("the machine has no control group of its own:\n%s", groups)
+	return ""
 }
