@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -171,6 +172,78 @@ func TestAValueOutlastsTheClocksAfterAPowerCut(t *testing.T) {
 				if got := cl.shows(t, "c", key, replication.LevelDefault); got != "gone" {
 					t.Errorf("after the end of what was put last, %s is %s", key, got)
 				}
+			}
+		})
+	}
+}
+
+// TestTheFirstNodeKeepsItsTimeWhileOthersJoin, also before it has asked any of them. The others take
+// that time over.
+func TestTheFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
+	for _, ahead := range []time.Duration{0, time.Hour, -time.Hour} {
+		runInCluster(t, ahead.String(), "abc", setup{jumps: new(atomic.Int64), skew: map[string]time.Duration{"a": ahead}, blank: "bc"}, func(t *testing.T, cl cluster) {
+			for _, n := range cl {
+				n.members.rosters("a")
+				n.members.synced("bc", false)
+			}
+			cl["a"].peers.set("bc", freezes)
+			cl["a"].peers.answers = func(string, time.Time) bool { return true } // they are slow, not gone
+			cl.run(t)
+			time.Sleep(100 * time.Millisecond)
+			for _, n := range cl {
+				n.members.rosters("abc")
+			}
+			for id, n := range cl {
+				if now, known := n.Replica.ClusterTime(); !known || (time.Until(now)-ahead).Abs() > time.Second {
+					t.Errorf("%s: got a time that is %v ahead, known %v; want %v, true", id, time.Until(now), known, ahead)
+				}
+			}
+		})
+	}
+}
+
+// TestANodeThatStartsAloneHasAgreedWithNoOther: it may yet become a learner in another cluster, as a
+// seed does that has lost its disk.
+func TestANodeThatStartsAloneHasAgreedWithNoOther(t *testing.T) {
+	inCluster(t, "a", setup{jumps: new(atomic.Int64)}, func(t *testing.T, cl cluster) {
+		cl.run(t)
+		time.Sleep(3 * time.Second)
+		if cl["a"].Replica.Time.IsAgreed() {
+			t.Error("its time counts as agreed")
+		}
+	})
+}
+
+// TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp after their machines have started, if their clocks
+// agree. The clock of a learner does not count.
+func TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp(t *testing.T) {
+	for name, row := range map[string]struct {
+		skew map[string]time.Duration
+		want error
+	}{
+		"their clocks agree":                 {},
+		"only the clock of a learner agrees": {map[string]time.Duration{"b": time.Hour}, replication.ErrTimeless},
+	} {
+		runInCluster(t, name, "abcd", setup{jumps: new(atomic.Int64), skew: row.skew, blank: "d"}, func(t *testing.T, cl cluster) {
+			for _, n := range cl {
+				n.members.rosters("abc")
+				n.members.synced("abcd", false)
+				n.members.live("c", false)
+			}
+			cl.spoil("c", refuses)
+			cl.spoil("bd", takes(200*time.Millisecond)) // too slow for a median
+			a := cl["a"].syncer(t)
+			cl["b"].syncer(t)
+			for began := time.Now(); !a.Synced(); time.Sleep(time.Millisecond) {
+				if time.Since(began) > time.Minute {
+					t.Fatal("a does not catch up")
+				}
+			}
+			for range 50 {
+				if _, err := cl["a"].EndsAfter(time.Minute); !errors.Is(err, row.want) {
+					t.Fatalf("got %v, want %v", err, row.want)
+				}
+				time.Sleep(100 * time.Millisecond)
 			}
 		})
 	}

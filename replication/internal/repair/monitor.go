@@ -181,6 +181,10 @@ func (m *Monitor) reportFailure(id string, began time.Time, err error) {
 // Answer answers an exchange that node from began. What that node reports counts here as if this
 // node had asked, so that the two need one exchange and not two.
 func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
+	if m.cfg.Members.View().IsOnlyMember() {
+		// The peer is a learner, which takes this time over. The roster may grow before this node asks it.
+		m.cfg.Replica.Time.SetAgreed()
+	}
 	answer := m.cfg.Replica.Status(from, remote)
 	local := m.cfg.Replica.Seen()
 	if remote.Seen == nil && remote.SeenHash == local.Checksum() {

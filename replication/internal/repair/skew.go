@@ -100,19 +100,22 @@ func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading
 //     all. If only one of several others can be asked, its time has to agree.
 //   - Of two nodes, one whose machine has just started takes over the time of the other. Otherwise
 //     both go by the earlier time, so that no value expires too early.
+//   - The clock of a learner counts once the learner is synced. Two new machines could otherwise
+//     outvote the only member.
 //
 // The caller holds m.mu.
 func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, margin time.Duration) {
 	current, clock := m.cfg.Members.View(), m.cfg.Replica.Time
 	own := clock.Own(local.Up)
 	median, peers := m.medianSkew(local, func(p *peer) (time.Duration, bool) {
-		return p.clock.now(local).Sub(own), p.isSynced || !current.Synced
+		return p.clock.now(local).Sub(own), p.isSynced || p.counts && !current.Synced
 	})
 	skew, areTwo := remote.Sub(own), len(current.Others) == 1
+	agrees := skew.Abs() <= margin
 	switch {
 	case peers >= 2:
 		clock.Correct(median)
-	case skew.Abs() <= margin:
+	case agrees:
 		if areTwo {
 			clock.Correct(0)
 		}
@@ -123,7 +126,7 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 	default:
 		return
 	}
-	if peers >= 2 || p.isSynced {
+	if peers >= 2 || p.isSynced || agrees && p.counts {
 		clock.SetAgreed()
 	}
 }
