@@ -59,7 +59,11 @@ func reloadSecrets(t *testing.T, n *cluster.Node) {
 // One node is away during the second of the three steps, and comes back with the file of the first.
 // There are five, so that on a busy machine another one may be silent for a moment.
 func TestASecretIsReplacedUnderLoadAndWithANodeAway(t *testing.T) {
-	t.Parallel()
+	// At each step all nodes connect anew, and the race detector makes TLS handshakes seven times as
+	// slow. Beside other clusters on two processors, the handshakes would take longer than nodes wait.
+	if !cluster.RaceEnabled() {
+		t.Parallel()
+	}
 	c := cluster.New(t, cluster.Options{Nodes: 5})
 	for _, n := range c.Nodes() {
 		giveSecret(t, n, oldSecret)
