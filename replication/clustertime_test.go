@@ -177,8 +177,8 @@ func TestAValueOutlastsTheClocksAfterAPowerCut(t *testing.T) {
 	}
 }
 
-// TestTheFirstNodeKeepsItsTimeWhileOthersJoin, also before it has asked any of them. The others take
-// that time over.
+// The first node knows the time even if the roster grows before that node has asked any learner.
+// The learners take that time over.
 func TestTheFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
 	for _, ahead := range []time.Duration{0, time.Hour, -time.Hour} {
 		runInCluster(t, ahead.String(), "abc", setup{jumps: new(atomic.Int64), skew: map[string]time.Duration{"a": ahead}, blank: "bc"}, func(t *testing.T, cl cluster) {
@@ -189,7 +189,7 @@ func TestTheFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
 			cl["a"].peers.set("bc", freezes)
 			cl["a"].peers.answers = func(string, time.Time) bool { return true } // they are slow, not gone
 			cl.run(t)
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) // b and c have asked a, and a still waits for them
 			for _, n := range cl {
 				n.members.rosters("abc")
 			}
@@ -202,12 +202,12 @@ func TestTheFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
 	}
 }
 
-// TestANodeThatStartsAloneHasAgreedWithNoOther: it may yet become a learner in another cluster, as a
-// seed does that has lost its disk.
+// A node that starts alone may yet become a learner in another cluster, as a seed does that has
+// lost its disk. That node must then take the time of the other cluster over.
 func TestANodeThatStartsAloneHasAgreedWithNoOther(t *testing.T) {
 	inCluster(t, "a", setup{jumps: new(atomic.Int64)}, func(t *testing.T, cl cluster) {
 		cl.run(t)
-		time.Sleep(3 * time.Second)
+		time.Sleep(3 * time.Second) // some rounds of the monitor
 		if cl["a"].Replica.Time.IsAgreed() {
 			t.Error("its time counts as agreed")
 		}
@@ -234,12 +234,13 @@ func TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp(t *testing.T) {
 			cl.spoil("bd", takes(200*time.Millisecond)) // too slow for a median
 			a := cl["a"].syncer(t)
 			cl["b"].syncer(t)
+			// Small steps of fake time, so that the first check comes before the next exchange.
 			for began := time.Now(); !a.Synced(); time.Sleep(time.Millisecond) {
 				if time.Since(began) > time.Minute {
 					t.Fatal("a does not catch up")
 				}
 			}
-			for range 50 {
+			for range 50 { // later exchanges must not change the answer
 				if _, err := cl["a"].EndsAfter(time.Minute); !errors.Is(err, row.want) {
 					t.Fatalf("got %v, want %v", err, row.want)
 				}

@@ -59,8 +59,8 @@ func reloadSecrets(t *testing.T, n *cluster.Node) {
 // One node is away during the second of the three steps, and comes back with the file of the first.
 // There are five, so that on a busy machine another one may be silent for a moment.
 func TestASecretIsReplacedUnderLoadAndWithANodeAway(t *testing.T) {
-	// At each step all nodes connect anew, and the race detector makes TLS handshakes seven times as
-	// slow. Beside other clusters on two processors, the handshakes would take longer than nodes wait.
+	// At each step all nodes connect anew, and the race detector makes TLS handshakes seven times
+	// as slow. Beside other clusters on two processors, nodes would give up waiting for them.
 	if !cluster.RaceEnabled() {
 		t.Parallel()
 	}

@@ -182,7 +182,8 @@ func (m *Monitor) reportFailure(id string, began time.Time, err error) {
 // node had asked, so that the two need one exchange and not two.
 func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
 	if m.cfg.Members.View().IsOnlyMember() {
-		// The peer is a learner, which takes this time over. The roster may grow before this node asks it.
+		// The peer is a learner, and takes this node's time over. An exchange that this node begins
+		// would show that, too, but the roster may grow before there is one.
 		m.cfg.Replica.Time.SetAgreed()
 	}
 	answer := m.cfg.Replica.Status(from, remote)

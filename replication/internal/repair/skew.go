@@ -126,6 +126,7 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 	default:
 		return
 	}
+	// A member whose clock agrees need not be synced, because after a power cut no member is.
 	if peers >= 2 || p.isSynced || agrees && p.counts {
 		clock.SetAgreed()
 	}

@@ -143,7 +143,7 @@ func (t *ClusterTime) setAhead(base time.Time, ahead time.Duration) {
 	t.base, t.ahead = base, ahead
 }
 
-// SetAgreed records that other members agree on this time.
+// SetAgreed records that other members agree on this time, or that a learner takes it over.
 func (t *ClusterTime) SetAgreed() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
