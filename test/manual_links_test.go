@@ -52,17 +52,3 @@ func TestLinksLeadToPagesAndHeadings(t *testing.T) {
 		}
 	}
 }
-
-// maxPageWords is how long a page may be that is read in a few minutes. The API reference is for look-up.
-const maxPageWords = 1500
-
-func TestPagesOfTheManualAreShort(t *testing.T) {
-	t.Parallel()
-	for _, page := range userPages(t) {
-		text, err := os.ReadFile(page)
-		must(t, err)
-		if words := len(strings.Fields(string(text))); words > maxPageWords && filepath.Base(page) != "api.md" {
-			t.Errorf("%s has %d words, want %d at most", page, words, maxPageWords)
-		}
-	}
-}

@@ -217,7 +217,7 @@ var manyKeysRoutes = []Route{
 	},
 	{
 		Name: "deleteKeys", Path: "/-/keys", Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete all keys that begin alike",
-		Description: "See [Deleting many keys](lists.md#deleting-many-keys).",
+		Description: "See [Deleting by prefix](lists.md#deleting-by-prefix).",
 		Query: []Parameter{
 			keyPrefix, namePrefix, flagParameter("all", "`1`: in place of `prefix`, for all keys that there are"),
 			{Name: "limit", Description: "how many keys to delete at most", Schema: schema{"type": "integer", "minimum": 1}},
@@ -270,7 +270,7 @@ var clusterRoutes = []Route{
 		Name: "forgetMember", Path: "/-/members/{member}", Methods: []string{http.MethodDelete}, Role: token.Admin,
 		Summary: "forget a member that will not come back",
 		Description: "409 if it is or may be alive; also without a live majority, and while those that would stay are behind, unless with `force`. " +
-			"See [Taking a node out for good](operations.md#taking-a-node-out-for-good).",
+			"See [Removing a node](operations.md#removing-a-node).",
 		Query:   []Parameter{flagParameter("force", "`1`: without asking a majority")},
 		Answers: emptyAnswer("it is no member any more"), Errors: []string{"not-found", "conflict", "not-ready"}, serve: (*API).forgetMember,
 	},
@@ -348,7 +348,7 @@ var operatorRoutes = []Route{
 	},
 	{
 		Name: "drainNode", Path: "/-/drain", Methods: postMethod, Role: token.Admin, Summary: "have clients and members choose others than this node",
-		Description: "Undrain or a restart ends that. See [Taking a node out for a while](operations.md#taking-a-node-out-for-a-while).",
+		Description: "Undrain or a restart ends that. See [Draining a node](operations.md#draining-a-node).",
 		Answers:     begunAnswers, serve: (*API).drainNode,
 	},
 	{
@@ -358,13 +358,13 @@ var operatorRoutes = []Route{
 	},
 	{
 		Name: "leaveCluster", Path: "/-/leave", Methods: postMethod, Role: token.Admin, Summary: "have this node leave the cluster for good, and end",
-		Description: "It does so once the others have all that it has. 409 for the last member. See [Taking a node out for good](operations.md#taking-a-node-out-for-good).",
+		Description: "It does so once the others have all that it has. 409 for the last member. See [Removing a node](operations.md#removing-a-node).",
 		Answers:     begunAnswers, Errors: []string{"conflict", "quorum", "not-ready"}, serve: (*API).leaveCluster,
 	},
 	{
 		Name: "repairNode", Path: "/-/repair", Methods: postMethod, Role: token.Admin, Summary: "have this node go on without what no live member has",
-		Description: "See [When too many disks are lost](emergencies.md#when-too-many-disks-are-lost). Or it says no more that writes " +
-			"[may be missing](emergencies.md#when-a-part-of-a-disk-cannot-be-read). 409 if there is neither.",
+		Description: "See [Losing several disks](emergencies.md#losing-several-disks). Or it says no more that writes " +
+			"[may be missing](emergencies.md#disk-read-errors). 409 if there is neither.",
 		Query:   []Parameter{acceptedLoss},
 		Answers: begunAnswers, Errors: []string{"conflict", "not-ready"}, serve: (*API).repairNode,
 	},
