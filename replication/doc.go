@@ -1,162 +1,170 @@
-// Package replication reads and writes keys on a quorum of nodes, as Dynamo does, and keeps the
-// nodes' data equal.
+// Package replication reads and writes keys on a quorum of nodes, in the style of Dynamo, and keeps
+// the replicas consistent.
 //
-// A [Node] is one node's part in that. Its [Coordinator] serves one client request on behalf of all
-// replicas of the key. It stamps a write with a version and answers when enough replicas have
-// stored it. It reads from enough replicas that the newest write is among their answers. The
-// [Replica] is the storing side, which answers the other nodes. In the background, the [Monitor]
-// exchanges status with them, the [Syncer] pulls what this node missed or cannot read, and the
-// [Collector] drops old tombstones.
+// A [Node] is one node's share of this work. Its [Coordinator] serves client requests on behalf of
+// all replicas of a key. It stamps a write with a version and returns when enough replicas have
+// stored it, and it reads from enough replicas that the newest write is among their replies. The
+// [Replica] is the storage side, which serves requests from other nodes. In the background, the
+// [Monitor] exchanges status with peers, the [Syncer] pulls records that this node missed or cannot
+// read, and the [Collector] drops old tombstones.
 //
-// The package opens no socket and no file. It declares what it needs: a [Store] keeps records
-// durably, [Members] says which nodes are the replicas, [Peers] carries requests to them. The
-// caller handles clients: their requests, their limits and the form of errors. DESIGN.md gives the
-// reasons for the decisions.
+// The package opens no sockets and no files. It declares its dependencies as interfaces: a [Store]
+// keeps records durably, [Members] lists the replicas, and [Peers] carries requests to them. The
+// caller handles client protocols, limits and error formats. DESIGN.md explains the design
+// decisions.
 //
 // # Terms
 //
-//   - version, dot, origin: a version is the place of a write in the order that all nodes agree on.
-//     A dot identifies the write by an origin, a random number that each process draws, and a
-//     counter. See package version.
-//   - roster, N: the members that should exist, dead ones included, and how many they are.
-//   - learner: a node outside the rosters, as in Raft. It receives writes, but its answers do not
-//     count.
-//   - level, R, W: how many replicas must take part, see [Level].
-//   - superseded: the answer of a replica that has something newer than the record it is sent.
-//   - straggler: a call that is still under way when its request has been answered.
-//   - promise: as in Paxos, not to accept a record of a key below a version, see [PromiseRequest].
-//   - cluster time: the time by which values expire. It begins as wall time, and goes on evenly when
-//     clocks are set, see [ClusterTime].
-//   - early: said of a write that may be acknowledged before a majority has it.
-//   - conflicting value: one that was overwritten although the node that wrote the newer one had
-//     not seen it, where one of the two was early. It is kept beside its key, see [Loser].
-//   - expired: said of a value when its time to live is over. It gets a tombstone half a second
-//     later.
-//   - seen set: the dots of all writes that a node has applied, or discarded for a newer one. See
-//     package seen.
-//   - exchange: two nodes send each other their [Status], with their seen sets and a digest, which
-//     is a hash of all live keys and their versions.
-//   - pull: a node gets the records that it lacks from another node, page by page, and then takes
-//     over that node's seen set. A pull is incomplete if the source could not read a record.
+//   - version, dot, origin: a version is a write's position in the total order that all nodes agree
+//     on. A dot identifies the write. It consists of an origin, which is a random number that each
+//     process generates at startup, and a counter. See package version.
+//   - roster, N: the members that should exist, including dead ones, and their number.
+//   - learner: a node outside the rosters, as in Raft. It receives writes, but its replies do not
+//     count toward quorums.
+//   - level, R, W: the consistency level, that is, how many replicas must take part. See [Level].
+//   - superseded: the reply of a replica that already has a newer record than the one it was sent.
+//   - straggler: a call that is still in flight after its request has completed.
+//   - promise: as in Paxos, a replica's commitment not to accept records of a key below a given
+//     version. See [PromiseRequest].
+//   - cluster time: the clock that expiry uses. It starts at wall time and advances steadily even
+//     if the wall clocks are set. See [ClusterTime].
+//   - early write: a write that may be acknowledged before a majority has it.
+//   - conflicting value: a value that was overwritten by a node that had not seen it, where one of
+//     the two writes was early. It is kept alongside its key. See [Loser].
+//   - expired value: a value whose TTL has elapsed. It gets a tombstone half a second later.
+//   - seen set: the dots of all writes that a node has applied, or discarded in favour of a newer
+//     write. See package seen.
+//   - exchange: two nodes send each other their [Status], which contains the seen set and a digest.
+//     The digest is a hash of all live keys and their versions.
+//   - pull: a node fetches the records that it lacks from another node, page by page, and then
+//     merges that node's seen set into its own. A pull is incomplete if the source could not read a
+//     record.
 //   - tombstone: the record of a deletion. It is stable on a node that has pulled it from every
-//     other node that may have a record, and is collected, which means dropped, when it has been
-//     stable for Config.TombstoneAge.
-//   - synced, blank: a node is synced once it has all the data it should have; from then on it
+//     other node that may hold a record. It is collected (dropped) once it has been stable for
+//     Config.TombstoneAge.
+//   - synced, blank: a node is synced once it has all the data it should have, and from then on it
 //     counts for reads. A member saves a mark when it becomes synced. A member without the mark is
-//     blank, because its data was lost, given up or never there, and catches up first. So does a
-//     member with a store that has lost writes since, see Config.Loss.
-//   - old copy: data that went back in time, such as a restored disk.
+//     blank, because its data was lost, was discarded or never existed, and it must catch up first.
+//     So must a member whose store has lost writes since it saved the mark; see Config.Loss.
+//   - old copy: data that was rolled back, such as a disk restored from a snapshot.
 //
 // # Invariants
 //
-//   - I1: a replica's version of a key never goes down. The Store ensures it. A coordinator treats
-//     a replica that breaks it like one that answers nonsense.
-//   - I2: the order in which writes arrive does not matter. Only coordinators make versions, and
-//     the larger version wins everywhere.
-//   - I3: a write acknowledged by w replicas survives while fewer than w of them lose their disks.
-//     A replica acknowledges a write only when it is durable.
-//   - I4: once faults and writes end, all replicas become equal. Every write goes to all live
-//     members with disks that can take it, not just to as many as the level needs, and what others
-//     lack is pulled. At any moment, a node that has seen a dot has its record or a newer one of
-//     the key, or the dot belonged to a collected tombstone. If a disk breaks this rule, the
-//     nodes find out by digest.
-//   - I5: a deletion lasts. Its tombstone is a record like any other, and is dropped only when no
-//     older write of the key is left anywhere or under way.
-//   - I6: a value is what one Put wrote, whole. It travels in one Record with its version.
-//   - I7: two sides of a split never both reach the default level or a quorum. N comes from the
-//     roster, never from the nodes that are live; a level must be met in every roster that may be
-//     in force; and the View is read again after each answer.
+//   - I1: a replica's version of a key never decreases. The Store ensures this. A coordinator
+//     treats a replica that violates it like one that sends an invalid reply.
+//   - I2: the order in which writes arrive does not matter. Only coordinators create versions, and
+//     the higher version wins everywhere.
+//   - I3: a write acknowledged by w replicas survives as long as fewer than w of them lose their
+//     disks. A replica acknowledges a write only when it is durable.
+//   - I4: once faults and writes stop, all replicas converge. Every write is sent to all live
+//     members whose disks can accept it, not only to as many as the level needs, and the other
+//     members pull it. At any moment, a node that has seen a dot has its record or a newer record
+//     of the key, or the dot belonged to a collected tombstone. If a disk violates this rule, the
+//     nodes detect it by comparing digests.
+//   - I5: deleted keys stay deleted. A tombstone is a record like any other, and is dropped only
+//     when no older write of the key is stored or in flight anywhere.
+//   - I6: a value is exactly the bytes that one Put wrote. It travels in one Record with its
+//     version.
+//   - I7: the two sides of a network partition never both reach the default level or a quorum. N
+//     comes from the roster, never from the set of live nodes. A level must be met in every roster
+//     that may be in force, and the View is read again after each reply.
 //   - I8: nothing in this package changes a roster.
-//   - I9: between the record that a condition was checked on and the one that was written on it, no
-//     write is acknowledged at a majority, and no read of a majority returns one.
-//   - I10: no torn value is ever returned. The Store ensures it.
-//   - I11: once a read of a majority or more reported an expired value as gone, no client gets it
-//     again.
-//   - I12: an acknowledged value is there, or was overwritten by a node that had seen it, or is
-//     kept as a conflicting value, unless it and all later writes of the key had a majority.
-//   - I13: a value lives for as long as it was given, whatever becomes of the wall clocks while the
-//     machine of any member is up.
+//   - I9: between the record that a condition was checked against and the record that replaced it,
+//     no other write is acknowledged by a majority or returned by a majority read.
+//   - I10: a torn value is never returned. The Store ensures this.
+//   - I11: once a read of a majority or more has reported an expired value as gone, no client
+//     receives that value again.
+//   - I12: an acknowledged value is current, was overwritten by a node that had seen it, or is kept
+//     as a conflicting value. The exception is a value that reached a majority, if all later writes
+//     of the key did too.
+//   - I13: a value lives for its full TTL, whatever happens to the wall clocks, as long as the
+//     machine of at least one member stays up.
 //
 // # Layers
 //
-// This package assembles the layers below internal, and has names for what programs use of them.
-// Fields and methods of these types that only other layers use may change with any release. Each
-// layer imports only those after it: repair, coordinator, request, replica, quorum, kv, wait. Each
-// has a page like this one.
+// This package assembles the layers under internal and exports aliases for the types that
+// applications use. Fields and methods of those types that only other layers use may change in any
+// release. Each layer imports only the layers after it in this list: repair, coordinator, request,
+// replica, quorum, kv, wait. Each has its own package documentation.
 //
 // # Goroutines
 //
-// [Node.Run] starts one for each background task, and the Monitor one per exchange. All end with
-// its context. The Coordinator starts goroutines for single requests; [Coordinator.Close] waits for
-// them.
+// [Node.Run] starts one goroutine per background task, and the Monitor starts one per exchange. All
+// of them exit when Run's context is done. The Coordinator starts goroutines for individual
+// requests, and [Coordinator.Close] waits for them.
 //
-// # Failures
+// # Failure handling
 //
-//   - peers: a peer that refuses, hangs or answers nonsense costs its own acknowledgement and
-//     nothing else. It is reported to Members, and the default level counts it as down for the rest
-//     of the request: at once if it refused, after DefaultSilence if it hangs. A level that cannot
-//     be met without silent peers waits for them until DefaultTimeout; a level that cannot be met
-//     at all fails at once. A read asks another replica after 50 ms without an answer, if there is
-//     one.
-//   - lost writes: when a peer or this node was cut off, the next exchange notices, and the node
-//     catches up at once. A single lost write is pulled after half a second. A pull that breaks off
-//     loses nothing that was applied. Peers that fail, or have a record they cannot read, are asked
-//     again less and less often, up to half a minute apart.
-//   - disks: one that is full, failing or slow costs one acknowledgement, be it this node's or
-//     another's. Members report to each other when their disks can take no values, or nothing, see
-//     [Disk]. A write that too few disks can take is refused before any has it. If some took one
-//     before that was known, reads at the default level and at quorum return what a majority has. A
-//     node with a read-only Store coordinates no writes at all.
-//   - damaged records: a damaged record is unknown, never absent. Its replica does not count for
-//     the read, and pulls the record within a second, as if it had never seen it. Nodes with equal
-//     seen sets but different digests pull whatever differs from each other. A record that is
-//     missing without a trace is logged and not copied: the key may have been deleted. A node that
-//     still differs from most members says so, see [Syncer.Differs].
-//   - old copies: a node that starts from an old copy of its data could bring deleted keys back,
-//     and counts for writes it no longer has. So each process asks every live member what it
-//     remembers of this node ([Memory]), before it pulls from that member and before it is synced.
-//     If the data is an old copy, [Config.GoneBack] is called. The node must then give its data up
-//     and start again as a blank node.
-//   - absent nodes: while a node is away, the others keep the tombstones of everything deleted
-//     since, until it is back or forgotten. [CollectorStats] says which node blocks how many.
-//   - wrong clocks: a wrong clock spoils the order of its own node's writes: they win or lose
-//     against writes that were really later or earlier. It moves no other node's clock by more than
-//     version.MaxAhead, and [Monitor.Skew] reports that a node's clock differs from the others. No
-//     key is stuck in the future, because a coordinator always stamps above its own record of the
-//     key. Values expire by the cluster time, which clocks do not move once it has begun. A node that
-//     has not compared its own with the others expires nothing, and leaves that to them.
+//   - Peers: a peer that rejects a call, hangs or sends an invalid reply costs only its own
+//     acknowledgement. It is reported to Members, and the default level counts it as down for the
+//     rest of the request: immediately if it rejected the call, and after DefaultSilence if it
+//     hangs. A request whose level depends on unresponsive peers waits for them until
+//     DefaultTimeout. A request whose level cannot be met at all fails immediately. A read that has
+//     no reply after 50 ms contacts another replica, if there is one.
+//   - Lost writes: after a network partition, the next exchange reveals the missing writes and the
+//     node catches up immediately. A single lost write is pulled after half a second. An
+//     interrupted pull keeps the records that it has applied. Pulls from peers that fail, or that
+//     have an unreadable record, are retried with a backoff of up to 30 seconds.
+//   - Disks: a full, failing or slow disk costs one acknowledgement, whether it is local or a
+//     peer's. Members report to each other when their disks can accept no more values, or no writes
+//     at all; see [Disk]. A write that too few disks can accept is rejected before any replica
+//     stores it. If some replicas stored a write before the problem was known, reads at the default
+//     level and at quorum return the version that a majority has. A node with a read-only Store
+//     coordinates no writes.
+//   - Damaged records: a corrupt or unreadable record is treated as unknown, never as absent. Its
+//     replica does not count for the read, and pulls the record within a second as if it had never
+//     seen it. Nodes with equal seen sets but different digests pull the differing records from
+//     each other. A record that is missing without a trace is logged but not copied, because the
+//     key may have been deleted. A node that still differs from most members reports this; see
+//     [Syncer.Differs].
+//   - Old copies: a node that starts from an old copy of its data could resurrect deleted keys, and
+//     would count toward quorums for writes that it no longer has. Each process therefore fetches
+//     every live member's [Memory] of this node, before it pulls from that member and before it
+//     becomes synced. If the data is an old copy, [Config.GoneBack] is called. The node must then
+//     discard its data and restart as a blank node.
+//   - Absent nodes: while a node is away, the other nodes keep the tombstones of all keys deleted
+//     in the meantime, until it returns or is forgotten. [CollectorStats] reports how many
+//     tombstones each node is blocking.
+//   - Wrong clocks: a wrong clock misorders its own node's writes, which then win against later
+//     writes or lose against earlier ones. It moves no other node's clock by more than
+//     version.MaxAhead, and [Monitor.Skew] reports the difference. No key gets stuck in the future,
+//     because a coordinator always stamps a write above its own record of the key. Expiry uses the
+//     cluster time, which wall clocks do not affect once it has started. A node that has not
+//     compared its cluster time with its peers expires nothing and leaves expiry to them.
 //
 // # Hazards
 //
 //   - One value may appear under two versions. A write that misses its level because of newer
-//     versions is stamped again, once, above them. Replicas that took it the first time may return
-//     it under the first version until the second arrives. A reader may then see the value, another
-//     client's value, and the first value again. That is a valid order, because the two writes were
-//     concurrent.
-//   - The same happens to a write that meets the promise for a conditional one, as often as it
-//     does. It may then undo what a conditional write did in between; so locks are released by
-//     conditional writes alone.
-//   - A value that a conditional write left on few nodes, or a deletion, is written again by the
-//     next request that finds it, with another version.
+//     versions is stamped again, once, above them. Replicas that accepted it the first time may
+//     return it under the first version until the second arrives. A reader may then see the value,
+//     another client's value, and the first value again. The two writes were concurrent, so this
+//     order is allowed.
+//   - A plain write is also stamped again each time it is rejected by the promise for a conditional
+//     write. It may then undo a conditional write that completed in between, so locks must be
+//     released only by conditional writes.
+//   - If a conditional write leaves a value or a deletion on only a few nodes, the next request
+//     that finds it writes it again with a new version.
 //   - A write that failed with WrittenUnknown may become visible later, and may win over a write
-//     that was acknowledged before it. It is never undone.
-//   - While a write is under way, a Get may return the older value after another Get returned the
-//     newer one, unless both use level quorum or more: only then do they share a replica.
-//   - If a member has a record it cannot read, and no other member has a copy, no blank node can
-//     become synced: it is unknown what is missing.
+//     that was acknowledged before it. It is never rolled back.
+//   - While a write is in flight, a Get may return the older value after another Get returned the
+//     newer one. Only reads at level quorum or higher are guaranteed to share a replica, which
+//     prevents this.
+//   - If a member has an unreadable record and no other member has a copy, no blank node can become
+//     synced, because it cannot know which data is missing.
 //   - A node whose clock is behind by more than version.MaxAhead may stamp a write below a
-//     tombstone that it has already collected. The write is lost where the tombstone still exists
-//     and then, when digests are compared, everywhere. If no node has the tombstone any more, the
-//     write stays only where it was accepted, and the digests differ until the key is written
-//     again.
-//   - A restore may bring a deleted key back if the write comes from another cluster, or exists
-//     only in the backup, and no node remembers the deletion any more: the write is in no seen set.
-//   - If all members of a roster are blank, or too many are gone for good, a blank member becomes
-//     synced only through [Syncer.AcceptLoss], which gives up what only the others had.
-//   - A member that finds no other to compare its data with is not synced. It answers no pulls and
-//     no look-ups, and reads only at level one, for its own clients. Old copies that find only each
-//     other trust each other until a node returns that remembers more. What a new node pulled from
-//     them in the meantime stays there.
+//     tombstone that it has already collected. The write is lost on the nodes that still have the
+//     tombstone, and then everywhere when digests are compared. If no node has the tombstone any
+//     more, the write stays only on the nodes that accepted it, and the digests differ until the
+//     key is written again.
+//   - A restore may resurrect a deleted key if no node remembers the deletion and the write is in
+//     no seen set, because it comes from another cluster or exists only in the backup.
+//   - If all members of a roster are blank, or too many are permanently gone, a blank member can
+//     become synced only through [Syncer.AcceptLoss]. Data that only the missing members had is
+//     then lost.
+//   - A member that finds no other member to compare its data with is not synced. It serves no
+//     pulls and no lookups, and serves reads only at level one, to its own clients. Old copies that
+//     can reach only each other trust each other until a node with a longer memory returns. Records
+//     that a new node pulled from them in the meantime stay on that node.
 //
 // # Example
 //
