@@ -69,7 +69,7 @@ func (c *cluster) Get(_ context.Context, key string, level replication.Level) (r
 	}
 	r := c.current(key)
 	if r.Deleted || r.Version.IsZero() {
-		return replication.Record{}, replication.Receipt{}, replication.ErrNotFound
+		return replication.Record{}, replication.Receipt{Version: r.Version}, replication.ErrNotFound
 	}
 	return r, replication.Receipt{Version: r.Version}, nil
 }

@@ -193,7 +193,7 @@ func TestWhatNeedsSeveralKeysAtOnceIsRefused(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	client.want("watch a b", "-CROSSSLOT...", "unwatch", "OK", "rename a b", "-CROSSSLOT...", "rename a a", "-ERR no such key", "msetnx a 1 b 2", "-CROSSSLOT...", "msetnx a 1 a 2", "1", "get a", `"2"`, "rename a a", "OK", "renamenx a a", "0")
-	client.want("watch a", "OK", "watch a a", "OK", "watch b", "-CROSSSLOT...", "multi", "OK", "get a", "QUEUED", "exec", `["2"]`)
+	client.want("watch a", "OK", "watch a a", "OK", "watch b", "-CROSSSLOT...", "multi", "OK", "get a", "QUEUED", "exec", "-EXECABORT...")
 	client.want("multi", "OK", "watch a", "-ERR...", "set a 1", "QUEUED", "exec", "-EXECABORT...")
 	client.want("watch a", "OK", "multi", "OK", "set b 1", "QUEUED", "exec", "-CROSSSLOT...", "get b", "nil")
 	client.want("watch a", "OK", "multi", "OK", "set a 1", "QUEUED", "set b 1", "QUEUED", "exec", "-CROSSSLOT...", "get a", `"2"`)

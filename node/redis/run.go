@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -73,40 +74,58 @@ func (s *Server) errLongReplies() error {
 type group struct {
 	tasks []*task
 	limit *web.Limiter
-	run   func(tasks []*task, now time.Time, isKnown bool)
+	run   func(tasks []*task)
 }
 
-// runSome carries out tasks side by side.
+// runSome runs tasks concurrently.
 func (c *conn) runSome(tasks []*task) {
-	now, isKnown := c.server.now()
 	reads := group{limit: c.server.Limits.Reads, run: c.readAll}
-	overwrites := group{limit: c.server.Limits.Writes, run: c.overwriteAll}
-	changes := group{limit: c.server.Limits.Writes, run: c.changeAll}
+	writes := group{limit: c.server.Limits.Writes, run: c.writeAll}
 	for _, t := range tasks {
-		to := &changes
-		switch {
-		case t.unless != nil:
-		case !t.writes:
-			to = &reads
-		case c.overwrites(t, now):
-			to = &overwrites
+		if t.writes || t.unless != nil {
+			writes.tasks = append(writes.tasks, t)
+		} else {
+			reads.tasks = append(reads.tasks, t)
 		}
-		to.tasks = append(to.tasks, t)
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	groups := slices.DeleteFunc([]group{reads, overwrites, changes}, func(g group) bool { return len(g.tasks) == 0 })
-	for i, g := range groups {
-		if i < len(groups)-1 {
-			running.Go(func() { c.runGroup(g, now, isKnown) })
+	if len(writes.tasks) == 0 {
+		c.runGroup(reads)
+		return
+	}
+	if len(reads.tasks) > 0 {
+		running.Go(func() { c.runGroup(reads) })
+	}
+	c.runGroup(writes)
+}
+
+// writeAll runs tasks that may write. It reads the clock only now, so that the wait for admission does
+// not shorten a TTL.
+func (c *conn) writeAll(tasks []*task) {
+	now, isKnown := c.server.now()
+	var blind, updates []*task
+	for _, t := range tasks {
+		if t.unless == nil && c.overwrites(t, now) {
+			blind = append(blind, t)
 		} else {
-			c.runGroup(g, now, isKnown)
+			updates = append(updates, t)
 		}
 	}
+	if len(blind) == 0 {
+		c.changeAll(updates)
+		return
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	if len(updates) > 0 {
+		running.Go(func() { c.changeAll(updates) })
+	}
+	c.overwriteAll(blind, isKnown)
 }
 
 // runGroup carries out the tasks of g once the limit admits them.
-func (c *conn) runGroup(g group, now time.Time, isKnown bool) {
+func (c *conn) runGroup(g group) {
 	failAll := func(err error) {
 		for _, t := range g.tasks {
 			t.fail(err)
@@ -125,16 +144,18 @@ func (c *conn) runGroup(g group, now time.Time, isKnown bool) {
 		defer g.limit.Observe(cost, time.Now())
 	}
 	defer c.server.recoverFrom(func() { failAll(web.ErrInternal) })
-	g.run(g.tasks, now, isKnown)
+	g.run(g.tasks)
 }
 
 // readAll answers tasks that change nothing.
-func (c *conn) readAll(tasks []*task, now time.Time, _ bool) {
+func (c *conn) readAll(tasks []*task) {
 	keys := make([]string, len(tasks))
 	for i, t := range tasks {
 		keys[i] = t.key
 	}
-	for i, found := range c.server.Coordinator.GetAll(context.Background(), keys, c.level) {
+	results := c.server.Coordinator.GetAll(context.Background(), keys, c.level)
+	now := c.server.clock()
+	for i, found := range results {
 		if found.Err != nil && !errors.Is(found.Err, replication.ErrNotFound) {
 			tasks[i].fail(found.Err)
 			continue
@@ -153,7 +174,7 @@ func (c *conn) overwrites(t *task, now time.Time) bool {
 		return false
 	}
 	entry := c.server.entryOf(replication.Record{})
-	if c.apply(t, &entry, now) != nil || !entry.Changed { // it takes too long, or the first step had a mistake
+	if c.apply(t, &entry, now) != nil || t.steps[0].reply.Kind == resp.Error { // later steps need the current value
 		return false
 	}
 	t.next = c.server.recordOf(&entry, new(command.Entry), replication.Record{})
@@ -174,7 +195,7 @@ func storesAnyway(words [][]byte) bool {
 }
 
 // overwriteAll writes what overwrites has prepared.
-func (c *conn) overwriteAll(tasks []*task, _ time.Time, isKnown bool) {
+func (c *conn) overwriteAll(tasks []*task, isKnown bool) {
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool {
 		isTimeless := !isKnown && t.next.Ends != 0
 		if isTimeless {
@@ -195,13 +216,13 @@ func (c *conn) overwriteAll(tasks []*task, _ time.Time, isKnown bool) {
 }
 
 // changeAll carries out tasks that depend on the current value.
-func (c *conn) changeAll(tasks []*task, now time.Time, isKnown bool) {
+func (c *conn) changeAll(tasks []*task) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for i, t := range tasks {
 		change := func() {
 			defer c.server.recoverFrom(func() { t.fail(web.ErrInternal) })
-			if err := c.change(t, now, isKnown); err != nil {
+			if err := c.change(t); err != nil {
 				t.fail(err)
 			}
 		}
@@ -214,13 +235,14 @@ func (c *conn) changeAll(tasks []*task, now time.Time, isKnown bool) {
 }
 
 // change carries out all steps of t at once, or none of them.
-func (c *conn) change(t *task, now time.Time, isKnown bool) (err error) {
+func (c *conn) change(t *task) (err error) {
 	var refused error
 	t.receipt, err = c.server.Coordinator.Update(context.Background(), t.key, replication.LevelDefault, func(current replication.Record) (next replication.Record, write bool) {
 		refused = nil
 		if t.isChanged = t.unless != nil && !t.unless.isSame(current); t.isChanged {
 			return current, false
 		}
+		now, isKnown := c.server.now() // the update may have waited seconds for its key
 		before := c.server.entryOf(current)
 		entry := before
 		if refused = c.apply(t, &entry, now); refused != nil || !entry.Changed {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -18,6 +19,8 @@ type transaction struct {
 	queued memory // for the words in it
 	// watched is the key that must not change before EXEC; nil: there is none.
 	watched *watched
+	// unguarded is the key of a rejected WATCH, or severalKeys. EXEC aborts unless it is empty.
+	unguarded string
 	// collected gets what comes of the queue while EXEC carries it out.
 	collected *outcome
 }
@@ -40,17 +43,25 @@ type queuedCommand struct {
 	words [][]byte
 }
 
-// watched is a key as it was when WATCH named it.
+// tombstoneHorizon is how long after WATCH a missing record proves that the key was not written in
+// between. Replicas keep a tombstone for at least twice as long.
+const tombstoneHorizon = 5 * time.Minute
+
+// watched is the state of a key at the time of WATCH.
 type watched struct {
 	key     string
 	exists  bool
-	version version.Version
+	version version.Version // of the value or the tombstone; zero if there was no record
+	since   time.Time
 }
 
-// isSame reports whether current, the record of the key, is the one that there was.
+// isSame reports whether the key has not been written since WATCH, given its current record. When in
+// doubt it returns false, which only makes the client retry.
 func (w *watched) isSame(current replication.Record) bool {
-	exists := !current.Deleted && !current.Version.IsZero()
-	return exists == w.exists && (!exists || current.Version == w.version)
+	if current.Version.IsZero() { // never written, or its tombstone has been purged
+		return !w.exists && time.Since(w.since) < tombstoneHorizon
+	}
+	return current.Version == w.version && current.Deleted != w.exists
 }
 
 func multi(c *conn, _ [][]byte) resp.Reply {
@@ -99,7 +110,7 @@ func discard(c *conn, _ [][]byte) resp.Reply {
 }
 
 func (c *conn) endTransaction() {
-	c.queue, c.watched = nil, nil
+	c.queue, c.watched, c.unguarded = nil, nil, ""
 	c.queued.keep(0)
 }
 
@@ -114,6 +125,9 @@ func exec(c *conn, _ [][]byte) resp.Reply {
 	defer c.endTransaction()
 	if queue.isBroken {
 		return resp.Errorf("EXECABORT Transaction discarded because of previous errors.")
+	}
+	if c.unguarded != "" {
+		return resp.Errorf("EXECABORT Transaction discarded because WATCH was rejected.")
 	}
 	c.queue = nil
 	done := &outcome{replies: make([]resp.Reply, 0, len(queue.commands))}
@@ -164,26 +178,51 @@ func watch(c *conn, words [][]byte) resp.Reply {
 		c.queue.isBroken = true
 		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
 	}
-	key, err := c.spell(words[1])
-	if err != nil {
+	if err := c.watchKey(words[1:]); err != nil {
+		c.rejectWatch(words[1:])
 		return errorReply(err, false)
 	}
-	isOther := func(name []byte) bool { return !bytes.Equal(name, words[1]) }
-	switch {
-	case slices.ContainsFunc(words[2:], isOther), c.watched != nil && c.watched.key != key:
-		return errorReply(errSeveral, true)
-	case c.watched != nil:
-		return resp.OK // it is watched as it was the first time
-	}
-	record, _, err := c.server.Coordinator.Get(context.Background(), key, replication.LevelDefault)
-	if err != nil && !errors.Is(err, replication.ErrNotFound) {
-		return errorReply(err, false)
-	}
-	c.watched = &watched{key, err == nil, record.Version}
 	return resp.OK
 }
 
+// watchKey records the state of the one key that names refer to.
+func (c *conn) watchKey(names [][]byte) error {
+	key, err := c.spell(names[0])
+	if err != nil {
+		return err
+	}
+	isOther := func(name []byte) bool { return !bytes.Equal(name, names[0]) }
+	switch {
+	case slices.ContainsFunc(names[1:], isOther), c.watched != nil && c.watched.key != key:
+		return errSeveral
+	case c.watched != nil:
+		return nil // the first WATCH counts
+	}
+	since := time.Now()
+	_, receipt, err := c.server.Coordinator.Get(context.Background(), key, replication.LevelDefault)
+	if err != nil && !errors.Is(err, replication.ErrNotFound) {
+		return err
+	}
+	c.watched = &watched{key, err == nil, receipt.Version, since}
+	if c.unguarded == key {
+		c.unguarded = "" // the client has retried the WATCH that failed
+	}
+	return nil
+}
+
+// severalKeys is a value of transaction.unguarded that is not a valid key.
+const severalKeys = "/"
+
+// rejectWatch makes the next EXEC abort, because the client relies on a guard that it does not have.
+func (c *conn) rejectWatch(names [][]byte) {
+	key, err := c.spell(names[0])
+	if err != nil || len(names) > 1 || c.unguarded != "" && c.unguarded != key {
+		key = severalKeys
+	}
+	c.unguarded = key
+}
+
 func unwatch(c *conn, _ [][]byte) resp.Reply {
-	c.watched = nil
+	c.watched, c.unguarded = nil, ""
 	return resp.OK
 }
