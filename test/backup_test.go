@@ -1,13 +1,13 @@
+//go:build e2e
+
 package test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,35 +17,6 @@ import (
 
 	"github.com/protocol7/snakes/test/cluster"
 )
-
-// command runs a client command against a node, or without --server if n is nil. It returns the
-// standard output, standard error and exit code.
-func execSnakes(t *testing.T, n *cluster.Node, args ...string) (stdout, stderr string, code int) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	if n != nil {
-		args = append(args, "--server", "http://"+n.Addr())
-	}
-	cmd := exec.CommandContext(ctx, cluster.Binary(t), args...)
-	var out, words bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &words
-	err := cmd.Run()
-	if cmd.ProcessState == nil {
-		t.Fatalf("snakes %s: %v", strings.Join(args, " "), err)
-	}
-	return out.String(), words.String(), cmd.ProcessState.ExitCode()
-}
-
-// does runs a command that must succeed, and returns its standard output.
-func mustSnakes(t *testing.T, n *cluster.Node, args ...string) string {
-	t.Helper()
-	stdout, stderr, code := execSnakes(t, n, args...)
-	if code != 0 {
-		t.Fatalf("snakes %s: exit code %d: %s", strings.Join(args, " "), code, stderr)
-	}
-	return stdout
-}
 
 // saved is the output of verify for a backup.
 type saved struct {

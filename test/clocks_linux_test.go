@@ -1,3 +1,5 @@
+//go:build system
+
 package test
 
 import (
@@ -85,4 +87,20 @@ func (c *contest) checkHeld(token int64, keys []string) error {
 		}
 	}
 	return nil
+}
+
+func TestStatusLeadsOutOfAWrongClock(t *testing.T) {
+	var wrong *clock.Program // the clock of the last node
+	emergency{
+		start: func(t *testing.T, c *cluster.Cluster) {
+			wrong = clock.Build(t)
+			c.Node(2).Binary = wrong.Binary
+			c.Start()
+		},
+		happens: func(t *testing.T, _ *cluster.Cluster) { wrong.Move(t, 7*time.Minute) },
+		first:   `(?s)^DEGRADED  [^\n]*clock.*Reads and writes continue.* 7m0s .*\nDEGRADED  n2: [^\n]*\n  On its machine, correct the clock:`,
+		// Without systemd, the command is missing or finds no bus. It must not refuse its arguments.
+		offers: `^timedatectl status$`, leads: `System clock synchronized: |timedatectl: (command )?not found|Failed to (connect to|create) .*bus|Failed to query server`,
+		act: func(t *testing.T, _ *cluster.Cluster) { wrong.Move(t, 0) }, then: `^OK  All 3 members`,
+	}.simulate(t)
 }

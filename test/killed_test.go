@@ -1,9 +1,9 @@
+//go:build e2e
+
 package test
 
 import (
 	"flag"
-	"fmt"
-	"net/http"
 	"path/filepath"
 	"testing"
 	"time"
@@ -25,14 +25,6 @@ func putBurst(t *testing.T, keys uint64, n *cluster.Node) {
 	if put := l.Wait(); put.Failures() > 0 {
 		t.Fatalf("%d of %d keys could not be put", put.Failures(), keys)
 	}
-}
-
-// awaitReady waits until the node is ready, and returns how long that took.
-func awaitReady(t *testing.T, n *cluster.Node, d time.Duration) time.Duration {
-	t.Helper()
-	began := time.Now()
-	cluster.Await(t, d, fmt.Sprintf("%s is ready", n), func() error { return n.Do(http.MethodGet, "/-/ready", "").Expect(200) })
-	return time.Since(began)
 }
 
 // What a node was doing when it was killed or stopped must not show in its next start.

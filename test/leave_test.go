@@ -1,3 +1,5 @@
+//go:build e2e
+
 package test
 
 import (
@@ -48,7 +50,6 @@ func TestNodeThatLeavesTakesNothingAwayAndIsNotMissed(t *testing.T) {
 
 func TestAMemberThatFailedForLongIsForgottenByItself(t *testing.T) {
 	t.Parallel()
-	cluster.SkipSlow(t)
 	c := cluster.New(t, cluster.Options{Nodes: 4, Args: []string{"--forget-after", "1m"}})
 	c.Start()
 	n := c.Node(0)

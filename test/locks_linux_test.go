@@ -1,9 +1,9 @@
+//go:build e2e
+
 package test
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,7 +19,6 @@ import (
 // TestALockHasOneHolderWhileNodesFail, and each of twenty who want it gets it.
 func TestALockHasOneHolderWhileNodesFail(t *testing.T) {
 	t.Parallel()
-	cluster.SkipSlow(t)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces})
 	c.Start()
 	var mu sync.Mutex // guards holder and token
@@ -68,57 +67,6 @@ func isLost(l *client.Lock) bool {
 	default:
 		return false
 	}
-}
-
-// contest is a set of snakes processes that want the same lock.
-type contest struct {
-	*testing.T
-	c       *cluster.Cluster
-	servers string
-	log     string // of what runs under the lock
-}
-
-// start starts a process that runs line while it holds the lock. Without renewal the lock expires
-// after ttl.
-func (c *contest) start(ttl time.Duration, line ...string) *exec.Cmd {
-	c.Helper()
-	cmd := exec.Command(cluster.Binary(c), append([]string{"lock", "job", "--ttl", ttl.String(), "--server", c.servers}, line...)...)
-	var said strings.Builder
-	cmd.Stderr = &said
-	if err := cmd.Start(); err != nil {
-		c.Fatal(err)
-	}
-	c.Cleanup(func() {
-		if cmd.ProcessState == nil {
-			_ = cmd.Process.Kill() // the test has failed
-			_ = cmd.Wait()
-		}
-		if c.Failed() {
-			c.Logf("%v: %v %s", line, cmd.ProcessState, &said)
-		}
-	})
-	return cmd
-}
-
-// await waits until the lock has a holder with another token than before.
-func (c *contest) await(before int64) (token int64, pid int) {
-	c.Helper()
-	cluster.Await(c, time.Minute, "another holder", func() error {
-		var state struct {
-			Token  int64
-			Holder struct{ PID int }
-		}
-		for _, n := range c.c.Nodes() {
-			if a := n.Get("job"); a.Status == 200 && json.Unmarshal([]byte(a.Body), &state) == nil {
-				break
-			}
-		}
-		if token, pid = state.Token, state.Holder.PID; token <= before || pid == 0 {
-			return fmt.Errorf("process %d has token %d", pid, token)
-		}
-		return nil
-	})
-	return token, pid
 }
 
 // TestCommandsUnderALockRunOneByOne, while nodes die and one that holds it does, too.

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package test
 
 import (
@@ -9,10 +11,6 @@ import (
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/cluster"
 )
-
-func others(c *cluster.Cluster, victim *cluster.Node) []*cluster.Node {
-	return slices.DeleteFunc(c.Nodes(), func(n *cluster.Node) bool { return n == victim })
-}
 
 // A process that got no processor for a second, as in a virtual machine that is moved, finds the
 // answers of the others when it goes on. They were not silent.

@@ -1,11 +1,18 @@
 package test
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
+	"os/exec"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -20,6 +27,54 @@ func TestMain(m *testing.M) {
 }
 
 var must = cluster.Must
+
+// execSnakes runs a client command against a node, or without --server if n is nil. It returns the
+// standard output, standard error and exit code.
+func execSnakes(t *testing.T, n *cluster.Node, args ...string) (stdout, stderr string, code int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	if n != nil {
+		args = append(args, "--server", "http://"+n.Addr())
+	}
+	cmd := exec.CommandContext(ctx, cluster.Binary(t), args...)
+	var out, words bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &words
+	err := cmd.Run()
+	if cmd.ProcessState == nil {
+		t.Fatalf("snakes %s: %v", strings.Join(args, " "), err)
+	}
+	return out.String(), words.String(), cmd.ProcessState.ExitCode()
+}
+
+// mustSnakes runs a command that must succeed, and returns its standard output.
+func mustSnakes(t *testing.T, n *cluster.Node, args ...string) string {
+	t.Helper()
+	stdout, stderr, code := execSnakes(t, n, args...)
+	if code != 0 {
+		t.Fatalf("snakes %s: exit code %d: %s", strings.Join(args, " "), code, stderr)
+	}
+	return stdout
+}
+
+// awaitReady waits until the node is ready, and returns how long that took.
+func awaitReady(t *testing.T, n *cluster.Node, d time.Duration) time.Duration {
+	t.Helper()
+	began := time.Now()
+	cluster.Await(t, d, fmt.Sprintf("%s is ready", n), func() error { return n.Do(http.MethodGet, "/-/ready", "").Expect(200) })
+	return time.Since(began)
+}
+
+func others(c *cluster.Cluster, victim *cluster.Node) []*cluster.Node {
+	return slices.DeleteFunc(c.Nodes(), func(n *cluster.Node) bool { return n == victim })
+}
+
+func readFile(t testing.TB, file string) string {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	must(t, err)
+	return string(b)
+}
 
 // seesKnown returns an error unless each of the nodes sees exactly that many members.
 func seesKnown(want int, nodes ...*cluster.Node) error {

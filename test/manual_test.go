@@ -7,6 +7,17 @@ import (
 	"testing"
 )
 
+// userPages returns the paths of README.md and of all other pages for users.
+func userPages(t *testing.T) []string {
+	t.Helper()
+	found, err := filepath.Glob("../node/docs/*.md")
+	must(t, err)
+	if len(found) == 0 {
+		t.Fatal("there are no pages in node/docs")
+	}
+	return append([]string{"../README.md"}, found...)
+}
+
 // earlier matches texts about an earlier release, by its name or its commit.
 var earlier = regexp.MustCompile(`(?i)\bpreview \d|\bcommit [0-9a-f]{7}`)
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package test
 
 import (
@@ -24,13 +26,6 @@ const (
 	rulesFile     = "../deploy/prometheus/alerts.yml"
 	dashboardFile = "../deploy/prometheus/dashboard.json"
 )
-
-func readFile(t testing.TB, file string) string {
-	t.Helper()
-	b, err := os.ReadFile(file)
-	must(t, err)
-	return string(b)
-}
 
 // alertExpressions returns the expressions of all alerts, by name.
 func alertExpressions(t testing.TB) map[string]string {

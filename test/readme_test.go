@@ -1,3 +1,5 @@
+//go:build e2e
+
 package test
 
 import (
@@ -21,17 +23,6 @@ import (
 
 // readmePorts are those of the pages' commands: the default port and the next ones.
 var readmePorts = []int{9000, 9001, 9002, 9003}
-
-// userPages returns the paths of README.md and of all other pages for users.
-func userPages(t *testing.T) []string {
-	t.Helper()
-	found, err := filepath.Glob("../node/docs/*.md")
-	must(t, err)
-	if len(found) == 0 {
-		t.Fatal("there are no pages in node/docs")
-	}
-	return append([]string{"../README.md"}, found...)
-}
 
 // The console blocks of README.md and of each page do what they show, in their order; package
 // readme says how they are written. Each page has a directory and nodes of its own. A node counts

@@ -1,3 +1,5 @@
+//go:build system
+
 package test
 
 import (
@@ -135,7 +137,6 @@ func measureOrdinary(t testing.TB, n *cluster.Node, connections int, d time.Dura
 //
 //	go test ./test -run ThousandsOfSlow -v -siege 15s
 func TestThousandsOfSlowConnectionsLeaveOrdinaryClientsAlone(t *testing.T) {
-	cluster.SkipSlow(t)
 	const slow = 2000
 	c := cluster.Start(t, 1)
 	n := c.Node(0)
@@ -268,7 +269,6 @@ func TestABodyWithoutProgressIsCutOff(t *testing.T) {
 //
 //	go test ./test -run TwiceWhat -v -siege 15s
 func TestTwiceWhatANodeCarriesIsSurvived(t *testing.T) {
-	cluster.SkipSlow(t)
 	c := cluster.Start(t, 1)
 	n := c.Node(0)
 	calm := measureOrdinary(t, n, 8, *siegeTime)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package test
 
 import (
@@ -15,7 +17,7 @@ import (
 func TestOpenTofuLocksItsState(t *testing.T) {
 	tofu, err := exec.LookPath("tofu")
 	if err != nil {
-		t.Skip("this test needs OpenTofu: ", err)
+		cluster.SkipMissing(t, "this test needs OpenTofu: %v", err)
 	}
 	t.Parallel()
 	c := cluster.Start(t, 3)

@@ -1,3 +1,5 @@
+//go:build system
+
 package test
 
 import (
@@ -64,7 +66,6 @@ func (c *crowd) follow(conn net.Conn, last []byte) {
 //
 //	go test ./test -run ManyWatches -v -siege 15s
 func TestManyWatchesLeaveASmallNodeAlive(t *testing.T) {
-	cluster.SkipSlow(t)
 	const watches = 1500
 	memory, limit := int64(512<<20), 192 // MiB, what the watches may take
 	if cluster.RaceEnabled() {

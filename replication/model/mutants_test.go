@@ -7,9 +7,7 @@ import (
 	"iter"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -268,35 +266,23 @@ func (w *world) revive(m *machine, p *process, back func(id string) bool) {
 // most is how many programs a mutant may survive.
 const most = 2000
 
-// share: one mutant in so many is tried with each commit.
-const share = 6
+// sampleEvery selects the mutants of the default tier. The system tier tries the others.
+const sampleEvery = 6
 
-// mutantsToTry returns the names of the mutants whose turn it is. .ci/run derives the turn from the
-// commit. Without one all of them are tried with CI=true, and else always the same few.
-func mutantsToTry(t *testing.T) []string {
-	t.Helper()
-	names := slices.Sorted(maps.Keys(mutants))
-	text := os.Getenv("TEST_SHARE")
-	if *programs > 0 || text == "" && os.Getenv("CI") == "true" {
-		return names
-	}
-	turn, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 64)
-	if err != nil {
-		t.Fatalf("TEST_SHARE: %v", err)
-	}
-	var chosen []string
-	for i := turn % share; i < uint64(len(names)); i += share {
-		chosen = append(chosen, names[i])
-	}
-	return chosen
+// Each mutant fails after some programs, most of them after a few. With -programs, all are tried.
+func TestShortcutsAreNoticed(t *testing.T) {
+	tryMutants(t, func(i int) bool { return *programs > 0 || i%sampleEvery == 0 })
 }
 
-// Each mutant falls after some programs, most of them after a few.
-func TestShortcutsAreNoticed(t *testing.T) {
+// tryMutants checks that the model detects each mutant whose index, in name order, is selected.
+func tryMutants(t *testing.T, selected func(i int) bool) {
 	if !runMutants {
 		t.Skip("without the race detector")
 	}
-	for _, name := range mutantsToTry(t) {
+	for i, name := range slices.Sorted(maps.Keys(mutants)) {
+		if !selected(i) {
+			continue
+		}
 		m := mutants[name]
 		t.Run(name, func(t *testing.T) {
 			inBubble := bubble(t, func(p program) outcome { return run(p, m) })

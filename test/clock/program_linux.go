@@ -55,11 +55,10 @@ func init() {
 `
 )
 
-// Build builds the program with a changed time.Now. Because that takes a minute, the test only runs
-// for one in four commits, see cluster.SkipUnlessTurn.
+// Build builds the program with a changed time.Now. The first build recompiles the standard
+// library, so only tests of the system tier call it.
 func Build(t testing.TB) *Program {
 	t.Helper()
-	cluster.SkipUnlessTurn(t, 0, 4)
 	dir := t.TempDir()
 	p := &Program{filepath.Join(dir, "snakes")}
 	p.Move(t, 0)

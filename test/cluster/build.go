@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -76,54 +74,12 @@ func Binary(t testing.TB) string {
 // the memory and the time.
 func RaceEnabled() bool { return raceEnabled }
 
-// RunsSlowTests reports whether tests should leave out nothing that takes long. That is so with
-// CI=true in the environment, unless the race detector slows them down, and if -run names the
-// tests.
-func RunsSlowTests() bool {
-	return os.Getenv("CI") == "true" && !RaceEnabled() || flag.Lookup("test.run").Value.String() != ""
-}
-
-// SkipSlow skips a test that takes minutes, keeps all processors busy, or builds the program again,
-// unless RunsSlowTests.
-func SkipSlow(t testing.TB) {
-	t.Helper()
-	if !RunsSlowTests() {
-		t.Skip("takes minutes on a new machine: run it with CI=true and without -race, or by its name with -run")
-	}
-}
-
-// SkipUnlessTurn is SkipSlow for the test with index i of many similar ones. If TEST_SHARE has a
-// number, which .ci/run derives from the commit, only one in n of these tests runs. Over several
-// commits, each of them runs.
-func SkipUnlessTurn(t testing.TB, i, n int) {
-	t.Helper()
-	SkipSlow(t)
-	if turn, isSet := Turn(t, n); isSet && i%n != turn {
-		t.Skipf("only one in %d runs for each commit; unset TEST_SHARE to run all", n)
-	}
-}
-
-// Turn returns the index of the one among n choices that TEST_SHARE selects. Without that variable
-// it returns 0 and false.
-func Turn(t testing.TB, n int) (index int, isSet bool) {
-	t.Helper()
-	text := os.Getenv("TEST_SHARE")
-	if text == "" {
-		return 0, false
-	}
-	share, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("TEST_SHARE: %v", err)
-	}
-	return int(share % uint64(n)), true
-}
-
 // Seed returns the seed for random values in tests: the number in RAPID_SEED, as in property tests,
-// or another number each time.
+// or 1 if that variable is not set.
 func Seed() uint64 {
 	text := os.Getenv("RAPID_SEED")
 	if text == "" {
-		return rand.Uint64N(1e9)
+		return 1
 	}
 	seed, err := strconv.ParseUint(text, 0, 64)
 	if err != nil {

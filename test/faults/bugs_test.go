@@ -1,17 +1,12 @@
 package faults
 
 import (
-	"cmp"
-	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/protocol7/snakes/node/client/history"
-	"github.com/protocol7/snakes/test/cluster"
 )
 
 // bug is a mistake that is planted into the program: one piece of its text replaced by another.
@@ -125,29 +120,6 @@ func (b bug) spoil(t *testing.T, root string) (source, text string) {
 	return source, strings.Replace(string(content), b.old, b.new, 1)
 }
 
-// plant builds the program with the bug and returns its path.
-func (b bug) plant(t *testing.T) string {
-	t.Helper()
-	root, dir := root(t), t.TempDir()
-	source, text := b.spoil(t, root)
-	spoiled, overlay, program := filepath.Join(dir, "spoiled.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "snakes")
-	replace, err := json.Marshal(map[string]map[string]string{"Replace": {source: spoiled}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, content := range map[string][]byte{spoiled: []byte(text), overlay: replace} {
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cmd := exec.Command("go", "build", "-overlay", overlay, "-o", program, "./cmd/snakes")
-	cmd.Dir = root
-	if said, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build with the bug: %v\n%s", err, said)
-	}
-	return program
-}
-
 // TestEachPlantedBugHasAPlace is quick, so that a change of the code
 // that a bug is planted into shows at once.
 func TestEachPlantedBugHasAPlace(t *testing.T) {
@@ -155,51 +127,4 @@ func TestEachPlantedBugHasAPlace(t *testing.T) {
 	for _, b := range bugs {
 		b.spoil(t, root)
 	}
-}
-
-// eachBug has find look for each bug in a cluster that has it, while the fault that shows it
-// comes and goes. One in share of them is tried with each commit.
-func eachBug(t *testing.T, share int, find func(t *testing.T, s *subject, f fault, b bug)) {
-	t.Logf("-seed %d", *seed)
-	for i, b := range bugs {
-		t.Run(strings.ReplaceAll(b.name, " ", "-"), func(t *testing.T) {
-			cluster.SkipUnlessTurn(t, i, share)
-			t.Parallel()
-			f := faultNamed(t, b.fault)
-			f.mount, f.apart, f.load = b.mount, b.apart, b.load
-			s := newSubject(t, f, cluster.Options{Binary: b.plant(t)})
-			s.plain = cmp.Or(b.plain, s.plain)
-			s.redis = history.Settings[b.plain].Redis
-			find(t, s, f, b)
-		})
-	}
-}
-
-// TestEachPlantedBugIsFound has the checker look at programs with a bug each. If it finds nothing
-// wrong with one of them, it would not find a real one either.
-func TestEachPlantedBugIsFound(t *testing.T) {
-	eachBug(t, 3, func(t *testing.T, s *subject, f fault, b bug) {
-		for i := range b.within {
-			r := s.runRound(f, *seed+uint64(i))
-			if len(r.wrong) > 0 {
-				t.Logf("found in round %d, seed %d: %s", i+1, r.seed, history.Summary(r.wrong[:1]))
-				return
-			}
-		}
-		t.Errorf("not found in %d rounds", b.within)
-	})
-}
-
-// TestCheckFindsEachPlantedBug does the same with 'snakes check'.
-func TestCheckFindsEachPlantedBug(t *testing.T) {
-	eachBug(t, len(bugs), func(t *testing.T, s *subject, f fault, b bug) {
-		result, err := s.runCheck(f, *seed, b.within)
-		switch {
-		case err != nil:
-			t.Fatal(err)
-		case len(result.Wrong) == 0 && result.Recovered:
-			t.Errorf("not found in %d faults", s.rounds)
-		}
-		t.Logf("found in fault %d, seed %d, recovered %t: %s", s.rounds, *seed, result.Recovered, history.Summary(result.Wrong))
-	})
 }

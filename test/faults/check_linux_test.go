@@ -1,3 +1,5 @@
+//go:build system
+
 package faults
 
 import (
@@ -11,7 +13,6 @@ import (
 // TestCheckFindsDisksThatDropSyncs under two of three nodes that all lose their power, and tells
 // which keys are lost.
 func TestCheckFindsDisksThatDropSyncs(t *testing.T) {
-	cluster.SkipSlow(t)
 	t.Parallel()
 	result, err := newSubject(t, twoDropSyncs, cluster.Options{}).runCheck(twoDropSyncs, *seed, 1)
 	if err != nil || !strings.Contains(strings.Join(result.Wrong, "\n"), result.Prefix+"any") {

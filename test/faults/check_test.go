@@ -1,3 +1,5 @@
+//go:build system
+
 package faults
 
 import (
@@ -78,7 +80,6 @@ func (s *subject) injectFaults(faults []fault, seed uint64, times int, pause tim
 // TestTheCommandFindsNothingWrong runs 'snakes check' on a machine of its own for as long as
 // -duration says, while one node after the other fails, each 30 s after the one before.
 func TestTheCommandFindsNothingWrong(t *testing.T) {
-	cluster.SkipSlow(t)
 	t.Parallel()
 	names := []string{"kill -9 of one", "frozen node", "one cut off", "slow sync", "power cut of one"}
 	lasts := cmp.Or(*duration, time.Minute)
@@ -115,10 +116,9 @@ func TestTheCommandFindsNothingWrong(t *testing.T) {
 
 // TestCheckFindsNothingWrong with nodes that are in order, whatever fails.
 func TestCheckFindsNothingWrong(t *testing.T) {
-	for i, f := range allFaults() {
+	for _, f := range allFaults() {
 		t.Run(strings.ReplaceAll(f.name, " ", "-"), func(t *testing.T) {
-			cluster.SkipUnlessTurn(t, i, len(allFaults())/2)
-			sample(t, i, 12)
+			t.Parallel()
 			needs(t, f)
 			result, err := newSubject(t, f, cluster.Options{}).runCheck(f, *seed, max(3, *rounds))
 			if err != nil || len(result.Wrong) > 0 || !result.Recovered || result.Operations == 0 {

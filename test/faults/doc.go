@@ -7,10 +7,11 @@
 // the end. Rounds of one fault follow each other on one cluster. Its nodes forget tombstones
 // after 20 s, or after one where no write can be on its way for longer.
 //
-//	go test ./test/faults                                          a few faults; with CI=true one round of each
-//	go test ./test/faults -run TestFaults/kill -rounds 200 -seed 7 -v
-//	go test ./test/faults -duration 10m -timeout 10h -v | grep -o '| .* |'        rows for RESULTS.md
-//	go test ./test/faults -run TestTheCommandFindsNothingWrong -duration 1h -timeout 2h -v
+//	go test -tags e2e ./test/faults                    one round of every sixth fault
+//	go test -tags system -timeout 1h ./test/faults     one round of each fault, and the planted bugs
+//	go test -tags system ./test/faults -run TestFaults/kill -rounds 200 -seed 7 -v
+//	go test -tags system ./test/faults -run TestFaults -duration 10m -timeout 10h -v | grep -o '| .* |'        rows for RESULTS.md
+//	go test -tags system ./test/faults -run TestTheCommandFindsNothingWrong -duration 1h -timeout 2h -v
 //
 // The last one has 'snakes check' look for an hour at a cluster in which a node fails every 30 s.
 //

@@ -1,3 +1,5 @@
+//go:build e2e || system
+
 package faults
 
 import (
@@ -17,8 +19,8 @@ import (
 )
 
 var (
-	rounds    = flag.Int("rounds", 0, "how many rounds of each fault; 0: one of each with CI=true and without the race detector, else one of a few")
-	seed      = flag.Uint64("seed", cluster.Seed(), "what the rounds are drawn from: round i from the seed and i; by default RAPID_SEED, or another one each time")
+	rounds    = flag.Int("rounds", 0, "number of rounds of each fault; 0 means one")
+	seed      = flag.Uint64("seed", cluster.Seed(), "what the rounds are drawn from: round i from the seed and i; by default RAPID_SEED, or a fixed seed")
 	duration  = flag.Duration("duration", 0, "how long each fault goes on with more rounds, whatever -rounds says")
 	histories = flag.String("histories", filepath.Join(os.TempDir(), "snakes-histories"), "directory for the histories of rounds that went wrong")
 )
@@ -43,14 +45,13 @@ func allFaults() []fault {
 	return slices.Concat(processFaults, phaseFaults, networkFaults, diskFaults, clockFaults)
 }
 
-// TestFaults hurts a cluster under load, again and again, with each fault. Nothing that a client
-// can see may be wrong.
-func TestFaults(t *testing.T) {
+// runFaults injects each fault into a cluster under load and checks everything that the clients saw.
+func runFaults(t *testing.T, faults []fault) {
 	commit := commitOf()
 	t.Logf("-seed %d, commit %s", *seed, commit)
-	for i, f := range allFaults() {
+	for _, f := range faults {
 		t.Run(strings.ReplaceAll(f.name, " ", "-"), func(t *testing.T) {
-			sample(t, i, 6)
+			t.Parallel()
 			needs(t, f)
 			sum := result{commit: commit, fault: f.name, seed: *seed}
 			began := time.Now()
@@ -73,17 +74,6 @@ func TestFaults(t *testing.T) {
 			}
 		})
 	}
-}
-
-// sample skips all but every nth test, which the seed says, unless everything is wanted: in CI,
-// or by the flags.
-func sample(t *testing.T, i, n int) {
-	t.Helper()
-	all := *rounds > 0 || *duration > 0 || cluster.RunsSlowTests()
-	if !all && uint64(i)%uint64(n) != *seed%uint64(n) {
-		t.Skip("not in this sample, see -rounds")
-	}
-	t.Parallel()
 }
 
 // faultNamed returns one of the faults, and skips a test on a machine that lacks what it needs.

@@ -1,7 +1,8 @@
+//go:build system
+
 package faults
 
 import (
-	"flag"
 	"testing"
 
 	"github.com/protocol7/snakes/node/client/history"
@@ -11,9 +12,6 @@ import (
 // TestWhichSettingsAreLinearizable over a network in which packets take their time: those that
 // node/docs/guarantees.md says, and no others. Of the others it prints an example.
 func TestWhichSettingsAreLinearizable(t *testing.T) {
-	if cluster.RaceEnabled() && flag.Lookup("test.run").Value.String() == "" {
-		t.Skip("the plain run of the tests does this; with the race detector its times would be others")
-	}
 	const least, most = 3, 40 // rounds
 	f := faultNamed(t, "delay and jitter")
 	t.Logf("-seed %d", *seed)

@@ -1,3 +1,5 @@
+//go:build system
+
 package overload
 
 import (
@@ -52,7 +54,6 @@ type result struct {
 // TestCrowdsAreServedAndRefusedButKillNobody also prints what they got. That a node is killed fails
 // the test by itself, see cluster.Options.Memory.
 func TestCrowdsAreServedAndRefusedButKillNobody(t *testing.T) {
-	cluster.SkipSlow(t)
 	if cluster.RaceEnabled() {
 		t.Skip("the race detector takes ten times the memory")
 	}

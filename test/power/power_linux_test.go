@@ -1,3 +1,5 @@
+//go:build system
+
 package power
 
 import (
@@ -14,8 +16,8 @@ import (
 )
 
 var (
-	rounds = flag.Int("rounds", 0, "how many rounds, half of them with each kind of mount, and a twentieth more behind a FUSE server; 0: 100 with CI=true, else 20")
-	seed   = flag.Uint64("seed", cluster.Seed(), "what the rounds are drawn from; by default RAPID_SEED, or another one each time")
+	rounds = flag.Int("rounds", 100, "how many rounds, half of them with each kind of mount, and a twentieth more behind a FUSE server")
+	seed   = flag.Uint64("seed", cluster.Seed(), "what the rounds are drawn from; by default RAPID_SEED, or a fixed seed")
 )
 
 func TestMain(m *testing.M) {
@@ -26,12 +28,6 @@ func TestMain(m *testing.M) {
 	}
 	volume.PrivateMounts()
 	flag.Parse()
-	if *rounds == 0 {
-		*rounds = 20
-		if os.Getenv("CI") == "true" {
-			*rounds = 100
-		}
-	}
 	os.Exit(cluster.Main(m))
 }
 
@@ -86,9 +82,8 @@ var mutants = []struct {
 // TestEachMissingSyncIsNoticed has nodes believe in syncs that are not done. If nothing is wrong
 // after that, the rig would not find a loss either.
 func TestEachMissingSyncIsNoticed(t *testing.T) {
-	for i, m := range mutants {
+	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
-			cluster.SkipUnlessTurn(t, i, 3)
 			r := newRig(t, late, "data")
 			r.lies = func(s step) bool {
 				return slices.ContainsFunc(m.kinds, func(kind string) bool { return moment{kind: kind}.matches(s) })

@@ -1,3 +1,5 @@
+//go:build system
+
 package redis
 
 import (
@@ -15,8 +17,6 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
-
 // units are those of Valkey's test files that concern strings, keys, transactions, scripts and the
 // protocol, with how many tests of each have to pass at least.
 var units = map[string]int{
@@ -31,7 +31,7 @@ var failure = regexp.MustCompile(`(?m)^\[(err\]: .* in tests/unit|exception|TIME
 func TestValkeysOwnTests(t *testing.T) {
 	source := os.Getenv("VALKEY_SOURCE")
 	if source == "" {
-		t.Skip("VALKEY_SOURCE does not name the source of Valkey, which has the tests")
+		cluster.SkipMissing(t, "VALKEY_SOURCE does not name the source of Valkey, which has the tests")
 	}
 	cluster.NeedPrograms(t, "tclsh")
 	dir := t.TempDir() // the tests write into their directory

@@ -1,3 +1,5 @@
+//go:build system
+
 package scale
 
 import (
@@ -37,7 +39,6 @@ func TestMain(m *testing.M) {
 // TestFifteenProcessesSeeEachOtherAndADeath shows with real processes, too, that what their logs
 // say, by which all else here is measured, is what they answer.
 func TestFifteenProcessesSeeEachOtherAndADeath(t *testing.T) {
-	cluster.SkipSlow(t)
 	const n = 15
 	r, w := runPlan(t, "", plan{Nodes: n, Together: true, Deaths: 1})
 	t.Logf("%+v", r)

@@ -1,3 +1,5 @@
+//go:build system
+
 package debian
 
 import (
@@ -64,7 +66,7 @@ func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 	t.Parallel()
 	needPackage(t)
 	if err := buildReleased(); errors.Is(err, release.ErrNoHistory) {
-		t.Skipf("the upgrade is NOT tested: %v; git fetch --unshallow --tags", err)
+		cluster.SkipMissing(t, "this test builds the previous release: %v; git fetch --unshallow --tags", err)
 	} else {
 		cluster.Must(t, err)
 	}

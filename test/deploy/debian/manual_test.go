@@ -1,3 +1,5 @@
+//go:build system
+
 package debian
 
 import (
@@ -169,7 +171,6 @@ func (f *fleet) processes() (ids []string) {
 // The way with the unit alone, without the package.
 func TestDeploymentWithTheUnitAlone(t *testing.T) {
 	t.Parallel()
-	cluster.SkipSlow(t)
 	source, err := filepath.Abs(root)
 	cluster.Must(t, err)
 	work := t.TempDir()

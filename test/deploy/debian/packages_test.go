@@ -1,3 +1,5 @@
+//go:build system
+
 package debian
 
 import (
@@ -80,7 +82,6 @@ func buildPackage(source, version string, environment ...string) error {
 // needPackage builds the package of this release, or skips the test.
 func needPackage(t *testing.T) {
 	t.Helper()
-	cluster.SkipSlow(t)
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		cluster.SkipMissing(t, "the package is tried on Linux, on amd64")
 	}

@@ -1,3 +1,5 @@
+//go:build system
+
 // Package join has the test of joining by a DNS name that stands for more and more addresses, as a
 // headless service of Kubernetes does while its pods start, and by one whose server comes up last.
 // It runs on a copy of this machine, whose resolver asks the test.

@@ -1,3 +1,5 @@
+//go:build system
+
 // Package manifests has the tests of deploy/kubernetes and deploy/container/compose.yaml: each is
 // decoded strictly, as the API server and docker compose do, and its parts fit each other. It is a
 // module of its own: what it needs is no part of snakes.

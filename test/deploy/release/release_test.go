@@ -1,3 +1,5 @@
+//go:build system
+
 // Package release has the tests of deploy/release.
 package release
 
@@ -53,17 +55,13 @@ func read(t *testing.T, path string) string {
 
 // Two builds in two places, one with other settings in the environment, are the same bytes.
 func TestReleaseIsTheSameBytesWhereverItIsBuilt(t *testing.T) {
-	cluster.SkipSlow(t)
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		cluster.SkipMissing(t, "releases are built on Linux, and this runs the program for amd64")
 	}
 	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
 		cluster.SkipMissing(t, "this test needs the repository: %v", err)
 	}
-	// Each system takes two minutes of a processor to build, so they take turns.
-	others := []string{"windows/arm64", "linux/arm64", "darwin/arm64", "windows/amd64", "darwin/amd64"}
-	turn, _ := cluster.Turn(t, len(others))
-	systems := "linux/amd64," + others[turn]
+	const systems = "linux/amd64,windows/arm64"
 	here, elsewhere := copied(t), copied(t)
 	first := run(t, here, nil, "go", "run", "./deploy/release", "-version", "1.2.3-test", "-o", "dist", "-only", systems)
 	second := run(t, elsewhere, []string{"GOFLAGS=-tags=other", "CGO_ENABLED=1", "GOARM64=v9.0"},

@@ -1,3 +1,5 @@
+//go:build system
+
 // Package upgrade runs clusters of two releases: this one and the one before it, on the wire and on
 // disk, forward and back. Data and backups of the first release are read by this one, too.
 package upgrade
@@ -44,10 +46,9 @@ var (
 	first  = &program{commit: func(context.Context) (string, error) { return release.First, nil }}
 )
 
-// build returns the path of the program. It skips the test if the clone has no history, also in CI.
+// build returns the path of the program. It needs the history of the repository.
 func (p *program) build(t *testing.T) string {
 	t.Helper()
-	cluster.SkipSlow(t)
 	p.once.Do(func() {
 		var commit string
 		if commit, p.err = p.commit(context.Background()); p.err != nil {
@@ -58,7 +59,7 @@ func (p *program) build(t *testing.T) string {
 		}
 	})
 	if errors.Is(p.err, release.ErrNoHistory) {
-		t.Skipf("clusters of two releases are NOT tested: %v; git fetch --unshallow --tags", p.err)
+		cluster.SkipMissing(t, "this test builds an earlier release: %v; git fetch --unshallow --tags", p.err)
 	}
 	if p.err != nil {
 		t.Fatal(p.err)

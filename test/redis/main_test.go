@@ -1,0 +1,12 @@
+//go:build e2e || system
+
+package redis
+
+import (
+	"os"
+	"testing"
+
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
