@@ -15,6 +15,9 @@ type info struct {
 	Name    string `json:"n"`
 	Address string `json:"a"`
 	Version string `json:"v,omitempty"`
+	// Protocol is Member.Protocol. Nodes of earlier releases omit it, also when they relay the info of
+	// another node.
+	Protocol uint8 `json:"p,omitempty"`
 	// Cluster is the id of the cluster of the node's roster, or "" while joining.
 	Cluster string `json:"c,omitempty"`
 	// Counted reports whether the node is a member of that cluster, not a learner.
@@ -32,6 +35,12 @@ type info struct {
 	// At is when the node created this info, in nanoseconds of its own wall clock. Of two infos of
 	// one node, the later one counts.
 	At int64 `json:"t"`
+}
+
+// supersedes reports whether i replaces old, an info of the same node. If their times are equal, old
+// may be a copy of i that lost its Protocol when a node of an earlier release relayed it.
+func (i info) supersedes(old info) bool {
+	return i.At > old.At || i.At == old.At && i.Protocol > old.Protocol
 }
 
 // equalIgnoringTime reports whether a and b are equal except for At.
@@ -74,6 +83,9 @@ func decodeInfo(b []byte, now time.Time) (info, error) {
 // one.
 const maxAhead = 100 * 365 * 24 * time.Hour
 
+// maxProtocol is the highest protocol revision with which every info fits into a gossip message.
+const maxProtocol = 99
+
 // diskPattern also matches words that later releases may use.
 var diskPattern = regexp.MustCompile(`^[a-z]{0,8}$`)
 
@@ -83,7 +95,7 @@ func (i info) validate(now time.Time) error {
 		return fmt.Errorf("info of a member is from the far future: %d", i.At)
 	}
 	if validAddress(i.Address) != nil || !namePattern.MatchString(i.Name) || !versionPattern.MatchString(i.Version) || i.Cluster != "" && !idPattern.MatchString(i.Cluster) ||
-		!diskPattern.MatchString(i.Disk) {
+		!diskPattern.MatchString(i.Disk) || i.Protocol > maxProtocol {
 		return fmt.Errorf("invalid info of a member: %.200q", fmt.Sprint(i))
 	}
 	return nil

@@ -27,6 +27,10 @@ const (
 	Draining State = "draining"
 )
 
+// Protocol is the revision of the protocol between nodes that this release implements. A node uses
+// the features of a revision only while all members report that revision or a later one.
+const Protocol = 1
+
 // Member is what this node knows about one node.
 type Member struct {
 	// ID is the node id, 32 lower-case hexadecimal digits. Name is for people and need not be
@@ -36,7 +40,10 @@ type Member struct {
 	Address string
 	// Version is the release it runs.
 	Version string
-	State   State
+	// Protocol is the revision of the protocol between nodes that the node implements, see [Protocol].
+	// It is 0 for releases before 1.2.0, and while it is unknown.
+	Protocol uint8
+	State    State
 	// Since is when the member entered State, as this node sees it.
 	Since time.Time
 	// Enrolled reports whether the node is known durably, as a member or learner. Other nodes must

@@ -178,7 +178,7 @@ func New(cfg Config) (*Membership, error) {
 	cfg = cfg.withDefaults()
 	m := &Membership{
 		cfg: cfg, logger: cfg.Logger.Named("membership"),
-		self:  info{Name: cfg.Name, Version: cfg.Version},
+		self:  info{Name: cfg.Name, Version: cfg.Version, Protocol: Protocol},
 		peers: make(map[string]*peer), states: make(map[string]stateEntry),
 		maintainSignal: make(chan struct{}, 1), publishSignal: make(chan struct{}, 1), discoverSignal: make(chan struct{}, 1), fatal: make(chan error, 1),
 		enrollSignal: make(chan struct{}, 1),

@@ -189,18 +189,18 @@ func (m *Membership) newerInfos(infos map[string]json.RawMessage) map[string]inf
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, raw := range infos {
-		at := m.lastInfoAt
+		old := info{At: m.lastInfoAt, Protocol: Protocol}
 		if id != m.cfg.ID {
 			p, found := m.peers[id]
 			if found && p.raw == string(raw) || !known.HasEnrolled(id) {
 				continue
 			}
-			at = 0
+			old = info{}
 			if found {
-				at = p.info.At
+				old = p.info
 			}
 		}
-		if i, err := decodeInfo(raw, m.cfg.Now()); err == nil && (i.At > at || at == 0) {
+		if i, err := decodeInfo(raw, m.cfg.Now()); err == nil && (i.supersedes(old) || old.At == 0) {
 			latest[id] = i
 		}
 	}
@@ -215,7 +215,7 @@ func (m *Membership) mergeInfo(id string, i info, raw string) *peer {
 		p = &peer{}
 		m.peers[id] = p
 	}
-	if !known || i.At > p.info.At {
+	if !known || i.supersedes(p.info) {
 		p.info, p.raw = i, raw
 		m.infoChanges++
 	}

@@ -276,6 +276,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 		m.states[id] = stateEntry{member.State, now}
 	}
 	member.Name, member.Address, member.Version, member.Disk = i.Name, i.Address, i.Version, i.Disk
+	member.Protocol = i.Protocol
 	// A statement made as a learner does not hold for a member.
 	member.Synced = i.Synced && (i.Counted || !member.Counted)
 	member.Since = m.states[id].since

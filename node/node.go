@@ -391,7 +391,7 @@ func newView(s *membership.Snapshot, before any) any {
 		}
 		view.Members = append(view.Members, replication.Member{
 			ID: member.ID, Name: member.Name, Live: member.Live, Synced: member.Synced,
-			Draining: member.State == membership.Draining, Disk: replication.Disk(member.Disk),
+			Draining: member.State == membership.Draining, Disk: replication.Disk(member.Disk), Legacy: member.Protocol == 0,
 		})
 	}
 	last, _ := before.(*replication.View)

@@ -73,6 +73,8 @@ type View struct {
 	Synced bool
 	// ServesOne: a read at LevelOne needs no other node than this one.
 	ServesOne bool
+	// Upgraded: none of the Members is Legacy.
+	Upgraded bool
 	// Since is when these rosters replaced others; zero if there were none before.
 	Since time.Time
 }
@@ -102,6 +104,7 @@ func NewView(v View, before *View) *View {
 	}
 	v.Synced = v.SelfIndex != NotFound && v.Members[v.SelfIndex].Synced
 	v.Alone = v.SelfIndex != NotFound && v.counts[v.SelfIndex] && !slices.ContainsFunc(v.Others, func(m Member) bool { return m.Live })
+	v.Upgraded = !slices.ContainsFunc(v.Members, func(m Member) bool { return m.Legacy })
 	read := Rule{View: &v, Level: LevelOne, Read: true}
 	v.ServesOne = read.CanAsk(v.SelfIndex) && read.Evaluate(func(i int) VoteState {
 		if i == v.SelfIndex {
@@ -193,6 +196,8 @@ type Member struct {
 	Draining bool
 	// Disk is what the node reports of its disk. Nodes of the first release report nothing.
 	Disk Disk
+	// Legacy: the node runs a release before 1.2.0, or its release is not known yet.
+	Legacy bool
 }
 
 // Disk is the state of a node's disk that keeps it from taking writes; empty if there is none. A
