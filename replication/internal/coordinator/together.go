@@ -24,6 +24,16 @@ type Result struct {
 // The records have a Key, and may have a Value, a ContentType and Ends. Their keys must differ:
 // which of two writes that begin together is the later one, is left open.
 func (c *Coordinator) WriteAll(ctx context.Context, records []kv.Record, level quorum.Level) []Result {
+	results := c.writeTogether(ctx, records, level)
+	for i := range results {
+		_, counter := c.writeKind(records[i])
+		counter.count(results[i].Err)
+	}
+	return results
+}
+
+// writeTogether is WriteAll without counting the writes as client requests.
+func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, level quorum.Level) []Result {
 	results, writes := make([]Result, len(records)), make([]write, len(records))
 	for i, record := range records {
 		op, _ := c.writeKind(record)
@@ -46,8 +56,6 @@ func (c *Coordinator) WriteAll(ctx context.Context, records []kv.Record, level q
 		if results[i].Err == nil {
 			results[i].Receipt, results[i].Err = writes[i].finish(ctx)
 			results[i].Receipt.Ends = records[i].Ends
-			_, ended := c.writeKind(records[i])
-			ended.count(results[i].Err)
 		}
 	})
 	return results

@@ -1,0 +1,92 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/request"
+	"github.com/protocol7/snakes/replication/internal/wait"
+)
+
+// Flush deletes every key that starts with prefix, except those for which skip returns true. skip
+// may be nil. It returns the number of deleted keys, even with an error.
+//
+// When Flush returns nil, every key is in the state that it would have if it had been deleted at
+// some point during the call. Each delete is an ordinary Delete at the given level, so unlike
+// DeletePrefix, Flush also removes a value that a client renews or increments in the meantime.
+//
+// The errors are those of List and Delete, or that of ctx. Flush is safe for concurrent use.
+func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key string) bool, level quorum.Level) (deleted int, err error) {
+	span := kv.Span{Prefix: prefix, Limit: kv.MaxSpan}
+	if err := c.enterFor(request.OpDelete, span.Valid()); err != nil {
+		return 0, err
+	}
+	defer c.leave()
+	defer func() { c.stats.deletes.count(err) }()
+	clients := c.newClientMeter()
+	for {
+		keys, next, err := c.keysWithValues(ctx, span)
+		if err != nil {
+			return deleted, fmt.Errorf("flush: %w", err)
+		}
+		if skip != nil {
+			keys = slices.DeleteFunc(keys, skip)
+		}
+		for batch := range slices.Chunk(keys, deleteBatch) {
+			n, err := c.deleteAll(ctx, batch, level)
+			if deleted += n; err == nil && clients.busy() {
+				err = wait.Sleep(ctx, deletePause)
+			}
+			if err != nil {
+				return deleted, fmt.Errorf("flush: %w", err)
+			}
+		}
+		if span.After = next; next == "" {
+			return deleted, nil
+		}
+	}
+}
+
+// keysWithValues returns the keys of span for which any replica in a majority has a value, and the
+// key to continue after, which is empty after the last page.
+//
+// A list would omit a key if one replica has a newer tombstone. That tombstone may come from a
+// delete that failed, in which case a later read can still return the value.
+func (c *Coordinator) keysWithValues(ctx context.Context, span kv.Span) (keys []string, next string, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // cancels the calls to replicas that were not needed
+	q, err := c.queryRange(ctx, span, quorum.LevelQuorum, false)
+	if err != nil {
+		return nil, "", err
+	}
+	bound, more := q.completeUpTo()
+	for _, stretch := range q.stretches {
+		for _, e := range stretch.Entries {
+			if !e.Deleted && (!more || e.Key <= bound) {
+				keys = append(keys, e.Key)
+			}
+		}
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys), bound, nil
+}
+
+// deleteAll deletes distinct keys in one batch. It returns how many deletes succeeded, and the
+// first error.
+func (c *Coordinator) deleteAll(ctx context.Context, keys []string, level quorum.Level) (deleted int, err error) {
+	tombstones := make([]kv.Record, len(keys))
+	for i, key := range keys {
+		tombstones[i] = kv.Record{Key: key, Deleted: true}
+	}
+	for _, result := range c.writeTogether(ctx, tombstones, level) {
+		if result.Err == nil {
+			deleted++
+		} else if err == nil {
+			err = result.Err
+		}
+	}
+	return deleted, err
+}
