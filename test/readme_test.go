@@ -24,19 +24,29 @@ import (
 // readmePorts are those of the pages' commands: the default port and the next ones.
 var readmePorts = []int{9000, 9001, 9002, 9003}
 
-// The console blocks of README.md and of each page do what they show, in their order; package
-// readme says how they are written. Each page has a directory and nodes of its own. A node counts
-// as started when it is ready. The program is in PATH from the start, built of the package that
-// README installs.
+// The console blocks of README.md and of each page print what they show; package readme describes
+// their format. Each page has its own directory and nodes, and the binary is already in PATH.
+//
+// All pages use port 9000, so each runs in its own network namespace. Where that is not possible,
+// they run one at a time on the ports of the machine.
 func TestReadmeCommandsDoWhatItSays(t *testing.T) {
+	t.Parallel()
 	cluster.NeedPrograms(t, "curl")
-	awaitReadmePorts(t) // here, too: else each page would wait for ports that stay taken
 	for _, page := range userPages(t) {
-		t.Run(filepath.Base(page), func(t *testing.T) { runPage(t, page) })
+		t.Run(filepath.Base(page), func(t *testing.T) {
+			network, err := cluster.NewPrivateNetwork(t)
+			if err == nil {
+				t.Parallel()
+			} else {
+				t.Logf("using the ports of this machine: %v", err)
+				awaitReadmePorts(t)
+			}
+			runPage(t, page, network)
+		})
 	}
 }
 
-func runPage(t *testing.T, page string) {
+func runPage(t *testing.T, page string, network cluster.PrivateNetwork) {
 	text, err := os.ReadFile(page)
 	must(t, err)
 	blocks, err := readme.Parse(string(text))
@@ -47,18 +57,21 @@ func runPage(t *testing.T, page string) {
 		}
 	}
 	binary, dir := cluster.Binary(t), t.TempDir()
-	t.Setenv("TMPDIR", dir) // snakes demo is killed at the end, and leaves its data there
-	awaitReadmePorts(t)
-
-	err = readme.Run(t.Context(), blocks, readme.Options{
+	// The client only polls for readiness, so it need not verify certificates.
+	nodes := pageNodes{&http.Client{Transport: &http.Transport{
+		DialContext: network.Dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+	}}}
+	options := readme.Options{
+		Env:  []string{"TMPDIR=" + dir}, // snakes demo is killed at the end, and leaves its data there
 		Dir:  dir,
 		Path: filepath.Dir(binary),
 		Rewrite: func(command string) string {
 			return strings.ReplaceAll(runInstalled(command), "go install ./cmd/snakes", "command -v snakes > /dev/null")
 		},
-		Answers: readyNodes, Patience: time.Minute,
+		Answers: nodes.awaitReady, Patience: time.Minute,
 		Logf: t.Logf,
-	})
+	}
+	err = network.Do(func() error { return readme.Run(t.Context(), blocks, options) })
 	if errors.Is(err, readme.ErrNoShell) {
 		cluster.SkipMissing(t, "the pages' commands need bash")
 	}
@@ -83,9 +96,12 @@ func awaitReadmePorts(t *testing.T) {
 	}
 }
 
-// readyNodes waits until the nodes that a command starts are ready and all others know that,
+// pageNodes are the nodes that the commands of one page start.
+type pageNodes struct{ client *http.Client }
+
+// awaitReady waits until the nodes that a command starts are ready and all others know that,
 // because a reader takes longer to paste the next command. It returns at once for other commands.
-func readyNodes(ctx context.Context, command string) error {
+func (p pageNodes) awaitReady(ctx context.Context, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	scheme := "http"
@@ -99,12 +115,12 @@ func readyNodes(ctx context.Context, command string) error {
 	for {
 		var missing error
 		for _, port := range started {
-			if _, err := getFromPort(ctx, scheme, port, "/-/ready"); err != nil {
+			if _, err := p.get(ctx, scheme, port, "/-/ready"); err != nil {
 				missing = errors.Join(missing, fmt.Errorf("the node at port %d is not ready: %w", port, err))
 			}
 		}
 		for _, port := range readmePorts {
-			missing = errors.Join(missing, checkNewcomers(ctx, scheme, port))
+			missing = errors.Join(missing, p.checkNewcomers(ctx, scheme, port))
 		}
 		if missing == nil || ctx.Err() != nil {
 			return missing
@@ -114,8 +130,8 @@ func readyNodes(ctx context.Context, command string) error {
 }
 
 // checkNewcomers returns an error if the node at port knows members that do not count yet.
-func checkNewcomers(ctx context.Context, scheme string, port int) error {
-	body, err := getFromPort(ctx, scheme, port, "/-/members")
+func (p pageNodes) checkNewcomers(ctx context.Context, scheme string, port int) error {
+	body, err := p.get(ctx, scheme, port, "/-/members")
 	if err != nil {
 		return nil // nobody is there, or it wants a token
 	}
@@ -136,15 +152,13 @@ func checkNewcomers(ctx context.Context, scheme string, port int) error {
 	return nil
 }
 
-// getFromPort returns the answer of the node at a port of loopback, and an error unless it is 200.
-func getFromPort(ctx context.Context, scheme string, port int, path string) ([]byte, error) {
+// get returns the response of the node at a port of loopback, and an error unless it is 200.
+func (p pageNodes) get(ctx context.Context, scheme string, port int, path string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s://127.0.0.1:%d%s", scheme, port, path), nil)
 	if err != nil {
 		return nil, err
 	}
-	// it is asked for nothing but this
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	answer, err := (&http.Client{Transport: transport}).Do(req)
+	answer, err := p.client.Do(req)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"testing"
 
 	"golang.org/x/sys/unix"
 )
@@ -140,6 +141,19 @@ func newNamespace() (*namespace, error) {
 	}()
 	r := <-made
 	return &namespace{r.file}, r.err
+}
+
+// newLoopbackNamespace returns a namespace whose loopback interface is up.
+func newLoopbackNamespace(t testing.TB) (*namespace, error) {
+	ns, err := newNamespace()
+	if err != nil {
+		return nil, fmt.Errorf("network namespaces (they need root): %w", err)
+	}
+	t.Cleanup(func() { Must(t, ns.file.Close()) })
+	if err := ns.ip("link set lo up"); err != nil {
+		return nil, err
+	}
+	return ns, nil
 }
 
 const ownNamespace = "/proc/thread-self/ns/net"

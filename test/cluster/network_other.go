@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"testing"
 )
 
 var errNoNamespaces = errors.New("network namespaces: only Linux has them")
@@ -23,6 +24,8 @@ func (*virtualNetwork) shape(from, to int, how Link)         {}
 func (*virtualNetwork) heal() error                          { return errNoNamespaces }
 func (*virtualNetwork) close() error                         { return nil }
 func (*namespace) do(f func() error) error                   { return f() }
+
+func newLoopbackNamespace(testing.TB) (*namespace, error) { return nil, errNoNamespaces }
 
 func (*namespace) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, address)

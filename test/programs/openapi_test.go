@@ -3,44 +3,13 @@
 package programs
 
 import (
-	"bytes"
-	"io"
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers/gorillamux"
 )
-
-// request returns one as a client sends it: its method and path, and a body if that is not empty.
-func request(t *testing.T, url, what, contentType, body string) *http.Request {
-	method, path, _ := strings.Cut(what, " ")
-	r, err := http.NewRequestWithContext(t.Context(), method, url+path, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if contentType != "" {
-		r.Header.Set("Content-Type", contentType)
-	}
-	return r
-}
-
-// send sends r and returns the answer with its body, which can be read twice.
-func send(t *testing.T, r *http.Request) (*http.Response, []byte) {
-	answer, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	answer.Body = io.NopCloser(bytes.NewReader(body))
-	return answer, body
-}
 
 // A validator holds the OpenAPI document of a node against the specification, and what clients ask,
 // and are answered, against the document. So do programs that were generated from it.

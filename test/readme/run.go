@@ -29,6 +29,9 @@ type Options struct {
 	// Path is a directory to put before PATH; empty means none.
 	Path string
 
+	// Env holds additional environment variables, each of the form NAME=value.
+	Env []string
+
 	// Rewrite returns the command to run in place of the one in the text; nil means no change.
 	Rewrite func(command string) string
 
@@ -207,7 +210,7 @@ func (r *runner) ensureShell() error {
 			return err
 		}
 	}
-	r.shell, err = startShell(r.Shell, r.dir, home, r.Path)
+	r.shell, err = startShell(r.Shell, r.dir, append(cleanEnvironment(home, r.Path), r.Env...))
 	return err
 }
 

@@ -174,7 +174,7 @@ func running(pid int) bool {
 // The kernel closes the shell's input when the process that runs it dies, whatever way.
 func TestJobsEndWhenTheShellsInputIsClosed(t *testing.T) {
 	dir := t.TempDir()
-	s, err := startShell(nil, dir, dir, "")
+	s, err := startShell(nil, dir, cleanEnvironment(dir, ""))
 	if errors.Is(err, ErrNoShell) && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	}

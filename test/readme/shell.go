@@ -28,7 +28,7 @@ type shell struct {
 }
 
 // startShell starts a shell in dir. elsewhere is [Options].Shell.
-func startShell(elsewhere []string, dir, home, path string) (*shell, error) {
+func startShell(elsewhere []string, dir string, env []string) (*shell, error) {
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		return nil, ErrNoShell
@@ -44,7 +44,7 @@ func startShell(elsewhere []string, dir, home, path string) (*shell, error) {
 	}
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = dir
-	cmd.Env = cleanEnvironment(home, path)
+	cmd.Env = env
 	cmd.Stdout = theirs
 	ownGroup(cmd)
 	input, err := cmd.StdinPipe()
