@@ -23,6 +23,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/test/bench/machine"
+	"github.com/protocol7/snakes/test/cluster"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
@@ -473,9 +474,7 @@ func TestReportsDoNotNamePlacesOfThisMachine(t *testing.T) {
 // TestWorkloadsRunOnRealProcesses does a very short run with snakes, as two builds, and with
 // net/http.
 func TestWorkloadsRunOnRealProcesses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds and starts nodes")
-	}
+	cluster.TrackSources(t)
 	out, binary := t.TempDir(), filepath.Join(t.TempDir(), "snakes")
 	// linked already for other packages, see cluster.Binary
 	if output, err := exec.Command("go", "run", "-exec", "cp", snakesPackage, binary).CombinedOutput(); err != nil {

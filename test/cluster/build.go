@@ -63,6 +63,7 @@ func Main(m *testing.M) int {
 // the race detector if the test has it. It fails the test if the build fails.
 func Binary(t testing.TB) string {
 	t.Helper()
+	TrackSources(t)
 	path, err := buildBinary()
 	if err != nil {
 		t.Fatal(err)

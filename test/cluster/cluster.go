@@ -120,6 +120,7 @@ func New(t testing.TB, o Options) *Cluster {
 		c.network = w
 	}
 	t.Cleanup(c.close)
+	TrackSources(t)
 	if o.Binary == "" {
 		c.options.Binary = Binary(t)
 	}

@@ -37,6 +37,7 @@ func made(t *testing.T) string {
 		cluster.SkipMissing(t, "the image is tried on Linux, on amd64")
 	}
 	cluster.NeedPrograms(t, "buildah")
+	cluster.TrackSources(t)
 	dir := t.TempDir()
 	must(t, os.CopyFS(filepath.Join(dir, "deploy", "container"), os.DirFS(filepath.Join(root, "deploy", "container"))))
 	cmd := exec.Command("go", "run", "./deploy/release", "-only", "linux/amd64", "-o", filepath.Join(dir, "dist"))

@@ -86,6 +86,7 @@ func needPackage(t *testing.T) {
 		cluster.SkipMissing(t, "the package is tried on Linux, on amd64")
 	}
 	cluster.NeedPrograms(t, "dpkg", "git")
+	cluster.TrackSources(t)
 	cluster.Must(t, buildCurrent())
 }
 

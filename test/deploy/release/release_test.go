@@ -23,6 +23,7 @@ const root = "../../.."
 
 func run(t *testing.T, dir string, env []string, name string, args ...string) string {
 	t.Helper()
+	cluster.TrackSources(t)
 	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
 	output, err := cmd.CombinedOutput()
@@ -61,7 +62,9 @@ func TestReleaseIsTheSameBytesWhereverItIsBuilt(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
 		cluster.SkipMissing(t, "this test needs the repository: %v", err)
 	}
-	const systems = "linux/amd64,windows/arm64"
+	// A cross build takes two minutes of CPU time, so the seed selects one of the other platforms.
+	others := []string{"darwin/amd64", "windows/arm64", "linux/arm64", "darwin/arm64", "windows/amd64"}
+	systems := "linux/amd64," + others[cluster.Seed()%uint64(len(others))]
 	here, elsewhere := copied(t), copied(t)
 	first := run(t, here, nil, "go", "run", "./deploy/release", "-version", "1.2.3-test", "-o", "dist", "-only", systems)
 	second := run(t, elsewhere, []string{"GOFLAGS=-tags=other", "CGO_ENABLED=1", "GOARM64=v9.0"},
@@ -100,6 +103,7 @@ func TestReleaseIsTheSameBytesWhereverItIsBuilt(t *testing.T) {
 }
 
 func TestReleaseRefusesVersionsThatNodesCannotTell(t *testing.T) {
+	cluster.TrackSources(t)
 	for _, version := range []string{"1.0 final", strings.Repeat("1", 33), "-1"} {
 		cmd := exec.Command("go", "run", "./deploy/release", "-version="+version, "-o", t.TempDir())
 		cmd.Dir = root
