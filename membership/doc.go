@@ -1,103 +1,106 @@
-// Package membership maintains which nodes are in the cluster, which of them are alive, and which
+// Package membership tracks which nodes are in the cluster, which of them are alive, and which
 // should exist.
 //
-// It wraps hashicorp/memberlist (SWIM gossip) and adds what gossip cannot know: a durable roster of
-// the members that should exist (package roster), learners and their promotion, the replacement of
-// members that are gone, bootstrapping a cluster, and recovery after a partition. It knows nothing
-// of HTTP, keys or quorums. Messages to other nodes go through [Link], durable state through
-// [Storage], gossip through package transport. Package advertise finds out at which address other
-// nodes reach this one. DESIGN.md gives the reasons for the decisions.
+// It wraps hashicorp/memberlist (SWIM gossip) and adds the parts that gossip cannot provide: a
+// durable roster of the members that should exist (package roster), learners and their promotion,
+// replacement of dead members, cluster bootstrapping, and recovery after a network partition. It
+// knows nothing about HTTP, keys or quorums. Messages to other nodes go through [Link], durable
+// state through [Storage], and gossip through package transport. Package advertise determines the
+// address at which other nodes reach this one. README.md is a one-page overview, and DESIGN.md
+// explains the design decisions.
 //
 // # Terms
 //
-//   - member: a node in the roster in force. It counts for N.
-//   - learner: a node that follows the same roster but is not in it yet, as in Raft.
-//   - enrolled: known durably, as a member or a learner. A node stays enrolled until the members
+//   - member: a node in the roster in force. It counts toward N.
+//   - learner: a node that follows the roster but is not in it yet, as in Raft.
+//   - enrolled: durably recorded as a member or a learner. A node stays enrolled until the members
 //     agree to remove it; see [Membership.Forget] and [Membership.Leave].
-//   - cluster: it has a name, chosen by people, and a random id from when it was bootstrapped. A
-//     node of a cluster with another id is rejected even if the name is the same.
-//   - live: requests may be sent to the node. It gossips, and it has answered the last request.
-//     Callers report answers through [Membership.Failed] and [Membership.Answered].
-//   - suspect: the node gossips but does not answer requests, or it has just begun to count and
-//     does not gossip yet. This differs from memberlist, which does not say which nodes it
-//     suspects.
-//   - gone: neither live nor suspect. The node does not gossip, has refused connections for some
-//     time without another sign of life, or has announced that it stops.
-//   - discovering: said of a node that is in no cluster, or alone in its own cluster and configured
-//     to join another.
-//   - ghost: a node that is gone for good because another one has replaced it, usually on a machine
-//     that was wiped. A learner is a ghost if a live member has its name. It is also one if a live
-//     member has its address, unless it was stopped in good order; if only its id has been known
-//     for long; or if it has been gone for a day. A member is a ghost if a live member has its name
-//     and address.
+//   - cluster: identified by a name that the operator chooses and a random id generated at
+//     bootstrap. A node from a cluster with a different id is rejected even if the name matches.
+//   - live: the node gossips and responded to the last request, so requests may be sent to it.
+//     Callers report the outcome of their requests through [Membership.Failed] and
+//     [Membership.Answered].
+//   - suspect: the node gossips but does not respond to requests, or it has just become a member
+//     and does not gossip yet. This is unrelated to memberlist's own suspicion, which memberlist
+//     does not expose.
+//   - gone: neither live nor suspect. The node does not gossip, has refused connections for a while
+//     with no other sign of life, or has announced its shutdown.
+//   - discovering: the node is in no cluster, or is alone in its own cluster and configured to join
+//     another.
+//   - ghost: a node that is permanently gone because another node has replaced it, usually on a
+//     wiped machine. A member is a ghost if a live member has both its name and its address. A
+//     learner is a ghost if a live member has its name, if a live member has its address and the
+//     learner did not shut down gracefully, if only its id has been known for a long time, or if it
+//     has been gone for a day.
 //
 // # Invariants
 //
-//   - N changes only if a majority of the current members agrees, see package roster. A failure, a
-//     stop or a partition changes no roster. The exceptions are [Membership.Forget] with force, and
-//     machines made from one image: if nodes have joined several of them, their rosters merge.
+//   - N changes only if a majority of the current members agrees; see package roster. Failures,
+//     shutdowns and partitions never change a roster. There are two exceptions: [Membership.Forget]
+//     with force, and machines cloned from one image, whose rosters merge if nodes have joined more
+//     than one of the clones.
 //   - Only enrolled nodes are ever live or served. A node that gossips or sends a request is
-//     enrolled first, and then shown until it is removed, even while it is away. A snapshot also
-//     shows, in state joining and while they gossip, discovering nodes and nodes that are about to
-//     be enrolled.
+//     enrolled first, and is then listed until it is removed, even while it is away. A snapshot
+//     also lists discovering nodes and nodes that are about to be enrolled, in state joining and
+//     only while they gossip.
 //   - A [Snapshot] is immutable. A change made by a call is visible in [Membership.Snapshot] when
-//     the call returns. Snapshots are made on request, one for a whole burst of changes.
-//   - memberlist calls its callbacks with its own lock held, so they only record facts and return.
-//     No method of memberlist is called with our lock held.
-//   - With keys configured, no gossip is sent or accepted in the clear. Gossip that is not
-//     encrypted with a key of this node is dropped.
-//   - What a node says about itself carries the time at which it said so. The latest statement
-//     counts, whether it came by gossip, in a message or from disk.
+//     the call returns. Snapshots are built on demand, so a burst of changes costs only one.
+//   - memberlist invokes its callbacks with its own lock held, so they only record facts and
+//     return. No memberlist method is called with this package's lock held.
+//   - With keys configured, gossip is never sent or accepted in plaintext. Gossip that is not
+//     encrypted with one of this node's keys is dropped.
+//   - Every statement that a node makes about itself carries a timestamp. The latest statement
+//     wins, whether it came from gossip, a message or the disk.
 //
 // # Goroutines
 //
-// [Membership.Start] starts these, and [Membership.Stop] ends them and waits:
+// [Membership.Start] starts the following goroutines. [Membership.Stop] stops them and waits for
+// them to exit.
 //
-//   - runEnrollment logs changes of members' states, and enrolls nodes that gossip as nodes of this
+//   - runEnrollment logs changes of member states, and enrolls nodes that gossip as part of this
 //     cluster.
-//   - runMaintenance finds a cluster for this node, and a unique name, promotes learners and
-//     removes ghosts.
-//   - runPublisher lets gossip spread what this node says about itself.
-//   - runDiscovery finds out at which address others reach this node, and dials nodes that should
-//     gossip with it but do not.
+//   - runMaintenance finds a cluster and a unique name for this node, promotes learners and removes
+//     ghosts.
+//   - runPublisher publishes this node's statements about itself through gossip.
+//   - runDiscovery determines this node's advertised address, and dials nodes that should be
+//     gossiping with it but are not.
 //   - runForgetting removes members that failed long ago, if [Config.ForgetAfter] is set.
 //
-// The first three wake up when something has changed, the others by their own clocks, and
-// runDiscovery also when an unresponsive node answers again. memberlist has goroutines of its own.
-// Its metrics go to one place per process, where they are sorted by node for [Membership.Stats].
+// The first three wake up on changes and the others on timers. runDiscovery also wakes up when an
+// unresponsive node responds again. memberlist has goroutines of its own. Its metrics go to a
+// single sink per process, which separates them by node for [Membership.Stats].
 //
-// # Failures
+// # Failure handling
 //
-// A member that gossips but does not answer is suspect. One that does neither is failed; memberlist
-// notices within some seconds. A member that keeps refusing connections is failed sooner, unless
-// other members reach it: a process that has ended refuses them, and so does a firewall. Suspect
-// and failed members still count for N. memberlist forgets a dead node after half a minute and
-// never dials it again; runDiscovery does so for ever.
+// A member that gossips but does not respond to requests is suspect. A member that does neither is
+// failed, which memberlist detects within a few seconds. A member that keeps refusing connections
+// is marked failed sooner, but only if other members cannot reach it either, because a firewall
+// refuses connections just as a dead process does. Suspect and failed members still count toward N.
+// memberlist forgets a dead node after 30 seconds and never dials it again, so runDiscovery keeps
+// dialing it indefinitely.
 //
-// A node with a removed id is refused with [ErrRemoved], and a second process with the id of a live
-// one with [ErrDuplicateID]. On the refused node, [Membership.Fatal] delivers the error, and the
-// process must end. Fatal also delivers [ErrOtherHistory], if a node is to join another cluster
-// than that of its data, and [ErrCopy] instead of ErrDuplicateID, if the process can join again as a
-// new node.
+// A node with a removed id is rejected with [ErrRemoved], and a second process with the id of a
+// live node is rejected with [ErrDuplicateID]. On the rejected node, [Membership.Fatal] delivers
+// the error, and the process must exit. Fatal delivers [ErrCopy] instead of ErrDuplicateID if the
+// process can rejoin as a new node, and [ErrOtherHistory] if the node is to join a cluster other
+// than the one its data belongs to.
 //
-// If the address of this node changes, it informs the others, and they keep it as the same member.
-// A foreign node that now has the address of a member learns nothing except that this member is
-// being looked for.
+// If this node's address changes, it informs the other nodes and remains the same member. A foreign
+// node that has taken over a member's address learns only that this member is being looked for.
 //
-// Gossip of other clusters is dropped. Invalid messages are logged and dropped, including
-// statements from more than a hundred years ahead, because no later statement could ever replace
-// them.
+// Gossip from other clusters is dropped. Invalid messages are logged and dropped. These include
+// statements dated more than a hundred years ahead, which no later statement could ever replace.
 //
-// If the disk refuses to save a change of the roster, this node does not accept the change. If it
-// refuses to save a learner, this node shows the learner as joining at most, and never as live.
+// If a roster change cannot be saved to disk, this node does not accept the change. If a learner
+// cannot be saved, this node lists it as joining at most, and never as live.
 //
-// # Return after a removal
+// # Rejoining after removal
 //
-// The id of a node that left, was forgotten or was replaced is refused for ever, and so is that of
-// a removed learner. The node may come back under a new id. If its storage has the state "members"
-// but no state "roster", it was in a cluster before. It then looks for those members, besides its
-// seeds, and bootstraps no cluster, however long they do not answer, and even if no other member
-// was saved: a node that has lost its cluster must not create one of its own.
+// The id of a node that left, was forgotten or was replaced is rejected permanently, as is the id
+// of a removed learner. The node may come back under a new id. If its storage has the state
+// "members" but no state "roster", it was in a cluster before. It then looks for those members in
+// addition to its seeds, and never bootstraps a cluster, even if they never respond or no other
+// member was saved. A node that has lost its cluster must not create a new one.
 //
 // # Example
 //

@@ -1,122 +1,134 @@
-// Package node runs a snakes node. It connects disk, membership and replication, and serves their
-// API over HTTP to clients and other nodes on one port.
+// Package node runs a snakes node. It wires together packages disk, membership and replication, and
+// serves clients and other nodes on one port.
 //
-// Package replication defines what a write means, membership which nodes are members, and disk what
-// is durable. This package opens the node, drains it and shuts it down. The packages below it serve
-// requests. Each imports only those after it:
+// Package replication defines the semantics of reads and writes, membership decides which nodes are
+// members, and disk provides durability. This package opens the node, drains it and shuts it down.
+// Its subpackages serve requests, and each imports only the ones after it in this list:
 //
-//   - page: the page for operators;
-//   - redis: the Redis protocol, for clients that speak that;
-//   - api: the API for clients;
-//   - peer: both ends of the traffic between nodes;
-//   - web: an HTTP server that copes with bad clients, and errors as responses.
+//   - page: the web UI.
+//   - redis: the Redis protocol.
+//   - api: the HTTP API for clients.
+//   - peer: the client and server for traffic between nodes.
+//   - web: an HTTP server that withstands misbehaving clients and turns errors into responses.
 //
-// DESIGN.md gives the reasons for the decisions, and the figures behind the limits.
+// DESIGN.md explains the design decisions and has the measurements behind the limits.
 //
 // # Terms
 //
-//   - drained: clients and members should use other nodes than this one.
+//   - drained: the node has asked clients and members to prefer other nodes.
 //   - archive: data that is no longer valid and was set aside. See disk.Archive.
-//   - limiter: a bound on the requests under way, or on their memory; others wait, see web.Limiter.
-//   - vital request: one for the state of a node, or one between nodes.
+//   - limiter: a bound on the number or the memory of requests in flight. Further requests wait;
+//     see web.Limiter.
+//   - vital request: a request for the state of a node, or a request between nodes.
 //
 // # Goroutines
 //
-// [Node.Run] starts these and waits for them:
+// [Node.Run] starts the following goroutines and waits for them:
 //
-//   - the HTTP server, with one goroutine for each connection; the shutdown ends it. A connection that
-//     speaks the Redis protocol gets a goroutine of package redis instead, which ends in the same step;
-//   - the Monitor of replication, with one for each exchange under way, and its Syncer, Collector
-//     and Memory;
-//   - mergeArchives, runLeave, logAdvice, checkDisk, publishDiskState and reloadFiles, one each;
-//   - one that samples requests for the plots of the page, and one that answers mDNS questions;
-//   - the LinkProber of package peer, with one for each link that it tests;
+//   - The HTTP server, with one goroutine per connection. A connection that speaks the Redis
+//     protocol gets a goroutine from package redis instead. One shutdown step stops both kinds.
+//   - The Monitor of package replication, with one goroutine per exchange in flight, and the
+//     Syncer, Collector and Memory.
+//   - One each for mergeArchives, runLeave, logAdvice, checkDisk, publishDiskState and reloadFiles.
+//   - One that samples request counters for the web UI's charts, and one that responds to mDNS
+//     queries.
+//   - The LinkProber of package peer, with one goroutine per link being tested.
 //   - notifyStatus and feedWatchdog, if there is a supervisor.
 //
-// All but the server end with a context. Others start while the node runs:
+// All except the server exit when their context is done. More goroutines start while the node runs:
 //
-//   - one for each batch to another node, and one for each pipeline that reads responses;
-//     peer.Client.Close ends them;
-//   - one for each request that arrives on a pipeline; the shutdown waits for it;
-//   - one for each view that the page requests; page.Close ends it;
-//   - a second HTTP server while the node stops, see serveWhileStopping; one while the data is read
-//     for a long time, see startReporter; and one while data is archived for a long time, see
-//     serveOutside.
+//   - One per batch sent to another node, and one per pipeline to read its responses.
+//     peer.Client.Close stops them.
+//   - One per request that arrives on a pipeline. The shutdown waits for them.
+//   - One per member view that the web UI requests. page.Close stops them.
+//   - Temporary HTTP servers: during shutdown (serveWhileStopping), while loading the data takes
+//     long (startReporter), and while archiving takes long (serveOutside).
 //
-// Membership and transport have their own goroutines, which Stop and Close end. Open starts only
-// those of the transport. shutdownSteps has the order of the shutdown. The Memory of replication is
-// saved last, after everything that changes it has ended.
+// Packages membership and transport have their own goroutines, which Stop and Close terminate. Open
+// starts only those of the transport. shutdownSteps defines the shutdown order. The replication
+// Memory is saved last, after everything that modifies it has stopped.
 //
 // # Clocks
 //
-// The monotonic clock stops while a machine sleeps, and the wall clock can be set. So the code says
-// which one a time is from, here and in the packages below:
+// The monotonic clock stops while a machine is suspended, and the wall clock can be set. Code in
+// this package and its subpackages is therefore explicit about which clock a time comes from:
 //
-//   - How long this process has waited is measured with the monotonic clock. Such a time is kept as
-//     [time.Now] or sinceStart of package web returns it.
-//   - A time that is compared with other clocks, or stored in a file, is from the wall clock. It is
-//     kept without its monotonic reading, by Round(0) or UnixNano, because Sub would use that
-//     reading.
-//   - When a value expires is told by the cluster time of package replication. Clients name and get
-//     wall time, so what they see passes ToWall, and what they send FromWall.
+//   - Durations within this process use the monotonic clock. Such times are stored exactly as
+//     [time.Now] or package web's sinceStart returns them.
+//   - Times that are compared with other clocks or stored in files use the wall clock. Their
+//     monotonic reading is stripped with Round(0) or UnixNano, because Sub would otherwise use it.
+//   - Expiry uses the cluster time of package replication. Clients send and receive wall time, so
+//     times are converted with FromWall on the way in and ToWall on the way out.
 //
 // # Logs and metrics
 //
-// All loggers of a node derive from a dedupLogger. It writes a repeated failure once and then with
-// a count, and keys only at level debug. PUT /-/log-level changes the level for all of them, and
-// for all nodes in the process with the same logger.
+// All of a node's loggers derive from a dedupLogger. It logs a repeated failure once and then
+// summarizes the repetitions with a count, and it logs keys only at debug level. PUT /-/log-level
+// changes the level of all of these loggers, and affects every node in the process that shares the
+// same logger.
 //
-// Package metrics reads most values when GET /-/metrics asks for them. Three kinds of events are
-// reported to it when they happen: a response to a request (web.Mux), a request to another node
-// (peer.Client), and a sync of the journal (disk.Config.Synced).
+// Package metrics collects most values when GET /-/metrics is requested. Three kinds of events are
+// reported to it as they happen: responses (web.Mux), requests to other nodes (peer.Client), and
+// journal syncs (disk.Config.Synced).
 //
-// # Secrets
+// # Secrets and TLS
 //
-// With a secret, the port accepts TLS from nodes, which ALPN identifies, and plain HTTP from
-// clients. With a certificate for clients, it accepts TLS from them, too, and no plain HTTP. After
-// the secret file was loaded again, requests to other nodes use new connections, so that none
-// relies on a secret that will be removed. Requests on connections that were authenticated with a
+// With a secret, the port accepts TLS from nodes, identified by ALPN, and plain HTTP from clients.
+// If the node also has a certificate for clients, clients must use TLS too. After the secret file
+// is reloaded, requests to other nodes use new connections, so that no connection depends on a
+// secret that is about to be removed. Requests on connections that were authenticated with a
 // removed secret are rejected.
 //
-// # Life cycle
+// # Draining
 //
-// Draining (Node.Drain): GET /-/ready and the other members learn that this node should not be
-// used. Nothing else changes. The node stays live, stores new writes and counts for w=all. Clients
-// that still connect are served, but each response ends the connection, so that load balancers open
-// the next one elsewhere. Watches end once, and continue at another node. The drain lasts until
-// Undrain or the end of the process, and is not stored. Every shutdown drains first.
+// [Node.Drain] makes GET /-/ready fail and informs the other members that this node should be
+// avoided. Nothing else changes: the node stays live, stores new writes and counts for w=all.
+// Clients that still connect are served, but each response closes the connection, so that load
+// balancers open the next one elsewhere. Open watches are closed once and resume on another node.
+// The drain lasts until Undrain is called or the process exits, and is not persisted. Every
+// shutdown starts with a drain.
 //
-// Leaving (Node.Leave): the node first rejects writes, so that its data no longer changes. It waits
-// until every live member has seen all of it. Then the members agree to remove it, and Run returns.
-// Until they agree, a restart cancels everything. The node stays and accepts writes again if all
-// others have left before it, or if so many have failed that the rest could not serve without it.
+// # Leaving
 //
-// Starting again: [Serve] calls Run again if the data of the node is no longer valid, because it is
-// an old copy, or because the node was removed from its cluster or joins another one. The last step
-// of the shutdown archives the data, and the node opens the same directory and port. That step may
-// exceed the drain timeout as long as the disk accepts files, unless the process is told to exit.
-// Meanwhile the port reports that the node is healthy. Once the node is synced, it merges the
-// archive: its seen set tells which records no other member has. The other members pull these. Until
-// as many have them as a write at the default level needs, the node is not ready.
+// [Node.Leave] first makes the node reject writes, so that its data stops changing, and waits until
+// every live member has seen all of that data. The members then agree to remove the node, and Run
+// returns. Until they have agreed, a restart cancels the leave. The node stays and accepts writes
+// again if all other members have left before it, or if the remaining live members could not serve
+// without it.
 //
-// Under a supervisor, Config.Notify reports when the node is ready, its status, that it loads files
-// again, and that it stops. Ready means that the node listens and has looked for other members
-// once; GET /-/ready tells whether it found any. The node reports that it stops only if the process
-// will exit: not before it starts again, and not while it waits because of Config.WaitAfterLeave.
-// The watchdog is fed only if there is progress: the journal has synced something, if need be a
-// record without meaning, and membership has done its regular work. So a disk that hangs stops the
-// watchdog, and one that fails does not.
+// # Restarting with archived data
 //
-// # Failures of this node
+// [Serve] calls Run again if the node's data is no longer valid, because it is an old copy or
+// because the node was removed from its cluster or is joining another one. The last shutdown step
+// archives the data, and the node then reopens the same directory and port. That step may exceed
+// the drain timeout as long as the disk is making progress, unless the process has been asked to
+// exit. The port reports the node as healthy in the meantime.
 //
-// If a handler panics, the response is 500 and the log has a line. If the response has begun, the
-// connection is aborted.
+// Once the node is synced, it merges the archive. Its seen set shows which archived records no
+// other member has, and the other members pull those records. The node is not ready until they are
+// on as many members as a write at the default level requires.
 //
-// The shutdown must end within the drain timeout, see runSteps. Requests, writes, members or a disk
-// that hang then are logged and abandoned.
+// # Supervisors
+//
+// Under a supervisor such as systemd, Config.Notify reports readiness, status, reloads and
+// shutdown. Readiness here means that the node is listening and has looked for other members once;
+// GET /-/ready shows whether it found any. The node reports a shutdown only if the process will
+// exit, so not before an internal restart and not while it waits because of Config.WaitAfterLeave.
+//
+// The watchdog is fed only while the node makes progress: the journal must have completed a sync,
+// of an empty record if necessary, and membership must have done its periodic work. A hung disk
+// therefore trips the watchdog, whereas a failed disk does not.
+//
+// # Panics and shutdown timeouts
+//
+// If a handler panics, the node logs the panic and responds with 500. If the response has already
+// started, the connection is aborted.
+//
+// The shutdown must finish within the drain timeout; see runSteps. Requests, writes, members or a
+// disk that still hang at that point are logged and abandoned.
 //
 // # Files
 //
-// From the top down: serve, node, opening, archives, http, leave, credentials, files, drain, disk,
-// supervise, shutdown, banner, config, await, deduplog, memory.
+// In dependency order: serve, node, opening, archives, http, leave, credentials, files, drain,
+// disk, supervise, shutdown, banner, config, await, deduplog, memory.
 package node

@@ -1,98 +1,101 @@
-// Snakes is a replicated key-value store. This command runs a node, and sends requests to running
-// nodes.
+// Snakes is a replicated key-value store. This command runs a node, and is also the client for
+// running nodes.
 //
 //	snakes [-p 9000] [-d data] [--join HOST:PORT]...    run a node until SIGTERM or Ctrl-C
-//	snakes demo [--nodes 3] [-p 9000]                   run several in one process, with temporary data
-//	snakes get KEY [-r LEVEL]                           write exactly the value's bytes to standard output
-//	snakes put KEY [VALUE|-] [-w LEVEL]                 store VALUE, or with "-" or nothing standard input
-//	snakes add KEY [N] [--ttl TIME]                     add to a number, and print the sum
-//	snakes delete KEY [-w LEVEL]                        delete the value, if there is one
-//	snakes keys [PREFIX] [-l] [--limit N]               list the keys, one per line
+//	snakes demo [--nodes 3] [-p 9000]                   run a cluster in one process, with temporary data
+//	snakes get KEY [-r LEVEL]                           write the value's exact bytes to standard output
+//	snakes put KEY [VALUE|-] [-w LEVEL]                 store VALUE, or standard input if VALUE is "-" or missing
+//	snakes add KEY [N] [--ttl TIME]                     increment a counter and print the result
+//	snakes delete KEY [-w LEVEL]                        delete a key, if it exists
+//	snakes keys [PREFIX] [-l] [--limit N]               list keys, one per line
 //	snakes watch [PREFIX] [--from MARKER]               print a line for each change
 //	snakes watch --key KEY -- COMMAND                   run a command with the value whenever it changes
 //	snakes lock NAME [-- COMMAND]                       run a command while holding a lock
-//	snakes import FILE|-                                put keys and values from a file, also of etcd and Consul
-//	snakes export [PREFIX]                              write keys and values as text for other programs
-//	snakes events [-f]                                  print the latest events of a node
-//	snakes members [--watch]                            list the members, as one node sees them
-//	snakes status [--wait ready|alive=N]                ask all nodes: is the cluster healthy, and what to do if not
-//	snakes healthy                                      exit with 0 if a node serves, ready or not
+//	snakes import FILE|-                                import keys from a file, including etcd and Consul exports
+//	snakes export [PREFIX]                              export keys and values as text
+//	snakes events [-f]                                  print a node's recent events
+//	snakes members [--watch]                            list the members as one node sees them
+//	snakes status [--wait ready|alive=N]                check the health of all nodes and suggest fixes
+//	snakes healthy                                      exit with 0 if a node is serving, ready or not
 //	snakes conflicts [KEY [--pick ETAG]]                list conflicting values, or choose one
-//	snakes inspect KEY                                  show what each member has for the key
-//	snakes backup FILE|-                                save all keys, and verify the backup
-//	snakes verify FILE|-                                check whether a backup is complete
+//	snakes inspect KEY                                  show each member's record of a key
+//	snakes backup FILE|-                                back up all keys and verify the backup
+//	snakes verify FILE|-                                check that a backup is complete
 //	snakes restore FILE|- [--dry-run] [--as-new]        merge a backup into the cluster
-//	snakes drain                                        make clients and members avoid a node, before a restart
-//	snakes undrain                                      end the drain of a node
-//	snakes leave                                        make a node leave the cluster for good
-//	snakes forget NAME-OR-ID [--force]                  remove a dead member for good
-//	snakes recover --accept-loss                        make a node continue without data that is lost
+//	snakes drain                                        steer clients and members away from a node before a restart
+//	snakes undrain                                      cancel a drain
+//	snakes leave                                        make a node leave the cluster permanently
+//	snakes forget NAME-OR-ID [--force]                  remove a dead member permanently
+//	snakes recover --accept-loss                        make a node continue without lost data
 //	snakes secret [[--add] FILE]                        generate a secret for --secret-file
-//	snakes bench                                        measure how fast a cluster stores and returns values
-//	snakes check                                        check the guarantees of a cluster while you make nodes fail
-//	snakes completion SHELL                             write a script for completing commands in a shell
-//	snakes man DIRECTORY                                write the manual pages of all commands
-//	snakes version | --version                          print the release and what it was built from
+//	snakes bench                                        measure a cluster's throughput and latency
+//	snakes check                                        check a cluster's guarantees while you inject faults
+//	snakes completion SHELL                             print a shell completion script
+//	snakes man DIRECTORY                                write the man pages of all commands
+//	snakes version | --version                          print the version and build information
 //
-// Package node runs the node, and package node/client sends the requests. This package owns the
-// flags, the environment, signals, the output, and exit codes.
+// Package node runs the node, and package node/client sends the requests. This package handles
+// flags, environment variables, signals, output and exit codes.
 //
-// # A node
+// # Node configuration
 //
-// A flag overrides its environment variable (SNAKES_ and the name of the flag in upper case, with _
-// for -), which overrides the default. There is no configuration file. An empty variable counts as
-// unset, and quotes around its value are removed. But an empty flag is an error: it may come from
-// an unset variable in a shell script, which must not select the default. The command warns of
-// variables that are nearly spelled as one of these. Kubernetes sets SNAKES_PORT to tcp://... for a
-// service named snakes: the node ignores that, with one line in the log. Any other invalid value
-// ends the command.
+// A flag overrides its environment variable, which overrides the default. The variable's name is
+// SNAKES_ followed by the flag's name in upper case, with underscores for hyphens. There is no
+// configuration file.
 //
-// A secret is given as the path of a file, never as text, because other users can see the arguments
-// and environments of processes. A node reads that file, its tokens and its certificate again when
-// they change, and at once on SIGHUP. A node without such files ends when its terminal is closed,
-// unless nohup started it; without a terminal, SIGHUP has no effect.
+// An empty variable counts as unset, and quotes around its value are removed. An empty flag,
+// however, is an error, because it may come from an unset shell variable and must not silently
+// select the default. The command warns about variables whose names look like typos. Kubernetes
+// sets SNAKES_PORT to tcp://... for a service named snakes; the node logs one line and ignores that
+// value. Any other invalid value is a fatal error.
 //
-// No node waits for its log: lines that cannot be written to standard error are dropped and counted
-// in the metrics. See logBuffer.
+// Secrets are passed as file paths, never as text, because other users can see a process's
+// arguments and environment. A node reloads its secret, token and certificate files when they
+// change, and immediately on SIGHUP. A node without such files exits when its terminal is closed,
+// unless it was started with nohup. SIGHUP does not stop a node that runs without a terminal.
+//
+// Logging never blocks a node. Lines that cannot be written to standard error are dropped and
+// counted in the metrics; see logBuffer.
 //
 // # Client commands
 //
-// --server URL[,URL] or SNAKES_SERVER names the nodes to ask. The client asks the next one only if
-// the one before does not answer, for writes, too; see package node/client. So a value from
-// standard input is read completely before it is sent, up to 256 MiB. Nothing is sent if reading
-// fails. Empty input is stored only if the user gave "-", again because of unset variables. A VALUE
-// that begins with a dash goes after "--".
+// --server URL[,URL] or SNAKES_SERVER lists the nodes to contact. The client fails over to the next
+// node only if the previous one does not respond, and does so for writes too; see package
+// node/client. So that it can be sent again, a value from standard input (up to 256 MiB) is read
+// completely first, and nothing is sent if reading fails. Empty input is stored only if the user
+// passed "-", again as a guard against unset shell variables. A VALUE that starts with a dash must
+// follow "--".
 //
-// Data goes to standard output, messages to standard error. With -o json the data is the answer of
-// the API as it came, and so is an error answer on standard error. put and delete print nothing if
-// all members took part, or else which did not. At a terminal, a value is followed by a newline if
-// it does not end with one.
+// Data goes to standard output and messages go to standard error. With -o json, the API's response
+// is printed unchanged, and so is an error response on standard error. put and delete print nothing
+// if all members took part, and otherwise list the members that did not. On a terminal, a newline
+// is appended to a value that lacks one.
 //
-// drain, undrain, leave and recover concern one node, so that they accept only one server. leave
-// asks the node and the other members until no member lists the node any more; --timeout limits
-// each answer, not that wait.
+// drain, undrain, leave and recover act on a single node, so they accept only one server. leave
+// polls the node and the other members until no member lists the node any more. --timeout limits
+// each of those requests, not the total wait.
 //
-// leave, forget, recover, bench and deleting many keys ask for confirmation, and without a terminal
-// they need --yes.
+// leave, forget, recover, bench and bulk deletes prompt for confirmation. Without a terminal they
+// require --yes.
 //
-// A backup is written to a temporary file beside FILE and verified meanwhile. It is renamed when it
-// is complete and on the disk. restore reads FILE twice: to verify it completely, and to send it.
-// Both end when the transfer has stood still for 30 s, or for --timeout. backup asks for
-// confirmation before it replaces a file, and restore --as-new before it overwrites keys.
+// backup writes to a temporary file next to FILE and verifies the data as it arrives. The file is
+// renamed once it is complete and synced. restore reads FILE twice, first to verify it and then to
+// send it. Both commands fail if the transfer stalls for 30 s, or for --timeout. backup prompts
+// before it replaces a file, and restore --as-new prompts before it overwrites keys.
 //
 // # Signals and exit codes
 //
-// The first SIGTERM or Ctrl-C ends a command in good order, the second one at once. A node and the
-// demo then exit with 0.
+// The first SIGTERM or Ctrl-C starts a graceful shutdown, and the second exits immediately. A node
+// and the demo then exit with 0.
 //
 //	0    success
-//	1    another error; status: DEGRADED or SPLIT
-//	2    the command line or the environment is wrong
-//	3    there is no value under the key
-//	4    the quorum was not met, or the node is not ready; status: NO WRITES, or --wait timed out
-//	5    no server answered in time
-//	6    a condition of the request does not hold
-//	7    a lock was not free in time, or was lost
-//	8    check found an answer that no correct cluster gives
+//	1    any other error; status: DEGRADED or SPLIT
+//	2    invalid command line or environment
+//	3    key not found
+//	4    quorum not met, or node not ready; status: NO WRITES, or --wait timed out
+//	5    no server responded in time
+//	6    a condition of the request failed
+//	7    a lock was not acquired in time, or was lost
+//	8    check found a response that a correct cluster cannot produce
 //	130  interrupted
 package main

@@ -1,21 +1,23 @@
-// Package advertise finds out at which address other nodes reach this one.
+// Package advertise determines the address at which other nodes reach this one.
 //
-// A machine has several addresses, and they appear, disappear and change while a node runs: the
-// network is up later than the node, DHCP assigns another address, Docker adds a network of its
-// own. So the address cannot be determined once and for all. A node asks a [Finder] at its start,
-// and again whenever the [Finder] has noticed a change or other nodes do not reach this one.
+// A machine has several addresses, and they can appear, disappear and change while a node runs. The
+// network may come up after the node, DHCP may assign a new address, or Docker may add a network.
+// The address therefore cannot be determined just once. A node queries a [Finder] at startup, and
+// again whenever the Finder detects a change or other nodes cannot reach this one.
 //
-// # Choice of the address
+// # Address selection
 //
-// A configured address, name or interface takes precedence; for an interface, its address is used.
-// Without one, the other nodes decide: the address from which this machine would send to most of
-// them is the one at which they reach it. Nodes on the same machine only count if there are no
-// others. If all nodes are on this machine, the address does not change, and at the very first
-// start it is that of the interface with the default route.
+// A configured address, host name or interface takes precedence. For an interface, its address is
+// used.
 //
-// Loopback is never the result while there are nodes on other machines: if there is no route to
-// them at all, this node keeps the address that they knew last.
+// Otherwise the node advertises the source address that this machine would use to reach most of the
+// other nodes. Nodes on the same machine are considered only if there are no others. If all nodes
+// are on this machine, the address stays unchanged; on the very first start it is the address of
+// the interface with the default route.
 //
-// Asking the operating system for a route sends nothing. Behind a gateway that translates addresses
-// (NAT), others see an address that this package cannot find out; there it has to be configured.
+// The result is never a loopback address while there are nodes on other machines. If there is no
+// route to any of them, this node keeps the address that they last knew.
+//
+// Looking up a route sends no packets. Behind NAT, other nodes see an address that this package
+// cannot discover, so the address must be configured.
 package advertise

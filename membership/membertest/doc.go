@@ -1,7 +1,7 @@
-// Package membertest runs memberships in one process, on a network in memory, for tests.
+// Package membertest runs memberships in one process on an in-memory network, for tests.
 //
-// In a bubble of testing/synctest their clock stops while any of them has something to do. So a
-// test takes only as long as the computation, on any machine. See [Simulate].
+// Inside a testing/synctest bubble, the clock advances only when all memberships are idle. A test
+// therefore takes only as long as its computation, on any machine. See [Simulate].
 //
 //	membertest.Simulate(t, func(t *testing.T) {
 //		net := membertest.NewNetwork()

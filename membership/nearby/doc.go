@@ -1,8 +1,9 @@
-// Package nearby finds the nodes of a cluster on the same network by multicast DNS.
+// Package nearby discovers a cluster's nodes on the local network by multicast DNS.
 //
-// A node that looks for others also answers them, as an instance of the service "_snakes._tcp" (RFC
-// 6763). Anybody on the network can answer, so this package does not decide which nodes may join.
-// Package membership decides which addresses to dial, and when to bootstrap a cluster.
+// A node that searches for other nodes also responds to their queries, as an instance of the
+// service "_snakes._tcp" (RFC 6763). Anyone on the network can respond, so this package does not
+// decide which nodes may join. Package membership decides which addresses to dial and when to
+// bootstrap a cluster.
 //
 //	b := &nearby.Beacon{ID: id, Cluster: "snakes", Address: func() string { return "192.0.2.1:9000" }}
 //	go b.Answer(ctx)

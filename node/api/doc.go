@@ -1,61 +1,64 @@
-// Package api answers the HTTP requests of clients to a node. It is for the packages of a node
-// only, and may change as they do. Programs use package client.
+// Package api implements a node's HTTP API for clients. It is meant only for the other packages of
+// a node and may change with them. Applications use package client.
 //
-// A handler parses a request, makes one call and answers, with the types of package client. What a
-// write means is decided in package replication, the members are those of package membership.
-// Package web does what all requests have in common, such as errors and protection from bad
-// clients. Package page shows to people what this package answers to programs.
+// A handler parses a request, makes one call, and responds using the types of package client.
+// Package replication defines the semantics of reads and writes, and package membership supplies
+// the members. Package web handles the concerns common to all requests, such as errors and
+// protection from misbehaving clients. Package page presents the same information in the web UI.
 //
 //	a := api.New(config)
 //	mux := web.NewMux(web.Config{Name: a.Name, Guard: a.Check, NotFound: a.NotFound}, a.Routes)
 //
 // # Paths
 //
-// The table routes describes all requests. The router, the guard, the index at /-/ and the OpenAPI
-// document are made of it. Keys have the top level for themselves; everything else is under /-/.
-// Only browsers that ask for / or /-/ are redirected, to the page.
+// The routes table describes every endpoint. The router, the guard, the index at /-/ and the
+// OpenAPI document are all generated from it. The top level of the path space is reserved for keys,
+// and everything else is under /-/. The only redirect sends browsers from / and /-/ to the web UI.
 //
-// Two features of HTTP are left out on purpose. Range is ignored: the client gets the whole value.
-// Of the conditions only those with ETags work, because times of one second cannot tell versions
-// apart. Reads ignore the others, writes refuse them.
+// Two HTTP features are deliberately unsupported. Range is ignored, so clients always get the whole
+// value. Date-based preconditions are ignored by reads and rejected by writes, because one-second
+// resolution cannot distinguish versions. Only preconditions with ETags work.
 //
-// # Access
+// # Access control
 //
-// A request passes a Guard between the router and its handler:
+// Between the router and its handler, a request passes a Guard that makes these checks:
 //
-//   - On loopback it must be for a name of this machine, so that no page of another site reaches
-//     the node through a browser (DNS rebinding).
-//   - A browser must not have sent it for a page of another site.
-//   - With tokens, it must have one for the role that its route needs. A path without a route needs
-//     the highest role. Without tokens, requests that change the cluster or copy all of it must
-//     come from this machine.
+//   - A request on loopback must be addressed to one of this machine's names. This stops other
+//     websites from reaching the node through a browser (DNS rebinding).
+//   - A request from a browser must not be cross-site.
+//   - If tokens are configured, the request needs a token with the role that its route requires. A
+//     path without a route requires the highest role. Without tokens, requests that change the
+//     cluster or copy all of its data must come from this machine.
 //
-// Requests between nodes have a second guard, in package peer.
+// Requests between nodes pass a second guard, in package peer.
 //
 // # Batches
 //
-// Each operation of a batch becomes a request of its own. The same handler answers it, it needs the
-// same role, and it is counted and logged. So batches can do whatever single requests can.
+// Each operation in a batch becomes a separate internal request. It goes to the same handler as a
+// single request, requires the same role, and is counted and logged in the same way. Batches
+// therefore support everything that single requests do.
 //
 // # Overload
 //
-// 512 reads and 512 writes of keys run at a time, fewer if they are large or take long. Others wait
-// for a second at most and then get 503. This limits only reading, writing, inspecting and listing
-// keys. All other requests, and those of other nodes, are served at once.
+// At most 512 key reads and 512 key writes run concurrently, and fewer if they are large or slow.
+// Further requests wait for up to a second and then get 503. The limit applies only to reading,
+// writing, inspecting and listing keys. All other requests, including those from other nodes, are
+// served immediately.
 //
 // # Streams and backups
 //
-// A watch is an answer that goes on until the client leaves, or the node is drained or stops.
-// Watches that have delivered the same writes share the next events and their text. One that falls
-// behind reads the store again. So a slow client costs no memory. Package marker writes where a
-// client can go on, at any node. The events of the node, from package events, are sent in the same
-// way: they are the lines in its log, except those about requests.
+// A watch is a streaming response that lasts until the client disconnects or the node is drained or
+// stopped. Watches that have delivered the same writes share the next events and their encoded
+// text. A watch that falls behind reads from the store again, so a slow client costs no extra
+// memory. Package marker encodes the position from which a client can resume on any node. The
+// node's events (package events), which are its log lines other than request logs, are streamed in
+// the same way.
 //
-// A backup is read from the store while it is sent, and a restore is written while it arrives, in
-// batches. Both need the memory of some records and run at the pace of the slower side. A backup
-// that cannot go on is cut off, so that it lacks its trailer; package backup has the format.
+// A backup is read from the store as it is sent, and a restore is written in batches as it arrives.
+// Both hold only a few records in memory and run at the pace of the slower side. A backup that
+// fails midway is aborted, so it lacks its trailer. Package backup defines the format.
 //
-// A client that takes nothing of a stream or backup for ten seconds is cut off.
+// A client that reads nothing from a stream or a backup for ten seconds is disconnected.
 //
 // # Files
 //

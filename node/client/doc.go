@@ -1,8 +1,8 @@
 // Package client is a Go client for the HTTP API of snakes, a replicated key-value store.
 //
-// A [Client] reads and writes keys, lists and watches them, takes locks and makes backups. For
-// operators it shows the members and their events, and starts what nodes do on request. Apart from
-// this module it needs only the standard library.
+// A [Client] reads, writes, lists and watches keys, takes locks and makes backups. It also offers
+// the operator endpoints: members, events and administrative actions such as draining a node. Apart
+// from this module, it depends only on the standard library.
 //
 //	c, err := client.New(client.Config{Servers: []string{"http://127.0.0.1:9000", "http://127.0.0.1:9001"}})
 //	...
@@ -13,59 +13,62 @@
 //
 // # Terms
 //
-//   - server: a base URL, of a node or of a proxy or load balancer in front of nodes.
-//   - member: a node that belongs to the cluster. Every member serves every request.
-//   - level: how many members must take part in a request, see [Level].
+//   - server: the base URL of a node, or of a proxy or load balancer in front of nodes.
+//   - member: a node that belongs to the cluster. Every member can serve every request.
+//   - level: the consistency level, that is, how many members must take part in a request. See
+//     [Level].
 //
-// The client sends requests only to the configured servers. [Client.Survey] and [Client.Others] are
-// the exceptions: they use the addresses of the members, which then receive the token, too.
+// The client sends requests only to the configured servers. The exceptions are [Client.Survey] and
+// [Client.Others], which contact the members at their own addresses and send them the token too.
 //
-// # Failover
+// # Failover and retries
 //
-// Each call starts at the server that responded last. The client goes on to the next server if
+// Each call starts at the server that responded last. The client fails over to the next server in
+// these cases:
 //
-//   - there is no response: the connection is refused, times out or breaks;
-//   - the node is not ready: it joins, catches up or stops, or its disk has failed;
-//   - the node reached too few members and wrote nothing;
-//   - a gateway responds that it reaches no node.
+//   - There is no response, because the connection is refused, times out or breaks.
+//   - The node is not ready, because it is joining, catching up or shutting down, or its disk has
+//     failed.
+//   - The node reached too few members and wrote nothing.
+//   - A gateway responds that it cannot reach any node.
 //
-// Any other response is final, even an error, because a node that is ready speaks for the cluster.
-// A server that accepts a request and then stays silent uses up the context of the call. The next
+// Any other response is final, even an error, because a ready node speaks for the whole cluster. If
+// a server accepts a request and then hangs, the call waits until its context is done, and the next
 // call starts at another server.
 //
-// Writes fail over, too. After a lost connection the client cannot know whether the write was done,
-// so the next server may do it a second time. The key then has the same value, but in a new
-// version, which also replaces what another client has written in between.
+// Writes fail over too. After a lost connection the client cannot know whether the write was
+// applied, so the next server may apply it a second time. The key then has the same value with a
+// new version, and this overwrites any value that another client wrote in between.
 //
-// A conditional write is not repeated once a server may have done it, because the first write would
-// break the condition of the second.
+// A conditional write is not retried once a server may have applied it, because the first attempt
+// would make the condition of the second fail.
 //
-// Watches continue at the next server from their last marker. This happens when a server ends the
-// stream, when the connection is lost, and after 20 s without data, since nodes send something
-// every 15 s. A watch ends after [Watch].Patience without any response. Events of a node, see
-// [Client.Events], continue at another node only if theirs is away for 5 s.
+// A watch resumes from its last marker on the next server when a server closes the stream, when the
+// connection is lost, or after 20 s without data (nodes send a heartbeat every 15 s). It fails
+// after [Watch].Patience without any response. [Client.Events] switches to another node only if its
+// current node has been unreachable for 5 s.
 //
-// A backup comes from one server. A restore continues at the next server if the connection is lost,
-// because restoring the same data twice changes nothing. It does not if the body cannot be read
-// again, or if [RestoreOptions].AsNew is set.
+// A backup comes from a single server. A restore fails over if the connection is lost, because
+// restoring the same data twice is harmless. It does not fail over if the body cannot be read again
+// or [RestoreOptions].AsNew is set.
 //
 // # Locks
 //
-// A [Lock] is renewed by a goroutine, which ends with [Lock.Unlock] or when the lock is lost.
-// [Client.Lock] waits as long as its context allows, also while no server responds. It takes a lock
-// over if it has seen no renewal for the holder's TTL. It measures that with its own monotonic
-// clock, so clocks need not agree. If no client waits, the value of the lock expires at least a
-// minute after the TTL.
+// A goroutine renews each [Lock] until [Lock.Unlock] is called or the lock is lost. [Client.Lock]
+// waits as long as its context allows, even while no server responds. It takes over a lock if it
+// has observed no renewal for the holder's TTL. It measures that time on its own monotonic clock,
+// so clocks do not need to be synchronized. If no client is waiting, the lock's key expires no
+// earlier than a minute after the TTL.
 //
 // # Errors
 //
-// An error response is an [*Error], which also matches one of the sentinel errors, such as
-// [ErrNotFound] or [ErrQuorum]. If no server responds, the error is [ErrUnreachable] and has the
-// cause for each server. If the context ended first, it matches [context.Canceled] or
-// [context.DeadlineExceeded] as well. After these errors, and after an *Error with
-// [WrittenUnknown], a write may have been done and may become visible later.
+// An error response is returned as an [*Error], which also matches one of the sentinel errors, such
+// as [ErrNotFound] or [ErrQuorum]. If no server responds, the error is [ErrUnreachable] and
+// includes the cause for each server. If the context was done first, the error also matches
+// [context.Canceled] or [context.DeadlineExceeded]. After ErrUnreachable, a context error or an
+// *Error with [WrittenUnknown], a write may have been applied and may become visible later.
 //
-// A response that no node sends is [ErrNotSnakes], never a value. Redirects are such responses and
-// are not followed. The client reads at most [Config].MaxValue bytes of a response, so that an
-// endless one does no harm.
+// A response that cannot have come from a node results in [ErrNotSnakes] and is never returned as a
+// value. This includes redirects, which are not followed. The client reads at most
+// [Config].MaxValue bytes of a response, so an endless response cannot exhaust its memory.
 package client

@@ -1,6 +1,7 @@
-// Package docs is the manual of snakes, in Markdown.
+// Package docs contains the snakes manual, in Markdown.
 //
-// Package api takes the texts of its OpenAPI document from the reference, so that each stands once.
+// Package api takes the descriptions in its OpenAPI document from the API reference, so that each
+// is written only once.
 package docs
 
 import _ "embed"

@@ -1,14 +1,14 @@
-// Package events keeps the latest events of a node in memory, for later queries.
+// Package events keeps a node's recent events in memory so that clients can query them.
 //
-// An event is a line that a part of the node logs at level info or above: a changed member, the end
-// of a catch-up, a repair, a failed disk. A completed pull is an event, too. Since all events come
-// from the log, both always say the same. A [Log] keeps the last [Kept] events, whatever the level
-// of the logger is. It ends with the process.
+// An event is a line that a component of the node logs at level info or above, such as a member
+// changing state, a finished catch-up, a repair or a failed disk. A completed pull is also an
+// event. All events come from the log, so the two always agree. A [Log] holds the last [Kept]
+// events regardless of the logger's level, and is lost when the process exits.
 //
-// The parts of the node decide what is worth a line. Package api sends events to clients.
+// The components decide which occurrences to log. Package api sends the events to clients.
 //
-// Facts that may reveal something about the machine stay in the log: "file", "path", "directory",
-// "stack" and "seeds", and errors of the disk, which contain paths.
+// Fields that could reveal details of the machine appear only in the log, not in events. These are
+// "file", "path", "directory", "stack" and "seeds", as well as disk errors, which contain paths.
 //
 //	log := events.New()
 //	log.Add("membership", hclog.Warn, "member changed state", []any{"node", "b", "state", "failed"})

@@ -1,24 +1,24 @@
-// Package metrics has the metrics of one node for Prometheus.
+// Package metrics exposes one node's metrics to Prometheus.
 //
-// A [Metrics] has a registry of its own, so that several nodes can run in one process. It measures
-// requests of clients and between nodes, and syncs of the journal, as they happen. All other
-// metrics are read from the parts of the node at each scrape, and cost nothing before. These parts
-// know nothing of Prometheus. The caller decides which clients may read the metrics.
+// Each [Metrics] has its own registry, so several nodes can run in one process. Client requests,
+// requests between nodes and journal syncs are measured as they happen. All other metrics are read
+// from the node's components at scrape time and cost nothing between scrapes. Those components know
+// nothing about Prometheus. Access control is the caller's responsibility.
 //
 // # Names and labels
 //
-// Names begin with snakes_, except those of the Go runtime (go_) and of the process (process_),
-// which keep the names that every dashboard has. They are the same for all nodes of one process.
+// Metric names start with snakes_. The Go runtime (go_) and process (process_) metrics keep their
+// standard names, which dashboards expect, and are the same for all nodes in one process.
 //
-// Labels are bounded: methods, paths without keys, codes, operations, states, and members by name.
-// If two members have one name, the beginning of the id follows: NAME/5f0c1d2e. When a member
-// leaves, its metrics go. No metric has a key.
+// Label cardinality is bounded. Labels hold methods, paths without keys, codes, operations, states
+// and member names, but never keys. If two members have the same name, a prefix of the id is
+// appended: NAME/5f0c1d2e. A member's metrics are removed when it leaves.
 //
-// # When things misbehave
+// # Failure handling
 //
-// Requests with unknown methods, paths or codes are counted under "other". A scrape waits for no
-// disk and no other node. If metrics contradict each other, Write returns an error and has written
-// nothing.
+// Requests with unknown methods, paths or codes are counted under "other". A scrape never waits for
+// the disk or for another node. If the collected metrics are inconsistent, Write returns an error
+// without writing anything.
 //
 // # Example
 //

@@ -1,11 +1,10 @@
-// Package textfile reads text as editors, shells and Windows save it, for callers that expect plain
-// lines.
+// Package textfile splits a text file into plain lines, whichever editor, shell or operating system
+// wrote it.
 //
-// Such text may have a byte-order mark, two bytes for each character, as PowerShell's > writes it,
-// other line ends, trailing blanks, or a last line without an end. None of it means anything to a
-// node.
+// It handles byte-order marks, UTF-16 (which PowerShell's > operator writes), different line
+// endings, trailing whitespace and a missing final newline. None of these is significant to a node.
 //
-// The caller decides what the lines mean, and which users may read the file.
+// The caller interprets the lines and checks the file's permissions.
 //
 //	for number, line := range textfile.Lines(text) {
 package textfile

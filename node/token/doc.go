@@ -1,24 +1,25 @@
-// Package token finds the role of a client by its token.
+// Package token maps a client's access token to its role.
 //
-// The caller decides which request needs which role, and where a request has its token. A file of
-// tokens has a line for each:
+// The caller extracts the token from a request and decides which role the request requires. A token
+// file has one line per token:
 //
 //	read  2Wc5yDpYxSbcX8eA9rXcw3q1GZbYV0kq
 //	admin M8hJ0iQ1vS7n4uFz6LkTtRxPp3aGdWeB
 //
-// The roles are read, write and admin. Each may do what the ones before it may. Several tokens may
-// have the same role, so that one can be replaced, or taken from one client alone.
+// The roles are read, write and admin, and each includes the permissions of the roles before it.
+// Several tokens may have the same role, so that a token can be rotated, or revoked for a single
+// client.
 //
 // # Invariants
 //
-//   - Only hashes of tokens are kept. No error has a part of a token, nor does the output of
-//     package fmt.
-//   - The time of a look-up does not depend on which tokens there are.
+//   - Only hashes of tokens are kept in memory. No error and no fmt output contains any part of a
+//     token.
+//   - The time that a lookup takes does not depend on the stored tokens.
 //
-// # When others misbehave
+// # Invalid files
 //
-// A file that other users can read, that is empty, or that has an invalid line is refused as a
-// whole. Half a file of tokens would lock out some clients and admit others.
+// A file is rejected as a whole if other users can read it, if it is empty, or if it has an invalid
+// line. Loading part of a file would lock out some clients while admitting others.
 //
 // # Example
 //

@@ -1,33 +1,36 @@
-// Package verdict summarizes the state of a cluster in a sentence, and says for each problem what
-// to do next.
+// Package verdict summarizes the health of a cluster in one sentence, and suggests a next step for
+// each problem.
 //
-// It is a pure function of the views of nodes ([client.View]) and sends no requests. The command
-// line gets the views from [client.Client.Survey]. A node uses only its own view.
+// The verdict is a pure function of the nodes' views ([client.View]); the package sends no
+// requests. The CLI collects the views with [client.Client.Survey]. A node uses only its own view.
 //
 // # Terms
 //
 //   - responding node: a node that returned a view.
 //   - separated: two responding nodes are separated if each considers the other failed or suspect,
-//     or does not know it. Nodes that join or catch up have not met all others yet and never count
-//     as separated.
-//   - side: a set of responding nodes that are connected, possibly through others.
+//     or does not know it. Nodes that are joining or catching up have not met all other nodes yet,
+//     and never count as separated.
+//   - side: a set of responding nodes that are connected, directly or through other nodes.
 //
 // # Invariants
 //
-//   - The [Word] of a [Verdict] is the worst of its problems, or [OK].
-//   - Every [Problem] has a command line that can be pasted. If nodes require a token or have a
-//     certificate that the system does not trust, the user adds the options for that, or sets
-//     SNAKES_TOKEN and SNAKES_CACERT.
+//   - The [Word] of a [Verdict] is that of its worst problem, or [OK] if there is none.
+//   - Every [Problem] has a command that can be pasted into a shell. If the nodes require a token
+//     or use a certificate that the system does not trust, the user adds the corresponding flags or
+//     sets SNAKES_TOKEN and SNAKES_CACERT.
 //   - The order of the views does not matter, unless no node responds.
 //
-// # Disagreement between nodes
+// # Conflicting views
 //
-// What a node reports about itself takes precedence over what others report about it. Among the
-// others, the one counts that has known the node longest in its state. A node that does not respond
-// is down only if a responding node says so: the others may reach it although this machine does
-// not.
+// A node's report about itself takes precedence over other nodes' reports about it. Among the other
+// nodes, the one that has seen it in its current state for longest wins. A node that does not
+// respond counts as down only if a responding node reports it as down, because the members may be
+// able to reach a node that this machine cannot.
 //
-// A single view cannot reveal a split, nor whether the node itself is missed by others.
+// A single view cannot reveal a network partition, or that other nodes consider the viewing node
+// failed.
+//
+// # Example
 //
 //	views, err := c.Survey(ctx)
 //	...

@@ -1,8 +1,8 @@
-// Package web is an HTTP server that withstands bad clients, and sends errors as RFC 9457 problems.
-// It is for the packages of a node only, and may change as they do.
+// Package web is an HTTP server that withstands misbehaving clients and sends errors as RFC 9457
+// problem details. It is meant only for the other packages of a node and may change with them.
 //
 // Packages api, peer and page register their routes with a [Mux]. A handler parses the request,
-// makes one call, and answers or returns an error:
+// makes one call, and either responds or returns an error:
 //
 //	mux := web.NewMux(web.Config{Name: func() string { return "node-a" }}, func(handle web.HandleFunc) {
 //		handle("/-/healthy", func(w *web.Response, r *http.Request) error {
@@ -11,47 +11,50 @@
 //	})
 //	served := web.NewServer(mux, logger).Start(web.NewConnLimiter().Listen(listener, nil, logger))
 //
-// [SplitHTTP] gives connections away that speak another protocol. They stay within the limits.
+// [SplitHTTP] hands off connections that speak another protocol. The connection limits still apply
+// to them.
 //
 // # Invariants
 //
-//   - The path is used as it was sent, neither cleaned nor decoded. So no resource has two paths.
-//   - Every answer has a request id, which is in the log, too.
-//   - A panic becomes a 500, or cuts the connection: a client never takes half an answer for the
-//     whole.
-//   - The server answers every request that it has accepted before it stops, unless its time is
-//     over.
-//   - A [Limiter] bounds the memory for bodies. A request that waits for it too long is refused
-//     before anything was done.
+//   - The path is used exactly as it was sent, without cleaning or decoding, so no resource has two
+//     paths.
+//   - Every response has a request id, which also appears in the log.
+//   - A panic results in a 500 or an aborted connection, so a client never takes a partial response
+//     for a complete one.
+//   - On shutdown, the server responds to every request that it has accepted, unless the shutdown
+//     times out.
+//   - A [Limiter] bounds the memory used for bodies. A request that waits too long for memory is
+//     rejected before it has any effect.
 //
 // # Errors
 //
-// One table, kinds, has the status, code, title and text of each kind of error. [Errorf] makes an
-// error with a text for the client. The text of any other error is never sent, because it may hold
-// file paths. An error that the table does not have becomes a 500 with a bland text, and a line in
-// the log with the same request id.
+// The kinds table defines the status, code, title and text of each kind of error. [Errorf] creates
+// an error with a message for the client. The message of any other error is never sent, because it
+// may contain file paths. An error that is not in the table becomes a 500 with a generic message,
+// and is logged with the same request id.
 //
-// Each kind also has a name in messages between nodes. The receiving node reads the table in the
-// other direction, so that errors.Is gives the same result on both.
+// Each kind also has a name that is used between nodes. The receiving node maps the name back
+// through the same table, so errors.Is gives the same result on both nodes.
 //
 // # Misbehaving clients
 //
-//   - Slow to send: headers must be complete within 10 s. A client that sends less than 64 KiB of a
-//     body in 10 s, and not the rest of it, gets 408.
-//   - Slow to read: a client that takes nothing of an answer for half a minute is cut off. For
-//     streams and backups it is ten seconds.
-//   - Too many connections: the limit is half the number of files that the process may open, and
-//     8,192 at most. Above it, the connections that keep the node waiting longest, for headers, a
-//     body or the next request, are closed for new ones. If there are none, all but vital requests
-//     get 503.
-//   - Too much data, or sent to the wrong place: the client gets its answer at once. Up to 64 MiB
-//     of the rest are discarded, as long as 64 KiB come every 2 s, so that the client can read the
-//     answer.
-//   - Gone while it sends: nothing is written.
-//   - A false Content-Length: it takes no memory beyond 16 KiB and four times what has arrived.
+//   - Slow senders: the headers must arrive within 10 s. A client gets 408 if in 10 s it sends
+//     neither 64 KiB of the body nor the rest of it.
+//   - Slow readers: a client that reads nothing of a response for 30 s is disconnected. For streams
+//     and backups the timeout is 10 s.
+//   - Too many connections: the limit is half of the process's file descriptor limit, and at most
+//     8,192. Beyond it, each new connection evicts the one that has kept the node waiting longest
+//     for headers, a body or the next request. If there is no such connection, all requests except
+//     vital ones get 503.
+//   - Oversized or misdirected bodies: the client gets its response immediately. So that it can
+//     read the response, the server discards up to 64 MiB of the remaining body, as long as 64 KiB
+//     arrive every 2 s.
+//   - Disconnects during an upload: nothing is written.
+//   - A false Content-Length: the body uses no more memory than 16 KiB plus four times the bytes
+//     that have arrived.
 //
 // # Files
 //
-// To follow a request, read server, connlimiter, serverconn, split, mux, route, response, body
-// and limiter. For errors read errorkinds, problem and quorumdetail.
+// To follow a request, read server, connlimiter, serverconn, split, mux, route, response, body and
+// limiter. For errors, read errorkinds, problem and quorumdetail.
 package web

@@ -1,19 +1,20 @@
-// Package storetest has the conformance tests that every [kv.Store] must pass, and a small Store in
-// memory for the tests of other packages.
+// Package storetest provides the conformance tests that every [kv.Store] must pass, and a small
+// in-memory Store for the tests of other packages.
 //
-// A package with a Store runs the suite in one of its own tests:
+// A package that implements a Store runs the suite from one of its own tests:
 //
 //	func TestStoreConforms(t *testing.T) {
 //		storetest.Suite{Open: func(t *testing.T) kv.Store { return openSomehow(t) }}.Run(t)
 //	}
 //
-// The suite makes random changes to the store and to a [Memory], which must answer the same and
-// return the same records. The rules that both follow are written down in rules.go, step by step.
+// The suite applies the same random operations to the store and to a [Memory], and requires
+// identical results and records from both. rules.go specifies the rules that both follow, step by
+// step.
 //
-// [Suite] has more hooks, for durable stores, which are closed and opened again, and for stores
-// with data that a test can damage.
+// [Suite] has additional hooks for durable stores, which it closes and reopens, and for stores
+// whose data a test can corrupt.
 //
-// [Memory] obeys the same rules, so it can replace a disk, except that it is not durable. On
-// request it fails writes, takes a record for damaged, loses it, brings back an older one, or waits
-// before it applies.
+// [Memory] follows the same rules, so it can stand in for a disk, except that it is not durable. It
+// also supports fault injection: it can fail writes, mark a record as damaged, lose a record, bring
+// back an older one, or block before applying a write.
 package storetest

@@ -1,37 +1,44 @@
-// Package load drives servers with HTTP requests for keys and measures how fast and how well they
-// answer.
+// Package load is an HTTP load generator for key-value servers. It measures throughput, latency and
+// failures.
 //
-// It leaves to others: what runs on the servers' machines (their CPU, memory and disks), how
-// often and how long to measure, and what to make of the figures. It knows no API but by the
-// Format that it is given, so that one engine drives snakes and whatever it is compared with.
+// The caller monitors the servers' machines (CPU, memory and disks), decides how often and how long
+// to measure, and interprets the results. The package knows an API only through the Format that it
+// is given, so the same engine can drive snakes and the systems it is compared with.
 //
-// Terms: a load is a number of connections, each of which sends the next request when it has the
-// answer to the one before (a closed loop); a window is what was answered between two calls of
-// Cut; a failure is an answer with a status other than 2xx, or none in time. Latencies are of the
-// requests that succeeded; failures are counted by their reasons.
+// # Terms
 //
-// # What a closed loop hides
+//   - load: a set of connections, each of which sends its next request when it has the response to
+//     the previous one (a closed loop).
+//   - window: the requests completed between two calls of Cut.
+//   - failure: a response with a status other than 2xx, or a timeout. Failures are counted by
+//     reason, and latencies cover only successful requests.
 //
-// While a server stalls, a closed loop sends it nothing, so that a stall of one second is one
-// slow request for each connection, where clients that come at their own times would have met it
-// thousands of times: high percentiles look better than such clients see them ("coordinated
-// omission"). With Config.Rate requests are due at fixed times, whether the servers keep up or
-// not, and the latency of one that had to wait for its connection counts from when it was due.
+// # Coordinated omission
 //
-// # Cost
+// A closed loop sends nothing while a server stalls. A one-second stall therefore shows up as one
+// slow request per connection, whereas independent clients would have hit it thousands of times,
+// and high percentiles look better than they are. With Config.Rate, requests are scheduled at fixed
+// times whether or not the servers keep up, and the latency of a request that had to wait for its
+// connection is measured from its scheduled time.
 //
-// The load often shares its machine with the servers, and net/http's client costs more than the
-// server does. So requests are HTTP/1.1, built once for each connection and patched with the next
-// key, and of the answers only what is needed to find their ends is read. Bodies are discarded
-// unread. There is a goroutine for each connection.
+// # Overhead
 //
-// # When servers misbehave
+// The load generator often shares a machine with the servers, and net/http's client uses more CPU
+// than the server does. The package therefore speaks HTTP/1.1 directly. Each connection has one
+// goroutine, which builds its request once and patches in the next key. Responses are parsed only
+// far enough to find their length, and bodies are discarded.
 //
-// A connection that fails, or gives no answer within Config.Timeout, counts as one failure, is
-// closed and opened again, to the next server. After a failure a connection pauses for 10 ms, so
-// that servers that refuse at once are not stormed. A load that is stopped sends nothing more and
-// waits for the answers to what it has sent, for 6 s at most: a write without a waiting client
-// could be done after what is asked next. These answers count for nothing.
+// # Failure handling
+//
+// A connection that fails, or has no response within Config.Timeout, counts as one failure. It is
+// closed and reopened to the next server. After a failure the connection pauses for 10 ms, to avoid
+// flooding servers that reject requests immediately.
+//
+// A stopped load sends no more requests and waits up to 6 s for the outstanding responses, which
+// are not counted. Without this wait, an abandoned write could be applied after the caller's next
+// operation.
+//
+// # Example
 //
 //	l, err := load.Start(ctx, load.Config{
 //		Servers: []string{"http://127.0.0.1:9000"}, Format: load.Snakes("quorum", "quorum"),

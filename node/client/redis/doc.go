@@ -1,6 +1,6 @@
-// Package redis sends commands to a server that speaks the Redis protocol, for checks and
-// benchmarks: it shows each reply as it came, repeats nothing, and takes hardly any processor time.
-// Programs use the client library of their language instead.
+// Package redis is a minimal Redis protocol client for consistency checks and benchmarks. It
+// returns each reply unchanged, never retries, and uses very little CPU time. Applications should
+// use a regular Redis client library instead.
 //
 //	c := redis.NewConn(conn)
 //	reply, err := c.Do("SET", "foo", "bar", "NX")

@@ -1,2 +1,2 @@
-// Package sleep has the pause between two tries.
+// Package sleep implements the pause between retries.
 package sleep

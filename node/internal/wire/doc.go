@@ -1,3 +1,3 @@
-// Package wire has the types of JSON that nodes write and package client reads, and that programs
-// get in another form: errors, and the results of a batch.
+// Package wire defines the JSON types for errors and batch results. Nodes encode them, and package
+// client decodes them and presents them to applications as other types.
 package wire

@@ -1,8 +1,8 @@
 // Package webtest sends requests to a node over real sockets, for the tests of packages node, api,
 // page, peer and web.
 //
-// It knows HTTP, event streams and log lines, but no routes. Its functions return no errors: they
-// fail the test. A test also fails if a goroutine is left over at its end.
+// It understands HTTP, event streams and log lines, but knows no specific routes. Its functions
+// fail the test instead of returning errors. A test also fails if it leaks a goroutine.
 //
 //	n := webtest.Start(t, server, nil)
 //	if a := n.Ask("GET", "/foo", ""); a.StatusCode != 404 { ... }

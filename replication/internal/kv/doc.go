@@ -1,13 +1,13 @@
-// Package kv has the types that all layers of replication share: the [Record] of a key, the errors
-// about it, and the messages of an exchange or a pull. It declares the [Store] that keeps records
-// and the [Peers] that carry requests to other nodes, and implements neither.
+// Package kv defines the types that all layers of replication share: a key's [Record], the related
+// errors, and the messages of exchanges and pulls. It declares the [Store] interface, which keeps
+// records, and the [Peers] interface, which carries requests to other nodes. It implements neither.
 //
-// Its types are plain values without goroutines. The time limits of requests are here, too, because
-// all nodes of a cluster must agree on them.
+// Its types are plain values and start no goroutines. Request timeouts are also defined here,
+// because all nodes of a cluster must agree on them.
 //
 // Invariants:
 //
-//   - A record travels whole, with its version.
-//   - A record that cannot be read is unknown, never absent: [ErrDamaged] is no [ErrNotFound].
-//   - An error that wraps [ErrNotSent] says nothing about the other node.
+//   - A record always travels whole, with its version.
+//   - An unreadable record is unknown, never absent: [ErrDamaged] is distinct from [ErrNotFound].
+//   - An error that wraps [ErrNotSent] implies nothing about the health of the other node.
 package kv

@@ -1,16 +1,16 @@
-// Package quorum decides which nodes count as replicas and how many are enough. A [View] has the
-// members at one moment. A [Rule] computes from a View, a [Level] and the state of each replica
-// whether a request has succeeded, can still succeed, or has failed. Sending requests is up to
-// other packages.
+// Package quorum decides which nodes count as replicas and how many of them are enough. A [View]
+// lists the members at one moment. From a View, a [Level] and the state of each replica, a [Rule]
+// computes whether a request has succeeded, can still succeed, or has failed. Other packages send
+// the requests.
 //
-// The rules are pure functions of their arguments, with no goroutine, clock or network, as in
-// package quorum of etcd's raft.
+// The rules are pure functions with no goroutines, clock or network access, like those in the
+// quorum package of etcd's raft.
 //
 // Invariants:
 //
-//   - While a change of the roster is under way there are several rosters, and a level is met only
-//     if it is met in each of them. So two sides of a split never both pass. Raft calls this joint
-//     consensus.
-//   - N comes from the roster, never from the members that are live.
+//   - During a roster change several rosters may be in force, and a level is met only if it is met
+//     in each of them (joint consensus in Raft). The two sides of a partition therefore never both
+//     succeed.
+//   - N comes from the roster, never from the set of live members.
 //   - Learners never count.
 package quorum

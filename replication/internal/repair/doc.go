@@ -1,12 +1,14 @@
-// Package repair keeps this node's data equal to that of the others, in the background. The
-// [Monitor] exchanges status with them, the [Syncer] pulls what this node missed or cannot read
-// (anti-entropy), and the [Collector] drops tombstones that no node needs any more. Expired values get their tombstones, and conflicting values are deleted when they take
-// too much room. What they know of the other nodes is in one table, see peers.go. The package serves
-// no client.
+// Package repair keeps this node's data consistent with its peers in the background. It serves no
+// client requests.
+//
+// The [Monitor] exchanges status with peers. The [Syncer] pulls records that this node missed or
+// cannot read (anti-entropy). The [Collector] drops tombstones that no node needs any more. The
+// package also writes tombstones for expired values, and deletes conflicting values when they use
+// too much space. All per-peer state is kept in one table; see peers.go.
 //
 // Invariants:
 //
-//   - A seen set is taken over only after all records offered with it are durable here.
-//   - A tombstone is dropped only when no older write of its key is left anywhere or under way.
-//   - A node is synced only once it has what any majority had.
+//   - A peer's seen set is merged only after all records offered with it are durable on this node.
+//   - A tombstone is dropped only when no older write of its key is stored or in flight anywhere.
+//   - A node becomes synced only once it has every write that any majority had.
 package repair

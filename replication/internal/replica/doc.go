@@ -1,16 +1,18 @@
-// Package replica is the storing side of a node, which serves the node's own coordinator and the
-// other nodes. A [Replica] applies records to the store, makes promises as an acceptor of Paxos,
-// answers look-ups, offers pulls, and delivers changes to [Watch]es. Its [Memory] has what other
-// nodes reported as seen. It sends no requests and does not decide whether enough replicas have a
+// Package replica is the storage side of a node. It serves both the local coordinator and other
+// nodes.
+//
+// A [Replica] applies records to the store, makes promises as a Paxos acceptor, serves lookups and
+// pulls, and delivers changes to each [Watch]. Its [Memory] holds the seen sets that other nodes
+// have reported. A Replica sends no requests and does not decide whether enough replicas have a
 // record.
 //
-// How far others may rely on this node is one [Phase], which is drawn in syncstate.go. Package
-// repair leads from one phase to the next, and the Replica acts on it.
+// The node's [Phase] determines how far other nodes may rely on it; syncstate.go has the state
+// diagram. Package repair drives the transitions, and the Replica acts on the current phase.
 //
 // Invariants:
 //
-//   - A replica invents no versions, except for the tombstones of expired values and for the
+//   - A replica creates no versions, except for the tombstones of expired values and for the
 //     conflicting values that it keeps.
-//   - What it reports to others is durable.
-//   - A node that is not synced answers neither look-ups nor pulls.
+//   - Everything that a replica reports to other nodes is durable.
+//   - A node that is not synced serves neither lookups nor pulls.
 package replica

@@ -1,14 +1,15 @@
-// Package request sends one request to all replicas: it decides which replicas are asked, collects
-// their replies, and ends the request in time. A [Request] belongs to the goroutine that serves the
-// client. A [Sender] carries its calls to the other nodes and to this node's own store, and reports
-// to the members which nodes do not answer. What is asked, and what follows from the replies, is up
-// to package coordinator, for reads in the form of a [Query]. A [Writer] gathers the writes of many
-// requests, and sends them to all replicas together.
+// Package request fans a request out to the replicas. It chooses the replicas to contact, collects
+// their replies and enforces the deadline. Package coordinator decides which calls to make and how
+// to interpret the replies; for reads it does so through a [Query].
+//
+// A [Request] belongs to the goroutine that serves the client. A [Sender] carries its calls to
+// other nodes and to the local store, and reports unresponsive nodes to the membership. A [Writer]
+// batches the writes of many requests and sends each batch to all replicas.
 //
 // Invariants:
 //
-//   - A replica has at most one call of a request under way.
-//   - Writes share batches, never outcomes: each request gets a reply from each replica.
-//   - Calls refer to nothing of their request, which they may outlive.
-//   - The View is read again after each reply, so that no request misses a change of the roster.
+//   - A request has at most one call in flight to each replica.
+//   - Writes share batches but never outcomes: each request gets its own reply from each replica.
+//   - Calls hold no references to their request, which they may outlive.
+//   - The View is read again after each reply, so no request misses a roster change.
 package request

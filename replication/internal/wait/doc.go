@@ -1,4 +1,4 @@
-// Package wait has the ways in which goroutines of this module wait: a [Notifier] for changes, a
-// [Signal] for one goroutine, a [KeyMutex] for one key at a time, [Until] for a condition, and a
-// [Sleep] that a context ends. It knows nothing of replication.
+// Package wait provides synchronization primitives: a [Notifier] that broadcasts changes, a
+// [Signal] that wakes one goroutine, a [KeyMutex] that locks individual keys, [Until], which waits
+// for a condition, and a [Sleep] that a context can cancel. It knows nothing about replication.
 package wait
