@@ -2,18 +2,24 @@ package lua
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
-	"time"
 )
 
-// NewGlobals returns the global variables that each script has. The caller may add others, and then
-// calls Fix.
+// NewGlobals returns the standard global variables. The caller may add others, and must then freeze
+// the table.
 func NewGlobals() *Table {
 	g := &Table{}
-	for name, f := range baseFunctions {
-		g.Set(name, Native(name, f))
+	for name, f := range map[string]func(Call) []Value{
+		"assert": assert, "error": raise, "pcall": pcall, "xpcall": xpcall,
+		"type": typeOf, "tostring": toString, "tonumber": toNumber,
+		"pairs": pairs, "ipairs": ipairs, "select": selectArgs, "unpack": unpack,
+		"rawget": rawGet, "rawset": rawSet, "rawequal": rawEqual,
+		"getmetatable": getMetatable, "setmetatable": setMetatable,
+		"loadstring": loadString, "collectgarbage": collectGarbage,
+	} {
+		g.Set(name, Native(f))
 	}
+	g.Set("next", nextFunction)
 	g.Set("_VERSION", "Lua 5.1")
 	g.Set("_G", g)
 	g.Set("string", library(stringFunctions))
@@ -22,251 +28,236 @@ func NewGlobals() *Table {
 	g.Set("bit", library(bitFunctions))
 	g.Set("cjson", jsonLibrary())
 	g.Set("os", library(map[string]func(Call) []Value{"clock": clock}))
-	g.meta = library(map[string]func(Call) []Value{"__index": func(c Call) []Value {
-		c.Failf("Script attempted to access nonexistent global variable '%v'", c.Arg(1))
-		return nil
-	}})
+	g.meta = library(map[string]func(Call) []Value{
+		"__index": func(c Call) []Value { return one(c.global(c.text(1), c.site)) },
+	})
 	return g
 }
 
-var baseFunctions map[string]func(Call) []Value
-
-func init() { // because loadstring needs what needs the functions
-	baseFunctions = map[string]func(Call) []Value{
-		"assert": assert, "error": raise, "pcall": pcall, "xpcall": xpcall,
-		"type": typeOf, "tostring": toString, "tonumber": toNumberFunction,
-		"next": nextKey, "pairs": pairs, "ipairs": ipairs, "select": selectArgs, "unpack": unpack,
-		"rawget": rawGet, "rawset": rawSet, "rawequal": rawEqual,
-		"getmetatable": getMetatable, "setmetatable": setMetatable,
-		"loadstring": loadString, "collectgarbage": collectGarbage,
-	}
-}
-
 func assert(c Call) []Value {
-	if isTrue(c.Any(0)) {
-		return c.Args
+	if !isTrue(c.required(0)) {
+		if c.Arg(1) == nil {
+			c.Failf("assertion failed!")
+		}
+		c.Failf("%s", c.text(1))
 	}
-	if len(c.Args) > 1 {
-		c.Failf("%s", c.Text(1))
-	}
-	c.Failf("assertion failed!")
-	return nil
+	return c.Args
 }
 
-// raise is the function error. Its second argument says whose line the message gets: 1 is the one
-// of the function that calls error, 2 that of the caller of that one.
+// raise implements error(message, level). Level 1 prefixes the message with the position of the call
+// of error, level 2 with the position of the call of the enclosing function, and so on.
 func raise(c Call) []Value {
-	v := c.Arg(0)
-	text, isText := Text(v)
-	switch level := c.IntOr(1, 1); {
-	case !isText || level <= 0:
-	case level == 1:
-		c.Failf("%s", text)
-	default:
-		v = fmt.Sprintf("%s:%d: %s", Source, c.site, text)
+	v, level := c.Arg(0), c.integerOr(1, 1)
+	if text, ok := Text(v); ok && level > 0 {
+		c.Alloc(errorBytes + len(text))
+		if i := len(c.callers) - level; i >= 0 && c.callers[i] > 0 {
+			text = position(c.callers[i]) + text
+		}
+		v = text
 	}
 	c.Throw(v)
 	return nil
 }
 
-// protect runs f, and returns the error that it raises.
-func (c Call) protect(f func() []Value) (results []Value, err *Error) {
-	stack, site := c.stack, c.site
-	defer func() {
-		switch e := recover().(type) {
-		case nil:
-		case *Error:
-			c.stack, c.site = stack, site
-			err = e
-		default:
-			panic(e)
-		}
-	}()
-	return f(), nil
-}
-
-// pcall returns the text of an error that is a table, as in Redis.
-func pcall(c Call) []Value {
-	f := c.Any(0)
-	results, err := c.protect(func() []Value { return c.Call(f, c.Args[1:]...) })
+// pcall replaces an error table with the text in its field err, as Redis does.
+func pcall(c Call) (results []Value) {
+	f := c.required(0)
+	err := c.protect(func() { results = c.callback(f, c.Args[1:]...) })
 	if err == nil {
-		return append([]Value{true}, results...)
+		return c.join([]Value{true}, results)
 	}
-	if t, ok := err.Value.(*Table); ok {
-		if text, ok := Text(t.Get("err")); ok {
-			return []Value{false, text}
-		}
+	if t, ok := err.Value.(*Table); ok && isText(t.Get("err")) {
+		return []Value{false, t.Get("err")}
 	}
 	return []Value{false, err.Value}
 }
 
-func xpcall(c Call) []Value {
-	f, handler := c.Any(0), c.Any(1)
-	results, err := c.protect(func() []Value { return c.Call(f) })
+func xpcall(c Call) (results []Value) {
+	handler := c.required(1)
+	err := c.protect(func() { results = c.callback(c.Args[0]) })
 	if err == nil {
-		return append([]Value{true}, results...)
+		return c.join([]Value{true}, results)
 	}
-	return append([]Value{false}, c.Call(handler, err.Value)...)
+	if c.protect(func() { results = c.callback(handler, err.Value) }) != nil {
+		return []Value{false, "error in error handling"}
+	}
+	return []Value{false, first(results)}
 }
 
-func typeOf(c Call) []Value { return one(TypeName(c.Any(0))) }
+func typeOf(c Call) []Value { return one(TypeName(c.required(0))) }
 
-func toString(c Call) []Value { return one(c.show(c.Any(0))) }
-
-// show writes any value as a string.
-func (c Call) show(v Value) Value {
-	if f := c.metamethod(v, "__tostring"); f != nil {
-		return first(c.Call(f, v))
+func toString(c Call) []Value {
+	v := c.required(0)
+	if f := metamethod(v, "__tostring"); f != nil {
+		return one(first(c.callback(f, v)))
 	}
 	switch v := v.(type) {
 	case nil:
-		return "nil"
+		return one("nil")
 	case bool:
-		return strconv.FormatBool(v)
+		return one(strconv.FormatBool(v))
+	case string:
+		return one(v)
+	case float64:
+		c.Alloc(valueBytes)
+		return one(formatNumber(v))
 	case *Userdata:
-		return v.name
+		return one(v.name)
 	}
-	if text, ok := Text(v); ok {
-		return text
-	}
-	return TypeName(v) // without its address, which would tell of the process
+	c.Alloc(valueBytes)
+	return one(fmt.Sprintf("%s: 0x%012x", TypeName(v), c.address(v)))
 }
 
-func toNumberFunction(c Call) []Value {
-	v := c.Any(0)
-	if base := c.IntOr(1, 10); base != 10 {
+// address returns a number that identifies a table or function within this run. Real addresses
+// would leak the memory layout of the process.
+func (m *Machine) address(v Value) int {
+	if m.addresses == nil {
+		m.addresses = map[Value]int{}
+	}
+	if m.addresses[v] == 0 {
+		m.Alloc(entryBytes)
+		m.addresses[v] = len(m.addresses) + 1
+	}
+	return m.addresses[v]
+}
+
+func toNumber(c Call) []Value {
+	var n float64
+	var ok bool
+	if base := c.integerOr(1, 10); base == 10 {
+		n, ok = c.toNumber(c.required(0))
+	} else {
+		text := c.text(0)
 		if base < 2 || base > 36 {
-			c.FailArgf(1, "base out of range")
+			c.failArg(1, "base out of range")
 		}
-		if n, ok := parseInBase(c.Text(0), base); ok {
-			return one(n)
-		}
+		n, ok = c.parseInBase(text, base)
+	}
+	if !ok {
 		return one(nil)
 	}
-	if n, ok := toNumber(v); ok {
-		return one(n)
-	}
-	return one(nil)
+	return one(n)
 }
 
-func nextKey(c Call) []Value {
-	key, value, ok := c.Table(0).Next(c.Arg(1))
+var nextFunction = Native(func(c Call) []Value {
+	key, value, ok := c.Next(c.table(0), c.Arg(1))
 	if !ok {
-		c.Failf("invalid key to 'next'")
+		c.fail(c.inside(), "invalid key to 'next'")
 	}
 	if key == nil {
 		return one(nil)
 	}
 	return []Value{key, value}
-}
-
-var nextFunction = Native("next", nextKey)
-
-func pairs(c Call) []Value { return []Value{nextFunction, c.Table(0), nil} }
-
-var nextElement = Native("ipairs", func(c Call) []Value {
-	i := c.Number(1) + 1
-	if v := c.Table(0).Get(i); v != nil {
-		return []Value{i, v}
-	}
-	return one(nil)
 })
 
-func ipairs(c Call) []Value { return []Value{nextElement, c.Table(0), 0.0} }
+func pairs(c Call) []Value { return []Value{nextFunction, c.table(0), nil} }
+
+var nextElement = Native(func(c Call) []Value {
+	i := Value(float64(c.integer(1) + 1))
+	if v := c.table(0).Get(i); v != nil {
+		return []Value{i, v}
+	}
+	return nil
+})
+
+func ipairs(c Call) []Value { return []Value{nextElement, c.table(0), 0.0} }
 
 func selectArgs(c Call) []Value {
-	if c.Arg(0) == "#" {
+	if s, ok := c.Arg(0).(string); ok && s != "" && s[0] == '#' {
 		return one(float64(len(c.Args) - 1))
 	}
-	n := c.Int(0)
+	n := c.integer(0)
 	if n < 0 {
 		n += len(c.Args)
 	}
 	if n < 1 {
-		c.FailArgf(0, "index out of range")
+		c.failArg(0, "index out of range")
 	}
 	return c.Args[min(n, len(c.Args)):]
 }
 
 func unpack(c Call) []Value {
-	t := c.Table(0)
-	from, to := c.IntOr(1, 1), c.IntOr(2, t.Len())
+	t := c.table(0)
+	from, to := c.integerOr(1, 1), c.integerOr(2, t.Len())
 	if from > to {
 		return nil
 	}
-	const most = 8000 // as in C
-	if to-from >= most || to-from < 0 {
+	const maxResults = 8000 // as in C Lua
+	if to-from >= maxResults || to-from < 0 {
 		c.Failf("too many results to unpack")
 	}
-	c.Grow((to - from + 1) * elementBytes)
-	values := make([]Value, 0, to-from+1)
-	for i := from; i <= to; i++ {
-		values = append(values, t.Get(float64(i)))
+	c.Alloc((to - from + 1) * valueBytes)
+	values := make([]Value, to-from+1)
+	for i := range values {
+		values[i] = t.Get(float64(from + i))
 	}
 	return values
 }
 
-func rawGet(c Call) []Value { return one(c.Table(0).Get(c.Any(1))) }
+func rawGet(c Call) []Value {
+	c.chargeScan(c.Arg(1))
+	return one(c.table(0).Get(c.required(1)))
+}
 
 func rawSet(c Call) []Value {
-	t := c.Table(0)
-	c.setRaw(t, c.Any(1), c.Any(2), c.line)
+	t := c.table(0)
+	c.rawSet(t, c.required(1), c.required(2), c.inside())
 	return one(t)
 }
 
-func rawEqual(c Call) []Value { return one(c.Any(0) == c.Any(1)) }
+func rawEqual(c Call) []Value {
+	c.chargeScan(c.Arg(0))
+	return one(c.required(0) == c.required(1))
+}
 
 func getMetatable(c Call) []Value {
-	switch v := c.Any(0).(type) {
+	switch v := c.required(0).(type) {
 	case *Table:
-		if v.meta == nil {
-			return one(nil)
+		if substitute := metamethod(v, "__metatable"); substitute != nil {
+			return one(substitute)
 		}
-		if shown := v.meta.Get("__metatable"); shown != nil {
-			return one(shown)
+		if v.meta != nil {
+			return one(v.meta)
 		}
-		return one(v.meta)
 	case string:
-		meta := NewTable()
-		meta.Set("__index", c.strings)
-		meta.Fix()
+		meta := &Table{}
+		c.Alloc(tableBytes + meta.Set("__index", c.stringMethods))
+		meta.Freeze()
 		return one(meta)
 	}
 	return one(nil)
 }
 
 func setMetatable(c Call) []Value {
-	t := c.Table(0)
-	meta, ok := c.Any(1).(*Table)
+	t := c.table(0)
+	meta, ok := c.Arg(1).(*Table)
 	switch {
-	case !ok && c.Arg(1) != nil:
-		c.FailArgf(1, "nil or table expected")
-	case t.fixed:
-		c.Failf("Attempt to modify a readonly table")
-	case t.meta != nil && t.meta.Get("__metatable") != nil:
+	case len(c.Args) < 2 || !ok && c.Args[1] != nil:
+		c.failArg(1, "nil or table expected")
+	case t.frozen:
+		c.failFrozen(c.inside())
+	case metamethod(t, "__metatable") != nil:
 		c.Failf("cannot change a protected metatable")
 	}
 	t.meta = meta
 	return one(t)
 }
 
-// loadString returns the function that the text of a program is, or nil and the error.
+// loadString compiles source text into a function. It returns nil and a message for a syntax error.
 func loadString(c Call) []Value {
-	source := c.Text(0)
-	c.Grow(len(source) * CompiledBytes)
-	p, err := Compile(source, c.program.globals, c.program.parameters...)
-	if err != nil {
-		return []Value{nil, err.Error()}
+	source := c.text(0)
+	var main *proto
+	if err := c.protect(func() { main = c.compile(source) }); err != nil {
+		return []Value{nil, err.Value}
 	}
-	return one(Native("loadstring", func(call Call) []Value {
-		args := slices.Concat(c.arguments, call.Args)
-		return call.enter(&Function{proto: p.main}, args, call.line)
-	}))
+	return one(&Function{proto: main})
 }
 
-// collectGarbage does nothing: what a script has used is freed after its end.
+// collectGarbage does nothing, because memory is never refunded to a script.
 func collectGarbage(Call) []Value { return one(0.0) }
 
-var started = time.Now()
-
-func clock(Call) []Value { return one(time.Since(started).Seconds()) }
+// clock implements os.clock, which returns CPU time in seconds.
+func clock(c Call) []Value {
+	c.Work(slowSteps)
+	return one(c.limits.Clock().Seconds())
+}

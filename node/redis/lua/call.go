@@ -1,34 +1,37 @@
 package lua
 
-import (
-	"fmt"
-	"math"
-)
+import "cmp"
 
-// Call is a call of a function in Go.
+// Call is one call of a native function. Its methods number the arguments from 0, and raise a Lua
+// error if an argument has the wrong type.
 type Call struct {
 	*Machine
-	// Args are not to be changed.
+	// Args must not be modified.
 	Args []Value
-	name string
-	line int
+	site site
 }
 
-// Line returns the line of the script that calls.
-func (c Call) Line() int { return c.line }
+// Failf raises an error whose message starts with the position of the call.
+func (c Call) Failf(format string, args ...any) { c.fail(c.site, format, args...) }
 
-// Failf raises an error that names the line of the script.
-func (c Call) Failf(format string, args ...any) { c.fail(c.line, format, args...) }
+// Throw raises v as an error.
+func (c Call) Throw(v Value) { panic(&Error{Value: v, Line: c.site.line}) }
 
-// Throw raises an error with a value of its own.
-func (c Call) Throw(v Value) { panic(&Error{Value: v, Line: c.line}) }
+// inside returns the site of an operation that the native function itself performs.
+func (c Call) inside() site { return site{line: c.site.line, native: true} }
 
-// Call calls a function of the script.
-func (c Call) Call(f Value, args ...Value) []Value { return c.call(f, args, c.line, "") }
+// callback calls a function on behalf of the native function.
+func (c Call) callback(f Value, args ...Value) []Value { return c.call(f, args, c.inside()) }
 
-// FailArgf raises an error about argument i, where the first is 0.
-func (c Call) FailArgf(i int, format string, args ...any) {
-	c.Failf("bad argument #%d to '%s' (%s)", i+1, c.name, fmt.Sprintf(format, args...))
+// failArg raises an error about argument i. Like C Lua, it names the function as the caller did.
+func (c Call) failArg(i int, problem string) {
+	name := cmp.Or(c.site.operand.name, "?")
+	if c.site.operand.kind != "method" {
+		i++
+	} else if i == 0 {
+		c.Failf("calling '%s' on bad self (%s)", name, problem)
+	}
+	c.Failf("bad argument #%d to '%s' (%s)", i, name, problem)
 }
 
 func (c Call) failType(i int, want string) {
@@ -36,22 +39,22 @@ func (c Call) failType(i int, want string) {
 	if i < len(c.Args) {
 		got = TypeName(c.Args[i])
 	}
-	c.FailArgf(i, "%s expected, got %s", want, got)
+	c.failArg(i, want+" expected, got "+got)
 }
 
-// Arg returns argument i, or nil.
-func (c Call) Arg(i int) Value { return at(c.Args, i) }
+// Arg returns argument i, or nil if it is missing.
+func (c Call) Arg(i int) Value { return nth(c.Args, i) }
 
-// Any returns argument i, which must be there.
-func (c Call) Any(i int) Value {
+// required returns argument i, which may have any type but must be present.
+func (c Call) required(i int) Value {
 	if i >= len(c.Args) {
-		c.FailArgf(i, "value expected")
+		c.failArg(i, "value expected")
 	}
 	return c.Args[i]
 }
 
-// Text returns argument i, a string or a number.
-func (c Call) Text(i int) string {
+// text returns argument i, which must be a string or a number.
+func (c Call) text(i int) string {
 	text, ok := Text(c.Arg(i))
 	if !ok {
 		c.failType(i, "string")
@@ -59,28 +62,30 @@ func (c Call) Text(i int) string {
 	return text
 }
 
-// Number returns argument i, a number or a string that spells one.
-func (c Call) Number(i int) float64 {
-	n, ok := toNumber(c.Arg(i))
+// ToNumber converts argument i, a number or a numeric string. It returns false for other values.
+func (c Call) ToNumber(i int) (float64, bool) { return c.toNumber(c.Arg(i)) }
+
+// number returns argument i, which must be a number or a numeric string.
+func (c Call) number(i int) float64 {
+	n, ok := c.ToNumber(i)
 	if !ok {
 		c.failType(i, "number")
 	}
 	return n
 }
 
-// Int returns argument i, a number that is cut to an integer.
-func (c Call) Int(i int) int { return int(Integer(c.Number(i))) }
+// integer returns argument i, truncated to an integer.
+func (c Call) integer(i int) int { return int(Integer(c.number(i))) }
 
-// IntOr returns argument i, or other if that is nil.
-func (c Call) IntOr(i, other int) int {
+// integerOr is like integer, but returns fallback if the argument is nil or missing.
+func (c Call) integerOr(i, fallback int) int {
 	if c.Arg(i) == nil {
-		return other
+		return fallback
 	}
-	return c.Int(i)
+	return c.integer(i)
 }
 
-// Table returns argument i, a table.
-func (c Call) Table(i int) *Table {
+func (c Call) table(i int) *Table {
 	t, ok := c.Arg(i).(*Table)
 	if !ok {
 		c.failType(i, "table")
@@ -88,27 +93,20 @@ func (c Call) Table(i int) *Table {
 	return t
 }
 
-// Integer cuts off what follows the point. Numbers out of range, and NaN, become the smallest
-// integer, as on amd64 in C.
-func Integer(n float64) int64 {
-	if n > -math.MaxInt64 && n < math.MaxInt64 {
-		return int64(n)
+func (c Call) function(i int) *Function {
+	f, ok := c.Arg(i).(*Function)
+	if !ok {
+		c.failType(i, "function")
 	}
-	return math.MinInt64
+	return f
 }
 
-// one returns a list with one value.
-func one(v Value) []Value { return []Value{v} }
-
-// library returns a table of functions that scripts cannot change.
+// library returns a frozen table of native functions.
 func library(functions map[string]func(Call) []Value) *Table {
 	t := &Table{}
 	for name, f := range functions {
-		t.Set(name, Native(name, f))
+		t.Set(name, Native(f))
 	}
-	t.Fix()
+	t.Freeze()
 	return t
 }
-
-// Fix makes the table one that scripts cannot change.
-func (t *Table) Fix() { t.fixed = true }

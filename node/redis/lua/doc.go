@@ -1,20 +1,30 @@
-// Package lua runs scripts in Lua 5.1 that may come from anybody, within limits of time and memory.
+// Package lua runs untrusted Lua 5.1 scripts within limits on CPU time and memory.
 //
-// A script is text that package parse of gopher-lua turns into a syntax tree. [Compile] makes Go
-// functions of the tree, and [Machine.Run] calls them. Nothing that a script does outlives its run:
-// all that it finds when it starts are tables that cannot be written, so that any number of scripts
-// use them at the same time.
+// [Machine.Compile] translates source text into a tree of Go closures in a single pass, and
+// [Machine.Run] calls them. No state outlives a run: the global tables are read-only, so any number
+// of machines can share them and run the same [Program] concurrently.
 //
-// The interpreter is the project's own because others cannot keep the limits. In gopher-lua,
-// t[67000000] = 1 takes a gigabyte, and one call of string.find may take hours. Here, all that a
-// script has done so far counts: each call and each turn of a loop takes a step, long work in a
-// library function many, and whatever makes a string or a table longer takes memory. What the
-// script no longer uses counts, too, so that nobody has to look for it.
+// The package has its own parser and interpreter because existing ones cannot enforce limits. In
+// gopher-lua, t[67000000] = 1 allocates a gigabyte, a single call of string.find can take hours, and
+// the parser's stack grows by hundreds of bytes for every opening parenthesis.
 //
-// # What there is
+// # Invariants
 //
-// The language as the reference manual of Lua 5.1 has it, without coroutines, environments and tail
-// calls; the functions of its libraries that touch nothing outside the script; and the libraries
-// that Redis adds, cjson and bit. Global variables cannot be made. The texts of errors are those of
-// the C implementation where scripts are likely to meet them.
+//   - Every allocation that a script can retain, or whose size it controls, is charged with
+//     [Machine.Alloc]. This includes compiled code, error messages and the Go stack. Charges are never
+//     refunded, so the limit does not depend on the garbage collector. The live heap of a run stays
+//     below twice the limit. Small temporaries, such as the arguments of a call, are not charged.
+//   - Every loop whose length a script controls is charged with [Machine.Work], which checks the
+//     clock about every 40 µs. An operation that cannot be interrupted is charged before it starts.
+//   - A script cannot catch a [LimitError].
+//
+// FuzzLimits in package script checks the first two against measured heap size and CPU time. Add a
+// case to its corpus for every new library function.
+//
+// # Supported language
+//
+// The package implements the Lua 5.1 reference manual without coroutines and environments, the
+// library functions that have no effects outside the script, and the cjson and bit libraries that
+// Redis adds. Scripts cannot create global variables. Error messages match those of the C
+// implementation. Known differences are listed in test/redis/testdata/differences.txt.
 package lua

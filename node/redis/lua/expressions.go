@@ -1,333 +1,276 @@
 package lua
 
-import (
-	"github.com/yuin/gopher-lua/ast"
-)
-
-// expression returns one value, and list any number.
 type (
+	// expression evaluates to exactly one value.
 	expression func(*frame) Value
-	list       func(*frame) []Value
+	// list evaluates to any number of values. The caller must not modify the slice.
+	list func(*frame) []Value
 )
 
-// value compiles an expression where one value is wanted.
-func (c *compiler) value(e ast.Expr) expression {
-	defer c.nest(e)()
-	if v, ok := c.constant(e); ok {
-		return func(*frame) Value { return v }
-	}
-	line := e.Line()
-	switch e := e.(type) {
-	case *ast.IdentExpr:
-		return c.variable(e)
-	case *ast.AttrGetExpr:
-		object, key, name := c.value(e.Object), c.value(e.Key), c.name(e.Object)
-		return func(f *frame) Value { return f.get(object(f), key(f), line, name) }
-	case *ast.FuncCallExpr, *ast.Comma3Expr:
-		values := c.values(e)
-		return func(f *frame) Value { return first(values(f)) }
-	case *ast.TableExpr:
-		return c.table(e)
-	case *ast.FunctionExpr:
-		return c.functionValue(e)
-	case *ast.LogicalOpExpr:
-		left, right, isAnd := c.value(e.Lhs), c.value(e.Rhs), e.Operator == "and"
-		return func(f *frame) Value {
-			if v := left(f); isTrue(v) != isAnd {
-				return v
-			}
-			return right(f)
-		}
-	case *ast.RelationalOpExpr:
-		return c.comparison(e)
-	case *ast.ArithmeticOpExpr:
-		return c.arithmetic(e)
-	case *ast.StringConcatOpExpr:
-		return c.concatenation(e)
-	case *ast.UnaryNotOpExpr:
-		operand := c.value(e.Expr)
-		return func(f *frame) Value { return !isTrue(operand(f)) }
-	case *ast.UnaryLenOpExpr:
-		operand, name := c.value(e.Expr), c.name(e.Expr)
-		return func(f *frame) Value { return f.length(operand(f), line, name) }
-	case *ast.UnaryMinusOpExpr:
-		return c.negation(e)
-	}
-	c.fail(e, "unknown expression")
-	return nil
+// operand is a compiled expression, with what the enclosing construct needs to know about it.
+type operand struct {
+	eval expression
+	// all returns every value of a call or of "...". It is nil for other expressions.
+	all list
+	// call is set for a call, and target for an expression that can be assigned to.
+	call   *callExpression
+	target *target
+	// known is the value of the expression if that is known at compile time, and otherwise nil.
+	known Value
+	name  variable
+	// stack estimates the bytes of Go stack and temporaries that the evaluation holds.
+	stack int
 }
 
-// constant returns the value of an expression that always has the same: literals, and what is in
-// the globals, since no script can change those.
-func (c *compiler) constant(e ast.Expr) (v Value, ok bool) {
-	switch e := e.(type) {
-	case *ast.NilExpr:
-		return nil, true
-	case *ast.TrueExpr:
-		return true, true
-	case *ast.FalseExpr:
-		return false, true
-	case *ast.StringExpr:
-		return e.Value, true
-	case *ast.NumberExpr:
-		n, ok := parseNumber(e.Value)
-		if !ok {
-			c.fail(e, "malformed number near '%s'", e.Value)
-		}
-		return n, true
-	case *ast.IdentExpr:
-		if l, cell := c.find(e.Value); l == nil && cell < 0 {
-			v = c.globals.Get(e.Value)
-		}
-	case *ast.AttrGetExpr:
-		name, isName := e.Key.(*ast.StringExpr)
-		library, isIdent := e.Object.(*ast.IdentExpr)
-		if isName && isIdent {
-			if object, _ := c.constant(library); object != nil {
-				if t, ok := object.(*Table); ok {
-					v = t.Get(name.Value)
-				}
-			}
-		}
-	}
-	return v, v != nil
+func constant(v Value) operand { return operand{eval: func(*frame) Value { return v }, known: v} }
+
+// compound returns an operand whose evaluation needs childStack bytes for its subexpressions.
+func compound(childStack int, eval expression) operand {
+	return operand{eval: eval, stack: stackPerLevel + childStack}
 }
 
-func (c *compiler) variable(e *ast.IdentExpr) expression {
-	l, cell := c.find(e.Value)
-	if l != nil {
-		return l.get
+// unaryPriority is the priority of not, # and unary minus (reference manual, section 2.5.6).
+const unaryPriority = 8
+
+// priority returns how tightly a binary operator binds its left and right operand. It returns zeros
+// for other tokens.
+func priority(operator string) (left, right int) {
+	switch operator {
+	case "or":
+		return 1, 1
+	case "and":
+		return 2, 2
+	case "<", "<=", ">", ">=", "==", "~=":
+		return 3, 3
+	case "..":
+		return 5, 5 // concatenation collects the whole right-associative chain
+	case "+", "-":
+		return 6, 6
+	case "*", "/", "%":
+		return 7, 7
+	case "^":
+		return 10, 9
 	}
-	if cell >= 0 {
-		return func(f *frame) Value { return f.cells[cell].value }
-	}
-	return func(f *frame) Value {
-		f.fail(e.Line(), "Script attempted to access nonexistent global variable '%s'", e.Value)
-		return nil
-	}
+	return 0, 0
 }
 
-// name returns what errors call an expression.
-func (c *compiler) name(e ast.Expr) string {
-	switch e := e.(type) {
-	case *ast.IdentExpr:
-		if l, cell := c.find(e.Value); l != nil {
-			return "local '" + e.Value + "'"
-		} else if cell >= 0 {
-			return "upvalue '" + e.Value + "'"
-		}
-		return "global '" + e.Value + "'"
-	case *ast.AttrGetExpr:
-		if key, ok := e.Key.(*ast.StringExpr); ok {
-			return "field '" + key.Value + "'"
-		}
-	}
-	return ""
+func (c *compiler) expression() operand {
+	e := c.subexpression(0)
+	c.needStack(e.stack)
+	return e
 }
 
-// values compiles an expression that may have any number of values: a call, or "...".
-func (c *compiler) values(e ast.Expr) list {
-	switch e := e.(type) {
-	case *ast.FuncCallExpr:
-		call := c.call(e)
-		if !e.AdjustRet {
-			return call
-		}
-		return func(f *frame) []Value { return []Value{first(call(f))} }
-	case *ast.Comma3Expr:
-		if !c.variadic {
-			c.fail(e, "cannot use '...' outside a vararg function near '...'")
-		}
-		if !e.AdjustRet {
-			return func(f *frame) []Value { return f.extra }
-		}
-		return func(f *frame) []Value { return []Value{first(f.extra)} }
+func (c *compiler) expressions() []operand {
+	operands := []operand{c.expression()}
+	for c.accept(",") {
+		operands = append(operands, c.expression())
 	}
-	value := c.value(e)
-	return func(f *frame) []Value { return []Value{value(f)} }
+	return operands
 }
 
-// list compiles expressions of which the last one may have any number of values. The slice that it
-// returns is new, unless the only expression is a call or "...".
-func (c *compiler) list(expressions []ast.Expr) list {
-	if len(expressions) == 0 {
-		return func(*frame) []Value { return nil }
+// subexpression compiles an expression whose binary operators all have a priority above limit.
+func (c *compiler) subexpression(limit int) (e operand) {
+	c.nest()
+	if operator := c.token.kind; operator == "not" || operator == "-" || operator == "#" {
+		c.advance()
+		e = c.unary(operator, c.subexpression(unaryPriority))
+	} else {
+		e = c.simple()
 	}
-	last := len(expressions) - 1
-	heads := make([]expression, last)
-	for i := range heads {
-		heads[i] = c.value(expressions[i])
-	}
-	if !isOpen(expressions[last]) {
-		heads = append(heads, c.value(expressions[last]))
-		return func(f *frame) []Value {
-			values := make([]Value, len(heads))
-			for i, head := range heads {
-				values[i] = head(f)
-			}
-			return values
-		}
-	}
-	tail := c.values(expressions[last])
-	if last == 0 {
-		return tail
-	}
-	return func(f *frame) []Value {
-		values := make([]Value, len(heads), len(heads)+4)
-		for i, head := range heads {
-			values[i] = head(f)
-		}
-		more := tail(f)
-		f.Grow(len(more) * elementBytes)
-		return append(values, more...)
-	}
-}
-
-// isOpen reports whether an expression may have any number of values.
-func isOpen(e ast.Expr) bool {
-	switch e := e.(type) {
-	case *ast.FuncCallExpr:
-		return !e.AdjustRet
-	case *ast.Comma3Expr:
-		return !e.AdjustRet
-	}
-	return false
-}
-
-func (c *compiler) call(e *ast.FuncCallExpr) list {
-	defer c.nest(e)()
-	args, line := c.list(e.Args), e.Line()
-	if e.Receiver == nil {
-		callee, name := c.value(e.Func), c.name(e.Func)
-		return func(f *frame) []Value {
-			callee := callee(f)
-			return f.call(callee, args(f), line, name)
-		}
-	}
-	receiver, name, method := c.value(e.Receiver), c.name(e.Receiver), "method '"+e.Method+"'"
-	return func(f *frame) []Value {
-		object := receiver(f)
-		callee := f.get(object, e.Method, line, name)
-		rest := args(f)
-		return f.call(callee, append([]Value{object}, rest...), line, method)
-	}
-}
-
-func (c *compiler) table(e *ast.TableExpr) expression {
-	var elements []ast.Expr
-	var keys, values []expression
-	for _, field := range e.Fields {
-		if field.Key == nil {
-			elements = append(elements, field.Value)
-			continue
-		}
-		keys = append(keys, c.value(field.Key))
-		values = append(values, c.value(field.Value))
-	}
-	list, line := c.list(elements), e.Line()
-	mustCopy := len(elements) == 1 && isOpen(elements[0])
-	return func(f *frame) Value {
-		elements := list(f)
-		f.Grow(tableBytes + len(elements)*elementBytes)
-		if mustCopy { // it may be the arguments of a function
-			elements = append([]Value(nil), elements...)
-		}
-		t := NewTable(elements...)
-		for i, key := range keys {
-			f.setRaw(t, key(f), values[i](f), line)
-		}
-		return t
-	}
-}
-
-func (c *compiler) functionValue(e *ast.FunctionExpr) expression {
-	p := c.function(e.ParList, e.Stmts)
-	c.stack = max(c.stack, (c.depth+4)*stackPerLevel)
-	return func(f *frame) Value {
-		f.Grow(tableBytes)
-		cells := make([]*cell, len(p.captures))
-		for i, capture := range p.captures {
-			if capture.local != nil {
-				cells[i] = f.slots[capture.local.slot].(*cell)
-			} else {
-				cells[i] = f.cells[capture.cell]
-			}
-		}
-		return &Function{proto: p, cells: cells}
-	}
-}
-
-func (c *compiler) comparison(e *ast.RelationalOpExpr) expression {
-	left, right, line := c.value(e.Lhs), c.value(e.Rhs), e.Line()
-	switch e.Operator {
-	case "==":
-		return func(f *frame) Value { return f.equal(left(f), right(f), line) }
-	case "~=":
-		return func(f *frame) Value { return !f.equal(left(f), right(f), line) }
-	case "<":
-		return func(f *frame) Value { return f.less(left(f), right(f), false, line) }
-	case "<=":
-		return func(f *frame) Value { return f.less(left(f), right(f), true, line) }
-	case ">":
-		return func(f *frame) Value {
-			a := left(f)
-			return f.less(right(f), a, false, line)
-		}
-	}
-	return func(f *frame) Value {
-		a := left(f)
-		return f.less(right(f), a, true, line)
-	}
-}
-
-func (c *compiler) arithmetic(e *ast.ArithmeticOpExpr) expression {
-	left, right, line, op := c.value(e.Lhs), c.value(e.Rhs), e.Line(), e.Operator
-	compute := operations[op]
-	return func(f *frame) Value {
-		a, b := left(f), right(f)
-		x, okX := a.(float64)
-		y, okY := b.(float64)
-		if okX && okY {
-			return compute(x, y)
-		}
-		return f.Machine.arithmetic(op, a, b, line)
-	}
-}
-
-func (c *compiler) negation(e *ast.UnaryMinusOpExpr) expression {
-	operand, line := c.value(e.Expr), e.Line()
-	return func(f *frame) Value {
-		v := operand(f)
-		if n, ok := toNumber(v); ok {
-			return -n
-		}
-		result, ok := f.binary("__unm", v, v, line)
-		if !ok {
-			f.fail(line, "attempt to perform arithmetic on %s", describe("", v))
-		}
-		return result
-	}
-}
-
-// concatenation compiles a .. b .. c as one operation, so that it copies each part once.
-func (c *compiler) concatenation(e *ast.StringConcatOpExpr) expression {
-	var operands []expression
-	var rest ast.Expr = e
 	for {
-		pair, ok := rest.(*ast.StringConcatOpExpr)
-		if !ok {
-			break
+		operator := c.token.kind
+		left, right := priority(operator)
+		switch {
+		case left <= limit:
+			c.depth--
+			return e
+		case operator == "..":
+			e = c.concatenation(e, right)
+		default:
+			c.advance()
+			e = c.binary(operator, e, c.subexpression(right))
 		}
-		operands = append(operands, c.value(pair.Lhs))
-		rest = pair.Rhs
 	}
-	operands = append(operands, c.value(rest))
-	line := e.Line()
-	return func(f *frame) Value {
-		values := make([]Value, len(operands))
-		for i, operand := range operands {
-			values[i] = operand(f)
+}
+
+func (c *compiler) simple() operand {
+	switch c.token.kind {
+	case tokenNumber, tokenString, "nil":
+		return constant(c.advance().value)
+	case "true", "false":
+		return constant(c.advance().kind == "true")
+	case "...":
+		if !c.variadic {
+			c.failSyntax("cannot use '...' outside a vararg function")
 		}
-		return f.concat(values, line)
+		c.advance()
+		c.usesVarargs = true
+		return operand{
+			eval: func(f *frame) Value { return first(f.varargs) },
+			all:  func(f *frame) []Value { return f.varargs },
+		}
+	case "{":
+		return c.tableConstructor()
+	case "function":
+		return c.functionBody(c.advance(), false)
 	}
+	return c.suffixed()
+}
+
+// suffixed compiles a name or a parenthesized expression, followed by any indexes and calls.
+func (c *compiler) suffixed() (e operand) {
+	switch opening := c.token; {
+	case opening.kind == tokenName:
+		e = c.variable(c.expectName())
+	case c.accept("("):
+		e = c.expression()
+		e.all, e.call, e.target = nil, nil, nil
+		c.expectClosing(")", opening)
+	default:
+		c.failSyntax("unexpected symbol")
+	}
+	for {
+		switch kind := c.token.kind; {
+		case c.accept("."):
+			e = c.index(e, constant(c.expectName()))
+		case c.accept("["):
+			key := c.expression()
+			c.expect("]")
+			e = c.index(e, key)
+		case c.accept(":"):
+			e = c.methodCall(e, c.expectName())
+		case kind == "(" || kind == "{" || kind == tokenString:
+			e = c.functionCall(e)
+		default:
+			return e
+		}
+	}
+}
+
+func (c *compiler) variable(name string) operand {
+	found, ok := c.lookup(c.scope, name)
+	l, i := found.local, found.upvalue
+	switch {
+	case !ok:
+		return c.globalVariable(name)
+	case l != nil:
+		store := func(f *frame, _, _, v Value, _ int) { l.set(f, v) }
+		return operand{eval: l.get, target: &target{store: store}, name: variable{"local", name}}
+	}
+	return operand{
+		eval:   func(f *frame) Value { return f.upvalues[i].value },
+		target: &target{store: func(f *frame, _, _, v Value, _ int) { f.upvalues[i].value = v }},
+		name:   variable{"upvalue", name},
+	}
+}
+
+// globalVariable resolves shared globals at compile time, which is safe because they are frozen.
+func (c *compiler) globalVariable(name string) operand {
+	e, line := constant(c.machine.globals.Get(name)), c.lastLine
+	if e.known == nil {
+		e.eval = func(f *frame) Value { return f.global(name, site{line: line}) }
+	}
+	e.name = variable{"global", name}
+	e.target = &target{store: func(f *frame, _, _, _ Value, line int) { f.failFrozen(site{line: line}) }}
+	return e
+}
+
+func (c *compiler) index(object, key operand) operand {
+	t, at := &target{object: object.eval, key: key.eval}, new(c.here(object.name))
+	t.store = func(f *frame, object, key, v Value, line int) {
+		f.set(object, key, v, site{line: line, operand: at.operand})
+	}
+	e := compound(max(object.stack, key.stack), func(f *frame) Value { return f.get(t.object(f), t.key(f), *at) })
+	name, isName := key.known.(string)
+	if !isName {
+		name = "?"
+	} else if library, ok := object.known.(*Table); ok && library.Get(name) != nil {
+		e = constant(library.Get(name))
+	}
+	e.target, e.name = t, variable{"field", name}
+	return e
+}
+
+// list compiles an expression list, in which the last operand contributes all its values. It also
+// returns the stack that the evaluation needs.
+func (c *compiler) list(operands []operand) (values list, stack int) {
+	heads := make([]expression, len(operands))
+	for i, e := range operands {
+		heads[i], stack = e.eval, max(stack, e.stack)
+	}
+	stack += stackPerLevel + len(operands)*valueBytes
+	c.needStack(stack)
+	last := len(operands) - 1
+	if last < 0 || operands[last].all == nil {
+		return func(f *frame) []Value { return f.evalAll(heads) }, stack
+	}
+	heads, tail := heads[:last], operands[last].all
+	if last == 0 {
+		return tail, stack
+	}
+	return func(f *frame) []Value { return f.join(f.evalAll(heads), tail(f)) }, stack
+}
+
+func (f *frame) evalAll(expressions []expression) []Value {
+	values := make([]Value, len(expressions))
+	for i, e := range expressions {
+		values[i] = e(f)
+	}
+	return values
+}
+
+// callExpression is a compiled call.
+type callExpression struct {
+	// prepare evaluates the callee and the arguments.
+	prepare func(*frame) (callee Value, args []Value)
+	site    site
+}
+
+func (call *callExpression) operand(childStack int) operand {
+	all := func(f *frame) []Value {
+		callee, args := call.prepare(f)
+		return f.call(callee, args, call.site)
+	}
+	e := compound(stackPerLevel+childStack, func(f *frame) Value { return first(all(f)) })
+	e.all, e.call = all, call
+	return e
+}
+
+func (c *compiler) functionCall(callee operand) operand {
+	call := &callExpression{site: site{line: c.token.line, operand: callee.name}}
+	function := callee.eval
+	args, stack := c.list(c.arguments())
+	call.prepare = func(f *frame) (Value, []Value) { return function(f), args(f) }
+	return call.operand(max(callee.stack, stack))
+}
+
+func (c *compiler) methodCall(receiver operand, name string) operand {
+	call := &callExpression{site: site{line: c.token.line, operand: variable{"method", name}}}
+	object, key, at := receiver.eval, Value(name), c.here(receiver.name)
+	args, stack := c.list(c.arguments())
+	call.prepare = func(f *frame) (Value, []Value) {
+		self := object(f)
+		method := f.get(self, key, at)
+		return method, f.join([]Value{self}, args(f))
+	}
+	return call.operand(max(receiver.stack, stack))
+}
+
+func (c *compiler) arguments() (operands []operand) {
+	switch c.token.kind {
+	case tokenString, "{":
+		return []operand{c.simple()}
+	case "(":
+		if c.token.line != c.lastLine {
+			c.failSyntax("ambiguous syntax (function call x new statement)")
+		}
+	default:
+		c.failSyntax("function arguments expected")
+	}
+	opening := c.advance()
+	if c.token.kind != ")" {
+		operands = c.expressions()
+	}
+	c.expectClosing(")", opening)
+	return operands
 }

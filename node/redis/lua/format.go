@@ -2,96 +2,157 @@ package lua
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 )
 
-// stringFormat does what sprintf in C does, for the verbs that Lua 5.1 has.
+// directive is a conversion specification of string.format, such as %-5.2f.
+type directive struct {
+	flags     string
+	width     int
+	precision int // -1 if absent
+	verb      byte
+}
+
+// stringFormat implements the subset of C's sprintf that Lua 5.1 supports.
 func stringFormat(c Call) []Value {
-	format := c.Text(0)
-	var out strings.Builder
-	arg := 0
-	for {
+	format := c.text(0)
+	out := buffer{machine: c.Machine}
+	for arg := 1; ; {
 		text, rest, found := strings.Cut(format, "%")
-		c.Grow(len(text))
-		out.WriteString(text)
-		if !found {
+		if out.write(text); !found {
 			return one(out.String())
 		}
-		length := len(rest) - len(strings.TrimLeft(rest, "-+ #0"))
-		flags := rest[:length]
-		rest = rest[length:]
-		digits := len(rest) - len(strings.TrimLeft(rest, "0123456789."))
-		size := rest[:digits]
-		rest = rest[digits:]
-		if width, precision, _ := strings.Cut(size, "."); len(flags) > 5 || len(width) > 2 || len(precision) > 2 {
+		if strings.HasPrefix(rest, "%") {
+			out.write("%")
+			format = rest[1:]
+			continue
+		}
+		if arg >= len(c.Args) {
+			c.failArg(arg, "no value")
+		}
+		c.Work(slowSteps)
+		var d directive
+		if d, format = c.parseDirective(rest); d.verb == 'q' {
+			writeQuoted(&out, c.text(arg))
+		} else {
+			out.write(c.formatArgument(d, arg))
+		}
+		arg++
+	}
+}
+
+// parseDirective parses the directive that follows a percent sign, and returns the remaining text.
+func (c Call) parseDirective(text string) (d directive, rest string) {
+	n := c.countWhile(text, func(b byte) bool { return strings.IndexByte("-+ #0", b) >= 0 })
+	if n > 5 {
+		c.Failf("invalid format (repeated flags)")
+	}
+	d.flags, text, d.precision = text[:n], text[n:], -1
+	size := func() (value int) {
+		n := c.countWhile(text, isDigit)
+		if n > 2 {
 			c.Failf("invalid format (width or precision too long)")
 		}
-		if rest == "" {
-			c.Failf("invalid option '%%' to 'format'")
-		}
-		if rest[0] == '%' {
-			out.WriteByte('%')
-		} else {
-			arg++
-			part := c.formatOne(flags, size, rest[0], arg)
-			c.Grow(len(part))
-			out.WriteString(part)
-		}
-		format = rest[1:]
+		value, _ = strconv.Atoi("0" + text[:n])
+		text = text[n:]
+		return value
 	}
+	if d.width = size(); strings.HasPrefix(text, ".") {
+		text = text[1:]
+		d.precision = size()
+	}
+	if text == "" || strings.IndexByte("cdiuoxXeEfgGqs", text[0]) < 0 {
+		c.Failf("invalid option '%%%s' to 'format'", text[:min(1, len(text))])
+	}
+	d.verb = text[0]
+	return d, text[1:]
 }
 
-// formatOne writes argument i by one verb.
-func (c Call) formatOne(flags, size string, verb byte, i int) string {
-	if strings.IndexByte("cdiuoxXeEfgGqs", verb) < 0 {
-		c.Failf("invalid option '%%%c' to 'format'", verb)
-	}
-	if i >= len(c.Args) {
-		c.FailArgf(i, "no value")
-	}
-	directive := "%" + flags + size
-	switch verb {
+func (c Call) formatArgument(d directive, i int) string {
+	switch d.verb {
 	case 'c':
-		return fmt.Sprintf("%"+flags+size+"s", string([]byte{byte(c.Int(i))}))
-	case 'd', 'i':
-		return fmt.Sprintf(directive+"d", Integer(c.Number(i)))
-	case 'u':
-		return fmt.Sprintf(directive+"d", uint64(Integer(c.Number(i))))
-	case 'o', 'x', 'X':
-		return fmt.Sprintf(directive+string(verb), uint64(Integer(c.Number(i))))
-	case 'q':
-		return quote(c.Text(i))
+		return d.pad(byteString(byte(c.integer(i))))
 	case 's':
-		text := c.Text(i)
-		if _, precision, found := strings.Cut(size, "."); found { // Go counts characters
-			n, _ := strconv.Atoi("0" + precision)
-			text = text[:min(n, len(text))]
+		text := c.text(i)
+		if d.precision >= 0 {
+			text = text[:min(d.precision, len(text))]
 		}
-		width, _, _ := strings.Cut(size, ".")
-		n, _ := strconv.Atoi("0" + width)
-		padding := strings.Repeat(" ", max(n-len(text), 0))
-		if strings.Contains(flags, "-") {
-			return text + padding
-		}
-		return padding + text
+		return d.pad(text)
+	case 'd', 'i':
+		return d.without("#").sprintf('d', Integer(c.number(i)))
+	case 'u':
+		return d.without("+ #").sprintf('d', unsigned(c.number(i)))
+	case 'o', 'x', 'X':
+		return d.without("+ ").sprintf(d.verb, unsigned(c.number(i)))
 	}
-	return formatReal(c.Number(i), flags, size, verb)
+	return d.formatFloat(c.number(i))
 }
 
-// formatReal writes a number with a point or an exponent.
-func formatReal(n float64, flags, size string, verb byte) string {
-	width, precision, found := strings.Cut(size, ".")
-	if text := FormatFloat(n, 'g', -1); strings.HasSuffix(text, "inf") || text == "nan" {
-		return fmt.Sprintf("%"+strings.ReplaceAll(flags, "0", "")+width+"s", text)
+// unsigned converts n as C does on amd64.
+func unsigned(n float64) uint64 {
+	if n >= 1<<63 {
+		return uint64(Integer(n-(1<<63))) ^ 1<<63
 	}
-	if !found {
-		precision = "6"
-	}
-	return fmt.Sprintf("%"+flags+width+"."+precision+string(verb), n)
+	return uint64(Integer(n))
 }
 
-// quote writes a string as Lua reads it.
-func quote(s string) string {
-	return `"` + strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", "\\\n", "\r", `\r`, "\x00", `\000`).Replace(s) + `"`
+func (d directive) formatFloat(n float64) string {
+	if !math.IsInf(n, 0) && !math.IsNaN(n) {
+		if d.precision < 0 {
+			d.precision = 6
+		}
+		return d.sprintf(d.verb, n)
+	}
+	text := formatNumber(n)
+	if text[0] != '-' && strings.Contains(d.flags, "+") {
+		text = "+" + text
+	} else if text[0] != '-' && strings.Contains(d.flags, " ") {
+		text = " " + text
+	}
+	if d.verb == 'E' || d.verb == 'G' {
+		text = strings.ToUpper(text)
+	}
+	return d.pad(text)
+}
+
+// without removes flags that C ignores for a verb but Go does not.
+func (d directive) without(flags string) directive {
+	for _, flag := range flags {
+		d.flags = strings.ReplaceAll(d.flags, string(flag), "")
+	}
+	return d
+}
+
+func (d directive) sprintf(verb byte, v any) string {
+	if d.precision < 0 {
+		return fmt.Sprintf("%"+d.flags+"*"+string(verb), d.width, v)
+	}
+	return fmt.Sprintf("%"+d.flags+"*.*"+string(verb), d.width, d.precision, v)
+}
+
+// pad pads text with spaces. Unlike package fmt, it counts bytes instead of characters.
+func (d directive) pad(text string) string {
+	padding := strings.Repeat(" ", max(d.width-len(text), 0))
+	if strings.Contains(d.flags, "-") {
+		return text + padding
+	}
+	return padding + text
+}
+
+// writeQuoted writes s as a Lua string literal.
+func writeQuoted(out *buffer, s string) {
+	const special = "\"\\\n\r\x00"
+	escapes := [len(special)]string{`\"`, `\\`, "\\\n", `\r`, `\000`}
+	out.write(`"`)
+	for {
+		n := out.machine.countWhile(s, func(c byte) bool { return strings.IndexByte(special, c) < 0 })
+		if out.write(s[:n]); n == len(s) {
+			break
+		}
+		out.write(escapes[strings.IndexByte(special, s[n])])
+		s = s[n+1:]
+	}
+	out.write(`"`)
 }

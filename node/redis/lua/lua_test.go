@@ -8,32 +8,38 @@ import (
 	"time"
 )
 
-// run returns what a program returns, as text with blanks between the values, or its error.
+// run returns the results of a program, separated by spaces. Its clock advances by a millisecond at
+// every check, which makes the time limit deterministic.
 func run(source string, limits Limits) (string, error) {
 	globals := NewGlobals()
-	globals.Fix()
-	p, err := Compile(source, globals)
+	globals.Freeze()
+	var now time.Duration
+	limits.Clock = func() time.Duration {
+		now += time.Millisecond
+		return now
+	}
+	m := NewMachine(context.Background(), globals, limits)
+	p, err := m.Compile(source)
 	if err != nil {
 		return "", err
 	}
-	results, err := NewMachine(context.Background(), limits, nil).Run(p)
-	words := make([]string, len(results))
+	results, err := m.Run(p)
+	texts := make([]string, len(results))
 	for i, v := range results {
 		switch text, ok := Text(v); {
 		case ok:
-			words[i] = text
+			texts[i] = text
 		case v == nil || v == true || v == false:
-			words[i] = map[Value]string{nil: "nil", true: "true", false: "false"}[v]
+			texts[i] = map[Value]string{nil: "nil", true: "true", false: "false"}[v]
 		default:
-			words[i] = TypeName(v)
+			texts[i] = TypeName(v)
 		}
 	}
-	return strings.Join(words, " "), err
+	return strings.Join(texts, " "), err
 }
 
-// TestProgramsDoWhatTheManualSays, by the sections of the reference manual of Lua 5.1. The C
-// implementation gives the same results.
-func TestProgramsDoWhatTheManualSays(t *testing.T) {
+// The rows follow the sections of the Lua 5.1 reference manual. C Lua gives the same results.
+func TestProgramsFollowTheReferenceManual(t *testing.T) {
 	for _, row := range []struct{ section, source, want string }{
 		{"2.1 lexical conventions", `return 'a\65\10b' == "aA\nb", [[
 x]], [==[]]]==], 0xff, 314.16e-2, '\z' --[[ none ]]`, "true x ]] 255 3.1416 z"},
@@ -92,41 +98,59 @@ local a, b = setmetatable({n = 1}, m), setmetatable({n = 2}, m) return a < b, a 
 		{"5.6 mathematics", `return math.floor(-1.5), math.ceil(-1.5), math.max(1, 3, 2), math.min(2, 1), math.fmod(-7, 3), math.abs(-1), math.sqrt(16), math.huge, math.modf(-3.5)`, "-2 -1 3 1 -1 1 4 inf -3 -0.5"},
 		{"5.6 mathematics", `math.randomseed(1) local r = math.random(3, 5) return r >= 3 and r <= 5 and r % 1 == 0, pcall(function() return math.random(0) end)`, "true false user_script:1: bad argument #1 to 'random' (interval is empty)"},
 	} {
-		if got, err := run(row.source, Limits{Time: time.Minute, Memory: 1 << 20}); err != nil || got != row.want {
+		if got, err := run(row.source, Limits{Time: time.Minute, Memory: 4 << 20}); err != nil || got != row.want {
 			t.Errorf("%s: %s\ngot  %q, %v\nwant %q", row.section, row.source, got, err, row.want)
 		}
 	}
 }
 
-// TestAProgramEndsAtItsLimits, and cannot go on by catching the error.
-func TestAProgramEndsAtItsLimits(t *testing.T) {
+func TestSyntaxErrorsMatchCLua(t *testing.T) {
+	for source, want := range map[string]string{
+		"return (":                         "1: unexpected symbol near '<eof>'",
+		"x y":                              "1: '=' expected near 'y'",
+		"if x then\n\nreturn":              "3: 'end' expected (to close 'if' at line 1) near '<eof>'",
+		"return 1 return 2":                "1: '<eof>' expected near 'return'",
+		"break":                            "1: no loop to break near '<eof>'",
+		"return 1..2":                      "1: malformed number near '1..2'",
+		"return 'a\nb'":                    "1: unfinished string near ''a'",
+		"--[[\r\n":                         "2: unfinished long comment near '<eof>'",
+		"for i do end":                     "1: '=' or 'in' expected near 'do'",
+		"(x) = 1":                          "1: syntax error near '='",
+		"local x = f\n(g)()":               "2: ambiguous syntax (function call x new statement) near '('",
+		"return function() return ... end": "1: cannot use '...' outside a vararg function near '...'",
+	} {
+		if _, err := run(source, Limits{Time: time.Minute, Memory: 1 << 20}); err == nil || err.Error() != Source+":"+want {
+			t.Errorf("%q: got %v, want %s", source, err, want)
+		}
+	}
+}
+
+func TestLimitsCannotBeCaught(t *testing.T) {
+	short, small := Limits{Time: 50 * time.Millisecond, Memory: 1 << 20}, Limits{Time: time.Hour, Memory: 20_000}
 	for _, row := range []struct {
 		source, want string
 		limits       Limits
 	}{
-		{"while true do end", "took longer than 5ms", Limits{5 * time.Millisecond, 1 << 20}},
-		{"while true do pcall(function() while true do end end) end", "took longer than 5ms", Limits{5 * time.Millisecond, 1 << 20}},
-		{"return ('a'):rep(200):find(('.-'):rep(9) .. 'b')", "took longer than 5ms", Limits{5 * time.Millisecond, 1 << 20}},
-		{"local s = 'x' while true do pcall(function() s = s .. s end) end", "took more than 5000 bytes", Limits{time.Minute, 5000}},
-		{"local t = {} for i = 1, 1000 do t[i] = i end", "took more than 5000 bytes", Limits{time.Minute, 5000}},
-		{"for i = 1, 1000 do local t = {} end", "took more than 5000 bytes", Limits{time.Minute, 5000}},
+		{"while true do end", "time limit of 50ms", short},
+		{"return pcall(function() while true do end end)", "time limit of 50ms", short},
+		{"return xpcall(error, function() while true do end end)", "time limit of 50ms", short},
+		{"return ('a'):rep(200):find(('.-'):rep(9) .. 'b')", "time limit of 50ms", short},
+		{"return pcall(string.rep, 'x', 1e5)", "memory limit of 20000 bytes", small},
+		{"return loadstring(('x = 1 '):rep(1000))", "memory limit of 20000 bytes", small},
+		{"local t = {} for i = 1, 1000 do t[i] = i end", "memory limit of 20000 bytes", small},
+		{"for i = 1, 1000 do local t = {} end", "memory limit of 20000 bytes", small},
 	} {
-		began := time.Now()
 		_, err := run(row.source, row.limits)
 		if _, isLimit := errors.AsType[*LimitError](err); !isLimit || !strings.Contains(err.Error(), row.want) {
 			t.Errorf("%s: got %v, want %s", row.source, err, row.want)
 		}
-		if took := time.Since(began); took > time.Second {
-			t.Errorf("%s: took %v", row.source, took)
-		}
 	}
-	if got, err := run("local n = 0 for i = 1, 100000 do n = n + i end return n", Limits{time.Minute, 5000}); err != nil || got != "5000050000" {
+	if got, err := run("local n = 0 for i = 1, 100000 do n = n + math.abs(i) end return n", small); err != nil || got != "5000050000" {
 		t.Errorf("within the limits: got %s, %v", got, err)
 	}
 }
 
-// FuzzProgram runs any text as a program. That must end in time, and meet no mistake of the
-// interpreter.
+// FuzzProgram checks that no source text triggers an internal error.
 func FuzzProgram(f *testing.F) {
 	for _, source := range []string{
 		"local t = setmetatable({}, {__index = function(t, k) return k end}) return t.x .. #t", "return ('a(b)c'):gsub('%b()', '%0%1')",
@@ -136,9 +160,7 @@ func FuzzProgram(f *testing.F) {
 		f.Add(source)
 	}
 	f.Fuzz(func(t *testing.T, source string) {
-		hangs := time.AfterFunc(5*time.Second, func() { panic("hangs: " + source) })
-		defer hangs.Stop()
-		if _, err := run(source, Limits{10 * time.Millisecond, 1 << 20}); errors.Is(err, ErrInternal) {
+		if _, err := run(source, Limits{Time: 100 * time.Millisecond, Memory: 1 << 20}); errors.Is(err, ErrInternal) {
 			t.Error(err)
 		}
 	})

@@ -6,56 +6,58 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
-	"time"
 )
 
-// Limits are what one run may take.
-type Limits struct {
-	// Time is the time on the clock, from the start of the run to its end.
-	Time time.Duration
-	// Memory is how many bytes the script may ask for, including those that it no longer uses.
-	Memory int
-}
+// Source is the name of a script in error messages, as in Redis.
+const Source = "user_script"
 
-// Machine is one run of a script.
+// Machine holds the state of one script execution. It is not safe for concurrent use, and must be
+// discarded after it has returned an error.
 type Machine struct {
-	// Host is for the functions that the caller provides.
+	// Host is available to the native functions that the caller provides.
 	Host any
 
-	limits   Limits
-	deadline time.Time
-	// steps counts down to the next look at the clock.
-	steps  int
-	memory int
-	// stack is about how many bytes of Go's stack the calls under way take.
-	stack int
-	// site is the line from which the current function was called.
-	site int
-	// program and arguments are those of the run, for functions that the script makes by loadstring.
-	program   *Program
-	arguments []Value
-	// strings has the methods of strings.
-	strings *Table
-	// random is nil until the script asks for a random number.
-	random *rand.Rand
+	globals *Table
+	// variables holds the global variables of this run only; see SetGlobal.
+	variables Table
+	// stringMethods is the string library.
+	stringMethods *Table
+	// random and addresses are created on first use.
+	random    *rand.Rand
+	addresses map[Value]int
+
+	limits    Limits
+	cancelled <-chan struct{}
+	steps     int // remaining until the next clock check
+	allocated int
+	aborted   bool // a LimitError is unwinding the stack
+
+	// stack estimates the bytes of Go stack in use, and peakStack is the part already charged.
+	stack, peakStack int
+	// nativeDepth counts the active native functions.
+	nativeDepth int
+	// callers holds the line of each active call, innermost last, or 0 if the caller is not Lua code.
+	callers []int
 }
 
 const (
-	// stepsPerLook is how many steps take some microseconds.
-	stepsPerLook = 200
-	// maxStack is far below the limit of Go, above which the process ends.
+	// maxStack is far below the size at which the Go runtime terminates the process.
 	maxStack = 16 << 20
+	// nativeStack is the stack charged for a native function.
+	nativeStack = 1024
+	// maxNativeDepth limits native functions that call back into the script, as in C Lua.
+	maxNativeDepth = 200
 )
 
-// Error is one that a script has raised, or that an operation of it has.
+// Error is a Lua error: a syntax error, a failed operation, or a value passed to error().
 type Error struct {
-	// Value is a string, mostly, or a table with the field err.
+	// Value is usually a string, or a table with the field err.
 	Value Value
-	// Line is where the error was raised, or 0.
+	// Line is the line that raised the error, or 0 if it is unknown.
 	Line int
 }
 
-// Error implements error. It returns the message without the line.
+// Error implements error.
 func (e *Error) Error() string {
 	if text, ok := Text(e.Value); ok {
 		return text
@@ -63,35 +65,39 @@ func (e *Error) Error() string {
 	return TypeName(e.Value)
 }
 
-// LimitError ends a script that takes more than its limits. The script cannot catch it.
-type LimitError struct{ text string }
+// ErrInternal reports a bug in this package. The error that wraps it includes the stack trace.
+var ErrInternal = errors.New("internal error in the Lua interpreter")
 
-// Error implements error.
-func (e *LimitError) Error() string { return e.text }
-
-// ErrInternal says that a script met a mistake in this package. The error that wraps it has the
-// stack.
-var ErrInternal = errors.New("the script met a mistake in the interpreter")
-
-// NewMachine returns a machine for one run, which is to end with ctx, or earlier if the limits say
-// so. Its time begins now.
-func NewMachine(ctx context.Context, limits Limits, host any) *Machine {
-	m := &Machine{Host: host, limits: limits, deadline: time.Now().Add(limits.Time), memory: limits.Memory}
-	if d, ok := ctx.Deadline(); ok && d.Before(m.deadline) {
-		m.deadline = d
-	}
-	if ctx.Err() != nil {
-		m.deadline = time.Time{}
-	}
+// NewMachine returns a machine that aborts its script when ctx is cancelled or a limit is exceeded.
+// globals comes from [NewGlobals] and must be frozen.
+func NewMachine(ctx context.Context, globals *Table, limits Limits) *Machine {
+	m := &Machine{globals: globals, limits: limits, cancelled: ctx.Done(), steps: stepsPerCheck}
+	m.stringMethods, _ = globals.Get("string").(*Table)
 	return m
 }
 
-// Run runs a program and returns what it returns. The arguments are the values of the parameters
-// that the program was compiled with.
-//
-// The error is an *Error if the script failed, a *LimitError if it took too much, or wraps
-// ErrInternal.
-func (m *Machine) Run(p *Program, arguments ...Value) (results []Value, err error) {
+// SetGlobal defines a global variable for this machine only.
+func (m *Machine) SetGlobal(name string, v Value) { m.variables.Set(name, v) }
+
+// global returns a variable defined by SetGlobal, or raises an error.
+func (m *Machine) global(name string, at site) Value {
+	m.chargeScan(name)
+	v := m.variables.Get(name)
+	if v == nil {
+		m.fail(at, "Script attempted to access nonexistent global variable '%s'", name)
+	}
+	return v
+}
+
+// Run executes a program and returns its results. Errors are as for [Machine.Do].
+func (m *Machine) Run(p *Program) (results []Value, err error) {
+	err = m.Do(func() { results = m.call(&Function{proto: p.main}, nil, site{native: true}) })
+	return results, err
+}
+
+// Do calls f, which may charge work and memory to the machine. The error is an [*Error] if f raised
+// a Lua error, a [*LimitError] if it exceeded a limit, or wraps [ErrInternal].
+func (m *Machine) Do(f func()) (err error) {
 	defer func() {
 		switch e := recover().(type) {
 		case nil:
@@ -103,103 +109,137 @@ func (m *Machine) Run(p *Program, arguments ...Value) (results []Value, err erro
 			err = fmt.Errorf("%w: %v\n%s", ErrInternal, e, debug.Stack())
 		}
 	}()
-	m.program, m.arguments = p, arguments
-	m.strings, _ = p.globals.Get("string").(*Table)
-	m.look()
-	return m.enter(&Function{proto: p.main}, arguments, 0), nil
+	f()
+	return nil
 }
 
-// work counts steps: one for what takes some nanoseconds.
-func (m *Machine) work(steps int) {
-	if m.steps -= steps; m.steps < 0 {
-		m.look()
-	}
+// site identifies an operation in a script, for error messages.
+type site struct {
+	line int
+	// operand is the variable that the operation calls or indexes.
+	operand variable
+	// native is set if a native function performs the operation. Messages then omit the line.
+	native bool
 }
 
-func (m *Machine) look() {
-	m.steps = stepsPerLook
-	if time.Now().After(m.deadline) {
-		panic(&LimitError{fmt.Sprintf("the script took longer than %v", m.limits.Time)})
-	}
+// variable names an operand in error messages. The zero value is an unnamed operand.
+type variable struct {
+	kind string // "local", "upvalue", "global", "field" or "method"
+	name string
 }
 
-// Grow counts memory that the script is about to take, and the time to fill it.
-func (m *Machine) Grow(bytes int) {
-	if bytes < 0 || bytes > m.memory {
-		panic(&LimitError{fmt.Sprintf("the script took more than %d bytes of memory", m.limits.Memory)})
-	}
-	m.memory -= bytes
-	m.work(1 + bytes/256)
-}
-
-// fail raises an error of an operation in a line of the script.
-func (m *Machine) fail(line int, format string, args ...any) {
-	panic(&Error{Value: fmt.Sprintf("%s:%d: ", Source, line) + fmt.Sprintf(format, args...), Line: line})
-}
-
-// call calls a value from a line of the script.
-func (m *Machine) call(callee Value, args []Value, line int, name string) []Value {
-	m.work(1)
-	f, ok := callee.(*Function)
-	if !ok {
-		if f, ok = m.metamethod(callee, "__call").(*Function); !ok {
-			m.fail(line, "attempt to call %s", describe(name, callee))
+// fail raises a Lua error with a formatted message.
+func (m *Machine) fail(at site, format string, args ...any) {
+	size := errorBytes
+	for _, arg := range args {
+		if s, ok := arg.(string); ok {
+			size += 2 * len(s) // Sprintf copies its buffer.
 		}
-		args = append([]Value{callee}, args...)
 	}
+	m.Alloc(size)
+	if !at.native {
+		format = position(at.line) + format
+	}
+	panic(&Error{Value: fmt.Sprintf(format, args...), Line: at.line})
+}
+
+func position(line int) string { return fmt.Sprintf("%s:%d: ", Source, line) }
+
+// failOperand raises an error such as "attempt to index local 'x' (a nil value)".
+func (m *Machine) failOperand(at site, action string, v Value) {
+	if at.operand.kind == "" {
+		m.fail(at, "attempt to %s a %s value", action, TypeName(v))
+	}
+	m.fail(at, "attempt to %s %s '%s' (a %s value)", action, at.operand.kind, at.operand.name, TypeName(v))
+}
+
+// call calls a function, or a table with a __call metamethod.
+func (m *Machine) call(callee Value, args []Value, at site) (results []Value) {
+	f, args := m.resolve(callee, args, at)
+	line := at.line
+	if at.native {
+		line = 0
+	}
+	m.callers = append(m.callers, line)
 	if f.native != nil {
-		m.pushStack(line, nativeStack)
-		results := f.native(Call{Machine: m, Args: args, name: f.name, line: line})
-		m.stack -= nativeStack
-		return results
+		results = m.callNative(f, args, at)
+	} else {
+		results = m.callLua(f, args, at)
 	}
-	return m.enter(f, args, line)
+	m.callers = m.callers[:len(m.callers)-1]
+	return results
 }
 
-// nativeStack allows for 200 functions in Go that call back into the script, as the C
-// implementation does. An error that passes them takes a time that grows with their square.
-const nativeStack = maxStack / 200
-
-func (m *Machine) pushStack(line, bytes int) {
-	if m.stack += bytes; m.stack > maxStack {
-		m.fail(line, "stack overflow")
+// resolve returns the function and the arguments that a call of callee stands for.
+func (m *Machine) resolve(callee Value, args []Value, at site) (*Function, []Value) {
+	if f, ok := callee.(*Function); ok {
+		return f, args
 	}
+	f, ok := metamethod(callee, "__call").(*Function)
+	if !ok {
+		m.failOperand(at, "call", callee)
+	}
+	return f, m.join([]Value{callee}, args)
 }
 
-// enter runs a function of the script.
-func (m *Machine) enter(f *Function, args []Value, line int) []Value {
-	p := f.proto
-	m.pushStack(line, p.stack)
-	site := m.site
-	m.site = line
-	frame := &frame{Machine: m, cells: f.cells, slots: make([]Value, p.slots)}
-	for i, parameter := range p.parameters {
-		if i < len(args) {
-			parameter.declare(frame, args[i])
-		} else {
-			parameter.declare(frame, nil)
+func (m *Machine) callNative(f *Function, args []Value, at site) []Value {
+	m.Work(10 + len(args))
+	if m.nativeDepth++; m.nativeDepth > maxNativeDepth {
+		m.fail(at, "C stack overflow")
+	}
+	m.pushStack(nativeStack, at)
+	results := f.native(Call{Machine: m, Args: args, site: at})
+	m.stack -= nativeStack
+	m.nativeDepth--
+	return results
+}
+
+// callLua runs a function of the script, followed by its tail calls.
+func (m *Machine) callLua(function *Function, args []Value, at site) []Value {
+	for {
+		p := function.proto
+		m.Work(p.steps)
+		m.pushStack(p.stack, at)
+		f := &frame{Machine: m, upvalues: function.upvalues, slots: make([]Value, p.slots)}
+		f.bind(p, args)
+		p.body(f)
+		m.stack -= p.stack
+		if f.tailCall == nil {
+			return f.results
 		}
+		function, args = f.tailCall, f.results
+		m.callers[len(m.callers)-1] = 0
 	}
-	if p.variadic && len(args) > len(p.parameters) {
-		frame.extra = args[len(p.parameters):]
-	}
-	p.body(frame)
-	m.site = site
-	m.stack -= p.stack
-	return frame.results
 }
 
-// describe names a value in an error: "local 'x' (a nil value)".
-func describe(name string, v Value) string {
-	if name == "" {
-		return "a " + TypeName(v) + " value"
+func (m *Machine) pushStack(bytes int, at site) {
+	if m.stack += bytes; m.stack <= m.peakStack {
+		return
 	}
-	return name + " (a " + TypeName(v) + " value)"
+	if m.stack > maxStack {
+		m.fail(at, "stack overflow")
+	}
+	m.Alloc(m.stack - m.peakStack)
+	m.peakStack = m.stack
 }
 
-func first(values []Value) Value {
-	if len(values) == 0 {
-		return nil
-	}
-	return values[0]
+// protect calls f and catches the Lua error that it raises.
+func (m *Machine) protect(f func()) (err *Error) {
+	stack, nativeDepth, callers := m.stack, m.nativeDepth, len(m.callers)
+	defer func() {
+		if m.aborted {
+			return
+		}
+		switch e := recover().(type) {
+		case nil:
+		case *Error:
+			err = e
+			m.steps -= slowSteps + (m.stack-stack)/16 // the cost of unwinding
+			m.stack, m.nativeDepth, m.callers = stack, nativeDepth, m.callers[:callers]
+		default:
+			panic(e)
+		}
+	}()
+	f()
+	return nil
 }

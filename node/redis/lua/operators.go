@@ -5,137 +5,125 @@ import (
 	"strings"
 )
 
-// maxIndexing is how many tables a look-up may go through, each in the field __index of the last.
-const maxIndexing = 100
-
-// metamethod returns the function that a table brings along for an operation, or nil.
-func (m *Machine) metamethod(v Value, event string) Value {
-	if t, ok := v.(*Table); ok && t.meta != nil {
-		return t.meta.Get(event)
+func (c *compiler) unary(operator string, e operand) operand {
+	eval, at := e.eval, c.here(e.name)
+	switch operator {
+	case "not":
+		return compound(e.stack, func(f *frame) Value { return !isTrue(eval(f)) })
+	case "#":
+		return compound(e.stack, func(f *frame) Value { return f.length(eval(f), at) })
 	}
-	return nil
+	return compound(e.stack, func(f *frame) Value { return f.negate(eval(f), at) })
 }
 
-// get returns what is in v under a key. name is what the script calls v, for errors.
-func (m *Machine) get(v, key Value, line int, name string) Value {
-	for range maxIndexing {
-		var next Value
-		switch v := v.(type) {
-		case *Table:
-			value := v.Get(key)
-			if value != nil || v.meta == nil {
-				return value
+func (c *compiler) binary(operator string, a, b operand) operand {
+	left, right, stack := a.eval, b.eval, max(a.stack, b.stack)
+	line := c.lastLine
+	switch operator {
+	case "and", "or":
+		shortCircuitsOn := operator == "or"
+		return compound(stack, func(f *frame) Value {
+			if v := left(f); isTrue(v) == shortCircuitsOn {
+				return v
 			}
-			if next = v.meta.Get("__index"); next == nil {
-				return nil
+			return right(f)
+		})
+	case "==", "~=":
+		want := operator == "=="
+		return compound(stack, func(f *frame) Value { return f.equal(left(f), right(f), site{line: line}) == want })
+	case "<", "<=", ">", ">=":
+		swap, orEqual := operator[0] == '>', len(operator) == 2
+		return compound(stack, func(f *frame) Value {
+			x, y := left(f), right(f)
+			if swap {
+				x, y = y, x
 			}
-		case string:
-			return m.strings.Get(key)
-		default:
-			m.fail(line, "attempt to index %s", describe(name, v))
-		}
-		if f, ok := next.(*Function); ok {
-			return first(m.call(f, []Value{v, key}, line, ""))
-		}
-		v = next
+			return f.less(x, y, orEqual, site{line: line})
+		})
 	}
-	m.fail(line, "loop in gettable")
-	return nil
+	op := &arithmetic{arithmeticOperators[operator], line, a.name, b.name}
+	return compound(stack, func(f *frame) Value {
+		a, b := left(f), right(f)
+		x, okX := a.(float64)
+		y, okY := b.(float64)
+		if okX && okY {
+			return op.compute(x, y)
+		}
+		return op.coerce(f.Machine, a, b)
+	})
 }
 
-// set puts a value under a key of v.
-func (m *Machine) set(v, key, value Value, line int, name string) {
-	for range maxIndexing {
-		t, ok := v.(*Table)
-		if !ok {
-			m.fail(line, "attempt to index %s", describe(name, v))
-		}
-		var next Value
-		if t.meta != nil && t.Get(key) == nil {
-			next = t.meta.Get("__newindex")
-		}
-		if next == nil {
-			m.setRaw(t, key, value, line)
-			return
-		}
-		if f, ok := next.(*Function); ok {
-			m.call(f, []Value{v, key, value}, line, "")
-			return
-		}
-		v = next
-	}
-	m.fail(line, "loop in settable")
+type arithmeticOperator struct {
+	event   string
+	compute func(x, y float64) float64
 }
 
-func (m *Machine) setRaw(t *Table, key, value Value, line int) {
-	switch n, isNumber := key.(float64); {
-	case t.fixed:
-		m.fail(line, "Attempt to modify a readonly table")
-	case key == nil:
-		m.fail(line, "table index is nil")
-	case isNumber && math.IsNaN(n):
-		m.fail(line, "table index is NaN")
-	}
-	m.Grow(t.Set(key, value))
+var arithmeticOperators = map[string]*arithmeticOperator{
+	"+": {"__add", func(x, y float64) float64 { return x + y }},
+	"-": {"__sub", func(x, y float64) float64 { return x - y }},
+	"*": {"__mul", func(x, y float64) float64 { return x * y }},
+	"/": {"__div", func(x, y float64) float64 { return x / y }},
+	// The conversion prevents a fused multiply-add, which would round differently.
+	"%": {"__mod", func(x, y float64) float64 { return x - float64(math.Floor(x/y)*y) }},
+	"^": {"__pow", math.Pow},
 }
 
-// arithmetic computes what is not two numbers.
-func (m *Machine) arithmetic(op string, a, b Value, line int) Value {
-	x, okX := toNumber(a)
-	y, okY := toNumber(b)
+// arithmetic is one use of an arithmetic operator.
+type arithmetic struct {
+	*arithmeticOperator
+	line        int
+	left, right variable
+}
+
+// coerce applies the operator to operands that are not both numbers.
+func (op *arithmetic) coerce(m *Machine, a, b Value) Value {
+	x, okX := m.toNumber(a)
+	y, okY := m.toNumber(b)
 	if okX && okY {
-		return operations[op](x, y)
+		return op.compute(x, y)
 	}
-	event := map[string]string{
-		"+": "__add", "-": "__sub", "*": "__mul", "/": "__div", "%": "__mod", "^": "__pow",
-	}[op]
-	if result, ok := m.binary(event, a, b, line); ok {
-		return result
+	result, ok := m.callBinary(op.event, a, b, site{line: op.line})
+	if !ok && okX {
+		m.failOperand(site{line: op.line, operand: op.right}, "perform arithmetic on", b)
+	} else if !ok {
+		m.failOperand(site{line: op.line, operand: op.left}, "perform arithmetic on", a)
 	}
-	if okX {
-		a = b
+	return result
+}
+
+func (m *Machine) negate(v Value, at site) Value {
+	if n, ok := m.toNumber(v); ok {
+		return -n
 	}
-	m.fail(line, "attempt to perform arithmetic on %s", describe("", a))
+	result, ok := m.callBinary("__unm", v, v, at)
+	if !ok {
+		m.failOperand(at, "perform arithmetic on", v)
+	}
+	return result
+}
+
+func (m *Machine) length(v Value, at site) Value {
+	switch v := v.(type) {
+	case string:
+		return float64(len(v))
+	case *Table:
+		return float64(v.Len())
+	}
+	m.failOperand(at, "get length of", v)
 	return nil
 }
 
-// operations has the arithmetic operators.
-var operations = map[string]func(x, y float64) float64{
-	"+": func(x, y float64) float64 { return x + y },
-	"-": func(x, y float64) float64 { return x - y },
-	"*": func(x, y float64) float64 { return x * y },
-	"/": func(x, y float64) float64 { return x / y },
-	"%": func(x, y float64) float64 { return x - math.Floor(x/y)*y },
-	"^": math.Pow,
-}
-
-// binary calls the metamethod of the first operand that has one.
-func (m *Machine) binary(event string, a, b Value, line int) (Value, bool) {
-	f := m.metamethod(a, event)
-	if f == nil {
-		f = m.metamethod(b, event)
-	}
-	if f == nil {
-		return nil, false
-	}
-	return first(m.call(f, []Value{a, b}, line, "")), true
-}
-
-func (m *Machine) equal(a, b Value, line int) bool {
+func (m *Machine) equal(a, b Value, at site) bool {
+	m.chargeScan(a)
 	if a == b {
 		return true
 	}
-	x, okX := a.(*Table)
-	y, okY := b.(*Table)
-	if !okX || !okY || x.meta == nil || y.meta == nil {
-		return false
-	}
-	f := x.meta.Get("__eq")
-	return f != nil && f == y.meta.Get("__eq") && isTrue(first(m.call(f, []Value{a, b}, line, "")))
+	result, _ := m.callComparison("__eq", a, b, at)
+	return result
 }
 
-// less reports whether a < b, or a <= b if orEqual is set.
-func (m *Machine) less(a, b Value, orEqual bool, line int) bool {
+// less reports whether a < b, or whether a <= b if orEqual is set.
+func (m *Machine) less(a, b Value, orEqual bool, at site) bool {
 	switch x := a.(type) {
 	case float64:
 		if y, ok := b.(float64); ok {
@@ -143,76 +131,70 @@ func (m *Machine) less(a, b Value, orEqual bool, line int) bool {
 		}
 	case string:
 		if y, ok := b.(string); ok {
-			m.work(min(len(x), len(y)) / 256)
+			m.chargeScan(a)
 			return x < y || orEqual && x == y
 		}
 	}
-	event := "__lt"
 	if orEqual {
-		event = "__le"
-	}
-	if result, ok := m.binary(event, a, b, line); ok {
-		return isTrue(result)
-	}
-	if orEqual { // as in Lua 5.1, where not (b < a) does as well
-		if result, ok := m.binary("__lt", b, a, line); ok {
-			return !isTrue(result)
+		if result, ok := m.callComparison("__le", a, b, at); ok {
+			return result
 		}
+		if result, ok := m.callComparison("__lt", b, a, at); ok { // a <= b means not (b < a).
+			return !result
+		}
+	} else if result, ok := m.callComparison("__lt", a, b, at); ok {
+		return result
 	}
 	if x, y := TypeName(a), TypeName(b); x != y {
-		m.fail(line, "attempt to compare %s with %s", x, y)
+		m.fail(at, "attempt to compare %s with %s", x, y)
 	}
-	m.fail(line, "attempt to compare two %s values", TypeName(a))
+	m.fail(at, "attempt to compare two %s values", TypeName(a))
 	return false
 }
 
-// concat joins strings and numbers from the right, as the operator .. does.
-func (m *Machine) concat(values []Value, line int) Value {
-	parts := make([]string, len(values))
-	length := 0
-	for i, v := range values {
-		text, ok := Text(v)
-		if !ok {
-			return m.concatPairs(values, line)
-		}
-		parts[i] = text
-		length += len(text)
+// concatenation compiles a .. b .. c as one operation, so that each part is copied only once.
+func (c *compiler) concatenation(e operand, priority int) operand {
+	parts, names, stack := []expression{e.eval}, []variable{e.name}, e.stack
+	for c.accept("..") {
+		e = c.subexpression(priority)
+		parts, names, stack = append(parts, e.eval), append(names, e.name), max(stack, e.stack)
 	}
-	m.Grow(length + elementBytes)
-	return strings.Join(parts, "")
+	line := c.lastLine
+	return compound(stack+len(parts)*valueBytes, func(f *frame) Value { return f.concat(f.evalAll(parts), names, line) })
 }
 
-// concatPairs joins values of which some have metamethods.
-func (m *Machine) concatPairs(values []Value, line int) Value {
-	right := values[len(values)-1]
-	for i := len(values) - 2; i >= 0; i-- {
-		left := values[i]
-		x, okX := Text(left)
-		y, okY := Text(right)
-		if okX && okY {
-			m.Grow(len(x) + len(y) + elementBytes)
-			right = x + y
+// concat joins values from the right. It modifies values.
+func (m *Machine) concat(values []Value, names []variable, line int) Value {
+	for len(values) > 1 {
+		last := len(values) - 1
+		from := len(values)
+		for from > 0 && isText(values[from-1]) {
+			from--
+		}
+		if from < last {
+			values[from] = m.concatTexts(values[from:])
+			values = values[:from+1]
 			continue
 		}
-		result, ok := m.binary("__concat", left, right, line)
+		result, ok := m.callBinary("__concat", values[last-1], values[last], site{line: line})
 		if !ok {
-			if okX {
-				left = right
+			if !isText(values[last-1]) {
+				last--
 			}
-			m.fail(line, "attempt to concatenate %s", describe("", left))
+			m.failOperand(site{line: line, operand: names[last]}, "concatenate", values[last])
 		}
-		right = result
+		values[last-1] = result
+		values = values[:last]
 	}
-	return right
+	return values[0]
 }
 
-func (m *Machine) length(v Value, line int, name string) Value {
-	switch v := v.(type) {
-	case string:
-		return float64(len(v))
-	case *Table:
-		return float64(v.Len())
+func (m *Machine) concatTexts(values []Value) string {
+	parts := make([]string, len(values))
+	for i, v := range values {
+		parts[i], _ = Text(v)
+		m.Alloc(len(parts[i]))
 	}
-	m.fail(line, "attempt to get length of %s", describe(name, v))
-	return nil
+	m.Alloc(valueBytes)
+	return strings.Join(parts, "")
 }

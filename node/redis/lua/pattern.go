@@ -2,43 +2,56 @@ package lua
 
 import "strings"
 
-// matcher matches one string with a pattern of Lua (reference manual, section 5.4.1). It counts
-// steps, because some patterns take a time that grows with a power of the string's length.
+// matcher matches a string against a Lua pattern (reference manual, section 5.4.1). It backtracks,
+// which can take time polynomial in the length of the string, so every step is charged.
 type matcher struct {
 	Call
 	source, pattern string
-	captures        []captured
-	depth           int
+	// anchored is set if the pattern started with ^, which has been removed.
+	anchored bool
+	captures []span
+	depth    int
 }
 
-// captured is a part of the string, from start to end. If end is open, its parenthesis is not
-// closed yet; if it is justPosition, only start counts.
-type captured struct{ start, end int }
+// span is the part of the source that a capture covers. end may be unclosed or positionCapture.
+type span struct{ start, end int }
 
 const (
-	open         = -1
-	justPosition = -2
-	// noMatch is what match returns if there is none.
+	// unclosed marks a capture whose closing parenthesis has not been reached.
+	unclosed = -1
+	// positionCapture marks the empty capture (), which yields its position.
+	positionCapture = -2
+	// noMatch is the end position of a failed match.
 	noMatch = -1
-	// maxCaptures and maxPatternDepth are as in the C implementation.
+	// maxCaptures and maxPatternDepth are as in C Lua.
 	maxCaptures     = 32
 	maxPatternDepth = 200
 )
 
-func (m *matcher) start(at int) int {
-	m.captures = m.captures[:0]
-	m.depth = 0
-	return m.match(at, 0)
+func newMatcher(c Call, source, pattern string) *matcher {
+	pattern, anchored := strings.CutPrefix(pattern, "^")
+	return &matcher{Call: c, source: source, pattern: pattern, anchored: anchored}
 }
 
-// match returns where the match ends of the pattern from p on with the string from s on.
+// search returns the first match that starts at or after from. end is noMatch if there is none.
+func (m *matcher) search(from int) (start, end int) {
+	for start = from; start <= len(m.source); start++ {
+		m.captures = m.captures[:0]
+		if end = m.match(start, 0); end != noMatch || m.anchored {
+			return start, end
+		}
+	}
+	return 0, noMatch
+}
+
+// match matches pattern[p:] at source[s:] and returns the end of the match.
 func (m *matcher) match(s, p int) int {
 	if m.depth++; m.depth > maxPatternDepth {
 		m.Failf("pattern too complex")
 	}
 	defer func() { m.depth-- }()
 	for p < len(m.pattern) {
-		m.work(1)
+		m.Work(1)
 		switch c := m.pattern[p]; {
 		case c == '(':
 			return m.openCapture(s, p+1)
@@ -82,9 +95,9 @@ func (m *matcher) match(s, p int) int {
 	return s
 }
 
-func (m *matcher) isSpecial(c byte) bool { return c == 'b' || c == 'f' || c >= '0' && c <= '9' }
+func (m *matcher) isSpecial(c byte) bool { return c == 'b' || c == 'f' || isDigit(c) }
 
-// special matches %b, %f and %1 to %9, and returns where it goes on.
+// special matches %b, %f or a back reference, and returns the positions at which to continue.
 func (m *matcher) special(s, p int) (nextS, nextP int) {
 	switch m.pattern[p] {
 	case 'b':
@@ -110,24 +123,27 @@ func (m *matcher) special(s, p int) (nextS, nextP int) {
 		return s, end
 	}
 	i := int(m.pattern[p] - '1')
-	if i < 0 || i >= len(m.captures) || m.captures[i].end == open {
+	if i < 0 || i >= len(m.captures) || m.captures[i].end == unclosed {
 		m.Failf("invalid capture index")
 	}
-	part := m.source[m.captures[i].start:max(m.captures[i].end, m.captures[i].start)]
-	m.work(len(part) / 256)
+	if m.captures[i].end == positionCapture {
+		return noMatch, 0
+	}
+	part := m.source[m.captures[i].start:m.captures[i].end]
+	m.Work(len(part) / bulkBytesPerStep)
 	if !strings.HasPrefix(m.source[s:], part) {
 		return noMatch, 0
 	}
 	return s + len(part), p + 1
 }
 
-// balanced returns the end of a part that begins with one byte and has as many of the other.
+// balanced matches %bxy, where first is x and last is y.
 func (m *matcher) balanced(s int, first, last byte) int {
 	if s >= len(m.source) || m.source[s] != first {
 		return noMatch
 	}
 	for i, depth := s+1, 1; i < len(m.source); i++ {
-		m.work(1)
+		m.Work(1)
 		if m.source[i] == last {
 			if depth--; depth == 0 {
 				return i + 1
@@ -143,11 +159,11 @@ func (m *matcher) openCapture(s, p int) int {
 	if len(m.captures) == maxCaptures {
 		m.Failf("too many captures")
 	}
-	end := open
+	end := unclosed
 	if p < len(m.pattern) && m.pattern[p] == ')' {
-		end, p = justPosition, p+1
+		end, p = positionCapture, p+1
 	}
-	m.captures = append(m.captures, captured{s, end})
+	m.captures = append(m.captures, span{s, end})
 	e := m.match(s, p)
 	if e == noMatch {
 		m.captures = m.captures[:len(m.captures)-1]
@@ -157,11 +173,11 @@ func (m *matcher) openCapture(s, p int) int {
 
 func (m *matcher) closeCapture(s, p int) int {
 	for i := len(m.captures) - 1; i >= 0; i-- {
-		if m.captures[i].end == open {
+		if m.captures[i].end == unclosed {
 			m.captures[i].end = s
 			e := m.match(s, p)
 			if e == noMatch {
-				m.captures[i].end = open
+				m.captures[i].end = unclosed
 			}
 			return e
 		}
@@ -170,18 +186,18 @@ func (m *matcher) closeCapture(s, p int) int {
 	return noMatch
 }
 
-// longest matches as many characters as possible with a class, and then the rest of the pattern.
+// longest matches a class greedily (* or +), followed by the rest of the pattern.
 func (m *matcher) longest(s, p, end int, atLeastOne bool) int {
 	n := 0
 	for m.single(s+n, p, end) {
 		n++
-		m.work(1)
+		m.Work(1)
 	}
-	least := 0
+	minimum := 0
 	if atLeastOne {
-		least = 1
+		minimum = 1
 	}
-	for ; n >= least; n-- {
+	for ; n >= minimum; n-- {
 		if e := m.match(s+n, end+1); e != noMatch {
 			return e
 		}
@@ -189,7 +205,7 @@ func (m *matcher) longest(s, p, end int, atLeastOne bool) int {
 	return noMatch
 }
 
-// shortest matches as few characters as possible with a class, and then the rest of the pattern.
+// shortest matches a class lazily (-), followed by the rest of the pattern.
 func (m *matcher) shortest(s, p, end int) int {
 	for {
 		if e := m.match(s, end+1); e != noMatch {
@@ -202,7 +218,7 @@ func (m *matcher) shortest(s, p, end int) int {
 	}
 }
 
-// classEnd returns where the class ends that begins at p: a character, %a, or [a-z].
+// classEnd returns the end of the character class at p, such as x, %a or [a-z].
 func (m *matcher) classEnd(p int) int {
 	c := m.pattern[p]
 	p++
@@ -219,6 +235,7 @@ func (m *matcher) classEnd(p int) int {
 		p++
 	}
 	for first := true; ; first = false {
+		m.Work(1)
 		if p >= len(m.pattern) {
 			m.Failf("malformed pattern (missing ']')")
 		}
@@ -232,7 +249,7 @@ func (m *matcher) classEnd(p int) int {
 	}
 }
 
-// single reports whether the character at s is in the class between p and end.
+// single reports whether source[s] is in the class pattern[p:end].
 func (m *matcher) single(s, p, end int) bool {
 	if s >= len(m.source) {
 		return false
@@ -249,10 +266,10 @@ func (m *matcher) single(s, p, end int) bool {
 	return c == m.pattern[p]
 }
 
-// inSet reports whether c is in the set between p and end, with its brackets.
+// inSet reports whether c is in the set pattern[p:end], which includes the brackets.
 func (m *matcher) inSet(c byte, p, end int) bool {
 	set := m.pattern[p+1 : end-1]
-	m.work(len(set) / 16)
+	m.Work(len(set) / 2)
 	inside := true
 	if strings.HasPrefix(set, "^") {
 		inside, set = false, set[1:]
@@ -276,38 +293,33 @@ func (m *matcher) inSet(c byte, p, end int) bool {
 	return !inside
 }
 
-// inClass reports whether c is in the class of a letter, as %a; a capital is the opposite. Other
-// characters stand for themselves.
+// inClass reports whether c is in a class such as %a. An upper-case letter denotes the complement,
+// and any other character matches itself.
 func inClass(c, class byte) bool {
 	lower := class | 0x20
 	var in bool
-	isLetter := c|0x20 >= 'a' && c|0x20 <= 'z'
-	isDigit := c >= '0' && c <= '9'
 	switch lower {
 	case 'a':
-		in = isLetter
+		in = isLetter(c)
 	case 'c':
 		in = c < ' ' || c == 0x7f
 	case 'd':
-		in = isDigit
+		in = isDigit(c)
 	case 'l':
 		in = c >= 'a' && c <= 'z'
 	case 'p':
-		in = c > ' ' && c < 0x7f && !isLetter && !isDigit
+		in = c > ' ' && c < 0x7f && !isLetter(c) && !isDigit(c)
 	case 's':
-		in = c == ' ' || c >= '\t' && c <= '\r'
+		in = isSpace(c)
 	case 'u':
 		in = c >= 'A' && c <= 'Z'
 	case 'w':
-		in = isLetter || isDigit
+		in = isLetter(c) || isDigit(c)
 	case 'x':
-		in = isDigit || c|0x20 >= 'a' && c|0x20 <= 'f'
+		in = isHexDigit(c)
 	case 'z':
 		in = c == 0
 	default:
-		return c == class
-	}
-	if class < 'A' || class > 'z' || class > 'Z' && class < 'a' {
 		return c == class
 	}
 	return in == (class == lower)

@@ -2,7 +2,7 @@ package lua
 
 import "strings"
 
-// capture returns capture i, or the whole match if there are no captures and i is 0.
+// capture returns capture i. If the pattern has no captures, capture 0 is the whole match.
 func (m *matcher) capture(i, start, end int) Value {
 	if i >= len(m.captures) {
 		if i > 0 {
@@ -11,19 +11,19 @@ func (m *matcher) capture(i, start, end int) Value {
 		return m.source[start:end]
 	}
 	switch c := m.captures[i]; c.end {
-	case open:
+	case unclosed:
 		m.Failf("unfinished capture")
 		return nil
-	case justPosition:
+	case positionCapture:
 		return float64(c.start + 1)
 	default:
 		return m.source[c.start:c.end]
 	}
 }
 
-// all returns all captures, or the whole match if there are none.
-func (m *matcher) all(start, end int) []Value {
-	m.Grow(max(len(m.captures), 1) * elementBytes)
+// allCaptures returns the captures, or the whole match if the pattern has none.
+func (m *matcher) allCaptures(start, end int) []Value {
+	m.Alloc(max(len(m.captures), 1) * valueBytes)
 	values := make([]Value, max(len(m.captures), 1))
 	for i := range values {
 		values[i] = m.capture(i, start, end)
@@ -31,142 +31,143 @@ func (m *matcher) all(start, end int) []Value {
 	return values
 }
 
-func stringFind(c Call) []Value { return c.search(true) }
+// searchArguments returns the arguments that string.find and string.match share.
+func (c Call) searchArguments() (source, pattern string, from int) {
+	source, pattern = c.text(0), c.text(1)
+	from, _ = sliceBounds(c.integerOr(2, 1), -1, len(source))
+	return source, pattern, from
+}
 
-func stringMatch(c Call) []Value { return c.search(false) }
-
-// search does what string.find and string.match have in common.
-func (c Call) search(isFind bool) []Value {
-	source, pattern := c.Text(0), c.Text(1)
-	from, _ := span(c.IntOr(2, 1), -1, len(source))
-	if isFind && (isTrue(c.Arg(3)) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
-		c.work((len(source) - from) / 256)
-		at := strings.Index(source[from:], pattern)
+func stringFind(c Call) []Value {
+	source, pattern, from := c.searchArguments()
+	isLiteral := func(b byte) bool { return strings.IndexByte("^$*+?.([%-", b) < 0 }
+	if isTrue(c.Arg(3)) || c.countWhile(pattern, isLiteral) == len(pattern) {
+		at := c.indexOf(source[from:], pattern)
 		if at < 0 {
 			return one(nil)
 		}
 		return []Value{float64(from + at + 1), float64(from + at + len(pattern))}
 	}
-	m := &matcher{Call: c, source: source, pattern: strings.TrimPrefix(pattern, "^")}
-	for s := from; s <= len(source); s++ {
-		if end := m.start(s); end != noMatch {
-			if !isFind {
-				return m.all(s, end)
-			}
-			found := []Value{float64(s + 1), float64(end)}
-			if len(m.captures) > 0 {
-				found = append(found, m.all(s, end)...)
-			}
-			return found
-		}
-		if len(m.pattern) < len(pattern) {
+	m := newMatcher(c, source, pattern)
+	start, end := m.search(from)
+	if end == noMatch {
+		return one(nil)
+	}
+	found := []Value{float64(start + 1), float64(end)}
+	if len(m.captures) > 0 {
+		found = append(found, m.allCaptures(start, end)...)
+	}
+	return found
+}
+
+// indexOf is like strings.Index, which cannot be interrupted and is quadratic in the worst case.
+func (m *Machine) indexOf(s, substring string) int {
+	if substring == "" {
+		return 0
+	}
+	for at := 0; len(s)-at >= len(substring); at++ {
+		skip := strings.IndexByte(s[at:], substring[0])
+		if skip < 0 {
+			m.chargeScan(s[at:])
 			break
 		}
+		m.Work(1 + (skip+len(substring))/bulkBytesPerStep)
+		if at += skip; strings.HasPrefix(s[at:], substring) {
+			return at
+		}
+	}
+	return -1
+}
+
+func stringMatch(c Call) []Value {
+	source, pattern, from := c.searchArguments()
+	m := newMatcher(c, source, pattern)
+	if start, end := m.search(from); end != noMatch {
+		return m.allCaptures(start, end)
 	}
 	return one(nil)
 }
 
 func stringGmatch(c Call) []Value {
-	source, pattern := c.Text(0), c.Text(1)
+	source, pattern := c.text(0), c.text(1)
+	c.Alloc(functionBytes)
 	from := 0
-	return one(Native("gmatch", func(call Call) []Value {
-		m := &matcher{Call: call, source: source, pattern: pattern}
-		for ; from <= len(source); from++ {
-			s := from
-			if end := m.start(s); end != noMatch {
-				from = end
-				if end == s {
-					from++
-				}
-				return m.all(s, end)
-			}
+	return one(Native(func(c Call) []Value {
+		m := &matcher{Call: c, source: source, pattern: pattern} // A leading ^ is not an anchor here.
+		start, end := m.search(from)
+		if end == noMatch {
+			return nil
 		}
-		return one(nil)
+		from = max(end, start+1)
+		return m.allCaptures(start, end)
 	}))
 }
 
 func stringGsub(c Call) []Value {
-	source, pattern := c.Text(0), c.Text(1)
+	source, pattern := c.text(0), c.text(1)
+	limit := c.integerOr(3, len(source)+1)
 	switch c.Arg(2).(type) {
 	case string, float64, *Table, *Function:
 	default:
-		c.FailArgf(2, "string/function/table expected")
+		c.failArg(2, "string/function/table expected")
 	}
-	most := c.IntOr(3, len(source)+1)
-	m := &matcher{Call: c, source: source, pattern: strings.TrimPrefix(pattern, "^")}
-	var out strings.Builder
-	add := func(text string) {
-		c.Grow(len(text))
-		out.WriteString(text)
-	}
-	s, count := 0, 0
-	for count < most {
-		end := m.start(s)
-		if end != noMatch {
-			count++
-			add(m.replacement(s, end))
-		}
-		if end > s {
-			s = end
-		} else if s < len(source) {
-			add(source[s : s+1])
-			s++
-		} else {
-			s++ // the end was tried, too
+	m := newMatcher(c, source, pattern)
+	out := buffer{machine: c.Machine}
+	copied, count := 0, 0
+	for from := 0; count < limit && (count == 0 || !m.anchored); count++ {
+		start, end := m.search(from)
+		if end == noMatch {
 			break
 		}
-		if len(m.pattern) < len(pattern) {
-			break
-		}
+		out.write(source[copied:start])
+		m.writeReplacement(&out, start, end)
+		copied, from = end, max(end, start+1)
 	}
-	if s < len(source) {
-		add(source[s:])
-	}
+	out.write(source[copied:])
 	return []Value{out.String(), float64(count)}
 }
 
-// replacement returns what string.gsub puts in the place of a match.
-func (m *matcher) replacement(start, end int) string {
+// writeReplacement writes the text that string.gsub substitutes for a match.
+func (m *matcher) writeReplacement(out *buffer, start, end int) {
 	var v Value
 	switch r := m.Args[2].(type) {
 	case *Table:
-		v = m.get(r, m.capture(0, start, end), m.line, "")
+		v = m.get(r, m.capture(0, start, end), m.inside())
 	case *Function:
-		v = first(m.Call.Call(r, m.all(start, end)...))
+		v = first(m.callback(r, m.allCaptures(start, end)...))
 	default:
-		return m.expand(start, end)
+		m.expand(out, m.text(2), start, end)
+		return
 	}
 	if !isTrue(v) {
-		return m.source[start:end]
+		v = m.source[start:end]
 	}
 	text, ok := Text(v)
 	if !ok {
 		m.Failf("invalid replacement value (a %s)", TypeName(v))
 	}
-	return text
+	out.write(text)
 }
 
-// expand replaces %0 to %9 in the replacement by the match and its captures.
-func (m *matcher) expand(start, end int) string {
-	text := m.Text(2)
-	if !strings.Contains(text, "%") {
-		return text
-	}
-	var out strings.Builder
-	for i := 0; i < len(text); i++ {
-		if text[i] != '%' || i+1 == len(text) {
-			out.WriteByte(text[i])
-			continue
+// expand writes template with %0 replaced by the match, and %1 to %9 by its captures.
+func (m *matcher) expand(out *buffer, template string, start, end int) {
+	for {
+		text, rest, found := strings.Cut(template, "%")
+		if out.write(text); !found {
+			return
 		}
-		i++
-		part := text[i : i+1]
-		if part == "0" {
-			part = m.source[start:end]
-		} else if text[i] >= '1' && text[i] <= '9' {
-			part, _ = Text(m.capture(int(text[i]-'1'), start, end))
+		switch {
+		case rest == "":
+			out.write("\x00") // C Lua reads the terminator of the string.
+			return
+		case rest[0] == '0':
+			text = m.source[start:end]
+		case isDigit(rest[0]):
+			text, _ = Text(m.capture(int(rest[0]-'1'), start, end))
+		default:
+			text = rest[:1]
 		}
-		m.Grow(len(part))
-		out.WriteString(part)
+		out.write(text)
+		template = rest[1:]
 	}
-	return out.String()
 }

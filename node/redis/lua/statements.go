@@ -1,318 +1,266 @@
 package lua
 
-import (
-	"github.com/yuin/gopher-lua/ast"
-)
+// statement executes a compiled statement.
+type statement func(*frame) flow
 
-// statement carries out a statement, and says what comes next.
-type statement func(*frame) next
-
-type next int
+// flow is where execution continues after a statement.
+type flow int
 
 const (
-	goOn next = iota
-	leaveLoop
-	leaveFunction
+	flowNext flow = iota
+	flowBreak
+	flowReturn
 )
 
-// block compiles statements whose variables end with them.
-func (c *compiler) block(statements []ast.Stmt) statement {
-	visible := len(c.visible)
-	body := c.statements(statements)
-	c.visible = c.visible[:visible]
-	return body
+func (c *compiler) atBlockEnd() bool {
+	switch c.token.kind {
+	case "else", "elseif", "end", "until", tokenEOF:
+		return true
+	}
+	return false
 }
 
-func (c *compiler) statements(statements []ast.Stmt) statement {
-	body := make([]statement, len(statements))
-	for i, s := range statements {
-		leave := c.nest(s)
-		body[i] = c.statement(s)
-		leave()
+// block compiles statements in a scope of their own.
+func (c *compiler) block() statement {
+	defer c.dropLocals(len(c.locals))
+	return c.statements()
+}
+
+func (c *compiler) statements() statement {
+	c.nest()
+	var body []statement
+	for isLast := false; !isLast && !c.atBlockEnd(); {
+		if !c.accept(";") {
+			isLast = c.token.kind == "return" || c.token.kind == "break"
+			body = append(body, c.statement())
+			c.accept(";")
+		}
 	}
+	c.depth--
 	if len(body) == 1 {
 		return body[0]
 	}
-	return func(f *frame) next {
+	return func(f *frame) flow {
 		for _, s := range body {
-			if n := s(f); n != goOn {
-				return n
+			if next := s(f); next != flowNext {
+				return next
 			}
 		}
-		return goOn
+		return flowNext
 	}
 }
 
-func (c *compiler) statement(s ast.Stmt) statement {
-	switch s := s.(type) {
-	case *ast.LocalAssignStmt:
-		return c.localAssignment(s)
-	case *ast.AssignStmt:
-		return c.assignment(s)
-	case *ast.FuncCallStmt:
-		call := c.values(s.Expr)
-		return func(f *frame) next {
-			call(f)
-			return goOn
+func (c *compiler) statement() statement {
+	switch c.token.kind {
+	case "do":
+		opening := c.advance()
+		body := c.block()
+		c.expectClosing("end", opening)
+		return body
+	case "if":
+		return c.ifStatement()
+	case "while":
+		return c.whileLoop()
+	case "repeat":
+		return c.repeatLoop()
+	case "for":
+		return c.forLoop()
+	case "function":
+		return c.functionStatement()
+	case "local":
+		return c.localStatement()
+	case "return":
+		return c.returnStatement()
+	case "break":
+		if c.advance(); c.loops == 0 {
+			c.failSyntax("no loop to break")
 		}
-	case *ast.DoBlockStmt:
-		return c.block(s.Stmts)
-	case *ast.IfStmt:
-		return c.branch(s)
-	case *ast.WhileStmt:
-		condition, body := c.value(s.Condition), c.block(s.Stmts)
-		return loop(func(f *frame) next {
-			if !isTrue(condition(f)) {
-				return leaveLoop
-			}
-			return body(f)
-		})
-	case *ast.RepeatStmt:
-		return c.repeat(s)
-	case *ast.NumberForStmt:
-		return c.numericFor(s)
-	case *ast.GenericForStmt:
-		return c.genericFor(s)
-	case *ast.FuncDefStmt:
-		return c.functionDefinition(s)
-	case *ast.ReturnStmt:
-		results := c.list(s.Exprs)
-		return func(f *frame) next {
-			f.results = results(f)
-			return leaveFunction
-		}
-	case *ast.BreakStmt:
-		return func(*frame) next { return leaveLoop }
+		return func(*frame) flow { return flowBreak }
 	}
-	c.fail(s, "Lua 5.1 has no goto")
-	return nil
-}
-
-// loop returns a statement that does the body until that leaves.
-func loop(body statement) statement {
-	return func(f *frame) next {
-		for {
-			f.work(1)
-			switch body(f) {
-			case leaveLoop:
-				return goOn
-			case leaveFunction:
-				return leaveFunction
-			}
-		}
+	first := c.suffixed()
+	c.needStack(first.stack)
+	if first.call == nil {
+		return c.assignment(first)
+	}
+	call := first.all
+	return func(f *frame) flow {
+		call(f)
+		return flowNext
 	}
 }
 
-func (c *compiler) branch(s *ast.IfStmt) statement {
-	condition, then, otherwise := c.value(s.Condition), c.block(s.Then), c.block(s.Else)
-	return func(f *frame) next {
-		if isTrue(condition(f)) {
-			return then(f)
-		}
-		return otherwise(f)
+func (c *compiler) ifStatement() statement {
+	type branch struct {
+		condition expression
+		body      statement
 	}
-}
-
-// repeat compiles a loop whose condition sees the variables of the body.
-func (c *compiler) repeat(s *ast.RepeatStmt) statement {
-	visible := len(c.visible)
-	body := c.statements(s.Stmts)
-	condition := c.value(s.Condition)
-	c.visible = c.visible[:visible]
-	return loop(func(f *frame) next {
-		if n := body(f); n != goOn {
-			return n
-		}
-		if isTrue(condition(f)) {
-			return leaveLoop
-		}
-		return goOn
-	})
-}
-
-func (c *compiler) numericFor(s *ast.NumberForStmt) statement {
-	step := func(*frame) Value { return 1.0 }
-	first, limit := c.value(s.Init), c.value(s.Limit)
-	if s.Step != nil {
-		step = c.value(s.Step)
+	var branches []branch
+	opening := c.advance()
+	for more := true; more; more = c.accept("elseif") {
+		condition := c.expression().eval
+		c.expect("then")
+		branches = append(branches, branch{condition, c.block()})
 	}
-	visible := len(c.visible)
-	variable := c.declare(s.Name)
-	body := c.block(s.Stmts)
-	c.visible = c.visible[:visible]
-	line := s.Line()
-	number := func(f *frame, v Value, what string) float64 {
-		n, ok := toNumber(v)
-		if !ok {
-			f.fail(line, "'for' %s must be a number", what)
-		}
-		return n
+	if c.accept("else") {
+		branches = append(branches, branch{constant(true).eval, c.block()})
 	}
-	return func(f *frame) next {
-		i := number(f, first(f), "initial value")
-		last := number(f, limit(f), "limit")
-		by := number(f, step(f), "step")
-		return loop(func(f *frame) next {
-			if !(by > 0 && i <= last || by <= 0 && i >= last) {
-				return leaveLoop
-			}
-			variable.declare(f, i)
-			i += by
-			return body(f)
-		})(f)
-	}
-}
-
-func (c *compiler) genericFor(s *ast.GenericForStmt) statement {
-	start := c.list(s.Exprs)
-	visible := len(c.visible)
-	variables := c.declareAll(s.Names)
-	body := c.block(s.Stmts)
-	c.visible = c.visible[:visible]
-	line := s.Line()
-	return func(f *frame) next {
-		iterator, state, control := three(start(f))
-		return loop(func(f *frame) next {
-			values := f.call(iterator, []Value{state, control}, line, "")
-			if control = first(values); control == nil {
-				return leaveLoop
-			}
-			for i, variable := range variables {
-				variable.declare(f, at(values, i))
-			}
-			return body(f)
-		})(f)
-	}
-}
-
-func (c *compiler) declareAll(names []string) []*local {
-	variables := make([]*local, len(names))
-	for i, name := range names {
-		variables[i] = c.declare(name)
-	}
-	return variables
-}
-
-func three(values []Value) (a, b, c Value) { return at(values, 0), at(values, 1), at(values, 2) }
-
-func at(values []Value, i int) Value {
-	if i < len(values) {
-		return values[i]
-	}
-	return nil
-}
-
-func (c *compiler) localAssignment(s *ast.LocalAssignStmt) statement {
-	if s.LastLine() > 0 { // "local function", which may call itself; the parser tells no other way
-		variable := c.declare(s.Names[0])
-		value := c.value(s.Exprs[0])
-		return func(f *frame) next {
-			variable.declare(f, nil)
-			variable.set(f, value(f))
-			return goOn
-		}
-	}
-	if len(s.Names) == 1 && len(s.Exprs) == 1 {
-		value := c.value(s.Exprs[0])
-		variable := c.declare(s.Names[0])
-		return func(f *frame) next {
-			variable.declare(f, value(f))
-			return goOn
-		}
-	}
-	values := c.list(s.Exprs)
-	variables := c.declareAll(s.Names)
-	return func(f *frame) next {
-		values := values(f)
-		for i, variable := range variables {
-			variable.declare(f, at(values, i))
-		}
-		return goOn
-	}
-}
-
-// assignment evaluates all expressions before it assigns anything.
-func (c *compiler) assignment(s *ast.AssignStmt) statement {
-	if len(s.Lhs) == 1 && len(s.Rhs) == 1 {
-		if name, ok := s.Lhs[0].(*ast.IdentExpr); ok {
-			if variable, _ := c.find(name.Value); variable != nil {
-				value := c.value(s.Rhs[0])
-				return func(f *frame) next {
-					variable.set(f, value(f))
-					return goOn
-				}
+	c.expectClosing("end", opening)
+	return func(f *frame) flow {
+		for _, b := range branches {
+			if isTrue(b.condition(f)) {
+				return b.body(f)
 			}
 		}
-		prepare, value := c.target(s.Lhs[0]), c.value(s.Rhs[0])
-		return func(f *frame) next {
-			assign := prepare(f)
-			assign(value(f))
-			return goOn
-		}
-	}
-	targets := make([]func(*frame) func(Value), len(s.Lhs))
-	for i, target := range s.Lhs {
-		targets[i] = c.target(target)
-	}
-	values := c.list(s.Rhs)
-	return func(f *frame) next {
-		assign := make([]func(Value), len(targets))
-		for i, prepare := range targets {
-			assign[i] = prepare(f)
-		}
-		for i, v := range values(f) {
-			if i < len(assign) {
-				assign[i](v)
-				assign[i] = nil
-			}
-		}
-		for _, a := range assign {
-			if a != nil {
-				a(nil)
-			}
-		}
-		return goOn
+		return flowNext
 	}
 }
 
-// target compiles the left side of an assignment. What it returns evaluates that, and returns the
-// function that assigns.
-func (c *compiler) target(e ast.Expr) func(*frame) func(Value) {
-	line := e.Line()
-	switch e := e.(type) {
-	case *ast.IdentExpr:
-		l, cell := c.find(e.Value)
-		if l != nil {
-			return func(f *frame) func(Value) { return func(v Value) { l.set(f, v) } }
-		}
-		if cell >= 0 {
-			return func(f *frame) func(Value) { return func(v Value) { f.cells[cell].value = v } }
-		}
-		return func(f *frame) func(Value) {
-			return func(Value) { f.fail(line, "Attempt to modify a readonly table") }
-		}
-	case *ast.AttrGetExpr:
-		object, key, name := c.value(e.Object), c.value(e.Key), c.name(e.Object)
-		return func(f *frame) func(Value) {
-			o, k := object(f), key(f)
-			return func(v Value) { f.set(o, k, v, line, name) }
-		}
+func (c *compiler) returnStatement() statement {
+	c.advance()
+	var operands []operand
+	if !c.atBlockEnd() && c.token.kind != ";" {
+		operands = c.expressions()
 	}
-	c.fail(e, "cannot assign to this expression")
-	return nil
+	if len(operands) == 1 && operands[0].call != nil {
+		return tailCall(operands[0].call)
+	}
+	results, _ := c.list(operands)
+	return func(f *frame) flow {
+		f.results = results(f)
+		return flowReturn
+	}
 }
 
-func (c *compiler) functionDefinition(s *ast.FuncDefStmt) statement {
-	if s.Name.Func != nil {
-		return c.assignment(&ast.AssignStmt{Lhs: []ast.Expr{s.Name.Func}, Rhs: []ast.Expr{s.Func}})
+// tailCall compiles "return f(...)". A Lua function is left to callLua, which runs it after the
+// current frame has been released.
+func tailCall(call *callExpression) statement {
+	return func(f *frame) flow {
+		callee, args := call.prepare(f)
+		function, args := f.resolve(callee, args, call.site)
+		if function.native != nil {
+			f.results = f.call(function, args, call.site)
+		} else {
+			f.tailCall, f.results = function, args
+		}
+		return flowReturn
 	}
-	method := *s.Func
-	method.ParList = &ast.ParList{
-		HasVargs: s.Func.ParList.HasVargs, Names: append([]string{"self"}, s.Func.ParList.Names...),
+}
+
+// functionStatement compiles "function a.b:c() ... end".
+func (c *compiler) functionStatement() statement {
+	opening := c.advance()
+	name := c.variable(c.expectName())
+	for c.accept(".") {
+		name = c.index(name, constant(c.expectName()))
 	}
-	object, value, name, line := c.value(s.Name.Receiver), c.value(&method), c.name(s.Name.Receiver), s.Line()
-	return func(f *frame) next {
-		f.set(object(f), s.Name.Method, value(f), line, name)
-		return goOn
+	isMethod := c.accept(":")
+	if isMethod {
+		name = c.index(name, constant(c.expectName()))
+	}
+	c.needStack(name.stack)
+	return assignOne(name, c.functionBody(opening, isMethod).eval, opening.line)
+}
+
+func (c *compiler) localStatement() statement {
+	c.advance()
+	if opening := c.token; c.accept("function") {
+		l := c.declare(c.expectName()) // The function can refer to itself.
+		function := c.functionBody(opening, false).eval
+		return func(f *frame) flow {
+			l.declare(f, nil)
+			l.set(f, function(f))
+			return flowNext
+		}
+	}
+	names := c.names()
+	var operands []operand
+	if c.accept("=") {
+		operands = c.expressions()
+	}
+	locals := c.declareAll(names)
+	if len(locals) == 1 && len(operands) == 1 {
+		l, value := locals[0], operands[0].eval
+		return func(f *frame) flow {
+			l.declare(f, value(f))
+			return flowNext
+		}
+	}
+	values, _ := c.list(operands)
+	return func(f *frame) flow {
+		f.declareAll(locals, values(f))
+		return flowNext
+	}
+}
+
+func (f *frame) declareAll(locals []*local, values []Value) {
+	for i, l := range locals {
+		l.declare(f, nth(values, i))
+	}
+}
+
+func (c *compiler) names() []string {
+	names := []string{c.expectName()}
+	for c.accept(",") {
+		names = append(names, c.expectName())
+	}
+	return names
+}
+
+// target is the left side of an assignment.
+type target struct {
+	// object and key are nil unless the target is a table field.
+	object, key expression
+	store       func(f *frame, object, key, value Value, line int)
+}
+
+// locate evaluates the subexpressions of the target.
+func (t *target) locate(f *frame) (object, key Value) {
+	if t.object == nil {
+		return nil, nil
+	}
+	return t.object(f), t.key(f)
+}
+
+// assignment compiles an assignment whose first target has been parsed. As in C Lua, it evaluates
+// all expressions from left to right and then assigns from right to left.
+func (c *compiler) assignment(first operand) statement {
+	var targets []*target
+	for next := first; ; next = c.suffixed() {
+		if next.target == nil {
+			c.failSyntax("syntax error")
+		}
+		targets = append(targets, next.target)
+		c.needStack(next.stack)
+		if !c.accept(",") {
+			break
+		}
+	}
+	c.expect("=")
+	operands := c.expressions()
+	line := c.lastLine
+	if len(targets) == 1 && len(operands) == 1 {
+		return assignOne(first, operands[0].eval, line)
+	}
+	list, stack := c.list(operands)
+	c.needStack(stack + 2*len(targets)*valueBytes)
+	return func(f *frame) flow {
+		places := make([][2]Value, len(targets))
+		for i, t := range targets {
+			places[i][0], places[i][1] = t.locate(f)
+		}
+		values := list(f)
+		for i := len(targets) - 1; i >= 0; i-- {
+			targets[i].store(f, places[i][0], places[i][1], nth(values, i), line)
+		}
+		return flowNext
+	}
+}
+
+func assignOne(left operand, value expression, line int) statement {
+	t := left.target
+	return func(f *frame) flow {
+		object, key := t.locate(f)
+		t.store(f, object, key, value(f), line)
+		return flowNext
 	}
 }

@@ -2,7 +2,6 @@ package script
 
 import (
 	"bytes"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -14,26 +13,27 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// session is what the functions of the table redis know of the run that calls them.
+// session is the state of one run that the functions of the redis table use.
 type session struct {
 	*Call
-	entry *command.Entry
+	// entry is a copy, so that the writes of a failed script can be discarded.
+	entry command.Entry
 	now   time.Time
-	// resp3 is set by redis.setresp(3): a missing value is nil then, instead of false.
+	// resp3 is set by redis.setresp(3).
 	resp3 bool
 }
 
-// newGlobals returns the global variables of all scripts.
+// newGlobals returns the global variables that all scripts share.
 func newGlobals() *lua.Table {
 	globals, api := lua.NewGlobals(), &lua.Table{}
 	for name, f := range map[string]func(lua.Call) []lua.Value{
 		"call": call, "pcall": pcall, "error_reply": errorReply, "status_reply": statusReply,
 		"sha1hex": sha1Hex, "log": logText, "setresp": setResp,
 		"replicate_commands": func(lua.Call) []lua.Value { return []lua.Value{true} },
-		// The effects of a script always reach all nodes, and there is no debugger.
-		"set_repl": nothing, "breakpoint": nothing, "debug": nothing,
+		// The effects of a script are always replicated, and there is no debugger.
+		"set_repl": ignore, "breakpoint": ignore, "debug": ignore,
 	} {
-		api.Set(name, lua.Native(name, f))
+		api.Set(name, lua.Native(f))
 	}
 	for name, n := range map[string]float64{
 		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3,
@@ -42,75 +42,74 @@ func newGlobals() *lua.Table {
 		api.Set(name, n)
 	}
 	api.Set("REDIS_VERSION", command.RedisVersion)
-	api.Fix()
+	api.Set("REDIS_VERSION_NUM", versionNumber(command.RedisVersion))
+	api.Freeze()
 	globals.Set("redis", api)
-	globals.Set("server", api) // its name in Valkey
-	globals.Fix()
+	globals.Set("server", api) // Valkey's name for it
+	globals.Freeze()
 	return globals
 }
 
-func nothing(lua.Call) []lua.Value { return nil }
-
-func table(field string, v lua.Value) *lua.Table {
-	t := &lua.Table{}
-	t.Set(field, v)
-	return t
+// versionNumber packs a version into one byte per part: "7.2.4" becomes 0x070204.
+func versionNumber(version string) (packed float64) {
+	for part := range strings.SplitSeq(version, ".") {
+		n, _ := strconv.Atoi(part) // The version is a constant.
+		packed = packed*256 + float64(n)
+	}
+	return packed
 }
 
-// call is redis.call, which raises errors.
+func ignore(lua.Call) []lua.Value { return nil }
+
+// call implements redis.call, which raises an error reply as a Lua error.
 func call(c lua.Call) []lua.Value {
-	v := do(c)
-	if t, ok := v.(*lua.Table); ok && t.Get("err") != nil {
-		c.Throw(t)
+	s := c.Host.(*session)
+	reply := s.execute(c)
+	v := s.toLua(c, reply)
+	if reply.Kind == resp.Error {
+		c.Throw(v)
 	}
 	return []lua.Value{v}
 }
 
-// pcall is redis.pcall, which returns errors.
-func pcall(c lua.Call) []lua.Value { return []lua.Value{do(c)} }
-
-// do carries out a command, and returns its answer as a value of Lua.
-func do(c lua.Call) lua.Value {
+// pcall implements redis.pcall, which returns an error reply as a table.
+func pcall(c lua.Call) []lua.Value {
 	s := c.Host.(*session)
+	return []lua.Value{s.toLua(c, s.execute(c))}
+}
+
+// execute runs the command in the arguments of c and charges it to the script.
+func (s *session) execute(c lua.Call) resp.Reply {
+	if len(c.Args) == 0 {
+		return resp.Errorf("ERR Please specify at least one argument for this call")
+	}
+	c.Alloc(len(c.Args) * argumentBytes)
 	args := make([][]byte, len(c.Args))
 	for i, arg := range c.Args {
 		switch arg := arg.(type) {
 		case string:
-			c.Grow(len(arg))
+			c.Alloc(len(arg))
 			args[i] = []byte(arg)
 		case float64:
+			c.Work(20)
 			args[i] = formatArgument(arg)
 		default:
-			return table("err", "ERR Command arguments must be strings or integers")
+			return resp.Errorf("ERR Command arguments must be strings or integers")
 		}
 	}
-	if len(args) == 0 {
-		return table("err", "ERR Please specify at least one argument for this call")
-	}
-	return s.value(c, s.apply(args))
+	before := len(s.entry.Value)
+	reply := s.apply(args)
+	// A command replaces the value, so only growth adds to the live heap. The cost of a command depends
+	// on the size of the value, which --max-value bounds.
+	c.Alloc(max(len(s.entry.Value)-before, 0))
+	c.CheckTime()
+	return reply
 }
 
-// formatArgument writes a number for a command: an integer in full, others with as few digits as
-// tell it from the next number.
-func formatArgument(n float64) []byte {
-	const most = 1 << 62
-	if n > -most && n < most && n == float64(int64(n)) {
-		return strconv.AppendInt(nil, int64(n), 10)
-	}
-	scientific := strconv.FormatFloat(n, 'e', -1, 64)
-	digits, exponent, found := strings.Cut(scientific, "e")
-	if !found {
-		return []byte(strings.ToLower(strings.TrimPrefix(scientific, "+"))) // inf or nan
-	}
-	first, _ := strconv.Atoi(exponent) // the exponent of the first digit, and that of the last one
-	last := first + 1 - len(strings.Trim(strings.Replace(digits, ".", "", 1), "-"))
-	if last < 0 && (last > -7 || first > -4 && first < 4) {
-		return strconv.AppendFloat(nil, n, 'f', -1, 64)
-	}
-	return fmt.Appendf(nil, "%se%+d", digits, first)
-}
+// argumentBytes is the memory of one argument of a command, excluding its text.
+const argumentBytes = 24
 
-// apply carries out a command on the key of the script.
+// apply applies a command to the key of the script.
 func (s *session) apply(args [][]byte) resp.Reply {
 	c, found := command.Find(args[0])
 	if !found {
@@ -135,38 +134,44 @@ func (s *session) apply(args [][]byte) resp.Reply {
 				"snakes runs a script on one key", key)
 		}
 	}
-	return command.ApplyToOne(c, s.entry, args, len(keys), s.now)
+	return command.ApplyToOne(c, &s.entry, args, len(keys), s.now)
 }
+
+var errReplyArguments = resp.Errorf("ERR wrong number or type of arguments")
 
 func errorReply(c lua.Call) []lua.Value {
 	text, ok := c.Arg(0).(string)
 	if !ok || len(c.Args) != 1 {
-		return []lua.Value{table("err", "ERR wrong number or type of arguments")}
+		return []lua.Value{fieldTable(c, "err", string(errReplyArguments.Text))}
 	}
-	text = strings.TrimPrefix(text, "-")
-	if !strings.Contains(text, " ") {
-		text = "ERR " + text
+	chargeLine(c.Machine, text)
+	code, message, found := strings.Cut(strings.TrimPrefix(text, "-"), " ")
+	if !found {
+		code, message = "ERR", code
 	}
-	return []lua.Value{table("err", text)}
+	return []lua.Value{fieldTable(c, "err", code+" "+strings.Trim(message, "\r\n"))}
 }
 
 func statusReply(c lua.Call) []lua.Value {
 	text, ok := c.Arg(0).(string)
 	if !ok || len(c.Args) != 1 {
-		return []lua.Value{table("err", "ERR wrong number or type of arguments")}
+		return []lua.Value{fieldTable(c, "err", string(errReplyArguments.Text))}
 	}
-	return []lua.Value{table("ok", text)}
+	return []lua.Value{fieldTable(c, "ok", text)}
 }
 
-// throw raises an error of the table redis, which has no line in its text.
-func throw(c lua.Call, text string) { c.Throw(table("err", "ERR "+text)) }
+// throw raises an error as a table, so that its message has no position.
+func throw(c lua.Call, text string) { c.Throw(fieldTable(c, "err", "ERR "+text)) }
 
+// sha1Hex treats a value that is not a string or a number as the empty string, as Redis does. Scripts
+// rely on that when they hash the result of GET on a missing key.
 func sha1Hex(c lua.Call) []lua.Value {
 	if len(c.Args) != 1 {
 		throw(c, "wrong number of arguments")
 	}
-	text := c.Text(0)
-	c.Grow(len(text))
+	text, _ := lua.Text(c.Args[0])
+	c.Alloc(itemBytes + len(text))
+	c.Work(len(text) / 8)
 	return []lua.Value{hashOf([]byte(text))}
 }
 
@@ -174,7 +179,7 @@ func setResp(c lua.Call) []lua.Value {
 	if len(c.Args) != 1 {
 		throw(c, "redis.setresp() requires one argument.")
 	}
-	version := c.Number(0)
+	version, _ := c.ToNumber(0)
 	if version != 2 && version != 3 {
 		throw(c, "RESP version must be 2 or 3.")
 	}
@@ -182,26 +187,33 @@ func setResp(c lua.Call) []lua.Value {
 	return nil
 }
 
+// maxLogText is the length at which redis.log truncates a message.
+const maxLogText = 4096
+
 func logText(c lua.Call) []lua.Value {
 	if len(c.Args) < 2 {
 		throw(c, "redis.log() requires two arguments or more.")
 	}
-	n, ok := c.Args[0].(float64)
+	n, ok := c.ToNumber(0)
 	if !ok {
 		throw(c, "First argument must be a number (log level).")
 	}
 	levels := []hclog.Level{hclog.Trace, hclog.Debug, hclog.Info, hclog.Warn}
-	if n < 0 || int(n) >= len(levels) {
+	level := lua.Integer(n)
+	if level < 0 || level >= int64(len(levels)) {
 		throw(c, "Invalid log level.")
 	}
-	var words []string
+	var message []byte
 	for _, arg := range c.Args[1:] {
-		if text, ok := lua.Text(arg); ok {
-			c.Grow(len(text))
-			words = append(words, text)
+		c.Work(10)
+		if text, ok := lua.Text(arg); ok && len(message) < maxLogText {
+			message = append(append(message, text[:min(len(text), maxLogText-len(message))]...), ' ')
 		}
 	}
 	s := c.Host.(*session)
-	s.engine.config.Log.Log(levels[int(n)], "from a script", "text", strings.Join(words, " "), "script", s.script.hash)
+	text := strings.TrimSuffix(string(message), " ")
+	c.Alloc(len(text)) // This bounds how much one script can log.
+	s.engine.config.Log.Log(levels[level], "message from script", "text", text, "script", s.script.hash)
+	c.CheckTime()
 	return nil
 }

@@ -3,58 +3,64 @@ package script
 import (
 	"container/list"
 	"sync"
-
-	"github.com/protocol7/snakes/node/redis/lua"
 )
 
-// cache keeps the scripts that were used last.
-type cache struct {
-	// max is about how many bytes they may take, compiled.
-	max int
+// cache maps the SHA-1 of a script to a value, and evicts the least recently used values when it is
+// full. It is safe for concurrent use.
+type cache[V any] struct {
+	maxBytes int
 
-	// mu guards all below. order has the scripts, the one used last in front.
+	// mu guards the fields below.
 	mu     sync.Mutex
-	size   int
-	order  list.List
+	bytes  int
+	order  list.List // of cached[V], most recently used first
 	byHash map[string]*list.Element
 }
 
-func (c *cache) get(hash string) *script {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	element := c.byHash[hash]
-	if element == nil {
-		return nil
-	}
-	c.order.MoveToFront(element)
-	return element.Value.(*script)
+type cached[V any] struct {
+	hash  string
+	value V
+	bytes int
 }
 
-// put keeps a script, even if it is larger than all may be together.
-func (c *cache) put(s *script) {
+// cacheOverhead estimates the bookkeeping for one cached value, in bytes.
+const cacheOverhead = 256
+
+// get returns the value for a hash, or the zero value.
+func (c *cache[V]) get(hash string) (value V) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byHash[s.hash] != nil {
+	if element := c.byHash[hash]; element != nil {
+		c.order.MoveToFront(element)
+		value = element.Value.(cached[V]).value
+	}
+	return value
+}
+
+// put stores a value of the given size, even if the value alone exceeds maxBytes.
+func (c *cache[V]) put(hash string, value V, bytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if element := c.byHash[hash]; element != nil {
+		c.order.MoveToFront(element)
 		return
 	}
 	if c.byHash == nil {
 		c.byHash = map[string]*list.Element{}
 	}
-	c.byHash[s.hash] = c.order.PushFront(s)
-	c.size += s.size()
-	for c.size > c.max && c.order.Len() > 1 {
-		oldest := c.order.Remove(c.order.Back()).(*script)
+	bytes += cacheOverhead
+	c.byHash[hash] = c.order.PushFront(cached[V]{hash, value, bytes})
+	c.bytes += bytes
+	for c.bytes > c.maxBytes && c.order.Len() > 1 {
+		oldest := c.order.Remove(c.order.Back()).(cached[V])
 		delete(c.byHash, oldest.hash)
-		c.size -= oldest.size()
+		c.bytes -= oldest.bytes
 	}
 }
 
-func (s *script) size() int { return 1000 + len(s.source)*(1+lua.CompiledBytes) }
-
-func (c *cache) clear() {
+func (c *cache[V]) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.order.Init()
-	clear(c.byHash)
-	c.size = 0
+	c.byHash, c.bytes = nil, 0
 }

@@ -12,98 +12,79 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// Call is one EVAL, EVALSHA, EVAL_RO or EVALSHA_RO.
+// Call is one parsed EVAL, EVALSHA, EVAL_RO or EVALSHA_RO command.
 type Call struct {
 	// Key is the key that the script declares, if HasKey is set.
 	Key    []byte
 	HasKey bool
-	// ReadOnly is set if the script may not write, so that a plain read of the key is enough.
+	// ReadOnly is set if the script cannot write, so that it only needs a read of the key.
 	ReadOnly bool
 
-	engine *Engine
-	script *script
-	// keys and args are KEYS and ARGV.
+	engine  *Engine
+	script  *script
+	program *lua.Program
+	// keys and args become KEYS and ARGV.
 	keys, args [][]byte
 }
 
-// Parse returns the call that a command asks for, or nil and the error to answer with. args is the
-// whole command, of a length that command.Check has accepted.
+// Parse returns the call for a command, or nil and an error reply. args is the whole command, whose
+// arity the caller has checked.
 func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
 	name := strings.ToLower(string(args[0]))
 	keys, reply := command.CountedKeys(args)
 	if reply.Kind == resp.Error {
 		return nil, reply
 	}
-	c := &Call{engine: e, keys: keys, args: args[3+len(keys):], ReadOnly: strings.HasSuffix(name, "_ro")}
+	c := &Call{engine: e, keys: keys, args: args[3+len(keys):]}
 	for _, key := range keys {
 		if c.HasKey && !bytes.Equal(key, c.Key) {
 			return nil, resp.Errorf("CROSSSLOT Keys in request don't hash to the same slot: " +
-				"snakes runs a script on one key, and this one names several")
+				"in snakes, a script can declare only one key")
 		}
 		c.Key, c.HasKey = key, true
 	}
-	if strings.HasPrefix(name, "evalsha") {
-		if c.script = e.find(strings.ToLower(string(args[1]))); c.script == nil {
-			return nil, errNoScript
-		}
-	} else if c.script, reply = e.compile(args[1], &e.seen); c.script == nil {
+	if !strings.HasPrefix(name, "evalsha") {
+		c.script, c.program, reply = e.register(args[1], &e.evaluated)
+	} else if c.script = e.find(strings.ToLower(string(args[1]))); c.script != nil {
+		c.program, reply = e.compile(c.script)
+	} else {
+		reply = errNoScript
+	}
+	if c.program == nil {
 		return nil, reply
 	}
-	c.ReadOnly = c.ReadOnly || c.script.readOnly
+	c.ReadOnly = strings.HasSuffix(name, "_ro") || c.script.readOnly
 	return c, resp.Reply{}
 }
 
-// Run runs the script on the entry of its key. It may be called again, with a newer entry.
-func (c *Call) Run(ctx context.Context, entry *command.Entry, now time.Time) resp.Reply {
-	limits := lua.Limits{Time: c.engine.config.Time, Memory: c.engine.config.Memory}
-	if !c.engine.begin(ctx) {
-		return resp.Errorf("ERR the node is busy with other scripts; this one did not run")
-	}
-	defer func() { <-c.engine.running }()
-
-	work := *entry
-	work.Changed = false
-	s := &session{Call: c, entry: &work, now: now}
-	m := lua.NewMachine(ctx, limits, s)
-	results, err := m.Run(c.script.program, array(c.keys), array(c.args))
+// Run runs the script on the entry of its key, and modifies the entry only if the script succeeds.
+// Run may be called again with a newer entry.
+func (c *Call) Run(ctx context.Context, entry *command.Entry, now time.Time) (reply resp.Reply) {
+	s := &session{Call: c, entry: *entry, now: now}
+	err := c.engine.withMachine(ctx, func(m *lua.Machine) error {
+		m.Host = s
+		m.SetGlobal("KEYS", stringArray(c.keys))
+		m.SetGlobal("ARGV", stringArray(c.args))
+		results, err := m.Run(c.program)
+		if raised, ok := errors.AsType[*lua.Error](err); ok {
+			return m.Do(func() { reply = c.errorReply(m, raised) })
+		} else if err != nil {
+			return err
+		}
+		return m.Do(func() {
+			reply = s.toReply(m, results)
+			*entry = s.entry
+		})
+	})
 	if err != nil {
-		return c.failure(err)
+		return c.engine.abortReply(c.script, err)
 	}
-	var result lua.Value
-	if len(results) > 0 {
-		result = results[0]
-	}
-	w := &replyWriter{left: limits.Memory, resp3: s.resp3}
-	reply := w.reply(result)
-	if w.left < 0 {
-		return resp.Errorf("ERR the script returns too much, or a table that contains itself")
-	}
-	work.Changed = work.Changed || entry.Changed
-	*entry = work
 	return reply
 }
 
-// begin waits until fewer scripts run than there are processors. It returns false if that takes
-// longer than a script may.
-func (e *Engine) begin(ctx context.Context) bool {
-	select {
-	case e.running <- struct{}{}:
-		return true
-	default:
-	}
-	patience := time.NewTimer(e.config.Time)
-	defer patience.Stop()
-	select {
-	case e.running <- struct{}{}:
-		return true
-	case <-patience.C:
-	case <-ctx.Done():
-	}
-	return false
-}
-
-// array returns a table with the arguments of a script.
-func array(texts [][]byte) *lua.Table {
+// stringArray converts the arguments of a script. They are not charged to the script, because the
+// limit on the size of a command applies to them.
+func stringArray(texts [][]byte) *lua.Table {
 	values := make([]lua.Value, len(texts))
 	for i, text := range texts {
 		values[i] = string(text)
@@ -111,25 +92,14 @@ func array(texts [][]byte) *lua.Table {
 	return lua.NewTable(values...)
 }
 
-// failure returns the answer for a script that ended with an error.
-func (c *Call) failure(err error) resp.Reply {
-	var raised *lua.Error
-	var limit *lua.LimitError
-	switch {
-	case errors.As(err, &limit):
-		return resp.Errorf("ERR %v; it has changed nothing", limit)
-	case !errors.As(err, &raised):
-		c.engine.config.Log.Error("script failed", "script", c.script.hash, "error", err)
-		return resp.Errorf("ERR %v; the log has more", lua.ErrInternal)
+// errorReply returns the reply for an error that the script raised and did not catch.
+func (c *Call) errorReply(m *lua.Machine, raised *lua.Error) resp.Reply {
+	code, text := "ERR ", raised.Error()
+	if t, ok := raised.Value.(*lua.Table); ok {
+		if field, ok := lua.Text(t.Get("err")); ok {
+			code, text = "", field
+		}
 	}
-	text, ok := lua.Text(raised.Value)
-	if ok {
-		text = "ERR " + text
-	} else if t, isTable := raised.Value.(*lua.Table); isTable {
-		text, ok = lua.Text(t.Get("err"))
-	}
-	if !ok {
-		text = "ERR " + lua.TypeName(raised.Value)
-	}
-	return resp.Errorf("%s script: %s, on @%s:%d.", text, c.script.hash, lua.Source, raised.Line)
+	chargeLine(m, text)
+	return resp.Errorf("%s%s script: %s, on @%s:%d.", code, text, c.script.hash, lua.Source, raised.Line)
 }

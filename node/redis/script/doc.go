@@ -1,8 +1,15 @@
-// Package script carries out EVAL and its like: scripts in Lua that read and change the string
-// under one key.
+// Package script implements EVAL, EVALSHA and SCRIPT: Lua scripts that read and modify one key.
 //
-// An [Engine] keeps the scripts that the node has seen. [Engine.Parse] makes a [Call] of a command,
-// without the store. [Call.Run] is a function of the key's value, as those of package command are.
-// So the store can apply it atomically, and as often as it has to. If a script fails, nothing of
-// what it wrote stays; in Redis, what it wrote before its error does.
+// An [Engine] caches the scripts that the node has received. [Engine.Parse] turns a command into a
+// [Call] without accessing the store. [Call.Run] is a function of the key's value, like the commands
+// of package command, so the store can apply it atomically and retry it. A script that fails writes
+// nothing. In Redis, the writes that precede the error persist.
+//
+// # Limits
+//
+// Compiling a script and running it each have a budget of CPU time and memory; see [Config]. The
+// budget of a run includes the commands that it calls and the conversion of its result. Time that a
+// script spends waiting for a CPU does not count, so a busy machine delays scripts but does not abort
+// them. At most one script per CPU is active at a time, which bounds their total memory. The others
+// wait in a queue.
 package script

@@ -5,15 +5,22 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// value returns the answer to a command as Redis gives it to scripts: a status is a table with the
-// field ok, an error one with the field err, and a missing value is false.
-func (s *session) value(c lua.Call, r resp.Reply) lua.Value {
-	c.Grow(len(r.Text))
+const (
+	// itemBytes estimates the memory of one element of a reply, excluding its text.
+	itemBytes = 100
+	// maxReplyDepth limits the nesting of a reply, and thereby detects tables that contain themselves.
+	maxReplyDepth = 100
+)
+
+// toLua converts the reply of a command as Redis does. A status becomes a table with the field ok, an
+// error becomes a table with the field err, and a missing value becomes false.
+func (s *session) toLua(c lua.Call, r resp.Reply) lua.Value {
+	c.Alloc(len(r.Text))
 	switch r.Kind {
 	case resp.Status:
-		return table("ok", string(r.Text))
+		return fieldTable(c, "ok", string(r.Text))
 	case resp.Error:
-		return table("err", string(r.Text))
+		return fieldTable(c, "err", string(r.Text))
 	case resp.Integer:
 		return float64(r.Integer)
 	case resp.Null, resp.NullArray:
@@ -22,93 +29,124 @@ func (s *session) value(c lua.Call, r resp.Reply) lua.Value {
 		}
 		return false
 	case resp.Array:
+		c.Alloc((1 + len(r.Items)) * itemBytes)
 		values := make([]lua.Value, len(r.Items))
 		for i, item := range r.Items {
-			values[i] = s.value(c, item)
+			values[i] = s.toLua(c, item)
 		}
 		return lua.NewTable(values...)
 	}
 	return string(r.Text)
 }
 
-// replyWriter turns what a script returns into the answer to the client.
-type replyWriter struct {
-	// left is how many bytes the answer may still have, below 0 if it has too many.
-	left  int
-	depth int
-	resp3 bool
+// fieldTable returns a table with a single field.
+func fieldTable(c lua.Call, field, text string) *lua.Table {
+	t := &lua.Table{}
+	c.Alloc(itemBytes + t.Set(field, text))
+	return t
 }
 
-func (w *replyWriter) reply(v lua.Value) resp.Reply {
-	const itemBytes = 100
-	w.left -= itemBytes
+// toReply converts the first result of a script to the reply for the client.
+func (s *session) toReply(m *lua.Machine, results []lua.Value) resp.Reply {
+	if len(results) == 0 {
+		return resp.Reply{Kind: resp.Null}
+	}
+	if text, ok := results[0].(string); ok {
+		// The string was charged when it was created, and one copy stays within twice the limit.
+		return resp.Value([]byte(text))
+	}
+	return replyBuilder{machine: m, resp3: s.resp3}.value(results[0])
+}
+
+// replyBuilder converts Lua values to replies, and charges the replies to the script. A value that
+// appears many times in the result is copied, and charged, each time.
+type replyBuilder struct {
+	machine *lua.Machine
+	resp3   bool
+	depth   int
+}
+
+func (b replyBuilder) value(v lua.Value) resp.Reply {
+	b.machine.Alloc(itemBytes)
+	b.machine.Work(10)
 	switch v := v.(type) {
 	case string:
-		w.left -= len(v)
+		b.machine.Alloc(len(v))
 		return resp.Value([]byte(v))
 	case float64:
 		return resp.Number(lua.Integer(v))
 	case bool:
-		if w.resp3 {
+		if b.resp3 {
 			return resp.Reply{Kind: resp.Boolean, Integer: resp.OneIf(v).Integer}
 		}
 		if v {
 			return resp.Number(1)
 		}
 	case *lua.Table:
-		const maxDepth = 100
-		if w.depth++; w.depth > maxDepth { // the table may contain itself
-			w.left = -1
+		if b.depth++; b.depth > maxReplyDepth {
+			panic(&lua.Error{Value: "the script returned a table that is nested too deeply or contains itself"})
 		}
-		reply := w.table(v)
-		w.depth--
+		if reply, ok := b.typedTable(v); ok {
+			return reply
+		}
+		reply := resp.List()
+		for i := 1.0; v.Get(i) != nil; i++ {
+			reply.Items = append(reply.Items, b.value(v.Get(i)))
+		}
 		return reply
 	}
 	return resp.Reply{Kind: resp.Null}
 }
 
-// table looks for the fields that make a table something else than an array.
-func (w *replyWriter) table(t *lua.Table) resp.Reply {
-	if w.left < 0 {
-		return resp.Reply{}
-	}
+// typedTable converts a table whose field, such as err or map, selects a reply type. It returns false
+// for an ordinary array.
+func (b replyBuilder) typedTable(t *lua.Table) (resp.Reply, bool) {
 	if text, ok := t.Get("err").(string); ok {
-		return resp.Errorf("%s", text)
+		return b.line(resp.Error, text), true
 	}
 	if text, ok := t.Get("ok").(string); ok {
-		return resp.StatusText(text)
+		return b.line(resp.Status, text), true
 	}
 	if n, ok := t.Get("double").(float64); ok {
-		return resp.Reply{Kind: resp.Double, Text: []byte(lua.FormatFloat(n, 'g', 17))}
+		return resp.Reply{Kind: resp.Double, Text: formatDouble(n)}, true
 	}
 	if text, ok := t.Get("big_number").(string); ok {
-		return resp.Reply{Kind: resp.BigNumber, Text: resp.StatusText(text).Text}
+		return b.line(resp.BigNumber, text), true
 	}
 	if verbatim, ok := t.Get("verbatim_string").(*lua.Table); ok {
-		if text, ok := verbatim.Get("string").(string); ok {
-			return resp.Reply{Kind: resp.Verbatim, Text: []byte(text)}
+		_, hasFormat := verbatim.Get("format").(string)
+		if text, ok := verbatim.Get("string").(string); ok && hasFormat {
+			return resp.Reply{Kind: resp.Verbatim, Text: b.value(text).Text}, true
 		}
 	}
-	if fields, ok := t.Get("map").(*lua.Table); ok {
-		return w.fields(resp.Map, fields)
+	if members, ok := t.Get("map").(*lua.Table); ok {
+		return b.members(resp.Map, members), true
 	}
-	if fields, ok := t.Get("set").(*lua.Table); ok {
-		return w.fields(resp.Set, fields)
+	if members, ok := t.Get("set").(*lua.Table); ok {
+		return b.members(resp.Set, members), true
 	}
-	reply := resp.List()
-	for i := 1.0; w.left >= 0 && t.Get(i) != nil; i++ {
-		reply.Items = append(reply.Items, w.reply(t.Get(i)))
-	}
-	return reply
+	return resp.Reply{}, false
 }
 
-// fields returns the keys of a table, and for a map their values, too.
-func (w *replyWriter) fields(kind resp.Kind, t *lua.Table) resp.Reply {
+// line returns a reply of a kind that cannot contain line breaks.
+func (b replyBuilder) line(kind resp.Kind, text string) resp.Reply {
+	chargeLine(b.machine, text)
+	return resp.Reply{Kind: kind, Text: resp.StatusText(text).Text}
+}
+
+// chargeLine charges the cost of copying text and replacing its line breaks.
+func chargeLine(m *lua.Machine, text string) {
+	m.Alloc(len(text))
+	m.Work(len(text) / 8)
+}
+
+// members returns the keys of a table as a set, or its keys and values as a map.
+func (b replyBuilder) members(kind resp.Kind, t *lua.Table) resp.Reply {
 	reply := resp.Reply{Kind: kind}
-	for key, v, _ := t.Next(nil); key != nil && w.left >= 0; key, v, _ = t.Next(key) {
-		reply.Items = append(reply.Items, w.reply(key))
+	for key, v, _ := b.machine.Next(t, nil); key != nil; key, v, _ = b.machine.Next(t, key) {
+		reply.Items = append(reply.Items, b.value(key))
 		if kind == resp.Map {
-			reply.Items = append(reply.Items, w.reply(v))
+			reply.Items = append(reply.Items, b.value(v))
 		}
 	}
 	return reply

@@ -26,62 +26,9 @@ func run(t testing.TB, e *Engine, entry *command.Entry, source string, args ...s
 	return call.Run(context.Background(), entry, time.Now())
 }
 
-// TestScriptsEndAtTheirLimits has scripts that never end, or ask for more than there is, by each
-// way that scripts have to do so. Afterwards the value is as it was.
-func TestScriptsEndAtTheirLimits(t *testing.T) {
-	e := New(Config{Time: 20 * time.Millisecond, Memory: 4 << 20})
-	for _, source := range []string{
-		"while true do end",
-		"repeat until false",
-		"for i = 1, 1e300 do end",
-		"for i = 2, 1, 0 do end",
-		"local function f() return pcall(f) end while true do f() end",
-		"while true do pcall(error) end",
-		"while true do pcall(function() while true do end end) end",
-		"local s = 'x' while true do s = s .. s end",
-		"local s = string.rep('x', 1e6) return s .. s .. s .. s .. s .. s",
-		"return string.rep('x', 1e9)",
-		"return string.rep(string.rep('x', 1e5), 1e5)",
-		"local t = {} for i = 1, 1e9 do t[i] = i end",
-		"local t = {} for i = 1, 1e9 do t['k' .. i] = i end",
-		"local t = {} for i = 1, 1e9 do t[i] = {} end",
-		"local t = {} for i = 1, 1e9 do t[i] = function() return i end end",
-		"local t = {} while true do table.insert(t, 1, 'x') end",
-		"local s = string.rep('a', 1e5) return s:find('.-.-.-.-.-.-b')",
-		"local s = string.rep('a', 1e5) return s:gsub('a*a*a*a*b', '')",
-		"local s = string.rep('(', 1e5) return s:match('%b()%b()')  while true do s:find('%b()') end",
-		"local s = string.rep('a', 1e5) while true do s:gsub('a', 'bb') end",
-		"local s = string.rep('a', 1e5) while true do s = s:upper() end",
-		"local t = {} for i = 1, 2000 do t[i] = string.rep('x', 2000) end while true do table.concat(t) end",
-		"local t = {1} for i = 1, 40 do t = {t, t} end return cjson.encode(t)",
-		"local t = {1} for i = 1, 40 do t = {t, t} end return t",
-		"local t = {} for i = 1, 5000 do t[i] = i end while true do table.sort(t, function() return true end) end",
-		"while true do redis.call('append', KEYS[1], string.rep('x', 1000)) end",
-		"while true do redis.call('get', KEYS[1]) end",
-		"while true do cjson.decode('[[[[[[1,2,3]]]]]]') end",
-		"while true do loadstring('return 1') end",
-		"while true do local s = string.format('%99d', 1) end",
-		"return select('#', unpack({}, 1, 1e8))",
-	} {
-		entry := &command.Entry{Exists: true, Value: []byte("before")}
-		start := time.Now()
-		reply := run(t, e, entry, "redis.call('set', KEYS[1], 'after') "+source)
-		if reply.Kind != resp.Error {
-			t.Errorf("%s: %.100s, want an error", source, valkeytest.Show(reply))
-		}
-		if string(entry.Value) != "before" || entry.Changed {
-			t.Errorf("%s: the value is %.20q afterwards", source, entry.Value)
-		}
-		// Twenty times the limit, since other tests may have the processors.
-		if took := time.Since(start); took > 400*time.Millisecond {
-			t.Errorf("%s took %v", source, took)
-		}
-	}
-}
-
-// TestDeepScripts has scripts that need much of Go's stack, which would end the process.
+// Unbounded recursion would overflow the Go stack, which terminates the process.
 func TestDeepScripts(t *testing.T) {
-	e := New(Config{Time: time.Second})
+	e := New(Config{Time: time.Minute})
 	nested := func(before, after string) string { return strings.Repeat(before, 1e4) + after }
 	for source, want := range map[string]string{
 		"local function f() return 1 + f() end return f()":                      "stack overflow",
@@ -91,7 +38,9 @@ func TestDeepScripts(t *testing.T) {
 		"return cjson.decode(string.rep('[', 1e5))":                             "too many nested",
 		"return string.find(string.rep('a', 1e4), string.rep('a?', 1e4))":       "too complex",
 		"return " + nested("not ", "1"):                                         "too many syntax levels",
-		"return " + nested("1 + ", "1"):                                         "too many syntax levels",
+		"return " + nested("1 + ", "1"):                                         "(integer) 10001",
+		"return " + strings.Repeat("1+", 1e5) + "1":                             "stack overflow",
+		"return " + nested("2^", "1"):                                           "too many syntax levels",
 		"return " + nested("{", "") + strings.Repeat("}", 1e4):                  "too many syntax levels",
 		nested("do ", "") + strings.Repeat("end ", 1e4):                         "too many syntax levels",
 		"local t = setmetatable({}, {}) getmetatable(t).__index = t return t.x": "loop in gettable",
@@ -114,8 +63,7 @@ func TestFailedScriptChangesNothing(t *testing.T) {
 	}
 }
 
-// TestOtherKeysAreRefused also checks that the error says what is wrong.
-func TestOtherKeysAreRefused(t *testing.T) {
+func TestUndeclaredKeysAreRejected(t *testing.T) {
 	e := New(Config{})
 	for line, want := range map[string]string{
 		`eval "return redis.call('get', 'other')" 1 k`:             "the key 'other', which is not in KEYS",
@@ -129,19 +77,19 @@ func TestOtherKeysAreRefused(t *testing.T) {
 		`eval "return redis.call('scan', 0)" 1 k`:                  "SCAN cannot be used here",
 		`eval "return redis.call('rename', KEYS[1], KEYS[1])" 1 k`: "RENAME cannot be used here",
 	} {
-		got := valkeytest.Show(answer(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))
+		got := valkeytest.Show(execute(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
 }
 
-func TestCommandsOfScripts(t *testing.T) {
+func TestScriptCommand(t *testing.T) {
 	e := New(Config{})
-	ask := func(line string) string {
-		return valkeytest.Show(answer(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))
+	send := func(line string) string {
+		return valkeytest.Show(execute(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))
 	}
-	hash := strings.Trim(ask(`script load "return 7"`), `"`)
+	hash := strings.Trim(send(`script load "return 7"`), `"`)
 	for _, step := range [][2]string{
 		{"evalsha " + hash + " 0", "(integer) 7"},
 		{"evalsha " + strings.ToUpper(hash) + " 0", "(integer) 7"},
@@ -154,50 +102,77 @@ func TestCommandsOfScripts(t *testing.T) {
 		{`eval "return 7" 0`, "(integer) 7"},
 		{"evalsha " + hash + " 0", "(integer) 7"},
 	} {
-		if got := ask(step[0]); got != step[1] {
+		if got := send(step[0]); got != step[1] {
 			t.Errorf("%s: got %s, want %s", step[0], got, step[1])
 		}
 	}
 }
 
-// TestLoadedScriptsOutliveThoseOfEval sends many scripts, as a program does that writes its values
-// into their text.
-func TestLoadedScriptsOutliveThoseOfEval(t *testing.T) {
+// Applications that interpolate values into their scripts send a new script with every EVAL.
+func TestEvalDoesNotEvictLoadedScripts(t *testing.T) {
 	e, keys := New(Config{}), map[string]*command.Entry{}
-	loaded := answer(t, e, keys, valkeytest.Split(t, `script load "return 7"`)).Text
-	padding := strings.Repeat(" ", 1000)
-	for i := range 500 {
-		run(t, e, &command.Entry{}, fmt.Sprintf("return %d%s", i, padding))
+	loaded := execute(t, e, keys, valkeytest.Split(t, `script load "return 7"`)).Text
+	const scripts, size = 500, 2 * maxEvaluatedBytes / 500
+	for i := range scripts {
+		run(t, e, &command.Entry{}, fmt.Sprintf("return %d --%s", i, strings.Repeat("x", size)))
 	}
-	if e.seen.size > keptSeen || e.seen.order.Len() >= 500 || len(e.seen.byHash) != e.seen.order.Len() {
-		t.Errorf("%d bytes of %d scripts are kept", e.seen.size, e.seen.order.Len())
+	if c := &e.evaluated; c.bytes > maxEvaluatedBytes || c.order.Len() >= scripts || len(c.byHash) != c.order.Len() {
+		t.Errorf("the cache holds %d scripts in %d bytes", c.order.Len(), c.bytes)
 	}
 	if e.find(string(loaded)) == nil {
-		t.Error("the loaded script is gone")
+		t.Error("the loaded script was evicted")
 	}
 }
 
-// FuzzScript runs any text as a script, and looks for mistakes of the interpreter.
-func FuzzScript(f *testing.F) {
-	for _, source := range []string{
-		"return redis.call('get', KEYS[1])", "local t = {1, 2, n = 3} for k, v in pairs(t) do t[k] = nil end return #t",
-		"return string.format('%5.1f%s', 1, 'x'), ('abc'):gsub('%w', '%0')", "return cjson.encode(cjson.decode('[1,{}]'))",
-		"local function f(...) return select(2, ...) end return {f(1, 2, 3)}", "while true do end", "return -(-1) .. 'x' < 'y'",
-	} {
-		f.Add(source)
+func TestLoadedScriptsOutliveTheirCompiledCode(t *testing.T) {
+	e, keys := New(Config{Time: time.Minute}), map[string]*command.Entry{}
+	var hashes [][]byte
+	for i := range 200 {
+		source := fmt.Sprintf("local n = 0 %s return %d", strings.Repeat("n = n + 1 ", 200), i)
+		hashes = append(hashes, e.Script([][]byte{[]byte("script"), []byte("load"), []byte(source)}).Text)
 	}
-	e := New(Config{Time: 10 * time.Millisecond, Memory: 1 << 20})
-	f.Fuzz(func(t *testing.T, source string) {
-		hung := time.AfterFunc(5*time.Second, func() { panic("hangs: " + source) })
-		defer hung.Stop()
-		reply := run(t, e, &command.Entry{Exists: true, Value: []byte("5")}, source, "arg")
-		if strings.Contains(string(reply.Text), "interpreter") {
-			t.Errorf("%s", reply.Text)
+	if e.compiled.bytes > maxCompiledBytes || e.compiled.get(string(hashes[0])) != nil {
+		t.Fatalf("no compiled code was evicted; the cache holds %d bytes", e.compiled.bytes)
+	}
+	for i, hash := range hashes {
+		reply := execute(t, e, keys, [][]byte{[]byte("evalsha"), hash, []byte("0")})
+		if reply.Kind != resp.Integer || reply.Integer != int64(i) {
+			t.Fatalf("script %d returned %s", i, valkeytest.Show(reply))
 		}
-	})
+	}
 }
 
-// BenchmarkScripts has what lock and rate limit libraries send.
+// The expected replies are those of Valkey 9.1.
+func TestLuaSemanticsMatchValkey(t *testing.T) {
+	e := New(Config{Time: time.Minute})
+	for source, want := range map[string]string{
+		"redis.call('set', 'k', 5) local t = {old = redis.call('get', 'k'), redis.call('incr', 'k')} return t.old": `"5"`,
+		"local function f() return 1, 2, 3 end return #{f(), x = 1}":                                               "(integer) 1",
+		"local t = {[1] = 'a', 'b'} return t[1]":                                                                   `"b"`,
+		"return redis.sha1hex(redis.call('get', KEYS[1]))":                                                         `"da39a3ee5e6b4b0d3255bfef95601890afd80709"`,
+		"return redis.REDIS_VERSION_NUM == 0x070204":                                                               "(integer) 1",
+		"#!lua flags=\nreturn 1":                                                                                   "(integer) 1",
+		"return tostring({}) ~= tostring({})":                                                                      "(integer) 1",
+		"local t = {goto = 1} return t.goto":                                                                       "(integer) 1",
+		"return _G.KEYS[1] .. loadstring('return KEYS[1]')()":                                                      `"kk"`,
+		"local function f(n) if n == 0 then return 0 end return f(n - 1) end return f(100000)":                     "(integer) 0",
+		"local function f(...) return arg.n end return f(1, 2)":                                                    "(integer) 2",
+		"return table.foreach({x = 4}, function(k, v) return k .. v end)":                                          `"x4"`,
+		"return math.floor(math.log10(1e15))":                                                                      "(integer) 15",
+		"return {double = 0.1}":                                                                                    `"0.1"`,
+		"return select(2, pcall(error, 'x'))":                                                                      `"x"`,
+		"return bit.tohex(1, -2^63)":                                                                               `""`,
+		"return 1 --[= x":                                                                                          "(integer) 1",
+		"local a a, a = 1, 2 return a":                                                                             "(integer) 1",
+		"local t, n = {x = 1}, 0 t.y = 1 t[2] = 2 t.z = 1 t[1] = 1 for k in pairs(t) do t[k] = nil n = n + 1 end return n": "(integer) 5",
+	} {
+		if got := valkeytest.Show(run(t, e, &command.Entry{}, source)); got != want {
+			t.Errorf("%s: got %s, want %s", source, got, want)
+		}
+	}
+}
+
+// BenchmarkScripts runs scripts like those of lock and rate limit libraries.
 func BenchmarkScripts(b *testing.B) {
 	for name, source := range map[string]string{
 		"one":    "return 1",

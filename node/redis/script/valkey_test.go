@@ -10,21 +10,21 @@ import (
 	"github.com/protocol7/snakes/node/redis/valkeytest"
 )
 
-func TestAnswersAreThoseOfValkey(t *testing.T) {
+func TestRepliesMatchValkey(t *testing.T) {
 	engine, keys := New(Config{Time: time.Minute}), map[string]*command.Entry{}
 	valkeytest.Replay(t, "testdata/valkey.txt", 300,
 		func() { clear(keys) },
-		func(args [][]byte) resp.Reply { return withoutHash(answer(t, engine, keys, args)) })
+		func(args [][]byte) resp.Reply { return withoutHash(execute(t, engine, keys, args)) })
 }
 
-// withoutHash drops the hash of the script from an error, which Valkey 9 does not have.
+// withoutHash removes the hash of the script from an error. Redis 7 includes it, but Valkey 9 does not.
 func withoutHash(r resp.Reply) resp.Reply {
 	r.Text = regexp.MustCompile(` script: [0-9a-f]{40}, on`).ReplaceAll(r.Text, []byte(" script: on"))
 	return r
 }
 
-// answer carries out a command as a node does, on keys that only this test has.
-func answer(t *testing.T, engine *Engine, keys map[string]*command.Entry, args [][]byte) resp.Reply {
+// execute runs a scripting command as a node does, with keys as the store.
+func execute(t *testing.T, engine *Engine, keys map[string]*command.Entry, args [][]byte) resp.Reply {
 	t.Helper()
 	c, found := command.Find(args[0])
 	if !found {
