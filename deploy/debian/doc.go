@@ -1,7 +1,7 @@
-// Debian builds the package for Debian and distributions based on it.
+// Debian builds the package for Debian and its derivatives.
 //
 //	go run ./deploy/debian [-version 1.0.0] [-arch amd64] [-o dist]
 //
-// The version is as for deploy/release; "dev" becomes a version below all releases. Each build of a
-// commit gives the same bytes.
+// The version is chosen as for deploy/release. "dev" becomes a version that sorts below all
+// releases. Builds are reproducible: the same commit always gives the same bytes.
 package main

@@ -1,10 +1,12 @@
-// Release builds the files of a release: the program for each system, and the checksums of all.
+// Release builds the files of a release: a binary for each platform, and a file with their
+// checksums.
 //
 //	go run ./deploy/release [-version 1.0.0] [-o dist] [-only linux/amd64,linux/arm64]
 //
-// The programs are static and contain no paths of the machine that built them. Each build of a
-// commit gives the same bytes, if the release of Go is the same: that of the go.mod file, or the
-// one that "snakes version" prints.
+// The binaries are statically linked and contain no paths from the build machine. Builds are
+// reproducible as long as the Go version is the same. Use the version in go.mod, or the one that
+// "snakes version" prints.
 //
-// The default version is the first release in CHANGELOG.md, or dev if that has no number yet.
+// The default version is the first release listed in CHANGELOG.md, or dev if that release has no
+// number yet.
 package main

@@ -22,10 +22,10 @@
 //
 // # Conflicting views
 //
-// A node's report about itself takes precedence over other nodes' reports about it. Among the other
-// nodes, the one that has seen it in its current state for longest wins. A node that does not
-// respond counts as down only if a responding node reports it as down, because the members may be
-// able to reach a node that this machine cannot.
+// A node's report about itself takes precedence over other nodes' reports about it. Among those,
+// reports that it is down take precedence, and then the report of the node that has seen it in that
+// state for longest. A node that does not respond counts as down only if a responding node reports
+// it as down, because the members may be able to reach a node that this machine cannot.
 //
 // A single view cannot reveal a network partition, or that other nodes consider the viewing node
 // failed.

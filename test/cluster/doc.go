@@ -1,9 +1,9 @@
 // Package cluster starts clusters of real snakes processes for tests, sends them requests, and
-// makes them fail.
+// injects faults.
 //
-// Each Node of a Cluster is a process of the binary that is built from ./cmd/snakes, with its own
-// data directory, port and log. Tests use nodes only as clients and operators do: by HTTP and
-// signals. This package decodes the answers, and the tests decide what they must be.
+// Each Node of a Cluster is a process running the binary built from ./cmd/snakes, with its own data
+// directory, port and log. Tests interact with nodes only as clients and operators do, through HTTP
+// and signals. This package decodes the responses, and the tests check them.
 //
 //	c := cluster.Start(t, 3)
 //	c.Node(2).Kill()
@@ -14,24 +14,24 @@
 //	c.Node(2).Start()
 //	c.AwaitMembers(time.Minute)
 //
-// Methods that fail a test call Fatal, so that they must run in the goroutine of the test. Methods
-// that return a Response or an error can run in any goroutine.
+// Methods that can fail a test call Fatal, so they must run in the test's goroutine. Methods that
+// return a Response or an error can run in any goroutine.
 //
-// # Failures
+// # Fault injection
 //
-// Kill, Stop, Freeze, Wipe, PutBack and command line arguments work everywhere. With
-// Options.Network = Namespaces or Relayed, each node has its own network stack and address. Then
-// Cut drops packets between nodes without an error, as a network partition does, and Shape (only
-// with Relayed) delays, loses or reorders them. This package does not change clocks and disks.
+// Kill, Stop, Freeze, Wipe, PutBack and command-line arguments work with every kind of network.
+// With Options.Network set to Namespaces or Relayed, each node has its own network stack and
+// address. Cut then silently drops packets between nodes, like a network partition. With Relayed,
+// Shape can also delay, drop or reorder packets. This package does not manipulate clocks or disks.
 //
 // # Invariants
 //
-//   - No process outlives its test. Cleanup kills processes by their ids. On Linux, the kernel
-//     kills them if the test process ends in any other way.
-//   - A port is used only once in a test process, and two test processes never use the same block
-//     of ports. So nodes of packages that are tested in parallel, or of repeated runs, do not
-//     receive gossip from each other.
-//   - A node that ends by itself fails the test, except after Kill, Stop or AwaitExit.
-//   - A data race, a panic or a fatal error in the log of a node fails the test, whatever the node
-//     answered.
+//   - No process outlives its test. Cleanup kills processes by pid. On Linux, the kernel kills them
+//     if the test process exits in any other way.
+//   - A test process uses each port only once, and two test processes never use the same block of
+//     ports. Nodes from packages tested in parallel, or from repeated runs, therefore never receive
+//     each other's gossip.
+//   - A node that exits fails the test, except after Kill, Stop or AwaitExit.
+//   - A data race, a panic or a fatal error in a node's log fails the test, even if all responses
+//     were correct.
 package cluster

@@ -1,3 +1,4 @@
-// Package contents reads all keys of nodes, and compares them with the digests of the nodes and
-// with each other. Package faults uses it after each round, package power after each power cut.
+// Package contents reads all keys from each node, and checks them against that node's digest and
+// against the other nodes. Package faults uses it after each round, and package power after each
+// power cut.
 package contents

@@ -1,6 +1,6 @@
-// Package disks fills the disks of real nodes or makes them fail, and checks what the nodes report
-// and that no acknowledged key is lost.
+// Package disks fills the disks of real nodes or makes them fail. It checks that the nodes report
+// the problem and that no acknowledged write is lost.
 //
-// Each node has its own file system, see package volume. This needs Linux, root, loop devices and
-// e2fsprogs.
+// Each node has its own file system; see package volume. The tests require Linux, root, loop
+// devices and e2fsprogs.
 package disks

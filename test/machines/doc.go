@@ -1,9 +1,10 @@
-// Package machines tests three machines as operators run them: each has its own address, a switch
-// connects them, and each runs a node with a secret and defaults for all other settings. Each test
-// breaks something that breaks on real machines: the power fails, an address changes, a firewall is
-// in the way. Once that is repaired, each node must accept writes within 15 s without a restart.
+// Package machines tests a cluster of three machines as an operator would run it. Each machine has
+// its own address, a switch connects them, and each runs a node with a secret and otherwise default
+// settings. Every test injects a realistic failure, such as a power cut, an address change or a
+// firewall. Once the failure is repaired, every node must accept writes within 15 s, without a
+// restart.
 //
-// A test case is a Story, in the order of events. Tests have tables of them:
+// A test case is a Story, whose fields are in the order of events. Tests keep them in tables:
 //
 //	machines.Story{
 //		Name:   "a firewall is opened later",
@@ -13,8 +14,8 @@
 //		Mend:   func(m *machines.Machines) { m.Open(2) },
 //	}.Run(t)
 //
-// Machines embeds a cluster.Cluster, so that stories can use all its methods: Node(2).Kill, Cut and
-// Heal, and Node(2).Exec, which runs any program on a machine, such as ip or nft. Machines are
-// numbered from 0. They are network namespaces, which need Linux, root, iproute2, and nftables for
-// firewalls.
+// Machines embeds a cluster.Cluster, so stories can use all of its methods. These include
+// Node(2).Kill, Cut, Heal and Node(2).Exec, which runs any program, such as ip or nft, on a
+// machine. Machines are numbered from 0. They are network namespaces, so the tests require Linux,
+// root, iproute2 and, for firewalls, nftables.
 package machines

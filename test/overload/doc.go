@@ -1,10 +1,10 @@
-// Package overload sends more requests to a cluster than its machine can serve. A test fails if the
-// kernel kills a node because it has no memory left. It prints how many accepted requests succeed,
-// and how soon others are refused.
+// Package overload sends a cluster more requests than its machine can serve. A test fails if the
+// kernel kills a node for running out of memory. It prints how many of the accepted requests
+// succeed and how quickly the others are rejected.
 //
-// The nodes are real processes, each in a control group with little memory. go test sends one kind
-// of load for three seconds. All kinds, each for twenty seconds on an idle machine, write the table
-// in node/docs/benchmarks.md:
+// The nodes are real processes, each in a cgroup with a low memory limit. By default the test sends
+// one kind of load for three seconds. To regenerate the table in node/docs/benchmarks.md, run every
+// kind for twenty seconds on an idle machine:
 //
-//	go test ./test/overload -run Crowds -crowds all -time 20s -write ../../node/docs/benchmarks.md -v
+//	go test -tags system ./test/overload -run Crowds -crowds all -time 20s -write ../../node/docs/benchmarks.md -v
 package overload

@@ -1,78 +1,87 @@
-// Package power cuts the power of a node's disk and checks what is there when it comes back.
+// Package power simulates power cuts on a node's disk and checks which data survives.
 //
-// It has a real node with its data on ext4 in a file, in some rounds behind a FUSE server, which
-// users write to, overwrite, delete from and read from at the same time. At some moment the file
-// system is shut down in such a way that nothing is left of what was not synced (FS_IOC_SHUTDOWN
-// without writing out its journal). The node is killed, the file system mounted again, the node
-// started. What it was asked and what it told is compared with what it has then.
+// It runs a real node with its data on ext4 in a loop device, in some rounds behind a FUSE server.
+// Clients concurrently write, overwrite, delete and read keys. At some point the file system is
+// shut down so that all unsynced data is lost (FS_IOC_SHUTDOWN without flushing its journal). The
+// test then kills the node, remounts the file system and restarts the node. It compares the node's
+// data with the requests and responses from before the cut.
 //
-// What single steps of package disk need each other for is left to the tests there, which try
-// every step; this package is there to find out whether disk and kernel understand each other.
+// The tests of package disk simulate a crash at every single step. This package checks that the
+// assumptions of package disk hold on a real kernel.
 //
-//	go test ./test/power                            20 rounds; 100 with CI=true in the environment
-//	go test ./test/power -run PowerCut -rounds 1000 -seed 7 -v
+//	go test -tags system ./test/power                                        100 rounds
+//	go test -tags system ./test/power -run PowerCut -rounds 1000 -seed 7 -v
 //
-// It needs Linux 5.19, root, loop devices, e2fsprogs and bindfs, and is skipped where one is
-// missing; with CI=true that is a failure. Nothing is left behind, whatever ends it: mounts are
-// in a namespace of the test process, and loop devices clear themselves.
+// The tests require Linux 5.19, root, loop devices, e2fsprogs and bindfs. If one of these is
+// missing they are skipped, or fail if CI=true. They leave nothing behind, however they exit:
+// mounts are in the test process's own namespace, and loop devices detach automatically.
 //
-// # What must hold
+// # Properties checked
 //
-//   - A write or a delete that was acknowledged before the cut, and a value that was read, is
-//     there, or something newer of the same key that a user asked for.
-//   - Every value is whole and was asked for, before the cut and after it.
-//   - While the node runs, no user reads what was replaced or deleted before.
-//   - What is there after a restart is there after every later cut, also if the next one comes
-//     before anything is written, or while the node starts.
-//   - Nothing that is sent when the power is off is acknowledged.
-//   - The node becomes ready, has its old id, logs no error, and its digest is that of all that
+//   - Every write or delete that was acknowledged before the cut survives, as does every value that
+//     was read, unless a client's later write of the same key replaced it.
+//   - Every value, before and after the cut, is complete and was written by a client.
+//   - While the node is running, no client reads a value that had already been overwritten or
+//     deleted.
+//   - Data that is present after a restart survives every later cut, even if the next cut comes
+//     before any write or during startup.
+//   - No request that is sent while the power is off is acknowledged.
+//   - The node becomes ready, keeps its id, logs no error, and has a digest that matches the data
 //     it serves.
 //
 // # Rounds
 //
-// A seed says how many users there are, how often the node makes checkpoints, and when the power
-// is cut: after a time, or when the node is about to do a sync of some kind for the nth time, or
-// a moment later. Some rounds cut it while the node ends, some kill or stop the node and start it
-// before, so that it finds what was written and not synced, some cut it several times while the
-// node starts, and some begin with an empty directory. Two rounds with the same seed do the same
-// as far as they are not about time.
+// A seed determines the number of clients, the checkpoint frequency and the moment of the cut. The
+// cut comes after a given time, just before the node's nth sync of a given kind, or just after that
+// sync. Two rounds with the same seed behave the same, except for timing. Rounds also vary in other
+// ways:
 //
-// A node runs with its syncs watched: a filter of system calls (seccomp_unotify(2)) has each of
-// them wait until this package has seen it. Nothing in the node's program is there for that.
+//   - Some cut the power while the node is shutting down.
+//   - Some kill or stop the node and restart it before the cut, so that it finds data that was
+//     written but not synced.
+//   - Some cut the power several times during startup.
+//   - Some start with an empty directory.
 //
-// # Which missing syncs it finds
+// The test intercepts the node's syncs with a system call filter (seccomp_unotify(2)), which blocks
+// each sync until this package has seen it. The node's binary contains no test hooks.
 //
-// The same watch can have a sync not done and report success, as if it had been taken out of the
-// code. Rounds until each was noticed, with noauto_da_alloc, in three runs:
+// # Detecting missing syncs
 //
-//	entries of the journal             1 to 2
-//	content of a segment               1 to 9
+// The same filter can skip a sync and report success, as if the sync had been removed from the
+// code. The table shows how many rounds it took to detect each missing sync, in three runs with
+// noauto_da_alloc:
+//
+//	journal entries                    1 to 2
+//	contents of a segment              1 to 9
 //	names of segments                  1 to 7
 //	files at a checkpoint              1 to 6
 //	state files, format, node id       1 to 3, each round with an empty directory
 //	all fdatasync, all fsync           1 to 5
 //
-// Not found in 60 rounds, because ext4 or a later sync makes up for it:
+// These missing syncs were not detected in 60 rounds, because ext4 or a later sync compensates for
+// them:
 //
-//	saves of the index                 the sync of the next checkpoint is of the whole file system, and until then
-//	                                   the save before is good, and the segments it lacks
-//	names at the top, of state         any sync of ext4 that changes names makes all older names durable
-//	what Open syncs again              the same
+//	index snapshots                    the next checkpoint syncs the whole file system, and until then
+//	                                   the previous snapshot and its segments are valid
+//	top-level names, names in state    on ext4, a sync that changes names makes all older names durable
+//	syncs that Open repeats            the same reason
 //
-// TestEachSyncIsNeeded of package disk finds these, on a file system in memory that makes up for
-// nothing. That the name of a new data directory is synced is looked at here, see
-// TestTheNameOfANewDataDirectoryIsSynced.
+// TestEachSyncIsNeeded in package disk detects these, on an in-memory file system that compensates
+// for nothing. TestTheNameOfANewDataDirectoryIsSynced in this package covers the name of a new data
+// directory.
 //
-// # What came of it
+// # Results
 //
-// 1,000 rounds in one run, half with each mount, 1,492 cuts and 139,476 writes acknowledged: none
-// lost.
+// A run of 1,000 rounds, half with each set of mount options, made 1,492 cuts and lost none of its
+// 139,476 acknowledged writes.
 //
-// # What it cannot tell
+// # Limitations
 //
-// Blocks that were handed to the disk are there after the cut, synced or not: a disk that lies
-// about its cache is not played here. And a sync that is under way during the cut may return
-// success and have written nothing (seen with Linux 6.18, only in files that grow): when power
-// really fails, no node is left to report that. So what a node says after the cut began counts as
-// not said.
+// Blocks that were submitted to the disk survive the cut whether or not they were synced, so the
+// test does not simulate a disk that lies about its write cache.
+//
+// A sync that is in progress during the cut may report success without having written anything
+// (observed on Linux 6.18, only for growing files). In a real power cut the node would not be
+// running to report that success, so the test ignores all responses from after the start of the
+// cut.
 package power

@@ -1,5 +1,5 @@
-// Package readme runs the commands in a markdown file and compares their output with what the file
-// shows. The caller builds the program, puts it into PATH and chooses the file.
+// Package readme runs the commands in a Markdown file and compares their output with the output
+// shown in the file. The caller builds the binary, puts it on the PATH and chooses the file.
 //
 //	blocks, err := readme.Parse(markdown)
 //	...
@@ -7,38 +7,38 @@
 //
 // # Console blocks
 //
-// A console block is a fenced block with the info string "console". All blocks of a file run in
-// order in one shell and one working directory, as if a reader pasted them.
+// A console block is a fenced code block with the info string "console". All blocks in a file run
+// in order, in one shell and one working directory, as if a reader had pasted them.
 //
-// A line that begins with "$ " is a command. It continues on the next line if it ends with a
-// backslash; "> " before the continuation is removed. The lines up to the next command are its
-// output, from standard output and standard error together:
+// A line that starts with "$ " is a command. A trailing backslash continues it on the next line,
+// where a leading "> " is removed. The lines up to the next command are its expected output, with
+// standard output and standard error combined:
 //
-//   - "..." matches any text within a line, and any number of lines if it is alone on a line;
-//   - trailing blanks, a final newline and empty lines at the end are ignored;
-//   - no lines mean that the command prints nothing.
+//   - "..." matches any text within a line. On a line of its own, it matches any number of lines.
+//   - Trailing whitespace, a final newline and trailing empty lines are ignored.
+//   - If no output is shown, the command must print nothing.
 //
-// A command must succeed, unless a comment "# exit 3" at its end names another exit code. A command
-// that ends in " &" runs in the background. The run continues when that command answers (see
-// Options.Answers) and its log has the lines shown.
+// A command must succeed, unless a trailing comment such as "# exit 3" specifies another exit code.
+// A command that ends in " &" runs in the background. The run continues once that command responds
+// (see Options.Answers) and its log contains the lines shown.
 //
-// # Comments that change how a block runs
+// # Directives
 //
-// They stand on their own line before the block:
+// A directive is an HTML comment on its own line before a block:
 //
-//	<!-- readme: skip -->          do not run it
+//	<!-- readme: skip -->          do not run the block
 //	<!-- readme: background -->    run each command as if it ended in " &", as in its own terminal
-//	<!-- readme: eventually -->    repeat each command until it prints what is shown, for Options.Patience
-//	<!-- readme: on NAME -->       run it only if Options.On is NAME: it is for another kind of machine
-//	<!-- readme: fresh -->         first end all background commands and use a new empty directory;
-//	                               "fresh background" is both
+//	<!-- readme: eventually -->    retry each command until its output matches, for up to Options.Patience
+//	<!-- readme: on NAME -->       run the block only if Options.On is NAME; it is for another kind of machine
+//	<!-- readme: fresh -->         first stop all background commands and switch to a new empty directory;
+//	                               "fresh background" combines both directives
 //	<!-- readme: file NAME -->     write the block, of any kind, to a file in the working directory
 //
-// Other comments of this form, console blocks without a command and blocks without an end are
-// errors, so that a typing mistake does not leave a command untested.
+// Unknown directives, console blocks without a command and unterminated blocks are errors, so that
+// a typo cannot leave a command untested.
 //
 // # Processes
 //
-// All processes end with Run. They also end if the calling process dies, because the shell kills
-// its jobs when its input is closed. The package needs bash.
+// All processes are stopped when Run returns. They are also stopped if the calling process dies,
+// because the shell kills its jobs when its input is closed. The package requires bash.
 package readme

@@ -1,5 +1,5 @@
-// Package release builds the program from earlier commits, for tests that run both versions or
+// Package release builds snakes from earlier commits, for tests that run two versions together or
 // compare them.
 //
-// It needs git and the history of this module, and must run in a directory of it.
+// It requires git and this module's history, and must run in a directory within the module.
 package release

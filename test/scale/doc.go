@@ -1,63 +1,70 @@
 // Package scale measures large clusters: fifty processes on one machine, and hundreds of members in
 // one process.
 //
-//	go test ./test/scale                                                             whether large clusters form at all
-//	go test ./test/scale -run TestProcesses -full -results RESULTS.md -timeout 20m   measures processes; about six minutes
-//	go test ./test/scale -run TestCrowds -full -results CROWDS.md -timeout 2h        measures members in one process; long
+//	go test -tags e2e,system ./test/scale                                                            checks that large clusters form
+//	go test -tags e2e,system ./test/scale -run TestProcesses -full -results RESULTS.md -timeout 20m  measures processes; takes minutes
+//	go test -tags e2e,system ./test/scale -run TestCrowds -full -results CROWDS.md -timeout 2h       measures members in one process; slow
 //
-// Without -full, no test fails because something is slow. Package test/bench measures requests, and
-// package test/faults checks answers while nodes fail.
+// Without -full, no test fails because of slowness. Package test/bench measures request
+// performance, and package test/faults checks consistency while nodes fail.
 //
 // # Processes
 //
-// A round is one cluster in its own network namespace, in which this test program runs again: so
-// the loopback device counts the packets of that cluster only. The nodes are those of package
-// cluster. The test reads from their logs when a node changes its view of another. Requests to fifty
-// nodes would take more processor time than what is measured.
+// Each round runs one cluster in its own network namespace, in which the test binary re-executes
+// itself, so that the loopback device counts only that cluster's packets. The nodes are started
+// with package cluster. The test reads their logs to learn when one node's view of another changes,
+// because polling fifty nodes would use more CPU time than the activity being measured.
 //
-// In a round all nodes start, at once or one after another, and join the first. Then the cluster is
-// idle for a while. Then nodes are killed, each when all others have reported the one before as
-// failed. Finally, processes of high priority take nearly all processor time for half a minute.
+// A round has four phases:
+//
+//  1. All nodes start, simultaneously or in sequence, and join the first node.
+//  2. The cluster is idle for a while.
+//  3. Nodes are killed one at a time, each after all other nodes have reported the previous one as
+//     failed.
+//  4. High-priority processes take almost all CPU time for 30 seconds.
 //
 // # Terms
 //
-//   - see: a node sees another one if it considers it alive, as a member or as a learner.
-//   - count: all nodes count when each node sees each other node as a member. For that, a majority
-//     agrees on each member and stores that on disk.
-//   - take out: a node takes out another one when it sends it no more requests, because that does
-//     not answer (suspect) or sends no gossip (failed).
+//   - see: a node sees another node if it considers that node alive, as a member or as a learner.
+//   - count: all nodes count when each node sees every other node as a member. This requires a
+//     majority to agree on each member and to store the decision on disk.
+//   - take out: a node takes out another node when it stops sending requests to it, because that
+//     node does not respond (suspect) or does not gossip (failed).
 //
 // # Members in one process
 //
-// A crowd is a set of members on a network in memory, in a bubble of testing/synctest. Its clock
-// stands still while a member computes. So the times are those of the protocol, however slow the
-// machine is, and everything that is sent is counted. The members have no keys, disks or HTTP. In
-// one kind of crowd all become members that count, one after another. In the other kind all but the
-// first stay learners, because agreeing on hundreds of members in one process takes the work of all
-// of them for each.
+// A crowd is a set of members on an in-memory network, inside a testing/synctest bubble. The
+// bubble's clock does not advance while a member is computing, so the measured times are those of
+// the protocol, however slow the machine is. All traffic is counted. The members have no keys,
+// disks or HTTP.
 //
-// # What the figures mean
+// There are two kinds of crowd. In the first, all nodes are promoted to members, one at a time. In
+// the second, all nodes but the first remain learners, because each promotion involves every
+// member, which is too much work for hundreds of members in one process.
 //
-// RESULTS.md has the processes.
+// # Interpreting the results
 //
-//   - All nodes take out a killed node within a second. Connections to a process that has ended are
-//     refused, and the first node that notices tells the others, which check for themselves. A
-//     machine that becomes silent is detected in the same way, or by gossip.
-//   - An idle node takes about the same processor time among three, ten and fifty nodes. It sends
-//     more packets, because the kernel keeps connections alive that are only used every twenty
-//     seconds.
-//   - Fifty nodes that start at once on two cores need 2 s until they see each other, four times as
-//     long as they should. They share one disk: each new node writes 8 MB within two seconds,
-//     nearly all for the first segment of its journal, which is empty. Together that is 400 MB, or
-//     two seconds of a disk that writes 184 MB/s. The processors are busy, too: each start takes
-//     0.12 s of a core. Until all count, a majority agrees on each node, one after another, and
-//     stores that: the work of fifty machines on one.
+// RESULTS.md has the results for processes:
 //
-// CROWDS.md has the crowds, in which processors take no time. What takes long there is gossip,
-// which spreads news at a limited rate. Five hundred members take ten minutes of processor time,
-// mostly in memberlist, which encodes, compresses and decodes what each sends to each.
+//   - All nodes take out a killed node within a second. Connections to a dead process are refused,
+//     and the first node that notices alerts the others, which then check for themselves. A machine
+//     that stops responding is detected in the same way, or by gossip.
+//   - An idle node uses about the same CPU time in clusters of three, ten and fifty nodes. It sends
+//     more packets in larger clusters, because the kernel sends keepalives on connections that are
+//     used only every twenty seconds.
+//   - Fifty nodes that start simultaneously on two cores need 2 s to see each other, which is four
+//     times the goal. They share one disk, and each new node writes 8 MB within two seconds, almost
+//     all of it to preallocate its journal. That totals 400 MB, or two seconds on a disk that
+//     writes 184 MB/s. The CPUs are busy too, since each start takes 0.12 s of a core. Before all
+//     nodes count, a majority must agree on each one in turn and store the decision, and here one
+//     machine does the work of fifty.
+//
+// CROWDS.md has the results for crowds, where computation takes no simulated time. The bottleneck
+// there is gossip, which spreads updates at a limited rate. Five hundred members take ten minutes
+// of CPU time, mostly in memberlist, which encodes, compresses and decodes every message between
+// every pair of members.
 //
 // # Requirements
 //
-// Measuring processes needs Linux, root and iproute2. The other tests need nothing.
+// Measuring processes requires Linux, root and iproute2. The other tests have no requirements.
 package scale

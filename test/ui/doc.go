@@ -1,10 +1,10 @@
-// Package ui tests the operators' page in a real browser: Debian's chromium, without a window.
+// Package ui tests the web UI in a real browser, Debian's Chromium in headless mode.
 //
-// The nodes are real processes, see package cluster. The tests read the texts and titles on the
-// page. axe-core checks each view for accessibility problems, and the page must send requests only
-// to its node. A run writes pictures of all views to screenshots/, which is not in the repository,
-// for people to judge the design.
+// The nodes are real processes; see package cluster. The tests check the text and titles that the
+// UI shows, and that it sends requests only to its own node. axe-core checks each view for
+// accessibility problems. Each run writes screenshots of all views to screenshots/, for reviewing
+// the design. That directory is not in the repository.
 //
-// Without chromium, or without npm to fetch axe-core, the tests that need them are skipped and say
-// so. With CI=true they fail.
+// Tests that need Chromium, or npm to fetch axe-core, are skipped with an explanation if the tool
+// is missing. With CI=true they fail instead.
 package ui

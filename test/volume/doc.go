@@ -1,9 +1,9 @@
-// Package volume creates file systems for nodes under test, so that tests can fill their disks,
-// make them fail, or cut their power.
+// Package volume creates file systems for nodes under test, so that tests can fill a node's disk,
+// make it fail, or cut its power.
 //
-// Volume.Cut says what a power cut leaves. The package needs Linux, root, loop devices and the mkfs
-// of the file system. Tests that lack one of these are skipped with the reason. On other systems
-// the package is empty.
+// Volume.Cut documents which data survives a power cut. The package requires Linux, root, loop
+// devices and the file system's mkfs. If one of these is missing, tests are skipped with the
+// reason. On other operating systems the package is empty.
 //
 //	func TestMain(m *testing.M) {
 //		volume.PrivateMounts()
@@ -12,6 +12,6 @@
 //
 //	v := volume.New(t, volume.Kind{Type: "ext4", Mount: "errors=remount-ro"}, 64<<20)
 //	...
-//	err := v.Cut() // then the test ends the process of the node
+//	err := v.Cut() // then the test kills the node's process
 //	err = v.Restore()
 package volume

@@ -1,8 +1,8 @@
-// Package machine describes the machine of a measurement: processor, memory, kernel, file system
-// and version of Go. It needs Linux.
+// Package machine describes the machine that a benchmark ran on: CPU, memory, kernel, file system
+// and Go version. It requires Linux.
 //
-// A description has no names or addresses by which the machine could be found. It does not name the
-// programs that were measured; that is left to the caller.
+// A description contains no names or addresses that could identify the machine. Listing the
+// measured programs is left to the caller.
 //
 //	m, err := machine.This(directoryOfTheData)
 //	...

@@ -1,4 +1,4 @@
-// Package debian tests deploy/debian and deploy/systemd: lintian's checks of the package, and the
-// life of the service on copies of this machine, on which systemd runs. It runs the commands of
-// node/docs/deployment.md there, too.
+// Package debian tests deploy/debian and deploy/systemd. It checks the package with lintian, and
+// tests the service's lifecycle under systemd on temporary copies of this machine. It also runs the
+// commands from node/docs/deployment.md on those copies.
 package debian

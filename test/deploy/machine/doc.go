@@ -1,13 +1,13 @@
-// Package machine runs tests on copies of this machine. A copy has the same programs and settings,
-// but its own network and processes, and changes there have no effect outside. It needs Linux, root
-// and a kernel with overlayfs.
+// Package machine runs tests on temporary copies of this machine. A copy has the same programs and
+// settings but its own network and processes, and changes made inside it have no effect outside.
+// The package requires Linux, root and a kernel with overlayfs.
 //
-// [Boot] starts systemd on a copy, and the test runs commands there:
+// [Boot] starts systemd on a copy, where the test can then run commands:
 //
 //	m := machine.Boot(t, map[string]string{"/srv/dist": dist})
 //	m.Run("dpkg -i /srv/dist/snakes.deb && systemctl is-active snakes")
 //
-// It takes a second, and a test may have several machines in one network, see [Connect].
+// Booting takes a second. A test can put several machines on one network; see [Connect].
 //
 // [Enter] runs the test itself on a copy, without systemd:
 //

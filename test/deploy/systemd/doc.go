@@ -1,4 +1,4 @@
-// Package systemd tests deploy/systemd: with the checks of systemd-analyze, which must be
-// installed, and with what a node reports to a supervisor over a socket like that of systemd.
-// systemd need not run.
+// Package systemd tests deploy/systemd. It checks the unit with systemd-analyze, which must be
+// installed, and checks the notifications that a node sends to a socket that stands in for
+// systemd's. systemd does not have to be running.
 package systemd
