@@ -41,13 +41,14 @@ func (c *compiler) whileLoop() statement {
 
 // repeatLoop compiles a loop whose condition can see the local variables of the body.
 func (c *compiler) repeatLoop() statement {
-	defer c.dropLocals(len(c.locals))
+	outer := len(c.locals)
 	start, opening := c.consumed, c.advance()
 	c.loops++
 	body := c.statements()
 	c.loops--
 	c.expectClosing("until", opening)
 	condition := c.expression().eval
+	c.dropLocals(outer)
 	steps := c.consumed - start
 	return func(f *frame) flow {
 		return f.loop(steps, func(f *frame) flow {
@@ -60,13 +61,16 @@ func (c *compiler) repeatLoop() statement {
 	}
 }
 
-func (c *compiler) forLoop() statement {
-	defer c.dropLocals(len(c.locals))
+func (c *compiler) forLoop() (loop statement) {
+	outer := len(c.locals)
 	opening := c.advance()
 	if c.token.kind == tokenName && c.peek() == "=" {
-		return c.numericFor(opening)
+		loop = c.numericFor(opening)
+	} else {
+		loop = c.genericFor(opening)
 	}
-	return c.genericFor(opening)
+	c.dropLocals(outer)
+	return loop
 }
 
 func (c *compiler) numericFor(opening token) statement {

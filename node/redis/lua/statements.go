@@ -22,8 +22,10 @@ func (c *compiler) atBlockEnd() bool {
 
 // block compiles statements in a scope of their own.
 func (c *compiler) block() statement {
-	defer c.dropLocals(len(c.locals))
-	return c.statements()
+	outer := len(c.locals)
+	body := c.statements()
+	c.dropLocals(outer)
+	return body
 }
 
 func (c *compiler) statements() statement {

@@ -7,18 +7,20 @@ import (
 	"strings"
 )
 
-// formatArgument formats a number that a script passes to a command. Integers are written in full.
+// formatArgument formats a number that a script passes to a command.
 func formatArgument(n float64) []byte {
-	const limit = 1 << 62
-	if n >= -limit && n <= limit && n == float64(int64(n)) {
-		return strconv.AppendInt(nil, int64(n), 10)
+	if n == 0 {
+		return []byte("0") // also for -0
 	}
 	return formatDouble(n)
 }
 
-// formatDouble formats n as Redis does: with the fewest digits that identify it, and in scientific
-// notation only if plain notation would need many zeros.
+// formatDouble formats n as Redis does. Integers are written in full. Other numbers get the fewest
+// digits that identify them, in scientific notation only if plain notation would need many zeros.
 func formatDouble(n float64) []byte {
+	if n != 0 && math.Abs(n) <= 1<<62 && n == math.Trunc(n) {
+		return strconv.AppendInt(nil, int64(n), 10)
+	}
 	scientific := strconv.FormatFloat(n, 'e', -1, 64)
 	mantissa, exponent, found := strings.Cut(scientific, "e")
 	if !found {
