@@ -204,7 +204,7 @@ func TestTheProgramsOfTheManualRun(t *testing.T) {
 		want  string
 		adapt *strings.Replacer
 	}{
-		"go.md":       {want: "hello, say 1 of 1 members\n"},
+		"go.md":       {want: "hello (from 1 of 1 members)\n"},
 		"examples.md": {file: "app.conf", want: "workers = 4"},
 		"examples.md, the second": {of: 1, want: "ann", adapt: strings.NewReplacer("package session", "package main", "// New begins", `func main() {
 			c, err := client.New(client.Config{Servers: []string{"localhost:9000"}})
