@@ -150,7 +150,7 @@ func writeTable(t *testing.T, page string, results []result) {
 		t.Fatal(err)
 	}
 	var b strings.Builder
-	b.WriteString("| clients | values | done a second | of those let in | refused | p99 of refusals | most memory |\n|---:|---:|---:|---:|---:|---:|---:|\n")
+	b.WriteString("| Clients | Value size | Writes/s | Success rate of admitted writes | Rejected | p99 latency of rejections | Peak memory |\n|---:|---:|---:|---:|---:|---:|---:|\n")
 	for _, r := range results {
 		fmt.Fprintln(&b, r)
 	}
