@@ -1,119 +1,103 @@
-// Bench compares three nodes of snakes on this machine with other stores, with the previous
-// release of snakes, and with net/http alone.
+// Bench compares a three-node snakes cluster on this machine with other stores, with the previous
+// release of snakes, and with a bare net/http server.
 //
-//	go run ./test/bench            all parts, less than 20 minutes
-//	go run ./test/bench -quick     the main workloads, less than 2 minutes; its figures are coarse
+//	go run ./test/bench            all parts, under 20 minutes
+//	go run ./test/bench -quick     rough figures for the main workloads, under 2 minutes
 //	go run ./test/bench -parts work -work 'GET r=1' -duration 10s -rounds 5
 //	go run ./test/bench -parts work -work 'PUT w=3' -valkey '' -etcd '' -nats '' -other PROGRAM
 //
-// The last command compares two builds of snakes. Bench builds ./cmd/snakes, starts nodes of it
-// with data on the real disk, and drives them with package node/client/load. It writes RESULTS.md
-// and charts into the directory that -out names. It needs Linux, because it reads /proc and stops
-// processes by signals.
+// The last command compares two builds of snakes. Bench builds ./cmd/snakes, starts nodes with their
+// data on disk, and generates load with package node/client/load. It writes RESULTS.md and charts to
+// the directory given by -out. It requires Linux, because it reads /proc and pauses processes with
+// signals. All servers exit with this process, and their data is removed unless -keep is set.
 //
 // # Systems
 //
-// Bench leaves out a store that this machine does not have, and the results say so.
+// A store that is not installed is skipped, and the report notes that.
 //
-//   - valkey: a primary with two replicas, on PATH as "valkey-server" or named by -valkey. It
-//     needs WAITAOF, which Valkey has from release 7.2 on. Where no package has that, the source
-//     at github.com/valkey-io/valkey builds within minutes: make -C src valkey-server
-//   - etcd: three members with the v3 API, on PATH as "etcd" or named by -etcd.
-//   - nats: the key-value store of NATS JetStream, on PATH as "nats-server" or named by -nats,
-//     with three replicas and sync_interval "always".
-//   - redis: snakes, driven by the Redis protocol: SET and GET, after READONLY for r=1, and INCR.
-//   - other: another build of snakes. -other names the program or the commit. The default is the
-//     previous release, if git has its commit.
-//   - closed: snakes with a secret; -secret=false leaves it out.
-//   - bare: three processes of net/http with gorilla/mux that answer with a constant. That is the
-//     cost of the HTTP API without a store.
+//   - valkey: a primary with two replicas ("valkey-server" in PATH, or -valkey). It needs WAITAOF,
+//     which requires version 7.2 or later. To build it from github.com/valkey-io/valkey, run
+//     "make -C src valkey-server".
+//   - etcd: three members, using the v3 API ("etcd" in PATH, or -etcd).
+//   - nats: the NATS JetStream key-value store with three replicas and sync_interval "always"
+//     ("nats-server" in PATH, or -nats).
+//   - redis: snakes over the Redis protocol, using SET, GET and INCR, with READONLY for r=1.
+//   - other: another build of snakes. -other takes a binary or a commit, and defaults to the
+//     previous release if git has it.
+//   - closed: snakes with a cluster secret. -secret=false skips it.
+//   - bare: three net/http servers with gorilla/mux that return a constant. This is the cost of the
+//     HTTP API without a store.
 //
-// valkey, nats, redis and other take part only in the main workloads, by which people compare
-// stores, and in those that -work names. other also takes part in the writes of a single client.
+// The systems valkey, nats, redis and other run only the main workloads and those selected by -work.
+// The system other also runs the single-client write workload.
 //
 // # Parts
 //
-//   - floor: how long the disk takes to sync. No durable write is faster.
-//   - work: throughput, latency, processor time, memory and bytes written for each workload. All
-//     systems run all the time. They take turns, A B A B, so that changes on the machine affect
-//     all of them, and are idle between their turns. The main workloads and those that -work names
-//     have three rounds, and their throughput is the median of the rounds. Other workloads have
-//     one round.
-//   - faults: one of three nodes is killed, frozen, or gets everything 500 ms late, while clients
-//     of the other two continue. Then all three are frozen for six seconds and resumed.
-//   - keys: the cost of a cluster without keys, and the effect of a million keys on throughput,
-//     memory, restart and status.
+//   - floor: the disk's sync latency, which is the lower bound for a durable write.
+//   - work: throughput, latency, CPU time, memory and bytes written for each workload. All systems
+//     stay running and take turns under load, so that changes in the machine's speed affect them
+//     equally. The main workloads and those selected by -work run three rounds and report the median
+//     throughput. The others run one round.
+//   - faults: one of three nodes is killed, frozen or delayed by 500 ms while clients use the other
+//     two. Then all three are frozen for six seconds and resumed.
+//   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,
+//     restart time and status requests.
 //
-// # Results
+// # Interpreting the results
 //
-// RESULTS.md is of a run without flags, and lists which goals are met. Rounds of three seconds
-// differ by a tenth to a third on such a machine, and two machines of the same kind by more. So
-// compare systems within one run only.
+// RESULTS.md records a run without flags. Three-second rounds vary by 10 to 30% on a small virtual
+// machine, and by more between machines, so compare systems only within one run. The load generator
+// and all servers share the same cores, so the figures are not suitable for capacity planning.
 //
-// In a profile, net/http and the handlers take a third of the processor time that three nodes need
-// for a PUT, the stores a third, and the traffic between nodes a sixth. Syncs take a tenth by
-// themselves, and keep processors waiting: where they cost nothing, with data on tmpfs, 64
-// connections do 1.5 times as many PUTs, which is no more than Valkey does with syncs.
+// The load is a closed loop over keep-alive connections, which understates the tail latency of a
+// server that stalls (see package load). Failed requests do not count towards throughput. For valkey,
+// etcd and nats, the load generator translates HTTP to the native protocol, and the column "client"
+// shows its CPU time.
 //
-// By the Redis protocol, a GET r=1 takes 14 µs of a server, and one of Valkey 11. Two thirds of the 14
-// are system calls for the connection.
+// "CPU" is the CPU time of all three servers per request. "Written" is the number of bytes written to
+// disk per byte of value on each node. It includes background writes, the file system's journal and
+// any other process that uses the disk. "Memory" is the resident memory of the largest process. Memory
+// per key is the difference between an empty node and a freshly restarted node with a million keys,
+// which has no cached values.
 //
-// These changes were measured and rejected:
+// The systems run the same workloads, but their guarantees differ:
 //
-//   - If the journal of a node waits for callers that have just appended to it, it needs fewer
-//     syncs. But then a peer in another data center slows down the clients of all others. The
-//     coordinator waits for its own clients instead, see package request of replication.
-//   - If nodes had an HTTP server of their own, clients would do 6 % more PUTs at most: a server
-//     that parses nothing and always sends the same bytes takes 10 µs for a request, and net/http
-//     15.
-//   - Three changes have no effect: gathering writes for 0.3 to 2 ms before a sync, more batches
-//     at a time between nodes, and not checking during the first moments of a request whether its
-//     client has disconnected.
-//   - An event loop that reads from all connections of Redis clients, in place of a goroutine for
-//     each, saves 1.5 µs of a GET at most, if the server does nothing else. Each command that waits
-//     would have to be handed to a goroutine.
-//   - SET by the Redis protocol gains less than two runs differ by if garbage is collected an eighth
-//     as often, or if the next batch waits for half of the returning clients, or three times as long.
-//     No function takes a twentieth of its processor time.
-//   - One processor more for Go's scheduler than there are gains 2 % at most.
-//   - Profile-guided optimization gains 2 %, for two more minutes of processor time in each build.
-//   - Syncs by Linux AIO, which block no thread, save a single node a sixth of its processor time.
-//     But three nodes on two cores notice late that the syncs are done, and do fewer writes.
-//   - A timer slack of 4 ms instead of 1 saves 7 %. But while a disk is slow, all processors could
-//     wait for 8 ms.
-//   - Without the page cache (O_DIRECT), a write to the journal takes 45 µs of a processor instead
-//     of 60, which is 4 % of a node.
+//   - PUT w=3 is synced on all three nodes in snakes and valkey (SET, then WAITAOF 1 2, with
+//     appendfsync always), and on two in etcd and nats. If the valkey primary fails, writes stop until
+//     an operator or Sentinel promotes a replica. The other stores fail over automatically.
+//   - GET r=3 consults three nodes in snakes. In etcd it is a linearizable read, for which the leader
+//     confirms its leadership with a majority. The nats leader consults no other server, so a deposed
+//     leader can return a stale value. valkey has no equivalent.
+//   - GET r=1 returns one server's local value in every store.
+//   - Increments of one key are sent through all three snakes nodes and synced on all three.
 //
-// # What the figures mean
+// # CPU profile
 //
-// The load and all servers share the processors of one machine, so the figures are for comparing,
-// not for sizing. Loads are closed loops over kept-alive connections, which flatters the high
-// percentiles of servers that stall; see package load. A request that fails does not count for the
-// throughput.
+// For a PUT, net/http and the handlers take a third of the cluster's CPU time, storage takes a third,
+// and traffic between nodes takes a sixth. Syncs take a tenth, and also leave cores idle: with data on
+// tmpfs, write throughput with 64 connections is 1.5 times as high.
 //
-// CPU is the processor time of all three servers for each request. "Written" is how many bytes the
-// disk got for each byte of value on each node that stores it. It includes files that are written
-// later, the journal of the file system, and everything that other programs write to that disk
-// meanwhile. Memory is the resident memory of the largest process. The memory of a key is
-// calculated from the difference between an empty node and one with a million keys. The latter has
-// just restarted, and so has no values in memory.
+// A GET r=1 over the Redis protocol takes 14 µs of server CPU time, two thirds of it in socket system
+// calls. Valkey takes 11 µs.
 //
-// The systems do the same work, but do not promise the same. None is made to do less for the
-// comparison:
+// # Rejected optimizations
 //
-//   - PUT w=3 is synced on all three nodes of snakes, and on all three servers of valkey (SET,
-//     then WAITAOF 1 2, with appendfsync always). etcd and nats acknowledge it when two have
-//     synced it. When the primary of valkey fails, writes wait for an operator or for Sentinel;
-//     the other stores continue by themselves.
-//   - GET r=3 asks three nodes of snakes. In etcd it is a linearizable read, for which the leader
-//     asks a majority whether it still leads. The leader of nats asks no other server, so that a
-//     former leader can answer with an old value. valkey has no such read.
-//   - GET r=1 is answered by one server with what it has, in all stores.
-//   - Counts under one key come from clients of all three nodes of snakes, and are synced on all
-//     three.
-//
-// valkey, etcd and nats have protocols of their own. The connections of the load translate between
-// them and HTTP. The column "client" shows how much processor time the load takes for each system.
-//
-// All servers end with this process. Their data are removed unless -keep is given.
+//   - Making the journal wait for recent writers reduces syncs, but lets one distant peer slow down
+//     all clients. Instead, the coordinator batches its own clients' writes (see package request in
+//     replication).
+//   - A custom HTTP server would raise write throughput by 6% at most. A server that parses nothing
+//     takes 10 µs per request, and net/http takes 15.
+//   - An event loop for Redis connections would save at most 1.5 µs per GET, and every blocking
+//     command would have to be handed to a goroutine.
+//   - Syncing with Linux AIO saves a single node a sixth of its CPU time. However, three nodes on two
+//     cores notice completions late, and write throughput falls.
+//   - A timer slack of 4 ms instead of 1 ms saves 7% of CPU time, but a slow disk could then stall
+//     all scheduler threads for 8 ms.
+//   - O_DIRECT cuts the CPU time of a journal write from 60 to 45 µs, which is only 4% of a node's
+//     total.
+//   - Profile-guided optimization gains 2% and adds two minutes of CPU time to each build.
+//   - Raising GOMAXPROCS by one gains 2% at most.
+//   - These have no measurable effect: delaying syncs by 0.3 to 2 ms, sending more concurrent batches
+//     between nodes, and deferring the check for client disconnects. For Redis SET, neither does
+//     collecting garbage an eighth as often or changing how long a batch waits for clients.
 package main
