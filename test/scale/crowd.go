@@ -47,9 +47,8 @@ func (s sums) subtract(t sums) sums {
 }
 
 const crowdText = `
-Memberships without keys, disks and HTTP, on a network in memory and on a clock of their own, which stands still while any of them has
-something to do: the times are those of the protocol with processors that take no time. Each way takes %v to %v. All start at the same
-moment and join the first.
+This runs only the membership protocol, without keys, disks or HTTP, on a simulated network and clock. The times therefore
+exclude CPU time. The one-way network delay is %v to %v. All members start together and join the first one.
 
 `
 
@@ -63,16 +62,16 @@ func (g *crowdResult) String() string {
 			each(s.packets), each(s.packetBytes), each(s.streams), each(s.streamBytes), each(s.messages), each(s.messageBytes))
 	}
 	b.WriteString("| | |\n|---|---|\n")
-	fmt.Fprintf(&b, "| from the start until all see all | %s |\n", formatSeconds(g.seen))
+	fmt.Fprintf(&b, "| from the start to full discovery | %s |\n", formatSeconds(g.seen))
 	if g.counted > 0 {
-		fmt.Fprintf(&b, "| until all count everywhere | %s |\n", formatSeconds(g.counted))
+		fmt.Fprintf(&b, "| until all nodes are members | %s |\n", formatSeconds(g.counted))
 	}
-	fmt.Fprintf(&b, "| sent until all see all, each member and second | %s |\n", rate(g.joining, g.seen))
-	fmt.Fprintf(&b, "| sent while nothing happens, each member and second | %s |\n", rate(g.idle, g.watched))
-	fmt.Fprintf(&b, "| one that is cut off is taken out by the first, by all | %s, %s |\n", formatSeconds(g.goneFirst), formatSeconds(g.goneLast))
-	fmt.Fprintf(&b, "| living members that were ever taken out | %d |\n", g.wrongly)
-	fmt.Fprintf(&b, "| packets that met a full queue | %d |\n", g.lost)
-	fmt.Fprintf(&b, "| took, on this machine's clock | %s |\n", formatSeconds(g.took))
+	fmt.Fprintf(&b, "| sent during discovery, per member per second | %s |\n", rate(g.joining, g.seen))
+	fmt.Fprintf(&b, "| sent while idle, per member per second | %s |\n", rate(g.idle, g.watched))
+	fmt.Fprintf(&b, "| partitioned member detected by the first node, by all nodes | %s, %s |\n", formatSeconds(g.goneFirst), formatSeconds(g.goneLast))
+	fmt.Fprintf(&b, "| live members wrongly marked suspect or failed | %d |\n", g.wrongly)
+	fmt.Fprintf(&b, "| packets that found a full queue | %d |\n", g.lost)
+	fmt.Fprintf(&b, "| wall-clock time | %s |\n", formatSeconds(g.took))
 	return b.String()
 }
 

@@ -95,9 +95,9 @@ func startRows(together bool, how string) []row {
 	}
 	return []row{
 		{how + ": all launched after", only(func(r round) string { return formatSeconds(r.Launched) })},
-		{how + ": from the last launch until all see all", only(func(r round) string { return formatSeconds(r.Seen) })},
-		{how + ": until all count everywhere", only(func(r round) string { return formatSeconds(r.Counted) })},
-		{how + ": processor time until then, all nodes", only(func(r round) string { return formatSeconds(r.SpentCPU) })},
+		{how + ": from the last launch to full discovery", only(func(r round) string { return formatSeconds(r.Seen) })},
+		{how + ": until all nodes are members", only(func(r round) string { return formatSeconds(r.Counted) })},
+		{how + ": CPU time until then, all nodes", only(func(r round) string { return formatSeconds(r.SpentCPU) })},
 	}
 }
 
@@ -106,10 +106,10 @@ func deathRows() []row {
 		return func(rounds []round) string { return formatMedian(deathTimes(rounds, value)) }
 	}
 	return []row{
-		{"killed: the first takes it out (suspect or failed)", times(func(d death) time.Duration { return d.FirstGone })},
-		{"killed: all have taken it out", times(func(d death) time.Duration { return d.LastGone })},
-		{"killed: the first calls it failed", times(func(d death) time.Duration { return d.FirstFailed })},
-		{"killed: all call it failed", times(func(d death) time.Duration { return d.LastFailed })},
+		{"killed: first node marks it suspect or failed", times(func(d death) time.Duration { return d.FirstGone })},
+		{"killed: all nodes mark it suspect or failed", times(func(d death) time.Duration { return d.LastGone })},
+		{"killed: first node marks it failed", times(func(d death) time.Duration { return d.FirstFailed })},
+		{"killed: all nodes mark it failed", times(func(d death) time.Duration { return d.LastFailed })},
 	}
 }
 
@@ -125,18 +125,18 @@ func idleRows() []row {
 		}
 	}
 	return []row{
-		{"idle: of a core, each node", figure("%.2f %%", func(i idle) float64 { return 100 * i.CPU })},
-		{"idle: memory, each node", figure("%.1f MB", func(i idle) float64 { return i.RSS / 1e6 })},
-		{"idle: packets a second, each node", figure("%.1f", func(i idle) float64 { return i.Packets })},
-		{"idle: bytes a second, each node", figure("%.0f", func(i idle) float64 { return i.Bytes })},
-		{"idle: UDP datagrams a second, each node", figure("%.1f", func(i idle) float64 { return i.Datagrams })},
-		{"idle: TCP segments a second, each node", figure("%.1f", func(i idle) float64 { return i.Segments })},
+		{"idle: CPU per node", figure("%.2f %%", func(i idle) float64 { return 100 * i.CPU })},
+		{"idle: memory per node", figure("%.1f MB", func(i idle) float64 { return i.RSS / 1e6 })},
+		{"idle: packets per second per node", figure("%.1f", func(i idle) float64 { return i.Packets })},
+		{"idle: bytes per second per node", figure("%.0f", func(i idle) float64 { return i.Bytes })},
+		{"idle: UDP datagrams per second per node", figure("%.1f", func(i idle) float64 { return i.Datagrams })},
+		{"idle: TCP segments per second per node", figure("%.1f", func(i idle) float64 { return i.Segments })},
 	}
 }
 
 func wrongRows() []row {
 	return []row{
-		{"starved: living nodes called failed", func(rounds []round) string {
+		{"starved: live nodes marked failed", func(rounds []round) string {
 			return joinValues(rounds, func(r round) string {
 				if r.Plan.Starve == 0 {
 					return ""
@@ -144,7 +144,7 @@ func wrongRows() []row {
 				return r.Starved.String()
 			})
 		}},
-		{"starved: all well again after", func(rounds []round) string {
+		{"starved: recovery time", func(rounds []round) string {
 			return joinValues(rounds, func(r round) string {
 				if r.Plan.Starve == 0 {
 					return ""
@@ -152,30 +152,30 @@ func wrongRows() []row {
 				return formatSeconds(r.Recovered)
 			})
 		}},
-		{"while they start: living nodes called failed", func(rounds []round) string {
+		{"during startup: live nodes marked failed", func(rounds []round) string {
 			return joinValues(rounds, func(r round) string { return r.Starting.String() })
 		}},
-		{"all other time: living nodes called failed", func(rounds []round) string {
+		{"at other times: live nodes marked failed", func(rounds []round) string {
 			return joinValues(rounds, func(r round) string { return r.Else.String() })
 		}},
 	}
 }
 
 const roundText = `
-A round has its own network namespace, whose loopback device counts packets with all their headers. What a node knows is read from its log as
-it is written; the times are exact to some 20 ms. A cell has a figure for each round, or the median and the extremes over all deaths. All
-count once a majority has agreed, durably, on each new node, one after the other. In a starved round a process of a priority that gives it seventy shares where a node has one ran on each
-core for all the time; a figure is how often one node called another failed that was not, and how many nodes that happened to.
+Each round runs in its own network namespace, and packet sizes include all headers. Times are read from the nodes' logs
+and are accurate to about 20 ms. A cell shows one figure per round, or the median and range over all killed nodes. New
+nodes become members one at a time, each by a durable majority decision. In a "starved" round, every core also runs a
+busy process with 70 times a node's CPU share. False failure reports are counted, followed by the number of nodes affected.
 `
 
 // Markdown returns the text of RESULTS.md, or of CROWDS.md.
 func (r *report) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Results\n\nWritten by `%s` on %s, in %v. What is behind the figures, and what they say, is in [doc.go](doc.go).\n", r.command, r.day, r.took.Round(time.Second))
+	fmt.Fprintf(&b, "# Results\n\nGenerated by `%s` on %s, in %v. [doc.go](doc.go) describes the method.\n", r.command, r.day, r.took.Round(time.Second))
 	fmt.Fprintf(&b, "\n## Machine\n\n%s\n", r.machine)
 	if len(r.large) > 0 {
 		fmt.Fprintf(&b, "\n## %d processes\n%s\n", r.large[0].Plan.Nodes, roundText)
-		b.WriteString(formatTable(r.large, slices.Concat(startRows(true, "together"), startRows(false, "one after the other"), deathRows(), wrongRows(), idleRows())))
+		b.WriteString(formatTable(r.large, slices.Concat(startRows(true, "together"), startRows(false, "sequential"), deathRows(), wrongRows(), idleRows())))
 	}
 	if len(r.medium) > 0 {
 		fmt.Fprintf(&b, "\n## %d processes\n\n", r.medium[0].Plan.Nodes)
