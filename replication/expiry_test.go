@@ -115,8 +115,10 @@ func endsAtOnce(t *testing.T, seed uint64) error {
 // node can return it any more.
 func TestANodeThatIsCutOffShowsNothingThatMayHaveEnded(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl.measureClocks(t)
 		cl.putFor(t, "a", "k", "v", 2*time.Second)
 		cl.spoil("bc", refuses)
+		cl.spoil("a", refuses)
 		for _, row := range []struct {
 			after time.Duration
 			want  string

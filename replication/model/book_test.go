@@ -29,6 +29,8 @@ type book struct {
 	attempts []attempt
 	// rosters that ever were in force anywhere, by hash.
 	rosters map[string]roster.Roster
+	// due is the earliest real time at which each value with a TTL may expire.
+	due map[string]time.Time
 	// forgotten are the nodes that somebody asked to forget.
 	forgotten map[string]bool
 }
@@ -46,6 +48,7 @@ type promise struct {
 
 func newBook() book {
 	return book{
+		due:     make(map[string]time.Time),
 		records: make(map[version.Dot]replication.Record), holders: make(map[version.Dot]map[*disk]bool),
 		dropped: make(map[string]version.Version), rosters: make(map[string]roster.Roster), forgotten: make(map[string]bool),
 	}
@@ -79,10 +82,18 @@ func (w *world) early(tombstone replication.Record) {
 		return
 	}
 	for _, r := range w.records {
-		if r.Key == tombstone.Key && r.Version.Timestamp.Next() == tombstone.Version.Timestamp && time.Now().UnixMilli() < r.Ends {
-			w.broken = append(w.broken, fmt.Sprintf("end: %v of %s was ended %v too early", r.Version, r.Key, time.Until(time.UnixMilli(r.Ends))))
+		due := w.due[string(r.Value)]
+		if r.Key == tombstone.Key && r.Version.Timestamp.Next() == tombstone.Version.Timestamp && r.Ends != 0 && time.Now().Before(due) {
+			w.broken = append(w.broken, fmt.Sprintf("end: %v of %s was ended %v too early", r.Version, r.Key, time.Until(due)))
 		}
 	}
+}
+
+// expectExpiry records that a value is about to be written with a TTL.
+func (w *world) expectExpiry(value []byte, ttl time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.due[string(value)] = time.Now().Add(ttl - ttl/5000) // clocks are assumed to drift by up to 200 ppm
 }
 
 // inTime checks that a value that was shown had not ended for everybody when the read began.

@@ -54,6 +54,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		for _, id := range m.beginExchanges(now, isRound) {
 			running.Go(func() { m.exchangeWith(ctx, id) })
 		}
+		m.updateClockBounds()
 		if skew, peers := m.wallSkew(); peers >= 2 {
 			m.cfg.Replica.Time.SetSkew(skew)
 		}

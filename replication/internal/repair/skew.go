@@ -19,8 +19,10 @@ const (
 
 // peerClock is what exchanges have shown of a peer's clocks.
 type peerClock struct {
-	cluster time.Time       // the peer's cluster time
-	at      replica.Reading // this node's clocks at that moment; zero if it was never measured
+	// bounds contains the peer's clock for the cluster time, by all exchanges so far.
+	bounds replica.ClockRange
+	// at is this node's clocks at the last exchange within maxSkewRTT; zero if there was none.
+	at replica.Reading
 	// ahead is how far the peer's wall clock is ahead of its cluster time, and toldAt this node's
 	// clocks when the peer told that. Until it does, the two are taken to agree since the first
 	// measurement. lastAhead is by its last request alone, which came at lastAt.
@@ -28,8 +30,11 @@ type peerClock struct {
 	toldAt, lastAt   replica.Reading
 }
 
-// now returns the peer's cluster time at a reading of this node's clocks.
-func (c *peerClock) now(local replica.Reading) time.Time { return c.cluster.Add(local.Up - c.at.Up) }
+// now returns the best estimate of the peer's clock at a reading of this node's clocks.
+func (c *peerClock) now(local replica.Reading) time.Time {
+	bounds := c.bounds.At(local.Up)
+	return bounds.Earliest.Add(bounds.Latest.Sub(bounds.Earliest) / 2)
+}
 
 // Skew returns nil, or an error that says by how much this node's wall clock differs from the
 // median of all clocks if that is more than replica.MaxSkew.
@@ -81,8 +86,9 @@ func (m *Monitor) medianSkew(local replica.Reading, skew func(*peer) (ahead time
 // this node. local is this node's reading after the exchange, which took rtt. The caller holds m.mu.
 func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading, rtt time.Duration) {
 	remote := answered.Add(rtt / 2)
+	p.clock.bounds = p.clock.bounds.Refine(replica.ClockRange{Earliest: answered, Latest: answered.Add(rtt), Up: local.Up})
 	if rtt <= maxSkewRTT {
-		p.clock.cluster, p.clock.at = remote, local
+		p.clock.at = local
 		if p.clock.toldAt == (replica.Reading{}) {
 			p.clock.toldAt, p.clock.lastAt = local, local
 		}
@@ -91,6 +97,42 @@ func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading
 		p.status.SkewKnown = !local.IsSetSince(p.clock.toldAt)
 	}
 	m.correctTime(p, local, remote, replica.ExpiryMargin+rtt/2)
+	m.boundClocks(local)
+}
+
+// updateClockBounds renews the range of the members' clocks between exchanges.
+func (m *Monitor) updateClockBounds() {
+	local := m.cfg.Replica.Time.Read()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.boundClocks(local)
+}
+
+// boundClocks reports the clocks of the recently measured members, from which the expiry margin is
+// derived. It reports nothing unless they are a majority of every roster. Any two majorities share a
+// clock, so the ranges of two nodes overlap even if a network partition separates the nodes later.
+// The caller holds m.mu.
+func (m *Monitor) boundClocks(local replica.Reading) {
+	view, clock := m.cfg.Members.View(), m.cfg.Replica.Time
+	own := clock.Own(local.Up)
+	clocks := map[string]replica.ClockRange{view.Self: {Earliest: own, Latest: own, Up: local.Up}}
+	for _, member := range view.Others {
+		if p := m.byID[member.ID]; p != nil && !p.clock.bounds.IsZero() && local.Up-p.clock.bounds.Up <= skewIntervals*Interval {
+			clocks[member.ID] = p.clock.bounds
+		}
+	}
+	for _, roster := range view.LevelRosters() {
+		measured := 0
+		for _, id := range roster {
+			if !clocks[id].IsZero() {
+				measured++
+			}
+		}
+		if measured <= len(roster)/2 {
+			return
+		}
+	}
+	clock.SetMemberClocks(view.Self, clocks)
 }
 
 // correctTime corrects this node's cluster time after an exchange in which that of p was remote.
@@ -108,7 +150,8 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 	current, clock := m.cfg.Members.View(), m.cfg.Replica.Time
 	own := clock.Own(local.Up)
 	median, peers := m.medianSkew(local, func(p *peer) (time.Duration, bool) {
-		return p.clock.now(local).Sub(own), p.isSynced || p.counts && !current.Synced
+		// Only a difference beyond the measurement error counts, so that the result does not jitter.
+		return p.clock.bounds.At(local.Up).Nearest(own).Sub(own), p.isSynced || p.counts && !current.Synced
 	})
 	skew, areTwo := remote.Sub(own), len(current.Others) == 1
 	agrees := skew.Abs() <= margin

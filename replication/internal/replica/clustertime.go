@@ -25,8 +25,13 @@ type ClusterTime struct {
 	// ahead is how far the wall clock is ahead of that clock. Invariant: it is 0 or more than
 	// ExpiryMargin.
 	ahead time.Duration
-	// correction is how far the cluster time is ahead of this node's clock for it, up to ExpiryMargin.
+	// correction is how far the median clock is ahead of this node's clock, up to ExpiryMargin.
 	correction time.Duration
+	// steady is the cluster time at uptime 0. It follows base + correction with a delay.
+	steady steadyClock
+	// clocks is the last report by SetMemberClocks, and members the range that contains them all.
+	clocks  map[string]ClockRange
+	members ClockRange
 	// skew is how far the wall clocks of most members are ahead of this one, 0 if unknown.
 	skew time.Duration
 	// isAgreed: see IsAgreed.
@@ -35,7 +40,7 @@ type ClusterTime struct {
 
 // maxReadTime is how long it may take to read the clocks one after the other. It takes longer if
 // the process is paused in between, and then they say nothing about each other.
-const maxReadTime = 50 * time.Millisecond
+const maxReadTime = time.Millisecond
 
 // openClusterTime returns the time that goes on from what was saved. While the machine is up, it
 // does so exactly. After that, the wall clock tells how long all was off, if it is not behind.
@@ -45,6 +50,7 @@ func openClusterTime(cfg Config, saved savedTime) *ClusterTime {
 	wall, uptime := t.wall(), t.uptime()
 	if cfg.Boot != noBoot && saved.boot == cfg.Boot && uptime >= saved.uptime {
 		t.base, t.isAgreed = saved.at.Add(-saved.uptime), true
+		t.steady.reset(t.base, uptime)
 		return t
 	}
 	now := wall.Add(-saved.ahead)
@@ -52,6 +58,7 @@ func openClusterTime(cfg Config, saved savedTime) *ClusterTime {
 		now = saved.at
 	}
 	t.setAhead(now.Add(-uptime), wall.Sub(now))
+	t.steady.reset(t.base, uptime)
 	return t
 }
 
@@ -73,7 +80,7 @@ func (r Reading) IsSetSince(before Reading) bool {
 func (t *ClusterTime) Now() time.Time {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.base.Add(t.uptime() + t.correction)
+	return t.steady.base.Add(t.uptime())
 }
 
 // Own returns what this node's clock for the cluster time shows when the machine is up for so long.
@@ -123,16 +130,22 @@ func (t *ClusterTime) SetSkew(skew time.Duration) {
 	t.skew = skew
 }
 
-// Correct records how far the cluster time is ahead of this node's clock for it, and sets that clock
-// if it is more than ExpiryMargin.
+// Correct records how far the median clock is ahead of this node's clock. A difference of more than
+// ExpiryMargin sets this node's clock and the cluster time immediately. A smaller one is followed
+// with a delay, see steadyClock.
 func (t *ClusterTime) Correct(by time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.correction = by; by.Abs() > ExpiryMargin {
 		t.correction = 0
 		t.setAhead(t.base.Add(by), t.ahead-by)
+		t.steady.reset(t.base, t.uptime())
 	}
+	t.follow()
 }
+
+// follow passes the corrected clock on to the cluster time. The caller holds t.mu.
+func (t *ClusterTime) follow() { t.steady.follow(t.base.Add(t.correction), t.uptime()) }
 
 // setAhead sets this node's clock for the cluster time. If it is near the wall clock, the two become
 // one. The caller holds t.mu.
@@ -157,12 +170,13 @@ func (t *ClusterTime) IsAgreed() bool {
 	return t.isAgreed
 }
 
-// followWall returns by how much the wall clock was set since the last call, and leaves the cluster
-// time as it is. It only follows what may be a correction of up to ExpiryMargin, because a value is
-// deleted no earlier than that after its time.
+// followWall returns by how much the wall clock was set since the last call. A change of up to
+// ExpiryMargin counts as an adjustment by NTP: this node's clock follows it, and followWall returns
+// 0. A larger change leaves the cluster time as it is.
 func (t *ClusterTime) followWall() (set time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	defer t.follow()
 	up, wall := t.uptime(), t.wall()
 	if t.uptime()-up > maxReadTime {
 		return 0
@@ -170,6 +184,8 @@ func (t *ClusterTime) followWall() (set time.Duration) {
 	set = wall.Sub(t.base.Add(up)) - t.ahead
 	if set.Abs() <= ExpiryMargin {
 		t.base = t.base.Add(set)
+		// A step toward the median replaces that much of the correction.
+		t.correction = min(max(t.correction-set, min(t.correction, 0)), max(t.correction, 0))
 		return 0
 	}
 	t.skew = 0

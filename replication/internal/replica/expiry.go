@@ -8,23 +8,30 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// A value with a time to live expires on all nodes at once: after one client was told that it has
-// expired, no other is shown it. The ClusterTime of two nodes differs by at most ExpiryMargin. So
-// the one of a node decides what others can know:
+// A value with a TTL never expires early, no request that arrives after its expiry time sees it,
+// and once a client was told that it is gone, no node returns it again. Clocks differ, so a node
+// treats the time around the expiry time specially:
 //
-//	 own time      expiry time      ExpiryMargin later      2 * ExpiryMargin later
-//	───────────────────┼─────────────────────┼────────────────────────┼─────────────▶
-//	 no node has       │ some node may have: │ this node writes the   │ no node
-//	 expired it: shown │ a majority knows    │ tombstone, then answers│ shows it
+//	                     expiry time
+//	          │◀── ahead ──▶│◀──── margin ────▶│
+//	──────────┼─────────────┼──────────────────┼───────────────────────┼──────────────▶
+//	 returned │ returned if │ requests wait    │ a request writes the  │ gone without
+//	          │ a majority  │ for the end of   │ tombstone to a        │ a tombstone
+//	          │ still has it│ the margin       │ majority, then replies│
+//	                        │◀─────────── 2 * ExpiryMargin ───────────▶│
 //
-// The tombstone of an expired value has the version right after that of the value. So it replaces
-// the value, but no write that followed, conditional or not, and needs no condition itself.
+// Ahead and margin are how far the members' clocks may be ahead of and behind this node's cluster
+// time. They are measured, and are a few milliseconds on a LAN. Without a measurement they are
+// ExpiryMargin.
+//
+// The tombstone of an expired value has the version right after that of the value. It therefore
+// replaces the value but no later write, and needs no condition.
 
 const (
 	// MaxSkew is how far a node's clock may be from the median of all clocks.
 	MaxSkew = 250 * time.Millisecond
-	// ExpiryMargin is how far the clocks of two nodes are apart at most while each is within MaxSkew
-	// of the median.
+	// ExpiryMargin is the largest difference between the clocks of two nodes that are both within
+	// MaxSkew of the median. It is the upper limit of the measured margin.
 	ExpiryMargin = 2 * MaxSkew
 )
 
@@ -63,9 +70,47 @@ func (r *Replica) IsExpired(ends int64) bool {
 	return known && now.UnixMilli() >= ends
 }
 
+// MayBeExpired reports whether another node may already have expired a value with the given expiry
+// time. If so, only a majority can tell whether the value still exists.
+func (r *Replica) MayBeExpired(ends int64) bool {
+	since := r.SinceExpiry(ends)
+	if since >= 0 || since < -ExpiryMargin {
+		return since >= 0
+	}
+	_, ahead := r.Time.uncertainty()
+	return since+ahead >= 0
+}
+
 // CanExpire reports whether this node may write the tombstone of a value with the given expiry
 // time.
-func (r *Replica) CanExpire(ends int64) bool { return r.SinceExpiry(ends) >= ExpiryMargin }
+func (r *Replica) CanExpire(ends int64) bool {
+	since := r.SinceExpiry(ends)
+	return since > 0 && since >= r.margin()
+}
+
+// ExpiryWait returns how long a request that arrived at the given time has to wait until CanExpire
+// is true, if the value had expired on arrival. Otherwise isDue is false, and the request may see
+// the value. A node that does not know the time cannot tell, and lets no request wait.
+func (r *Replica) ExpiryWait(ends int64, arrived time.Time) (wait time.Duration, isDue bool) {
+	if !r.IsExpired(ends) {
+		return 0, false
+	}
+	age := time.Since(arrived).Truncate(time.Millisecond)
+	since := r.SinceExpiry(ends)
+	return max(0, r.margin()-since), since >= age
+}
+
+// margin returns how long after its expiry time a value has expired by the clocks of all members,
+// in whole milliseconds. Nodes of release 1.1.0 rely on ExpiryMargin: they serve a value from their
+// own store until its expiry time, without allowing for clocks that are ahead.
+func (r *Replica) margin() time.Duration {
+	if !r.Members.View().Upgraded {
+		return ExpiryMargin
+	}
+	// Expiry times are rounded down to milliseconds, which costs one more.
+	behind, _ := r.Time.uncertainty()
+	return min((behind + 2*time.Millisecond - 1).Truncate(time.Millisecond), ExpiryMargin)
+}
 
 // TombstoneAfter returns the tombstone that replaces the record of key at v, and none that follows
 // it. No clock issues its timestamp, see version.Timestamp.Later.
