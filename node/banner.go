@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// directory returns the data directory, from the root on if possible.
+// directory returns the data directory, as an absolute path if possible.
 func (n *Node) directory() string {
 	if path, err := filepath.Abs(n.cfg.Data); err == nil {
 		return path
@@ -24,18 +24,20 @@ func (n *Node) directory() string {
 	return n.cfg.Data
 }
 
-// printBanner prints where the node listens and what to do next. All command lines in it work at
-// once, but for the TOKEN of a client, which is no text for a log.
+// printBanner prints where the node listens and what to do next. Its commands can be pasted as they
+// are, except for the TOKEN placeholder: a real token must not appear in a log.
 func (n *Node) printBanner() {
 	n.printWarnings()
 	host, port, _ := net.SplitHostPort(n.address) // always valid
 	next, _ := strconv.Atoi(port)
-	curlOptions := ""
+	curlOptions, redisOptions := "", ""
 	if n.certificate != nil {
 		host, curlOptions = n.certificate.CurlAdvice(host)
+		redisOptions = "--tls " + curlOptions // redis-cli has the same --cacert option
 	}
 	if n.cfg.TokenFile != "" {
 		curlOptions += `-H "Authorization: Bearer TOKEN" `
+		redisOptions += "-a TOKEN "
 	}
 	url := client.ServerURL(net.JoinHostPort(host, port), n.certificate != nil)
 	wait, example := n.describeWait(), url+"/foo"
@@ -46,20 +48,23 @@ func (n *Node) printBanner() {
 	fmt.Fprintf(n.cfg.Output, `snakes %s: node %s of cluster %s
   data       %s
 %s  try        curl %s-X PUT -d "some value" %s
+  redis      redis-cli %s-h %s -p %s
+  web UI     %s/-/ui/
   members    %s/-/members
   next node  snakes -p %d -d data%d%s --join %s
-`, n.cfg.Version, n.Name(), n.cfg.Cluster, n.directory(), wait, curlOptions, example, url, next+1, next+1, n.cfg.sharedFlags(), n.address)
+`, n.cfg.Version, n.Name(), n.cfg.Cluster, n.directory(), wait, curlOptions, example,
+		redisOptions, host, port, url, url, next+1, next+1, n.cfg.sharedFlags(), n.address)
 }
 
-// printWarnings prints what the configuration allows on the network, or why it does not.
+// printWarnings warns of unauthenticated network access, and of an --insecure that has no effect.
 func (n *Node) printWarnings() {
 	if n.cfg.isExposed() {
-		fmt.Fprintf(n.cfg.Output, "WARNING: --insecure: every program that can connect to %s can read and write everything.\n", n.address)
+		fmt.Fprintf(n.cfg.Output, "WARNING: --insecure: any client that can connect to %s can read and write all keys.\n", n.address)
 	} else if n.cfg.Insecure {
-		fmt.Fprintf(n.cfg.Output, "NOTE: --insecure opens nothing by itself: this node listens on %s, for this machine alone. Add --bind 0.0.0.0 for the network.\n", n.cfg.Bind)
+		fmt.Fprintf(n.cfg.Output, "NOTE: --insecure has no effect: this node listens on %s, which only this machine can reach. Add --bind 0.0.0.0 to listen on the network.\n", n.cfg.Bind)
 	}
 	if n.cfg.isOpenToClients() && n.cfg.hasSecret() && !n.cfg.OpenToClients {
-		fmt.Fprintf(n.cfg.Output, "NOTE: the secret is for nodes. Every client that can connect to %s can read, write and delete all keys.\n"+
+		fmt.Fprintf(n.cfg.Output, "NOTE: the cluster secret only authenticates nodes. Any client that can connect to %s can read, write and delete all keys.\n"+
 			`  to require tokens:    (umask 077; echo "admin $(snakes secret)" > tokens.txt), then --token-file tokens.txt`+"\n"+
 			"  if that is intended:  --open-to-clients\n", n.address)
 	}
@@ -89,11 +94,11 @@ func (n *Node) describeWait() string {
 	case n.membership.Snapshot().Joined() && missing == nil:
 		return ""
 	case missing != nil:
-		return fmt.Sprintf("  waits for  %s, since reads and writes need %d of %d members", strings.Join(missing.Receipt.Missing, ", "), missing.Need, missing.Known)
+		return fmt.Sprintf("  waits for  %s, because reads and writes need %d of %d members", strings.Join(missing.Receipt.Missing, ", "), missing.Need, missing.Known)
 	case len(n.cfg.Join) > 0:
 		return "  joining    " + strings.Join(n.cfg.Join, ",")
 	}
-	return "  joining    the members that it knew"
+	return "  joining    previously known members"
 }
 
 // missingQuorum returns which members are missing if too few are live for reads and writes. It
@@ -148,16 +153,16 @@ func (n *Node) logAdvice(ctx context.Context) {
 // currentAdvice returns what an operator should know now, or "".
 func (n *Node) currentAdvice() string {
 	if missing := n.missingQuorum(); missing != nil {
-		return fmt.Sprintf("reads and writes need %d of %d members and wait for %s", missing.Need, missing.Known, strings.Join(missing.Receipt.Missing, ", "))
+		return fmt.Sprintf("reads and writes need %d of %d members; waiting for %s", missing.Need, missing.Known, strings.Join(missing.Receipt.Missing, ", "))
 	}
 	s := n.membership.Snapshot()
 	for _, m := range s.Members {
 		if m.ID != n.id && m.Live && m.Name == shortenName(n.cfg.Name) {
-			return fmt.Sprintf("the node at %s has the name %s, too: start one of them with another --name", m.Address, m.Name)
+			return fmt.Sprintf("the node at %s is also named %s; restart one of the two with a different --name", m.Address, m.Name)
 		}
 	}
 	if s.Joined() && s.Known() == 2 {
-		return "the two members of this cluster need each other: when one stops, reads and writes fail; with a third one, any of them may stop"
+		return "this cluster has only two members, so reads and writes fail if either one stops; add a third member to tolerate one failure"
 	}
 	return ""
 }

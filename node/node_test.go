@@ -351,7 +351,7 @@ func TestANodeSaysWhomItWaitsFor(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	for _, n := range []*running{a, b} {
-		await(t, "advice for two", func() bool { return strings.Contains(n.currentAdvice(), "need each other") })
+		await(t, "advice for two", func() bool { return strings.Contains(n.currentAdvice(), "has only two members") })
 	}
 	c := run(t, Config{Name: "c", Join: []string{a.Address()}})
 	awaitStates(t, "3: alive alive alive", a, b, c)
@@ -380,7 +380,7 @@ func TestNodesSayThatTheyHaveOneName(t *testing.T) {
 	b := run(t, Config{Name: "debian-9000", Join: []string{a.Address()}})
 	for n, other := range map[*running]*running{a: b, b: a} {
 		await(t, "advice", func() bool {
-			return n.currentAdvice() == "the node at "+other.Address()+" has the name debian-9000, too: start one of them with another --name"
+			return n.currentAdvice() == "the node at "+other.Address()+" is also named debian-9000; restart one of the two with a different --name"
 		})
 	}
 }
@@ -400,9 +400,12 @@ func TestTheBannerPromisesWhatHolds(t *testing.T) {
 		{"its data", Config{Data: data}, "  data       " + data + "\n", "joining"},
 		{"what to try", Config{}, `curl -X PUT -d "some value" http://127.0.0.1:`, "joining"},
 		{"what to try with a token", Config{SecretFile: secret, TokenFile: tokens}, `curl -H "Authorization: Bearer TOKEN" -X PUT -d "some value" http`, "joining"},
+		{"the web UI", Config{}, "/-/ui/\n", "joining"},
+		{"Redis", Config{}, "redis-cli -h 127.0.0.1 -p ", "TOKEN"},
+		{"Redis with a token", Config{SecretFile: secret, TokenFile: tokens}, "redis-cli -a TOKEN -h ", "joining"},
 		{"another name", Config{Cluster: "blue"}, "--cluster blue --join 127.0.0.1:", "--insecure"},
 		{"v6", Config{Bind: "[::1]"}, "--bind ::1 --join [::1]:", "--insecure"},
-		{"nothing is exposed", Config{Insecure: true}, "listens on 127.0.0.1, for this machine alone", "WARNING"},
+		{"nothing is exposed", Config{Insecure: true}, "listens on 127.0.0.1, which only this machine can reach", "WARNING"},
 		{"other loopback", Config{Bind: "127.0.0.2"}, "--bind 127.0.0.2 --join 127.0.0.2:", "--insecure"},
 		{"exposed", Config{Bind: "0.0.0.0", Insecure: true, Join: []string{a.Address()}}, "--bind 0.0.0.0 --insecure --join 127.0.0.1:", "/foo\n"},
 		{"open to clients", Config{Bind: "0.0.0.0", SecretFile: secret}, "can read, write and delete all keys", "--insecure"},

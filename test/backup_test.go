@@ -168,7 +168,7 @@ func TestBackupBringsBackAClusterThatLostEverything(t *testing.T) {
 	must(t, before.checkAt(c.Node(2)))
 
 	wipeAll(c)
-	wantRestored(t, c.Node(1), fmt.Sprintf("restored %d of %d records: 0 there already, 0 have something newer", s.Keys+s.Deletions, s.Keys+s.Deletions), atRest)
+	wantRestored(t, c.Node(1), fmt.Sprintf("restored %d of %d records: 0 already present, 0 superseded by newer writes", s.Keys+s.Deletions, s.Keys+s.Deletions), atRest)
 	for _, n := range c.Nodes() {
 		c.Await(time.Minute, "the digest of before", func() error {
 			got, err := n.Digest()
@@ -185,7 +185,7 @@ func TestBackupBringsBackAClusterThatLostEverything(t *testing.T) {
 	c.Await(time.Minute, "the deletions", func() error { return hasTombstones(s.Deletions, c.Nodes()...) })
 
 	// Again, and by another node: there is nothing to do, and nothing changes.
-	wantRestored(t, c.Node(0), fmt.Sprintf("restored 0 of %d records: %d there already, 0 have something newer", s.Keys+s.Deletions, s.Keys+s.Deletions), atRest)
+	wantRestored(t, c.Node(0), fmt.Sprintf("restored 0 of %d records: %d already present, 0 superseded by newer writes", s.Keys+s.Deletions, s.Keys+s.Deletions), atRest)
 	// All have seen the same, without gaps for what was overwritten.
 	c.Await(time.Minute, "equal seen sets", func() error {
 		first, err := c.Node(0).Digest()

@@ -145,7 +145,7 @@ func TestConflictingValuesCanBeReadMergedAndPicked(t *testing.T) {
 	must(t, others[0].Get("deleted").Expect(404))
 	c.Await(time.Minute, "status says so", func() error {
 		out, _ := others[0].Exec(cluster.Binary(t), "status", "--server", others[0].Addr())
-		if !strings.Contains(out, fmt.Sprintf("%d keys have conflicting values: snakes conflicts", keys-2)) {
+		if !strings.Contains(out, fmt.Sprintf("%d keys have conflicting values; list them with 'snakes conflicts'", keys-2)) {
 			return fmt.Errorf("got\n%s", out)
 		}
 		return nil

@@ -51,11 +51,11 @@ func TestStatusNamesANodeThatDiffersAndWhatToDoHelps(t *testing.T) {
 	odd.Stop()
 	addUnseen(t, odd, "extra")
 	odd.Start()
-	advice := "move its data directory away"
+	advice := "move its data directory aside"
 	c.Await(2*time.Minute, "status to name the node that differs", func() error {
 		v := statusOf(t, c.Node(0))
 		for _, p := range v.Problems {
-			if p.Node == odd.Name && strings.Contains(p.What, "has other records than most members") && strings.Contains(p.Do, advice) {
+			if p.Node == odd.Name && strings.Contains(p.What, "its records differ from those of most members") && strings.Contains(p.Do, advice) {
 				return nil
 			}
 		}

@@ -15,14 +15,14 @@ func emergencies() []emergency {
 		{
 			name:    "two of three are down",
 			happens: func(_ *testing.T, c *cluster.Cluster) { c.Node(1).Kill(); c.Node(2).Kill() },
-			first:   `^NO WRITES  Reads and writes fail: 1 of 3 members is alive, and both need 2\. \S+ and \S+ failed, `,
+			first:   `^NO WRITES  Reads and writes fail: 1 of 3 members is alive, but a quorum is 2\. \S+ and \S+ failed, `,
 			offers:  `^snakes status --wait alive=3 `, leads: `^OK  All 3 members`,
 			act: func(_ *testing.T, c *cluster.Cluster) { c.Node(1).Start(); c.Node(2).Start() },
 		},
 		{
 			name:    "all are down",
 			happens: func(_ *testing.T, c *cluster.Cluster) { c.Node(0).Kill(); c.Node(1).Kill(); c.Node(2).Kill() },
-			first:   `(?s)^snakes: .*no server answered.*\nNo node runs at .*\nOtherwise start it( as before|, and see its log)`,
+			first:   `(?s)^snakes: .*no server answered.*\nNo node is running at .*\nOtherwise start it( again| and check its log)`,
 		},
 		{
 			name: "a split", options: cluster.Options{Network: cluster.Namespaces, Secret: true},
@@ -33,7 +33,7 @@ func emergencies() []emergency {
 		{
 			name:  "a forgotten --join",
 			start: func(_ *testing.T, c *cluster.Cluster) { c.Node(2).Start() }, asked: 2,
-			first:  `(?s)^OK  The only member is alive.*\nOK  This node is in a cluster of its own\.\n[^\n]*--join`,
+			first:  `(?s)^OK  The only member is alive.*\nOK  This is a single-node cluster\.\n[^\n]*--join`,
 			offers: `^snakes events `, leads: `bootstrapped a cluster`,
 		},
 		{
@@ -57,7 +57,7 @@ func emergencies() []emergency {
 				_, err := c.Node(1).Exec(cluster.Binary(t), "delete", "--all", "--yes")
 				must(t, err)
 			},
-			first:  `(?s)^OK  All 3 members.*\nOK  There are no keys any more\.`,
+			first:  `(?s)^OK  All 3 members.*\nOK  All keys have been deleted or have expired\.`,
 			offers: `^snakes events --all `, leads: `many keys deleted.*address=.* keys="20"`,
 		},
 	}

@@ -249,7 +249,7 @@ func TestLeaveCommandEndsWhenTheNodeIsRestarted(t *testing.T) {
 	n.Start()
 	select {
 	case err := <-ended:
-		if err == nil || !strings.Contains(out, "restarted meanwhile") {
+		if err == nil || !strings.Contains(out, "it was restarted and is still a member") {
 			t.Errorf("got %v, %q", err, out)
 		}
 	case <-time.After(30 * time.Second):

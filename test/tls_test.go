@@ -238,7 +238,7 @@ func TestCommandsTrustWhomTheyAreTold(t *testing.T) {
 		{nil, []string{"bench", "--yes", "--duration", "100ms", "--keys", "10", "--workload", "get", "--cacert", a.file}, 0, ""},
 		{nil, []string{"get", "foo"}, 5, "certificate"},
 		{nil, []string{"get", "foo", "--cacert", "/nowhere.pem"}, 2, "--cacert"},
-		{nil, []string{"get", "foo", "--cacert", "tls_test.go"}, 2, "no certificate"},
+		{nil, []string{"get", "foo", "--cacert", "tls_test.go"}, 2, "no PEM certificate"},
 	} {
 		if code, out := run(row.env, row.args...); code != row.code || !strings.Contains(out, row.says) {
 			t.Errorf("%v %v: got %d %q, want %d and %q", row.env, row.args, code, out, row.code, row.says)

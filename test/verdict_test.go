@@ -19,7 +19,7 @@ import (
 func checkVerdict(c *cluster.Cluster, want verdict.Word, sides int) error {
 	var views []client.View
 	for _, n := range c.Nodes() {
-		view := client.View{Server: "http://" + n.Addr(), Err: errors.New("it does not run")}
+		view := client.View{Server: "http://" + n.Addr(), Err: errors.New("the node is not running")}
 		if n.Running() {
 			answer := n.Do("GET", "/-/members", "")
 			view.Err = answer.Expect(200)

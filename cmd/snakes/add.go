@@ -17,18 +17,18 @@ func (r *remoteCommands) newAddCommand() *cobra.Command {
 	var level string
 	var ttl timeToLive
 	cmd := &cobra.Command{
-		Use: "add KEY [N]", SuggestFor: []string{"incr", "increment", "count"}, Short: "Add to the number under a key",
-		Long: `Adds N to the number that is the value of KEY, and prints the sum. N is 1 if it is left out, and may be negative. A key
-without a value counts as 0. However many programs do so at a time, through whatever nodes, each of them is counted.
+		Use: "add KEY [N]", SuggestFor: []string{"incr", "increment", "count"}, Short: "Atomically add to a counter",
+		Long: `Atomically adds N to the integer stored under KEY and prints the result. N defaults to 1 and may be negative. A missing
+key counts as 0. Concurrent additions are all counted, whichever nodes they are sent to.
 
-It is never done twice: if the answer is lost, the command says that it may have been done.`,
-		Example: "  snakes add visits\n  snakes add stock -5\n  snakes add logins-ann --ttl 60s    # how many in this minute",
+An addition is never applied twice. If the response is lost, the command reports that the outcome is unknown.`,
+		Example: "  snakes add visits\n  snakes add stock -5\n  snakes add logins-ann --ttl 60s    # count logins per minute",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n := int64(1)
 			if len(args) > 1 {
 				var err error
 				if n, err = strconv.ParseInt(strings.Replace(args[1], minus, "-", 1), 10, 64); err != nil {
-					return usageErrorf(cmd, "%q is no whole number, or one beyond 64 bits", args[1])
+					return usageErrorf(cmd, "%q is not a 64-bit integer", args[1])
 				}
 			}
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
@@ -47,8 +47,8 @@ It is never done twice: if the answer is lost, the command says that it may have
 			})
 		},
 	}
-	cmd.Flags().Var(&ttl, "ttl", "time after which the number expires, such as 60s, unless it does so already (default: it never does)")
-	addLevelFlag(cmd.Flags(), &level, "write-level", "w", "store it")
+	cmd.Flags().Var(&ttl, "ttl", "TTL to set if the counter does not have one yet, such as 60s (default: no TTL)")
+	addLevelFlag(cmd.Flags(), &level, "write-level", "w", "store a write")
 	return cmd
 }
 

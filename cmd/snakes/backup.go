@@ -17,16 +17,19 @@ import (
 
 func (r *remoteCommands) newBackupCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "backup FILE|-", Short: "Save all keys to a file",
-		Long: `Saves all keys, values and deletions of the running cluster to FILE, or to standard output. The backup includes every
-write that a majority acknowledged before it began. It is verified while it is saved, and FILE appears only once it is
-complete and on the disk; only its owner can read it. It asks for confirmation before it replaces a file, unless --yes is
-given. --timeout is how long the transfer may stand still, 30s by default.`,
+		Use: "backup FILE|-", Short: "Back up all keys to a file",
+		Long: `Writes all keys, values and tombstones of the running cluster to FILE, or to standard output with "-". The backup includes
+every write that a majority acknowledged before the backup started.
+
+The backup is verified as it is written. FILE appears only once it is complete and synced to disk, and only its owner can
+read it. The command asks for confirmation before it overwrites a file, unless --yes is given.
+
+--timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes backup monday.backup\n  snakes backup - | ssh elsewhere 'cat > monday.backup'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var target backupTarget = outputTarget{r.stdout}
 			if args[0] == "-" && isTerminal(r.stdout) {
-				return usageErrorf(cmd, "a backup cannot be printed to a terminal; name a FILE")
+				return usageErrorf(cmd, "cannot write a backup to a terminal; specify a FILE or redirect standard output")
 			}
 			if args[0] != "-" {
 				var err error
@@ -44,9 +47,9 @@ given. --timeout is how long the transfer may stand still, 30s by default.`,
 
 func (r *remoteCommands) newVerifyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "verify FILE|-", Short: "Check a backup file: is it complete and undamaged?",
-		Long: `Reads FILE, or standard input, from its beginning to its end, and prints what is in it. Exits with 1 if the backup was
-cut, or if a byte of it was changed. It sends no requests.`,
+		Use: "verify FILE|-", Short: "Check that a backup file is complete and intact",
+		Long: `Reads a backup from FILE, or from standard input with "-", and prints a summary. Exits with 1 if the backup is truncated or
+corrupt. This command does not contact the cluster.`,
 		Example:     "  snakes verify monday.backup\n  snakes verify <(gunzip -c monday.backup.gz)",
 		Annotations: localWithFormats,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,17 +70,19 @@ cut, or if a byte of it was changed. It sends no requests.`,
 func (r *remoteCommands) newRestoreCommand() *cobra.Command {
 	var options client.RestoreOptions
 	cmd := &cobra.Command{
-		Use: "restore FILE|-", Short: "Restore the keys of a backup",
-		Long: `Merges the backup in FILE, or in standard input, into the cluster at --server: missing keys come back with the versions
-that they had. Newer values stay, and keys that were deleted after the backup stay deleted. It can be repeated, also after
-it was interrupted. --timeout is how long the transfer may stand still, 30s by default.
+		Use: "restore FILE|-", Short: "Restore keys from a backup",
+		Long: `Merges a backup from FILE, or from standard input with "-", into the cluster at --server. Missing keys are restored with
+their original versions. Newer values are kept, and keys that were deleted after the backup stay deleted. It is safe to
+repeat a restore, for example after an interruption.
 
-With --as-new every value of the backup is written as if it were put now, so that it replaces the value that its key has:
-to undo a mistake. Keys that already have that value are left alone, and so are keys that did not exist at the time of the
-backup. It asks for confirmation, unless --yes is given.
+Use --as-new to undo unwanted writes or deletes. It stores every value in the backup as a new write, which overwrites the
+current value. Keys that already have that value, and keys that are not in the backup, are not changed. --as-new asks for
+confirmation, unless --yes is given.
 
-FILE is verified completely before anything is written. Standard input, and a FILE that is a pipe, can only be verified
-while they are restored: if there is damage, everything before it has been restored.`,
+A regular FILE is fully verified before anything is written. Standard input and pipes are verified during the restore, so
+if they are corrupt, the records before the corruption have already been restored.
+
+--timeout is an idle timeout for the transfer (default 30s).`,
 		Example: `  snakes restore monday.backup --dry-run
   snakes restore monday.backup`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -92,10 +97,10 @@ while they are restored: if there is damage, everything before it has been resto
 				if err != nil {
 					return err
 				}
-				name = fmt.Sprintf("the backup of cluster %s of %s", printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
+				name = fmt.Sprintf("the backup of cluster %s taken at %s", printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
 			}
 			if options.AsNew && !options.DryRun {
-				if err := r.confirm(cmd.Context(), "restore --as-new overwrites what keys have now with what they have in "+name+"."); err != nil {
+				if err := r.confirm(cmd.Context(), "restore --as-new overwrites current values with the values in "+name+"."); err != nil {
 					return err
 				}
 			}
@@ -104,8 +109,8 @@ while they are restored: if there is damage, everything before it has been resto
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "count what would be restored, and change nothing")
-	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "write the values as new ones, so that they replace the current ones")
+	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "count the records that would be restored, without writing them")
+	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "store the values as new writes, overwriting current values")
 	return cmd
 }
 
@@ -186,7 +191,7 @@ func (r *remoteCommands) openBackup(name string) (*backupFile, error) {
 	return f, nil
 }
 
-var errCompressed = errors.New("it is compressed; give it as <(gunzip -c FILE)")
+var errCompressed = errors.New("the file is compressed; pass it as <(gunzip -c FILE)")
 
 // verifyBackup reads a backup to its end, and then returns to its beginning if it can.
 func (r *remoteCommands) verifyBackup(ctx context.Context, file *backupFile) (backupSummary, error) {
@@ -242,15 +247,15 @@ func describeRestored(r client.Restored) string {
 	}
 	records := pluralize(r.Keys+r.Deletions, "record")
 	if r.AsNew {
-		return fmt.Sprintf("%s %d of %s as new: %d have that value already, %s left out", verb, r.Written, records,
+		return fmt.Sprintf("%s %d of %s as new: %d unchanged, %s skipped", verb, r.Written, records,
 			r.Present, pluralize(r.Skipped, "deletion"))
 	}
-	text := fmt.Sprintf("%s %d of %s: %d there already, %d have something newer", verb, r.Written, records, r.Present, r.Newer)
+	text := fmt.Sprintf("%s %d of %s: %d already present, %d superseded by newer writes", verb, r.Written, records, r.Present, r.Newer)
 	if r.Forgotten > 0 {
-		text += fmt.Sprintf(", %d deleted since", r.Forgotten)
+		text += fmt.Sprintf(", %d deleted since the backup", r.Forgotten)
 	}
 	if r.Newer > 0 {
-		text += "; --as-new restores them over it"
+		text += "; use --as-new to overwrite the newer writes"
 	}
 	return text
 }

@@ -85,7 +85,7 @@ func TestBackupSaysWhoIsMissingAndReplacesWhatALinkPointsTo(t *testing.T) {
 		t.Skip(err)
 	}
 	got := runHere(t.Context(), nil, "backup", link, "--server", url, "--yes")
-	if got.code != 0 || got.stderr != "done by 2 of 3 members; missing: c\n" {
+	if got.code != 0 || got.stderr != "acknowledged by 2 of 3 members; missing: c\n" {
 		t.Errorf("got %+v", got)
 	}
 	text, err := os.ReadFile(file)
@@ -123,7 +123,7 @@ func TestBackupAndRestoreEndWhenNothingMoves(t *testing.T) {
 		{"restore", file, "--server", silent},
 	} {
 		got := runHere(t.Context(), nil, append(args, "--timeout", "300ms")...)
-		if got.code == 0 || !strings.Contains(got.stderr, "nothing has moved for 300ms; --timeout waits longer") {
+		if got.code == 0 || !strings.Contains(got.stderr, "the transfer stalled for 300ms; increase --timeout to wait longer") {
 			t.Errorf("%v: got %+v", args, got)
 		}
 	}
@@ -144,16 +144,16 @@ func TestRestoreWaitsForItsInput(t *testing.T) {
 		_ = out.Close()
 	}()
 	got := runHere(t.Context(), in, "restore", "-", "--server", url, "--timeout", "300ms")
-	if want := (result{0, "restored 1 of 1 record: 0 there already, 0 have something newer\n", ""}); got != want {
+	if want := (result{0, "restored 1 of 1 record: 0 already present, 0 superseded by newer writes\n", ""}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
 func TestWhatARestoreDidIsSaidInWords(t *testing.T) {
 	for want, r := range map[string]client.Restored{
-		"restored 2 of 7 records: 1 there already, 3 have something newer, 1 deleted since; --as-new restores them over it": {Keys: 5, Deletions: 2, Written: 2, Present: 1, Newer: 3, Forgotten: 1},
-		"would restore 1 of 1 record: 0 there already, 0 have something newer":                                              {Keys: 1, Written: 1, DryRun: true},
-		"restored 1 of 3 records as new: 1 have that value already, 1 deletion left out":                                    {Keys: 2, Deletions: 1, Written: 1, Present: 1, Skipped: 1, AsNew: true},
+		"restored 2 of 7 records: 1 already present, 3 superseded by newer writes, 1 deleted since the backup; use --as-new to overwrite the newer writes": {Keys: 5, Deletions: 2, Written: 2, Present: 1, Newer: 3, Forgotten: 1},
+		"would restore 1 of 1 record: 0 already present, 0 superseded by newer writes":                                              {Keys: 1, Written: 1, DryRun: true},
+		"restored 1 of 3 records as new: 1 unchanged, 1 deletion skipped":                                    {Keys: 2, Deletions: 1, Written: 1, Present: 1, Skipped: 1, AsNew: true},
 	} {
 		if got := describeRestored(r); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -37,9 +37,9 @@ type fileTarget struct {
 func (r *remoteCommands) createFileTarget(ctx context.Context, path string) (backupTarget, error) {
 	switch info, err := os.Stat(path); {
 	case err == nil && !info.Mode().IsRegular():
-		return nil, &usageError{path + " is not a file", "Name a FILE, or - for standard output."}
+		return nil, &usageError{path + " is not a regular file", "Specify a FILE, or - for standard output."}
 	case err == nil:
-		if err := r.confirm(ctx, fmt.Sprintf("%s exists already. The backup replaces it once it is complete.", path)); err != nil {
+		if err := r.confirm(ctx, fmt.Sprintf("%s already exists and will be replaced once the backup is complete.", path)); err != nil {
 			return nil, err
 		}
 		if path, err = filepath.EvalSymlinks(path); err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxBenchKeys and maxBenchSize prevent that a typing mistake fills the disks of the members.
+	// maxBenchKeys and maxBenchSize keep a typo from filling the disks of the members.
 	maxBenchKeys = 10_000_000
 	maxBenchSize = client.DefaultMaxValue
 	// benchWarmup is the part of a workload's time before the measurement: one tenth.
@@ -45,17 +45,16 @@ func (r *remoteCommands) newBenchCommand() *cobra.Command {
 	b := &bench{remoteCommands: r}
 	b.Size = 256
 	cmd := &cobra.Command{
-		Use: "bench", Short: "Measure how fast a cluster stores and returns values",
-		Long: `Stores keys of its own, requests them as fast as the cluster answers, and prints how fast that was. The members
-are as busy as they can be meanwhile, and other clients notice; --rate sends fewer requests. It asks for confirmation,
-unless --yes is given.
+		Use: "bench", Short: "Measure the throughput and latency of a cluster",
+		Long: `Writes a set of test keys, runs each workload against them, and prints throughput and latency. By default it saturates the
+cluster, which slows down other clients; use --rate to limit the load. It asks for confirmation, unless --yes is given.
 
-The keys are --prefix and nine digits. At the end, also after Ctrl-C, they are deleted, unless --keep is given.
-No other keys are touched. Values that existed under such keys are lost.
+Test keys consist of --prefix and nine digits. Existing values under these keys are overwritten, and no other keys are
+touched. The test keys are deleted at the end, even after Ctrl-C, unless --keep is given.
 
-Each connection sends its next request when it has the answer to the one before. A member that stalls gets no requests,
-so that high percentiles look better than they are for clients that send at their own pace. With --rate requests are
-due at fixed times, and their latencies count from then.`,
+Without --rate, each connection waits for a response before it sends the next request. A stalled member then receives no
+requests, which makes tail latency look better than it is (coordinated omission). With --rate, requests are scheduled at
+fixed times and latency is measured from the scheduled time.`,
 		Example: `  snakes bench
   snakes bench --workload put -w quorum --connections 1 --size 16KiB
   snakes bench --server http://a:9000,http://b:9000,http://c:9000 --rate 1000 --yes -o json`,
@@ -67,28 +66,28 @@ due at fixed times, and their latencies count from then.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&b.workloads, "workload", []string{"put", "get", "mix"}, "`LIST` of put, get and mix: 95 % get, mostly of a few keys")
+	f.StringSliceVar(&b.workloads, "workload", []string{"put", "get", "mix"}, "`LIST` of workloads: put, get, or mix (95% reads, mostly of a few hot keys)")
 	f.IntVar(&b.Connections, "connections", 64, "`NUMBER` of connections, spread over the servers")
-	f.DurationVar(&b.duration, "duration", 10*time.Second, "`TIME` of each workload; the first tenth is not measured")
-	f.Var((*byteSize)(&b.Size), "size", "size of the values")
+	f.DurationVar(&b.duration, "duration", 10*time.Second, "`TIME` to run each workload; the first 10% is warm-up and is not measured")
+	f.Var((*byteSize)(&b.Size), "size", "size of each value")
 	f.IntVar(&b.Keys, "keys", 10_000, "`NUMBER` of keys")
-	f.BoolVar(&b.Fresh, "fresh", false, "put a new key each time instead of replacing the same ones")
-	f.Float64Var(&b.Rate, "rate", 0, "`REQUESTS` a second; 0: as many as are answered")
-	f.StringVar(&b.prefix, "prefix", "snakesbench", "`TEXT` that the keys begin with")
-	f.BoolVar(&b.keep, "keep", false, "leave the keys in the cluster")
-	addLevelFlag(f, &b.ReadLevel, "read-level", "r", "answer")
-	addLevelFlag(f, &b.WriteLevel, "write-level", "w", "store it")
+	f.BoolVar(&b.Fresh, "fresh", false, "write a new key with each put instead of overwriting existing keys")
+	f.Float64Var(&b.Rate, "rate", 0, "`REQUESTS` per second; 0 means unlimited")
+	f.StringVar(&b.prefix, "prefix", "snakesbench", "`PREFIX` of the test keys")
+	f.BoolVar(&b.keep, "keep", false, "do not delete the test keys afterwards")
+	addLevelFlag(f, &b.ReadLevel, "read-level", "r", "respond to a read")
+	addLevelFlag(f, &b.WriteLevel, "write-level", "w", "store a write")
 	return cmd
 }
 
 // checkFlags returns an error if a flag has a wrong value.
 func (b *bench) checkFlags(cmd *cobra.Command) error {
 	if len(b.workloads) == 0 {
-		return usageErrorf(cmd, "--workload is an empty list")
+		return usageErrorf(cmd, "--workload must not be empty")
 	}
 	for _, name := range b.workloads {
 		if _, known := benchWorkloads[name]; !known {
-			return usageErrorf(cmd, "--workload %q is none of put, get and mix", name)
+			return usageErrorf(cmd, "--workload %q must be put, get or mix", name)
 		}
 	}
 	for _, flag := range []struct {
@@ -96,14 +95,14 @@ func (b *bench) checkFlags(cmd *cobra.Command) error {
 		value, limit int64
 	}{{"connections", int64(b.Connections), load.MaxConnections}, {"keys", int64(b.Keys), maxBenchKeys}, {"size", b.Size, maxBenchSize}} {
 		if flag.value < 1 || flag.value > flag.limit {
-			return usageErrorf(cmd, "--%s %d is not 1 to %d", flag.name, flag.value, flag.limit)
+			return usageErrorf(cmd, "--%s %d must be between 1 and %d", flag.name, flag.value, flag.limit)
 		}
 	}
 	switch {
 	case b.duration < 100*time.Millisecond:
-		return usageErrorf(cmd, "--duration %v is less than 100ms", b.duration)
+		return usageErrorf(cmd, "--duration %v must be at least 100ms", b.duration)
 	case b.Rate < 0:
-		return usageErrorf(cmd, "--rate %v is below zero", b.Rate)
+		return usageErrorf(cmd, "--rate %v must not be negative", b.Rate)
 	}
 	return nil
 }
@@ -140,14 +139,14 @@ func (b *bench) runBench(ctx context.Context) error {
 
 // describeEffect returns what the run will do to the cluster, for the confirmation.
 func (b *bench) describeEffect(m client.Members) string {
-	pace, keys := "as busy as it can be", "replaces and deletes"
+	pace, keys := "at full speed", "overwrite and delete"
 	if b.Rate > 0 {
-		pace = fmt.Sprintf("busy with %v requests a second", b.Rate)
+		pace = fmt.Sprintf("at %v requests per second", b.Rate)
 	}
 	if b.keep {
-		keys = "replaces"
+		keys = "overwrite"
 	}
-	return fmt.Sprintf("bench keeps cluster %s (%s, %d alive) %s for %v\nand %s keys that begin with %s0.", m.Cluster, pluralize(m.Known, "member"), m.Alive, pace,
+	return fmt.Sprintf("bench will load cluster %s (%s, %d alive) %s for %v.\nIt will %s keys that start with %s0.", m.Cluster, pluralize(m.Known, "member"), m.Alive, pace,
 		b.duration*time.Duration(len(b.workloads)), keys, b.prefix)
 }
 
@@ -243,14 +242,14 @@ func (b *bench) runLoad(ctx context.Context, name string, cfg load.Config, durat
 // process.
 func (b *bench) deleteKeys(ctx context.Context, limit time.Duration) error {
 	if ctx.Err() != nil {
-		fmt.Fprintln(b.stderr, "deleting the keys; interrupt again to leave them")
+		fmt.Fprintln(b.stderr, "deleting the test keys; press Ctrl-C again to keep them")
 	}
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), limit, timeoutError(limit))
 	defer cancel()
 	cfg := b.newLoad(load.Delete)
 	cfg.Keys, cfg.Requests, cfg.Retry = nil, b.stored, true
 	if _, err := b.runLoad(ctx, "delete", cfg, 0); err != nil {
-		return fmt.Errorf("not all keys that begin with %s were deleted: %w", b.prefix, err)
+		return fmt.Errorf("could not delete all keys that start with %s: %w", b.prefix, err)
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func TestBenchDeletesItsKeysAfterAnInterrupt(t *testing.T) {
 	<-n.gets
 	interrupt()
 	<-done
-	if code != 130 || !strings.Contains(stderr, "deleting the keys; interrupt again to leave them") {
+	if code != 130 || !strings.Contains(stderr, "deleting the test keys; press Ctrl-C again to keep them") {
 		t.Errorf("got exit code %d, %q; want 130 and what it does", code, stderr)
 	}
 	if left := n.left(); left != 0 {
@@ -180,7 +180,7 @@ func TestBenchTableIsAligned(t *testing.T) {
 			{Workload: "mix", Seconds: 9, Requests: 9, PerSecond: 1, P50: 400, P99: 1000, P999: 1000, Max: 1000, Failures: 12},
 		},
 	}
-	want := `cluster c: 3 members, 2 alive; 64 connections, 10 keys of 16KiB, 100 requests a second wanted
+	want := `cluster c: 3 members, 2 alive; 64 connections, 10 keys of 16KiB, target rate 100 requests/s
   WORKLOAD  REQUESTS/S  P50 MS   P99 MS  P99.9 MS   MAX MS  REQUESTS  FAILED
        put       15000    4.10     9.25     12.00    30.12    135000       0
        mix           1  400.00  1000.00   1000.00  1000.00         9      12

@@ -70,7 +70,7 @@ func (r benchReport) formatTable() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s: %s, %d alive; %d connections, %d keys of %v", r.Cluster, pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, new(byteSize(r.Size)))
 	if r.Rate > 0 {
-		fmt.Fprintf(&b, ", %v requests a second wanted", r.Rate)
+		fmt.Fprintf(&b, ", target rate %v requests/s", r.Rate)
 	}
 	b.WriteString("\n")
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)

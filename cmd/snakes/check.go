@@ -18,14 +18,14 @@ import (
 	"github.com/protocol7/snakes/node/client/history"
 )
 
-// exitWrongAnswers is the exit code of a check that found an answer which no correct cluster gives.
-const exitWrongAnswers = 8
+// exitViolation is the exit code of a check that found a violation of the guarantees.
+const exitViolation = 8
 
 var (
-	// errWrongAnswers ends a check that found wrong answers, after it has printed them.
-	errWrongAnswers = errors.New("the cluster broke its promises")
+	// errViolation ends a check that found violations, after it has printed them.
+	errViolation = errors.New("the cluster violated its guarantees")
 	// errNotRecovered ends a check after which no majority serves.
-	errNotRecovered = errors.New("no majority serves, so that not everything could be compared")
+	errNotRecovered = errors.New("the check is incomplete because no majority is available")
 )
 
 // maxWrongPrinted is how many wrong answers are printed. The report file has all operations.
@@ -45,37 +45,41 @@ type checker struct {
 func (r *remoteCommands) newCheckCommand() *cobra.Command {
 	c := &checker{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use: "check", Short: "Test a whole cluster: does it keep its promises while you make it fail?",
-		Long: `Clients write, read, delete, watch and lock keys through all servers, while you pull plugs, restart machines
-and cut networks. At the end it reports whether every answer was one that a correct cluster gives: no
-acknowledged write is lost, no read goes back in time, no lock has two holders, no watch misses a change, and
-no request is refused or late while there is a majority. If an answer was wrong, it prints the requests that
-show it, saves all requests around them, and ends with exit code 8.
+		Use: "check", Short: "Verify a cluster's guarantees while you inject faults",
+		Long: `Runs clients that write, read, delete, watch and lock keys on all servers while you inject faults such as power cuts,
+reboots and network partitions. At the end it verifies that:
 
-Name all nodes with --server: each gets its own clients. They work for a fifth of the time, so that other
-clients hardly notice; --load changes that. All keys begin with "snakescheck". They are deleted at the end, also
-after Ctrl-C, unless an answer was wrong.
+  - no acknowledged write was lost
+  - no read went back in time
+  - no lock had two holders
+  - no watch missed a change
+  - no request was rejected or timed out while a majority was available
 
-With --redis, some of the clients use Redis commands: they keep sessions, count, and take a lock by SET NX. No
-session may be lost, no lock have two holders, and each count that was acknowledged is made once. The servers
-then have to be nodes: proxies for HTTP do not pass on such commands.
+If it finds a violation, it prints the requests involved, saves the surrounding history to a file, and exits with 8.
 
-With --keep, all acknowledged writes are also synced to a file on this machine. So this machine may lose its
-power, too: --resume then compares the file with what the cluster has, and removes the file if nothing is
-wrong.`,
+List all nodes in --server, because each node gets its own clients. The clients are active 20% of the time so that they
+barely affect other traffic; --load changes that share. All test keys start with "snakescheck". They are deleted at the
+end, even after Ctrl-C, unless a violation was found.
+
+With --redis, some clients use Redis commands for sessions, counters and SET NX locks. The check then also verifies that
+no session is lost, no such lock has two holders, and every acknowledged increment is applied exactly once. --server must
+point directly at the nodes, because HTTP proxies do not forward Redis commands.
+
+With --keep, every acknowledged write is also synced to a local file, so the check survives a power cut of this machine.
+Afterwards, --resume compares the file with the cluster and deletes the file if it finds no violation.`,
 		Example: `  snakes check --server a:9000,b:9000,c:9000 --for 10m
   snakes check --server a:9000,b:9000,c:9000 --for 10m --keep written.txt
   snakes check --server a:9000,b:9000,c:9000 --resume written.txt
   snakes check --server a:9000,b:9000,c:9000 --redis`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.duration < 0 {
-				return usageErrorf(cmd, "--for %v is below zero", c.duration)
+				return usageErrorf(cmd, "--for %v must not be negative", c.duration)
 			}
 			if c.load < 1 || c.load > 100 {
-				return usageErrorf(cmd, "--load %d is not 1 to 100", c.load)
+				return usageErrorf(cmd, "--load %d must be between 1 and 100", c.load)
 			}
 			if c.resume != "" && (c.keep != "" || c.redis || cmd.Flags().Changed("for")) {
-				return usageErrorf(cmd, "--resume compares the file of an earlier run; it takes none of --keep, --for and --redis")
+				return usageErrorf(cmd, "--resume verifies an earlier run and cannot be used with --keep, --for or --redis")
 			}
 			result, err := c.runCheck(cmd.Context())
 			if err != nil {
@@ -85,12 +89,12 @@ wrong.`,
 		},
 	}
 	f := cmd.Flags()
-	f.DurationVar(&c.duration, "for", time.Minute, "`TIME` after which to end; 0: at Ctrl-C")
-	f.IntVar(&c.load, "load", check.DefaultLoad, "share of the time in which clients work, in `PERCENT`")
-	f.BoolVar(&c.redis, "redis", false, "have some clients use Redis commands: sessions, counters and locks")
-	f.StringVar(&c.keep, "keep", "", "new `FILE` for the acknowledged writes")
-	f.StringVar(&c.resume, "resume", "", "`FILE` of an earlier run to compare with the cluster")
-	f.StringVar(&c.report, "report", "", "`FILE` for the requests around a wrong answer (default snakes-check-TIME.jsonl)")
+	f.DurationVar(&c.duration, "for", time.Minute, "`TIME` to run; 0 runs until Ctrl-C")
+	f.IntVar(&c.load, "load", check.DefaultLoad, "`PERCENT` of the time that clients are active")
+	f.BoolVar(&c.redis, "redis", false, "also test sessions, counters and locks over the Redis protocol")
+	f.StringVar(&c.keep, "keep", "", "record acknowledged writes in this new `FILE`, for --resume")
+	f.StringVar(&c.resume, "resume", "", "compare the cluster with the --keep `FILE` of an earlier run")
+	f.StringVar(&c.report, "report", "", "`FILE` for the request history around a violation (default snakes-check-TIME.jsonl)")
 	return cmd
 }
 
@@ -129,12 +133,12 @@ func (c *checker) runCheck(ctx context.Context) (result check.Result, err error)
 
 func (c *checker) showProgress(p check.Progress) {
 	c.progress.draw(func() string {
-		line := fmt.Sprintf("%d operations, %d refused, %d late, %d outages", p.Operations, p.Refused, p.Late, p.Outages)
+		line := fmt.Sprintf("%d operations, %d rejected, %d timed out, %d outages", p.Operations, p.Refused, p.Late, p.Outages)
 		if len(p.Down) > 0 {
 			line += "; down: " + printable(strings.Join(p.Down, ", "))
 		}
 		if p.Waiting {
-			line += "; waiting until a majority serves"
+			line += "; waiting for a majority"
 		}
 		return line
 	})
@@ -147,7 +151,7 @@ func (c *checker) reportResult(r check.Result) error {
 	if len(r.Wrong) > 0 && r.History != nil { // there is none with --resume
 		var err error
 		if path, err = c.saveHistory(r.History); err != nil {
-			fmt.Fprintln(c.stderr, "the requests were not saved:", err)
+			fmt.Fprintln(c.stderr, "could not save the request history:", err)
 			path = ""
 		}
 	}
@@ -161,7 +165,7 @@ func (c *checker) reportResult(r check.Result) error {
 	case err != nil:
 		return err
 	case len(r.Wrong) > 0:
-		return errWrongAnswers
+		return errViolation
 	case !r.Recovered:
 		return errNotRecovered
 	}
@@ -185,9 +189,9 @@ func formatCheckResult(r check.Result, path, kept string) string {
 	counts := fmt.Sprintf("%d operations, %d outages seen.", r.Operations, r.Outages)
 	switch {
 	case len(r.Wrong) > 0:
-		fmt.Fprintf(&text, "WRONG %s No correct cluster answers like this:\n", counts)
+		fmt.Fprintf(&text, "WRONG %s These responses violate the guarantees:\n", counts)
 	case !r.Recovered:
-		fmt.Fprintf(&text, "DOWN  %s No majority serves, so that not everything could be compared.\n", counts)
+		fmt.Fprintf(&text, "DOWN  %s The check is incomplete because no majority is available.\n", counts)
 	default:
 		fmt.Fprintf(&text, "OK    %s No acknowledged write was lost, no read went back in time,\n"+
 			"      no lock had two holders, no watch missed a change.\n", counts)
@@ -199,18 +203,18 @@ func formatCheckResult(r check.Result, path, kept string) string {
 		fmt.Fprintf(&text, "\nand %d more\n", more)
 	}
 	if path != "" {
-		fmt.Fprintf(&text, "\nAll requests of that time are in %s. n0 is the first server, n1 the second.\n", path)
+		fmt.Fprintf(&text, "\nThe request history is in %s. n0 is the first server, n1 the second, and so on.\n", path)
 	}
-	fmt.Fprintf(&text, "      %d requests were refused and %d had no answer in %v; the slowest answer took %v.\n", r.Refused, r.Late,
+	fmt.Fprintf(&text, "      %d requests were rejected and %d timed out after %v; the slowest response took %v.\n", r.Refused, r.Late,
 		history.Patience, r.Slowest.Round(time.Millisecond))
 	if r.Undecided > 0 {
-		fmt.Fprintf(&text, "      %d keys had too many requests at once to be sure of their order.\n", r.Undecided)
+		fmt.Fprintf(&text, "      %d keys had too many concurrent requests to verify their order.\n", r.Undecided)
 	}
 	switch {
 	case !r.Recovered && len(r.Wrong) == 0 && kept != "":
-		fmt.Fprintf(&text, "      Compare the rest when a majority serves: snakes check --resume %s\n", kept)
+		fmt.Fprintf(&text, "      Finish the check once a majority is available: snakes check --resume %s\n", kept)
 	case !r.Cleaned:
-		fmt.Fprintf(&text, "      Its keys still exist: snakes delete --prefix %s\n", r.Prefix)
+		fmt.Fprintf(&text, "      The test keys still exist. To delete them: snakes delete --prefix %s\n", r.Prefix)
 	}
 	return text.String()
 }

@@ -11,9 +11,9 @@ var shells = []string{"bash", "zsh", "fish", "powershell"}
 
 func (r *remoteCommands) newCompletionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "completion " + strings.Join(shells, "|"), Short: "Write a script for completing commands and flags in a shell",
-		Long: `Writes a script to standard output with which a shell completes commands, flags and their values. The script runs this
-program whenever the Tab key is pressed, so that it never becomes outdated.`,
+		Use: "completion " + strings.Join(shells, "|"), Short: "Generate a shell completion script",
+		Long: `Prints a script that completes commands, flags and flag values in the given shell. The script calls snakes each time you
+press Tab, so it does not need to be regenerated after an upgrade.`,
 		Example: `  source <(snakes completion bash)
   snakes completion bash > /etc/bash_completion.d/snakes
   snakes completion zsh > "${fpath[1]}/_snakes"
@@ -31,7 +31,7 @@ program whenever the Tab key is pressed, so that it never becomes outdated.`,
 			case "powershell":
 				return cmd.Root().GenPowerShellCompletionWithDesc(r.stdout)
 			}
-			return usageErrorf(cmd, "there is no completion for %q, only for %s", args[0], strings.Join(shells, ", "))
+			return usageErrorf(cmd, "unsupported shell %q; supported shells are %s", args[0], strings.Join(shells, ", "))
 		},
 	}
 }

@@ -20,12 +20,12 @@ func (r *remoteCommands) confirm(ctx context.Context, what string) error {
 		return nil
 	}
 	if !isTerminal(r.stdin) {
-		return &usageError{what, "Give --yes if you mean that."}
+		return &usageError{what, "Pass --yes to confirm."}
 	}
-	fmt.Fprintf(r.stderr, "%s\nGo on? [y/N] ", what)
+	fmt.Fprintf(r.stderr, "%s\nContinue? [y/N] ", what)
 	yes, err := readYes(ctx, r.stdin)
 	if err == nil && !yes {
-		err = errors.New("nothing was done")
+		err = errors.New("cancelled; nothing was changed")
 	}
 	return err
 }
@@ -37,7 +37,7 @@ func readYes(ctx context.Context, in io.Reader) (bool, error) {
 		return false, err
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		return false, fmt.Errorf("read the answer: %w", err)
+		return false, fmt.Errorf("read confirmation: %w", err)
 	}
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))), nil
 }

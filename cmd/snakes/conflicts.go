@@ -18,19 +18,20 @@ import (
 func (r *remoteCommands) newConflictsCommand() *cobra.Command {
 	var pick, level string
 	cmd := &cobra.Command{
-		Use: "conflicts [KEY [--pick ETAG]]", Short: "List keys with conflicting values, or choose a value",
-		Long: `Lists the keys that have conflicting values: since when, how many values, and the key. With KEY it shows all values of
-that key, the current one first. With --pick the value with that ETAG becomes the value of KEY, and the others are
-discarded. A delete that lost is listed, too; to pick it deletes KEY.
+		Use: "conflicts [KEY [--pick ETAG]]", Short: "List or resolve conflicting values",
+		Long: `Lists the keys that have conflicting values. Each line shows when the conflict arose, the number of losing values, and the
+key. With KEY, it shows all values of that key, starting with the current one.
 
-Exits with 6 if the key has got another value meanwhile; nothing is changed then.`,
+With --pick, the value with the given ETAG becomes the current value and the others are discarded. Deletes that lost a
+conflict are listed too, and picking one deletes KEY. If the key has been written in the meantime, nothing is changed and
+the exit code is 6.`,
 		Example: "  snakes conflicts\n  snakes conflicts cart\n  snakes conflicts cart -o json | jq -r '.values[].value'\n" +
 			"  snakes conflicts cart --pick 18a4e2c07d1f9a00.0.9f3c2a1b00d4e5f6.1c",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			picks := cmd.Flags().Changed("pick")
 			if len(args) == 0 {
 				if picks {
-					return usageErrorf(cmd, "--pick needs a KEY")
+					return usageErrorf(cmd, "--pick requires a KEY")
 				}
 				return r.withClient(cmd.Context(), func(c *client.Client) error { return r.listConflicts(cmd.Context(), c) })
 			}
@@ -48,7 +49,7 @@ Exits with 6 if the key has got another value meanwhile; nothing is changed then
 		},
 	}
 	cmd.Flags().StringVar(&pick, "pick", "", "make the value with this `ETAG` the current one")
-	addLevelFlag(cmd.Flags(), &level, "write-level", "w", "store it")
+	addLevelFlag(cmd.Flags(), &level, "write-level", "w", "store a write")
 	return cmd
 }
 

@@ -14,12 +14,13 @@ func (r *remoteCommands) newDeleteCommand() *cobra.Command {
 	var condition client.Condition
 	var many client.PrefixDeletion
 	cmd := &cobra.Command{
-		Use: "delete KEY | --prefix PREFIX | --all", Short: "Delete the value of a key, or many keys", SuggestFor: []string{"del", "rm", "remove"},
-		Long: `Deletes the value of a key. It succeeds if there is none.
-Exits with 6 if --if-match does not hold; nothing is deleted then.
+		Use: "delete KEY | --prefix PREFIX | --all", Short: "Delete a key, or all keys with a prefix", SuggestFor: []string{"del", "rm", "remove"},
+		Long: `Deletes a key. Deleting a key that does not exist succeeds. If --if-match does not match, nothing is deleted and the exit
+code is 6.
 
-With --prefix or --all it deletes many keys: all that exist when it begins. Keys that are written meanwhile stay. It asks
-for confirmation, unless --yes is given, and prints how many keys it deleted. If it ends early, it prints how to continue.`,
+With --prefix or --all, it deletes all matching keys that exist when the command starts. Keys written after that are kept.
+It asks for confirmation, unless --yes is given, and prints the number of deleted keys. If it is interrupted, it prints a
+--marker from which to resume.`,
 		Example: "  snakes delete greeting\n  snakes delete greeting -w all\n  snakes delete --prefix user/",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("prefix") && !many.All {
@@ -30,7 +31,7 @@ for confirmation, unless --yes is given, and prints how many keys it deleted. If
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				var err error
-				if many.Prefix, err = spellKey(cmd, many.Prefix, true); err != nil {
+				if many.Prefix, err = encodeKeyArgument(cmd, many.Prefix, true); err != nil {
 					return err
 				}
 				return r.deleteMany(cmd, many)
@@ -43,9 +44,9 @@ for confirmation, unless --yes is given, and prints how many keys it deleted. If
 	}
 	addLevelFlag(cmd.Flags(), &level, "write-level", "w", "store the deletion")
 	addMatchFlag(cmd.Flags(), &condition)
-	cmd.Flags().StringVar(&many.Prefix, "prefix", "", "delete all keys that begin with `TEXT`")
+	cmd.Flags().StringVar(&many.Prefix, "prefix", "", "delete all keys that start with `TEXT`")
 	cmd.Flags().BoolVar(&many.All, "all", false, "delete all keys")
-	cmd.Flags().StringVar(&many.Marker, "marker", "", "continue a deletion that ended early and printed this `MARKER`")
+	cmd.Flags().StringVar(&many.Marker, "marker", "", "resume an interrupted deletion from the `MARKER` that it printed")
 	return cmd
 }
 
@@ -53,11 +54,11 @@ for confirmation, unless --yes is given, and prints how many keys it deleted. If
 // --prefix and --all.
 func refuseSingleKeyFlags(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usageErrorf(cmd, "--prefix and --all take no KEY, such as %q", args[0])
+		return usageErrorf(cmd, "--prefix and --all cannot be used with a KEY (got %q)", args[0])
 	}
 	for _, name := range []string{"write-level", "if-match"} {
 		if cmd.Flags().Changed(name) {
-			return usageErrorf(cmd, "--%s is for a single KEY", name)
+			return usageErrorf(cmd, "--%s only applies to a single KEY", name)
 		}
 	}
 	return nil
@@ -103,7 +104,7 @@ func (r *remoteCommands) describeDeletion(ctx context.Context, many client.Prefi
 			return err
 		}
 		if !many.All {
-			what = fmt.Sprintf("This deletes all keys that begin with %s in cluster %s.", printable(many.Prefix), printable(cluster.Cluster))
+			what = fmt.Sprintf("This deletes all keys that start with %s in cluster %s.", printable(many.Prefix), printable(cluster.Cluster))
 			return nil
 		}
 		keys := uint64(0) // a member that catches up has fewer

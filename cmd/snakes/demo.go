@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// maxDemoNodes prevents that a typing mistake fills the machine with nodes.
+	// maxDemoNodes keeps a typo from filling the machine with nodes.
 	maxDemoNodes = 20
 	// demoStartTimeout is how long the nodes may take to form a cluster: a hundred times what they
 	// need.
@@ -43,25 +43,27 @@ func newDemo(p program) *demo {
 
 func (d *demo) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "demo", Short: "Run several nodes in one process, with temporary data",
-		Long: `Runs several nodes in one process, on --port and the ports after it, or on free ports if one of these is taken.
-Their data are temporary: they are removed at the end, which is at SIGTERM or Ctrl-C.`,
+		Use: "demo", Short: "Run a temporary cluster in one process",
+		Long: `Runs a cluster in one process, on consecutive ports starting at --port. If one of these ports is in use, it picks free
+ports instead. Every node serves the HTTP API, the Redis protocol and the web UI on its port.
+
+The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTERM.`,
 		Example:     "  snakes demo\n  snakes demo --nodes 5 -p 9100",
 		Annotations: localCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if d.nodes < 1 || d.nodes > maxDemoNodes {
-				return usageErrorf(cmd, "--nodes %d is not 1 to %d", d.nodes, maxDemoNodes)
+				return usageErrorf(cmd, "--nodes %d must be between 1 and %d", d.nodes, maxDemoNodes)
 			}
 			if d.port < 0 || d.port+d.nodes-1 > 65535 {
-				return usageErrorf(cmd, "--port %d leaves no ports up to 65535 for %d nodes", d.port, d.nodes)
+				return usageErrorf(cmd, "--port %d is out of range: the ports of all %d nodes must be between 1 and 65535", d.port, d.nodes)
 			}
 			return d.runDemo(cmd.Context(), cmd.Flags())
 		},
 	}
 	cmd.Flags().IntVar(&d.nodes, "nodes", 3, "`NUMBER` of nodes")
-	cmd.Flags().IntVarP(&d.port, "port", "p", node.DefaultPort, "`PORT` of the first node; 0 picks free ones for all")
+	cmd.Flags().IntVarP(&d.port, "port", "p", node.DefaultPort, "`PORT` of the first node; 0 picks free ports for all nodes")
 	cmd.Flags().Var(&d.keys, "keys", keysUsage)
-	cmd.Flags().Var(&d.logLevel, "log-level", "how much to log")
+	cmd.Flags().Var(&d.logLevel, "log-level", "minimum level of log messages")
 	return cmd
 }
 
@@ -70,7 +72,7 @@ func (d *demo) runDemo(ctx context.Context, flags *pflag.FlagSet) (err error) {
 	d.bufferStderr()
 	dir, err := os.MkdirTemp("", "snakes-demo-")
 	if err != nil {
-		return fmt.Errorf("make a temporary directory: %w", err)
+		return fmt.Errorf("create a temporary directory: %w", err)
 	}
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -174,7 +176,7 @@ func awaitCluster(ctx context.Context, addresses []string) error {
 		}
 		behind = views[first]
 	}
-	return errors.Join(fmt.Errorf("node %s sees %d of %d members after %v; --log-level info shows more",
+	return errors.Join(fmt.Errorf("the cluster did not form: node %s sees %d of %d members after %v; run with --log-level info for details",
 		behind.Server, behind.Members.Known, len(addresses), demoStartTimeout), behind.Err)
 }
 
@@ -182,11 +184,11 @@ func awaitCluster(ctx context.Context, addresses []string) error {
 func (d *demo) formatGuide(dir string, addresses []string) string {
 	var b strings.Builder
 	last := len(addresses) - 1
-	nodes, commands := fmt.Sprintf("%d nodes are running", len(addresses)), "These commands would start them"
+	nodes, commands := fmt.Sprintf("%d nodes are running", len(addresses)), "To start the same nodes yourself"
 	if len(addresses) == 1 {
-		nodes, commands = "1 node is running", "This command would start it"
+		nodes, commands = "1 node is running", "To start the same node yourself"
 	}
-	fmt.Fprintf(&b, "%s, with data in %s until Ctrl-C. %s:\n\n", nodes, dir, commands)
+	fmt.Fprintf(&b, "%s, with temporary data in %s. Press Ctrl-C to stop.\n%s:\n\n", nodes, dir, commands)
 	for i, address := range addresses {
 		_, port, _ := net.SplitHostPort(address) // a node listens on it, so that it is valid
 		fmt.Fprintf(&b, "  snakes -p %s -d data%s", port, port)
@@ -198,13 +200,17 @@ func (d *demo) formatGuide(dir string, addresses []string) string {
 		}
 		b.WriteString("\n")
 	}
+	_, lastPort, _ := net.SplitHostPort(addresses[last])
 	fmt.Fprintf(&b, `
-Try, in another terminal:
+Try these commands in another terminal:
 
   curl -X PUT -d "some value" http://%s/foo
   curl "http://%s/foo?r=2"
   curl "http://%s/-/members?format=text"
+  redis-cli -p %s get foo
   snakes get foo --server http://%s
-`, addresses[0], addresses[last], addresses[last/2], addresses[last])
+
+The web UI is at http://%s/-/ui/
+`, addresses[0], addresses[last], addresses[last/2], lastPort, addresses[last], addresses[0])
 	return b.String()
 }

@@ -17,27 +17,28 @@ const drainPollInterval = 100 * time.Millisecond
 func (r *remoteCommands) newDrainCommand() *cobra.Command {
 	var linger time.Duration
 	cmd := &cobra.Command{
-		Use: "drain", Short: "Make clients and members avoid a node, before a restart",
-		Long: `Makes the node at --server report that it is not ready, so that load balancers and the other members choose other
-nodes, and waits until the other members know. The node stays a member, takes what others write, and answers clients that
-still send requests. Connections of clients and watches end, so that they continue at other nodes.
+		Use: "drain", Short: "Move traffic away from a node before a restart",
+		Long: `Marks the node at --server as not ready, so that load balancers and the other members use other nodes, and waits until the
+other members have seen the change. Client connections and watches are closed so that they fail over. The node remains a
+member, stores replicated writes, and still serves any requests that reach it.
 
-A node can be stopped without a drain, too: SIGTERM drains it, but closes the port soon after. Nothing is lost in either
-case. A restart ends the drain, and so does 'snakes undrain'. Load balancers notice a drain later than members do:
---linger gives them time before this command returns, also if the node refuses the request.`,
+Load balancers notice a drain later than members do. --linger waits for them before the command returns, even if the node
+rejects the request. The drain lasts until the node restarts or you run 'snakes undrain'.
+
+Draining first is optional: SIGTERM also drains a node, but closes its port soon afterwards. No data is lost either way.`,
 		Example: "  snakes drain --server http://127.0.0.1:9001\n  snakes drain --server http://127.0.0.1:9001 && systemctl restart snakes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.changeDrain(cmd, (*client.Client).Drain, "alive", linger)
 		},
 	}
-	cmd.Flags().DurationVar(&linger, "linger", 0, "`TIME` to wait once the node is drained, for load balancers to notice")
+	cmd.Flags().DurationVar(&linger, "linger", 0, "`TIME` to wait after draining, so that load balancers notice")
 	return cmd
 }
 
 func (r *remoteCommands) newUndrainCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "undrain", Short: "End the drain of a node",
-		Long:    "Makes clients and members choose the node at --server again, and waits until the other members know. It changes nothing if the node was not drained.",
+		Use: "undrain", Short: "Return a drained node to service",
+		Long:    "Returns the node at --server to service and waits until the other members have seen the change. It has no effect on a node\nthat is not drained.",
 		Example: "  snakes undrain --server http://127.0.0.1:9001",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.changeDrain(cmd, (*client.Client).Undrain, "draining", 0)
@@ -89,5 +90,5 @@ func awaitStateChange(ctx context.Context, c *client.Client, id, before string) 
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: %s does not know of it yet", context.Cause(ctx), strings.Join(unaware, ", "))
+	return fmt.Errorf("%w: the change has not reached %s yet", context.Cause(ctx), strings.Join(unaware, ", "))
 }

@@ -49,7 +49,7 @@ func (p program) setFlagsFromEnvironment(flags *pflag.FlagSet, ignore func(name,
 		}
 	})
 	if err := errors.Join(errs...); err != nil {
-		return nil, &usageError{problem: err.Error(), hint: "Correct it or unset it. A flag on the command line overrides it."}
+		return nil, &usageError{problem: err.Error(), hint: "Correct or unset the variable, or override it with a command-line flag."}
 	}
 	return used, nil
 }
@@ -81,7 +81,7 @@ func (p program) warnOfMisspeltVariables(flags *pflag.FlagSet) {
 		if len(similar) > 0 {
 			slices.Sort(similar)
 			names := strings.Join(slices.Compact(similar), " or "+variablePrefix)
-			fmt.Fprintf(p.stderr, "snakes: %s in the environment has no meaning. Did you mean %s%s?\n", variable, variablePrefix, names)
+			fmt.Fprintf(p.stderr, "snakes: unknown environment variable %s is ignored. Did you mean %s%s?\n", variable, variablePrefix, names)
 		}
 	}
 }

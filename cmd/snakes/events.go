@@ -17,19 +17,19 @@ import (
 func (r *remoteCommands) newEventsCommand() *cobra.Command {
 	var follow, all bool
 	cmd := &cobra.Command{
-		Use: "events [-f|--all]", Short: "Show the latest events of a node, or of all members",
-		Long: `Prints the latest events of the node that answers, at most 500 since its start: members that changed, catching up,
-repairs, deletions that were forgotten, a disk that failed. With -o json each event is a line.
+		Use: "events [-f|--all]", Short: "Show recent events of a node or of all members",
+		Long: `Prints the last 500 events since the node started, such as membership changes, catch-up, repairs, purged tombstones and
+disk failures. With -o json, each event is one line of JSON.
 
-With --all it prints those of all members that answer, by the time that their clocks had.
+With --all, it merges the events of all responding members, ordered by each member's own timestamps.
 
-With -f it continues with new events until Ctrl-C. After a restart of the node it prints what has happened since. If the
-node does not answer for more than 5s, the events of the next one at --server follow. It ends when none has answered for 30s.`,
+With -f, it follows new events until Ctrl-C, even across a restart of the node. If the node does not respond for 5s, it
+switches to the next node in --server. It exits when no node has responded for 30s.`,
 		Example: "  snakes events\n  snakes events --all\n  snakes events -f --server http://127.0.0.1:9001 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case follow && all:
-				return usageErrorf(cmd, "-f and --all exclude each other")
+				return usageErrorf(cmd, "-f and --all cannot be used together")
 			case all:
 				return r.sendRequest(cmd.Context(), r.printAllEvents)
 			case follow:
@@ -38,8 +38,8 @@ node does not answer for more than 5s, the events of the next one at --server fo
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error { return r.printEvents(c.Events(ctx, follow)) })
 		},
 	}
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "continue with new events, until Ctrl-C")
-	cmd.Flags().BoolVar(&all, "all", false, "of all members, by time")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "follow new events until Ctrl-C")
+	cmd.Flags().BoolVar(&all, "all", false, "show the events of all members, ordered by time")
 	return cmd
 }
 
@@ -52,7 +52,7 @@ func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) e
 	var events []client.Happening
 	for _, v := range views {
 		if v.Err != nil {
-			fmt.Fprintf(r.stderr, "%s does not respond: %v\n", v.Server, v.Err)
+			fmt.Fprintf(r.stderr, "%s is not responding: %v\n", v.Server, v.Err)
 			continue
 		}
 		member, err := client.New(client.Config{Servers: []string{v.Server}, Token: r.token, RootCAs: r.rootCAs})
@@ -83,7 +83,7 @@ func (r *remoteCommands) printEvents(events iter.Seq2[client.Happening, error]) 
 			return err
 		}
 		if node != "" && event.Node != node {
-			fmt.Fprintf(r.stderr, "events of %s from here on\n", event.Node)
+			fmt.Fprintf(r.stderr, "now showing the events of %s\n", event.Node)
 		}
 		node = event.Node
 		if err := r.printResult(event, formatEvent(event)); err != nil {

@@ -19,24 +19,24 @@ func (r *remoteCommands) newExportCommand() *cobra.Command {
 	format := choice{string(keyfile.Lines), append([]string{string(keyfile.Etcdctl)}, keyfile.Formats...)}
 	slash := false
 	cmd := &cobra.Command{
-		Use: "export [PREFIX]", Short: "Write keys and values as text for other programs",
-		Long: `Writes the keys that begin with PREFIX, or all keys, with their values to standard output:
+		Use: "export [PREFIX]", Short: "Export keys as JSON, CSV, .env, or for etcd or Consul",
+		Long: `Writes all keys, or those that start with PREFIX, and their values to standard output. --format is one of:
 
-  json    a line for each key, {"key":"greeting","type":"text/plain; charset=utf-8","value":"hello"}; binary values are in
-          "base64" instead of "value", and "ends" has the time at which a value expires
-  etcd    as 'etcdctl get --prefix PREFIX -w json' writes them, which etcdctl itself cannot read
-  etcdctl a shell script that puts them into etcd: snakes export --format etcdctl | sh
-  consul  for 'consul kv import -'
-  tree    settings in JSON, by level: db/host is {"db":{"host":"a"}}, without PREFIX
-  env     variables for a shell or a .env file: db/host is DB_HOST='a', without PREFIX
-  csv     a table for spreadsheets, in which no value is taken for a formula
+  json     one line per key: {"key":"greeting","type":"text/plain; charset=utf-8","value":"hello"}
+           Binary values use "base64" instead of "value", and "ends" is the expiry time.
+  etcd     the output format of 'etcdctl get --prefix PREFIX -w json', which etcdctl cannot import
+  etcdctl  a shell script that writes the keys to etcd: snakes export --format etcdctl | sh
+  consul   input for 'consul kv import -'
+  tree     nested JSON, without PREFIX: db/host becomes {"db":{"host":"a"}}
+  env      variables for a shell or a .env file, without PREFIX: db/host becomes DB_HOST='a'
+  csv      a table for spreadsheets, escaped so that no value is run as a formula
 
-Keys that are written meanwhile may be included or not. To save a cluster, use 'snakes backup'.
---timeout is how long the transfer may stand still, 30s by default.`,
+An export is not a snapshot: keys written while it runs may or may not be included. To back up a cluster, use
+'snakes backup'. --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes export > keys.json\n  snakes export config/ --format consul | consul kv import -",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if slash && keyfile.Format(format.value) == keyfile.Consul {
-				return usageErrorf(cmd, "--slash is not for Consul, which takes no key that begins with a slash")
+				return usageErrorf(cmd, "--slash cannot be used with --format consul, because Consul rejects keys that start with a slash")
 			}
 			buffered := bufio.NewWriterSize(r.stdout, 64<<10)
 			e := &exporter{remoteCommands: r, out: keyfile.NewWriter(buffered, keyfile.Format(format.value))}
@@ -44,7 +44,7 @@ Keys that are written meanwhile may be included or not. To save a cluster, use '
 				e.keyPrefix = "/"
 			}
 			if f := keyfile.Format(format.value); f == keyfile.Tree || f == keyfile.Env {
-				e.leftOut = client.NameOf(encodeKey(strings.Join(args, "")))
+				e.trimPrefix = client.NameOf(encodeKey(strings.Join(args, "")))
 			}
 			e.isConsul = keyfile.Format(format.value) == keyfile.Consul
 			err := r.withClient(cmd.Context(), func(c *client.Client) error {
@@ -62,18 +62,18 @@ Keys that are written meanwhile may be included or not. To save a cluster, use '
 			return err
 		},
 	}
-	cmd.Flags().Var(&format, "format", "format to write")
-	cmd.Flags().BoolVar(&slash, "slash", false, "write a slash before each key, as most keys in etcd have")
+	cmd.Flags().Var(&format, "format", "output format")
+	cmd.Flags().BoolVar(&slash, "slash", false, "add a leading slash to each key, as is common in etcd")
 	return cmd
 }
 
 // exporter is one run of the command export.
 type exporter struct {
 	*remoteCommands
-	out       *keyfile.Writer
-	keyPrefix string // written before each key
-	leftOut   string // not written at the beginning of each key
-	isConsul  bool
+	out        *keyfile.Writer
+	keyPrefix  string // written before each key
+	trimPrefix string // removed from the start of each key
+	isConsul   bool
 
 	expiring, typed int      // how many values expire, and how many have a content type other than text
 	large           []string // keys whose values Consul does not take
@@ -109,7 +109,7 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 }
 
 func (x *exporter) writeKey(key client.Key) error {
-	name := trimName(client.NameOf(key.Key), x.leftOut)
+	name := trimName(client.NameOf(key.Key), x.trimPrefix)
 	if x.isConsul && len(key.Value.Data) > maxConsulValue {
 		x.large = append(x.large, key.Key)
 	}
@@ -141,12 +141,12 @@ const maxConsulValue = 512 << 10
 // warnOfLosses prints what the formats of other programs cannot express.
 func (x *exporter) warnOfLosses() {
 	if len(x.large) > 0 {
-		fmt.Fprintf(x.stderr, "Consul refuses values above 512 KiB, unless its kv_max_value_size is higher: %s\n", strings.Join(x.large, ", "))
+		fmt.Fprintf(x.stderr, "Consul rejects values above 512 KiB unless you raise its kv_max_value_size: %s\n", strings.Join(x.large, ", "))
 	}
 	if x.expiring > 0 {
-		fmt.Fprintf(x.stderr, "%d of the values expire; the format cannot express that, so they would stay forever\n", x.expiring)
+		fmt.Fprintf(x.stderr, "%d of the values have a TTL, which this format cannot store, so they will not expire\n", x.expiring)
 	}
 	if x.typed > 0 {
-		fmt.Fprintf(x.stderr, "%d of the values have a content type, which the format cannot express\n", x.typed)
+		fmt.Fprintf(x.stderr, "%d of the values have a content type, which this format cannot store\n", x.typed)
 	}
 }

@@ -44,10 +44,12 @@ func newLogLevelFlag(value string) choice {
 
 const (
 	anyKeys   = "any"
-	keysUsage = "which keys clients may put: plain allows letters and digits only, any also allows user/ann@example.com; without this flag, Redis clients may use any"
+	keysUsage = "allowed keys: plain is ASCII letters and digits only, any also allows keys like user/ann@example.com (default: plain for HTTP clients, any for Redis clients)"
 )
 
-func newKeysFlag() choice { return choice{"plain", []string{"plain", anyKeys}} }
+// newKeysFlag returns the value of --keys. It starts empty, because the default differs from both
+// choices: see setKeys.
+func newKeysFlag() choice { return choice{"", []string{"plain", anyKeys}} }
 
 // setKeys sets which keys clients may put, from the flag --keys. variables are those of the environment
 // that have set flags.
@@ -87,7 +89,7 @@ type lockTTL struct{ timeToLive }
 func (t *lockTTL) Set(text string) error {
 	err := t.timeToLive.Set(text)
 	if ttl := time.Duration(t.timeToLive); err != nil || ttl < client.MinLockTTL || ttl > client.MaxLockTTL {
-		return errors.New("must be from 1s to 24h, such as 15s or 5m")
+		return errors.New("must be between 1s and 24h, such as 15s or 5m")
 	}
 	return nil
 }
@@ -161,7 +163,7 @@ func (s *byteSize) Set(text string) error {
 		*s = byteSize(int64(n) * unit.bytes)
 		return nil
 	}
-	return errors.New("must be a number of bytes from 1 on, like 1048576, 512KiB, 1MiB or 10MB")
+	return errors.New("must be a positive size such as 1048576, 512KiB, 1MiB or 10MB")
 }
 
 // byteLimit is a flag that takes a number of bytes as byteSize does, or 0 for no limit.
@@ -180,7 +182,7 @@ func (l *byteLimit) Set(text string) error {
 		return nil
 	}
 	if (*byteSize)(l).Set(text) != nil {
-		return errors.New("must be a number of bytes like 1048576, 512KiB, 1MiB or 10MB, or 0 for no limit")
+		return errors.New("must be a size such as 1048576, 512KiB, 1MiB or 10MB, or 0 for no limit")
 	}
 	return nil
 }
@@ -262,16 +264,16 @@ func describeValueError(flag *pflag.Flag, value string, err error) string {
 	switch flag.Value.Type() {
 	case "int":
 		if errors.Is(err, strconv.ErrRange) {
-			return "is too large a number"
+			return "is out of range"
 		}
 		return "is not a number"
 	case "bool":
-		return "is neither true nor false"
+		return "must be true or false"
 	case "duration":
 		if _, err := strconv.ParseUint(value, 10, 64); err == nil {
-			return fmt.Sprintf("is not a duration; write %ss", value)
+			return fmt.Sprintf("is not a duration; add a unit, such as %ss", value)
 		}
-		return "is not a duration; write 500ms or 10s"
+		return "is not a duration such as 500ms or 10s"
 	}
 	return err.Error()
 }
@@ -281,7 +283,7 @@ func describeValueError(flag *pflag.Flag, value string, err error) string {
 func refuseEmptyFlags(cmd *cobra.Command) (err error) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed && flag.Value.Type() == "string" && flag.Value.String() == "" {
-			err = usageErrorf(cmd, "--%s is empty; is a variable unset?", flag.Name)
+			err = usageErrorf(cmd, "--%s is empty; check for an unset shell variable", flag.Name)
 		}
 	})
 	return err

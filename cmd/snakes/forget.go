@@ -13,18 +13,17 @@ import (
 func (r *remoteCommands) newForgetCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "forget NAME-OR-ID [--force]", Short: "Remove a dead member from the cluster for good",
-		Long: `Removes a member that is gone and will not come back, so that the cluster has one member less. The member must be
-failed or stopped; a killed one counts as failed after some seconds. A majority of the members must be alive, must have
-caught up, and must agree. A node that runs leaves with 'snakes leave'. It asks for confirmation, unless --yes is given.
+		Use: "forget NAME-OR-ID [--force]", Short: "Permanently remove a dead member from the cluster",
+		Long: `Permanently removes a member that will not return. The member must be failed or stopped; a killed node is marked as failed
+after a few seconds. A majority of the members must be alive and caught up, and must agree to the removal. To remove a
+running node, use 'snakes leave' instead. The command asks for confirmation, unless --yes is given.
 
-With --force it needs no majority. That is for clusters whose other members are lost for ever. If they still run
-somewhere, both sides may continue separately, each with its own number of members: never do it for members that are
-merely unreachable.`,
+--force removes the member without a majority. Use it only if the other members are permanently lost, never if they are
+merely unreachable. If they are still running, the cluster may split into two that continue independently.`,
 		Example: "  snakes forget laptop-9002",
 		RunE:    func(cmd *cobra.Command, args []string) error { return r.forgetMember(cmd.Context(), args[0], force) },
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "do it without a majority, if the other members are lost for ever")
+	cmd.Flags().BoolVar(&force, "force", false, "remove the member without a majority; only if the other members are permanently lost")
 	return cmd
 }
 
@@ -40,7 +39,7 @@ func (r *remoteCommands) forgetMember(ctx context.Context, nameOrID string, forc
 			return err
 		}
 		if member.State == "alive" || member.State == "draining" {
-			return fmt.Errorf("%s is %s, and only members that are gone can be forgotten; to remove it, make it leave: snakes leave --server %s",
+			return fmt.Errorf("%s is %s, and only failed or stopped members can be forgotten; to remove a running node: snakes leave --server %s",
 				member.Name, member.State, client.ServerURL(member.Address, members.TLS))
 		}
 		if err := r.confirm(ctx, describeForget(members, member, force)); err != nil {
@@ -52,14 +51,14 @@ func (r *remoteCommands) forgetMember(ctx context.Context, nameOrID string, forc
 		if err := c.Forget(limited, member.ID, force); err != nil {
 			return err
 		}
-		fmt.Fprintf(r.stderr, "%s is forgotten\n", member.Name)
+		fmt.Fprintf(r.stderr, "%s was forgotten\n", member.Name)
 		return nil
 	})
 }
 
 // describeForget returns what forget will do, for the confirmation.
 func describeForget(members client.Members, member client.Member, force bool) string {
-	text := fmt.Sprintf("forget takes %s at %s (%s) out of cluster %s for good.\nThe cluster has %s", member.Name, member.Address,
+	text := fmt.Sprintf("This permanently removes %s at %s (%s) from cluster %s.\nThe cluster has %s", member.Name, member.Address,
 		member.State, members.Cluster, pluralize(members.Known, "member"))
 	switch {
 	case member.Learner:
@@ -70,7 +69,7 @@ func describeForget(members client.Members, member client.Member, force bool) st
 	}
 	text += "."
 	if force {
-		text += "\n--force does it without a majority: if other members still run elsewhere, both sides may go on separately."
+		text += "\n--force does not require a majority. If other members are still running, the cluster may split in two."
 	}
 	return text
 }
@@ -93,5 +92,5 @@ func findMemberByNameOrID(members client.Members, nameOrID string) (client.Membe
 	case 1:
 		return found, nil
 	}
-	return client.Member{}, fmt.Errorf("forget %q: several members have this name: %s; name the one you mean by its id", nameOrID, strings.Join(ids, ", "))
+	return client.Member{}, fmt.Errorf("forget %q: several members have this name: %s; specify one by its id", nameOrID, strings.Join(ids, ", "))
 }

@@ -13,13 +13,15 @@ import (
 
 func (r *remoteCommands) newHealthyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "healthy", Short: "Exit with 0 if a node serves, for what restarts it; 'status -q': if it is ready for requests",
-		Long: `Prints nothing, and exits with 0 if the node at --server serves, ready or not, and with 5 if it does not answer in time.
+		Use: "healthy", Short: "Check that a node is alive (for readiness, use 'status -q')",
+		Long: `Runs a liveness check, for container runtimes and other supervisors that restart unhealthy nodes. It prints nothing and
+exits with 0 if the node at --server responds, or with 5 if it does not respond in time.
 
-It is for programs that restart unhealthy nodes, as container runtimes do. A node that reads its data or waits for other
-members is healthy: a restart would make it start over. Whether a node is ready for requests is what 'snakes status -q'
-answers. This command sends no token and accepts any certificate.`,
-		Example: "  snakes healthy || echo no answer",
+A node that is loading its data or waiting for other members counts as healthy, because a restart would only make it start
+over. To check whether a node is ready for requests, use 'snakes status -q'.
+
+This command sends no token and accepts any TLS certificate.`,
+		Example: "  snakes healthy || echo not responding",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.probe(cmd.Context(), "/-/healthy", &tls.Config{InsecureSkipVerify: true})
 		},

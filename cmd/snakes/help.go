@@ -13,10 +13,10 @@ import (
 // common first. Commands that are in no group follow at the end.
 var commandGroups = []struct{ title, names string }{
 	{"Keys", "get put delete keys add watch lock"},
-	{"The cluster", "status members events drain undrain leave forget recover"},
-	{"Backups and files", "backup verify restore import export"},
-	{"Checks", "healthy inspect conflicts check bench"},
-	{"Others", "demo secret completion man version"},
+	{"Cluster", "status members events drain undrain leave forget recover"},
+	{"Backup, import and export", "backup verify restore import export"},
+	{"Diagnostics", "healthy inspect conflicts check bench"},
+	{"Other", "demo secret completion man version"},
 }
 
 // commonFlags are the flags of a node that most nodes need.
@@ -111,25 +111,25 @@ Flags:
 {{- end}}
 {{- if and .HasAvailableInheritedFlags (not .Annotations)}}
 
-Flags of the commands that ask a node:
+Client flags:
 {{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}
 {{- end}}
 {{- else}}
   snakes [flags]            run a node
-  snakes COMMAND [flags]    see also: snakes COMMAND --help
+  snakes COMMAND [flags]    run a command; see 'snakes COMMAND --help'
 
 {{index .Annotations "commands"}}
 
 Examples:
 {{.Example}}
 
-Flags that most nodes need (each can also be set in the environment: --secret-file as SNAKES_SECRET_FILE):
+Common node flags (every node flag has an environment variable, such as SNAKES_SECRET_FILE for --secret-file):
 {{index .Annotations "common flags" | trimTrailingWhitespaces}}
 
-Other flags of a node:
+Other node flags:
 {{index .Annotations "other flags" | trimTrailingWhitespaces}}
 
-Flags of the commands that ask a node:
+Client flags:
 {{.PersistentFlags.FlagUsages | trimTrailingWhitespaces}}
 {{- end}}
 `

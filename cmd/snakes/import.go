@@ -23,21 +23,23 @@ func (r *remoteCommands) newImportCommand() *cobra.Command {
 	var absent, dryRun bool
 	options := importOptions{}
 	cmd := &cobra.Command{
-		Use: "import FILE|-", Short: "Put the keys and values of a file: of etcd, Consul, settings, CSV",
-		Long: `Puts all keys that are in FILE, or in standard input, with their values. It reads
+		Use: "import FILE|-", Short: "Import keys from JSON, YAML, CSV, .env, etcd or Consul",
+		Long: `Stores all keys and values from FILE, or from standard input with "-". The supported formats are:
 
-  json    what 'snakes export' writes: a line for each key, {"key":"greeting","value":"hello"}
-  etcd    what 'etcdctl get --prefix "" -w json' writes
-  consul  what 'consul kv export' writes, and 'consulate kv backup'
-  tree    settings in JSON or YAML: db: {host: a} becomes db/host
-  env     variables of a .env file: NAME=VALUE
-  csv     a table with the columns key and value, as spreadsheets save it
+  json    the output of 'snakes export', one line per key: {"key":"greeting","value":"hello"}
+  etcd    the output of 'etcdctl get --prefix "" -w json'
+  consul  the output of 'consul kv export' or 'consulate kv backup'
+  tree    nested JSON or YAML: db: {host: a} becomes db/host
+  env     a .env file with NAME=VALUE lines
+  csv     a table with the columns key and value, as saved by a spreadsheet
 
-It knows the format by the content, or by the names .yaml, .yml, .env and .csv; otherwise name it with --format.
+The format is detected from the content or from the extensions .yaml, .yml, .env and .csv. Otherwise, pass --format.
 
-The whole file is checked before anything is written. A slash at the beginning of a key is removed: /app/name in etcd
-becomes app/name, at http://HOST:PORT/app/name. Such keys need nodes with --keys any. An interrupted import can be repeated.
---timeout is how long the transfer may stand still, 30s by default.`,
+The whole file is validated before anything is written, and it is safe to repeat an interrupted import. A leading slash is
+removed from each key: /app/name in etcd becomes app/name, at http://HOST:PORT/app/name. Keys with characters other than
+letters and digits require nodes that run with --keys any.
+
+--timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes import settings.yaml --prefix app/\n  etcdctl get --prefix \"\" -w json > keys.json\n  snakes import keys.json\n  consul kv export | snakes import - --if-absent",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := r.readKeyFile(cmd.Context(), args[0])
@@ -59,7 +61,7 @@ becomes app/name, at http://HOST:PORT/app/name. Such keys need nodes with --keys
 			if dryRun {
 				fmt.Fprintf(r.stderr, "would import %s\n", pluralize(i.keys, "key"))
 				if len(i.largest.Value) > node.DefaultMaxValue {
-					fmt.Fprintf(r.stderr, "the value of %s has %d bytes, for which nodes need --max-value\n", printable(i.largest.Key), len(i.largest.Value))
+					fmt.Fprintf(r.stderr, "the value of %s has %d bytes, which exceeds the default --max-value of the nodes\n", printable(i.largest.Key), len(i.largest.Value))
 				}
 				return nil
 			}
@@ -67,10 +69,10 @@ becomes app/name, at http://HOST:PORT/app/name. Such keys need nodes with --keys
 		},
 	}
 	cmd.Flags().Var(&format, "format", "format of FILE; auto detects it")
-	cmd.Flags().BoolVar(&absent, "if-absent", false, "skip keys that have a value")
-	cmd.Flags().StringVar(&options.prefix, "prefix", "", "`TEXT` to put before each key, such as app/")
-	cmd.Flags().BoolVar(&options.skipInvalid, "skip-invalid", false, "leave out what cannot be a key")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the file, and write nothing")
+	cmd.Flags().BoolVar(&absent, "if-absent", false, "skip keys that already exist")
+	cmd.Flags().StringVar(&options.prefix, "prefix", "", "`TEXT` to prepend to each key, such as app/")
+	cmd.Flags().BoolVar(&options.skipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the file without writing anything")
 	return cmd
 }
 
@@ -83,7 +85,7 @@ func (r *remoteCommands) readKeyFile(ctx context.Context, name string) ([]byte, 
 	defer file.Close()
 	text, err := readInput(ctx, file, file.name, maxImport)
 	if errors.Is(err, client.ErrTooLarge) {
-		err = fmt.Errorf("%w; split it", err)
+		err = fmt.Errorf("%w; split it into smaller files", err)
 	}
 	return text, err
 }
@@ -163,7 +165,7 @@ func (i *importer) checkFile() error {
 			return fmt.Errorf("nothing was written: %q expires in more than %d days", printable(e.Key), client.MaxTTL/(24*time.Hour))
 		}
 		if other, known := spellings[e.key]; known {
-			return fmt.Errorf("nothing was written: %q and %q would both be the key %s", printable(other), printable(e.Key), e.key)
+			return fmt.Errorf("nothing was written: %q and %q both map to the key %s", printable(other), printable(e.Key), e.key)
 		}
 		spellings[e.key] = e.Key
 		hasValues = hasValues || len(e.Value) > 0
@@ -202,10 +204,10 @@ func (i *importer) reportInvalid(invalid []string) error {
 	}
 	text := strings.Join(invalid, "\n")
 	if i.skipInvalid {
-		fmt.Fprintf(i.stderr, "left out %s:\n%s\n", pluralize(len(invalid), "name"), text)
+		fmt.Fprintf(i.stderr, "skipped %s:\n%s\n", pluralize(len(invalid), "invalid key"), text)
 		return nil
 	}
-	return fmt.Errorf("nothing was written; --skip-invalid leaves these out:\n%s", text)
+	return fmt.Errorf("nothing was written; pass --skip-invalid to skip these invalid keys:\n%s", text)
 }
 
 // importLosses are what of a file is lost, and of which entries.
@@ -213,12 +215,12 @@ var importLosses = []struct {
 	of   func(keyfile.Entry) bool
 	text string
 }{
-	{func(e keyfile.Entry) bool { return strings.HasPrefix(e.Key, "/") && !e.Folder }, "begin with a slash, which is removed"},
-	{looksEscaped, "look escaped, as a%20b does, or have empty parts: commands find them with --name, and requests by name= in place of key="},
-	{func(e keyfile.Entry) bool { return e.Leased && !e.Folder }, "have a lease in etcd; the file does not say when it expires, so they stay forever"},
-	{func(e keyfile.Entry) bool { return e.Flagged && !e.Folder }, "have flags in Consul, which are lost"},
-	{func(e keyfile.Entry) bool { return e.Folder }, "are empty folders in Consul, which are left out"},
-	{hasExpired, "have expired since the export, and are left out"},
+	{func(e keyfile.Entry) bool { return strings.HasPrefix(e.Key, "/") && !e.Folder }, "start with a slash, which is removed"},
+	{looksEscaped, "look URL-encoded (like a%20b) or have empty path segments; access them with --name in commands, or name= instead of key= in requests"},
+	{func(e keyfile.Entry) bool { return e.Leased && !e.Folder }, "have a lease in etcd; the file has no expiry time, so they are imported without a TTL"},
+	{func(e keyfile.Entry) bool { return e.Flagged && !e.Folder }, "have flags in Consul, which are not imported"},
+	{func(e keyfile.Entry) bool { return e.Folder }, "are empty folders in Consul, which are skipped"},
+	{hasExpired, "have expired since the export and are skipped"},
 }
 
 // looksEscaped reports whether commands take the name of an entry for that of another key, unless
@@ -285,7 +287,7 @@ func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 	i.progress.clear()
 	fmt.Fprintf(i.stderr, "imported %s\n", pluralize(i.put, "key"))
 	if i.skipped > 0 {
-		fmt.Fprintf(i.stderr, "skipped %s that had a value\n", pluralize(i.skipped, "key"))
+		fmt.Fprintf(i.stderr, "skipped %s that already existed\n", pluralize(i.skipped, "key"))
 	}
 	return nil
 }

@@ -15,13 +15,13 @@ import (
 
 func (r *remoteCommands) newInspectCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect KEY", Short: "Show what each member has for one key",
-		Long:    "Shows what each member has for a key, and which version wins. Exits with 0 also if no member has the key.",
+		Use: "inspect KEY", Short: "Show each member's replica of a key",
+		Long:    "Shows each member's replica of a key and which version wins. Exits with 0 even if no member has the key.",
 		Example: "  snakes inspect greeting\n  snakes inspect greeting -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				if r.wantsJSON() {
-					return r.printAnswer(ctx, c, "/-/inspect/"+args[0])
+					return r.printResponse(ctx, c, "/-/inspect/"+args[0])
 				}
 				found, err := c.Inspect(ctx, args[0])
 				if err != nil {

@@ -16,9 +16,11 @@ func (r *remoteCommands) newGetCommand() *cobra.Command {
 	var level string
 	ttl := timeOrWord{word: "none"}
 	cmd := &cobra.Command{
-		Use: "get KEY", Short: "Write the value of a key to standard output",
-		Long: `Writes exactly the bytes of the value to standard output. A terminal also gets a newline at the end, if there is none.
-With -o json it writes a line with the value and its ETag, for --if-match of 'snakes put'. Exits with 3 if there is no value.`,
+		Use: "get KEY", Short: "Print the value of a key",
+		Long: `Writes the value to standard output, byte for byte. On a terminal, a missing final newline is added. Exits with 3 if the key
+does not exist.
+
+With -o json, it prints one line with the value and its ETag, which you can pass to 'snakes put --if-match'.`,
 		Example: "  snakes get greeting\n  snakes get logo -r 1 > logo.png\n  snakes get session42 --ttl 30m\n  snakes get greeting -o json | jq -r .etag",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
@@ -32,8 +34,8 @@ With -o json it writes a line with the value and its ETag, for --if-match of 'sn
 			})
 		},
 	}
-	addLevelFlag(cmd.Flags(), &level, "read-level", "r", "answer")
-	cmd.Flags().Var(&ttl, "ttl", "let the value expire after that time from now on, such as 30m; none keeps it forever (default: no change)")
+	addLevelFlag(cmd.Flags(), &level, "read-level", "r", "respond to a read")
+	cmd.Flags().Var(&ttl, "ttl", "also set the TTL of the key, such as 30m; none removes the TTL (default: no change)")
 	return cmd
 }
 
@@ -57,12 +59,15 @@ func (r *remoteCommands) newPutCommand() *cobra.Command {
 	ttl := timeOrWord{word: "keep", means: client.KeepTTL}
 	cmd := &cobra.Command{
 		Use: "put KEY [VALUE|-]", SuggestFor: []string{"set"}, Short: "Store a value under a key",
-		Long: `Stores VALUE under KEY and replaces the value that is there. With "-", or without VALUE, it stores standard input, which
-it reads to the end, up to 256 MiB, before it sends anything. Empty standard input is stored only with "-", so that an unset
-variable in a script does not empty a value. A VALUE that begins with a dash goes after "--".
+		Long: `Stores VALUE under KEY, replacing any existing value. Put "--" before a VALUE that starts with a dash.
 
-With -o json it prints a line with the ETag of the new value. Exits with 6 if --if-match or --if-absent does not hold, and
-with 3 if --ttl keep finds no value. Nothing is written then.`,
+If VALUE is "-" or omitted, the value is read from standard input, up to 256 MiB, before anything is sent. Empty input is
+only accepted with "-", so that an unset variable in a script cannot erase a value.
+
+--if-match and --if-absent make the write conditional (compare-and-swap). If the condition fails, nothing is written and the
+exit code is 6. With --ttl keep, a missing key is not created and the exit code is 3.
+
+With -o json, it prints one line with the ETag of the new value.`,
 		Example: `  snakes put greeting "hello there"
   snakes put session42 token --ttl 30m
   snakes put session42 other --ttl keep
@@ -82,12 +87,12 @@ with 3 if --ttl keep finds no value. Nothing is written then.`,
 		},
 	}
 	cmd.Flags().StringVar(&contentType, "content-type", "", "media `TYPE` to return with the value (default text/plain; charset=utf-8)")
-	cmd.Flags().Var(&ttl, "ttl", "time after which the value expires, such as 90s, 30m, 12h or 7d; keep leaves the time at which the old value would expire (default: it never expires)")
-	addLevelFlag(cmd.Flags(), &level, "write-level", "w", "store it")
+	cmd.Flags().Var(&ttl, "ttl", "TTL of the value, such as 90s, 30m, 12h or 7d; keep preserves the current expiry time (default: no TTL)")
+	addLevelFlag(cmd.Flags(), &level, "write-level", "w", "store a write")
 	addMatchFlag(cmd.Flags(), &condition)
-	cmd.Flags().BoolVar(&condition.Absent, "if-absent", false, "only if the key has no value")
+	cmd.Flags().BoolVar(&condition.Absent, "if-absent", false, "write only if the key does not exist")
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return &usageError{describeFlagError(err), suggestFlag(cmd, err) + ` A VALUE that begins with a dash goes after "--".`}
+		return &usageError{describeFlagError(err), suggestFlag(cmd, err) + ` Put "--" before a VALUE that starts with a dash.`}
 	})
 	return cmd
 }
@@ -99,22 +104,22 @@ func (r *remoteCommands) readValue(ctx context.Context, args []string) ([]byte, 
 		return []byte(args[0]), nil
 	}
 	if isTerminal(r.stdin) {
-		fmt.Fprintln(r.stderr, "Reading the value from standard input. Ctrl-D at the beginning of a line ends it, and Ctrl-C cancels.")
+		fmt.Fprintln(r.stderr, "Reading the value from standard input. Press Ctrl-D on an empty line to finish, or Ctrl-C to cancel.")
 	}
 	data, err := readInput(ctx, r.stdin, "standard input", client.DefaultMaxValue)
 	if err == nil && len(data) == 0 && len(args) == 0 {
-		return nil, &usageError{"there is no VALUE, and standard input is empty: nothing was written", "To store an empty value: snakes put KEY ''"}
+		return nil, &usageError{"nothing was written: no VALUE was given and standard input is empty", "To store an empty value: snakes put KEY ''"}
 	}
 	return data, err
 }
 
 func addMatchFlag(f *pflag.FlagSet, condition *client.Condition) {
-	f.StringVar(&condition.ETag, "if-match", "", "only if the value still has this `ETAG`, which 'snakes get -o json' prints")
+	f.StringVar(&condition.ETag, "if-match", "", "proceed only if the value still has this `ETAG`, as printed by 'snakes get -o json'")
 }
 
 // addLevelFlag adds a flag for how many members must do something before the request succeeds.
 func addLevelFlag(f *pflag.FlagSet, level *string, name, short, what string) {
-	f.StringVarP(level, name, short, "", "how many members must "+what+": a `NUMBER`, one, quorum or all (default: 3, or all if there are fewer, or the majority of six and more)")
+	f.StringVarP(level, name, short, "", "consistency level, or how many members must "+what+": a `NUMBER`, one, quorum or all (default: 3 if available, and at least a majority)")
 }
 
 // printWritten reports the result of a write: with -o json the new version of the key, and on
@@ -141,7 +146,7 @@ func (r *remoteCommands) printVersion(key string, receipt client.Receipt, value 
 // warnOfMissing prints which members did not take part in a write that succeeded. It returns err.
 func (r *remoteCommands) warnOfMissing(receipt client.Receipt, err error) error {
 	if err == nil && len(receipt.Missing) > 0 {
-		fmt.Fprintf(r.stderr, "done by %d of %d members; missing: %s\n", receipt.Acks, receipt.N, strings.Join(receipt.Missing, ", "))
+		fmt.Fprintf(r.stderr, "acknowledged by %d of %d members; missing: %s\n", receipt.Acks, receipt.N, strings.Join(receipt.Missing, ", "))
 	}
 	return err
 }

@@ -23,17 +23,17 @@ const (
 )
 
 // errOthersWithoutTLS says that a cluster is behind a gateway that terminates TLS for it.
-var errOthersWithoutTLS = errors.New("the other members are not asked: they do not use TLS, so that the token would be sent unencrypted")
+var errOthersWithoutTLS = errors.New("the other members were not queried: they do not use TLS, so the token would be sent unencrypted")
 
 func (r *remoteCommands) newLeaveCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "leave", Short: "Make a node leave the cluster for good",
-		Long: `Makes the node at --server leave its cluster for good, and waits until it has left. The node accepts no more writes, waits
-until the other members have all its data, leaves, so that the cluster has one member less, and ends. It asks for
-confirmation, unless --yes is given.
+		Use: "leave", Short: "Permanently remove a running node from the cluster",
+		Long: `Permanently removes the node at --server from its cluster and waits until it has left. The node stops accepting writes,
+waits until the other members have all its data, leaves the cluster and exits. The command asks for confirmation, unless
+--yes is given.
 
-Ctrl-C ends the wait, but the node goes on leaving. SIGTERM to the node stops that, and it stays a member. A node that is
-started again with the data of one that has left joins the cluster as a new member.`,
+Ctrl-C only stops this command; the node continues to leave. To abort the leave, send SIGTERM to the node, which then
+remains a member. If you restart a node after it has left, it joins the cluster as a new member.`,
 		Example: "  snakes leave --server http://127.0.0.1:9002",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := r.requireSingleServer(cmd); err != nil {
@@ -52,9 +52,9 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 			return err
 		}
 		if isJoining(members) {
-			return fmt.Errorf("%w: %s is in no cluster yet, so there is nothing to leave", client.ErrNotReady, members.Self)
+			return fmt.Errorf("%w: %s has not joined a cluster yet, so there is nothing to leave", client.ErrNotReady, members.Self)
 		}
-		effect := fmt.Sprintf("leave takes %s at %s out of cluster %s for good.\nThe cluster has %s and will have %d.",
+		effect := fmt.Sprintf("This permanently removes %s at %s from cluster %s.\nThe cluster has %s and will have %d.",
 			members.Self, node.Servers()[0], members.Cluster, pluralize(members.Known, "member"), members.Known-1)
 		if err := r.confirm(ctx, effect); err != nil {
 			return err
@@ -109,19 +109,19 @@ func (d *departure) await(ctx context.Context) error {
 			return nil
 		case own == nil:
 			if now.Sub(lastAnswer) > d.silenceLimit {
-				return d.explainEnd(other, err)
+				return d.explainExit(other, err)
 			}
 		case own.Stays != "":
-			return fmt.Errorf("%s does not leave, and accepts writes again: %s", d.leaving.Name, own.Stays)
+			return fmt.Errorf("%s did not leave and accepts writes again: %s", d.leaving.Name, own.Stays)
 		case isLeaving(own):
 			lastAnswer, lastLeaving = now, now
 		case now.Sub(lastLeaving) > d.startLimit:
-			return fmt.Errorf("%s does not leave: it was restarted meanwhile, and is a member as before; run this again to make it leave", d.leaving.Name)
+			return fmt.Errorf("%s did not leave: it was restarted and is still a member; run this command again to retry", d.leaving.Name)
 		default:
 			lastAnswer = now
 		}
 	}
-	fmt.Fprintf(d.stderr, "%s goes on leaving; to stop it, stop the node\n", d.leaving.Name)
+	fmt.Fprintf(d.stderr, "%s is still leaving; to abort, stop the node\n", d.leaving.Name)
 	return errInterrupted
 }
 
@@ -145,14 +145,14 @@ func isLeaving(members *client.Members) bool {
 	return state == "draining" || state == ""
 }
 
-// explainEnd returns the error for a node that has ended although no member said that it left.
+// explainExit returns the error for a node that has ended although no member said that it left.
 // other is the answer of another member, unless err says why there is none.
-func (d *departure) explainEnd(other client.Members, err error) error {
+func (d *departure) explainExit(other client.Members, err error) error {
 	if err != nil {
-		fmt.Fprintf(d.stderr, "%s has ended; no other member answers that could tell whether it has left\n", d.leaving.Name)
+		fmt.Fprintf(d.stderr, "%s has exited, but no other member responds to confirm that it has left\n", d.leaving.Name)
 		return err
 	}
-	return fmt.Errorf("%s has ended, but is still a member; start it, or forget it: snakes forget %s --server %s",
+	return fmt.Errorf("%s has exited but is still a member; start it, or forget it: snakes forget %s --server %s",
 		d.leaving.Name, d.leaving.ID, client.ServerURL(findMember(other, other.SelfID).Address, other.TLS))
 }
 

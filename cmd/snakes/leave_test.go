@@ -87,8 +87,8 @@ func TestLeaveSaysWhenItIsNotDone(t *testing.T) {
 	for _, row := range []struct {
 		name, node, other, want string
 	}{
-		{"given up", `"known":3,"stays":"Too few.","members":[{"id":"` + leavingID + `","state":"alive"}]`, other, "c does not leave, and accepts writes again: Too few."},
-		{"restarted", `"known":3,"members":[{"id":"` + leavingID + `","state":"alive"}]`, other, "c does not leave: it was restarted meanwhile"},
+		{"given up", `"known":3,"stays":"Too few.","members":[{"id":"` + leavingID + `","state":"alive"}]`, other, "c did not leave and accepts writes again: Too few."},
+		{"restarted", `"known":3,"members":[{"id":"` + leavingID + `","state":"alive"}]`, other, "c did not leave: it was restarted"},
 		{"still a member", "", other, "is still a member; start it, or forget it: snakes forget " + leavingID + " --server " + other},
 		{"nobody to ask", "", "http://127.0.0.1:1", "no server answered"},
 	} {
@@ -129,20 +129,20 @@ func TestForgetNamesWhatItWillDoAndDoesItByID(t *testing.T) {
 		asked = append(asked, r.Method+" "+r.RequestURI)
 		w.WriteHeader(http.StatusNoContent)
 	})
-	const member = "forget takes c at 127.0.0.1:3 (failed) out of cluster snakes for good.\nThe cluster has 2 members and will have 1.\n"
+	const member = "This permanently removes c at 127.0.0.1:3 (failed) from cluster snakes.\nThe cluster has 2 members and will have 1.\n"
 	for _, row := range []struct {
 		args           string
 		code           int
 		asked, printed string
 	}{
-		{"c", 2, "", "snakes: " + member + "Give --yes if you mean that.\n"},
-		{"c --force", 2, "", "snakes: " + member + "--force does it without a majority: if other members still run elsewhere, both sides may go on separately.\nGive --yes if you mean that.\n"},
-		{"d", 2, "", "snakes: forget takes d at 127.0.0.1:4 (failed) out of cluster snakes for good.\nThe cluster has 2 members.\nGive --yes if you mean that.\n"},
-		{"c --yes", 0, "DELETE /-/members/" + lost, "c is forgotten\n"},
-		{"--yes " + lost, 0, "DELETE /-/members/" + lost, "c is forgotten\n"},
-		{"c --yes --force", 0, "DELETE /-/members/" + lost + "?force=1", "c is forgotten\n"},
+		{"c", 2, "", "snakes: " + member + "Pass --yes to confirm.\n"},
+		{"c --force", 2, "", "snakes: " + member + "--force does not require a majority. If other members are still running, the cluster may split in two.\nPass --yes to confirm.\n"},
+		{"d", 2, "", "snakes: This permanently removes d at 127.0.0.1:4 (failed) from cluster snakes.\nThe cluster has 2 members.\nPass --yes to confirm.\n"},
+		{"c --yes", 0, "DELETE /-/members/" + lost, "c was forgotten\n"},
+		{"--yes " + lost, 0, "DELETE /-/members/" + lost, "c was forgotten\n"},
+		{"c --yes --force", 0, "DELETE /-/members/" + lost + "?force=1", "c was forgotten\n"},
 		{"nobody --yes", 1, "", "snakes: forget \"nobody\": no member has this name or id; 'snakes members' lists them\n"},
-		{"twin --yes", 1, "", "snakes: forget \"twin\": several members have this name: t1, t2; name the one you mean by its id\n"},
+		{"twin --yes", 1, "", "snakes: forget \"twin\": several members have this name: t1, t2; specify one by its id\n"},
 	} {
 		asked = nil
 		got := runHere(t.Context(), nil, append([]string{"forget", "--server", url}, strings.Fields(row.args)...)...)

@@ -17,20 +17,21 @@ func (r *remoteCommands) newKeysCommand() *cobra.Command {
 	var limit int
 	var long, values bool
 	cmd := &cobra.Command{
-		Use: "keys [PREFIX]", SuggestFor: []string{"ls", "list", "scan"}, Short: "List the keys that have a value",
-		Long: `Writes the keys that begin with PREFIX, or all keys, to standard output, one per line, in the order of their bytes. It
-fetches them page by page; keys that are written or deleted meanwhile may be listed or not.
+		Use: "keys [PREFIX]", SuggestFor: []string{"ls", "list", "scan"}, Short: "List keys",
+		Long: `Prints all keys, or those that start with PREFIX, one per line in byte order. Keys are fetched in pages, so keys that are
+written or deleted during the listing may or may not appear.
 
-With -l a line also has when the value was written, its size, and when it expires, if it does. With -o json each page is a
-line, with the version, size and time of each value. With --delimiter / it lists one level of a tree: keys that have a
-slash after PREFIX are left out, and the folders that contain them are listed instead.`,
+With -l, each line also shows the write time, the size and any expiry time. With -o json, each page is one line of JSON with
+the version, size and write time of each value.
+
+With --delimiter /, it lists one level of a hierarchy. Keys that have another slash after PREFIX are grouped into folders.`,
 		Example: "  snakes keys user\n  snakes keys -l | sort\n  snakes keys | wc -l\n  snakes keys user/ --delimiter /",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 0 {
-				return usageErrorf(cmd, "--limit %d is below zero", limit)
+				return usageErrorf(cmd, "--limit %d must not be negative", limit)
 			}
 			if values && !r.wantsJSON() {
-				return usageErrorf(cmd, "--values needs -o json")
+				return usageErrorf(cmd, "--values requires -o json")
 			}
 			span := client.Span{Prefix: strings.Join(args, ""), Limit: client.MaxPage, Values: values, Delimiter: delimiter}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
@@ -39,10 +40,10 @@ slash after PREFIX are left out, and the folders that contain them are listed in
 		},
 	}
 	cmd.Flags().IntVar(&limit, "limit", 0, "list at most this `NUMBER` of keys; 0 means all")
-	cmd.Flags().BoolVarP(&long, "long", "l", false, "also print when each value was written, its size, and when it expires")
-	cmd.Flags().StringVar(&delimiter, "delimiter", "", "list one level of a tree in which this `TEXT` separates the levels, such as /")
-	cmd.Flags().BoolVar(&values, "values", false, "with -o json: also print the values, except those of more than 1 MiB")
-	addLevelFlag(cmd.Flags(), &level, "read-level", "r", "answer")
+	cmd.Flags().BoolVarP(&long, "long", "l", false, "also print the write time, size and expiry time of each value")
+	cmd.Flags().StringVar(&delimiter, "delimiter", "", "group keys into folders at this `TEXT`, such as /")
+	cmd.Flags().BoolVar(&values, "values", false, "with -o json, include values of up to 1 MiB")
+	addLevelFlag(cmd.Flags(), &level, "read-level", "r", "respond to a read")
 	return cmd
 }
 
@@ -64,7 +65,7 @@ func (r *remoteCommands) listKeys(ctx context.Context, c *client.Client, span cl
 		listed += len(page.Keys) + len(page.Folders)
 		if remaining = limit - listed; page.Next == "" || limit > 0 && remaining <= 0 {
 			if listed == 0 && strings.Contains(span.Prefix, "*") {
-				fmt.Fprintf(r.stderr, "no key begins with %s; PREFIX is no pattern, and needs no *\n", printable(span.Prefix))
+				fmt.Fprintf(r.stderr, "no key starts with %s; PREFIX is not a pattern, so omit the *\n", printable(span.Prefix))
 			}
 			return nil
 		}

@@ -115,21 +115,21 @@ func (r *remoteCommands) explainLocalNode(ctx context.Context, server string, ca
 	}
 	switch elsewhere := found.address(asked); {
 	case !isRefused(cause):
-		fmt.Fprintf(r.stderr, "No answer came from %s in time. If a node runs there, it hangs or is very busy: see its log.\n", asked.Host)
+		fmt.Fprintf(r.stderr, "The request to %s timed out. If a node is running there, it is hung or overloaded. Check its log.\n", asked.Host)
 		if found.unit != "" {
 			fmt.Fprintf(r.stderr, "  $ sudo journalctl -u %s -n 50\n", found.unit)
 		}
 	case elsewhere != asked.Host && acceptsConnections(ctx, elsewhere):
 		ask := []verdict.Problem{{Command: "snakes status --server " + verdict.Quote(asked.Scheme+"://"+elsewhere)}}
 		r.completeCommands(ask)
-		fmt.Fprintf(r.stderr, "SNAKES_PORT or SNAKES_BIND gives the node of this machine another address. Ask it there:\n  $ %s\n", ask[0].Command)
+		fmt.Fprintf(r.stderr, "SNAKES_PORT or SNAKES_BIND sets a different address for the local node. Query it there:\n  $ %s\n", ask[0].Command)
 		return nil
 	default:
-		fmt.Fprintf(r.stderr, "No node runs at %s. If the node of this machine has another port or address, name that with --server.\n", asked.Host)
+		fmt.Fprintf(r.stderr, "No node is running at %s. If the local node uses a different port or address, pass it with --server.\n", asked.Host)
 		if found.unit != "" {
-			fmt.Fprintf(r.stderr, "Otherwise start it, and see its log:\n  $ sudo systemctl start %s\n  $ sudo journalctl -u %s -n 50\n", found.unit, found.unit)
+			fmt.Fprintf(r.stderr, "Otherwise start it and check its log:\n  $ sudo systemctl start %s\n  $ sudo journalctl -u %s -n 50\n", found.unit, found.unit)
 		} else {
-			fmt.Fprintln(r.stderr, "Otherwise start it as before; if it ended by itself, the last lines of its output say why.")
+			fmt.Fprintln(r.stderr, "Otherwise start it again. If it exited unexpectedly, the last lines of its output show why.")
 		}
 	}
 	return r.askKnownMembers(ctx, found, asked.Scheme)
@@ -158,7 +158,7 @@ func acceptsConnections(ctx context.Context, address string) bool {
 // of them gave none.
 func (r *remoteCommands) askKnownMembers(ctx context.Context, found localNode, scheme string) error {
 	if found.refused != "" {
-		fmt.Fprintf(r.stderr, "Who the other members are is in %s, which another user owns: try sudo snakes status\n", found.refused)
+		fmt.Fprintf(r.stderr, "The member list is in %s, which belongs to another user. Try: sudo snakes status\n", found.refused)
 	}
 	var servers []string
 	for _, address := range found.others {
@@ -166,25 +166,25 @@ func (r *remoteCommands) askKnownMembers(ctx context.Context, found localNode, s
 	}
 	if len(servers) == 0 {
 		if found.refused == "" {
-			fmt.Fprintln(r.stderr, "To ask a node on another machine: snakes status --server HOST:9000")
+			fmt.Fprintln(r.stderr, "To query a node on another machine: snakes status --server HOST:9000")
 		}
 		return nil
 	}
 	others, err := client.New(client.Config{Servers: servers, Token: r.token, RootCAs: r.rootCAs})
 	if err != nil {
-		return fmt.Errorf("addresses that the node of this machine knew: %w", err)
+		return fmt.Errorf("member addresses known to the local node: %w", err)
 	}
 	defer others.Close()
 	views, err := others.Survey(ctx)
 	if err != nil {
-		fmt.Fprintln(r.stderr, "No status came from the addresses that the node of this machine knew:")
+		fmt.Fprintln(r.stderr, "None of the addresses known to the local node returned a status:")
 		for _, v := range views {
 			why := strings.TrimPrefix(errorText(v.Err), fmt.Sprintf("%v: %s: ", client.ErrUnreachable, v.Server))
 			fmt.Fprintf(r.stderr, "  %s: %s\n", v.Server, why)
 		}
 		return nil
 	}
-	fmt.Fprintln(r.stderr, "The members say:")
+	fmt.Fprintln(r.stderr, "Status according to the other members:")
 	_, err = r.printStatus(views)
 	return err
 }

@@ -33,19 +33,25 @@ func (r *remoteCommands) newLockCommand() *cobra.Command {
 	ttl, noWait, list, holders := lockTTL{timeToLive(client.DefaultLockTTL)}, false, false, 1
 	cmd := &cobra.Command{
 		Use: "lock NAME [-- COMMAND [ARG]...]", Short: "Run a command while holding a lock",
-		Long: `Waits until the lock NAME is free, runs COMMAND while it holds the lock, and exits with the exit code of COMMAND. Without a
-COMMAND it holds the lock until Ctrl-C. NAME is a key, whose value says which process has the lock and since when.
+		Long: `Acquires the lock NAME, runs COMMAND while holding it, and exits with the exit code of COMMAND. Without a COMMAND, it holds
+the lock until Ctrl-C. The lock is stored in the key NAME, whose value records the holder and when it acquired the lock.
 
-The lock is lost if no node can be reached for long. Then COMMAND gets SIGTERM, and later SIGKILL, before another process can
-get the lock. A machine that is suspended cannot do that in time. So SNAKES_LOCK_TOKEN has a fencing token for COMMAND: a
-number that is higher for each holder. What COMMAND writes to should refuse lower numbers than it has seen. SNAKES_LOCK is NAME.
+The lock is lost if it cannot be renewed within its TTL. COMMAND then receives SIGTERM, followed by SIGKILL, before another
+process can acquire the lock. A suspended machine cannot stop COMMAND in time, so COMMAND also gets a fencing token, which
+increases with each holder. A resource that COMMAND writes to should reject tokens lower than the highest it has seen.
 
-With --holders 3 up to three processes can have the lock at the same time; all must give the same number. Then
-SNAKES_LOCK_PLACE is 1, 2 or 3, a different one for each holder, and tokens rise separately for each place. --list shows the
-processes that have the lock or wait for it.
+With --holders N, the lock is a semaphore that up to N processes can hold concurrently. All of them must pass the same N.
+Each holder gets a different place from 1 to N, and tokens increase separately for each place.
 
---timeout limits the wait for the lock, also while no node answers (default: for ever). Exits with 7 if others have the lock
-until then, or if they have it now and -n is given, or if the lock was lost. If nodes are the reason, it exits as 'snakes put'.`,
+COMMAND receives these environment variables:
+
+  SNAKES_LOCK        the NAME of the lock
+  SNAKES_LOCK_TOKEN  the fencing token
+  SNAKES_LOCK_PLACE  the holder's place
+
+--timeout limits the wait for the lock, including time during which no node responds (default: no limit). The exit code is
+7 if the lock is still held by others at the timeout or with -n, or if the lock was lost. If the cluster is unavailable,
+the exit codes are those of 'snakes put'.`,
 		Example: `  snakes lock backup -- ./nightly.sh
   snakes lock backup -n -- ./nightly.sh
   snakes lock backup --timeout 1m -- ./nightly.sh
@@ -54,23 +60,23 @@ until then, or if they have it now and -n is given, or if the lock was lost. If 
   snakes lock leader`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.ArgsLenAtDash() == 0 { // or COMMAND would be taken for NAME
-				return usageErrorf(cmd, `lock needs a NAME before "--"`)
+				return usageErrorf(cmd, `lock requires a NAME before "--"`)
 			}
 			return checkArguments("NAME")(cmd, args[:min(len(args), 1)])
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			command := args[1:]
-			name, err := spellKey(cmd, args[0], false)
+			name, err := encodeKeyArgument(cmd, args[0], false)
 			cfg := client.LockConfig{TTL: time.Duration(ttl.timeToLive), NoWait: noWait, Holders: holders}
 			switch {
 			case err != nil:
 				return err
 			case list && len(command) > 0:
-				return usageErrorf(cmd, "--list runs no COMMAND")
+				return usageErrorf(cmd, "--list cannot be used with a COMMAND")
 			case list:
 				return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error { return r.listLock(ctx, c, name) })
 			case holders < 1 || holders > client.MaxLockHolders:
-				return usageErrorf(cmd, "--holders is 1 to %d, not %d", client.MaxLockHolders, holders)
+				return usageErrorf(cmd, "--holders %d must be between 1 and %d", holders, client.MaxLockHolders)
 			}
 			if !noWait && !cmd.Flags().Changed("timeout") {
 				r.timeout = 0
@@ -78,13 +84,13 @@ until then, or if they have it now and -n is given, or if the lock was lost. If 
 			return r.runWithLock(cmd.Context(), name, cfg, command)
 		},
 	}
-	cmd.Flags().Var(&ttl, "ttl", "how long the lock stays with a holder that no longer renews it")
-	cmd.Flags().IntVar(&holders, "holders", 1, "`NUMBER` of processes that can have the lock at the same time")
-	cmd.Flags().Bool("name", false, "take the NAME as it is, also if it looks escaped, such as a%20b")
-	cmd.Flags().BoolVar(&list, "list", false, "show the processes that have the lock or wait for it")
-	cmd.Flags().BoolVarP(&noWait, "no-wait", "n", false, "exit at once if others have the lock, or if the nodes cannot tell")
+	cmd.Flags().Var(&ttl, "ttl", "TTL of the lock, after which it expires unless the holder renews it")
+	cmd.Flags().IntVar(&holders, "holders", 1, "`NUMBER` of processes that can hold the lock concurrently")
+	cmd.Flags().Bool("name", false, "use NAME literally, even if it looks URL-encoded (like a%20b)")
+	cmd.Flags().BoolVar(&list, "list", false, "list the processes that hold the lock or wait for it")
+	cmd.Flags().BoolVarP(&noWait, "no-wait", "n", false, "exit immediately if the lock is held or the cluster is unavailable")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		return &usageError{describeFlagError(err), `Run 'snakes lock --help' for the flags; those of the COMMAND go after "--".`}
+		return &usageError{describeFlagError(err), `Run 'snakes lock --help' for usage. Put "--" before a COMMAND that has flags.`}
 	})
 	return cmd
 }
@@ -147,7 +153,7 @@ func (r *remoteCommands) acquireLock(ctx context.Context, c *client.Client, name
 		return l, err
 	}
 	if cfg.NoWait {
-		return nil, &lockError{fmt.Sprintf("lock %s is not free: %s", name, cmp.Or(firstHolder, "others have waited for it"))}
+		return nil, &lockError{fmt.Sprintf("lock %s is not free: %s", name, cmp.Or(firstHolder, "other processes are waiting for it"))}
 	}
 	return nil, &lockError{fmt.Sprintf("lock %s was not free within --timeout %v", name, r.timeout)}
 }
@@ -159,7 +165,7 @@ func (r *remoteCommands) listLock(ctx context.Context, c *client.Client, name st
 		return err
 	}
 	if len(list.Holders) == 0 && !r.wantsJSON() {
-		fmt.Fprintf(r.stderr, "no process has lock %s\n", name)
+		fmt.Fprintf(r.stderr, "no process holds lock %s\n", name)
 	}
 	var text strings.Builder
 	addProcess := func(state string, p client.LockProcess) {
@@ -184,7 +190,7 @@ func (r *remoteCommands) listLock(ctx context.Context, c *client.Client, name st
 
 // holdLock returns when ctx ends or the lock is lost.
 func (r *remoteCommands) holdLock(ctx context.Context, l *client.Lock, name string) error {
-	fmt.Fprintf(r.stderr, "lock %s is held, with token %d, until Ctrl-C\n", name, l.Token())
+	fmt.Fprintf(r.stderr, "lock %s acquired with token %d; press Ctrl-C to release it\n", name, l.Token())
 	select {
 	case <-ctx.Done():
 		return nil
@@ -209,7 +215,7 @@ func (r *remoteCommands) runCommandWithLock(l *client.Lock, name string, command
 		select {
 		case err := <-child.done:
 			if lost == nil {
-				return &lockError{fmt.Sprintf("lock %s was lost, and %s was ended", name, command[0])}
+				return &lockError{fmt.Sprintf("lock %s was lost, and %s was terminated", name, command[0])}
 			}
 			return exitOfChild(err)
 		case s := <-signals:
@@ -219,7 +225,7 @@ func (r *remoteCommands) runCommandWithLock(l *client.Lock, name string, command
 			}
 		case <-lost:
 			lost = nil
-			fmt.Fprintf(r.stderr, "snakes: lock %s was lost; ending %s\n", name, command[0])
+			fmt.Fprintf(r.stderr, "snakes: lock %s was lost; terminating %s\n", name, command[0])
 			defer child.terminate(min(time.Until(l.Until())*3/4, childGraceTime)).Stop()
 		}
 	}

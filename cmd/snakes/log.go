@@ -59,7 +59,7 @@ func (l *logBuffer) writeLines() {
 			return
 		}
 		if dropped := l.dropped.Load(); dropped > reported {
-			if _, err := fmt.Fprintf(l.out, "snakes: dropped %d lines of this log, because they could not be written\n", dropped-reported); err == nil {
+			if _, err := fmt.Fprintf(l.out, "snakes: dropped %d log lines because they could not be written\n", dropped-reported); err == nil {
 				reported = dropped
 			}
 		}

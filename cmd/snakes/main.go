@@ -123,12 +123,12 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 // flagsForAdvice maps what nodes advise in error answers, such as parameters of requests, to the
 // flags and commands that do the same.
 var flagsForAdvice = strings.NewReplacer("?w=", "-w ", "?r=", "-r ", "?force=1", "--force", "If-None-Match: *", "--if-absent", "GET /-/conflicts/", "snakes conflicts ",
-	"send it as a header, Authorization: Bearer TOKEN", "give it by --token-file FILE or in SNAKES_TOKEN")
+	"send it as a header, Authorization: Bearer TOKEN", "pass it with --token-file FILE or in SNAKES_TOKEN")
 
 // errorText returns the text of err, in which the advice of a node names flags of this command.
 func errorText(err error) string {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return err.Error() + "\nTo trust the certificate of the node: --cacert FILE"
+		return err.Error() + "\nTo trust the node's certificate, pass --cacert FILE."
 	}
 	answer, ok := errors.AsType[*client.Error](err)
 	if !ok {
@@ -183,7 +183,7 @@ var exitCodes = []struct {
 	{is(client.ErrUnreachable), 5},
 	{is(client.ErrPrecondition), 6},
 	{isA[*lockError], exitNoLock},
-	{is(errWrongAnswers), exitWrongAnswers},
+	{is(errViolation), exitViolation},
 	{is(errNotRecovered), 4},
 }
 

@@ -120,7 +120,7 @@ func TestWriteTellsOfMembersThatHadNoPart(t *testing.T) {
 	})
 	for _, command := range [][]string{{"put", "foo", "bar"}, {"delete", "foo"}} {
 		got := runHere(t.Context(), nil, append(command, "--server", url)...)
-		if got != (result{stderr: "done by 2 of 3 members; missing: node-c\n"}) {
+		if got != (result{stderr: "acknowledged by 2 of 3 members; missing: node-c\n"}) {
 			t.Errorf("%s: got %+v, want success and a word on node-c", command[0], got)
 		}
 	}
@@ -210,11 +210,11 @@ func TestTimeoutIsNoAnswer(t *testing.T) {
 	url := fake(t, func(http.ResponseWriter, *http.Request) { <-release })
 	t.Cleanup(func() { close(release) })
 	got := runHere(t.Context(), nil, "get", "foo", "--server", url, "--timeout", "20ms")
-	if want := fmt.Sprintf("snakes: get \"foo\": no server answered: %s: no answer within --timeout 20ms\n", url); got != (result{5, "", want}) {
+	if want := fmt.Sprintf("snakes: get \"foo\": no server answered: %s: no response within --timeout 20ms\n", url); got != (result{5, "", want}) {
 		t.Errorf("got %+v, want exit code 5 and %q", got, want)
 	}
 	got = runHere(t.Context(), nil, "events", "--server", url, "--timeout", "20ms")
-	if want := fmt.Sprintf("snakes: events: no server answered: %s: no answer within --timeout 20ms\n", url); got != (result{5, "", want}) {
+	if want := fmt.Sprintf("snakes: events: no server answered: %s: no response within --timeout 20ms\n", url); got != (result{5, "", want}) {
 		t.Errorf("events: got %+v, want exit code 5 and %q", got, want)
 	}
 }
@@ -268,7 +268,7 @@ func TestWrongAnswersAreShownEvenIfTheirReportCannotBeSaved(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	c := checker{remoteCommands: newRemoteCommands(program{stdout: &stdout, stderr: &stderr}), report: filepath.Join(t.TempDir(), "none", "report")}
 	err := c.reportResult(check.Result{Wrong: []string{"a write is lost"}, History: history.New()})
-	if !errors.Is(err, errWrongAnswers) || !strings.Contains(stdout.String(), "a write is lost") || !strings.Contains(stderr.String(), "not saved") {
+	if !errors.Is(err, errViolation) || !strings.Contains(stdout.String(), "a write is lost") || !strings.Contains(stderr.String(), "could not save") {
 		t.Errorf("got %v, %q, %q", err, &stdout, &stderr)
 	}
 }
@@ -348,7 +348,7 @@ func TestAnUnknownCertificateLeadsToTheFlagForIt(t *testing.T) {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	defer server.Close()
-	if got := runHere(t.Context(), nil, "get", "foo", "--server", server.URL); got.code != 5 || !strings.HasSuffix(got.stderr, "--cacert FILE\n") {
+	if got := runHere(t.Context(), nil, "get", "foo", "--server", server.URL); got.code != 5 || !strings.HasSuffix(got.stderr, "--cacert FILE.\n") {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -362,7 +362,7 @@ func TestANodeThatCannotBeginWithItsDataSaysWhatToDo(t *testing.T) {
 	}
 	cluster.Must(t, errors.Join(store.SaveState("roster", []byte("{}")), store.Close()))
 	cluster.Must(t, os.WriteFile(filepath.Join(dir, "state", "roster"), []byte("nonsense"), 0o600))
-	if got := runHere(t.Context(), nil, "-p", "0", "-d", dir); got.code != 1 || !strings.Contains(got.stderr, "move "+dir+" away") {
+	if got := runHere(t.Context(), nil, "-p", "0", "-d", dir); got.code != 1 || !strings.Contains(got.stderr, "move "+dir+" aside") {
 		t.Errorf("a damaged file: got %+v", got)
 	}
 }

@@ -13,9 +13,9 @@ import (
 
 func (r *remoteCommands) newManCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "man DIRECTORY", Short: "Write the manual pages of all commands into a directory",
-		Long: `Writes a manual page for each command, snakes.1, snakes-get.1 and so on, into a directory. It creates the directory if
-necessary, and replaces existing pages of the same names.`,
+		Use: "man DIRECTORY", Short: "Generate man pages",
+		Long: `Writes a man page for each command (snakes.1, snakes-get.1 and so on) to DIRECTORY. It creates the directory if necessary and
+overwrites existing pages.`,
 		Example:     "  snakes man /usr/local/share/man/man1\n  snakes man . && man ./snakes-status.1",
 		Annotations: localCommand,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,13 +48,14 @@ func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.Command
 
 // exitStatus are the exit codes that doc.go lists.
 const exitStatus = `0  success
-1  another error
-2  the command line or the environment is wrong
-3  there is no value under the key
-4  the quorum was not met, or the node is not ready
-5  no server answered in time
-6  a condition of the request does not hold
-7  a lock was not free in time, or was lost
+1  an error that is not listed below
+2  invalid command line or environment
+3  the key does not exist
+4  no quorum, or the node is not ready
+5  no server responded in time
+6  the condition of a conditional request failed
+7  a lock was not acquired in time, or was lost
+8  'snakes check' found a violation of the guarantees
 130  interrupted`
 
 // formatPage returns the manual page of cmd, in the format of man(7).
@@ -73,7 +74,7 @@ func formatPage(cmd *cobra.Command) []byte {
 	fmt.Fprintf(&b, ".SH EXAMPLES\n.nf\n%s\n.fi\n", escapeRoff(cmd.Example))
 	writeOptions(&b, "OPTIONS", cmd.NonInheritedFlags())
 	if cmd.Annotations == nil && cmd.HasParent() {
-		writeOptions(&b, "OPTIONS OF ALL COMMANDS THAT ASK A NODE", cmd.InheritedFlags())
+		writeOptions(&b, "CLIENT OPTIONS", cmd.InheritedFlags())
 	}
 	b.WriteString(".SH EXIT STATUS\n")
 	for line := range strings.SplitSeq(exitStatus, "\n") {

@@ -18,20 +18,22 @@ func (r *remoteCommands) newMembersCommand() *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
 		Use: "members [--watch]", Short: "Show the members of the cluster",
-		Long: `Shows the members of the cluster, as the node that answers sees them; * marks that node. 'snakes status' asks all of
-them. With --watch it continues until Ctrl-C: a terminal shows the table again each second; a file or pipe gets it whenever
-more than times and clocks changed.`,
+		Long: `Shows the members of the cluster as seen by the responding node, which is marked with *. To query all members, use
+'snakes status'.
+
+With --watch, it runs until Ctrl-C. On a terminal, the table refreshes every second. In a file or pipe, the table is printed
+again whenever something other than a timing or a counter changes.`,
 		Example: "  snakes members\n  snakes members --watch\n  snakes members -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !watch {
 				return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-					return r.printAnswer(ctx, c, r.membersPath())
+					return r.printResponse(ctx, c, r.membersPath())
 				})
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error { return r.watchMembers(cmd.Context(), c) })
 		},
 	}
-	cmd.Flags().BoolVar(&watch, "watch", false, "show the members again whenever they change, until Ctrl-C")
+	cmd.Flags().BoolVar(&watch, "watch", false, "keep showing changes until Ctrl-C")
 	return cmd
 }
 

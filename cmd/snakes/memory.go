@@ -27,7 +27,7 @@ func limitMemory(root string, logger hclog.Logger) {
 		return memory, err
 	}
 	if _, err := memlimit.Set(memlimit.WithProvider(available)); err != nil {
-		logger.Debug("cannot find out how much memory there is", "error", err)
+		logger.Debug("cannot determine the available memory", "error", err)
 	}
 }
 

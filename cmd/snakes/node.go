@@ -43,8 +43,8 @@ func (n *nodeCommand) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "snakes",
 		Short: "A replicated key-value store",
-		Long: `A replicated key-value store. Without a command, snakes runs a node until SIGTERM or Ctrl-C. Every node
-takes every request, and the address of any node is enough to join the cluster.`,
+		Long: `A replicated key-value store that serves HTTP and the Redis protocol. Without a command, snakes runs a node until SIGTERM or
+Ctrl-C. Every node accepts reads and writes, and a new node can join through the address of any member.`,
 		Example: `  snakes                                           node 1: port 9000, ./data
   snakes -p 9001 -d data2 --join 127.0.0.1:9000    node 2
   snakes put greeting "hello there"
@@ -67,30 +67,30 @@ takes every request, and the address of any node is enough to join the cluster.`
 func (n *nodeCommand) addNetworkFlags() {
 	f := n.flags
 	f.IntVarP(&n.cfg.Port, "port", "p", node.DefaultPort, "TCP and UDP `PORT`; 0 picks a free one and prints it")
-	f.StringArrayVar(&n.cfg.Join, "join", nil, "`ADDRESS` of a member to join: host, host:port, http://host:port or [v6]:port, or mdns for nodes on the same network; repeatable or comma separated")
-	f.StringVar(&n.cfg.Bind, "bind", "", "`ADDRESS` to listen on (default 127.0.0.1, or all with --secret-file; without a secret, other addresses need --insecure)")
-	f.StringVar(&n.cfg.Advertise, "advertise", "", "`HOST[:PORT]` under which others reach the node, or an interface, such as eth0 (default: where it listens, or where others reach it)")
-	f.StringVar(&n.cfg.Name, "name", "", "`NAME` of the node, for people: a-z, 0-9, dot and dash (default HOST-PORT)")
-	f.StringVar(&n.cfg.Cluster, "cluster", node.DefaultCluster, "`NAME` of the cluster; nodes of clusters with other names never join it")
-	f.StringVar(&n.cfg.SecretFile, "secret-file", "", "`FILE` with the secret that all nodes share and that protects the traffic between them; read again when it changes")
-	f.StringVar(&n.cfg.TLSCert, "tls-cert", "", "`FILE` with the certificate for clients, which then have to use TLS; PEM, read again when it changes")
-	f.StringVar(&n.cfg.TLSKey, "tls-key", "", "`FILE` with the private key of the certificate")
-	f.StringArrayVar(&n.cfg.AllowOrigins, "allow-origin", nil, "`ORIGIN` of web pages that may use keys from a browser, such as https://app.example.com; repeatable or comma separated")
-	f.BoolVar(&n.cfg.Insecure, "insecure", false, "listen to the network without any protection")
-	f.BoolVar(&n.cfg.OpenToClients, "open-to-clients", false, "confirm that every client that reaches the node may read and write keys without a token")
+	f.StringArrayVar(&n.cfg.Join, "join", nil, "`ADDRESS` of a member to join: host, host:port, http://host:port or [v6]:port, or mdns to discover nodes on the local network; repeatable or comma-separated")
+	f.StringVar(&n.cfg.Bind, "bind", "", "`ADDRESS` to listen on (default 127.0.0.1, or all interfaces with --secret-file; without a secret, non-loopback addresses require --insecure)")
+	f.StringVar(&n.cfg.Advertise, "advertise", "", "`HOST[:PORT]` that other nodes use to reach this node, or an interface such as eth0 (default: the listen address, or the address at which other nodes reach it)")
+	f.StringVar(&n.cfg.Name, "name", "", "human-readable `NAME` of the node: a-z, 0-9, dot and dash (default HOST-PORT)")
+	f.StringVar(&n.cfg.Cluster, "cluster", node.DefaultCluster, "`NAME` of the cluster; nodes with a different cluster name cannot join")
+	f.StringVar(&n.cfg.SecretFile, "secret-file", "", "`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; reloaded when it changes")
+	f.StringVar(&n.cfg.TLSCert, "tls-cert", "", "`FILE` with the TLS certificate (PEM), which makes TLS mandatory for clients; reloaded when it changes")
+	f.StringVar(&n.cfg.TLSKey, "tls-key", "", "`FILE` with the private key for --tls-cert")
+	f.StringArrayVar(&n.cfg.AllowOrigins, "allow-origin", nil, "`ORIGIN` that may access keys from a browser (CORS), such as https://app.example.com; repeatable or comma-separated")
+	f.BoolVar(&n.cfg.Insecure, "insecure", false, "allow listening on the network without authentication or encryption")
+	f.BoolVar(&n.cfg.OpenToClients, "open-to-clients", false, "silence the warning that any client can read and write keys without a token")
 }
 
 // addStorageFlags adds the flags for what the node stores and for how long.
 func (n *nodeCommand) addStorageFlags() {
 	f := n.flags
-	f.StringVarP(&n.cfg.Data, "data", "d", node.DefaultData, "data `DIRECTORY`, for one process only")
-	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value", "largest value that clients may put")
+	f.StringVarP(&n.cfg.Data, "data", "d", node.DefaultData, "data `DIRECTORY`; each node needs its own")
+	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value", "maximum size of a value")
 	f.Var(&n.keys, "keys", keysUsage)
-	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size", "memory for caching values (default a sixteenth of what there is)")
-	f.Var((*byteLimit)(&n.cfg.SyncLimit), "sync-limit", "how much to fetch a second when the node catches up; 0 for no limit")
+	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size", "size of the value cache (default 1/16 of the available memory)")
+	f.Var((*byteLimit)(&n.cfg.SyncLimit), "sync-limit", "maximum bytes per second to fetch while catching up; 0 means no limit")
 	f.Var((*timeToLive)(&n.cfg.ConflictAge), "keep-conflicts", "how long to keep conflicting values, such as 12h or 7d (default 30d)")
 	f.DurationVar(&n.cfg.TombstoneAge, "tombstone-age", node.DefaultTombstoneAge, "how long to keep the tombstone of a deleted key once every node has it")
-	f.Var((*byteSize)(&n.cfg.CheckpointBytes), "checkpoint-size", "how much journal is written from one checkpoint to the next")
+	f.Var((*byteSize)(&n.cfg.CheckpointBytes), "checkpoint-size", "amount of journal data written between checkpoints")
 	for _, name := range []string{"tombstone-age", "checkpoint-size"} {
 		_ = f.MarkHidden(name) // the flag exists; only tests should need another value
 	}
@@ -99,12 +99,12 @@ func (n *nodeCommand) addStorageFlags() {
 // addProcessFlags adds the flags for how the process ends and what it logs.
 func (n *nodeCommand) addProcessFlags() {
 	f := n.flags
-	f.DurationVar(&n.cfg.DrainTimeout, "drain-timeout", node.DefaultDrainTimeout, "how long SIGTERM waits for requests in progress, as `TIME` like 500ms or 10s")
-	f.Var((*timeToLive)(&n.cfg.ForgetAfter), "forget-after", "after what time, such as 24h, the other members forget a failed one; three members stay (default never)")
-	f.BoolVar(&n.cfg.WaitAfterLeave, "wait-after-leave", false, "after 'snakes leave' wait for SIGTERM, for supervisors that restart every process that ends")
-	f.BoolVar(&n.cfg.NoRejoin, "no-rejoin", false, "after 'snakes leave' stay down at later starts instead of joining again; the log then says how to join")
-	f.Var(&n.logLevel, "log-level", "how much to log")
-	f.Var(&n.logFormat, "log-format", "how to log")
+	f.DurationVar(&n.cfg.DrainTimeout, "drain-timeout", node.DefaultDrainTimeout, "`TIME` that a graceful shutdown waits for requests in progress, such as 500ms or 10s")
+	f.Var((*timeToLive)(&n.cfg.ForgetAfter), "forget-after", "automatically forget a member that has been failed for this long, such as 24h; at least three members are kept (default never)")
+	f.BoolVar(&n.cfg.WaitAfterLeave, "wait-after-leave", false, "after 'snakes leave', wait for SIGTERM instead of exiting, for supervisors that always restart the process")
+	f.BoolVar(&n.cfg.NoRejoin, "no-rejoin", false, "after 'snakes leave', do not rejoin the cluster on later starts; the log explains how to rejoin")
+	f.Var(&n.logLevel, "log-level", "minimum level of log messages")
+	f.Var(&n.logFormat, "log-format", "log format")
 }
 
 // refuseArguments returns an error if there are arguments: the root command takes none. If they
@@ -114,7 +114,7 @@ func (n *nodeCommand) refuseArguments(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		return nil
 	case strings.ContainsAny(args[0], ":/."):
-		return &usageError{"the address of a member goes after --join", "  " + n.commandLineWithJoin(args)}
+		return &usageError{"pass the address of a member with --join", "  " + n.commandLineWithJoin(args)}
 	}
 	return unknownCommandError(cmd, args[0])
 }
@@ -123,7 +123,7 @@ func (n *nodeCommand) refuseArguments(cmd *cobra.Command, args []string) error {
 // root that the user may have meant.
 func unknownCommandError(root *cobra.Command, name string) error {
 	if slices.Contains([]string{"run", "serve", "server", "start", "node"}, name) {
-		return &usageError{fmt.Sprintf("there is no command %q: without a command snakes runs a node", name), "Run 'snakes --help' for its flags."}
+		return &usageError{fmt.Sprintf("unknown command %q: to run a node, run snakes without a command", name), "Run 'snakes --help' for the node flags."}
 	}
 	similar := root.SuggestionsFor(name)
 	for _, cmd := range root.Commands() {
@@ -136,7 +136,7 @@ func unknownCommandError(root *cobra.Command, name string) error {
 	if len(similar) > 0 {
 		hint = fmt.Sprintf("Did you mean %s?", strings.Join(similar, " or "))
 	}
-	return &usageError{fmt.Sprintf("there is no command %q", name), hint}
+	return &usageError{fmt.Sprintf("unknown command %q", name), hint}
 }
 
 // commandLineWithJoin returns the command line of the user with --join before each of addresses.
@@ -196,13 +196,13 @@ func explainStartError(err error, data string, variables []string) error {
 		return fmt.Errorf("%w\nTo run another node on this machine, give it its own directory: -d DIRECTORY", err)
 	}
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%w\nAnother program has this port, or another node. Choose a free one: -p PORT", err)
+		return fmt.Errorf("%w\nAnother node or process is using this port. Choose a free port with -p PORT.", err)
 	}
 	if errors.Is(err, disk.ErrBadContent) {
-		return fmt.Errorf("%w\nIf other members have the data, move %s away and start the node with the same --name and with --join; else restore a backup", err, data)
+		return fmt.Errorf("%w\nIf other members have the data, move %s aside and start the node with the same --name and with --join. Otherwise restore a backup.", err, data)
 	}
 	if _, ok := errors.AsType[*node.UsageError](err); ok && len(variables) > 0 {
-		return fmt.Errorf("%w\nSome of it may come from the environment: %s", err, strings.Join(variables, ", "))
+		return fmt.Errorf("%w\nThese environment variables are also in effect: %s", err, strings.Join(variables, ", "))
 	}
 	return err
 }
@@ -229,7 +229,7 @@ func (n *nodeCommand) buildConfig() (node.Config, []string, error) {
 	cfg.Logger = newLogger(n.program, n.logLevel.value, n.logFormat.value)
 	cfg.Output = n.stderr
 	if kubernetesPort != "" {
-		cfg.Logger.Warn("environment variable of a kubernetes service ignored", "variable", "SNAKES_PORT", "value", kubernetesPort)
+		cfg.Logger.Warn("ignoring an environment variable set by a kubernetes service", "variable", "SNAKES_PORT", "value", kubernetesPort)
 	}
 	return cfg, used, nil
 }

@@ -106,7 +106,7 @@ func (r *reactor) forwardEvents(ctx context.Context, watch iter.Seq2[client.Even
 			return err
 		}
 		if e.Type == client.Outage {
-			r.printWaiting("changes of "+cmp.Or(r.key, "keys"), e.Reason)
+			r.printWaiting("changes to "+cmp.Or(r.key, "keys"), e.Reason)
 			continue
 		}
 		select {
@@ -200,7 +200,7 @@ func (r *reactor) runCommand(ctx context.Context, e client.Event) error {
 	select {
 	case err := <-child.done:
 		if failure := exitOfChild(err); failure != nil && !errors.Is(failure, exec.ErrWaitDelay) && ctx.Err() == nil {
-			fmt.Fprintf(r.stderr, "snakes: %s ended with %v\n", r.command[0], failure)
+			fmt.Fprintf(r.stderr, "snakes: %s failed with %v\n", r.command[0], failure)
 		}
 	case <-ctx.Done():
 		defer child.terminate(childGraceTime).Stop()

@@ -11,13 +11,14 @@ import (
 func (r *remoteCommands) newRecoverCommand() *cobra.Command {
 	var acceptLoss bool
 	cmd := &cobra.Command{
-		Use: "recover --accept-loss", Aliases: []string{"repair"}, Short: "Make a node continue without data that is lost",
-		Long: `Makes the node at --server continue with the data of the live members. It is for a node that is not synced, because the
-members are gone that it would have to ask. What only those members had is lost: acknowledged writes may be undone, and
-deleted keys may come back. Do it only if the members never return; if they may, start them instead.
+		Use: "recover --accept-loss", Aliases: []string{"repair"}, Short: "Accept data loss so that a node can serve again",
+		Long: `Lets the node at --server continue with only the data of the live members. Use it when a node cannot finish syncing because
+the members that it needs are permanently lost. If those members can return, start them instead.
 
-On a node that is synced, it confirms that writes may be missing because a part of the journal cannot be read, as 'snakes
-status' says. The node then no longer reports that; nothing else changes.`,
+Data that only the lost members had is gone: acknowledged writes may be undone, and deleted keys may reappear.
+
+On a node that is already synced, the command only clears the 'snakes status' warning that writes may be missing because
+part of the journal is unreadable.`,
 		Example: "  snakes recover --accept-loss --server http://127.0.0.1:9001",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := r.requireSingleServer(cmd); err != nil {
@@ -25,12 +26,12 @@ status' says. The node then no longer reports that; nothing else changes.`,
 			}
 			if !acceptLoss {
 				return &usageError{
-					"recover needs --accept-loss: data that only dead members have is lost",
-					"Run 'snakes recover --help' for when to do it.",
+					"recover requires --accept-loss, because data that only dead members have will be lost",
+					"Run 'snakes recover --help' to learn when to use it.",
 				}
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
-				effect := fmt.Sprintf("recover lets the node at %s continue without the data that only dead members have. That data is lost.", c.Servers()[0])
+				effect := fmt.Sprintf("The node at %s will continue without the data that only dead members have. That data will be lost.", c.Servers()[0])
 				if err := r.confirm(cmd.Context(), effect); err != nil {
 					return err
 				}

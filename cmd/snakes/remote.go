@@ -47,13 +47,13 @@ func newRemoteCommands(p program) *remoteCommands {
 
 // addFlags adds the shared flags, which may stand before or after the name of a command.
 func (r *remoteCommands) addFlags(f *pflag.FlagSet) {
-	f.StringArrayVar(&r.servers, "server", nil, "`URL[,URL]` of nodes; the next one is asked if one does not answer (default $SNAKES_SERVER or "+client.DefaultServer+")")
-	f.VarP(&r.output, "output", "o", "how to print; json is the API's answer as it came")
-	f.DurationVar(&r.timeout, "timeout", 5*time.Second, "how long to wait for an answer, as `TIME`; 0 waits for ever")
-	f.Lookup("timeout").DefValue = "5s, unless the help of the command names another time" // only for the help
-	f.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token to send (default: that in $SNAKES_TOKEN or $SNAKES_TOKEN_FILE); for a node: with the tokens that it accepts")
-	f.StringVar(&r.caFile, "cacert", "", "`FILE` with the certificates to trust for https servers, instead of the system's (default $SNAKES_CACERT)")
-	f.BoolVar(&r.yes, "yes", false, "answer all questions with yes")
+	f.StringArrayVar(&r.servers, "server", nil, "`URL[,URL]` of the nodes to contact, with failover to the next if one does not respond (default $SNAKES_SERVER or "+client.DefaultServer+")")
+	f.VarP(&r.output, "output", "o", "output format; json prints the API response unchanged")
+	f.DurationVar(&r.timeout, "timeout", 5*time.Second, "request timeout, as a `TIME` such as 10s; 0 means no timeout")
+	f.Lookup("timeout").DefValue = "5s, unless the command's help states otherwise" // only for the help
+	f.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token to send (default $SNAKES_TOKEN or $SNAKES_TOKEN_FILE); for a node, the tokens that it accepts")
+	f.StringVar(&r.caFile, "cacert", "", "`FILE` with CA certificates to trust for https servers instead of the system roots (default $SNAKES_CACERT)")
+	f.BoolVar(&r.yes, "yes", false, "skip confirmation prompts")
 }
 
 // refuseClientFlags returns an error if a shared flag is set other than the one that cmd uses.
@@ -61,7 +61,7 @@ func refuseClientFlags(cmd *cobra.Command, used string) (err error) {
 	// VisitAll, because Visit misses flags that were set through another set: cobra makes its own.
 	cmd.Root().PersistentFlags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed && flag.Name != used {
-			err = usageErrorf(cmd, "--%s is for the commands that ask a node", flag.Name)
+			err = usageErrorf(cmd, "--%s only applies to commands that send requests to a node", flag.Name)
 		}
 	})
 	return err
@@ -79,7 +79,7 @@ func (r *remoteCommands) serversFlag() (servers []string, source string) {
 // concern one node and must not go to the next one.
 func (r *remoteCommands) requireSingleServer(cmd *cobra.Command) error {
 	if servers, source := r.serversFlag(); len(servers) > 1 {
-		return &usageError{fmt.Sprintf("%s names %d nodes; %s is for one", source, len(servers), cmd.Name()), "Name that one: --server URL"}
+		return &usageError{fmt.Sprintf("%s lists %d nodes, but %s applies to a single node", source, len(servers), cmd.Name()), "Select the node with --server URL."}
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (r *remoteCommands) withClient(ctx context.Context, f func(*client.Client) 
 
 func (r *remoteCommands) checkTimeout() error {
 	if r.timeout < 0 {
-		return &usageError{fmt.Sprintf("--timeout %v is below zero", r.timeout), ""}
+		return &usageError{fmt.Sprintf("--timeout %v must not be negative", r.timeout), ""}
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (r *remoteCommands) readToken() (string, error) {
 	if file == "" {
 		text := strings.TrimSpace(r.getenv("SNAKES_TOKEN")) // the nodes remove quotes
 		if strings.ContainsFunc(text, unicode.IsControl) {
-			return "", &usageError{"SNAKES_TOKEN in the environment has several lines, or another control character in it", ""}
+			return "", &usageError{"SNAKES_TOKEN in the environment contains a line break or another control character", ""}
 		}
 		if words := strings.Fields(text); len(words) > 1 { // a line of a node's file, as --token-file takes it
 			text = words[len(words)-1]
@@ -191,7 +191,7 @@ func (r *remoteCommands) readRootCAs() (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(textfile.Normalize(text)) {
-		return nil, &usageError{fmt.Sprintf("%s: there is no certificate in %s", source, file), ""}
+		return nil, &usageError{fmt.Sprintf("%s: no PEM certificate found in %s", source, file), ""}
 	}
 	return pool, nil
 }
@@ -201,7 +201,7 @@ type timeoutError time.Duration
 
 // Error names the flag with which the user can wait longer.
 func (e timeoutError) Error() string {
-	return fmt.Sprintf("no answer within --timeout %v", time.Duration(e))
+	return fmt.Sprintf("no response within --timeout %v", time.Duration(e))
 }
 
 // Is makes errors.Is(err, context.DeadlineExceeded) true, as it is without a cause.
@@ -220,14 +220,14 @@ func encodeKey(text string) string {
 func addNameFlag(cmd *cobra.Command) {
 	for _, word := range []string{"KEY", "PREFIX"} {
 		if strings.Contains(cmd.Use, word) {
-			cmd.Flags().Bool("name", false, "take the "+word+" as it is, also if it looks escaped, such as a%20b")
+			cmd.Flags().Bool("name", false, "use "+word+" literally, even if it looks URL-encoded (like a%20b)")
 			return
 		}
 	}
 }
 
-// spellKey returns how the KEY or PREFIX of a user is spelled in URLs.
-func spellKey(cmd *cobra.Command, text string, isPrefix bool) (string, error) {
+// encodeKeyArgument returns the URL-encoded form of a KEY or PREFIX argument.
+func encodeKeyArgument(cmd *cobra.Command, text string, isPrefix bool) (string, error) {
 	isName, _ := cmd.Flags().GetBool("name") // the commands without the flag take only escapes
 	switch {
 	case isName && isPrefix:
@@ -255,15 +255,15 @@ func checkArguments(usage string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) (err error) {
 		switch {
 		case len(args) < required:
-			return usageErrorf(cmd, "%s needs a %s", cmd.Name(), words[len(args)])
+			return usageErrorf(cmd, "%s requires a %s", cmd.Name(), words[len(args)])
 		case len(args) > len(words) && len(words) > 0 && words[len(words)-1] == "[VALUE|-]":
-			return &usageError{fmt.Sprintf("%s does not know what to do with %q", cmd.Name(), args[len(words)]), "A VALUE with blanks goes into quotes."}
+			return &usageError{fmt.Sprintf("%s: unexpected argument %q", cmd.Name(), args[len(words)]), "Put quotes around a VALUE that contains spaces."}
 		case len(args) > len(words):
-			return usageErrorf(cmd, "%s does not know what to do with %q", cmd.Name(), args[len(words)])
+			return usageErrorf(cmd, "%s: unexpected argument %q", cmd.Name(), args[len(words)])
 		case len(args) > 0 && args[0] == "":
-			return usageErrorf(cmd, "the %s is empty", strings.Trim(words[0], "[]"))
+			return usageErrorf(cmd, "%s must not be empty", strings.Trim(words[0], "[]"))
 		case len(args) > 0 && slices.Contains([]string{"KEY", "PREFIX"}, strings.Trim(words[0], "[]")):
-			args[0], err = spellKey(cmd, args[0], strings.Contains(words[0], "PREFIX")) // cobra passes the same slice to the command
+			args[0], err = encodeKeyArgument(cmd, args[0], strings.Contains(words[0], "PREFIX")) // cobra passes the same slice to the command
 		}
 		return err
 	}
@@ -285,8 +285,8 @@ func (r *remoteCommands) printResult(result any, text string) error {
 	return r.printJSON(result)
 }
 
-// printAnswer prints what a node answers to a GET request for path.
-func (r *remoteCommands) printAnswer(ctx context.Context, c *client.Client, path string) error {
+// printResponse prints what a node answers to a GET request for path.
+func (r *remoteCommands) printResponse(ctx context.Context, c *client.Client, path string) error {
 	answer, err := c.Raw(ctx, path)
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ var hiddenDirs = map[string]string{
 // change that. It returns "" for other errors. Without a supervisor, only the owner of the data can be
 // wrong.
 func (p program) explainSandbox(err error, cfg node.Config) string {
-	const edit = `run "systemctl edit snakes", and below [Service] add`
+	const edit = `run "systemctl edit snakes" and, under [Service], add`
 	isDenied := errors.Is(err, syscall.EACCES) && !strings.Contains(err.Error(), "bind: ")
 	if p.getenv("NOTIFY_SOCKET") == "" {
 		if isDenied && !errors.Is(err, node.ErrFile) { // as in a container whose volume belongs to root
@@ -33,7 +33,7 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 		return ""
 	}
 	if errors.Is(err, syscall.EROFS) {
-		return fmt.Sprintf("snakes.service may write below /var/lib/snakes only. Mount your disk there, or %s: ReadWritePaths=%s", edit, cfg.Data)
+		return fmt.Sprintf("snakes.service can only write to /var/lib/snakes. Mount your disk there, or %s: ReadWritePaths=%s", edit, cfg.Data)
 	}
 	if errors.Is(err, syscall.EACCES) && strings.Contains(err.Error(), "bind: ") {
 		return fmt.Sprintf("Ports below 1024 need a capability: %s both AmbientCapabilities=CAP_NET_BIND_SERVICE "+
@@ -48,7 +48,7 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 	}
 	for dir, setting := range hiddenDirs {
 		if strings.HasPrefix(filepath.Clean(path), dir+"/") {
-			return fmt.Sprintf("snakes.service does not see what is below %s (%s=yes). Put it into %s.", dir, setting, place)
+			return fmt.Sprintf("snakes.service cannot access %s (%s=yes). Move the data or file to %s.", dir, setting, place)
 		}
 	}
 	if isDenied {
@@ -70,5 +70,5 @@ func adviseOwner(path string) string {
 	} else if err == nil && !info.IsDir() {
 		chown = "chown"
 	}
-	return fmt.Sprintf("The node runs as the user %s, which needs the right to use it: %s %s %s", strings.TrimSuffix(self, ":"), chown, self, path)
+	return fmt.Sprintf("The node runs as the user %s, which needs access to this path: %s %s %s", strings.TrimSuffix(self, ":"), chown, self, path)
 }

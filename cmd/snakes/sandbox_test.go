@@ -14,7 +14,7 @@ import (
 func TestDataOfAnotherUserIsNamedWithThisOne(t *testing.T) {
 	dir := t.TempDir()
 	p := program{getenv: func(string) string { return "" }}
-	for path, want := range map[string]string{dir: "use it: chown -R ", dir + "/new": "use it: mkdir -p " + dir + "/new && chown -R "} {
+	for path, want := range map[string]string{dir: "access to this path: chown -R ", dir + "/new": "access to this path: mkdir -p " + dir + "/new && chown -R "} {
 		err := fmt.Errorf("open store: %w", &os.PathError{Op: "open", Path: path, Err: syscall.EACCES})
 		if got := p.explainSandbox(err, node.Config{Data: path}); !strings.Contains(got, want) || !strings.HasSuffix(got, " "+path) {
 			t.Errorf("got %q, want %q", got, want)

@@ -15,19 +15,21 @@ func newSecretCommand(p program) *cobra.Command {
 	var add, use, drop bool
 	var tokens string
 	cmd := &cobra.Command{
-		Use: "secret [FILE]", Short: "Generate a secret for --secret-file",
-		Long: `Generates a secret, and prints it, or writes it to FILE, which must not exist yet and which only its owner can read.
-Nodes that are started with the same --secret-file form a cluster that no other node can join. With --tokens it also makes
-a file for --token-file, with one token for admins: without such a file, every client may read and change all keys.
+		Use: "secret [FILE]", Short: "Generate or rotate the cluster secret",
+		Long: `Generates a cluster secret and prints it, or writes it to a new FILE that only its owner can read. Only nodes that have the
+same --secret-file can join the cluster.
 
-To replace a secret while all nodes run, change FILE in three steps. After each, copy it to all nodes, and wait until all
-have read it ('snakes events' says so):
+The secret does not authenticate clients. With --tokens, the command also creates a file for --token-file that contains one
+admin token. Without a token file, any client can read and write all keys.
 
-  1. --add adds a new secret, which nodes accept then
-  2. --use-added has nodes use it, and accept the old one
-  3. --drop-unused removes the old one
+To rotate the secret without downtime, change FILE in three steps. After each step, copy FILE to all nodes and wait until
+'snakes events' shows that every node has reloaded it.
 
-FILE keeps its owner and its mode, so that the nodes can still read it.`,
+  1. --add          adds a new secret, which nodes then accept
+  2. --use-added    makes nodes use the new secret while they still accept the old one
+  3. --drop-unused  removes the old secret
+
+FILE keeps its owner and mode, so that the nodes can still read it.`,
 		Example: `  snakes secret secret.txt
   snakes secret secret.txt --tokens tokens.txt
   snakes --secret-file secret.txt --token-file tokens.txt
@@ -36,17 +38,17 @@ FILE keeps its owner and its mode, so that the nodes can still read it.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case add && use || add && drop || use && drop:
-				return usageErrorf(cmd, "--add, --use-added and --drop-unused exclude each other: wait after each until all nodes have read the file")
+				return usageErrorf(cmd, "--add, --use-added and --drop-unused cannot be used together: after each step, wait until all nodes have reloaded the file")
 			case (add || use || drop) && len(args) == 0:
-				return usageErrorf(cmd, "--add, --use-added and --drop-unused need a FILE")
+				return usageErrorf(cmd, "--add, --use-added and --drop-unused require a FILE")
 			case tokens != "" && (add || use || drop || len(args) == 0):
-				return usageErrorf(cmd, "--tokens is for a new secret in a FILE")
+				return usageErrorf(cmd, "--tokens only applies when creating a new secret FILE")
 			case add:
 				return p.changeSecrets(args[0], secret.Add, "has a new secret on its last line")
 			case use:
-				return p.changeSecrets(args[0], secret.UseLast, "has the secret that was added last on its first line, where nodes use it")
+				return p.changeSecrets(args[0], secret.UseLast, "now has the newest secret on its first line, which makes it the active secret")
 			case drop:
-				return p.changeSecrets(args[0], secret.KeepFirst, "has one secret alone, the one that was in use")
+				return p.changeSecrets(args[0], secret.KeepFirst, "now contains only the active secret")
 			case len(args) == 0:
 				_, err := fmt.Fprintln(p.stdout, secret.Generate())
 				return err
@@ -54,10 +56,10 @@ FILE keeps its owner and its mode, so that the nodes can still read it.`,
 			return p.createSecret(args[0], tokens)
 		},
 	}
-	cmd.Flags().BoolVar(&add, "add", false, "append the secret to FILE, which exists, on its own line")
-	cmd.Flags().BoolVar(&use, "use-added", false, "move the last secret in FILE to the first line")
-	cmd.Flags().BoolVar(&drop, "drop-unused", false, "remove all secrets from FILE but that on the first line")
-	cmd.Flags().StringVar(&tokens, "tokens", "", "also write a token for admins to `FILE`, which must not exist yet")
+	cmd.Flags().BoolVar(&add, "add", false, "append a new secret to an existing FILE")
+	cmd.Flags().BoolVar(&use, "use-added", false, "activate the last secret in FILE by moving it to the first line")
+	cmd.Flags().BoolVar(&drop, "drop-unused", false, "remove all secrets from FILE except the active one")
+	cmd.Flags().StringVar(&tokens, "tokens", "", "also write an admin token to this new `FILE`")
 	return cmd
 }
 
@@ -74,13 +76,13 @@ func (p program) createSecret(path, tokens string) error {
 		err = errors.Join(err, os.Remove(tokens))
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists already and was not changed; to add a secret: snakes secret --add %s", path, path)
+		return fmt.Errorf("%s already exists and was not changed; to add a secret: snakes secret --add %s", path, path)
 	}
 	switch {
 	case err == nil && tokens != "":
-		fmt.Fprintf(p.stderr, "%s has a new secret for nodes, and %s a new token for clients; copy both to all nodes, and start each with --secret-file %[1]s --token-file %[2]s\n", path, tokens)
+		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s and an admin token to %s; copy both to all nodes and start each with --secret-file %[1]s --token-file %[2]s\n", path, tokens)
 	case err == nil:
-		fmt.Fprintf(p.stderr, "%s has a new secret; copy it to all nodes, and start each with --secret-file %s\n", path, path)
+		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s; copy it to all nodes and start each with --secret-file %s\n", path, path)
 	}
 	return err
 }
@@ -89,7 +91,7 @@ func (p program) createSecret(path, tokens string) error {
 func (p program) changeSecrets(path string, change func(path string) error, result string) error {
 	err := change(path)
 	if err == nil {
-		fmt.Fprintf(p.stderr, "%s %s; copy it to all nodes, which read it without a restart\n", path, result)
+		fmt.Fprintf(p.stderr, "%s %s; copy it to all nodes, which reload it without a restart\n", path, result)
 	}
 	return err
 }

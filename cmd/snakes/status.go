@@ -33,27 +33,28 @@ func (r *remoteCommands) newStatusCommand() *cobra.Command {
 	var quiet bool
 	cmd := &cobra.Command{
 		Use: "status [--wait ready|alive=N] [-q]", Short: "Show whether the cluster is healthy, and what to do if not",
-		Long: `Asks the nodes at --server and all members that they know, and shows the state of the cluster on one screen: a verdict,
-which members are missing and since when, which lack data, and for each problem the command for the next step. The verdicts:
+		Long: `Queries the nodes at --server and all members that they know, and prints the state of the cluster: a verdict, a table of
+the members, and a suggested command for each problem. The verdict is one of:
 
-  OK         every member works
-  INSECURE   the same, but everyone on the network can read and write everything
-  DEGRADED   a member is missing or has a problem; reads and writes succeed
-  SPLIT      members run that do not reach each other
-  NO WRITES  no node that answers accepts writes; the sentence says whether reads work
+  OK         all members are healthy
+  INSECURE   all members are healthy, but anyone on the network can read and write all keys
+  DEGRADED   a member is down or has a problem; reads and writes still succeed
+  SPLIT      network partition: some running members cannot reach each other
+  NO WRITES  no responding node accepts writes; the summary states whether reads succeed
 
-Exits with 0 for OK and INSECURE, with 1 for DEGRADED and SPLIT, with 4 for NO WRITES, and with 5 if no server answers.
+The exit code is 0 for OK and INSECURE, 1 for DEGRADED and SPLIT, 4 for NO WRITES, and 5 if no server responds.
 
-With --wait it asks repeatedly: "ready" until every member is alive and ready, "alive=3" until every node that answers
-sees 3 members alive. Then it exits with 0, or with 4 if that has not happened after --timeout, which is 1m by default.
+With --wait, the command polls until a condition holds. "ready" waits until every member is alive and ready, and
+"alive=3" waits until every responding node sees at least 3 members alive. The exit code is then 0, or 4 if --timeout
+(default 1m) expires first.
 
-With -q it prints nothing and asks one node at --server only, for health checks: it exits with 0 if that node is ready,
-with 4 if not, and with 5 if it does not answer. Other members may be missing: to restart this node would not help them.`,
+With -q, the command is a readiness check for the node at --server. It prints nothing and exits with 0 if the node is
+ready, 4 if it is not, and 5 if it does not respond. A node can be ready while other members are down.`,
 		Example: "  snakes status\n  snakes status -q || echo not ready\n  snakes status --wait ready --timeout 2m\n  snakes status -o json | jq .verdict",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case quiet && wait != "":
-				return usageErrorf(cmd, "-q and --wait exclude each other")
+				return usageErrorf(cmd, "-q and --wait cannot be used together")
 			case quiet:
 				return r.checkReady(cmd.Context())
 			case wait == "":
@@ -71,7 +72,7 @@ with 4 if not, and with 5 if it does not answer. Other members may be missing: t
 			})
 		},
 	}
-	cmd.Flags().StringVar(&wait, "wait", "", "wait until this is so: `ready` or alive=N")
+	cmd.Flags().StringVar(&wait, "wait", "", "wait until a condition holds: `ready` or alive=N")
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print nothing; exit with 0 if the node at --server is ready")
 	return cmd
 }
@@ -192,11 +193,11 @@ func parseWaitCondition(text string) (waitCondition, error) {
 	if count, found := strings.CutPrefix(text, "alive="); found {
 		if n, err := strconv.Atoi(count); err == nil && n > 0 {
 			return func(views []client.View) bool {
-				return everyAnswer(views, func(m *client.Members) bool { return m.Alive >= n })
+				return everyResponse(views, func(m *client.Members) bool { return m.Alive >= n })
 			}, nil
 		}
 	}
-	return nil, fmt.Errorf("--wait %q is neither ready nor alive=N with a number from 1 on", text)
+	return nil, fmt.Errorf("--wait %q must be ready or alive=N, where N is a positive integer", text)
 }
 
 // allReady reports whether every node that answers is ready and sees every member alive.
@@ -204,13 +205,13 @@ func allReady(views []client.View) bool {
 	isMissing := func(m client.Member) bool {
 		return !m.Learner && m.State != "joining" && (m.State != "alive" || !m.Synced)
 	}
-	return everyAnswer(views, func(m *client.Members) bool {
+	return everyResponse(views, func(m *client.Members) bool {
 		return len(m.Unready) == 0 && !slices.ContainsFunc(m.Members, isMissing)
 	})
 }
 
-// everyAnswer reports whether at least one node answered and condition holds for all answers.
-func everyAnswer(views []client.View, condition func(m *client.Members) bool) bool {
+// everyResponse reports whether at least one node answered and condition holds for all answers.
+func everyResponse(views []client.View, condition func(m *client.Members) bool) bool {
 	answered := false
 	for _, v := range views {
 		if v.Err != nil {
@@ -239,7 +240,7 @@ func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait
 			_, err := r.printStatus(views)
 			return err
 		}
-		if isLasting(err) {
+		if isPermanent(err) {
 			return err
 		}
 		last, lastErr = views, err
@@ -259,9 +260,9 @@ func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait
 	return &silentExit{4}
 }
 
-// isLasting reports whether waiting does not cure an error: the token or the certificate is wrong, or
-// something else than a node answers.
-func isLasting(err error) bool {
+// isPermanent reports whether retrying cannot fix err: the token or the certificate is wrong, or the
+// server is not a snakes node.
+func isPermanent(err error) bool {
 	answer, isAnswer := errors.AsType[*client.Error](err)
 	_, isCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	return isCertificate || isAnswer && answer.Status >= 400 && answer.Status < 500 && answer.Status != http.StatusTooManyRequests
@@ -272,7 +273,7 @@ func formatStatus(report statusReport, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  %s\n", report.Word, report.Sentence)
 	if keys := countConflicts(report.Views); keys > 0 {
-		fmt.Fprintf(&b, "%s conflicting values: snakes conflicts\n", verdict.Count(keys, "key has", "keys have"))
+		fmt.Fprintf(&b, "%s conflicting values; list them with 'snakes conflicts'\n", verdict.Count(keys, "key has", "keys have"))
 	}
 	b.WriteString("\n")
 	cluster := bestView(report.Views)
@@ -292,7 +293,7 @@ func formatStatus(report statusReport, now time.Time) string {
 		}
 	}
 	if report.Word != verdict.OK && report.Word != verdict.Insecure {
-		b.WriteString("\nFor rare cases, see node/docs/emergencies.md at https://github.com/protocol7/snakes\n")
+		b.WriteString("\nFor troubleshooting, see node/docs/emergencies.md at https://github.com/protocol7/snakes\n")
 	}
 	return b.String()
 }

@@ -57,12 +57,12 @@ b     10.0.0.2:9000  alive   4m12s  yes    yes     2/3   17    2       0       0
 c     10.0.0.3:9000  failed  4m12s  -      -       -     0     0       7       -      -                 1.0.0
 
 DEGRADED  c failed at 2026-11-22T12:00:00Z (4m12s ago), and 7 tombstones are kept for it.
-  Start it again as before, on its machine. This waits until it is back:
+  Start it again on its machine, with the same flags. To wait until it is back:
   $ snakes status --wait alive=3 --timeout 10m --server http://10.0.0.1:9000
-  Only if it will never return, start a new node with its name and --join, or make the cluster forget it:
+  If it will never return, start a replacement with the same name and --join, or remove it from the cluster permanently:
   $ snakes forget c --server http://10.0.0.1:9000
 
-For rare cases, see node/docs/emergencies.md at https://github.com/protocol7/snakes
+For troubleshooting, see node/docs/emergencies.md at https://github.com/protocol7/snakes
 `
 	if diff := cmp.Diff(want, formatStatus(newStatusReport(oneIsGone(now), now), now)); diff != "" {
 		t.Errorf("screen (-want +got):\n%s", diff)
@@ -210,7 +210,7 @@ func TestStatusTakesNoRunningNodeForOneThatIsDown(t *testing.T) {
 		environment  map[string]string
 		want         string
 	}{
-		{"it hangs", address, nil, "No answer came from " + address + " in time."},
+		{"it hangs", address, nil, "The request to " + address + " timed out."},
 		{"another port", "127.0.0.1:1", map[string]string{"SNAKES_PORT": port}, "  $ snakes status --server http://" + address + "\n"},
 		{"another address", "[::1]:1", map[string]string{"SNAKES_BIND": "127.0.0.1", "SNAKES_PORT": port}, "  $ snakes status --server http://" + address + "\n"},
 		{"an unknown certificate", untrusted.URL, nil, untrusted.URL},
@@ -219,7 +219,7 @@ func TestStatusTakesNoRunningNodeForOneThatIsDown(t *testing.T) {
 		r := newRemoteCommands(program{stdout: &said, stderr: &said, getenv: func(name string) string { return row.environment[name] }})
 		r.servers = []string{row.server}
 		err := r.sendRequest(t.Context(), r.showStatus)
-		if got := said.String() + errorText(err); !strings.Contains(got, row.want) || strings.Contains(got, "No node runs") {
+		if got := said.String() + errorText(err); !strings.Contains(got, row.want) || strings.Contains(got, "No node is running") {
 			t.Errorf("%s: got\n%s\nwant %q, and not that no node runs", row.name, got, row.want)
 		}
 	}

@@ -68,7 +68,7 @@ type idleError time.Duration
 
 // Error names the flag with which the user can wait longer.
 func (e idleError) Error() string {
-	return fmt.Sprintf("nothing has moved for %v; --timeout waits longer", time.Duration(e))
+	return fmt.Sprintf("the transfer stalled for %v; increase --timeout to wait longer", time.Duration(e))
 }
 
 // transferReader shows the progress of a transfer and restarts its idle timer at each read.

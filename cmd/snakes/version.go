@@ -77,8 +77,8 @@ func (b build) String() string {
 
 func (r *remoteCommands) newVersionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Print the release and what it was built from",
-		Long:        "Prints the release and what it was built from; with -o json, as JSON.",
+		Use: "version", Short: "Print version and build information",
+		Long:        "Prints the version, source revision, Go version and platform. With -o json, it prints them as JSON.",
 		Example:     "  snakes version\n  snakes version -o json",
 		Annotations: localWithFormats,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -89,7 +89,7 @@ func (r *remoteCommands) newVersionCommand() *cobra.Command {
 
 // addVersionFlag makes root with --version do what the command version does.
 func addVersionFlag(root, version *cobra.Command) {
-	given := root.Flags().Bool("version", false, "print the release, as the command version does")
+	given := root.Flags().Bool("version", false, "print version and build information")
 	run := root.RunE
 	root.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*given {

@@ -25,20 +25,25 @@ type watcher struct {
 func (r *remoteCommands) newWatchCommand() *cobra.Command {
 	w := &watcher{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use: "watch [PREFIX | --key KEY] [-- COMMAND [ARG]...]", Short: "Print changes of keys, or run a command for each",
-		Long: `Writes a line to standard output for each change of KEY, of the keys that begin with PREFIX, or of all keys: "put KEY VERSION"
-or "delete KEY VERSION". The last line about a key has its current state; of a key that changes quickly, some changes are left
-out. After "reset REASON" earlier lines are void, and the current state follows.
+		Use: "watch [PREFIX | --key KEY] [-- COMMAND [ARG]...]", Short: "Print changes to keys, or run a command on each change",
+		Long: `Prints "put KEY VERSION" or "delete KEY VERSION" for each change to KEY, to the keys that start with PREFIX, or to all keys.
+Rapid changes to one key may be coalesced, but the last line for a key always shows its current state. After a line
+"reset REASON", discard the earlier lines: the current state follows.
 
-When a node is lost, the watch continues at the next one, from the same position. It ends when none has answered for
---timeout: by default 5s at the start and 30s later, and never with a COMMAND.
+If a node fails, the watch fails over to the next node and resumes at the same position. It exits when no node has
+responded for --timeout. The default is 5s at startup and 30s afterwards, or no limit with a COMMAND.
 
-With -o json a line also has a marker, from which --from continues at any node. --from 0 prints the current state first.
+With -o json, each line includes a marker. Pass it to --from to resume on any node. --from 0 prints the current state first.
 
-COMMAND gets the value as standard input. It runs once for each key at the start, unless --changes-only is given, and after
-each change. For one key it never runs twice at a time: if the key changes meanwhile, COMMAND runs again with the newest value.
-SNAKES_WATCH_EVENT is put, or delete if the key has no value, SNAKES_WATCH_KEY is the key, and SNAKES_WATCH_ETAG the version.
-If COMMAND fails, the watch prints that and continues. When the watch ends, it ends COMMAND.`,
+COMMAND runs once for each key at startup, unless --changes-only is given, and again after each change. It never runs
+concurrently for the same key: if the key changes meanwhile, COMMAND runs again with the newest value. If COMMAND fails,
+the watch reports the failure and continues. When the watch exits, it terminates COMMAND.
+
+COMMAND receives the value on standard input, and these environment variables:
+
+  SNAKES_WATCH_EVENT  put, or delete if the key does not exist
+  SNAKES_WATCH_KEY    the key
+  SNAKES_WATCH_ETAG   the version`,
 		Example: "  snakes watch user\n  snakes watch --from 0 -o json\n  snakes watch --key motd -- tee /etc/motd\n  snakes watch site/ --changes-only -- ./reload.sh",
 		Args: func(cmd *cobra.Command, args []string) error {
 			prefix, _ := splitAtDash(cmd, args)
@@ -47,13 +52,13 @@ If COMMAND fails, the watch prints that and continues. When the watch ends, it e
 		RunE: w.runWatch,
 	}
 	cmd.Flags().StringVar(&w.key, "key", "", "watch only this `KEY`")
-	cmd.Flags().StringVar(&w.marker, "from", "", "`MARKER` to continue from; 0 prints the current state first (default: only new changes; 0 with a COMMAND)")
-	cmd.Flags().IntVar(&w.limit, "limit", 0, "end after this `NUMBER` of changes; 0 means never")
-	cmd.Flags().BoolVar(&w.changesOnly, "changes-only", false, "do not run the COMMAND for the current state at the start")
-	cmd.Flags().IntVar(&w.parallel, "parallel", 4, "`NUMBER` of keys for which the COMMAND runs at the same time")
-	cmd.Flags().BoolVar(&w.values, "values", false, "with -o json: also print the values")
+	cmd.Flags().StringVar(&w.marker, "from", "", "`MARKER` to resume from; 0 prints the current state first (default: only new changes; 0 with a COMMAND)")
+	cmd.Flags().IntVar(&w.limit, "limit", 0, "exit after this `NUMBER` of changes; 0 means never")
+	cmd.Flags().BoolVar(&w.changesOnly, "changes-only", false, "do not run COMMAND for the current state at startup")
+	cmd.Flags().IntVar(&w.parallel, "parallel", 4, "maximum `NUMBER` of keys for which COMMAND runs concurrently")
+	cmd.Flags().BoolVar(&w.values, "values", false, "with -o json, include the values")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		return &usageError{describeFlagError(err), `Run 'snakes watch --help' for the flags; those of the COMMAND go after "--".`}
+		return &usageError{describeFlagError(err), `Run 'snakes watch --help' for usage. Put "--" before a COMMAND that has flags.`}
 	})
 	return cmd
 }
@@ -77,7 +82,7 @@ func (w *watcher) runWatch(cmd *cobra.Command, args []string) error {
 	}
 	if w.key != "" {
 		var err error
-		if w.key, err = spellKey(cmd, w.key, false); err != nil {
+		if w.key, err = encodeKeyArgument(cmd, w.key, false); err != nil {
 			return err
 		}
 	}
@@ -102,13 +107,13 @@ func (w *watcher) runWatch(cmd *cobra.Command, args []string) error {
 func (w *watcher) checkFlags(cmd *cobra.Command, hasCommand bool) error {
 	switch {
 	case w.limit < 0:
-		return usageErrorf(cmd, "--limit %d is below zero", w.limit)
+		return usageErrorf(cmd, "--limit %d must not be negative", w.limit)
 	case !hasCommand && (w.changesOnly || cmd.Flags().Changed("parallel")):
-		return usageErrorf(cmd, "--changes-only and --parallel are for a COMMAND")
+		return usageErrorf(cmd, "--changes-only and --parallel require a COMMAND")
 	case !hasCommand && w.values && !w.wantsJSON():
-		return usageErrorf(cmd, "--values needs -o json")
+		return usageErrorf(cmd, "--values requires -o json")
 	case hasCommand && w.parallel < 1:
-		return usageErrorf(cmd, "--parallel %d is below one", w.parallel)
+		return usageErrorf(cmd, "--parallel %d must be at least 1", w.parallel)
 	}
 	return nil
 }
@@ -136,7 +141,7 @@ func (w *watcher) printChanges(ctx context.Context, c *client.Client, what clien
 func (w *watcher) printEvent(e client.Event) error {
 	switch {
 	case e.Type == client.Complete: // on standard error, because scripts do not know this event
-		fmt.Fprintln(w.stderr, "that was the current state; changes follow")
+		fmt.Fprintln(w.stderr, "end of the current state; changes follow")
 		return nil
 	case w.wantsJSON():
 		return w.printJSON(struct {

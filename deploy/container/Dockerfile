@@ -1,20 +1,20 @@
-# An image with the program and nothing else. From the top of the source:
+# A minimal image that contains only the snakes binary. Build it from the repository root:
 #
 #   go run ./deploy/release -only linux/amd64
 #   docker build -f deploy/container/Dockerfile -t snakes .
 #
-# dist has one release then, for the processor that the image is for.
+# dist must contain exactly one Linux binary, built for the architecture of the image.
 FROM scratch
 COPY dist/snakes-*-linux-* /usr/bin/snakes
-# A volume begins with what is here, and with whose it is.
+# A new volume inherits the contents and the owner of this directory.
 COPY --chown=65532:65532 deploy/container/data /var/lib/snakes
 USER 65532:65532
-# What starts a container again whenever it ends would have a node that has left join again.
+# After "snakes leave", the node waits for SIGTERM. If it exited, a restart policy would make it rejoin the cluster.
 ENV SNAKES_DATA=/var/lib/snakes/data SNAKES_WAIT_AFTER_LEAVE=true
 VOLUME /var/lib/snakes
 EXPOSE 9000/tcp 9000/udp
 STOPSIGNAL SIGTERM
-# Does this node serve? Whether it is ready must not be asked here: Docker Swarm replaces what is unhealthy, and a node that still reads its
-# data would begin again. It needs to know --server if its port is not 9000, from SNAKES_SERVER.
+# This checks liveness, not readiness: Docker Swarm replaces unhealthy containers, which would restart a node that is still
+# loading its data. If the node does not use port 9000, set SNAKES_SERVER for this check.
 HEALTHCHECK --interval=10s --timeout=6s --start-period=30s --retries=3 CMD ["/usr/bin/snakes", "healthy"]
 ENTRYPOINT ["/usr/bin/snakes"]

@@ -1,9 +1,9 @@
-# Three nodes, at http://127.0.0.1:9000, 9001 and 9002 of this machine:
+# A three-node cluster on 127.0.0.1, ports 9000 to 9002:
 #
 #   docker compose -f deploy/container/compose.yaml up --detach
 #
-# They are open to each other, and to what else is put into their network, which is their own. Where that is not enough, take
-# SNAKES_INSECURE out, and give each SNAKES_SECRET_FILE and the file that it names, readable for user 65532 alone.
+# The nodes run without authentication, so any container on their private network has full access. To protect traffic between
+# nodes, remove SNAKES_INSECURE, set SNAKES_SECRET_FILE, and mount that file so that only user 65532 can read it.
 name: snakes
 x-node: &node
   image: snakes
@@ -13,7 +13,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 20s
   ulimits: {nofile: 65536}
-  # That of the Dockerfile. An image in the format of OCI, as podman builds it, has none.
+  # Repeats the Dockerfile's health check, which OCI images (as built by podman) do not include.
   healthcheck: {test: [CMD, /usr/bin/snakes, healthy], interval: 10s, timeout: 6s, start_period: 30s, retries: 3}
 x-environment: &environment
   SNAKES_BIND: 0.0.0.0

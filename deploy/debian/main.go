@@ -22,9 +22,9 @@ const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2"
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	version := flag.String("version", "", "the release (default: the first one in CHANGELOG.md)")
-	arch := flag.String("arch", "amd64", "the processor, amd64 or arm64")
-	out := flag.String("o", "dist", "the directory to write to")
+	version := flag.String("version", "", "version to build (default: the first version in CHANGELOG.md)")
+	arch := flag.String("arch", "amd64", "architecture: amd64 or arm64")
+	out := flag.String("o", "dist", "output directory")
 	flag.Parse()
 	if err := buildPackage(ctx, *version, *arch, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "debian:", err)
@@ -46,7 +46,7 @@ func buildPackage(ctx context.Context, version, arch, out string) error {
 		return err
 	}
 	if len(built) != 1 {
-		return fmt.Errorf("built %q, want one program", built)
+		return fmt.Errorf("built %q, want one binary", built)
 	}
 	version = strings.TrimSuffix(strings.TrimPrefix(filepath.Base(built[0]), "snakes-"), "-linux-"+arch)
 	if err := os.Rename(built[0], filepath.Join(files, "snakes")); err != nil {

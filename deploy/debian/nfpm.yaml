@@ -1,4 +1,4 @@
-# deploy/debian/main.go gives the variables: a directory in which all is that is made for the package, the version, the processor.
+# deploy/debian/main.go sets FILES (the directory of generated files), VERSION and PROCESSOR (the architecture).
 name: snakes
 arch: ${PROCESSOR}
 platform: linux
@@ -11,10 +11,10 @@ maintainer: The snakes authors <snakes@protocol7.com>
 homepage: https://github.com/protocol7/snakes
 license: Apache-2.0
 description: |
-  replicated key-value store for people who want one in five minutes
-  Every node takes every request over HTTP, finds the others from one seed
-  address, and has every key on its disk. Each request says how many nodes
-  must have a value, or be asked for it.
+  leaderless replicated key-value store
+  snakes serves HTTP and the Redis protocol on one port. Every node stores
+  every key, accepts reads and writes, and discovers the other nodes from one
+  seed address. Each HTTP request can choose its consistency level.
 depends: [adduser, "init-system-helpers (>= 1.52)"]
 recommends: [curl]
 contents:

@@ -1,13 +1,13 @@
-# Three nodes of snakes, each on a volume of its own. Before it, a secret that all nodes share:
+# A three-node snakes cluster with one volume per node. Create the shared cluster secret, then apply this file:
 #
 #   snakes secret secret.txt
 #   kubectl create secret generic snakes-secret --from-file=secret.txt
 #   kubectl apply --server-side -f deploy/kubernetes/snakes.yaml
 #
-# Without --server-side, a change of a port number loses the port of the other protocol (kubernetes/kubernetes#105610). For
-# tokens or TLS take "#tokens" or "#TLS" off the lines that begin with it, and put the files into the same secret.
+# Use --server-side: without it, changing a port number drops the port of the other protocol (kubernetes/kubernetes#105610).
+# To enable tokens or TLS, remove the "#tokens" or "#TLS" prefix from the lines below and add the files to the same secret.
 #
-# The image is that of deploy/container. Clients reach it as http://snakes:9000, from within the cluster.
+# Build the image from deploy/container. Inside Kubernetes, HTTP and Redis clients connect to snakes:9000.
 apiVersion: v1
 kind: Service
 metadata:
@@ -18,7 +18,7 @@ spec:
   ports:
     - {name: http, port: 9000, targetPort: node, protocol: TCP}
 ---
-# The name that nodes join by: all of them, ready or not, or nobody would ever become it.
+# The headless service that nodes use to join. It must list unready pods, because a node only becomes ready after joining.
 apiVersion: v1
 kind: Service
 metadata:
@@ -50,7 +50,7 @@ metadata:
 spec:
   serviceName: snakes-nodes
   replicas: 3
-  # All at once at first: a node that is cut off is not ready, and others must not wait for it. Updates go one by one all the same.
+  # Start all pods in parallel: a node without a quorum is not ready, so ordered startup would block. Updates still roll one by one.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   minReadySeconds: 5
@@ -61,7 +61,7 @@ spec:
       labels: {app.kubernetes.io/name: snakes}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9000", prometheus.io/path: /-/metrics}
     spec:
-      # The service of that name would set SNAKES_PORT, which means something else.
+      # Service links would set SNAKES_PORT, which clashes with the variable for --port.
       enableServiceLinks: false
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 40
@@ -80,7 +80,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: snakes}
       containers:
         - name: snakes
-          image: snakes:1.1.0
+          image: snakes:1.2.0
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             #tokens - {name: SNAKES_TOKEN_FILE, value: /etc/snakes/tokens.txt}
@@ -94,8 +94,8 @@ spec:
           ports:
             - {name: node, containerPort: 9000, protocol: TCP}
             - {name: gossip, containerPort: 9000, protocol: UDP}
-          # Commands, because these find out by themselves whether the node speaks TLS. A large store whose save was damaged
-          # reads all its files before it answers.
+          # The probes use commands because these detect whether the node uses TLS. The startup probe allows 15 minutes, because a
+          # large store whose saved index is corrupt reads all its files before it responds.
           startupProbe:
             exec: {command: [/usr/bin/snakes, healthy, --timeout=4s]}
             periodSeconds: 2
@@ -112,8 +112,8 @@ spec:
             timeoutSeconds: 3
             failureThreshold: 2
           lifecycle:
-            # Clients choose others before this node stops. Whatever spreads them over the pods takes some seconds to hear of it. Whether
-            # the node could be told does not matter then: Kubernetes takes the pod out of its services by itself.
+            # Move clients to other nodes before this one stops. Load balancers take a few seconds to notice, so --linger waits even
+            # if the drain request fails: Kubernetes removes the pod from its services in either case.
             preStop:
               exec: {command: [/usr/bin/snakes, drain, --timeout=5s, --linger=10s]}
           resources:

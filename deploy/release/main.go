@@ -29,9 +29,9 @@ var validVersion = regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z.+~-]{0,31}$`)
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	version := flag.String("version", "", "the release (default: the first one in CHANGELOG.md)")
-	out := flag.String("o", "dist", "the directory to write to")
-	only := flag.String("only", strings.Join(targets, ","), "the systems to build for")
+	version := flag.String("version", "", "version to build (default: the first version in CHANGELOG.md)")
+	out := flag.String("o", "dist", "output directory")
+	only := flag.String("only", strings.Join(targets, ","), "comma-separated OS/architecture pairs to build for")
 	flag.Parse()
 	if err := buildRelease(ctx, *version, *out, strings.Split(*only, ",")); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
@@ -48,7 +48,7 @@ func buildRelease(ctx context.Context, version, out string, wanted []string) err
 		version = latestRelease(string(changes))
 	}
 	if !validVersion.MatchString(version) {
-		return fmt.Errorf("%q is no version: 1 to 32 letters, digits and .+~-", version)
+		return fmt.Errorf("invalid version %q: must be 1 to 32 letters, digits and .+~-", version)
 	}
 	// Not in out: if that is in the source tree, git would report changes, which the program would
 	// contain.
@@ -60,7 +60,7 @@ func buildRelease(ctx context.Context, version, out string, wanted []string) err
 	var sums bytes.Buffer
 	for _, target := range wanted {
 		if !slices.Contains(targets, target) {
-			return fmt.Errorf("%q is none of %s", target, strings.Join(targets, ", "))
+			return fmt.Errorf("target %q must be one of %s", target, strings.Join(targets, ", "))
 		}
 		name, err := buildProgram(ctx, version, built, target)
 		if err != nil {

@@ -206,7 +206,7 @@ func TestReadyRemarksWhatIsToBeDoneSoon(t *testing.T) {
 		"": {room: disk.Room{Free: 5, Size: 100, FreeFiles: 5, Files: 100}},
 		"[!] nearly full: the disk has 4% of its room left\n":   {room: disk.Room{Free: 49, Size: 1000, FreeFiles: 0, Files: 0}},
 		"[!] nearly full: the disk has 0% of its inodes left\n": {room: disk.Room{Free: 49, Size: 1000, FreeFiles: 0, Files: 100}},
-		"[!] writes may be missing: a part of its journal has been unreadable since 2026-12-22 01:02 UTC, and the writes in it may exist on no other member; " +
+		"[!] writes may be missing: part of its journal has been unreadable since 2026-12-22 01:02 UTC, and the writes in that part may not exist on any other member; " +
 			"accept that with: snakes recover --accept-loss\n": {stats: disk.Stats{Lost: time.Date(2026, 12, 22, 1, 2, 3, 0, time.UTC)}},
 	} {
 		config, _ := fakes()

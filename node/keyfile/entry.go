@@ -47,7 +47,7 @@ type Entry struct {
 }
 
 // ErrBadKey is wrapped by the errors of StoredKey.
-var ErrBadKey = errors.New("this cannot be a key")
+var ErrBadKey = errors.New("invalid key")
 
 // StoredKey returns the key under which an entry is stored, spelled as by [client.SpellName]. It
 // leaves out a single slash at the beginning: the value of /app/name is at

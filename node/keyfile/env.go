@@ -56,7 +56,7 @@ func nextVariable(text string) (name, value, rest string, err error) {
 	}
 	behind, after, _ := strings.Cut(quoted, "\n")
 	if behind = strings.TrimSpace(behind); behind != "" && !strings.HasPrefix(behind, "#") {
-		return "", "", "", fmt.Errorf("%.80q follows the value in quotes", behind)
+		return "", "", "", fmt.Errorf("unexpected %.80q after the quoted value", behind)
 	}
 	return name, value, after, nil
 }
@@ -80,7 +80,7 @@ func cutQuoted(text string, quote byte) (value, rest string, err error) {
 			}
 		}
 	}
-	return "", "", errors.New("the quote that begins the value does not end")
+	return "", "", errors.New("the quoted value has no closing quote")
 }
 
 // envWriter formats variables that shells and programs for .env files read alike.
@@ -102,14 +102,14 @@ func (w *envWriter) format(e Entry) (string, error) {
 		name = "_" + name
 	}
 	if other, taken := w.names[name]; taken {
-		return "", fmt.Errorf("%q and %q would both be the variable %s; export them by themselves", other, e.Key, name)
+		return "", fmt.Errorf("%q and %q both map to the variable %s; export them separately", other, e.Key, name)
 	}
 	if w.names == nil {
 		w.names = make(map[string]string)
 	}
 	w.names[name] = e.Key
 	if !utf8.Valid(e.Value) || bytes.ContainsAny(e.Value, "\x00\r") {
-		return "", fmt.Errorf("the value of %q is no text that a variable can have; use --format json", e.Key)
+		return "", fmt.Errorf("the value of %q contains bytes that a variable cannot store; use --format json", e.Key)
 	}
 	if !bytes.ContainsRune(e.Value, '\'') {
 		return name + "='" + string(e.Value) + "'\n", nil

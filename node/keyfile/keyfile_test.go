@@ -99,19 +99,19 @@ func TestPairsOfConsulNeedNoFlagsIfTheFormatIsNamed(t *testing.T) {
 
 func TestOtherFilesAreRefusedWithTheCause(t *testing.T) {
 	for text, want := range map[string]string{
-		"key,value\na,b":                      "it is not JSON as",
+		"key,value\na,b":                      "it is not the JSON output of",
 		"":                                    "it is empty",
 		"{\n// what\n}":                       "line 2: invalid character '/'",
-		`{"name":"a"}`:                        "it is not JSON as",
-		`[{"key":"a","value":"b"}]`:           "line 1: it is a list, but not one of 'consul kv export'",
+		`{"name":"a"}`:                        "it is not the JSON output of",
+		`[{"key":"a","value":"b"}]`:           "line 1: the array is not the output of 'consul kv export'",
 		`[{"key":"a","flags":0,"value":"b"}]`: "illegal base64",
-		"[\n{\"key\":\"a\",\"flags\":0,":      "line 2: the file ends early",
+		"[\n{\"key\":\"a\",\"flags\":0,":      "line 2: unexpected end of file",
 		`{"header":"Hello","port":1}`:         "--format tree",
 		`{"header":{"title":"Hello"}}`:        "--format tree",
-		`[] []`:                               "something follows the list",
-		"{\"key\":\"a\",\"value\":\"b\"}\n{\"key\":1}": "line 2: key is a number",
-		`{"key":"a","value":1}`:                        "line 1: value is a number where",
-		`{"key":"a"}`:                                  `key "a" needs either a value or base64`,
+		`[] []`:                               "unexpected data after the array",
+		"{\"key\":\"a\",\"value\":\"b\"}\n{\"key\":1}": "line 2: key has the wrong type (number)",
+		`{"key":"a","value":1}`:                        "line 1: value has the wrong type (number)",
+		`{"key":"a"}`:                                  `key "a" must have exactly one of value and base64`,
 		"{\"key\":\"a\",\"value\":\"\xe4\"}":           "neither UTF-8 nor UTF-16",
 		`{"header":{},"kvs":[{"key":"#"}]}`:            "illegal base64",
 	} {
@@ -257,23 +257,23 @@ func TestSettingsVariablesAndTablesNameWhatIsWrong(t *testing.T) {
 		format     keyfile.Format
 		text, want string
 	}{
-		{keyfile.Tree, "just text", "it has no names with values"},
-		{keyfile.Tree, "a: 1\n---\nb: 2\n", "several documents"},
+		{keyfile.Tree, "just text", "expected a mapping"},
+		{keyfile.Tree, "a: 1\n---\nb: 2\n", "several YAML documents"},
 		{keyfile.Tree, "\n", "it is empty"},
-		{keyfile.Table, "key,value\na,1\n  \n```\n", "line 4 has one cell, \"```\", and no value"},
+		{keyfile.Table, "key,value\na,1\n  \n```\n", "line 4 has only one cell, \"```\", and no value"},
 		{keyfile.Tree, "a: [1", "line 1"},
 		{keyfile.Tree, "{\"a\": 1,\n b}", "line 2"},
-		{keyfile.Tree, bomb, "its aliases stand for more than"},
+		{keyfile.Tree, bomb, "aliases expand to more than"},
 		{keyfile.Tree, "a: &a {b: *a}", "it is nested more than"},
 		{keyfile.Tree, strings.Repeat(`{"a":`, 1000), "it is nested more than"},
 		{keyfile.Env, "A=1\nnonsense\n", "line 2: \"nonsense\" is not NAME=VALUE"},
-		{keyfile.Env, "A='1\n2\n3' 4\n", "\"4\" follows the value"},
-		{keyfile.Env, "A=1\nB=\"1\n", "line 2: the quote that begins the value does not end"},
-		{keyfile.Table, "a,b\n1,2\n", "no row names the columns key and value"},
+		{keyfile.Env, "A='1\n2\n3' 4\n", "unexpected \"4\" after the quoted value"},
+		{keyfile.Env, "A=1\nB=\"1\n", "line 2: the quoted value has no closing quote"},
+		{keyfile.Table, "a,b\n1,2\n", "no header row with the columns key and value"},
 		{keyfile.Table, "key,value\n,1\n", "line 2 has no key"},
 		{keyfile.Table, "key,value\na,\"1\n", "line 2: "},
 		{keyfile.Table, "key,value,base64\na,1,aGk=\n", "line 2 has both"},
-		{keyfile.Table, "key,value\na,1,,\nb,hello, world\n", `line 3 has more cells than the header has columns; put a value with ',' in double quotes`},
+		{keyfile.Table, "key,value\na,1,,\nb,hello, world\n", `line 3 has more cells than the header has columns; put double quotes around values that contain ','`},
 	} {
 		if _, err := read(t, []byte(row.text), row.format); !errors.Is(err, keyfile.ErrFormat) || !strings.Contains(err.Error(), row.want) {
 			t.Errorf("%s %.40q: got %v, want %s", row.format, row.text, err, row.want)

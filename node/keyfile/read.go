@@ -21,15 +21,15 @@ import (
 
 // ErrFormat is wrapped by the errors for a file in none of the formats, or in another one than the
 // caller said. They name the line.
-var ErrFormat = errors.New("no file of keys")
+var ErrFormat = errors.New("invalid key file")
 
 // Reader reads a file in memory, any number of times.
 type Reader struct {
 	// Format is the format of the file.
 	Format Format
 	text   []byte
-	// isNamed: the user has named the format.
-	isNamed bool
+	// isExplicit is set if the caller specified the format instead of having it detected.
+	isExplicit bool
 }
 
 // NewReader returns a reader of text, which it keeps. If format is empty, it detects the format.
@@ -67,7 +67,7 @@ func detectFormat(text []byte) (Format, error) {
 	start := bytes.TrimSpace(text)
 	switch {
 	case len(start) == 0:
-		return "", fmt.Errorf("%w: it is empty, as after an export that failed; an empty one has a format that you can name", ErrFormat)
+		return "", fmt.Errorf("%w: it is empty, possibly because an export failed; if that is intended, specify its format with --format", ErrFormat)
 	case start[0] == '[':
 		return Consul, nil
 	case start[0] == '{':
@@ -83,8 +83,8 @@ func detectFormat(text []byte) (Format, error) {
 			return Etcd, nil
 		}
 	}
-	return "", fmt.Errorf("%w: it is not JSON as 'snakes export', 'etcdctl get --prefix KEY -w json' or 'consul kv export' write it; "+
-		"for settings, variables or a table, name the format: --format tree, env or csv", ErrFormat)
+	return "", fmt.Errorf("%w: it is not the JSON output of 'snakes export', 'etcdctl get --prefix KEY -w json' or 'consul kv export'; "+
+		"for nested JSON or YAML, a .env file or a table, pass --format tree, env or csv", ErrFormat)
 }
 
 // isEtcdHeader reports whether raw is the header of a response of etcd. A response without keys has
@@ -110,7 +110,7 @@ func (r *Reader) Entries() iter.Seq2[Entry, error] {
 			Lines: readJSON(readLines), Etcd: readJSON(readEtcd), Consul: readJSON(r.readConsul), Tree: readTree, Env: readEnv, Table: readTable,
 		}[r.Format]
 		if read == nil {
-			yield(Entry{}, fmt.Errorf("%w: there is no format %q to read", ErrFormat, r.Format))
+			yield(Entry{}, fmt.Errorf("%w: cannot read format %q", ErrFormat, r.Format))
 			return
 		}
 		stopped := false
@@ -139,11 +139,10 @@ func readJSON(read func(*json.Decoder, func(Entry) bool) error) func([]byte, fun
 func describeError(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		field := e.Field[strings.LastIndexByte(e.Field, '.')+1:] // without the names of Go's types
-		kind := strings.Replace(e.Value, "array", "list", 1)
-		return fmt.Sprintf("%s is a %s where another kind of value belongs", cmp.Or(field, "there"), kind)
+		return fmt.Sprintf("%s has the wrong type (%s)", cmp.Or(field, "a value"), e.Value)
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return "the file ends early"
+		return "unexpected end of file"
 	}
 	return err.Error()
 }
@@ -164,9 +163,9 @@ func readLines(in *json.Decoder, yield func(Entry) bool) error {
 		value := l.Value()
 		switch {
 		case l.Key == nil:
-			return errors.New("there is no key")
+			return errors.New("the field key is missing")
 		case value == nil || l.Text != nil && l.Base64 != nil:
-			return fmt.Errorf("key %.80q needs either a value or base64", *l.Key)
+			return fmt.Errorf("key %.80q must have exactly one of value and base64", *l.Key)
 		case !yield(Entry{Key: unescapeKey(*l.Key), Value: value.Data, Type: l.Type, Ends: l.Ends}):
 			return nil
 		}
@@ -226,7 +225,7 @@ func isSet(number json.RawMessage) bool {
 // have another case.
 func (r *Reader) readConsul(in *json.Decoder, yield func(Entry) bool) error {
 	if start, err := in.Token(); err != nil || start != json.Delim('[') {
-		return errors.New("it does not begin with a list")
+		return errors.New("expected a JSON array")
 	}
 	for in.More() {
 		var raw json.RawMessage
@@ -245,7 +244,7 @@ func (r *Reader) readConsul(in *json.Decoder, yield func(Entry) bool) error {
 		return err
 	}
 	if _, err := in.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("something follows the list")
+		return errors.New("unexpected data after the array")
 	}
 	return nil
 }
@@ -261,9 +260,9 @@ func (r *Reader) parseConsulPair(raw json.RawMessage) (Entry, error) {
 	if err := json.Unmarshal(raw, &p); err != nil {
 		return Entry{}, err
 	}
-	if p.Key == nil || p.Flags == nil && !r.isNamed {
-		return Entry{}, errors.New("it is a list, but not one of 'consul kv export', whose pairs have key, flags and value; " +
-			"if its pairs have a key, and a value in base64, name the format: --format consul")
+	if p.Key == nil || p.Flags == nil && !r.isExplicit {
+		return Entry{}, errors.New("the array is not the output of 'consul kv export', whose entries have key, flags and value; " +
+			"if its entries have a key and a base64 value, pass --format consul")
 	}
 	value, err := base64.StdEncoding.DecodeString(p.Value)
 	if err != nil {
@@ -279,7 +278,7 @@ func parseConsulate(raw json.RawMessage) (Entry, error) {
 	var key string
 	var value *string
 	if err := json.Unmarshal(raw, &item); err != nil || len(item) != 3 {
-		return Entry{}, errors.New("an item of the list is neither a pair of Consul nor one of 'consulate kv backup': key, flags and value")
+		return Entry{}, errors.New("an array item is neither a Consul entry nor a [key, flags, value] entry of 'consulate kv backup'")
 	}
 	if err := errors.Join(json.Unmarshal(item[0], &key), json.Unmarshal(item[2], &value)); err != nil {
 		return Entry{}, err

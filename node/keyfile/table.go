@@ -51,9 +51,9 @@ func readTable(text []byte, yield func(Entry) bool) error {
 		case !hasText(row), len(row) == 1 && strings.TrimSpace(row[0]) == "":
 			continue
 		case len(row) == 1:
-			return fmt.Errorf("%w: line %d has one cell, %.80q, and no value", ErrFormat, line, row[0])
+			return fmt.Errorf("%w: line %d has only one cell, %.80q, and no value", ErrFormat, line, row[0])
 		case len(row) > len(header) && hasText(row[len(header):]):
-			return fmt.Errorf("%w: line %d has more cells than the header has columns; put a value with %q in double quotes", ErrFormat, line, in.Comma)
+			return fmt.Errorf("%w: line %d has more cells than the header has columns; put double quotes around values that contain %q", ErrFormat, line, in.Comma)
 		}
 		e := Entry{Key: unguard(cell(columnKey)), Value: []byte(unguard(cell(columnValue)))}
 		switch encoded := unguard(strings.TrimSpace(cell(columnBase64))); {
@@ -112,7 +112,7 @@ func findHeader(text []byte) (*csv.Reader, []string, error) {
 			}
 		}
 	}
-	return nil, nil, fmt.Errorf("%w: no row names the columns key and value", ErrFormat)
+	return nil, nil, fmt.Errorf("%w: no header row with the columns key and value", ErrFormat)
 }
 
 // indexColumns returns the places of the columns, by their names in lower case.
@@ -127,10 +127,10 @@ func indexColumns(header []string) map[string]int {
 // formatRow returns the row of a table for an entry.
 func formatRow(e Entry) ([]string, error) {
 	if !isCell(e.Key) {
-		return nil, fmt.Errorf("key %q is no text that a table can have; use --format json", e.Key)
+		return nil, fmt.Errorf("key %q contains bytes that CSV cannot store; use --format json", e.Key)
 	}
 	if innerFormula.MatchString(e.Key) {
-		return nil, fmt.Errorf("a spreadsheet could run a part of key %q as a formula; use --format json", e.Key)
+		return nil, fmt.Errorf("a spreadsheet could run part of key %q as a formula; use --format json", e.Key)
 	}
 	if !isCell(string(e.Value)) || innerFormula.Match(e.Value) {
 		return []string{guard(e.Key), "", guard(base64.StdEncoding.EncodeToString(e.Value))}, nil // base64 may begin with +

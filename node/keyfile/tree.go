@@ -32,7 +32,7 @@ func readTree(text []byte, yield func(Entry) bool) error {
 		in.UseNumber()
 		_, err := walkJSON(in, nil, yield)
 		if _, next := in.Token(); err == nil && !errors.Is(next, io.EOF) {
-			err = errors.New("something follows the tree")
+			err = errors.New("unexpected data after the JSON object")
 		}
 		if err != nil {
 			return lineError(text, in, err)
@@ -46,10 +46,10 @@ func readTree(text []byte, yield func(Entry) bool) error {
 		err = errors.New("it is empty")
 	}
 	if err == nil && root.Content[0].Kind != yaml.MappingNode {
-		err = errors.New("it has no names with values, such as 'db: localhost'")
+		err = errors.New("expected a mapping such as 'db: localhost'")
 	}
 	if err == nil && !errors.Is(in.Decode(&next), io.EOF) {
-		err = errors.New("it has several documents, or nonsense after the first; import them one by one")
+		err = errors.New("it has several YAML documents or invalid data after the first; import each document separately")
 	}
 	if err == nil {
 		w := yamlWalk{yield: yield}
@@ -108,7 +108,7 @@ type yamlWalk struct {
 func (w *yamlWalk) walk(n *yaml.Node, parts []string) error {
 	if w.aliases > 0 {
 		if w.aliased++; w.aliased > maxAliased {
-			return fmt.Errorf("line %d: its aliases stand for more than %d values", n.Line, maxAliased)
+			return fmt.Errorf("line %d: aliases expand to more than %d values", n.Line, maxAliased)
 		}
 	}
 	if len(parts) > maxDepth {
@@ -150,9 +150,9 @@ func (w *yamlWalk) walkMapping(n *yaml.Node, parts []string) error {
 		name, value := n.Content[i], n.Content[i+1]
 		switch {
 		case name.Tag == "!!merge":
-			return fmt.Errorf("line %d: the merge key << is not supported; write the values out", name.Line)
+			return fmt.Errorf("line %d: the merge key << is not supported; list the values explicitly", name.Line)
 		case name.Kind != yaml.ScalarNode:
-			return fmt.Errorf("line %d: a name is no text", name.Line)
+			return fmt.Errorf("line %d: a mapping key is not a scalar", name.Line)
 		}
 		if err := w.walk(value, append(slices.Clip(parts), name.Value)); err != nil {
 			return err
@@ -166,7 +166,7 @@ type treeWriter struct{ root map[string]any }
 
 func (t *treeWriter) add(e Entry) error {
 	if !utf8.ValidString(e.Key) || !utf8.Valid(e.Value) {
-		return fmt.Errorf("key %q or its value is no text, which a tree cannot have; use --format json", e.Key)
+		return fmt.Errorf("key %q or its value is not valid UTF-8, which the tree format requires; use --format json", e.Key)
 	}
 	if t.root == nil {
 		t.root = make(map[string]any)
@@ -179,12 +179,12 @@ func (t *treeWriter) add(e Entry) error {
 		}
 		inner, isFolder := node[part].(map[string]any)
 		if !isFolder {
-			return fmt.Errorf("%q has a value, and keys below it, such as %q, which a tree cannot have; use --format json", part, e.Key)
+			return fmt.Errorf("%q has both a value and nested keys such as %q, which the tree format cannot represent; use --format json", part, e.Key)
 		}
 		node = inner
 	}
 	if node[parts[last]] != nil {
-		return fmt.Errorf("%q has a value, and keys below it, which a tree cannot have; use --format json", e.Key)
+		return fmt.Errorf("%q has both a value and nested keys, which the tree format cannot represent; use --format json", e.Key)
 	}
 	node[parts[last]] = string(e.Value)
 	return nil

@@ -50,7 +50,7 @@ func (w *Writer) formatEntry(e Entry) (string, error) {
 		return w.formatItem("{\"kvs\":[\n", etcdPair{Key: []byte(e.Key), Value: e.Value})
 	case Consul:
 		if !utf8.ValidString(e.Key) {
-			return "", fmt.Errorf("key %q is no text, which the format of Consul cannot say; leave it out, or use another format", e.Key)
+			return "", fmt.Errorf("key %q is not valid UTF-8, which the Consul format requires; exclude it or use another format", e.Key)
 		}
 		return w.formatItem("[\n", consulPair{Key: &e.Key, Flags: json.RawMessage("0"), Value: base64.StdEncoding.EncodeToString(e.Value)})
 	case Tree:
@@ -62,7 +62,7 @@ func (w *Writer) formatEntry(e Entry) (string, error) {
 	case Etcdctl:
 		return formatPut(e)
 	}
-	return "", fmt.Errorf("%w: there is no format %q", ErrFormat, w.format)
+	return "", fmt.Errorf("%w: unknown format %q", ErrFormat, w.format)
 }
 
 // formatItem returns an item of a list in JSON, with what stands before it.
@@ -94,7 +94,7 @@ func (w *Writer) formatRow(e Entry) (string, error) {
 // etcdctl refuses empty input.
 func formatPut(e Entry) (string, error) {
 	if strings.ContainsRune(e.Key, 0) {
-		return "", fmt.Errorf("key %q has a zero byte, which no argument of a command has; use --format etcd", e.Key)
+		return "", fmt.Errorf("key %q contains a NUL byte, which a command argument cannot contain; use --format etcd", e.Key)
 	}
 	key := "'" + strings.ReplaceAll(e.Key, "'", `'\''`) + "'"
 	if len(e.Value) == 0 {

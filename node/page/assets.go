@@ -66,7 +66,7 @@ func serveAsset(w *web.Response, r *http.Request) error {
 			return w.Send(http.StatusOK, a.contentType, a.content)
 		}
 	}
-	return web.Errorf(web.ErrNoResource, "There is nothing at this path. The page is at %s.", api.PagePath)
+	return web.Errorf(web.ErrNoResource, "This path does not exist. The web UI is at %s.", api.PagePath)
 }
 
 // assetPath returns the path of the asset that templates call name.

@@ -153,7 +153,7 @@ func (p *Page) saveValue(w *web.Response, r *http.Request) error {
 		v.Draft = d
 		return p.showChanged(w, r, v)
 	}
-	v.Draft, v.Error = d, "Your text was not saved. It is still here. "+web.Detail(put.Err)
+	v.Draft, v.Error = d, "Your text was not saved, but is still in the form below. "+web.Detail(put.Err)
 	return sendPage(w, put.Status, "value", v)
 }
 
@@ -176,7 +176,7 @@ func (p *Page) showChanged(w *web.Response, r *http.Request, v valuePage) error 
 		if all := p.findConflict(w, r, v.Key); all != nil {
 			d.ETag = all.ETag
 			v.Current, v.ShowBoth = current, current != nil
-			v.Error = "The values of this key were changed since you opened it, so your text was not saved. Look the key up to see all values, or save again to replace them."
+			v.Error = "The values of this key were changed since you opened it, so your text was not saved. Look up the key to see all values, or save again to replace them."
 			return sendPage(w, http.StatusPreconditionFailed, "value", v)
 		}
 	}
@@ -199,11 +199,11 @@ func (p *Page) showDeleteQuestion(w *web.Response, r *http.Request) error {
 		return err
 	}
 	question := p.newDialog(fmt.Sprintf("Delete %s?", key))
-	question.Text = []string{"This deletes its value on all members. If the value is changed before, nothing is deleted."}
+	question.Text = []string{"This deletes the key on all members. If another client changes the value first, nothing is deleted."}
 	question.Action, question.Key, question.ETag, question.Back = deletePath, key, etag, valuePath(key)
 	question.Command = keyCommand("delete", key, p.commandOptions())
 	if p.api.MayWrite(r) {
-		question.Button, question.Danger = "Delete it", true
+		question.Button, question.Danger = "Delete key", true
 	} else {
 		question.Text = append(question.Text, "Your token does not allow this. Run the command with a write token.")
 	}
@@ -226,12 +226,12 @@ func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
 		if v.Current != nil {
 			v.Draft, v.Error = newDraft(v.Current), "This value was changed since you opened it, so it was not deleted. Below is the current value."
 			if isConflictETag(fields.Get("etag")) {
-				v.Error = "The values of this key were changed since you opened it, so nothing was deleted. Look the key up to see all values."
+				v.Error = "The values of this key were changed since you opened it, so nothing was deleted. Look up the key to see all values."
 			}
 			return sendPage(w, http.StatusPreconditionFailed, "value", v)
 		}
 	} else if deleted.Err != nil {
 		return deleted.Err
 	}
-	return p.sendResult(w, "Deleted", key+" has no value any more.", keysPath)
+	return p.sendResult(w, "Deleted", key+" was deleted.", keysPath)
 }

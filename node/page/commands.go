@@ -48,21 +48,21 @@ func (p *Page) listActions(s state) (actions []action) {
 		if m.IsDown() {
 			member, _ := p.api.Cluster.Snapshot().Member(m.ID)
 			actions = append(actions, action{
-				Path: "forget?member=" + m.ID, Title: "Forget", Label: "Forget " + m.Name + "…", Text: "Removes " + m.Name + " from the cluster if it will never return.",
+				Path: "forget?member=" + m.ID, Title: "Forget", Label: "Forget " + m.Name + "…", Text: "Removes " + m.Name + " from the cluster permanently. Use this only if it will never return.",
 				Command: p.command("forget " + p.uniqueName(&member)),
 			})
 		}
 	}
 	drain := action{
-		Path: "drain", Title: "Drain", Text: "Clients use other nodes than " + p.api.Name() + " until it is restarted.", Command: p.command("drain"),
+		Path: "drain", Title: "Drain", Text: "Moves clients away from " + p.api.Name() + " until it is restarted.", Command: p.command("drain"),
 	}
 	if p.api.Drained() {
-		drain = action{Path: "undrain", Title: "Undrain", Text: "Clients may use " + p.api.Name() + " again.", Command: p.command("undrain")}
+		drain = action{Path: "undrain", Title: "Undrain", Text: "Lets clients use " + p.api.Name() + " again.", Command: p.command("undrain")}
 	}
 	return slices.Concat(actions, []action{
 		drain,
-		{Path: "leave", Title: "Leave", Text: p.api.Name() + " leaves for good and exits once the other members have all its data.", Command: p.command("leave")},
-		{Title: "Status", Text: "Prints the verdict and the members in a terminal.", Command: p.command("status")},
-		{Title: "Events", Text: "Prints all events that this node still has.", Command: p.command("events")},
+		{Path: "leave", Title: "Leave", Text: "Removes " + p.api.Name() + " from the cluster permanently, once the other members have all its data.", Command: p.command("leave")},
+		{Title: "Status", Text: "Prints the cluster status and the members in a terminal.", Command: p.command("status")},
+		{Title: "Events", Text: "Prints the recent events of this node.", Command: p.command("events")},
 	})
 }

@@ -72,7 +72,7 @@ func (p *Page) pickValue(w *web.Response, r *http.Request, key string, fields ur
 	if put.Err != nil {
 		return put.Err
 	}
-	return p.sendResult(w, "Done", "This value counts now, and the others are deleted.", valuePath(key))
+	return p.sendResult(w, "Done", "This is now the current value. The conflicting values were deleted.", valuePath(key))
 }
 
 // hasValue reports whether the current value of key is the one in response.
@@ -85,5 +85,5 @@ func (p *Page) hasValue(w *web.Response, r *http.Request, key string, response *
 // showResolved says that the conflict was resolved before, either by the same form, sent twice, or
 // by another client.
 func (p *Page) showResolved(w *web.Response, key string) error {
-	return p.sendResult(w, "Resolved already", "This value was chosen before, or another one was. Go back to see the current one.", valuePath(key))
+	return p.sendResult(w, "Already resolved", "This conflict has already been resolved. Go back to see the current value.", valuePath(key))
 }

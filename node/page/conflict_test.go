@@ -80,7 +80,7 @@ func TestWhatLostAConflictCanBeChosenAtTheLookUp(t *testing.T) {
 	}
 	for _, loser := range []*replication.Record{&lost, nil} { // as long as the first one has yet to settle the conflict, and then
 		kept.loser = loser
-		if a := post(n, "/-/ui/value", form); a.StatusCode != 200 || !strings.Contains(a.Text, "was chosen before") || string(kept.value.Value) != string(lost.Value) {
+		if a := post(n, "/-/ui/value", form); a.StatusCode != 200 || !strings.Contains(a.Text, "has already been resolved") || string(kept.value.Value) != string(lost.Value) {
 			t.Errorf("sent twice: got %d: %s, and the key has %q", a.StatusCode, a.Text, kept.value.Value)
 		}
 	}
@@ -99,7 +99,7 @@ func TestADeleteThatLostAConflictCanBeChosen(t *testing.T) {
 	}
 	form := formIn(t, page)
 	kept.set("foo", "newer", "text/plain")
-	if a := post(n, "/-/ui/delete", form); a.StatusCode != 412 || kept.value == nil || kept.loser == nil || !strings.Contains(a.Text, "Look the key up") {
+	if a := post(n, "/-/ui/delete", form); a.StatusCode != 412 || kept.value == nil || kept.loser == nil || !strings.Contains(a.Text, "Look up the key") {
 		t.Errorf("chosen after somebody has written: got %d: %s", a.StatusCode, a.Text)
 	}
 	form = formIn(t, n.Ask("GET", "/-/ui/?key=foo", "").Text)

@@ -43,21 +43,21 @@ func (p *Page) operations() map[string]operation {
 		"drain": ofSelf(dialog{
 			Title: fmt.Sprintf("Drain %s?", self), Button: "Drain " + self, Command: p.command("drain"),
 			Text: []string{
-				"It reports that it is not ready, so that clients and other members use other nodes. It stays a member, stores new writes, and still serves requests.",
-				"Do this before a restart, which ends the drain. You can also undo it.",
+				"A draining node reports that it is not ready, so that clients and other members use other nodes. It remains a member, stores new writes and still serves requests.",
+				"Drain a node before you restart it. The drain lasts until you restart or undrain the node.",
 			},
-		}, do.Drain, self+" is draining. Restart it when its clients have left, or undo the drain."),
+		}, do.Drain, self+" is draining. Restart it once its clients have disconnected, or undrain it."),
 		"undrain": ofSelf(dialog{
 			Title: fmt.Sprintf("Undrain %s?", self), Button: "Undrain " + self, Command: p.command("undrain"),
-			Text: []string{"Clients and other members may use it again."},
-		}, do.Undrain, "Clients and other members may use "+self+" again."),
+			Text: []string{"The node reports that it is ready, so that clients and other members use it again."},
+		}, do.Undrain, "Clients and other members can use "+self+" again."),
 		"leave": ofSelf(dialog{
-			Title: fmt.Sprintf("Remove %s for good?", self), Button: "Leave the cluster", Danger: true, Command: p.command("leave"),
+			Title: fmt.Sprintf("Remove %s permanently?", self), Button: "Leave the cluster", Danger: true, Command: p.command("leave"),
 			Text: []string{
-				self + " stops accepting writes, waits until the other members have all its data, leaves the cluster and exits. The cluster then has one member less.",
-				"If you only need it to pause, stop the process instead: it stays a member and catches up when it returns.",
+				self + " stops accepting writes, waits until the other members have all its data, leaves the cluster and exits. The cluster then has one member fewer.",
+				"To take the node offline temporarily, stop the process instead. It remains a member and catches up when it returns.",
 			},
-		}, do.Leave, self+" is leaving. Once the other members have all its data, it exits, and this page is gone. Use the page of another member."),
+		}, do.Leave, self+" is leaving. It exits once the other members have all its data. After that, use the web UI of another member."),
 	}
 }
 
@@ -81,7 +81,7 @@ func (p *Page) showQuestion(w *web.Response, r *http.Request) error {
 	question.Self, question.Cluster, question.Action = p.api.Name(), p.api.Cluster.Snapshot().Cluster, api.PagePath+name
 	if question.Button != "" && !p.api.MayChangeCluster(r) {
 		question.Button = ""
-		reason := "The cluster can only be changed from the machine of the node. Run the command there."
+		reason := "Without tokens, the cluster can only be changed from the node's own machine. Run the command there."
 		if p.api.TokenRole != nil {
 			reason = "Your token does not allow this. Run the command with an admin token."
 		}
@@ -109,12 +109,12 @@ func (p *Page) runOperation(w *web.Response, r *http.Request) error {
 
 func (p *Page) askForget(m *membership.Member) dialog {
 	if m == nil {
-		return dialog{Title: "There is no such member", Text: []string{"It was forgotten, or has left. The page shows the present members."}}
+		return dialog{Title: "Member not found", Text: []string{"The member has left or was forgotten. The overview shows the current members."}}
 	}
 	known := p.api.Cluster.Snapshot().Known()
 	question := dialog{
 		Title: fmt.Sprintf("Forget %s?", m.Name), Member: m.ID, Command: p.command("forget " + p.uniqueName(m)),
-		Text: []string{fmt.Sprintf("%s at %s has the state %s since %s.", m.Name, m.Address, m.State, m.Since.UTC().Format("15:04:05 UTC, January 2"))},
+		Text: []string{fmt.Sprintf("%s at %s has been in the state %s since %s.", m.Name, m.Address, m.State, m.Since.UTC().Format("15:04:05 UTC, January 2"))},
 	}
 	if m.State != membership.Failed && m.State != membership.Stopped {
 		question.Text = append(question.Text, "Only a member that has failed or was stopped can be forgotten.")
@@ -125,12 +125,12 @@ func (p *Page) askForget(m *membership.Member) dialog {
 		question.Text = append(question.Text, fmt.Sprintf("The cluster will have %s instead of %d. A majority is then %s.",
 			verdict.Count(known-1, "member", "members"), known, verdict.Count((known-1)/2+1, "member", "members")))
 	}
-	question.Text = append(question.Text, "Do this only if it will never return. If it does return, it joins as a new node, "+
-		"and the data that only it had is set aside on its disk. To replace it, start a new node with its name instead.")
+	question.Text = append(question.Text, "Do this only if the member will never return. If it does return, it joins as a new node, "+
+		"and any data that only it had is set aside on its disk. To replace the member, start a new node with the same name instead.")
 	question.Button, question.Danger = "Forget "+m.Name, true
 	if p.api.Cluster.Snapshot().Alive() <= known/2 {
-		question.Force = "Forget it without a majority. Most members are not alive, so they cannot agree to this. " +
-			"Do this only if they are lost for ever: if any of them still runs, both sides may continue separately."
+		question.Force = "Forget it without a majority. Too few members are alive to agree to the removal. " +
+			"Do this only if the missing members are permanently lost. If any of them is still running, the cluster may split in two."
 		question.Command = p.command("forget " + p.uniqueName(m) + " --force")
 	}
 	return question
@@ -143,5 +143,5 @@ func (p *Page) runForget(ctx context.Context, m *membership.Member, force bool) 
 	if err := p.api.Forget(ctx, m.ID, force); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s is forgotten. The cluster has %s now.", m.Name, verdict.Count(p.api.Cluster.Snapshot().Known(), "member", "members")), nil
+	return fmt.Sprintf("%s was forgotten. The cluster now has %s.", m.Name, verdict.Count(p.api.Cluster.Snapshot().Known(), "member", "members")), nil
 }

@@ -46,7 +46,7 @@ func TestThePageIsWholeWithoutAScript(t *testing.T) {
 	a := awaitPage(node.start(t),
 		`<html lang="en" class="degraded">`, "<title>DEGRADED · snakes on node-a</title>", "node-c failed at",
 		`<a href="http://127.0.0.1:9001/-/ui/">node-b</a>`, `<a class="act" href="/-/ui/forget?member=`+idC+`"`, `<i class="s suspect"`,
-		"0.31 ms", "syncing <small>3/17</small>", "no answer: failed", "snakes forget node-c --server http://127.0.0.1:9000",
+		"0.31 ms", "syncing <small>3/17</small>", "no response: failed", "snakes forget node-c --server http://127.0.0.1:9000",
 		"<b>member changed state</b>", `<a class="unscripted" href="/-/ui/">Reload</a>`,
 	)
 	for name, want := range map[string]string{
@@ -129,7 +129,7 @@ func TestASilentMemberHoldsUpNoPage(t *testing.T) {
 	}
 	page := node.page()
 	n, began := start(t, page), time.Now()
-	const seen, silent = `<tr><th scope="row">node-b</th><td class="c alive">`, `<tr><th scope="row">zoe</th><td class="unknown" colspan="4">no answer`
+	const seen, silent = `<tr><th scope="row">node-b</th><td class="c alive">`, `<tr><th scope="row">zoe</th><td class="unknown" colspan="4">no response`
 	awaitPage(n, seen, silent)
 	for range 5 {
 		if a := n.Ask("GET", "/-/ui/", ""); !strings.Contains(a.Text, seen) || !strings.Contains(a.Text, silent) {
@@ -287,7 +287,7 @@ func TestForgettingIsAskedForFirst(t *testing.T) {
 	if strings.Contains(question.Text, "force") {
 		t.Error("the question offers force while there is a majority")
 	}
-	for id, want := range map[string]string{idB: "Only a member that has failed or was stopped", "nobody": "There is no such member"} {
+	for id, want := range map[string]string{idB: "Only a member that has failed or was stopped", "nobody": "Member not found"} {
 		if a := n.Ask("GET", "/-/ui/forget?member="+id, ""); !strings.Contains(a.Text, want) || strings.Contains(a.Text, "<form") {
 			t.Errorf("about %s: got %s, want %q and no form", id, a.Text, want)
 		}
@@ -295,7 +295,7 @@ func TestForgettingIsAskedForFirst(t *testing.T) {
 	if forgotten != nil {
 		t.Fatalf("forgotten by a question: %q", forgotten)
 	}
-	if a := n.Ask("POST", "/-/ui/forget", "member="+idC, form...); a.StatusCode != 200 || !strings.Contains(a.Text, "node-c is forgotten. The cluster has") {
+	if a := n.Ask("POST", "/-/ui/forget", "member="+idC, form...); a.StatusCode != 200 || !strings.Contains(a.Text, "node-c was forgotten. The cluster now has") {
 		t.Errorf("forget: got %d %s", a.StatusCode, a.Text)
 	}
 	fails = membership.ErrMinority
@@ -330,7 +330,7 @@ func TestOnlyThePageItselfMayDoThings(t *testing.T) {
 			t.Errorf("%q: got %d, want 403 on a page", headers, a.StatusCode)
 		}
 	}
-	if a := n.Ask("GET", "/-/ui/leave", "", "X-Forwarded-For", "192.0.2.1"); strings.Contains(a.Text, "<form") || !strings.Contains(a.Text, "only be changed from the machine of the node") {
+	if a := n.Ask("GET", "/-/ui/leave", "", "X-Forwarded-For", "192.0.2.1"); strings.Contains(a.Text, "<form") || !strings.Contains(a.Text, "only be changed from the node&#39;s own machine") {
 		t.Errorf("from another machine the question has a button: %s", a.Text)
 	}
 	if a := n.Ask("GET", "/-/ui/leave", ""); !strings.Contains(a.Text, "<form") {

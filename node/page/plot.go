@@ -43,12 +43,12 @@ func drawPlots(samples []sample, now time.Time) []plot {
 			series{"reads", "a", func(s sample) float32 { return s.Reads }, false},
 			series{"writes", "b", func(s sample) float32 { return s.Writes }, false},
 			series{"failed", "bad", func(s sample) float32 { return s.Failed }, false}),
-		drawPlot("Response time of reads", formatMillis, samples, now,
-			series{"99 of 100", "a", func(s sample) float32 { return s.ReadP99 }, true},
-			series{"half", "a thin", func(s sample) float32 { return s.ReadMedian }, true}),
-		drawPlot("Response time of writes", formatMillis, samples, now,
-			series{"99 of 100", "b", func(s sample) float32 { return s.WriteP99 }, true},
-			series{"half", "b thin", func(s sample) float32 { return s.WriteMedian }, true}),
+		drawPlot("Read latency", formatMillis, samples, now,
+			series{"p99", "a", func(s sample) float32 { return s.ReadP99 }, true},
+			series{"p50", "a thin", func(s sample) float32 { return s.ReadMedian }, true}),
+		drawPlot("Write latency", formatMillis, samples, now,
+			series{"p99", "b", func(s sample) float32 { return s.WriteP99 }, true},
+			series{"p50", "b thin", func(s sample) float32 { return s.WriteMedian }, true}),
 	}
 }
 
@@ -70,7 +70,7 @@ func drawPlot(title string, format func(float64) string, samples []sample, now t
 				l.Now = format(float64(last))
 			}
 		}
-		p.Words += fmt.Sprintf(" %s: now %s, at most %s.", of.name, l.Now, format(float64(highest)))
+		p.Words += fmt.Sprintf(" %s: now %s, peak %s.", of.name, l.Now, format(float64(highest)))
 		p.Lines = append(p.Lines, l)
 	}
 	return p

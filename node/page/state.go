@@ -18,7 +18,7 @@ import (
 const maxEvents = 30
 
 // errPending is the error of a view that was requested for the first time just now.
-var errPending = errors.New("no answer yet")
+var errPending = errors.New("no response yet")
 
 // state is everything that the page shows. It must not change while it is rendered.
 type state struct {
@@ -121,11 +121,11 @@ func (p *Page) fetchViews(ctx context.Context, own client.Members) []client.View
 		case !cached.received.IsZero() && time.Since(cached.received) < maxViewAge:
 			v.Members, byTLS = cached.members, cached.members.TLS
 		case cached.err != nil:
-			v.Err = fmt.Errorf("no answer: %s", web.PublicCause(cached.err))
+			v.Err = fmt.Errorf("no response: %s", web.PublicCause(cached.err))
 		case found:
 			v.Err = errPending
 		default:
-			v.Err = fmt.Errorf("no answer: %s", m.State)
+			v.Err = fmt.Errorf("no response: %s", m.State)
 		}
 		v.Server = client.ServerURL(m.Address, byTLS)
 	}

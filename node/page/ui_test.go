@@ -44,7 +44,7 @@ func TestPlotsHaveGapsWhereNothingWasMeasured(t *testing.T) {
 	if got, want := all[1].Lines[0].Points[0], "0,52.5 1,45 "; got != want {
 		t.Errorf("the first piece is %q, want %q", got, want)
 	}
-	if got, want := all[1].Words, "Response time of reads in the last 15 minutes. 99 of 100: now 8.00 ms, at most 8.00 ms."; !strings.HasPrefix(got, want) {
+	if got, want := all[1].Words, "Read latency in the last 15 minutes. p99: now 8.00 ms, peak 8.00 ms."; !strings.HasPrefix(got, want) {
 		t.Errorf("in words: %q, want %q", got, want)
 	}
 	if empty := drawPlots(nil, now); len(empty) != 3 || empty[0].Lines[0].Points != nil || empty[0].Top != "1.0/s" {

@@ -74,9 +74,9 @@ func isImageType(contentType string) bool {
 // HiddenReason returns why the value is shown neither as text nor as an image.
 func (v *value) HiddenReason() string {
 	if len(v.Data) > maxText {
-		return "This value is too large to be shown here."
+		return "This value is too large to display. Download it instead."
 	}
-	return "This value has bytes that a text field would not keep, so it is not shown here."
+	return "This value contains bytes that a text field cannot preserve. Download it instead."
 }
 
 // Text returns the value as text.

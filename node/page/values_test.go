@@ -213,10 +213,10 @@ func TestNothingThatWasTypedIsLost(t *testing.T) {
 	kept.value = nil
 	form = expect(post(n, "/-/ui/value", form), 412, "was deleted", "\nmine</textarea>")
 	kept.fails = &replication.QuorumError{Op: "put", Need: 2, Alive: 1, Written: replication.WrittenNo, Receipt: replication.Receipt{N: 3}}
-	form = expect(post(n, "/-/ui/value", form), 503, "Your text was not saved. It is still here. This needs 2 of", "\nmine</textarea>")
+	form = expect(post(n, "/-/ui/value", form), 503, "Your text was not saved, but is still in the form below. This needs 2 of", "\nmine</textarea>")
 	kept.fails = nil
 	form.Set("text", strings.Repeat("\n", 1<<20+1))
-	form = expect(post(n, "/-/ui/value", form), 413, "Your text was not saved. It is still here. ", "\n\n\n</textarea>")
+	form = expect(post(n, "/-/ui/value", form), 413, "Your text was not saved, but is still in the form below. ", "\n\n\n</textarea>")
 	form.Set("text", "mine")
 	form.Set("type", "no type")
 	form = expect(post(n, "/-/ui/value", form), 400, "is no media type", "\nmine</textarea>")
@@ -246,7 +246,7 @@ func TestADeleteIsOfWhatSomebodyLookedAt(t *testing.T) {
 	}
 	form = question()
 	for range 2 {
-		if a := post(n, "/-/ui/delete", form); a.StatusCode != 200 || !strings.Contains(a.Text, "foo has no value any more.") || kept.value != nil {
+		if a := post(n, "/-/ui/delete", form); a.StatusCode != 200 || !strings.Contains(a.Text, "foo was deleted.") || kept.value != nil {
 			t.Errorf("got %d %s", a.StatusCode, a.Text)
 		}
 	}

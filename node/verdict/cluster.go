@@ -159,16 +159,16 @@ func (c *cluster) bestNode() *node {
 			return cmp.Compare(b.view.Alive, a.view.Alive)
 		}
 		return cmp.Or(
-			compareClaims(a.view.Writable, b.view.Writable),
-			compareClaims(a.self.State != "joining", b.self.State != "joining"),
+			compareBools(a.view.Writable, b.view.Writable),
+			compareBools(a.self.State != "joining", b.self.State != "joining"),
 			cmp.Compare(a.view.Alive, b.view.Alive),
-			compareClaims(a.self.Synced, b.self.Synced),
+			compareBools(a.self.Synced, b.self.Synced),
 		)
 	})
 }
 
-// compareClaims is positive if only a is true, and negative if only b is.
-func compareClaims(a, b bool) int {
+// compareBools is positive if only a is true, and negative if only b is.
+func compareBools(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -183,8 +183,8 @@ func (c *cluster) isWritable() bool {
 	return slices.ContainsFunc(c.responding, func(n *node) bool { return n.view.Writable })
 }
 
-// hasMet reports whether n has responded and has met the members that it knows.
-func (n *node) hasMet() bool {
+// isEstablished reports whether n has responded and has met the members that it knows.
+func (n *node) isEstablished() bool {
 	return n.view != nil && n.self.State != "joining" && n.self.State != "syncing"
 }
 
@@ -200,7 +200,7 @@ func areSeparated(a, b *node) bool {
 		_, found := b.by[a.id]
 		return !found || a.reportsLost(b)
 	}
-	return a.hasMet() && b.hasMet() && hasLost(a, b) && hasLost(b, a)
+	return a.isEstablished() && b.isEstablished() && hasLost(a, b) && hasLost(b, a)
 }
 
 // findSides returns the responding nodes by side. Sides that accept writes come first.

@@ -33,7 +33,7 @@ func (d Disks) What() string {
 	}
 	add(d.Full, "is full", "are full")
 	add(d.Failed, "failed", "failed")
-	add(d.Hanging, "does not respond", "do not respond")
+	add(d.Hanging, "is not responding", "are not responding")
 	if last := len(parts) - 1; last > 0 {
 		parts[last] = "and " + parts[last]
 	}
@@ -44,23 +44,20 @@ func (d Disks) What() string {
 func (d Disks) Do() string {
 	var parts []string
 	if len(d.Full) > 0 {
-		parts = append(parts, "Free some space on "+joinNames(d.Full)+", or delete keys. Writes then continue by themselves.")
+		parts = append(parts, "Free disk space on "+joinNames(d.Full)+", or delete keys. Writes then resume automatically.")
 	}
 	if len(d.Failed) > 0 {
-		parts = append(parts, checkKernel(d.Failed)+". Then restart the "+plural(len(d.Failed), "node", "nodes")+".")
+		parts = append(parts, adviseKernelLog(d.Failed)+". Then restart the "+plural(len(d.Failed), "node", "nodes")+".")
 	}
 	if len(d.Hanging) > 0 {
-		parts = append(parts, checkKernel(d.Hanging)+
-			", and whether a file system is frozen or its storage unreachable. Writes continue by themselves when the disk responds.")
+		parts = append(parts, adviseKernelLog(d.Hanging)+
+			", and check whether the file system is frozen or its storage is unreachable. Writes resume automatically when the disk responds.")
 	}
 	return strings.Join(parts, " ")
 }
 
-func checkKernel(names []string) string {
-	if len(names) > 1 {
-		return "Check what the kernels of " + joinNames(names) + " report about the disks"
-	}
-	return "Check what the kernel of " + joinNames(names) + " reports about the disk"
+func adviseKernelLog(names []string) string {
+	return "Check the kernel " + plural(len(names), "log", "logs") + " on " + joinNames(names) + " for disk errors"
 }
 
 // Add adds the disk of a node if state is one of the words for [client.Member].Disk.
@@ -119,13 +116,13 @@ func (c *cluster) noDisksProblem() Problem {
 	disks, v := c.badDisks(), c.bestView()
 	p := Problem{Word: NoWrites, What: fmt.Sprintf("%s: %s.", c.failure(), disks.What()), Do: disks.Do()}
 	if v.Known > 1 {
-		p.What = fmt.Sprintf("%s: %d of %d members must store a write, and %d can: %s.", c.failure(), v.Quorum, v.Known, c.countWritable(), disks.What())
+		p.What = fmt.Sprintf("%s: %d of %d members must store each write, but %d can: %s.", c.failure(), v.Quorum, v.Known, c.countWritable(), disks.What())
 	}
 	for _, n := range c.members() {
 		if n.diskState() == "" {
 			continue
 		}
-		if p.Command = examineDisk(n); n.diskState() == "full" { // this one can be cured by the operator at once
+		if p.Command = examineDisk(n); n.diskState() == "full" { // the operator can fix this one immediately
 			break
 		}
 	}

@@ -41,29 +41,29 @@ func TestVerdictCountsWhoTakesWrites(t *testing.T) {
 	}{
 		{"one full", []string{"a:+++|w", "b:+++|w", "c:+++|w"}, " f ", []string{
 			"DEGRADED: The disk of b is full. Reads and writes continue. Writes stop if one more fails.",
-		}, "free some space"},
+		}, "Free disk space"},
 		{"one of five failed", []string{"a:+++++|w", "b:+++++|w", "c:+++++|w", "d:+++++|w", "e:+++++|w"}, "F    ", []string{
 			"DEGRADED: The disk of a failed. Reads and writes continue. Writes continue if 1 more fails.",
 		}, "restart the node"},
 		{"two full", []string{"a:+++|", "b:+++|", "c:+++|"}, "ff ", []string{
-			"NO WRITES: Writes fail, and reads continue: 2 of 3 members must store a write, and 1 can: the disks of a and b are full.",
-		}, "Free some space on a and b, or delete keys"},
+			"NO WRITES: Writes fail, but reads continue: 2 of 3 members must store each write, but 1 can: the disks of a and b are full.",
+		}, "Free disk space on a and b, or delete keys"},
 		{"two failed, one of which cannot be asked from here", []string{"a:+++|", "b:+++|", "c"}, " FF", []string{
-			"NO WRITES: Writes fail, and reads continue: 2 of 3 members must store a write, and 1 can: the disks of b and c failed.",
+			"NO WRITES: Writes fail, but reads continue: 2 of 3 members must store each write, but 1 can: the disks of b and c failed.",
 		}, "Then restart the nodes"},
 		{"one of each", []string{"a:+++|", "b:+++|", "c:+++|"}, "f F", []string{
-			"NO WRITES: Writes fail, and reads continue: 2 of 3 members must store a write, and 1 can: the disk of a is full, and that of c failed.",
-		}, "Free some space on a"},
+			"NO WRITES: Writes fail, but reads continue: 2 of 3 members must store each write, but 1 can: the disk of a is full, and that of c failed.",
+		}, "Free disk space on a"},
 		{"one hangs", []string{"a:+++|w", "b:+++|w", "c:+++|w"}, "  h", []string{
-			"DEGRADED: The disk of c does not respond. Reads and writes continue. Writes stop if one more fails.",
+			"DEGRADED: The disk of c is not responding. Reads and writes continue. Writes stop if one more fails.",
 		}, "frozen"},
 		{"all, each in its way", []string{"a:+++|", "b:+++|", "c:+++|"}, "hfF", []string{
-			"NO WRITES: Writes fail, and reads continue: 2 of 3 members must store a write, and 0 can: the disk of b is full, that of c failed, and that of a does not respond.",
+			"NO WRITES: Writes fail, but reads continue: 2 of 3 members must store each write, but 0 can: the disk of b is full, that of c failed, and that of a is not responding.",
 		}, "when the disk responds"},
 		{"one full, one dead", []string{"a:++-|", "b:++-|", "c"}, "f  ", []string{
-			"NO WRITES: Writes fail, and reads continue: 2 of 3 members must store a write, and 1 can: the disk of a is full.",
+			"NO WRITES: Writes fail, but reads continue: 2 of 3 members must store each write, but 1 can: the disk of a is full.",
 			"DEGRADED: c failed at " + since + ".",
-		}, "Free some space on a"},
+		}, "Free disk space on a"},
 	} {
 		all := views(row.picture...)
 		ail(all, row.disks)

@@ -57,7 +57,7 @@ func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 	}
 	switch {
 	case kind.isStarting:
-		p.What += ", but " + plural(len(nodes), "it responds", "they respond") + ": " + startingDetail(nodes[0])
+		p.What += ", but " + plural(len(nodes), "it is responding", "they are responding") + ": " + startingDetail(nodes[0])
 		p.Do, p.Command = waitReady(c.bestNode().url())
 		return p
 	case kind.cause != "":
@@ -71,14 +71,14 @@ func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 		return p // without a majority, no member can be forgotten
 	}
 	p.LastResort = &Step{
-		"Only if it will never return, start a new node with its name and --join, or make the cluster forget it:",
+		"If it will never return, start a replacement with the same name and --join, or remove it from the cluster permanently:",
 		snakesCommand("forget "+c.uniqueName(nodes[0]), c.bestNode().url()),
 	}
 	switch {
 	case kind.learner:
-		p.LastResort.Do = "If it does not return, the cluster forgets it after a day. To do so now:"
+		p.LastResort.Do = "If it does not return, the cluster forgets it after a day. To forget it now:"
 	case len(nodes) > 1:
-		p.LastResort.Do = "Only if they will never return, start new nodes with their names and --join, or make the cluster forget one after the other:"
+		p.LastResort.Do = "If they will never return, start replacements with the same names and --join, or permanently remove them one at a time:"
 	}
 	return p
 }
@@ -127,11 +127,11 @@ func (c *cluster) describeDown(kind downKind, nodes []*node) string {
 func (c *cluster) adviseStart(nodes []*node) (do, command string) {
 	it := plural(len(nodes), "it", "them")
 	if unit := c.bestView().Unit; unit != "" {
-		return fmt.Sprintf("Start %s again, on the %s of %s:", it, plural(len(nodes), "machine", "machines"), joinNames(namesOf(nodes))),
+		return fmt.Sprintf("Start %s again on the %s of %s:", it, plural(len(nodes), "machine", "machines"), joinNames(namesOf(nodes))),
 			"sudo systemctl start " + Quote(unit)
 	}
 	v := c.bestView()
-	return fmt.Sprintf("Start %s again as before, on %s. This waits until %s back:", it,
+	return fmt.Sprintf("Start %s again on %s, with the same flags. To wait until %s back:", it,
 			plural(len(nodes), "its machine", "their machines"), plural(len(nodes), "it is", "they are")),
 		snakesCommand(fmt.Sprintf("status --wait alive=%d --timeout 10m", v.Alive+len(nodes)), c.bestNode().url())
 }
@@ -141,9 +141,9 @@ func (c *cluster) adviseStart(nodes []*node) (do, command string) {
 func (c *cluster) noMajorityProblem(best *node) Problem {
 	v := best.view
 	p := Problem{
-		Word: NoWrites, What: fmt.Sprintf("Reads and writes fail: %d of %s %s alive, and both need %d.",
+		Word: NoWrites, What: fmt.Sprintf("Reads and writes fail: %d of %s %s alive, but a quorum is %d.",
 			v.Alive, Count(v.Known, "member", "members"), plural(v.Alive, "is", "are"), v.Quorum),
-		Do:      "Start the missing members. This waits until enough are back:",
+		Do:      "Start the missing members. To wait for a quorum:",
 		Command: snakesCommand(fmt.Sprintf("status --wait alive=%d --timeout 10m", v.Quorum), best.url()),
 	}
 	lost := c.selectNodes(func(n *node) bool { return n.view == nil && isDown(n.status().State) })
@@ -162,7 +162,7 @@ func (c *cluster) noMajorityProblem(best *node) Problem {
 	}
 	if len(lost) > 0 {
 		p.LastResort = &Step{
-			"Only if a majority of the members is lost for ever, forget each lost one:",
+			"As a last resort, if a majority of the members is permanently lost, forget each lost member:",
 			snakesCommand("forget "+c.uniqueName(lost[0])+" --force", best.url()),
 		}
 	}

@@ -6,15 +6,15 @@ func (c *cluster) intentProblems() (problems []Problem) {
 	v, server := c.bestView(), c.bestNode().url()
 	if len(c.nodes) == 1 && v.Known == 1 && c.bestNode().self.State != "joining" {
 		problems = append(problems, Problem{
-			Word: OK, What: "This node is in a cluster of its own.",
-			Do:      "If there should be others, start it again with --join and the address of one of them: it takes its keys along. Its events say whom it has looked for:",
+			Word: OK, What: "This is a single-node cluster.",
+			Do:      "If it should be part of a larger cluster, restart it with --join and a member's address. It keeps its keys. Its events show any attempts to join:",
 			Command: snakesCommand("events", server),
 		})
 	}
 	if v.Tombstones > 0 && !c.hasKeys() {
 		problems = append(problems, Problem{
-			Word: OK, What: "There are no keys any more.",
-			Do:      "If they were needed: the events say who has deleted many keys, and when, and a backup has them; see 'snakes restore --as-new'.",
+			Word: OK, What: "All keys have been deleted or have expired.",
+			Do:      "If this is unexpected, restore a backup with 'snakes restore --as-new'. The events show who ran a bulk delete, and when:",
 			Command: snakesCommand("events --all", server),
 		})
 	}

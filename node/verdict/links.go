@@ -20,44 +20,44 @@ type remedy struct {
 
 var remedies = map[client.Cause]remedy{
 	client.CauseRefused: {
-		"it does not run there, or a firewall refuses connections",
-		"Start it if it does not run. Otherwise allow TCP and UDP to port {port} on its machine. Test it from the machine of {from}:",
+		"the connection is refused, so the node is not running or a firewall rejects it",
+		"Start the node if it is not running. Otherwise allow TCP and UDP to port {port} on its machine. Test the connection from the machine of {from}:",
 		requestTo("/-/healthy"),
 	},
 	client.CauseSilent: {
-		"nothing answers there: a firewall is closed, the address is wrong, or the machine is off",
-		"Check whether its machine runs, and allow TCP and UDP to port {port} there. Test it from the machine of {from}:",
+		"connections time out, so a firewall is dropping packets, the address is wrong, or the machine is off",
+		"Check that its machine is running, and allow TCP and UDP to port {port} there. Test the connection from the machine of {from}:",
 		requestTo("/-/healthy"),
 	},
 	client.CauseNoRoute: {
 		"there is no route to that address",
-		"Check whether its machine runs and has that address, and whether there is a route. On the machine of {from}:",
+		"Check that its machine is running and has that address. Then check the route on the machine of {from}:",
 		func(host, _ string) string { return "ip route get " + host },
 	},
 	client.CauseNoNetwork: {
-		"its own machine has no network, or no route there",
-		"Check its cable, its switch and its address. The node then continues by itself. On the machine of {from}:",
+		"its own machine has no network connection or no route to that address",
+		"Check the cable, the switch and the IP address. The node reconnects automatically. On the machine of {from}:",
 		command("ip -brief address"),
 	},
 	client.CauseHangs: {
 		"it accepts connections but does not respond to requests",
-		"Check whether it hangs, and what keeps it busy.",
+		"Check whether the node is hung or overloaded.",
 		requestTo("/-/ready"),
 	},
 	client.CauseLarge: {
-		"small packets arrive and full ones are lost, as in a tunnel",
-		"Lower the MTU of both machines to that of the path between them, or allow ICMP, which tells them the size. " +
-			"This tests a full packet from the machine of {from}:",
+		"small packets arrive but full-size packets are lost, which indicates an MTU problem such as a tunnel",
+		"Lower the MTU of both machines to the path MTU, or allow ICMP so that path MTU discovery works. " +
+			"Test with a full-size packet from the machine of {from}:",
 		func(host, _ string) string { return "ping -c 3 -M do -s 1472 " + host },
 	},
 	client.CauseUDP: {
-		"TCP works but UDP does not, so it may be considered failed",
-		"Allow UDP to port {port} as well. This shows the firewall on its machine:",
+		"TCP works but UDP does not, so the node may be marked as failed",
+		"Allow UDP to port {port} as well. To list the firewall rules on its machine:",
 		command("nft list ruleset"),
 	},
 	client.CauseSecret: {
-		"they have no secret in common",
-		"Start both with the same --secret-file. On each machine, compare the file:",
+		"they do not share a cluster secret",
+		"Start both nodes with the same --secret-file. Compare the file's checksum on each machine:",
 		command("sha256sum snakes.secret"),
 	},
 	client.CauseClock: {
@@ -66,26 +66,26 @@ var remedies = map[client.Cause]remedy{
 		command("timedatectl status"),
 	},
 	client.CauseOtherNode: {
-		"another node answers there",
-		"If the node there is its replacement, that needs --join. Otherwise start the missing one with an --advertise address that leads only to it. " +
-			"This shows which node answers there:",
+		"a different node responds at that address",
+		"If that node is a replacement, start it with --join. Otherwise give the missing node an --advertise address that no other node uses. " +
+			"To see which node responds:",
 		requestTo("/-/members?format=text"),
 	},
 	client.CauseNotSnakes: {
-		"what answers there is not a node of snakes",
-		"Start it with another --port, or with an --advertise address that leads to it. This shows what answers there:",
+		"the server at that address is not a snakes node",
+		"Start the node with a different --port, or with an --advertise address that reaches it. To see which server responds:",
 		requestTo("/-/"),
 	},
 	client.CauseRelease: {
-		"their releases are too far apart",
-		"Upgrade the older one through the releases in between. This shows its release:",
+		"their versions are incompatible",
+		"Upgrade the older node through the intermediate releases. To see its version:",
 		requestTo("/-/members?format=text"),
 	},
 }
 
 // unknownCause is the remedy for causes that later releases add.
 var unknownCause = remedy{
-	"it does not answer as it should", "Check its events.",
+	"it does not respond as expected", "Check its events.",
 	func(_, url string) string { return snakesCommand("events", url) },
 }
 
@@ -209,9 +209,9 @@ func (c *cluster) diagnose(f *fault) *linkDiagnosis {
 	var what string
 	if len(from) == 0 {
 		from, to = []client.Trouble{f.at}, f.to[0]
-		what = fmt.Sprintf("%s does not reach %s", c.linkLabel(f.at), joinNames(c.linkLabels(f.to)))
+		what = fmt.Sprintf("%s cannot reach %s", c.linkLabel(f.at), joinNames(c.linkLabels(f.to)))
 	} else {
-		what = fmt.Sprintf("%s %s not reach %s at %s", joinNames(c.linkLabels(from)), plural(len(from), "does", "do"), to.Name, to.Address)
+		what = fmt.Sprintf("%s cannot reach %s at %s", joinNames(c.linkLabels(from)), to.Name, to.Address)
 	}
 	reason, do := findRemedy(f.cause).describe(to, c.linkLabel(from[0]), c.urlOf(to.Address))
 	return &linkDiagnosis{f.cause, what + ": " + reason + ".", capitalize(reason) + ".", do}
@@ -262,7 +262,7 @@ func (c *cluster) linkLabels(nodes []client.Trouble) (labels []string) {
 
 // splitProblem returns the problem that running nodes are separated. names are those of each side.
 func (c *cluster) splitProblem(sides [][]*node, names [][]string) Problem {
-	p := Problem{Word: Split, What: fmt.Sprintf("These groups of nodes run but do not reach each other: %s.", joinSides(names))}
+	p := Problem{Word: Split, What: fmt.Sprintf("Network partition: these groups of nodes are running but cannot reach each other: %s.", joinSides(names))}
 	p.Do, p.Command = c.testLink(sides[0][0], sides[1][0])
 	return p
 }
@@ -271,12 +271,12 @@ func (c *cluster) splitProblem(sides [][]*node, names [][]string) Problem {
 // linkProblems already has those for which the cause is known.
 func (c *cluster) unreachedProblems() (problems []Problem) {
 	for _, to := range c.responding {
-		if !to.hasMet() || to.link != nil {
+		if !to.isEstablished() || to.link != nil {
 			continue
 		}
 		var from []*node
 		for _, n := range c.responding {
-			if n != to && n.hasMet() && n.reportsLost(to) {
+			if n != to && n.isEstablished() && n.reportsLost(to) {
 				from = append(from, n)
 			}
 		}
@@ -285,7 +285,7 @@ func (c *cluster) unreachedProblems() (problems []Problem) {
 		}
 		p := Problem{
 			Word: Degraded, Node: to.name(),
-			What: fmt.Sprintf("%s runs, but %s %s not reach it.", to.name(), joinNames(namesOf(from)), plural(len(from), "does", "do")),
+			What: fmt.Sprintf("%s is running, but %s cannot reach it.", to.name(), joinNames(namesOf(from))),
 		}
 		p.Do, p.Command = c.testLink(from[0], to)
 		problems = append(problems, p)
@@ -295,6 +295,6 @@ func (c *cluster) unreachedProblems() (problems []Problem) {
 
 // testLink says how to repair and test the link between two running nodes.
 func (c *cluster) testLink(from, to *node) (do, command string) {
-	return fmt.Sprintf("Allow TCP and UDP between them on the ports of their addresses. Test from the machine of %s whether it reaches %s:",
+	return fmt.Sprintf("Allow TCP and UDP between the nodes on their advertised ports. On the machine of %s, test the connection to %s:",
 		from.name(), to.name()), curlCommand(c.urlOf(to.self.Address), "/-/healthy")
 }

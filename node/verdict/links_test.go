@@ -34,8 +34,8 @@ func withTroubles(all []client.View, troubles ...string) []client.View {
 }
 
 func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
-	const closed = "nothing answers there: a firewall is closed, the address is wrong, or the machine is off"
-	const tunnel = "small packets arrive and full ones are lost, as in a tunnel"
+	const closed = "connections time out, so a firewall is dropping packets, the address is wrong, or the machine is off"
+	const tunnel = "small packets arrive but full-size packets are lost, which indicates an MTU problem such as a tunnel"
 	for _, row := range []struct {
 		name     string
 		picture  []string
@@ -48,7 +48,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{"a:++l|w", "b:++l|w", "c:++l|w"},
 			[]string{"a>c silent", "b>c silent"},
 			[]string{
-				"DEGRADED: a and b do not reach c at 10.0.0.3:9000: " + closed + ". Reads and writes continue. They stop if one of the members fails.",
+				"DEGRADED: a and b cannot reach c at 10.0.0.3:9000: " + closed + ". Reads and writes continue. They stop if one of the members fails.",
 			},
 			"curl -sS -m 5 http://10.0.0.3:9000/-/healthy",
 		},
@@ -57,7 +57,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{"a:++j|w", "b:++j|w", "c:  j|"},
 			[]string{"a>c large-packets", "c>a large-packets", "b>c large-packets", "c>b large-packets"},
 			[]string{
-				"DEGRADED: a and b do not reach c at 10.0.0.3:9000: " + tunnel + ". Reads and writes continue. They stop if one of the members fails.",
+				"DEGRADED: a and b cannot reach c at 10.0.0.3:9000: " + tunnel + ". Reads and writes continue. They stop if one of the members fails.",
 			},
 			"ping -c 3 -M do -s 1472 10.0.0.3",
 		},
@@ -66,7 +66,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{"a:+++|w", "b:+++|w", "c:+++|w"},
 			[]string{"c>a udp", "c>b udp"},
 			[]string{
-				"DEGRADED: c does not reach a and b: TCP works but UDP does not, so it may be considered failed. Reads and writes continue. They continue if 1 of the members fails.",
+				"DEGRADED: c cannot reach a and b: TCP works but UDP does not, so the node may be marked as failed. Reads and writes continue. They continue if 1 of the members fails.",
 			},
 			"nft list ruleset",
 		},
@@ -84,7 +84,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{"a:++-|w", "b:++-|w", "c"},
 			[]string{"a>c secret", "b>c secret"},
 			[]string{
-				"DEGRADED: c failed at " + since + ". They have no secret in common. Reads and writes continue. They stop if one more fails.",
+				"DEGRADED: c failed at " + since + ". They do not share a cluster secret. Reads and writes continue. They stop if one more fails.",
 			},
 			"sha256sum snakes.secret",
 		},
@@ -93,7 +93,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{"a:+--|", "b", "c"},
 			[]string{"a>b no-network", "a>c no-network"},
 			[]string{
-				"NO WRITES: Reads and writes fail: 1 of 3 members is alive, and both need 2. a does not reach b and c: its own machine has no network, or no route there.",
+				"NO WRITES: Reads and writes fail: 1 of 3 members is alive, but a quorum is 2. a cannot reach b and c: its own machine has no network connection or no route to that address.",
 			},
 			"ip -brief address",
 		},
@@ -102,7 +102,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{"a:+--|", "b", "c"},
 			[]string{"a>b silent", "a>c silent"},
 			[]string{
-				"NO WRITES: Reads and writes fail: 1 of 3 members is alive, and both need 2. a does not reach b and c: " + closed + ".",
+				"NO WRITES: Reads and writes fail: 1 of 3 members is alive, but a quorum is 2. a cannot reach b and c: " + closed + ".",
 			},
 			"curl -sS -m 5 http://10.0.0.2:9000/-/healthy",
 		},
@@ -111,7 +111,7 @@ func TestVerdictNamesWhyNodesDoNotReachEachOther(t *testing.T) {
 			[]string{"a:+++|w", "b:+++|w", "c:+++|w"},
 			[]string{"a>b mood"},
 			[]string{
-				"DEGRADED: a does not reach b at 10.0.0.2:9000: it does not answer as it should. Reads and writes continue. They continue if 1 of the members fails.",
+				"DEGRADED: a cannot reach b at 10.0.0.2:9000: it does not respond as expected. Reads and writes continue. They continue if 1 of the members fails.",
 			},
 			"snakes events --server http://10.0.0.2:9000",
 		},
@@ -140,7 +140,7 @@ func TestVerdictSaysWhichNodesDoNotReachEachOtherWhereNamesAreEqual(t *testing.T
 		}
 	}
 	all = withTroubles(all, "c>a udp", "c>b udp")
-	want := "pi at 10.0.0.3:9000 does not reach pi at 10.0.0.1:9000 and pi at 10.0.0.2:9000: TCP works"
+	want := "pi at 10.0.0.3:9000 cannot reach pi at 10.0.0.1:9000 and pi at 10.0.0.2:9000: TCP works"
 	if got := Of(all, now).Problems; len(got) != 1 || !strings.HasPrefix(got[0].What, want) {
 		t.Errorf("got %+v, want %q", got, want)
 	}
@@ -170,7 +170,7 @@ func TestVerdictDoesNotTakeAReplacementForTheNodeThatItReplaces(t *testing.T) {
 		}
 	}
 	for _, p := range Of(all, now).Problems {
-		if strings.Contains(p.What, "another node answers there") {
+		if strings.Contains(p.What, "a different node responds at that address") {
 			t.Errorf("got %q", p.What)
 		}
 	}

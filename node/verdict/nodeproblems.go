@@ -72,7 +72,7 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 	case "joined":
 		p.Do = "Check which of the two clusters is the right one:"
 		if n.self.State == "joining" {
-			p.Do = "If the address is right, solve that, and it joins by itself. Otherwise restart it with the right --join. Its events say what it tried:"
+			p.Do = "If the address is correct, fix this problem and the node joins automatically. Otherwise restart it with the correct --join. Its events show each attempt:"
 		}
 	case "synced":
 		c.addSyncAdvice(&p, n)
@@ -82,7 +82,7 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		p.Do, p.Command = "On its machine, correct the clock:", "timedatectl status"
 	case "staying":
 		p.What = c.describeDrain(n)
-		p.Do, p.Command = "Restart it when its clients have left. If it was drained by mistake, undo that:", snakesCommand("undrain", n.url())
+		p.Do, p.Command = "Restart it once its clients have disconnected. To cancel the drain instead:", snakesCommand("undrain", n.url())
 	}
 	return p
 }
@@ -103,7 +103,7 @@ func (c *cluster) addSyncAdvice(p *Problem, n *node) {
 	if progress.Awaited > 0 {
 		p.Do = "Start the missing members, and wait until it has caught up:"
 		p.LastResort = &Step{
-			"Only if all members are back, or the missing ones are lost for ever, continue without their data:",
+			"As a last resort, if all members are back or the missing ones are permanently lost, continue without their data:",
 			snakesCommand("recover --accept-loss", n.url()),
 		}
 	}
@@ -117,19 +117,19 @@ func (c *cluster) addDiskAdvice(p *Problem, n *node) {
 	p.Command = examineDisk(n)
 	switch d := n.view.Disk; {
 	case d.Hangs:
-		p.Do = "On its machine, check what the kernel reports about the disk, and whether the file system is frozen or its storage unreachable. " +
-			"The node continues by itself when the disk responds."
+		p.Do = "On its machine, check the kernel log for disk errors, and check whether the file system is frozen or its storage is unreachable. " +
+			"The node recovers automatically when the disk responds."
 	case d.Full:
-		p.Do = "On its machine, free some space, or delete keys. The node then continues by itself."
+		p.Do = "Free disk space on its machine, or delete keys. The node then recovers automatically."
 	default:
-		p.Do = "Its log has the error. On its machine, check what the disk reported. Then restart the node."
+		p.Do = "The node's log shows the error. On its machine, check the kernel log for disk errors. Then restart the node."
 	}
 }
 
 // Missing says which writes a node may lack that found a part of its journal unreadable at the time
 // lost.
 func Missing(lost time.Time) string {
-	return fmt.Sprintf("a part of its journal has been unreadable since %s, and the writes in it may exist on no other member", lost.UTC().Format("2006-01-02 15:04 UTC"))
+	return fmt.Sprintf("part of its journal has been unreadable since %s, and the writes in that part may not exist on any other member", lost.UTC().Format("2006-01-02 15:04 UTC"))
 }
 
 // diskProblems returns the problems of the disk of a responding node that do not make it unready.
@@ -141,28 +141,28 @@ func (c *cluster) diskProblems(n *node) (problems []Problem) {
 	}
 	if d.Held > 0 {
 		add(OK, fmt.Sprintf("has %s only in its journal, because it cannot write a file: %s.", Count(d.Held, "record", "records"), d.HeldCause),
-			"Nothing is lost. If a file or directory has the wrong owner or is in the way, correct that. The events of the node name it:", events)
+			"No data is lost. Check for a file or directory that has the wrong owner or blocks the path. The node's events name the file:", events)
 	}
 	if d.Damaged > 0 {
 		what := fmt.Sprintf("cannot read %d of its records", d.Damaged)
 		if d.DamageCause == "" {
-			add(Degraded, what+".", "It fetches them from the other members by itself. If this does not end, no other member has them.", events)
+			add(Degraded, what+".", "The node fetches them from the other members automatically. If this warning persists, no other member has a copy.", events)
 		} else {
-			add(Degraded, what+": "+d.DamageCause+".", "On its machine, check the owner of its files, and the disk. "+
-				"The node tries to read them every few seconds. Meanwhile other members serve them.", events)
+			add(Degraded, what+": "+d.DamageCause+".", "On its machine, check the disk and the ownership of the data files. "+
+				"The node retries every few seconds. Meanwhile, other members serve these records.", events)
 		}
 	}
 	if n.view.Differs {
 		_, command := waitReady(n.url())
-		add(Degraded, "has other records than most members, although it has seen the same writes.",
-			"On its machine, stop it, move its data directory away, and start it again under its name, with --join. "+
-				"It then fetches everything from the others. This waits until it has:", command)
+		add(Degraded, "has diverged: its records differ from those of most members, although it has seen the same writes.",
+			"Stop the node, move its data directory aside, and start it with the same name and --join. "+
+				"It then copies all data from the other members. To wait until it has caught up:", command)
 	}
 	if d.Lost != nil {
-		p := add(Degraded, "may lack writes: "+Missing(*d.Lost)+".", "On its machine, check what the disk reported:", "dmesg | tail -n 30")
+		p := add(Degraded, "may be missing writes: "+Missing(*d.Lost)+".", "On its machine, check the kernel log for disk errors:", "dmesg | tail -n 30")
 		p.LastResort = &Step{"Once you know whether writes are missing, clear this warning:", snakesCommand("recover --accept-loss", n.url())}
 	}
-	const freeSpace = "On its machine, free some space before the disk is full:"
+	const freeSpace = "On its machine, free disk space before the disk fills up:"
 	switch of, percent := d.Scarce(); {
 	case d.Full || of == "":
 	case of == "inodes":

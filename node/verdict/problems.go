@@ -47,7 +47,7 @@ func (c *cluster) noWritesProblem() Problem {
 		return p
 	}
 	return Problem{
-		Word: NoWrites, What: c.failure() + ".", Do: "Solve the other problems in this list. These are the members:",
+		Word: NoWrites, What: c.failure() + ".", Do: "Fix the other problems in this list. To list the members:",
 		Command: snakesCommand("members", best.url()),
 	}
 }
@@ -61,11 +61,11 @@ func (c *cluster) silentProblems(n *node) []Problem {
 	case m.State == "joining" || n.link != nil || n.isUnreachable || isDown(m.State):
 		return nil // it is not a member yet, or another problem explains it
 	case m.State == "suspect":
-		p.What = fmt.Sprintf("%s has not responded to the other nodes since %s. It does not count as failed yet.", c.label(n), c.formatTime(m.Since))
-		p.Do = "Check whether it hangs, and what keeps it busy."
+		p.What = fmt.Sprintf("%s has not responded to the other nodes since %s. It is not yet marked as failed.", c.label(n), c.formatTime(m.Since))
+		p.Do = "Check whether the node is hung or overloaded."
 	case m.State == "draining":
 		p.What = c.describeDrain(n)
-		p.Do = "Wait until it is restarted. If it was drained by mistake, undo that:"
+		p.Do = "Wait until it has been restarted. To cancel the drain instead:"
 		p.Command = snakesCommand("undrain", c.urlOf(m.Address))
 	case m.State == "syncing":
 		p.What = c.describeProgress(n)
@@ -76,16 +76,16 @@ func (c *cluster) silentProblems(n *node) []Problem {
 	case disk.Count() > 0 && c.lacksDisks():
 		return nil // noDisksProblem has it
 	case disk.Count() > 0:
-		p.What, p.Do = fmt.Sprintf("%s, as other nodes report.", capitalize(disk.What())), disk.Do()
+		p.What, p.Do = fmt.Sprintf("%s, according to other nodes.", capitalize(disk.What())), disk.Do()
 	default:
 		p.Word = OK
-		p.What = fmt.Sprintf("%s is alive, as other nodes report, but it was not asked from here.", c.label(n))
+		p.What = fmt.Sprintf("%s is alive according to other nodes, but was not queried directly.", c.label(n))
 		if n.err != nil {
-			p.What = fmt.Sprintf("%s is alive, as other nodes report, but does not respond here: %v.", c.label(n), n.err)
+			p.What = fmt.Sprintf("%s is alive according to other nodes, but is unreachable from this machine: %v.", c.label(n), n.err)
 		}
-		p.Do = "Ignore this if this machine cannot reach that address anyway."
+		p.Do = "Ignore this if this machine is not expected to reach that address."
 		if _, ok := errors.AsType[*tls.CertificateVerificationError](n.err); ok {
-			p.Do = "Its certificate has to be valid for that address, or for the name after its --advertise, and trusted here, by --cacert if need be:"
+			p.Do = "Its certificate must be valid for that address or for its --advertise name. This machine must also trust the certificate; pass --cacert if necessary:"
 		}
 	}
 	return []Problem{p}
@@ -113,7 +113,7 @@ func (c *cluster) describeProgress(n *node) string {
 func (c *cluster) rosterProblems() []Problem {
 	rosters := make(map[string][]string) // names of nodes, by the ids of the members they know
 	for _, n := range c.responding {
-		if !n.hasMet() {
+		if !n.isEstablished() {
 			continue
 		}
 		var ids []string
@@ -135,8 +135,8 @@ func (c *cluster) rosterProblems() []Problem {
 	}
 	slices.Sort(reports)
 	return []Problem{{
-		Word: Degraded, What: "The nodes disagree about the members: " + strings.Join(reports, ", ") + ".",
-		Do: "Wait some seconds until the nodes have informed each other:", Command: snakesCommand("status", c.bestNode().url()),
+		Word: Degraded, What: "The nodes disagree about the number of members: " + strings.Join(reports, ", ") + ".",
+		Do: "Wait a few seconds for gossip to converge, then check again:", Command: snakesCommand("status", c.bestNode().url()),
 	}}
 }
 
@@ -150,28 +150,28 @@ func (c *cluster) namesWhere(include func(*client.Members) bool) (names []string
 	return names
 }
 
-// ClockRisk says what a clock that no program keeps right is a risk for.
-const ClockRisk = "if all machines have been off and it is wrong at the next start, values expire too early or too late"
+// ClockRisk describes the risk of running on a clock that is not synchronised.
+const ClockRisk = "if the clock is wrong after all machines have been powered off, keys with a TTL expire too early or too late"
 
 // settingProblems are what may be wrong with how nodes were started. What has a place for the names
-// of the nodes for which isAt returns true.
+// of the nodes for which affects returns true.
 var settingProblems = []struct {
-	isAt func(*client.Members) bool
+	affects func(*client.Members) bool
 	Problem
 }{
 	{func(v *client.Members) bool { return v.Exposed }, Problem{
-		Word: Insecure, What: "Every program that can connect to %s can read and write all keys.",
-		Do:      "Create a secret, copy it to every machine, and start the nodes with --secret-file instead of --insecure:",
+		Word: Insecure, What: "Any client that can connect to %s can read and write all keys.",
+		Do:      "Generate a cluster secret, copy it to every machine, and start the nodes with --secret-file instead of --insecure:",
 		Command: "snakes secret snakes.secret",
 	}},
 	{func(v *client.Members) bool { return v.Protected && v.OpenToClients && !v.OpenConfirmed }, Problem{
-		Word: OK, What: "Every client that can connect to %s can read, write and delete all keys: the secret is only for nodes.",
-		Do:      "If this is intended, confirm it with --open-to-clients. Otherwise create tokens, and start the nodes with --token-file:",
+		Word: OK, What: "Any client that can connect to %s can read, write and delete all keys: the cluster secret only authenticates nodes.",
+		Do:      "If this is intended, pass --open-to-clients to silence this note. Otherwise generate a token and start the nodes with --token-file:",
 		Command: `(umask 077; echo "admin $(snakes secret)" > tokens.txt)`,
 	}},
 	{func(v *client.Members) bool { return v.ClockAlone }, Problem{
 		Word: OK, What: "The clock of %s is not synchronised: " + ClockRisk + ".",
-		Do:      "Have chrony or another program for NTP keep it right. This shows whether one does:",
+		Do:      "Run an NTP client such as chrony. To check whether the clock is synchronised:",
 		Command: "timedatectl",
 	}},
 }
@@ -179,7 +179,7 @@ var settingProblems = []struct {
 // settingProblems returns one problem for all nodes that have it.
 func (c *cluster) settingProblems() (problems []Problem) {
 	for _, setting := range settingProblems {
-		if names := c.namesWhere(setting.isAt); names != nil {
+		if names := c.namesWhere(setting.affects); names != nil {
 			p := setting.Problem
 			p.What = fmt.Sprintf(p.What, joinNames(names))
 			problems = append(problems, p)
@@ -197,13 +197,13 @@ func (c *cluster) certificateProblems() (problems []Problem) {
 		}
 		expiry := lifetime.Ends.UTC().Format(time.RFC3339)
 		p := Problem{
-			Word: OK, Node: n.name(), What: fmt.Sprintf("The certificate that %s shows to clients expires at %s.", c.label(n), expiry),
-			Do:      "Replace its file: the node loads the new certificate by itself. This shows the present one:",
+			Word: OK, Node: n.name(), What: fmt.Sprintf("The TLS certificate of %s expires at %s.", c.label(n), expiry),
+			Do:      "Replace the certificate file; the node reloads it automatically. To show the current certificate:",
 			Command: "openssl s_client -connect " + Quote(n.self.Address) + " < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
 		}
 		if lifetime.Left(c.now) == 0 {
 			p.Word = Degraded
-			p.What = fmt.Sprintf("The certificate that %s shows to clients expired at %s, so clients reject it.", c.label(n), expiry)
+			p.What = fmt.Sprintf("The TLS certificate of %s expired at %s, so clients reject it.", c.label(n), expiry)
 		}
 		problems = append(problems, p)
 	}
@@ -215,8 +215,8 @@ func (c *cluster) fileProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		for _, reason := range n.view.FileProblems {
 			problems = append(problems, Problem{
-				Word: Degraded, Node: n.name(), What: fmt.Sprintf("%s will not come up at its next start: %s", c.label(n), sentence(reason)),
-				Do:      "On its machine, correct the file. The user that runs the node has to own it. Its events tell when the node has read it:",
+				Word: Degraded, Node: n.name(), What: fmt.Sprintf("%s will fail to start if it is restarted: %s", c.label(n), sentence(reason)),
+				Do:      "On its machine, fix the file. It must be owned by the user that runs the node. The node's events show when it has been reloaded:",
 				Command: snakesCommand("events", n.url()),
 			})
 		}
@@ -237,10 +237,10 @@ func (c *cluster) releaseProblems() []Problem {
 	}
 	var reports []string
 	for _, release := range slices.Sorted(maps.Keys(names)) {
-		reports = append(reports, fmt.Sprintf("%s %s", joinNames(names[release]), release))
+		reports = append(reports, fmt.Sprintf("%s on %s", release, joinNames(names[release])))
 	}
 	return []Problem{{
-		Word: OK, What: "Members run different releases: " + strings.Join(reports, ", ") + ".",
-		Do: "Upgrade all of them to the newest one.", Command: snakesCommand("members", c.bestNode().url()),
+		Word: OK, What: "Members run different versions: " + strings.Join(reports, ", ") + ".",
+		Do: "Upgrade all members to the newest version.", Command: snakesCommand("members", c.bestNode().url()),
 	}}
 }

@@ -30,7 +30,7 @@ func (c *cluster) service() Service {
 // failure says what a cluster that accepts no writes still does.
 func (c *cluster) failure() string {
 	if c.service() == ReadsOnly {
-		return "Writes fail, and reads continue"
+		return "Writes fail, but reads continue"
 	}
 	return "Reads and writes fail"
 }

@@ -94,11 +94,11 @@ func Of(views []client.View, now time.Time) Verdict {
 
 // noResponse returns the verdict if no node has responded.
 func noResponse(views []client.View) Verdict {
-	v := Verdict{Word: NoWrites, Sentence: "No node responds.", Serves: Nothing, Problems: []Problem{}}
+	v := Verdict{Word: NoWrites, Sentence: "No node is responding.", Serves: Nothing, Problems: []Problem{}}
 	for _, view := range views {
 		v.Problems = append(v.Problems, Problem{
-			Word: NoWrites, What: fmt.Sprintf("%s does not respond: %v.", view.Server, view.Err),
-			Do: "Check whether the node runs and can be reached from here.", Command: curlCommand(view.Server, "/-/healthy"),
+			Word: NoWrites, What: fmt.Sprintf("%s is not responding: %v.", view.Server, view.Err),
+			Do: "Check that the node is running and reachable from this machine.", Command: curlCommand(view.Server, "/-/healthy"),
 		})
 	}
 	return v
@@ -108,14 +108,14 @@ func noResponse(views []client.View) Verdict {
 func (c *cluster) summarize(v Verdict) string {
 	switch v.Word {
 	case OK:
-		return c.allWell() + " " + c.tolerance("of them")
+		return c.describeHealthy() + " " + c.tolerance("of them")
 	case Insecure:
-		return c.allWell() + " " + c.tolerance("of them") + " Every program that can connect to them can read and write all keys."
+		return c.describeHealthy() + " " + c.tolerance("of them") + " Any client that can connect to them can read and write all keys."
 	case Split:
-		return fmt.Sprintf("Some members do not reach each other: %s. Only %s.", joinSides(v.Sides), c.describeWriters())
+		return fmt.Sprintf("Some members cannot reach each other: %s. Only %s.", joinSides(v.Sides), c.describeWriters())
 	case NoWrites:
 		if v.Sides != nil {
-			return fmt.Sprintf("%s, because some members do not reach each other: %s.", c.failure(), joinSides(v.Sides))
+			return fmt.Sprintf("%s, because some members cannot reach each other: %s.", c.failure(), joinSides(v.Sides))
 		}
 		return v.Problems[0].What
 	}
@@ -136,8 +136,8 @@ func (c *cluster) summarize(v Verdict) string {
 	return what + ". " + strings.Replace(service, "continue. Reads and writes ", "continue. They ", 1)
 }
 
-// allWell returns the sentence for a cluster without problems.
-func (c *cluster) allWell() string {
+// describeHealthy returns the sentence for a cluster without problems.
+func (c *cluster) describeHealthy() string {
 	switch n := len(c.members()); n {
 	case 1:
 		return "The only member is alive and serves reads and writes."

@@ -96,7 +96,7 @@ func TestVerdictOfPictures(t *testing.T) {
 		}},
 		{"alone", []string{"a:+|w"}, []string{
 			"OK: The only member is alive and serves reads and writes. There is no other copy of the data.",
-			"OK: This node is in a cluster of its own.",
+			"OK: This is a single-node cluster.",
 		}},
 		{"one is dead", []string{"a:++-|w", "b:++-|w", "c"}, []string{
 			"DEGRADED: c failed at " + since + ". Reads and writes continue. They stop if one more fails.",
@@ -109,42 +109,42 @@ func TestVerdictOfPictures(t *testing.T) {
 		}},
 		{"one was stopped, one hangs", []string{"a:++.?+|w", "b:++.?+|w", "c", "d", "e:++.?+|w"}, []string{
 			"DEGRADED: c was stopped at " + since + " (and 1 other problem). Reads and writes continue. They continue if 1 more fails.",
-			"DEGRADED: d has not responded to the other nodes since " + since + ". It does not count as failed yet.",
+			"DEGRADED: d has not responded to the other nodes since " + since + ". It is not yet marked as failed.",
 		}},
 		{"two of three are dead", []string{"a:+--|", "b", "c"}, []string{
-			"NO WRITES: Reads and writes fail: 1 of 3 members is alive, and both need 2. b and c failed, the last one at " + since + ".",
+			"NO WRITES: Reads and writes fail: 1 of 3 members is alive, but a quorum is 2. b and c failed, the last one at " + since + ".",
 		}},
 		{"one is cut off", []string{"a:++-|w", "b:++-|w", "c:--+|"}, []string{
-			"SPLIT: Some members do not reach each other: a and b | c. Only a and b serve reads and writes.",
-			"SPLIT: These groups of nodes run but do not reach each other: a and b | c.",
+			"SPLIT: Some members cannot reach each other: a and b | c. Only a and b serve reads and writes.",
+			"SPLIT: Network partition: these groups of nodes are running but cannot reach each other: a and b | c.",
 		}},
 		{"the cut is new", []string{"a:++?|w", "b:++?|w", "c:??+|"}, []string{
-			"SPLIT: Some members do not reach each other: a and b | c. Only a and b serve reads and writes.",
-			"SPLIT: These groups of nodes run but do not reach each other: a and b | c.",
+			"SPLIT: Some members cannot reach each other: a and b | c. Only a and b serve reads and writes.",
+			"SPLIT: Network partition: these groups of nodes are running but cannot reach each other: a and b | c.",
 		}},
 		{"nobody has a majority", []string{"a:++--|", "b:++--|", "c:--++|", "d:--++|"}, []string{
-			"NO WRITES: Reads and writes fail, because some members do not reach each other: a and b | c and d.",
-			"NO WRITES: Reads and writes fail: 2 of 4 members are alive, and both need 3.",
-			"SPLIT: These groups of nodes run but do not reach each other: a and b | c and d.",
+			"NO WRITES: Reads and writes fail, because some members cannot reach each other: a and b | c and d.",
+			"NO WRITES: Reads and writes fail: 2 of 4 members are alive, but a quorum is 3.",
+			"SPLIT: Network partition: these groups of nodes are running but cannot reach each other: a and b | c and d.",
 		}},
 		{"each has forgotten the other", []string{"a:+ |w", "b: +|w"}, []string{
-			"SPLIT: Some members do not reach each other: a | b. Only a and b serve reads and writes.",
-			"SPLIT: These groups of nodes run but do not reach each other: a | b.",
-			"DEGRADED: The nodes disagree about the members: a knows 1, b knows 1.",
+			"SPLIT: Some members cannot reach each other: a | b. Only a and b serve reads and writes.",
+			"SPLIT: Network partition: these groups of nodes are running but cannot reach each other: a | b.",
+			"DEGRADED: The nodes disagree about the number of members: a knows 1, b knows 1.",
 		}},
 		{"two reach each other by the third alone", []string{"a:++-|w", "b:+++|w", "c:-++|w"}, []string{
-			"DEGRADED: a runs, but c does not reach it (and 1 other problem). Reads and writes continue. They stop if one more fails.",
-			"DEGRADED: c runs, but a does not reach it.",
+			"DEGRADED: a is running, but c cannot reach it (and 1 other problem). Reads and writes continue. They stop if one more fails.",
+			"DEGRADED: c is running, but a cannot reach it.",
 		}},
 		{"one direction is cut", []string{"a:+++|w", "b:+++|w", "c:+?+|w"}, []string{
-			"DEGRADED: b runs, but c does not reach it. Reads and writes continue. They continue if 1 of the members fails.",
+			"DEGRADED: b is running, but c cannot reach it. Reads and writes continue. They continue if 1 of the members fails.",
 		}},
 		{"one has just been started again", []string{"a:++-|w", "b:++-|w", "c:--~|"}, []string{
 			"OK: All 3 members are alive and serve reads and writes. Reads and writes stop if one more fails.",
 		}},
 		{"one cannot be asked from here", []string{"a:+++|w", "b:+++|w", "c"}, []string{
 			"OK: All 3 members are alive and serve reads and writes. Reads and writes continue if 1 of them fails.",
-			"OK: c is alive, as other nodes report, but does not respond here: connection refused.",
+			"OK: c is alive according to other nodes, but is unreachable from this machine: connection refused.",
 		}},
 		{"one is on its way in", []string{"a:++l|w", "b:++l|w", "c"}, []string{
 			"OK: Both members are alive and serve reads and writes. Reads and writes stop if one of them fails.",
@@ -160,12 +160,12 @@ func TestVerdictOfPictures(t *testing.T) {
 			"DEGRADED: c has been draining since " + since + "; clients should use other nodes. Reads and writes continue. They continue if 1 of the members fails.",
 		}},
 		{"the roster is news to one", []string{"a:+++|w", "b:+++|w", "c: ++|w"}, []string{
-			"DEGRADED: The nodes disagree about the members: a and b know 3, c knows 2. Reads and writes continue. They stop if one of the members fails.",
+			"DEGRADED: The nodes disagree about the number of members: a and b know 3, c knows 2. Reads and writes continue. They stop if one of the members fails.",
 		}},
 		{"nobody answers", []string{"a", "b"}, []string{
-			"NO WRITES: No node responds.",
-			"NO WRITES: http://10.0.0.1:9000 does not respond: connection refused.",
-			"NO WRITES: http://10.0.0.2:9000 does not respond: connection refused.",
+			"NO WRITES: No node is responding.",
+			"NO WRITES: http://10.0.0.1:9000 is not responding: connection refused.",
+			"NO WRITES: http://10.0.0.2:9000 is not responding: connection refused.",
 		}},
 	} {
 		all := views(row.picture...)
@@ -174,7 +174,7 @@ func TestVerdictOfPictures(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", row.name, diff)
 		}
 		checkInvariants(t, row.name, got)
-		if got.Sentence == "No node responds." {
+		if got.Sentence == "No node is responding." {
 			continue // its problems are in the order of the servers
 		}
 		slices.Reverse(all)
@@ -237,16 +237,16 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 		{"unread", func(m *client.Members) { m.Disk.Damaged, m.Disk.DamageCause = 2, "permission denied" }, Degraded, "b cannot read 2 of its records: permission denied.", "snakes events --server http://10.0.0.2:9000"},
 		{
 			"lost writes", func(m *client.Members) { m.Disk.Lost = new(time.Date(2026, 12, 22, 1, 2, 3, 0, time.UTC)) }, Degraded,
-			"b may lack writes: a part of its journal has been unreadable since 2026-12-22 01:02 UTC, and the writes in it may exist on no other member.", "dmesg | tail -n 30",
+			"b may be missing writes: part of its journal has been unreadable since 2026-12-22 01:02 UTC, and the writes in that part may not exist on any other member.", "dmesg | tail -n 30",
 		},
-		{"differs", func(m *client.Members) { m.Differs = true }, Degraded, "b has other records than most members, although it has seen the same writes.", "snakes status --wait ready --timeout 10m --server http://10.0.0.2:9000"},
+		{"differs", func(m *client.Members) { m.Differs = true }, Degraded, "b has diverged: its records differ from those of most members, although it has seen the same writes.", "snakes status --wait ready --timeout 10m --server http://10.0.0.2:9000"},
 		{"damaged", func(m *client.Members) { m.Disk.Damaged = 2 }, Degraded, "b cannot read 2 of its records.", "snakes events --server http://10.0.0.2:9000"},
-		{"exposed", func(m *client.Members) { m.Exposed = true }, Insecure, "Every program that can connect to b can read and write all keys.", "snakes secret snakes.secret"},
+		{"exposed", func(m *client.Members) { m.Exposed = true }, Insecure, "Any client that can connect to b can read and write all keys.", "snakes secret snakes.secret"},
 		{
 			"clock alone", func(m *client.Members) { m.ClockAlone = true }, OK,
-			"The clock of b is not synchronised: if all machines have been off and it is wrong at the next start, values expire too early or too late.", "timedatectl",
+			"The clock of b is not synchronised: if the clock is wrong after all machines have been powered off, keys with a TTL expire too early or too late.", "timedatectl",
 		},
-		{"open to clients", func(m *client.Members) { m.OpenToClients = true }, OK, "Every client that can connect to b can read, write and delete all keys: the secret is only for nodes.", `(umask 077; echo "admin $(snakes secret)" > tokens.txt)`},
+		{"open to clients", func(m *client.Members) { m.OpenToClients = true }, OK, "Any client that can connect to b can read, write and delete all keys: the cluster secret only authenticates nodes.", `(umask 077; echo "admin $(snakes secret)" > tokens.txt)`},
 		{"catching up", func(m *client.Members) {
 			m.Members[1].State, m.Members[1].Progress = "syncing", &client.Progress{Pulled: 3, Offered: 9}
 			m.Unready = []client.Unready{{Check: "synced", Why: "this node catches up with the others, and has fetched 3 of 9 keys"}}
@@ -274,20 +274,20 @@ func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 		{
 			"a certificate of ninety days", func(m *client.Members) {
 				m.Certificate = &client.Lifetime{Begins: now.AddDate(0, 0, -61), Ends: now.AddDate(0, 0, 29)}
-			}, OK, "The certificate that b shows to clients expires at " + now.AddDate(0, 0, 29).Format(time.RFC3339) + ".",
+			}, OK, "The TLS certificate of b expires at " + now.AddDate(0, 0, 29).Format(time.RFC3339) + ".",
 			"openssl s_client -connect 10.0.0.2:9000 < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
 		},
 		{
 			"a certificate that has ended", func(m *client.Members) {
 				m.Certificate = &client.Lifetime{Begins: now.AddDate(0, 0, -90), Ends: now.Add(-time.Second)}
-			}, Degraded, "The certificate that b shows to clients expired at " + now.Add(-time.Second).Format(time.RFC3339) + ", so clients reject it.",
+			}, Degraded, "The TLS certificate of b expired at " + now.Add(-time.Second).Format(time.RFC3339) + ", so clients reject it.",
 			"openssl s_client -connect 10.0.0.2:9000 < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
 		},
 		{
 			"a secret that it cannot read again", func(m *client.Members) { m.FileProblems = []string{"secret file: open secret.txt: permission denied"} },
-			Degraded, "b will not come up at its next start: secret file: open secret.txt: permission denied.", "snakes events --server http://10.0.0.2:9000",
+			Degraded, "b will fail to start if it is restarted: secret file: open secret.txt: permission denied.", "snakes events --server http://10.0.0.2:9000",
 		},
-		{"another release", func(m *client.Members) { m.Members[1].Version = "1.1.0" }, OK, "Members run different releases: a and c 1.0.0, b 1.1.0.", "snakes members --server http://10.0.0.1:9000"},
+		{"another release", func(m *client.Members) { m.Members[1].Version = "1.1.0" }, OK, "Members run different versions: 1.0.0 on a and c, 1.1.0 on b.", "snakes members --server http://10.0.0.1:9000"},
 	} {
 		all := views("a:+++|w", "b:+++|w", "c:+++|w")
 		row.ails(&all[1].Members)
@@ -315,7 +315,7 @@ func TestVerdictNamesWhyASingleNodeTakesNoWrites(t *testing.T) {
 	all[0].Members.Disk.Latched = true
 	all[0].Members.Unready = []client.Unready{{Check: "disk writable", Why: "The disk failed."}, {Check: "default write level reachable", Why: "x"}}
 	got := Of(all, now)
-	if want := "Writes fail, and reads continue: the disk of a failed."; got.Word != NoWrites || got.Sentence != want {
+	if want := "Writes fail, but reads continue: the disk of a failed."; got.Word != NoWrites || got.Sentence != want {
 		t.Errorf("got %s: %s, want %s: %s", got.Word, got.Sentence, NoWrites, want)
 	}
 }
@@ -324,7 +324,7 @@ func TestVerdictTellsOfANodeThatIsStarting(t *testing.T) {
 	all := views("a:++-|w", "b:++-|w", "c:")
 	all[2].Err = &client.Error{Status: 503, Code: "not-ready", Detail: "This node is starting, and has read 45% of the journal."}
 	v := Of(all, now)
-	if want := "c failed at " + since + ", but it responds: This node is starting, and has read 45% of the journal."; v.Problems[0].What != want {
+	if want := "c failed at " + since + ", but it is responding: This node is starting, and has read 45% of the journal."; v.Problems[0].What != want {
 		t.Errorf("got %q, want %q", v.Problems[0].What, want)
 	}
 	if want := "snakes status --wait ready"; !strings.HasPrefix(v.Problems[0].Command, want) {
@@ -408,9 +408,9 @@ func TestVerdictSaysWhatWorks(t *testing.T) {
 	}{
 		{[]string{"a:+++|w", "b:+++|w", "c:+++|w"}, "", ReadsAndWrites, "All 3 members are alive and serve reads and writes."},
 		{[]string{"a:+--|", "b", "c"}, "", Nothing, "Reads and writes fail: "},
-		{[]string{"a:+++|", "b:+++|", "c:+++|"}, "ff ", ReadsOnly, "Writes fail, and reads continue: "},
+		{[]string{"a:+++|", "b:+++|", "c:+++|"}, "ff ", ReadsOnly, "Writes fail, but reads continue: "},
 		{[]string{"a:+~~|w", "b:+~~|w", "c:+~~|w"}, "", WritesOnly, "b is catching up (and 1 other problem). Writes continue, but most reads fail"},
-		{[]string{"a", "b"}, "", Nothing, "No node responds."},
+		{[]string{"a", "b"}, "", Nothing, "No node is responding."},
 	} {
 		all := views(row.picture...)
 		ail(all, row.disks)

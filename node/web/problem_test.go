@@ -29,15 +29,15 @@ func TestWritesThatDisksRefuseSayWhichAndWhatToDo(t *testing.T) {
 		want   string
 	}{
 		{2, [3]error{nil, full, full}, 507, "This needs 2 of 3 members, and 1 can take it: the disks of b and c are full. Nothing was written. " +
-			"Free some space on b and c, or delete keys. Writes then continue by themselves. Until then the others take it with ?w=1."},
+			"Free disk space on b and c, or delete keys. Writes then resume automatically. Until then the others take it with ?w=1."},
 		{2, [3]error{failed, nil, failed}, 503, "This needs 2 of 3 members, and 1 can take it: the disks of a and c failed. Nothing was written. " +
-			"Check what the kernels of a and c report about the disks. Then restart the nodes. Until then the others take it with ?w=1."},
+			"Check the kernel logs on a and c for disk errors. Then restart the nodes. Until then the others take it with ?w=1."},
 		{2, [3]error{failed, full, full}, 507, "This needs 2 of 3 members, and 0 can take it: the disks of b and c are full, and that of a failed. Nothing was written. " +
-			"Free some space on b and c, or delete keys. Writes then continue by themselves. Check what the kernel of a reports about the disk. Then restart the node."},
+			"Free disk space on b and c, or delete keys. Writes then resume automatically. Check the kernel log on a for disk errors. Then restart the node."},
 		{3, [3]error{failed, nil, nil}, 503, "This needs 3 of 3 members, and 2 can take it: the disk of a failed. Nothing was written. " +
-			"Check what the kernel of a reports about the disk. Then restart the node. Until then the others take it with ?w=quorum."},
+			"Check the kernel log on a for disk errors. Then restart the node. Until then the others take it with ?w=quorum."},
 		{3, [3]error{full, nil, nil}, 507, "This needs 3 of 3 members, and 2 can take it: the disk of a is full. Nothing was written. " +
-			"Free some space on a, or delete keys. Writes then continue by themselves. Until then the others take it with ?w=quorum."},
+			"Free disk space on a, or delete keys. Writes then resume automatically. Until then the others take it with ?w=quorum."},
 	} {
 		for self := range row.causes {
 			e := &replication.QuorumError{Need: row.need, Alive: 3, Known: 3, Written: replication.WrittenNo}

@@ -173,7 +173,7 @@ func nearlyFull(t *testing.T, n *cluster.Node) error {
 func leadsToFullDisk(t *testing.T, c *cluster.Cluster) error {
 	t.Helper()
 	status, _ := c.Node(0).Exec(cluster.Binary(t), "status") // it exits with 4
-	if !strings.HasPrefix(status, "NO WRITES  Writes fail, and reads continue: 2 of 3 members must store a write, and 1 can: the disks of n1 and n2 are full.") {
+	if !strings.HasPrefix(status, "NO WRITES  Writes fail, but reads continue: 2 of 3 members must store each write, but 1 can: the disks of n1 and n2 are full.") {
 		return fmt.Errorf("got %s", status)
 	}
 	_, rest, _ := strings.Cut(status, "\n  $ ")
@@ -202,7 +202,7 @@ func TestWritesThatTooFewDisksTakeAreRefusedAndHarmNoKey(t *testing.T) {
 	must(t, volumes[1].Fill(0))
 	must(t, volumes[2].Fill(0))
 	k.fill(t)
-	k.refused(t, 507, "the disks of n1 and n2 are full", "Free some space on n1 and n2, or delete keys")
+	k.refused(t, 507, "the disks of n1 and n2 are full", "Free disk space on n1 and n2, or delete keys")
 	must(t, leadsToFullDisk(t, c))
 	must(t, c.Node(1).Delete("key0").Expect(204))
 	delete(k.values, "key0")
@@ -215,7 +215,7 @@ func TestWritesThatTooFewDisksTakeAreRefusedAndHarmNoKey(t *testing.T) {
 	must(t, volumes[1].Fill(0))
 	must(t, volumes[2].Forbid())
 	k.fill(t)
-	k.refused(t, 507, "the disk of n1 is full, and that of n2 failed", "Free some space on n1, or delete keys")
+	k.refused(t, 507, "the disk of n1 is full, and that of n2 failed", "Free disk space on n1, or delete keys")
 
 	must(t, volumes[1].Empty())
 	c.Await(time.Minute, "writes to pass on two", func() error { return k.put(c.Node(1)).Expect(201) })

@@ -16,7 +16,7 @@ import (
 // other nodes no longer count on it.
 func named(t *testing.T, c *cluster.Cluster, ill *cluster.Node) error {
 	var errs []error
-	if ready := ill.Do("GET", "/-/ready", ""); ready.Status != 503 || !strings.Contains(ready.Body, "[-] disk writable: the disk of "+ill.Name+" does not respond\n") {
+	if ready := ill.Do("GET", "/-/ready", ""); ready.Status != 503 || !strings.Contains(ready.Body, "[-] disk writable: the disk of "+ill.Name+" is not responding\n") {
 		errs = append(errs, fmt.Errorf("got %s, want that the disk does not answer", ready))
 	}
 	if metrics := ill.Do("GET", "/-/metrics", "").Body; !strings.Contains(metrics, "\nsnakes_disk_hangs 1\n") {
@@ -24,7 +24,7 @@ func named(t *testing.T, c *cluster.Cluster, ill *cluster.Node) error {
 	}
 	for _, n := range c.Nodes() {
 		// its exit code is about more
-		if status, _ := n.Exec(cluster.Binary(t), "status"); !strings.Contains(status, "The disk of "+ill.Name+" does not respond") {
+		if status, _ := n.Exec(cluster.Binary(t), "status"); !strings.Contains(status, "The disk of "+ill.Name+" is not responding") {
 			errs = append(errs, fmt.Errorf("status of %s: %s", n, status))
 		}
 		if text := n.Do("GET", "/-/members?format=text", "").Body; !strings.Contains(text, "(disk-hangs)") {

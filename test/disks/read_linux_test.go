@@ -199,7 +199,7 @@ func TestANodeThatHasLostAPartOfItsJournalSaysSo(t *testing.T) {
 
 			const remark = "[!] writes may be missing: "
 			status, _ := n.Exec(cluster.Binary(t), "status") // the exit code is about more
-			if ready := n.Get("-/ready"); ready.Status != 200 || !strings.Contains(ready.Body, remark) || !strings.Contains(status, " may lack writes") {
+			if ready := n.Get("-/ready"); ready.Status != 200 || !strings.Contains(ready.Body, remark) || !strings.Contains(status, " may be missing writes") {
 				t.Errorf("got %s and %s, want that writes may be missing", ready, status)
 			}
 			if out, err := n.Exec(cluster.Binary(t), "repair", "--accept-loss", "--yes"); err != nil || !strings.Contains(out, "The loss is accepted.") {

@@ -56,7 +56,7 @@ func TestStatusNamesWhatKeepsMachinesFromEachOther(t *testing.T) {
 	m.Start(0)
 	closed := cause{
 		"a firewall", "add rule inet c in ct state established,related accept; add rule inet c in meta l4proto { tcp, udp } drop",
-		"n0 and n1 do not reach n2 at 10.77.0.3:9000: nothing answers there: a firewall",
+		"n0 and n1 cannot reach n2 at 10.77.0.3:9000: connections time out, so a firewall",
 	}
 	closed.begin(t, m)
 	m.Launch(1)
@@ -64,7 +64,7 @@ func TestStatusNamesWhatKeepsMachinesFromEachOther(t *testing.T) {
 	m.AwaitStatus(0, closed.says)
 	m.Await(time.Minute, "the newcomer says why it is not ready", func() error {
 		ready := m.Node(2).Do("GET", "/-/ready", "")
-		if !strings.Contains(ready.Body, "[!] n0 does not reach this node at 10.77.0.3:9000: nothing answers there") {
+		if !strings.Contains(ready.Body, "[!] n0 does not reach this node at 10.77.0.3:9000: connections time out") {
 			return fmt.Errorf("it says %d %s", ready.Status, ready.Body)
 		}
 		return ready.Expect(503)
@@ -86,7 +86,7 @@ func TestStatusNamesWhatKeepsMachinesFromEachOther(t *testing.T) {
 	for _, c := range []cause{
 		{
 			"a tunnel", "add rule inet c in meta length > 1300 drop; add rule inet c out meta length > 1300 drop",
-			"n0 and n1 do not reach n2 at 10.77.0.3:9000: small packets arrive and full ones are lost",
+			"n0 and n1 cannot reach n2 at 10.77.0.3:9000: small packets arrive but full-size packets are lost",
 		},
 	} {
 		c.begin(t, m)
@@ -103,7 +103,7 @@ func TestAMemberIsKeptThatRefusesOneOfTheOthers(t *testing.T) {
 	m.StartAll()
 	c := cause{
 		"a refusal", "add rule inet c in ip saddr 10.77.0.1 meta l4proto tcp reject with tcp reset; add rule inet c in ip saddr 10.77.0.1 drop",
-		"n0 does not reach n2 at 10.77.0.3:9000: it does not run there, or a firewall refuses connections",
+		"n0 cannot reach n2 at 10.77.0.3:9000: the connection is refused, so the node is not running or a firewall rejects it",
 	}
 	c.begin(t, m)
 	m.AwaitStatus(0, c.says)

@@ -31,14 +31,14 @@ func TestNodesGoOnWhenTheCauseHasGone(t *testing.T) {
 		{
 			Name:   "after a power cut the switch is slower than the nodes",
 			Break:  powerCut,
-			Status: "n0 does not reach n1 and n2: its own machine has no network",
+			Status: "n0 cannot reach n1 and n2: its own machine has no network",
 			Mend:   func(m *machines.Machines) { plug(m, 0) },
 		},
 		{
 			Name: "one machine after the other gets another address",
 			Break: func(m *machines.Machines) {
 				m.Unplug(2)
-				m.AwaitStatus(2, "n2 does not reach n0 and n1: its own machine has no network")
+				m.AwaitStatus(2, "n2 cannot reach n0 and n1: its own machine has no network")
 			},
 			Status: "the address is wrong, or the machine is off",
 			Mend: func(m *machines.Machines) {

@@ -33,7 +33,7 @@ func TestWhatLostAConflictIsChosen(t *testing.T) {
 		page.await("#lookup", "conflicting values", "<b>milk</b> of n0", "<b>milk</b> of n1")
 		page.examine("conflict")
 		page.do(chromedp.Click("//button[text()='Choose']"))
-		page.await("main", "This value counts now")
+		page.await("main", "This is now the current value")
 		if says(c.Node(0), "/-/conflicts/"+key, `"current":false`) == nil {
 			t.Error("the conflict is still there")
 		}

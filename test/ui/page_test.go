@@ -42,7 +42,7 @@ func TestAnOpenPageNamesAMemberThatDied(t *testing.T) {
 	page.await("#verdict", "DEGRADED", "n2")
 	t.Logf("from kill -9 to the open page naming the member: %v", time.Since(killed).Round(10*time.Millisecond))
 	page.await("#verdict", "n2 failed", "snakes forget n2 --server http://"+c.Node(0).Addr())
-	page.await("#matrix", "no answer: failed")
+	page.await("#matrix", "no response: failed")
 	page.await("#events", "member changed state", "failed")
 	if now := eval[string](page, "document.querySelector('#icon').href"); now == icon {
 		t.Errorf("the icon stays %s", icon)
@@ -105,7 +105,7 @@ func TestAMemberIsForgottenAfterAQuestion(t *testing.T) {
 		page.do(chromedp.Click("//a[text()='Forget…']"))
 		page.await("main", "Forget n2?")
 		page.do(chromedp.Click(chromedp.CSS("form button")))
-		page.await("main", "n2 is forgotten. The cluster has 2 members now.")
+		page.await("main", "n2 was forgotten. The cluster now has 2 members.")
 		page.examine("forgotten")
 		// The other member hears of it a moment later, and a page without a script stays as it was sent.
 		c.Await(time.Minute, "the page to say that all is well", func() error {
@@ -114,7 +114,7 @@ func TestAMemberIsForgottenAfterAQuestion(t *testing.T) {
 			}
 			return nil
 		})
-		page.do(chromedp.Click("//a[text()='Back to the page']"))
+		page.do(chromedp.Click("//a[text()='Back to the overview']"))
 		page.awaitTitle("OK")
 		if text := eval[string](page, textOf("#members")); strings.Contains(text, "n2") {
 			t.Errorf("n2 is still there: %s", text)
@@ -134,7 +134,7 @@ func TestAFrozenMemberHoldsUpNoPage(t *testing.T) {
 	page := open(t, c.Node(0), "/-/ui/?key=foo", look{width: 1400})
 	page.await("#lookup", "unreachable")
 	page.awaitTitle("DEGRADED")
-	page.await("#matrix", "no answer")
+	page.await("#matrix", "no response")
 	page.examine("frozen")
 	c.Node(2).Thaw()
 	page.awaitTitle("OK")
@@ -146,8 +146,8 @@ func TestAPageWithoutItsNodeSaysSo(t *testing.T) {
 	page := open(t, c.Node(0), "/-/ui/", look{width: 1400})
 	page.await("#link", "live")
 	c.Node(0).Kill()
-	page.awaitTitle("NO ANSWER")
-	page.await("#lost", "No answer from this node since")
+	page.awaitTitle("NO RESPONSE")
+	page.await("#lost", "No response from this node since")
 	page.examine("lost")
 	c.Node(0).Start()
 	page.awaitTitle("OK")
@@ -187,8 +187,8 @@ func TestANodeIsDrainedFromItsPage(t *testing.T) {
 	watching.do(chromedp.Click("//a[text()='Undrain…']"))
 	watching.await("main", "Undrain n0?")
 	watching.do(chromedp.Click(chromedp.CSS("form button")))
-	watching.await("main", "may use n0 again.")
-	watching.do(chromedp.Click("//a[text()='Back to the page']"))
+	watching.await("main", "can use n0 again.")
+	watching.do(chromedp.Click("//a[text()='Back to the overview']"))
 	watching.awaitTitle("OK")
 }
 

@@ -37,7 +37,7 @@ func TestAValueIsLookedAtChangedAndDeleted(t *testing.T) {
 		must(t, c.Node(1).Put("user/J%C3%B6rg", `{"name":"Jörg","groups":["a","b"]}`).Expect(201))
 		must(t, c.Node(1).Put("other", "text").Expect(201))
 		page := open(t, n, "/-/ui/", l)
-		page.do(chromedp.Click("//a[text()='All keys and values']"))
+		page.do(chromedp.Click("//a[text()='Browse all keys']"))
 		page.await("main", "user/", "other")
 		page.examine("keys")
 		page.fill("#prefix", "user/")
@@ -64,7 +64,7 @@ func TestAValueIsLookedAtChangedAndDeleted(t *testing.T) {
 		page.await("main", "Delete user/J%C3%B6rg?")
 		page.examine("delete")
 		page.do(chromedp.Click(chromedp.CSS("form button")))
-		page.await("main", "user/J%C3%B6rg has no value any more.")
+		page.await("main", "user/J%C3%B6rg was deleted.")
 		must(t, c.Node(2).Get("user/J%C3%B6rg").Expect(404))
 	}
 }

@@ -52,9 +52,9 @@
     if (isLost) return;
     isLost = true;
     root.classList.add("lost");
-    byId("lost").textContent = "No answer from this node since " + document.querySelector(".asof time").textContent +
-      ". The page below is older. It will continue when the node responds. The other members have this page, too.";
-    document.title = "NO ANSWER · " + document.title.replace(/^.*? · /, "");
+    byId("lost").textContent = "No response from this node since " + document.querySelector(".asof time").textContent +
+      ". The data below is out of date. Updates resume when the node responds. Every other member also serves the web UI.";
+    document.title = "NO RESPONSE · " + document.title.replace(/^.*? · /, "");
   };
   const showUpdate = (e) => {
     const update = JSON.parse(e.data);

@@ -126,7 +126,7 @@ func TestTheServiceWaitsForItsFiles(t *testing.T) {
 	m.Run("snakes secret > /etc/snakes/secret.txt && " + until("systemctl is-active snakes"))
 
 	// A file that root puts in its place is seen before the next start fails.
-	const remark = "will not come up at its next start: secret file: open secret.txt: permission denied"
+	const remark = "will fail to start if it is restarted: secret file: open secret.txt: permission denied"
 	m.Run("cd /etc/snakes && cp -p secret.txt kept && (umask 077; cat kept > next) && mv next secret.txt && " + until("snakes status | grep '"+remark+"'"))
 	m.Run("curl -s localhost:9000/-/ready | grep 'at the next start this node will not come up' && curl -s localhost:9000/-/metrics | grep '^snakes_node_files_refused 1'")
 	m.Run("chown snakes: /etc/snakes/secret.txt && " + until("! snakes status | grep '"+remark+"'"))

@@ -107,7 +107,7 @@ func TestReleaseRefusesVersionsThatNodesCannotTell(t *testing.T) {
 	for _, version := range []string{"1.0 final", strings.Repeat("1", 33), "-1"} {
 		cmd := exec.Command("go", "run", "./deploy/release", "-version="+version, "-o", t.TempDir())
 		cmd.Dir = root
-		if output, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(output), "is no version") {
+		if output, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(output), "invalid version") {
 			t.Errorf("version %q: got %v, %s", version, err, output)
 		}
 	}
