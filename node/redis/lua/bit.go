@@ -42,7 +42,7 @@ func signed(b uint32) []Value { return one(float64(int32(b))) }
 
 func (c Call) foldBits(f func(a, b uint32) uint32) []Value {
 	result := c.bits(0)
-	for i := 1; i < len(c.Args); i++ {
+	for i := len(c.Args) - 1; i > 0; i-- { // LuaBitOp reports the last invalid argument.
 		result = f(result, c.bits(i))
 	}
 	return signed(result)

@@ -81,11 +81,19 @@ func (c Call) formatArgument(d directive, i int) string {
 		}
 		return d.pad(text)
 	case 'd', 'i':
-		return d.without("#").sprintf('d', Integer(c.number(i)))
+		n := Integer(c.number(i))
+		if n == 0 && d.precision == 0 {
+			return d.pad(d.positiveSign()) // Go would omit the sign along with the digits.
+		}
+		return d.without("#").sprintf('d', n)
 	case 'u':
 		return d.without("+ #").sprintf('d', unsigned(c.number(i)))
 	case 'o', 'x', 'X':
-		return d.without("+ ").sprintf(d.verb, unsigned(c.number(i)))
+		n := unsigned(c.number(i))
+		if n == 0 {
+			d = d.without("#")
+		}
+		return d.without("+ ").sprintf(d.verb, n)
 	}
 	return d.formatFloat(c.number(i))
 }
@@ -106,15 +114,23 @@ func (d directive) formatFloat(n float64) string {
 		return d.sprintf(d.verb, n)
 	}
 	text := formatNumber(n)
-	if text[0] != '-' && strings.Contains(d.flags, "+") {
-		text = "+" + text
-	} else if text[0] != '-' && strings.Contains(d.flags, " ") {
-		text = " " + text
+	if text[0] != '-' {
+		text = d.positiveSign() + text
 	}
 	if d.verb == 'E' || d.verb == 'G' {
 		text = strings.ToUpper(text)
 	}
 	return d.pad(text)
+}
+
+// positiveSign returns the text that precedes a number that is not negative.
+func (d directive) positiveSign() string {
+	for _, sign := range []string{"+", " "} {
+		if strings.Contains(d.flags, sign) {
+			return sign
+		}
+	}
+	return ""
 }
 
 // without removes flags that C ignores for a verb but Go does not.

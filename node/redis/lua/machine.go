@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"strconv"
 )
 
 // Source is the name of a script in error messages, as in Redis.
@@ -61,6 +62,9 @@ type Error struct {
 func (e *Error) Error() string {
 	if text, ok := Text(e.Value); ok {
 		return text
+	}
+	if b, ok := e.Value.(bool); ok {
+		return strconv.FormatBool(b)
 	}
 	return TypeName(e.Value)
 }

@@ -96,6 +96,7 @@ func stringArray(texts [][]byte) *lua.Table {
 func (c *Call) errorReply(m *lua.Machine, raised *lua.Error) resp.Reply {
 	code, text := "ERR ", raised.Error()
 	if t, ok := raised.Value.(*lua.Table); ok {
+		text = "unknown error"
 		if field, ok := lua.Text(t.Get("err")); ok {
 			code, text = "", field
 		}

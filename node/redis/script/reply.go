@@ -1,6 +1,8 @@
 package script
 
 import (
+	"strings"
+
 	"github.com/protocol7/snakes/node/redis/lua"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -102,7 +104,9 @@ func (b replyBuilder) value(v lua.Value) resp.Reply {
 // for an ordinary array.
 func (b replyBuilder) typedTable(t *lua.Table) (resp.Reply, bool) {
 	if text, ok := t.Get("err").(string); ok {
-		return b.line(resp.Error, text), true
+		reply := b.line(resp.Error, text)
+		reply.Text = reply.Text[:len(strings.TrimRight(text, "\r\n"))]
+		return reply, true
 	}
 	if text, ok := t.Get("ok").(string); ok {
 		return b.line(resp.Status, text), true
