@@ -1,12 +1,12 @@
-// Package valkeytest compares answers to commands with those of Valkey.
+// Package valkeytest replays commands and compares the replies with those recorded from Valkey.
 //
-// A file has commands as one types them, each followed by what redis-cli --no-raw printed:
+// A recording lists commands, each followed by the output of redis-cli --no-raw:
 //
 //	> set k v
 //	OK
 //	> get k
 //	"v"
 //
-// An empty line deletes all keys, a line with # is a comment, and "..." at the end of an answer
-// stands for any text. To record such a file anew, send its commands to Valkey by redis-cli.
+// An empty line deletes all keys, a line that starts with # is a comment, and "..." at the end of a
+// reply matches any text. To update a recording, send its commands to Valkey with redis-cli.
 package valkeytest

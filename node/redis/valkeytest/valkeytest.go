@@ -11,9 +11,9 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// Replay gives the commands of a file to do, and compares the answers. It calls reset where all
-// keys are to be deleted. The file has to have at least that many commands.
-func Replay(t *testing.T, path string, least int, reset func(), do func(args [][]byte) resp.Reply) {
+// Replay passes each command of a recording to execute and compares the replies. It calls reset to
+// delete all keys. It fails the test if the recording has fewer than minCommands commands.
+func Replay(t *testing.T, path string, minCommands int, reset func(), execute func(args [][]byte) resp.Reply) {
 	t.Helper()
 	file, err := os.Open(path)
 	if err != nil {
@@ -21,18 +21,18 @@ func Replay(t *testing.T, path string, least int, reset func(), do func(args [][
 	}
 	defer file.Close()
 	var command string
-	var answer []string
+	var reply []string
 	commands := 0
 	check := func() {
 		if command == "" {
 			return
 		}
 		commands++
-		got, want := Show(do(Split(t, command))), strings.Join(answer, "\n")
-		if start, isOpen := strings.CutSuffix(want, "..."); got != want && !(isOpen && strings.HasPrefix(got, start)) {
+		got, want := Show(execute(Split(t, command))), strings.Join(reply, "\n")
+		if start, isPrefix := strings.CutSuffix(want, "..."); got != want && !(isPrefix && strings.HasPrefix(got, start)) {
 			t.Errorf("%s: got %s, want %s", command, got, want)
 		}
-		command, answer = "", nil
+		command, reply = "", nil
 	}
 	lines := bufio.NewScanner(file)
 	for lines.Scan() {
@@ -46,16 +46,16 @@ func Replay(t *testing.T, path string, least int, reset func(), do func(args [][
 			check()
 			reset()
 		case !strings.HasPrefix(line, "#"):
-			answer = append(answer, line)
+			reply = append(reply, line)
 		}
 	}
 	check()
-	if lines.Err() != nil || commands < least {
-		t.Errorf("%s has %d commands, want %d: %v", path, commands, least, lines.Err())
+	if lines.Err() != nil || commands < minCommands {
+		t.Errorf("%s has %d commands, want %d: %v", path, commands, minCommands, lines.Err())
 	}
 }
 
-// Show returns a reply as redis-cli --no-raw prints it.
+// Show formats a reply as redis-cli --no-raw prints it.
 func Show(r resp.Reply) string { return show(r, "") }
 
 func show(r resp.Reply, indent string) string {
@@ -95,7 +95,7 @@ func quote(text []byte) string {
 	return `"` + quoted.String() + `"`
 }
 
-// Split returns the arguments of a command, as redis-cli does.
+// Split splits a command into arguments as redis-cli does.
 func Split(t *testing.T, line string) [][]byte {
 	t.Helper()
 	args, balanced := resp.SplitLine([]byte(line))
