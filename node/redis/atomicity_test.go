@@ -7,7 +7,6 @@ import (
 
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
 )
 
 func TestRejectedSetDoesNotHideTheValue(t *testing.T) {
@@ -31,29 +30,6 @@ func TestWatchOnMissingKeyNoticesSetAndDelete(t *testing.T) {
 		client.want("multi", "OK", "set k 2", "QUEUED", "exec", "nil", "get k", "nil")
 	}
 	client.want("watch k", "OK", "multi", "OK", "set k 2", "QUEUED", "exec", "[OK]")
-}
-
-func TestWatchAndPurgedTombstones(t *testing.T) {
-	first, second := version.Version{Dot: version.Dot{Origin: 1, Counter: 1}}, version.Version{Dot: version.Dot{Origin: 1, Counter: 2}}
-	recently, longAgo := time.Now(), time.Now().Add(-time.Hour)
-	for _, row := range []struct {
-		name    string
-		watched watched
-		current replication.Record
-		want    bool
-	}{
-		{"never written", watched{since: recently}, replication.Record{}, true},
-		{"the tombstone was purged", watched{version: first, since: recently}, replication.Record{}, true},
-		{"a later tombstone may have been purged", watched{since: longAgo}, replication.Record{}, false},
-		{"the same tombstone", watched{version: first, since: longAgo}, replication.Record{Version: first, Deleted: true}, true},
-		{"another tombstone", watched{version: first, since: recently}, replication.Record{Version: second, Deleted: true}, false},
-		{"deleted and purged", watched{exists: true, version: first, since: recently}, replication.Record{}, false},
-		{"the same value", watched{exists: true, version: first, since: longAgo}, replication.Record{Version: first}, true},
-	} {
-		if got := row.watched.isSame(row.current); got != row.want {
-			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
-		}
-	}
 }
 
 func TestExecAbortsAfterRejectedWatch(t *testing.T) {

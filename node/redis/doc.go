@@ -1,50 +1,35 @@
-// Package redis serves the Redis protocol to clients of a node, on the port of its HTTP API. It is for
-// the packages of a node only, and may change as they do.
-//
-// What a client stores by one protocol, others read by the other. Package command says what the
-// commands on strings mean, resp how commands and replies are written. This package binds them to the
-// coordinator of package replication, and has the commands on the connection and on many keys.
+// Package redis serves the Redis protocol on the port of a node's HTTP API. Both protocols see the same
+// keys. The package is internal to a node and may change with it.
 //
 //	server := redis.New(config)
 //	served := web.NewServer(mux, logger).Start(web.SplitHTTP(listener, server.Serve))
 //
-// # How commands are carried out
+// # Structure
 //
-// Each connection has a goroutine. It reads all commands that have arrived, begins them together, and
-// writes their replies at once:
+// Each connection has one goroutine and three parts:
 //
-//	read ──▶ batch: a task for each key ──▶ reads and writes side by side ──▶ replies in order ──▶ write
+//		transport ──commands──▶ session ──steps──▶ executor ──▶ coordinator
+//		          ◀──replies───         ◀─replies─
 //
-// A task has all steps that the batch takes with one key, in their order. It becomes one operation of
-// the coordinator: a read if no step writes; a plain write if the first step overwrites the value
-// anyway; and otherwise an Update, whose function applies the steps to the current value. So INCR, SET
-// with NX, a transaction on one key and a script all take place at once or not at all, by the same
-// mechanism.
+//	  - The transport (internal/transport) reads commands, writes replies, pushes messages and handles
+//	    slow clients.
+//	  - The session (this package) looks each command up, authorizes it, queues it after MULTI, and returns
+//	    the replies in order.
+//	  - The executor (internal/executor) decides which key commands may run concurrently, and turns them
+//	    into reads, writes and updates.
 //
-// A read after READONLY needs no task if this node has the value in memory: see answerFromMemory.
+// Package command is the registry of commands and holds their handlers. Package resp encodes the
+// protocol, script runs Lua, and internal/keyspace maps databases and key names to stored keys.
 //
 // # Invariants
 //
-//   - The commands of a connection on one key take effect in their order. A command that looks at many
-//     keys, or at the connection, waits for those before it.
-//   - A reply with the code TRYAGAIN or LOADING means that nothing was written, neither by the command
-//     nor by others that came with it, since client libraries repeat the command or the whole pipeline.
-//     If the outcome is unknown, the code is ERR, and the connection stays open: libraries also repeat
-//     commands after it was closed.
-//   - The limits of requests over HTTP hold for connections, memory, and operations under way, together
-//     with those over HTTP.
-//   - A client needs the same role as for the same request over HTTP.
-//   - A scan returns every key that is there all the time, also if its calls go to several nodes.
-//
-// # When clients misbehave
-//
-// A client that sends a pipeline before it reads the first reply is served: the node reads on, up to 32
-// MiB, while the client takes no replies. One that takes none for half a minute is cut off. A command
-// above the limits is read, dropped and refused. One that arrives slowly and needs memory has the time
-// limits of a body over HTTP, and so has the next command of a transaction that keeps memory. Idle
-// connections stay open until there are too many.
-//
-// # Files
-//
-// To follow a command read server, conn, handle, recall, keyed, batch and run.
+//   - A connection's commands take effect in order. The only exceptions are the keys of one multi-key
+//     command and, outside MULTI, consecutive commands of the same kind on different keys.
+//   - Consecutive commands on one key in a transaction are atomic, and so is a script.
+//   - TRYAGAIN and LOADING mean that nothing was written, either by the command or by the rest of its
+//     batch, because client libraries retry the command or the whole pipeline. An unknown outcome is ERR.
+//     The connection stays open, because libraries also retry after a disconnect.
+//   - Connections, memory and operations in flight count against the same limits as HTTP requests.
+//   - A command needs the same role as the equivalent HTTP request.
+//   - A scan returns every key that exists throughout, even if its calls go to different nodes.
 package redis

@@ -23,20 +23,20 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// cluster is a coordinator and its store in memory. It answers after a moment, in any order.
+// cluster is an in-memory coordinator and store. It responds after a short random delay.
 type cluster struct {
 	mu      sync.Mutex // guards the fields below
 	records map[string]replication.Record
 	counter uint64
 	acks    int
-	// fails returns what comes of an operation on a key; nil: none fails.
+	// fails returns the error of an operation on a key. If it is nil, all operations succeed.
 	fails func(op, key string) error
-	ops   []string // those that were carried out, with their keys
+	ops   []string // the executed operations and their keys
 }
 
 func newCluster() *cluster { return &cluster{records: make(map[string]replication.Record), acks: 3} }
 
-// begin waits for a moment, and locks the cluster.
+// begin sleeps briefly, locks the cluster and records an operation.
 func (c *cluster) begin(op, key string) error {
 	time.Sleep(time.Duration(rand.IntN(50)) * time.Microsecond)
 	c.mu.Lock()
@@ -74,7 +74,7 @@ func (c *cluster) Get(_ context.Context, key string, level replication.Level) (r
 	return r, replication.Receipt{Version: r.Version}, nil
 }
 
-// Recall knows the keys of database 1, as if the others were on the disk alone.
+// Recall knows the keys of database 1, as if all others were only on disk.
 func (c *cluster) Recall(key string) (replication.Record, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,23 +149,27 @@ func (c *cluster) List(_ context.Context, span replication.Span, _ replication.L
 	return l, replication.Receipt{}, nil
 }
 
-func (c *cluster) DeletePrefix(_ context.Context, d replication.PrefixDeletion) (done replication.PrefixDeleted, _ replication.Receipt, _ error) {
+func (c *cluster) Flush(ctx context.Context, prefix string, skip func(string) bool, _ replication.Level) (deleted int, err error) {
 	defer c.mu.Unlock()
-	if err := c.begin("delete", d.Prefix); err != nil {
-		return done, replication.Receipt{}, err
+	if err := c.begin("flush", prefix); err != nil {
+		return 0, err
 	}
-	limit := 1 << 30
-	if d.Time > 0 { // that is over
-		limit = 100
-	}
-	entries, more := c.keys(replication.Span{Prefix: d.Prefix, After: d.After, Limit: limit}, false)
+	entries, _ := c.keys(replication.Span{Prefix: prefix, Limit: 1 << 30}, false)
 	for _, e := range entries {
-		c.store(replication.Record{Key: e.Key, Deleted: true})
-		done.After = e.Key
+		if e.Key == endlessFlush {
+			<-ctx.Done()
+			return deleted, ctx.Err()
+		}
+		if skip == nil || !skip(e.Key) {
+			c.store(replication.Record{Key: e.Key, Deleted: true})
+			deleted++
+		}
 	}
-	done.Keys, done.Done = len(entries), !more
-	return done, replication.Receipt{}, nil
+	return deleted, nil
 }
+
+// endlessFlush is a key at which Flush blocks until it is cancelled.
+const endlessFlush = "zzz"
 
 func (c *cluster) Inspect(_ context.Context, key string) (found replication.Inspection, err error) {
 	defer c.mu.Unlock()
@@ -204,7 +208,7 @@ func (c *cluster) Len() int {
 	return len(entries)
 }
 
-// toWall returns what wall clocks show: they were set back by an hour.
+// toWall simulates wall clocks that were set back by an hour.
 func toWall(ends int64) int64 { return ends - time.Hour.Milliseconds() }
 
 // setFails makes operations fail from now on.
@@ -214,7 +218,7 @@ func (c *cluster) setFails(fails func(op, key string) error) {
 	c.fails = fails
 }
 
-// start starts a server of the cluster with the changed Config.
+// start starts a server for the cluster. change may modify its Config.
 func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 	t.Helper()
 	config := Config{
@@ -248,7 +252,7 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 		n.running.Wait()
 		for name, l := range map[string]*web.Limiter{"reads": config.Limits.Reads, "writes": config.Limits.Writes, "requests": config.Limits.Requests, "responses": config.Limits.Responses} {
 			if err := l.Acquire(context.Background(), 64<<20); err != nil {
-				t.Errorf("%s: not all was given back: %v", name, err)
+				t.Errorf("%s: not fully released: %v", name, err)
 			}
 		}
 	})
@@ -261,14 +265,14 @@ type node struct {
 	listener net.Listener
 }
 
-// typist speaks the protocol by hand.
-type typist struct {
+// testClient is a minimal Redis client.
+type testClient struct {
 	t testing.TB
 	net.Conn
 	in *bufio.Reader
 }
 
-func (n *node) dial() *typist {
+func (n *node) dial() *testClient {
 	n.t.Helper()
 	conn, err := net.Dial("tcp", n.listener.Addr().String())
 	if err != nil {
@@ -276,11 +280,11 @@ func (n *node) dial() *typist {
 	}
 	n.t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
-	return &typist{n.t, conn, bufio.NewReader(conn)}
+	return &testClient{n.t, conn, bufio.NewReader(conn)}
 }
 
-// send sends lines, each a command as people type it.
-func (c *typist) send(lines ...string) {
+// send sends inline commands in one write.
+func (c *testClient) send(lines ...string) {
 	c.t.Helper()
 	if _, err := io.WriteString(c, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
 		c.t.Fatal(err)
@@ -288,7 +292,7 @@ func (c *typist) send(lines ...string) {
 }
 
 // reply returns the next reply in the form of a Go literal: "OK", 1, [1 "a" nil], or -ERR text.
-func (c *typist) reply() string {
+func (c *testClient) reply() string {
 	c.t.Helper()
 	text, err := c.next()
 	if err != nil {
@@ -298,7 +302,7 @@ func (c *typist) reply() string {
 }
 
 // skip returns the first line of the next reply, and drops the rest of it.
-func (c *typist) skip() string {
+func (c *testClient) skip() string {
 	c.t.Helper()
 	line, err := c.in.ReadString('\n')
 	if strings.HasPrefix(line, "$") && err == nil {
@@ -311,7 +315,7 @@ func (c *typist) skip() string {
 	return strings.TrimSpace(line)
 }
 
-func (c *typist) next() (string, error) {
+func (c *testClient) next() (string, error) {
 	line, err := c.in.ReadString('\n')
 	if err != nil {
 		return "", err
@@ -350,9 +354,9 @@ func (c *typist) next() (string, error) {
 	return "", fmt.Errorf("%q is no reply", line)
 }
 
-// want sends all commands at once, and compares the replies. Where a wanted one ends with "...", its
-// beginning is enough.
-func (c *typist) want(pairs ...string) {
+// want takes pairs of a command and its expected reply, and sends the commands as a pipeline. An
+// expected reply that ends with "..." is a prefix.
+func (c *testClient) want(pairs ...string) {
 	c.t.Helper()
 	var lines []string
 	for i := 0; i < len(pairs); i += 2 {
@@ -368,7 +372,7 @@ func (c *typist) want(pairs ...string) {
 }
 
 // wantEnd fails unless the server has closed the connection.
-func (c *typist) wantEnd() {
+func (c *testClient) wantEnd() {
 	c.t.Helper()
 	if got, err := c.next(); !errors.Is(err, io.EOF) {
 		c.t.Errorf("got %s, %v; want the end", got, err)

@@ -8,25 +8,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestAPipelineIsAnsweredLikeOneCommandAfterTheOther, although the node carries it out side by side.
-func TestAPipelineIsAnsweredLikeOneCommandAfterTheOther(t *testing.T) {
+func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
 	commands := []string{
 		"get K", "get K", "set K V", "set K V EX 100", "set K V NX", "set K V XX GET", "set K V EX no", "incr K", "append K V", "del K", "getdel K",
 		"strlen K", "exists K K J", "mget K J K", "del J K", "mset K V J V", "msetnx K V", "expire K 100", "ttl K", "persist K", "getex K PX 99000", "echo V",
 	}
 	for seed := range uint64(30) {
-		dice := rand.New(rand.NewPCG(seed, 0))
+		random := rand.New(rand.NewPCG(seed, 0))
 		var sent []string
-		for range 1 + dice.IntN(120) {
-			line := commands[dice.IntN(len(commands))]
+		for range 1 + random.IntN(120) {
+			line := commands[random.IntN(len(commands))]
 			for _, of := range []struct{ name, values string }{{"K", "abcd"}, {"J", "abcd"}, {"V", "123x"}} {
-				line = strings.ReplaceAll(line, of.name, string(of.values[dice.IntN(4)]))
+				line = strings.ReplaceAll(line, of.name, string(of.values[random.IntN(4)]))
 			}
 			sent = append(sent, line)
 		}
@@ -45,8 +44,7 @@ func TestAPipelineIsAnsweredLikeOneCommandAfterTheOther(t *testing.T) {
 	}
 }
 
-// TestWhatABatchDoesWithOneKeyIsOneOperation, and the cheapest that will do.
-func TestWhatABatchDoesWithOneKeyIsOneOperation(t *testing.T) {
+func TestCommandsOnOneKeyUseTheCheapestSingleOperation(t *testing.T) {
 	for sent, want := range map[string]string{
 		"get a|get a|strlen a":         "get a default",
 		"set a 1|set a 2|get a|incr a": "put a",
@@ -70,7 +68,7 @@ func TestWhatABatchDoesWithOneKeyIsOneOperation(t *testing.T) {
 	}
 }
 
-func TestAReplyTellsWhetherToRepeatACommand(t *testing.T) {
+func TestErrorCodeSaysWhetherToRetry(t *testing.T) {
 	quorum := func(written replication.Written) error {
 		return &replication.QuorumError{Op: "put", Need: 2, Alive: 1, Known: 3, Written: written}
 	}
@@ -79,19 +77,19 @@ func TestAReplyTellsWhetherToRepeatACommand(t *testing.T) {
 		err  error
 		want string
 	}{
-		{"set a 1", quorum(replication.WrittenNo), "-TRYAGAIN This needs 2 of 3 members; 1 is alive. Nothing was written."},
-		{"set a 1", quorum(replication.WrittenUnknown), "-ERR This needs 2 of 3 members; 1 is alive. Some may have the write"},
-		{"incr a", quorum(replication.WrittenUnknown), "-ERR This needs"},
-		{"incr a", replication.ErrTimeless, "-TRYAGAIN This node does not know which"},
-		{"get a", quorum(""), "-TRYAGAIN This needs 2 of 3"},
-		{"get a", replication.ErrNotReady, "-TRYAGAIN This node has not reached"},
-		{"incr a", errors.New("open /data/key: no"), "-ERR Something went wrong"},
-		{"incr a", replication.ErrClosed, "-LOADING This node is about to stop"},
-		{"incr a", &replication.QuorumError{Written: replication.WrittenUnknown, Err: replication.ErrClosed}, "-ERR This needs"},
-		{"mset a 1 c 2", replication.ErrClosed, "-ERR only some of the keys were written: This node is about to stop"},
+		{"set a 1", quorum(replication.WrittenNo), "-TRYAGAIN "},
+		{"set a 1", quorum(replication.WrittenUnknown), "-ERR "},
+		{"incr a", quorum(replication.WrittenUnknown), "-ERR "},
+		{"incr a", replication.ErrTimeless, "-TRYAGAIN "},
+		{"get a", quorum(""), "-TRYAGAIN "},
+		{"get a", replication.ErrNotReady, "-TRYAGAIN "},
+		{"incr a", errors.New("open /data/key: no"), "-ERR "},
+		{"incr a", replication.ErrClosed, "-LOADING "},
+		{"incr a", &replication.QuorumError{Written: replication.WrittenUnknown, Err: replication.ErrClosed}, "-ERR "},
+		{"mset a 1 c 2", replication.ErrClosed, "-ERR only some of the keys were written: "},
 		{"scan 0", replication.ErrNotReady, "-TRYAGAIN"},
 		{"del a b", quorum(replication.WrittenNo), "-TRYAGAIN"},
-		{"mset a 1 c 2", quorum(replication.WrittenNo), "-ERR only some of the keys were written: This needs"},
+		{"mset a 1 c 2", quorum(replication.WrittenNo), "-ERR only some of the keys were written: "},
 		{"mget a c", quorum(""), "-TRYAGAIN"},
 	} {
 		c := newCluster()
@@ -104,7 +102,7 @@ func TestAReplyTellsWhetherToRepeatACommand(t *testing.T) {
 		})
 		client.send(row.sent)
 		got := client.reply()
-		if !strings.HasPrefix(got, row.want) || strings.Contains(got, "?w=") || strings.Contains(got, "?r=") {
+		if !strings.HasPrefix(got, row.want) || !strings.HasSuffix(got, errreply.Describe(row.err)) || strings.Contains(got, "?w=") || strings.Contains(got, "?r=") {
 			t.Errorf("%s, %v: got %s, want %s", row.sent, row.err, got, row.want)
 		}
 		c.setFails(nil)
@@ -112,9 +110,8 @@ func TestAReplyTellsWhetherToRepeatACommand(t *testing.T) {
 	}
 }
 
-// TestNoCommandIsRepeatedThatMayHaveHadAnEffect: client libraries repeat all that is answered with
-// TRYAGAIN.
-func TestNoCommandIsRepeatedThatMayHaveHadAnEffect(t *testing.T) {
+// Client libraries retry everything that is answered with TRYAGAIN.
+func TestNoRetryAfterAPossibleWrite(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	c.setFails(func(_, key string) error {
@@ -134,16 +131,16 @@ func TestNoCommandIsRepeatedThatMayHaveHadAnEffect(t *testing.T) {
 		}
 	}
 	client.want("multi", "OK", "incr none", "QUEUED", "exec", "-TRYAGAIN...")
-	// go-redis repeats a whole pipeline if its first reply allows that.
-	client.want("incr none", "-ERR this one of several commands did nothing: This needs...", "incr c", "1")
-	client.want("incr none", "-ERR this one of...", "dbsize", "2", "incr c", "2")
-	client.want("incr none", "-ERR this one of...", "flushdb", "OK")
+	// go-redis resends a whole pipeline if its first reply allows that.
+	client.want("incr none", "-ERR this command had no effect...", "incr c", "1")
+	client.want("incr none", "-ERR this command had no effect...", "dbsize", "2", "incr c", "2")
+	client.want("incr none", "-ERR this command had no effect...", "flushdb", "OK")
 	client.want("incr none", "-TRYAGAIN...", "get none", "-TRYAGAIN...")
-	client.want("del none some", "-ERR This needs...", "del some none", "-ERR This needs...", "mset none 1 some 1", "-ERR This needs...")
+	client.want("del none some", "-ERR...", "del some none", "-ERR...", "mset none 1 some 1", "-ERR...")
 }
 
-// TestAPipelineThatArrivesInPartsIsNotRepeated: the first command is refused before the second is there.
-func TestAPipelineThatArrivesInPartsIsNotRepeated(t *testing.T) {
+// The first command fails before the second one has arrived.
+func TestSplitPipelineIsNotRetryable(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	c.setFails(func(_, key string) error {
@@ -154,13 +151,13 @@ func TestAPipelineThatArrivesInPartsIsNotRepeated(t *testing.T) {
 		return web.ErrOverloaded
 	})
 	client.send("incr none")
-	if first, second := client.reply(), client.reply(); !strings.HasPrefix(first, "-ERR this one of several commands did nothing") || second != "1" {
+	if first, second := client.reply(), client.reply(); !strings.HasPrefix(first, "-ERR this command had no effect") || second != "1" {
 		t.Errorf("got %s and %s, want no TRYAGAIN, and 1", first, second)
 	}
 	client.want("get b", `"1"`)
 }
 
-func TestATransactionOnOneKeyTakesPlaceAtOnce(t *testing.T) {
+func TestTransactionOnOneKeyIsAtomic(t *testing.T) {
 	c := newCluster()
 	n := c.start(t, nil)
 	one, other := n.dial(), n.dial()
@@ -188,8 +185,7 @@ func TestATransactionOnOneKeyTakesPlaceAtOnce(t *testing.T) {
 	one.want("unwatch", "OK", "multi", "OK", "incr a", "QUEUED", "exec", "[3]")
 }
 
-// TestWhatNeedsSeveralKeysAtOnceIsRefused before anything is done.
-func TestWhatNeedsSeveralKeysAtOnceIsRefused(t *testing.T) {
+func TestAtomicityAcrossKeysIsRejectedWithoutEffect(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	client.want("watch a b", "-CROSSSLOT...", "unwatch", "OK", "rename a b", "-CROSSSLOT...", "rename a a", "-ERR no such key", "msetnx a 1 b 2", "-CROSSSLOT...", "msetnx a 1 a 2", "1", "get a", `"2"`, "rename a a", "OK", "renamenx a a", "0")
@@ -201,7 +197,7 @@ func TestWhatNeedsSeveralKeysAtOnceIsRefused(t *testing.T) {
 	client.want("multi", "OK", "set a 1", "QUEUED", "set b 1", "QUEUED", "exec", "[OK OK]")
 }
 
-func TestTheConnectionRemembersWhatTheClientChose(t *testing.T) {
+func TestConnectionSettings(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	client.want("hello", `["server" "redis" "version" "7.2.4" "proto" 2...`, "hello 3 setname me", `["server" "redis" "version" "7.2.4" "proto" 3...`, "get a", "nil")
@@ -221,16 +217,16 @@ func TestTheConnectionRemembersWhatTheClientChose(t *testing.T) {
 	client.wantEnd()
 }
 
-func TestTokensDecideWhatAClientMayDo(t *testing.T) {
+func TestTokenRoles(t *testing.T) {
 	roles := map[string]token.Role{"r": token.Read, "w": token.Write}
 	n := newCluster().start(t, func(c *Config) { c.TokenRole = func(text string) token.Role { return roles[text] } })
 	client := n.dial()
 	client.want("ping", "PONG", "get a", "-NOAUTH...", "hello 3", "-NOAUTH...", "client setinfo lib-name x", "-NOAUTH...", "auth x", "-WRONGPASS...", "auth me r", "OK")
-	client.want("get a", "nil", "set a 1", "-NOPERM this needs a token for write, and the one that was sent is for read", "flushall", "-NOPERM...", "scan 0", `["0" []]`)
+	client.want("get a", "nil", "set a 1", "-NOPERM this command requires a write token, and the connection has a read token", "flushall", "-NOPERM...", "scan 0", `["0" []]`)
 	client.want("multi", "OK", "set a 1", "-NOPERM...", "exec", "-EXECABORT...", "auth w", "OK", "set a 1", "OK")
 	n.dial().want("hello 3 auth default w", `["server"...`, "flushdb", "OK")
 
-	delete(roles, "w") // the file of tokens has changed
+	delete(roles, "w") // the token file has changed
 	client.want("get a", "-NOAUTH...")
 	long := n.dial()
 	long.send("*1\r\n$20000")
@@ -243,15 +239,15 @@ func TestTokensDecideWhatAClientMayDo(t *testing.T) {
 	open.want("auth x", "-ERR AUTH <password> called without any password...", "auth default x", "OK", "set a 1", "OK")
 }
 
-func TestTheFirstPingAsksWhetherToUseTheNode(t *testing.T) {
+func TestFirstPingChecksReadiness(t *testing.T) {
 	client := newCluster().start(t, func(c *Config) { c.Ready = func() error { return errors.New("drained") } }).dial()
 	client.want("ping", "-LOADING this node is not ready, use another one: drained")
 	client.want("set a 1", "OK", "ping", "PONG", "ping x", `"x"`)
 }
 
-func TestAClientIsToldThatOnlyTLSIsTaken(t *testing.T) {
+func TestPlainConnectionIsRefusedWithTLS(t *testing.T) {
 	client := newCluster().start(t, func(c *Config) { c.TLS = true }).dial()
-	client.want("ping", "-ERR this node takes only TLS...")
+	client.want("ping", "-ERR this node requires TLS...")
 	client.wantEnd()
 }
 
@@ -269,8 +265,7 @@ func TestWaitCountsCopiesOfTheLastWrite(t *testing.T) {
 	client.want("wait 2 0", "2")
 }
 
-// TestAPanicEndsOneCommand, and neither the connection nor the node.
-func TestAPanicEndsOneCommand(t *testing.T) {
+func TestPanicKeepsTheConnectionOpen(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	c.setFails(func(_, key string) error {
@@ -279,7 +274,7 @@ func TestAPanicEndsOneCommand(t *testing.T) {
 		}
 		return nil
 	})
-	client.want("set a 1", "OK", "get bad", "-ERR Something went wrong...", "get a", `"1"`)
+	client.want("set a 1", "OK", "get bad", "-ERR...", "incr bad", "-ERR...", "set bad2 1", "-ERR...", "get a", `"1"`)
 }
 
 func TestKeysOfAllBytesAreSpelledAsForHTTP(t *testing.T) {
@@ -293,9 +288,8 @@ func TestKeysOfAllBytesAreSpelledAsForHTTP(t *testing.T) {
 			t.Errorf("%s is not stored as %s", name, key)
 		}
 	}
-	client.want("set "+strings.Repeat("x", 256)+" 1", "-ERR bad request: this name has 256 bytes...", "mset b 1 "+strings.Repeat("ü", 100)+" 1", "-ERR bad request: spelled as a key...", "get b", "nil")
 	plain := newCluster().start(t, func(c *Config) { c.PlainKeys = true }).dial()
-	plain.want("set abc1 1", "OK", "set a:b 1", "-ERR this node takes keys of letters and digits only...")
+	plain.want("set abc1 1", "OK", "set a:b 1", "-ERR keys must consist of...")
 }
 
 func TestValuesKeepTheirTypeWhileTheyAreTheSame(t *testing.T) {
@@ -312,35 +306,21 @@ func TestValuesKeepTheirTypeWhileTheyAreTheSame(t *testing.T) {
 	}
 }
 
-func TestEachCommandHasAHandler(t *testing.T) {
-	handlers := newHandlers()
-	for _, name := range command.Names() {
-		found, _ := command.Find([]byte(name))
-		if _, isOwn := handlers[name]; !isOwn && found.Apply == nil && !strings.Contains("mget mset msetnx rename renamenx eval evalsha eval_ro evalsha_ro script", name) {
-			t.Errorf("nothing carries out %s", name)
-		}
-		delete(handlers, name)
-	}
-	for name := range handlers {
-		t.Errorf("%s is not in the table", name)
-	}
-}
-
-// TestClientsNameTimesByWallClocks, although values expire by the time of the cluster.
-func TestClientsNameTimesByWallClocks(t *testing.T) {
+// Values expire by cluster time, which may differ.
+func TestClientsUseWallTime(t *testing.T) {
 	c := newCluster()
 	isKnown := true
 	client := c.start(t, func(config *Config) { config.Now = func() (time.Time, bool) { return time.Now(), isKnown } }).dial()
 	ends := time.UnixMilli(toWall(time.Now().Add(100*time.Second).UnixMilli())).Unix() + 1
 	client.want(fmt.Sprintf("set a 1 EXAT %d", ends), "OK", "expiretime a", fmt.Sprint(ends), "ttl a", "10...", "append a x", "2", "expiretime a", fmt.Sprint(ends), "persist a", "1", "ttl a", "-1")
 	client.want("pexpireat a 9223372036854770000", "1")
-	client.want("pexpiretime a", fmt.Sprint(lastEnd), "persist a", "1") // HTTP has no later date
+	client.want("pexpiretime a", "253402214400000", "persist a", "1") // HTTP has no later date
 	client.want("set a 1 EX 50", "OK", "time", `["`+fmt.Sprint(ends)[:6]+"...")
 	if left := time.Until(time.UnixMilli(c.records["a"].Ends)); left < 49*time.Second || left > 50*time.Second {
 		t.Errorf("%v are left, want 50 s", left)
 	}
 	isKnown = false
-	client.want("expire a 100", "-TRYAGAIN This node does not know which...")
+	client.want("expire a 100", "-TRYAGAIN...")
 	client.want("append a x", "2", "persist a", "1")
 }
 

@@ -1,14 +1,22 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/internal/executor"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/script"
 	"github.com/protocol7/snakes/node/token"
@@ -16,185 +24,255 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// coordinator serves the requests of clients for keys.
+// minCommandLimit limits the size of a command or transaction, unless values may be larger. It is enough
+// for 100,000 keys.
+const minCommandLimit = 16 << 20
+
+const (
+	errTooManyClients = errreply.Error("ERR max number of clients reached") // client libraries match this text
+	errTLSRequired    = errreply.Error("ERR this node requires TLS: use rediss:// instead of redis://")
+)
+
+// coordinator executes operations across the cluster.
 type coordinator interface {
-	// Recall is Get at level one if this node knows the answer without its disk; else known is false.
-	Recall(key string) (record replication.Record, known bool)
-	Get(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error)
-	// GetAll reads and WriteAll writes several keys side by side, and return a result for each.
-	GetAll(ctx context.Context, keys []string, level replication.Level) []replication.Result
-	WriteAll(ctx context.Context, records []replication.Record, level replication.Level) []replication.Result
-	// Update replaces a record by what change makes of it, which it may call several times.
-	Update(
-		ctx context.Context, key string, level replication.Level, change func(current replication.Record) (next replication.Record, write bool),
-	) (replication.Receipt, error)
-	List(ctx context.Context, span replication.Span, level replication.Level) (replication.Listing, replication.Receipt, error)
-	DeletePrefix(ctx context.Context, d replication.PrefixDeletion) (replication.PrefixDeleted, replication.Receipt, error)
-	Inspect(ctx context.Context, key string) (replication.Inspection, error)
+	executor.Coordinator
+	keyspace.Coordinator
 }
 
-// localStore has the records of this node.
+// localStore holds the records of this node.
 type localStore interface {
-	Lookup(key string) (replication.Meta, error)
-	Range(span replication.Span) (replication.Stretch, error)
-	Len() int
+	executor.Store
+	keyspace.Store
 }
 
-// Config configures a Server. Fields without a remark are needed.
+// Config configures a Server. Fields are required unless noted otherwise.
 type Config struct {
-	// Name returns the name of this node, Version the release that it reports.
+	// Name returns the name of this node. Version is its release.
 	Name    func() string
 	Version string
 	Port    int
 
 	Coordinator coordinator
 	Store       localStore
-	// Now returns the time by which values expire, and whether this node knows it. ToWall returns what
-	// wall clocks show when a value expires, and FromWall is its inverse, see replication.ClusterTime.
+	// Now returns the cluster time, by which values expire, and whether this node knows it. ToWall converts
+	// an expiry time to wall time, and FromWall is its inverse. See replication.ClusterTime.
 	Now              func() (now time.Time, known bool)
-	ToWall, FromWall func(ends int64) int64
-	// Ready returns why clients should not choose this node, or nil.
+	ToWall, FromWall func(ms int64) int64
+	// Ready returns why clients should use another node, or nil.
 	Ready func() error
-	// Members returns how many members are alive.
+	// Members returns the number of live members.
 	Members func() int
 
-	// TLS: clients must use TLS.
+	// TLS makes the server refuse unencrypted connections.
 	TLS bool
-	// TokenRole returns the role of the clients that have a token. nil: every client may do
-	// everything that it can do here.
+	// TokenRole returns the role of a token. If it is nil, clients need no token.
 	TokenRole func(text string) token.Role
-	// MaxValue is the largest value that clients may put, in bytes.
+	// MaxValue is the maximum value size in bytes.
 	MaxValue int64
-	// PlainKeys: keys are letters and digits only.
+	// PlainKeys restricts keys to letters and digits.
 	PlainKeys bool
-	// Limits are those of the requests over HTTP.
-	Limits web.Limits
-	// OnOverload is called for each refusal because of them.
+	// Limits are shared with HTTP requests. OnOverload is called whenever they reject a command.
+	Limits     web.Limits
 	OnOverload func()
 	Metrics    *metrics.Commands
 	Log        hclog.Logger
-	// EventLog gets a line for each deletion of many keys.
+	// EventLog receives a line for each FLUSHDB and FLUSHALL.
 	EventLog hclog.Logger
 }
 
-// Server answers clients that speak the Redis protocol. Safe for concurrent use.
+// Server serves Redis clients. It is safe for concurrent use.
 type Server struct {
-	Config
-	handlers map[string]handler
-	scripts  *script.Engine
-	started  time.Time
-	cursors  cursors
+	// Metrics counts and times the commands.
+	Metrics *metrics.Commands
 
-	mu      sync.Mutex // guards the fields below
-	last    int64      // number of the newest connection
-	conns   map[*conn]struct{}
-	isEnded bool
-	running sync.WaitGroup
+	config     Config
+	execution  executor.Config
+	keyspace   keyspace.Keyspace
+	scripts    *script.Engine
+	rejections rejectionLog
+	started    time.Time
+
+	mu       sync.Mutex // guards the fields below
+	lastID   int64
+	sessions map[*session]struct{}
+	stopping bool
+	running  sync.WaitGroup
 }
 
 // New returns a Server without connections.
 func New(config Config) *Server {
-	return &Server{Config: config, handlers: newHandlers(), scripts: script.New(script.Config{Log: config.Log}), started: time.Now(), conns: make(map[*conn]struct{})}
+	s := &Server{
+		Metrics:    config.Metrics,
+		config:     config,
+		keyspace:   keyspace.Keyspace{Coordinator: config.Coordinator, Store: config.Store, PlainKeys: config.PlainKeys},
+		scripts:    script.New(script.Config{Log: config.Log}),
+		rejections: rejectionLog{log: config.Log},
+		started:    time.Now(),
+		sessions:   make(map[*session]struct{}),
+	}
+	s.execution = executor.Config{
+		Coordinator: config.Coordinator, Store: config.Store, MaxValue: config.MaxValue,
+		Clock: executor.Clock{Now: config.Now, ToWall: config.ToWall, FromWall: config.FromWall},
+		Reads: s.limit(config.Limits.Reads), Writes: s.limit(config.Limits.Writes), Responses: s.limit(config.Limits.Responses),
+		Metrics: config.Metrics, OnPanic: s.logPanic,
+	}
+	return s
 }
 
-// Serve answers the commands that come by c, in a goroutine of its own, and closes c in the end.
+func (s *Server) limit(l *web.Limiter) admission.Limit {
+	return admission.Limit{Limiter: l, OnOverload: s.config.OnOverload}
+}
+
+func (s *Server) maxCommand() int64 { return max(minCommandLimit, 2*s.config.MaxValue) }
+
+// Refuse replies with err, whatever the client has requested, and closes c. It does not block.
+func Refuse(c *web.Conn, err error) { transport.Refuse(c, errreply.ForRead(err)) }
+
+// Serve serves c in a new goroutine, and closes it when the connection ends.
 func (s *Server) Serve(c *web.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.isEnded {
+	switch {
+	case s.stopping:
 		Refuse(c, replication.ErrClosed)
-		return
+	case c.IsAboveLimit():
+		Refuse(c, errTooManyClients)
+	case s.config.TLS && !c.HasTLS:
+		Refuse(c, errTLSRequired)
+	default:
+		s.lastID++
+		session := newSession(s, c, s.lastID)
+		s.sessions[session] = struct{}{}
+		s.running.Go(func() { s.run(session) })
 	}
-	s.last++
-	served := newConn(s, c, s.last)
-	s.conns[served] = struct{}{}
-	s.running.Go(func() {
-		defer s.remove(served)
-		defer s.recoverFrom(func() { _ = c.Close() }) // the client must not take half the replies for all
-		served.serve()
-	})
 }
 
-// acquire acquires n from a limit that all clients share. It waits for a moment, see web.Limiter.
-func (s *Server) acquire(from *web.Limiter, n int64) error {
-	err := from.Acquire(context.Background(), n)
-	if err != nil {
-		s.OnOverload()
-	}
-	return err
-}
-
-// observe counts a command that was answered. At debug it is also logged, without its words.
-func (s *Server) observe(name string, reply resp.Reply) {
-	isError := reply.Kind == resp.Error
-	s.Metrics.Count(name, isError)
-	if !s.Log.IsDebug() {
-		return
-	}
-	facts := []any{"command", name}
-	if isError {
-		facts = append(facts, "error", string(reply.Text))
-	}
-	s.Log.Debug("command", facts...)
-}
-
-// recoverFrom, which has to be deferred, logs a panic and calls next: a fault in one command must not
-// end the node.
-func (s *Server) recoverFrom(next func()) {
-	if p := recover(); p != nil {
-		s.logPanic(p, debug.Stack())
-		next()
-	}
+// run serves a session until it ends. A panic closes the connection instead of stopping the node.
+func (s *Server) run(session *session) {
+	defer func() {
+		if value := recover(); value != nil {
+			s.logPanic(value, debug.Stack())
+			session.conn.Abort()
+		}
+		session.release()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.sessions, session)
+	}()
+	session.conn.Serve(session)
 }
 
 func (s *Server) logPanic(value any, stack []byte) {
-	s.Log.Error("panic in command", "panic", value, "stack", string(stack))
+	s.config.Log.Error("panic in command", "panic", value, "stack", string(stack))
 }
 
-func (s *Server) remove(c *conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.conns, c)
+// observe counts a reply in the metrics and logs it at debug level, without the arguments.
+func (s *Server) observe(name string, reply resp.Reply, client *command.Client) {
+	isError := reply.Kind == resp.Error
+	s.Metrics.Count(name, isError)
+	if isError {
+		s.rejections.record(name, reply, client, time.Now())
+	}
+	if !s.config.Log.IsDebug() {
+		return
+	}
+	fields := []any{"command", name}
+	if isError {
+		fields = append(fields, "error", string(reply.Text))
+	}
+	s.config.Log.Debug("command", fields...)
 }
 
-// EndConnections ends the connections that there are: each once it has answered the commands that it
-// has begun. Clients repeat others on a new connection, which may lead to another node.
+// EndConnections closes each open connection once it has answered the commands in progress. Clients
+// send further commands on a new connection, which may reach another node.
 func (s *Server) EndConnections() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := range s.conns {
-		c.end()
+	for session := range s.sessions {
+		session.drain()
 	}
 }
 
-// Drain ends all connections and refuses new ones. It returns when the last one has ended, or the
-// error of ctx if that ends before; Close cuts off the rest.
+// Drain ends all connections and refuses new ones. It returns when the last one has closed, or with
+// the error of ctx. Close then aborts the remaining connections.
 func (s *Server) Drain(ctx context.Context) error {
 	s.mu.Lock()
-	s.isEnded = true
+	s.stopping = true
 	s.mu.Unlock()
 	s.EndConnections()
-	ended := make(chan struct{})
-	go func() { // it ends with the last connection, at the latest after Close
+	drained := make(chan struct{})
+	go func() { // ends with the last connection, at the latest after Close
 		s.running.Wait()
-		close(ended)
+		close(drained)
 	}()
 	select {
-	case <-ended:
+	case <-drained:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// Close closes the connections that are left.
+// Close aborts all connections without waiting for their commands.
 func (s *Server) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.isEnded = true
-	for c := range s.conns {
-		s.running.Go(func() { // Close waits for the command that is carried out, see serveSocket
-			_, _ = c.CloseWrite(), c.Close() // the client gets no answer, and knows that
-		})
+	s.stopping = true
+	for session := range s.sessions {
+		session.cancel()
+		s.running.Go(session.conn.Abort) // may block until the current batch has finished
 	}
+}
+
+// nodeView implements command.Node.
+type nodeView struct{ server *Server }
+
+// Settings implements command.Node.
+func (n nodeView) Settings() command.NodeSettings {
+	c := &n.server.config
+	return command.NodeSettings{Version: c.Version, Port: c.Port, Started: n.server.started, MaxValue: c.MaxValue, HasTokens: c.TokenRole != nil}
+}
+
+// Status implements command.Node.
+func (n nodeView) Status() command.NodeStatus {
+	c := &n.server.config
+	return command.NodeStatus{Name: c.Name(), Keys: c.Store.Len(), Clients: n.server.countConnections(), LiveMembers: c.Members()}
+}
+
+// Ready implements command.Node.
+func (n nodeView) Ready() error { return n.server.config.Ready() }
+
+// Clients implements command.Node.
+func (n nodeView) Clients() (clients []command.Client) {
+	n.server.mu.Lock()
+	defer n.server.mu.Unlock()
+	for session := range n.server.sessions {
+		clients = append(clients, *session.published.Load())
+	}
+	slices.SortFunc(clients, func(a, b command.Client) int { return cmp.Compare(a.ID, b.ID) })
+	return clients
+}
+
+func (s *Server) countConnections() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.sessions)
+}
+
+// scriptEngine implements command.Scripts.
+type scriptEngine struct{ *script.Engine }
+
+// Plan implements command.Scripts.
+func (e scriptEngine) Plan(args [][]byte) command.Plan {
+	call, problem := e.Parse(args)
+	if call == nil {
+		return command.Plan{Reply: problem}
+	}
+	run := func(entry *command.Entry, _ [][]byte, now time.Time) resp.Reply {
+		return call.Run(context.Background(), entry, now)
+	}
+	if !call.HasKey {
+		return command.ScriptPlan(run, call.ReadOnly)
+	}
+	return command.ScriptPlan(run, call.ReadOnly, call.Key)
 }

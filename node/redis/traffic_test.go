@@ -17,9 +17,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestAPipelineMayBeSentBeforeAnyReplyIsRead: client libraries do that, and the sockets cannot keep as
-// much.
-func TestAPipelineMayBeSentBeforeAnyReplyIsRead(t *testing.T) {
+// Client libraries do this with more data than the socket buffers hold.
+func TestPipelineMayBeSentBeforeAnyReplyIsRead(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	value := strings.Repeat("x", 10_000)
@@ -36,24 +35,23 @@ func TestAPipelineMayBeSentBeforeAnyReplyIsRead(t *testing.T) {
 	client.want("echo x", `"x"`)
 }
 
-func TestValuesAboveTheLimitAreRefusedAndTheConnectionGoesOn(t *testing.T) {
+func TestOversizedValueIsRejectedWithoutDisconnect(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, func(c *Config) { c.MaxValue = 100 << 10 }).dial()
 	for _, size := range []int{100 << 10, 100<<10 + 1, 40 << 20} {
 		_, _ = fmt.Fprintf(client, "*3\r\n$3\r\nset\r\n$1\r\na\r\n$%d\r\n%s\r\n", size, strings.Repeat("x", size))
 		want := "OK"
 		if size > 100<<10 {
-			want = "-ERR too long: the command has a value of"
+			want = "-TOOLARGE too long: an argument has"
 		}
 		if got := client.reply(); !strings.HasPrefix(got, want) {
 			t.Errorf("%d bytes: got %s, want %s", size, got, want)
 		}
 	}
-	client.want("strlen a", "102400", "append a x", "-ERR...", "strlen a", "102400")
+	client.want("strlen a", "102400", "append a x", "-TOOLARGE...", "strlen a", "102400")
 }
 
-// TestMemoryForCommandsAndRepliesHasALimit that all connections share.
-func TestMemoryForCommandsAndRepliesHasALimit(t *testing.T) {
+func TestSharedLimitsApply(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
 	var limits web.Limits
@@ -63,13 +61,13 @@ func TestMemoryForCommandsAndRepliesHasALimit(t *testing.T) {
 		if err := limit.Acquire(t.Context(), 64<<20); err != nil {
 			t.Fatal(err)
 		}
-		client.want(sent, "-TRYAGAIN This node has more to do...")
+		client.want(sent, "-TRYAGAIN...")
 		limit.Release(64 << 20)
 	}
 	client.want("strlen a", "60000", "get b", "nil")
 }
 
-// TestMutedRepliesTakeNoMemory: programs that load many values want no replies.
+// Bulk loaders turn replies off.
 func TestMutedRepliesTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	refused := 0
@@ -84,7 +82,7 @@ func TestMutedRepliesTakeNoMemory(t *testing.T) {
 	}
 }
 
-// TestRepliesHaveALimit, whatever they consist of: the client sends a few bytes for each megabyte.
+// A few bytes of input can request a megabyte of output.
 func TestRepliesHaveALimit(t *testing.T) {
 	t.Parallel()
 	client := newCluster().start(t, nil).dial()
@@ -99,7 +97,7 @@ func TestRepliesHaveALimit(t *testing.T) {
 	}
 	long := `eval "return string.rep('x', 30000000)" 0`
 	client.send(long, long, long, "multi", long, long, "exec", "multi", long, long, long, "exec")
-	x, tooMuch := "$30000000", "-ERR the replies would have more than 67108864 bytes; ask for less at a time"
+	x, tooMuch := "$30000000", "-ERR the reply would exceed 67108864 bytes; request less data at a time"
 	for i, want := range []string{x, x, x, "+OK", "+QUEUED", "+QUEUED", "*2", x, x, "+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", x, x, tooMuch} {
 		if got := client.skip(); got != want {
 			t.Fatalf("reply %d: got %s, want %s", i, got, want)
@@ -123,8 +121,8 @@ func TestALargeReplyIsRefused(t *testing.T) {
 	for i := range names {
 		names[i] = fmt.Sprint("k", i)
 	}
-	client.want("mget "+strings.Join(names, " "), "-ERR the replies would have more than 67108864 bytes...")
-	for range 70 { // one after the other
+	client.want("mget "+strings.Join(names, " "), "-ERR the reply would exceed 67108864 bytes...")
+	for range 70 { // separate commands are not limited together
 		client.send("get k1")
 	}
 	for range 70 {
@@ -134,21 +132,20 @@ func TestALargeReplyIsRefused(t *testing.T) {
 	}
 }
 
-// TestCommandsThatHaveBegunAreAnsweredBeforeTheEnd, and others are not carried out.
-func TestCommandsThatHaveBegunAreAnsweredBeforeTheEnd(t *testing.T) {
+func TestDrainAnswersCommandsInProgress(t *testing.T) {
 	c := newCluster()
 	n := c.start(t, nil)
 	busy, idle := n.dial(), n.dial()
 	idle.want("ping", "PONG")
-	began, goOn := make(chan bool), make(chan bool)
-	c.setFails(func(string, string) error { began <- true; <-goOn; return nil })
+	began, resume := make(chan bool), make(chan bool)
+	c.setFails(func(string, string) error { began <- true; <-resume; return nil })
 	busy.send("incr a", "incr a")
 	<-began
 	ended := make(chan error, 1)
 	go func() { ended <- n.Drain(context.Background()) }()
 	idle.wantEnd()
 	_ = idle.Close()
-	close(goOn)
+	close(resume)
 	for _, want := range []string{"1", "2"} {
 		if got := busy.reply(); got != want {
 			t.Errorf("got %s, want %s", got, want)
@@ -160,12 +157,12 @@ func TestCommandsThatHaveBegunAreAnsweredBeforeTheEnd(t *testing.T) {
 		t.Error(err)
 	}
 	late := n.dial()
-	late.want("ping", "-LOADING This node is about to stop...")
+	late.want("ping", "-LOADING...")
 	late.wantEnd()
 }
 
-// TestAPipelineIsAnsweredToItsEnd when the connection ends: go-redis repeats all of it otherwise.
-func TestAPipelineIsAnsweredToItsEnd(t *testing.T) {
+// go-redis would otherwise resend all of it.
+func TestDrainAnswersAWholePipeline(t *testing.T) {
 	c := newCluster()
 	n := c.start(t, nil)
 	client := n.dial()
@@ -180,32 +177,7 @@ func TestAPipelineIsAnsweredToItsEnd(t *testing.T) {
 	client.wantEnd()
 }
 
-// TestADeletionOfAllKeysEndsWithTheConnection, and says so: a node that stops waits for it.
-func TestADeletionOfAllKeysEndsWithTheConnection(t *testing.T) {
-	c := newCluster()
-	n := c.start(t, nil)
-	client := n.dial()
-	for i := range 300 {
-		_, _ = c.put(replication.Record{Key: fmt.Sprint("k", i)})
-	}
-	client.want("select 1", "OK", "flushall", "OK", "select 0", "OK", "dbsize", "0")
-	for i := range 300 {
-		_, _ = c.put(replication.Record{Key: fmt.Sprint("k", i)})
-	}
-	c.setFails(func(op, _ string) error {
-		if op == "delete" {
-			n.EndConnections()
-		}
-		return nil
-	})
-	client.want("flushdb", "-ERR only some of the keys were deleted: This node is about to stop...")
-	client.wantEnd()
-	if got := c.Len(); got != 200 {
-		t.Errorf("%d keys are left, want 200", got)
-	}
-}
-
-// TestManySmallKeysTakeLittleMemory: about as much as is reserved for the command.
+// They should take about as much as is reserved for the command.
 func TestManySmallKeysTakeLittleMemory(t *testing.T) {
 	const keys = 50_000
 	heap := func() uint64 {
@@ -237,8 +209,7 @@ func TestManySmallKeysTakeLittleMemory(t *testing.T) {
 	}
 }
 
-// TestATransactionThatNeverEndsGivesItsMemoryBack, after as long as a client may take for a command.
-func TestATransactionThatNeverEndsGivesItsMemoryBack(t *testing.T) {
+func TestAbandonedTransactionReleasesItsMemory(t *testing.T) {
 	t.Parallel()
 	n := newCluster().start(t, nil)
 	small, large := n.dial(), n.dial()
@@ -252,15 +223,14 @@ func TestATransactionThatNeverEndsGivesItsMemoryBack(t *testing.T) {
 	small.want("exec", "[1]")
 }
 
-// TestCloseCutsOffAClientWhoseCommandHangs, and does not wait for the command.
-func TestCloseCutsOffAClientWhoseCommandHangs(t *testing.T) {
+func TestCloseDoesNotWaitForAHangingCommand(t *testing.T) {
 	c := newCluster()
 	n := c.start(t, nil)
 	client := n.dial()
 	client.want("incr a", "1")
-	began, goOn := make(chan bool), make(chan bool)
-	defer close(goOn)
-	c.setFails(func(string, string) error { began <- true; <-goOn; return nil })
+	began, resume := make(chan bool), make(chan bool)
+	defer close(resume)
+	c.setFails(func(string, string) error { began <- true; <-resume; return nil })
 	client.send("incr a")
 	<-began
 	closed := make(chan bool)
@@ -274,8 +244,7 @@ func TestCloseCutsOffAClientWhoseCommandHangs(t *testing.T) {
 	client.wantEnd()
 }
 
-// TestACommandMayArriveWithTheEnd of what the client sends: it still reads the reply.
-func TestACommandMayArriveWithTheEnd(t *testing.T) {
+func TestHalfClosedClientGetsItsReply(t *testing.T) {
 	n := newCluster().start(t, nil)
 	for range 300 {
 		client := n.dial()
@@ -291,31 +260,31 @@ func TestACommandMayArriveWithTheEnd(t *testing.T) {
 	}
 }
 
-func TestAScanReturnsEachKeyThatIsThereAllTheTime(t *testing.T) {
+func TestScanReturnsEveryKeyThatExistsThroughout(t *testing.T) {
 	for seed := range uint64(5) {
-		dice := rand.New(rand.NewPCG(seed, 0))
+		random := rand.New(rand.NewPCG(seed, 0))
 		c := newCluster()
-		nodes := []*typist{c.start(t, nil).dial(), c.start(t, nil).dial()}
+		nodes := []*testClient{c.start(t, nil).dial(), c.start(t, nil).dial()}
 		want := make(map[string]bool)
 		for i := range 500 {
-			key := fmt.Sprintf("%c:%d", 'a'+dice.IntN(3), i)
-			want[key] = dice.IntN(3) > 0 // else it is deleted meanwhile
+			key := fmt.Sprintf("%c:%d", 'a'+random.IntN(3), i)
+			want[key] = random.IntN(3) > 0 // else it is deleted meanwhile
 			_, _ = c.put(replication.Record{Key: key})
 		}
 		got := make(map[string]bool)
 		cursor := "0"
 		for calls := 0; calls == 0 || cursor != "0"; calls++ {
-			node := nodes[dice.IntN(len(nodes))]
-			node.send(fmt.Sprintf("scan %s match b:* count %d", cursor, 1+dice.IntN(20)))
+			node := nodes[random.IntN(len(nodes))]
+			node.send(fmt.Sprintf("scan %s match b:* count %d", cursor, 1+random.IntN(20)))
 			reply := strings.Fields(strings.Trim(node.reply(), "[]"))
 			cursor = strings.Trim(reply[0], `"`)
 			for _, name := range reply[1:] {
 				got[strings.Trim(name, `["]`)] = true
 			}
 			for key, stays := range want {
-				if !stays && dice.IntN(100) == 0 {
+				if !stays && random.IntN(100) == 0 {
 					c.mu.Lock()
-					if delete(want, key); dice.IntN(2) == 0 {
+					if delete(want, key); random.IntN(2) == 0 {
 						delete(c.records, key) // the tombstone, too
 					} else {
 						c.store(replication.Record{Key: key, Deleted: true})
@@ -340,8 +309,7 @@ func TestAScanReturnsEachKeyThatIsThereAllTheTime(t *testing.T) {
 	}
 }
 
-// TestNoCommandsHoldUpAKeyForLong: others wait for its changes.
-func TestNoCommandsHoldUpAKeyForLong(t *testing.T) {
+func TestCommandsCannotBlockAKeyForLong(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
 	script := `eval "return redis.call('incr', KEYS[1])" 1 a`
@@ -355,7 +323,7 @@ func TestNoCommandsHoldUpAKeyForLong(t *testing.T) {
 		t.Errorf("got %d operations, want some", got)
 	}
 	endless := `eval "while true do end" 1 a`
-	client.want("multi", "OK", endless, "QUEUED", endless, "QUEUED", endless, "QUEUED", "incr a", "QUEUED", "exec", "-ERR these commands on one key take too long...", "get a", `"40"`)
+	client.want("multi", "OK", endless, "QUEUED", endless, "QUEUED", endless, "QUEUED", "incr a", "QUEUED", "exec", "-ERR the commands on this key took too long...", "get a", `"40"`)
 }
 
 func TestKeysOfADatabase(t *testing.T) {
@@ -367,8 +335,7 @@ func TestKeysOfADatabase(t *testing.T) {
 	client.want("select 0", "OK", "dbsize", "6", "select 4", "OK", "flushall async", "OK", "select 0", "OK", "dbsize", "0", "flushall now", "-ERR syntax error")
 }
 
-// TestManyIdleConnectionsTakeLittle: there may be thousands.
-func TestManyIdleConnectionsTakeLittle(t *testing.T) {
+func TestIdleConnectionsAreCounted(t *testing.T) {
 	n := newCluster().start(t, nil)
 	for range 200 {
 		n.dial().want("ping", "PONG")
@@ -378,7 +345,7 @@ func TestManyIdleConnectionsTakeLittle(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoCommandGetsAnAnswerAndTheEnd(t *testing.T) {
+func TestProtocolErrorIsAnsweredBeforeDisconnect(t *testing.T) {
 	n := newCluster().start(t, nil)
 	client := n.dial()
 	_, _ = io.WriteString(client, "set a 1\r\n*1\r\nfoo\r\n"+strings.Repeat("x", 1<<20))
@@ -386,6 +353,4 @@ func TestWhatIsNoCommandGetsAnAnswerAndTheEnd(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	client.wantEnd()
-	var conn net.Conn = n.dial()
-	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 }

@@ -2,227 +2,195 @@ package redis
 
 import (
 	"bytes"
-	"context"
-	"errors"
+	"fmt"
 	"slices"
-	"time"
 
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/version"
 )
 
-// transaction is what a connection remembers for MULTI and WATCH.
+const (
+	// argOverhead is the memory that a queued argument needs in addition to its bytes.
+	argOverhead = 32
+	// severalKeys is a value of transaction.unguarded that is not a valid key.
+	severalKeys = "/"
+)
+
+var queued = resp.StatusText("QUEUED")
+
+// transaction is the MULTI and WATCH state of a session. It implements command.Transaction.
 type transaction struct {
-	queue  *queue // of the commands since MULTI; nil: there was none
-	queued memory // for the words in it
-	// watched is the key that must not change before EXEC; nil: there is none.
-	watched *watched
+	session *session
+	queue   *queue // nil outside MULTI
+	memory  admission.Reservation
+	watch   *executor.Watch // nil without WATCH
 	// unguarded is the key of a rejected WATCH, or severalKeys. EXEC aborts unless it is empty.
 	unguarded string
-	// collected gets what comes of the queue while EXEC carries it out.
-	collected *outcome
 }
 
-// outcome is what came of a transaction.
-type outcome struct {
-	replies []resp.Reply
-	tasks   []*task
-}
-
-// queue has the commands between MULTI and EXEC.
+// queue holds the commands between MULTI and EXEC.
 type queue struct {
 	commands []queuedCommand
 	bytes    int64
-	isBroken bool // one of them was refused, so that EXEC refuses all
+	poisoned bool // a command was rejected, so EXEC aborts
 }
 
 type queuedCommand struct {
 	*command.Command
-	words [][]byte
+	args [][]byte
 }
 
-// tombstoneHorizon is how long after WATCH a missing record proves that the key was not written in
-// between. Replicas keep a tombstone for at least twice as long.
-const tombstoneHorizon = 5 * time.Minute
+func (q queuedCommand) isBarrier() bool { return q.Barrier }
 
-// watched is the state of a key at the time of WATCH.
-type watched struct {
-	key     string
-	exists  bool
-	version version.Version // of the value or the tombstone; zero if there was no record
-	since   time.Time
-}
+func (t *transaction) isOpen() bool { return t.queue != nil }
 
-// isSame reports whether the key has not been written since WATCH, given its current record. When in
-// doubt it returns false, which only makes the client retry.
-func (w *watched) isSame(current replication.Record) bool {
-	if current.Version.IsZero() { // never written, or its tombstone has been purged
-		return !w.exists && time.Since(w.since) < tombstoneHorizon
+// poison makes an open transaction abort.
+func (t *transaction) poison() {
+	if t.isOpen() {
+		t.queue.poisoned = true
 	}
-	return current.Version == w.version && current.Deleted != w.exists
 }
 
-func multi(c *conn, _ [][]byte) resp.Reply {
-	if c.queue != nil {
-		c.queue.isBroken = true
-		return resp.Errorf("ERR MULTI calls can not be nested")
-	}
-	c.queue = new(queue)
-	return resp.OK
+// reset discards the queue and the watch.
+func (t *transaction) reset() {
+	t.queue, t.watch, t.unguarded = nil, nil, ""
+	t.memory.ShrinkTo(0)
 }
 
 // enqueue keeps a command for EXEC.
-func (c *conn) enqueue(found *command.Command, words [][]byte) {
-	size := int64(0)
-	kept := make([][]byte, len(words))
-	for i, word := range words {
-		if kept[i] = word; len(word) <= resp.SmallWord {
-			kept[i] = bytes.Clone(word)
+func (t *transaction) enqueue(cmd *command.Command, args [][]byte) error {
+	kept := make([][]byte, len(args))
+	for i, arg := range args {
+		if kept[i] = arg; len(arg) <= resp.SmallWord {
+			kept[i] = bytes.Clone(arg) // it points into the read buffer
 		}
-		size += int64(len(word)) + wordBytes
+		t.queue.bytes += int64(len(arg)) + argOverhead
 	}
-	c.queue.bytes += size
-	if c.queue.bytes > c.server.maxCommand() {
-		c.refuse(resp.Errorf("ERR the commands of a transaction may have %d bytes together", c.server.maxCommand()))
-		return
+	if limit := t.session.server.maxCommand(); t.queue.bytes > limit {
+		return errreply.Error(fmt.Sprintf("%s the commands of a transaction must not exceed %d bytes in total", command.CodeTooLarge, limit))
 	}
-	if c.queue.bytes > resp.SmallWord+c.queued.held {
-		if err := c.queued.acquire(c.queue.bytes); err != nil { // more than needed now, to ask rarely
-			c.refuse(errorReply(err, false))
-			return
+	if t.queue.bytes > resp.SmallWord+t.memory.Held() {
+		if err := t.memory.Grow(t.queue.bytes); err != nil { // more than needed, to reserve rarely
+			return err
 		}
 	}
-	c.queue.commands = append(c.queue.commands, queuedCommand{found, kept})
-	c.addReply(resp.Reply{Kind: resp.Status, Text: []byte("QUEUED")})
-}
-
-// wordBytes is what a word takes beside its text.
-const wordBytes = 32
-
-func discard(c *conn, _ [][]byte) resp.Reply {
-	if c.queue == nil {
-		return resp.Errorf("ERR DISCARD without MULTI")
-	}
-	c.endTransaction()
-	return resp.OK
-}
-
-func (c *conn) endTransaction() {
-	c.queue, c.watched, c.unguarded = nil, nil, ""
-	c.queued.keep(0)
-}
-
-// exec carries out what was queued. All that concerns one key takes place at once or not at all. If
-// there are several keys, this is so for each of them, unless one was watched: then the client relies
-// on more, and gets an error.
-func exec(c *conn, _ [][]byte) resp.Reply {
-	queue, watched := c.queue, c.watched
-	if queue == nil {
-		return resp.Errorf("ERR EXEC without MULTI")
-	}
-	defer c.endTransaction()
-	if queue.isBroken {
-		return resp.Errorf("EXECABORT Transaction discarded because of previous errors.")
-	}
-	if c.unguarded != "" {
-		return resp.Errorf("EXECABORT Transaction discarded because WATCH was rejected.")
-	}
-	c.queue = nil
-	done := &outcome{replies: make([]resp.Reply, 0, len(queue.commands))}
-	c.collected = done
-	defer func() { c.collected = nil }()
-	hasBarrier := false
-	for _, q := range queue.commands {
-		hasBarrier = hasBarrier || c.server.handlers[q.Name].isBarrier
-		if watched != nil && hasBarrier {
-			c.dropTasks()
-			return resp.Errorf("CROSSSLOT after WATCH, a transaction can only have commands on the watched key, and not %s", q.Name)
-		}
-		c.begin(q.Command, q.words)
-	}
-	if watched != nil {
-		if len(c.tasks) > 1 || len(c.tasks) == 1 && c.tasks[0].key != watched.key {
-			c.dropTasks()
-			return errorReply(errSeveral, true)
-		}
-		c.taskOf(watched.key).unless = watched
-	}
-	c.finish(false)
-	if len(done.tasks) == 1 && !hasBarrier {
-		switch only := done.tasks[0]; {
-		case only.isChanged:
-			return resp.Reply{Kind: resp.NullArray}
-		case only.err != nil:
-			return errorReply(only.err, only.writes)
-		}
-	}
-	return resp.List(done.settle()...)
-}
-
-// settle returns the replies of a transaction. If a part of it may have been written, client libraries
-// must not repeat the rest by themselves.
-func (o *outcome) settle() []resp.Reply {
-	if slices.ContainsFunc(o.tasks, (*task).mayHaveWritten) {
-		for i, r := range o.replies {
-			o.replies[i] = unrepeatable(r, someWritten)
-		}
-	}
-	return o.replies
-}
-
-// watch has the next transaction do nothing if the key changes before it.
-func watch(c *conn, words [][]byte) resp.Reply {
-	if c.queue != nil {
-		c.queue.isBroken = true
-		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
-	}
-	if err := c.watchKey(words[1:]); err != nil {
-		c.rejectWatch(words[1:])
-		return errorReply(err, false)
-	}
-	return resp.OK
-}
-
-// watchKey records the state of the one key that names refer to.
-func (c *conn) watchKey(names [][]byte) error {
-	key, err := c.spell(names[0])
-	if err != nil {
-		return err
-	}
-	isOther := func(name []byte) bool { return !bytes.Equal(name, names[0]) }
-	switch {
-	case slices.ContainsFunc(names[1:], isOther), c.watched != nil && c.watched.key != key:
-		return errSeveral
-	case c.watched != nil:
-		return nil // the first WATCH counts
-	}
-	since := time.Now()
-	_, receipt, err := c.server.Coordinator.Get(context.Background(), key, replication.LevelDefault)
-	if err != nil && !errors.Is(err, replication.ErrNotFound) {
-		return err
-	}
-	c.watched = &watched{key, err == nil, receipt.Version, since}
-	if c.unguarded == key {
-		c.unguarded = "" // the client has retried the WATCH that failed
-	}
+	t.queue.commands = append(t.queue.commands, queuedCommand{cmd, kept})
 	return nil
 }
 
-// severalKeys is a value of transaction.unguarded that is not a valid key.
-const severalKeys = "/"
-
-// rejectWatch makes the next EXEC abort, because the client relies on a guard that it does not have.
-func (c *conn) rejectWatch(names [][]byte) {
-	key, err := c.spell(names[0])
-	if err != nil || len(names) > 1 || c.unguarded != "" && c.unguarded != key {
-		key = severalKeys
+// Multi implements command.Transaction.
+func (t *transaction) Multi() resp.Reply {
+	if t.isOpen() {
+		t.poison()
+		return resp.Errorf("ERR MULTI calls can not be nested")
 	}
-	c.unguarded = key
+	t.queue = new(queue)
+	return resp.OK
 }
 
-func unwatch(c *conn, _ [][]byte) resp.Reply {
-	c.watched, c.unguarded = nil, ""
+// Discard implements command.Transaction.
+func (t *transaction) Discard() resp.Reply {
+	if !t.isOpen() {
+		return resp.Errorf("ERR DISCARD without MULTI")
+	}
+	t.reset()
+	return resp.OK
+}
+
+// Exec implements command.Transaction. Commands run in order, and consecutive commands on one key are
+// atomic. After WATCH the client relies on full atomicity, so all commands must concern the watched key.
+func (t *transaction) Exec() resp.Reply {
+	if !t.isOpen() {
+		return resp.Errorf("ERR EXEC without MULTI")
+	}
+	defer t.reset()
+	commands := t.queue.commands
+	barrier := slices.IndexFunc(commands, queuedCommand.isBarrier)
+	switch {
+	case t.queue.poisoned:
+		return resp.Errorf("EXECABORT Transaction discarded because of previous errors.")
+	case t.unguarded != "":
+		return resp.Errorf("EXECABORT Transaction discarded because WATCH was rejected.")
+	case t.watch != nil && barrier >= 0:
+		return resp.Errorf("%s after WATCH, a transaction may only contain commands on the watched key, which excludes %s",
+			command.CodeCrossSlot, commands[barrier].Name)
+	}
+	writesBefore := t.session.writeCount()
+	calls, outcome := t.run(commands)
+	mayHaveWritten := t.session.writeCount() != writesBefore
+	switch {
+	case outcome.Aborted:
+		return resp.Reply{Kind: resp.NullArray}
+	case outcome.Failure.Kind == resp.Error && barrier < 0 && (outcome.Tasks == 1 || !mayHaveWritten):
+		return outcome.Failure // it applies to the whole transaction
+	}
+	replies := make([]resp.Reply, 0, len(calls))
+	for _, c := range calls {
+		reply := c.result()
+		if mayHaveWritten {
+			reply = errreply.NotRetryable(reply, errreply.PartlyWritten)
+		}
+		t.session.server.observe(c.name, reply, &t.session.client)
+		if reply.Kind != 0 {
+			replies = append(replies, reply)
+		}
+	}
+	return resp.List(replies...)
+}
+
+// run executes the queued commands.
+func (t *transaction) run(commands []queuedCommand) ([]*call, executor.Outcome) {
+	e := t.session.executor
+	e.BeginTransaction(t.watch)
+	calls := make([]*call, len(commands))
+	for i, q := range commands {
+		if q.Barrier {
+			e.Run()
+		}
+		if q.Barrier && e.HasTransactionFailed() {
+			calls[i] = &call{name: q.Name, reply: executor.ErrSkipped.Reply()}
+		} else {
+			calls[i] = t.session.start(q.Command, q.args)
+		}
+	}
+	return calls, e.EndTransaction()
+}
+
+// Watch implements command.Transaction.
+func (t *transaction) Watch(names [][]byte) resp.Reply {
+	if t.isOpen() {
+		t.poison()
+		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
+	}
+	key, err := t.session.database().Key(names[0])
+	isOther := func(name []byte) bool { return !bytes.Equal(name, names[0]) }
+	switch {
+	case err != nil:
+		key = severalKeys
+	case slices.ContainsFunc(names, isOther), t.watch != nil && t.watch.Key != key:
+		key, err = severalKeys, command.ErrCrossSlot
+	case t.watch == nil: // otherwise the first WATCH counts
+		t.watch, err = t.session.executor.Watch(key)
+	}
+	if err == nil {
+		if t.unguarded == key {
+			t.unguarded = "" // the client has retried the WATCH that failed
+		}
+		return resp.OK
+	}
+	// The client may not read this reply before it sends EXEC, which must not run unguarded.
+	if t.unguarded != "" && t.unguarded != key {
+		key = severalKeys
+	}
+	t.unguarded = key
+	return errreply.ForRead(err)
+}
+
+// Unwatch implements command.Transaction.
+func (t *transaction) Unwatch() resp.Reply {
+	t.watch, t.unguarded = nil, ""
 	return resp.OK
 }

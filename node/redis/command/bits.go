@@ -8,16 +8,16 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// parseBit accepts the position of a bit. The first one is the highest of the first byte.
+// parseBit parses a bit offset. Offset 0 is the most significant bit of the first byte.
 func parseBit(text []byte) (int64, bool) {
-	const most = 512 << 20 * 8
+	const limit = 512 << 20 * 8
 	n, ok := parseInteger(text)
-	return n, ok && n >= 0 && n < most
+	return n, ok && n >= 0 && n < limit
 }
 
 var errBitOffset = resp.Errorf("ERR bit offset is not an integer or out of range")
 
-// bitAt returns the bit at a position; behind the value there are zeros.
+// bitAt returns the bit at an offset. Bits beyond the end of the value are zero.
 func bitAt(value []byte, position int64) int64 {
 	if position/8 >= int64(len(value)) {
 		return 0
@@ -31,6 +31,12 @@ func getBit(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 		return errBitOffset
 	}
 	return resp.Number(bitAt(entry.Value, position))
+}
+
+// setBitLength returns the length that SETBIT key offset value writes up to.
+func setBitLength(args [][]byte) int64 {
+	position, _ := parseBit(args[2]) // setBit rejects an invalid offset
+	return max(0, position/8+1)
 }
 
 func setBit(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
@@ -58,15 +64,15 @@ func setBit(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	return resp.Number(before)
 }
 
-// bitRange has the positions of the first and the last bit that BITCOUNT and BITPOS look at.
+// bitRange is the inclusive range of bits that BITCOUNT or BITPOS examines.
 type bitRange struct {
 	first, last int64
-	// open is set if the command names no last position.
+	// open is set if the command has no end argument.
 	open bool
 }
 
-// parseBitRange accepts "[start [end [BYTE|BIT]]]". It returns false if the range has nothing of a
-// value of length bytes.
+// parseBitRange parses "[start [end [BYTE|BIT]]]". It returns false if the range is empty for a value
+// of length bytes.
 func parseBitRange(args [][]byte, length int) (r bitRange, ok bool, reply resp.Reply) {
 	r = bitRange{last: -1, open: len(args) < 2}
 	unit := int64(8)
@@ -149,7 +155,7 @@ func bitPos(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 		}
 	}
 	if bit == 0 && r.open {
-		return resp.Number(int64(len(entry.Value)) * 8) // behind the value there are zeros
+		return resp.Number(int64(len(entry.Value)) * 8) // the value is padded with zeros
 	}
 	return resp.Number(-1)
 }

@@ -6,60 +6,96 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/token"
 )
 
-// Command describes a command of the Redis protocol, and carries it out if it concerns one key.
+// RedisVersion is the Redis version reported to clients and scripts, which use it to detect features.
+const RedisVersion = "7.2.4"
+
+// Command is one row of the registry.
+//
+// All functions receive the whole command, name first, with a length that Check has accepted.
 type Command struct {
 	// Name is in lower case, as in "getex".
 	Name string
-	// Arity is the number of arguments with the name, or the negative of the least number.
+	// Arity is the number of arguments including the name. A negative arity is a minimum.
 	Arity int
+	// Flags are reported by COMMAND.
 	Flags Flags
-	// First, Last and Step are the positions of the keys among the arguments, where the name is 0.
-	// Last is negative if it counts from the end: -1 is the last argument. First is 0 if there are no
-	// keys, or if their number is an argument, as it is for scripts; see [Command.Keys].
-	First, Last, Step int
-	// Since is the release of Redis or Valkey that brought the command, Group the subject it belongs
-	// to there, and Summary one sentence.
+	// Role is the role that a client needs. It equals the role for the same operation over HTTP.
+	Role token.Role
+	// KeyArgs says which arguments are keys. Scripts have the flag MovableKeys instead.
+	KeyArgs KeyArgs
+	// Since is the Redis or Valkey version that introduced the command, Group its documentation
+	// group, and Summary a one-line description.
 	Since, Group, Summary string
 
-	// Apply carries out the command on the string under its key. It is nil for commands that do not
-	// concern exactly one string, or need more than that string; the caller carries those out.
-	//
-	// args is the whole command, with its name first, of a length that Check has accepted. Of DEL,
-	// EXISTS, TOUCH and UNLINK with several keys, the caller makes one command for each key, and adds
-	// up the answers.
-	Apply func(entry *Entry, args [][]byte, now time.Time) resp.Reply
+	// Apply executes a command on one key.
+	Apply ApplyFunc
+	// Plan splits a command into one step per key. Only scripts use env.
+	Plan func(env *Env, args [][]byte) Plan
+	// Keyless executes a command that needs no state. If Handle is also set, only scripts use Keyless.
+	Keyless func(args [][]byte, now time.Time) resp.Reply
+	// Handle executes a command on the connection, the node or a database.
+	Handle func(env *Env, args [][]byte) resp.Reply
+
+	// Blind reports whether the command, unless it fails, overwrites the value regardless of what it
+	// was. Such a write needs no read. Nil means never.
+	Blind func(args [][]byte) bool
+	// Grows returns the length to which the command may extend a value, if that can exceed the length
+	// of its arguments. It may be nil.
+	Grows func(args [][]byte) int64
+	// Barrier makes Handle wait for all earlier commands, because it depends on their effects or
+	// changes how they are executed or encoded.
+	Barrier bool
+	// Immediate makes the command execute inside MULTI instead of being queued.
+	Immediate bool
 }
 
-// Flags says what a command does, in the terms of the answer to COMMAND.
+// ApplyFunc executes a command on the entry of one key.
+type ApplyFunc func(entry *Entry, args [][]byte, now time.Time) resp.Reply
+
+// KeyArgs gives the positions of the keys among the arguments, where the command name is 0. A
+// negative Last counts from the end: -1 is the last argument. First is 0 if there are no keys.
+type KeyArgs struct{ First, Last, Step int }
+
+// Flags describes a command in the terms of the COMMAND reply.
 type Flags uint16
 
 const (
-	// Write is the flag of commands that may change a value.
+	// Write marks commands that may change a value.
 	Write Flags = 1 << iota
-	// ReadOnly is the flag of commands that only read values.
+	// ReadOnly marks commands that only read values.
 	ReadOnly
-	// DenyOOM is the flag of commands that may need more memory or disk than before.
+	// DenyOOM marks commands that may increase memory or disk usage.
 	DenyOOM
-	// Fast is the flag of commands that take a constant time.
+	// Fast marks commands that run in constant time.
 	Fast
-	// NoScript is the flag of commands that scripts may not call.
+	// NoScript marks commands that scripts may not call.
 	NoScript
-	// MovableKeys is the flag of commands whose keys are not at fixed positions.
+	// MovableKeys marks commands whose keys are not at fixed positions.
 	MovableKeys
-	// NoAuth is the flag of commands that a client may send before it has authenticated itself.
+	// NoAuth marks commands that a client may send before it authenticates.
 	NoAuth
 )
 
-// Find returns the command of that name, in whatever case.
+// Find returns the command with the given name, ignoring case.
 func Find(name []byte) (*Command, bool) {
-	c, found := byName[string(bytes.ToLower(name))]
+	var buffer [32]byte // longer than any name; it avoids an allocation per command
+	if len(name) > len(buffer) {
+		return nil, false
+	}
+	for i, c := range name {
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		buffer[i] = c
+	}
+	c, found := byName[string(buffer[:len(name)])]
 	return c, found
 }
 
-// Check returns false, and the error to answer with, if the command takes another number of
-// arguments. The name is one of args.
+// Check returns an error reply and false if args, which includes the name, has the wrong length.
 func (c *Command) Check(args [][]byte) (resp.Reply, bool) {
 	if c.Arity >= 0 && len(args) != c.Arity || len(args) < -c.Arity {
 		return WrongArity(c.Name), false
@@ -67,34 +103,23 @@ func (c *Command) Check(args [][]byte) (resp.Reply, bool) {
 	return resp.Reply{}, true
 }
 
-// ReadsOne reports whether the command reads the string under one key, and does nothing else.
-func (c *Command) ReadsOne() bool {
-	return c.Apply != nil && c.Flags&ReadOnly != 0 && c.First > 0 && c.Last == c.First
-}
-
-// WrongArity returns the error for a command with too few or too many arguments.
-func WrongArity(name string) resp.Reply {
-	return resp.Errorf("ERR wrong number of arguments for '%s' command", name)
-}
-
-// Keys returns the keys that the command names, or the error to answer with if the number of keys,
-// which is an argument of scripts, makes no sense. Check has accepted args.
+// Keys returns the keys that the command names, or an error reply if a script's key count is invalid.
 func (c *Command) Keys(args [][]byte) ([][]byte, resp.Reply) {
 	if c.Flags&MovableKeys != 0 {
 		return CountedKeys(args)
 	}
-	last := c.Last
+	last := c.KeyArgs.Last
 	if last < 0 {
 		last += len(args)
 	}
 	var keys [][]byte
-	for i := c.First; i > 0 && i <= last && i < len(args); i += c.Step {
+	for i := c.KeyArgs.First; i > 0 && i <= last && i < len(args); i += c.KeyArgs.Step {
 		keys = append(keys, args[i])
 	}
 	return keys, resp.Reply{}
 }
 
-// CountedKeys returns the keys of EVAL and its like, whose number is the argument before them.
+// CountedKeys returns the keys of EVAL and its variants, which are preceded by their count.
 func CountedKeys(args [][]byte) ([][]byte, resp.Reply) {
 	n, ok := parseInteger(args[2])
 	switch {
@@ -108,28 +133,61 @@ func CountedKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return args[3 : 3+n], resp.Reply{}
 }
 
-// Unknown returns the error for a command that is not there. args is the whole command.
-func Unknown(args [][]byte) resp.Reply {
-	var rest []byte
-	for _, arg := range args[1:] {
-		if len(rest) >= longestShown {
-			break
-		}
-		rest = fmt.Appendf(rest, "'%s' ", shown(arg, longestShown-len(rest)))
+// ApplyToOne executes a command that a script has called. The caller has checked that the command
+// lacks the flag NoScript and that all its keys refer to entry.
+func (c *Command) ApplyToOne(entry *Entry, args [][]byte, now time.Time) resp.Reply {
+	switch {
+	case c.Apply != nil:
+		return c.Apply(entry, args, now)
+	case c.Keyless != nil:
+		return c.Keyless(args, now)
+	case c.Plan == nil:
+		return resp.Errorf("%s %s cannot be called from a script, because a script is limited to one key",
+			CodeUnsupported, bytes.ToUpper(args[0]))
 	}
-	return resp.Errorf("ERR unknown command '%s', with args beginning with: %s(snakes keeps strings; "+
-		"it has no hashes, lists, sets, streams, publish and subscribe)", shown(args[0], longestShown), rest)
+	plan := c.Plan(nil, args)
+	if plan.Apply == nil {
+		return plan.Reply
+	}
+	replies := make([]resp.Reply, plan.Steps())
+	for i := range replies {
+		replies[i] = plan.Apply(entry, plan.StepArgs(args[0], i), now)
+	}
+	return plan.Join(replies)
 }
 
-// UnknownSubcommand returns the error for a subcommand that is not there. args is the whole
-// command.
+// WrongArity returns the error for a command with too few or too many arguments.
+func WrongArity(name string) resp.Reply {
+	return resp.Errorf("ERR wrong number of arguments for '%s' command", name)
+}
+
+// Unknown returns the error for a command that is not in the registry. args is the whole command.
+func Unknown(args [][]byte) resp.Reply {
+	if reply, ok := Unsupported(args[0]); ok {
+		return reply
+	}
+	var rest []byte
+	for _, arg := range args[1:] {
+		if len(rest) >= maxQuoted {
+			break
+		}
+		rest = fmt.Appendf(rest, "'%s' ", truncate(arg, maxQuoted-len(rest)))
+	}
+	return resp.Errorf("ERR unknown command '%s', with args beginning with: %s", truncate(args[0], maxQuoted), rest)
+}
+
+// UnknownSubcommand returns the error for an unknown subcommand. args is the whole command.
 func UnknownSubcommand(args [][]byte) resp.Reply {
-	return resp.Errorf("ERR unknown subcommand '%s'. Try %s HELP.", shown(args[1], longestShown),
+	return resp.Errorf("ERR unknown subcommand '%s'. Try %s HELP.", truncate(args[1], maxQuoted),
 		bytes.ToUpper(args[0]))
 }
 
-// longestShown is how many bytes of a client's text an error repeats.
-const longestShown = 128
+// maxQuoted is how many bytes of client input an error message quotes.
+const maxQuoted = 128
 
-// shown returns the beginning of what a client sent.
-func shown(text []byte, most int) []byte { return text[:min(len(text), most)] }
+func truncate(text []byte, limit int) []byte { return text[:min(len(text), limit)] }
+
+// isOption reports whether arg is the given option, ignoring case.
+func isOption(arg []byte, option string) bool {
+	return len(arg) == len(option) && bytes.EqualFold(arg, []byte(option))
+}

@@ -12,9 +12,10 @@ import (
 
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/valkeytest"
+	"github.com/protocol7/snakes/node/token"
 )
 
-// FuzzCommand applies any command to any value, and looks for what no command may do.
+// FuzzCommand applies arbitrary commands to arbitrary values and checks the invariants of Entry.
 func FuzzCommand(f *testing.F) {
 	f.Add("set k v ex 5", []byte("value"), int64(0))
 	f.Add("setrange k 1000 v", []byte("value"), int64(5000))
@@ -134,13 +135,13 @@ func TestLimitOfValues(t *testing.T) {
 		args := bytes.Fields([]byte(line))
 		c, _ := Find(args[0])
 		reply := c.Apply(entry, args, time.Now())
-		if refused := bytes.Contains(reply.Text, []byte("maximum allowed size")); refused == fits {
+		if refused := bytes.HasPrefix(reply.Text, []byte("TOOLARGE string exceeds maximum allowed size")); refused == fits {
 			t.Errorf("%s: %s", line, valkeytest.Show(reply))
 		}
 	}
 }
 
-func TestDescriptionsComeFromTheTable(t *testing.T) {
+func TestDescriptionsComeFromTheRegistry(t *testing.T) {
 	ask := func(line string) resp.Reply { return Describe(bytes.Fields([]byte(line))) }
 	get := ask("command info get nosuch").Items
 	if len(get) != 2 || string(get[0].Items[0].Text) != "get" || get[0].Items[1].Integer != 2 ||
@@ -176,11 +177,49 @@ func TestDescriptionsComeFromTheTable(t *testing.T) {
 	}
 }
 
-func TestUnknownCommandSaysWhatIsKept(t *testing.T) {
-	reply := Unknown(bytes.Fields([]byte("lpush a b\x01 " + strings.Repeat("x", 1000) + " y")))
-	got := string(reply.Text)
-	if !strings.HasPrefix(got, "ERR unknown command 'lpush', with args beginning with: 'a' 'b") ||
-		!strings.Contains(got, "snakes keeps strings") || len(got) > 400 {
-		t.Errorf("got %q", got)
+func TestUnknownCommandErrors(t *testing.T) {
+	for line, want := range map[string]string{
+		"nosuch a b\x01 " + strings.Repeat("x", 1000) + " y": "ERR unknown command 'nosuch', with args beginning with: 'a' 'b",
+		"cluster slots":    "ERR unknown command 'cluster'",
+		"sentinel masters": "ERR unknown command 'sentinel'",
+		"module list":      "ERR unknown command 'module'",
+		"LPUSH a b":        "UNSUPPORTED unknown command 'LPUSH': snakes does not support lists",
+		"sadd tag a":       "UNSUPPORTED unknown command 'sadd': snakes does not support sets",
+		"copy a b":         "UNSUPPORTED unknown command 'copy'",
+	} {
+		if got := string(Unknown(bytes.Fields([]byte(line))).Text); !strings.HasPrefix(got, want) || len(got) > 400 {
+			t.Errorf("%.20s: got %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestRegistryRowsAreConsistent(t *testing.T) {
+	if len(byName) != len(registry) {
+		t.Errorf("%d rows have %d names", len(registry), len(byName))
+	}
+	for _, c := range registry {
+		handlers := 0
+		for _, isSet := range []bool{c.Apply != nil, c.Plan != nil, c.Handle != nil || c.Keyless != nil} {
+			if isSet {
+				handlers++
+			}
+		}
+		mayWrite := c.Flags&Write != 0 || c.Flags&(MovableKeys|ReadOnly) == MovableKeys
+		_, isFound := Find([]byte(strings.ToUpper(c.Name)))
+		_, isUnsupported := unsupported[c.Name]
+		for problem, applies := range map[string]bool{
+			"cannot be found":                       !isFound,
+			"is listed as unsupported":              isUnsupported,
+			"does not have exactly one handler":     handlers != 1,
+			"has Apply but not exactly one key":     c.Apply != nil && (c.KeyArgs.First == 0 || c.KeyArgs.Last != c.KeyArgs.First),
+			"has the wrong role for its flags":      mayWrite != (c.Role >= token.Write),
+			"needs no token":                        c.Role == token.None && c.Flags&NoAuth == 0 && c.Name != "ping",
+			"is a blind write but does not write":   c.Blind != nil && !mayWrite,
+			"is a barrier or immediate key command": (c.Barrier || c.Immediate) && c.Handle == nil,
+		} {
+			if applies {
+				t.Errorf("%s %s", c.Name, problem)
+			}
+		}
 	}
 }

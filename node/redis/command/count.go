@@ -31,7 +31,7 @@ func decrBy(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	return add(entry, -n)
 }
 
-// add adds n to the number in the entry, which is 0 if there is none. Its time to live stays.
+// add adds n to the integer in the entry and keeps its TTL. A missing value counts as 0.
 func add(entry *Entry, n int64) resp.Reply {
 	var value int64
 	if entry.Exists {

@@ -6,7 +6,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// flagNames has the flags in the words of the answer to COMMAND.
+// flagNames maps flags to their names in the COMMAND reply.
 var flagNames = []struct {
 	flag Flags
 	name string
@@ -22,31 +22,30 @@ var flagNames = []struct {
 
 // Names returns the names of all commands.
 func Names() []string {
-	names := make([]string, len(table))
-	for i := range table {
-		names[i] = table[i].Name
+	names := make([]string, len(registry))
+	for i := range registry {
+		names[i] = registry[i].Name
 	}
 	return names
 }
 
-// Describe answers COMMAND and its subcommands from the table of commands. args is the whole
-// command.
+// Describe executes COMMAND and its subcommands. args is the whole command.
 func Describe(args [][]byte) resp.Reply {
 	if len(args) == 1 {
 		return describeAll(nil)
 	}
-	what, names := strings.ToLower(string(args[1])), args[2:]
-	switch what {
+	subcommand, names := strings.ToLower(string(args[1])), args[2:]
+	switch subcommand {
 	case "info":
 		return describeAll(names)
 	case "docs":
 		return docs(names)
 	case "count", "list":
-		if len(names) > 0 && what == "count" {
-			return WrongArity("command|" + what)
+		if len(names) > 0 && subcommand == "count" {
+			return WrongArity("command|" + subcommand)
 		}
-		if what == "count" {
-			return resp.Number(int64(len(table)))
+		if subcommand == "count" {
+			return resp.Number(int64(len(registry)))
 		}
 		return list(names)
 	case "getkeys":
@@ -58,17 +57,17 @@ func Describe(args [][]byte) resp.Reply {
 	return UnknownSubcommand(args)
 }
 
-// named returns the commands with these names, nil for one that does not exist, or all commands if
-// there are no names.
+// named returns the commands with the given names, with nil for an unknown name. Without names it
+// returns all commands.
 func named(names [][]byte) []*Command {
 	var commands []*Command
 	for _, name := range names {
 		c, _ := Find(name)
 		commands = append(commands, c)
 	}
-	for i := range table {
+	for i := range registry {
 		if len(names) == 0 {
-			commands = append(commands, &table[i])
+			commands = append(commands, &registry[i])
 		}
 	}
 	return commands
@@ -86,8 +85,8 @@ func describeAll(names [][]byte) resp.Reply {
 	return resp.List(items...)
 }
 
-// describe returns the ten fields of the answer to COMMAND. The last three are left empty: tips,
-// other ways to find the keys, and subcommands.
+// describe returns the ten fields of the COMMAND reply. The last three (tips, key specifications and
+// subcommands) are empty.
 func (c *Command) describe() resp.Reply {
 	var flags []resp.Reply
 	for _, f := range flagNames {
@@ -106,15 +105,15 @@ func (c *Command) describe() resp.Reply {
 		resp.Value([]byte(c.Name)),
 		resp.Number(int64(c.Arity)),
 		resp.Reply{Kind: resp.Set, Items: flags},
-		resp.Number(int64(c.First)),
-		resp.Number(int64(c.Last)),
-		resp.Number(int64(c.Step)),
+		resp.Number(int64(c.KeyArgs.First)),
+		resp.Number(int64(c.KeyArgs.Last)),
+		resp.Number(int64(c.KeyArgs.Step)),
 		resp.Reply{Kind: resp.Set, Items: categories},
 		resp.List(), resp.List(), resp.List(),
 	)
 }
 
-// docs describes the named commands in words, or all if there are no names.
+// docs executes COMMAND DOCS [name ...].
 func docs(names [][]byte) resp.Reply {
 	reply := resp.Reply{Kind: resp.Map}
 	for _, c := range named(names) {
@@ -135,13 +134,13 @@ func list(filter [][]byte) resp.Reply {
 		return errSyntax
 	}
 	reply := resp.List()
-	for _, c := range table {
+	for _, c := range registry {
 		reply.Items = append(reply.Items, resp.Value([]byte(c.Name)))
 	}
 	return reply
 }
 
-// getKeys answers which of the arguments of a command are keys.
+// getKeys executes COMMAND GETKEYS command [arg ...].
 func getKeys(args [][]byte) resp.Reply {
 	if len(args) == 0 {
 		return WrongArity("command|getkeys")

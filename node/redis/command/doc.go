@@ -1,6 +1,23 @@
-// Package command says what the commands of Redis mean for a string under one key.
+// Package command is the registry of Redis commands and defines what each one does.
 //
-// A command is a function from the key's [Entry] to the next one and an answer. It does no network
-// or file work, and touches nothing but the entry, so the caller may run it again on a newer one.
-// The texts of errors are those of Redis and Valkey, because client libraries look at them.
+// Every command is one [Command] in registry.go. The row declares the command's arity, keys, required
+// role and handler. No other package selects behaviour by command name.
+//
+// # Handlers
+//
+//   - Apply is for a command on one key. It is a pure function from the key's [Entry] to the next
+//     entry and a reply, so the caller may run it again on a newer entry.
+//   - Plan is for a command on several keys and for scripts. It splits the command into one Apply
+//     step per key.
+//   - Keyless is for a command that needs only its arguments and the time.
+//   - Handle is for a command on the connection, the node or a whole database. It reaches these
+//     through the interfaces in [Env].
+//
+// # Adding a command
+//
+// Write the handler, add its row to the registry, and remove its name from unsupported.go. COMMAND,
+// the metrics, access control, transactions and scripts all follow from the row.
+//
+// Where Redis has an error for the same case, the text is copied from Redis and Valkey, because
+// client libraries match on it.
 package command

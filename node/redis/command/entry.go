@@ -6,28 +6,28 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// Entry is the string under one key, as commands see and change it.
+// Entry is the value of one key as commands see it.
 //
-// The caller fills it from the key's record, has one or several commands applied to it, and writes
-// it back if Changed says so. A value that has expired is given as one that does not exist.
+// The caller fills it from the key's record, applies one or more commands, and writes it back if
+// Changed is set. An expired value is passed as one that does not exist.
 type Entry struct {
 	// Exists is false if there is no value. Value and Ends are then empty.
 	Exists bool
-	// Value is never changed in place: a command that changes the value puts another slice here. So
-	// the caller may pass the bytes of a record, and replies may share them.
+	// Value is never modified in place. A command that changes the value assigns a new slice, so the
+	// caller may pass the bytes of a record and replies may share them.
 	Value []byte
-	// Ends is when the value expires, in whole milliseconds; zero means never.
+	// Ends is the expiry time in whole milliseconds. Zero means no TTL.
 	Ends time.Time
-	// Changed says that a command has written: the value, its end, or its deletion. It stays false
-	// if a command left all as it was, such as SET with NX on a value that exists.
+	// Changed is set when a command writes the value, changes its TTL or deletes it. It stays false
+	// after a no-op, such as SET NX on an existing key.
 	Changed bool
-	// MaxValue is how many bytes a value may have, 0 for the limit of the protocol, 512 MiB.
+	// MaxValue is the maximum value size in bytes. Zero means the protocol limit of 512 MiB.
 	MaxValue int64
 }
 
-// set gives the entry a value that expires at ends, or never if ends is zero.
-func (e *Entry) set(value []byte, ends time.Time) {
-	e.Exists, e.Value, e.Ends, e.Changed = true, value, ends, true
+// set stores a value. A zero expiry means no TTL.
+func (e *Entry) set(value []byte, expiry time.Time) {
+	e.Exists, e.Value, e.Ends, e.Changed = true, value, expiry, true
 }
 
 // remove deletes the value.
@@ -35,17 +35,21 @@ func (e *Entry) remove() {
 	e.Exists, e.Value, e.Ends, e.Changed = false, nil, time.Time{}, true
 }
 
-// fits returns false, and the error to answer with, if a value may not have that many bytes. A
-// negative number is one that was too large for 64 bits.
+// fits returns an error reply and false if a value of the given length is too large. A negative
+// length is the result of an overflow.
 func (e *Entry) fits(length int64) (resp.Reply, bool) {
-	const protocol = 512 << 20
-	most := e.MaxValue
-	if most <= 0 {
-		most = protocol
-	}
-	if length < 0 || length > most {
-		return resp.Errorf("ERR string exceeds maximum allowed size (proto-max-bulk-len), "+
-			"which is %d bytes here: see --max-value", most), false
+	const protocolLimit = 512 << 20
+	switch {
+	case length < 0 || length > protocolLimit: // Redis rejects this too
+		return resp.Errorf("ERR string exceeds maximum allowed size (proto-max-bulk-len)"), false
+	case e.MaxValue > 0 && length > e.MaxValue:
+		return ValueTooLarge(e.MaxValue), false
 	}
 	return resp.Reply{}, true
+}
+
+// ValueTooLarge returns the error for a value that is longer than limit.
+func ValueTooLarge(limit int64) resp.Reply {
+	return resp.Errorf("%s string exceeds maximum allowed size (proto-max-bulk-len) of %d bytes; "+
+		"raise it with --max-value", CodeTooLarge, limit)
 }

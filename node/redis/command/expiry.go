@@ -9,23 +9,23 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// clock is how a command gives a time.
-type clock struct {
-	// unit is how many milliseconds one of the number are.
+// timeFormat is how a command expresses a TTL or an expiry time.
+type timeFormat struct {
+	// unit is the length of one unit in milliseconds.
 	unit int64
-	// absolute times count from 1970, others from now.
+	// absolute is set for Unix times. Other times are relative to now.
 	absolute bool
 }
 
 var (
-	inSeconds      = clock{unit: 1000}
-	inMilliseconds = clock{unit: 1}
-	atSecond       = clock{unit: 1000, absolute: true}
-	atMillisecond  = clock{unit: 1, absolute: true}
+	inSeconds      = timeFormat{unit: 1000}
+	inMilliseconds = timeFormat{unit: 1}
+	atSecond       = timeFormat{unit: 1000, absolute: true}
+	atMillisecond  = timeFormat{unit: 1, absolute: true}
 )
 
-// time returns the time that number says, or false if it is out of range.
-func (c clock) time(number int64, now time.Time) (time.Time, bool) {
+// toTime converts number to a time. It returns false on overflow.
+func (c timeFormat) toTime(number int64, now time.Time) (time.Time, bool) {
 	if number > math.MaxInt64/c.unit || number < math.MinInt64/c.unit {
 		return time.Time{}, false
 	}
@@ -39,28 +39,27 @@ func (c clock) time(number int64, now time.Time) (time.Time, bool) {
 	return time.UnixMilli(number), true
 }
 
-// parseEnd returns when a value is to expire that gets the time to live text. It has to be after
-// 1970, and a relative one in the future.
-func (c clock) parseEnd(args [][]byte, text []byte, now time.Time) (time.Time, resp.Reply) {
+// parseExpiry parses the expiry argument of SET and its variants, which must be positive.
+func (c timeFormat) parseExpiry(args [][]byte, text []byte, now time.Time) (time.Time, resp.Reply) {
 	number, ok := parseInteger(text)
 	if !ok {
 		return time.Time{}, errNotInteger
 	}
-	ends, ok := c.time(number, now)
+	expiry, ok := c.toTime(number, now)
 	if !ok || number <= 0 {
 		return time.Time{}, errExpireTime(args)
 	}
-	return ends, resp.Reply{}
+	return expiry, resp.Reply{}
 }
 
 func errExpireTime(args [][]byte) resp.Reply {
 	return resp.Errorf("ERR invalid expire time in '%s' command", bytes.ToLower(args[0]))
 }
 
-// expire returns the command that has a value expire at the time in its second argument.
-func expire(c clock) func(*Entry, [][]byte, time.Time) resp.Reply {
+// expire returns the handler of EXPIRE key time [NX | XX | GT | LT] or one of its variants.
+func expire(c timeFormat) ApplyFunc {
 	return func(entry *Entry, args [][]byte, now time.Time) resp.Reply {
-		condition, reply := parseEndCondition(args[3:])
+		condition, reply := parseExpireCondition(args[3:])
 		if reply.Kind == resp.Error {
 			return reply
 		}
@@ -68,43 +67,43 @@ func expire(c clock) func(*Entry, [][]byte, time.Time) resp.Reply {
 		if !ok {
 			return errNotInteger
 		}
-		ends, ok := c.time(number, now)
+		expiry, ok := c.toTime(number, now)
 		if !ok {
 			return errExpireTime(args)
 		}
-		if !entry.Exists || !condition.holds(entry.Ends, ends) {
+		if !entry.Exists || !condition.holds(entry.Ends, expiry) {
 			return resp.Number(0)
 		}
-		entry.setEnd(ends, now)
+		entry.setExpiry(expiry, now)
 		return resp.Number(1)
 	}
 }
 
-// endCondition has the options of EXPIRE, which say for what values it does something.
-type endCondition struct {
-	// never is NX: values that do not expire. sometimes is XX: values that do.
-	never, sometimes bool
-	// later is GT, and earlier LT: values whose end the command puts off, or brings forward.
+// expireCondition holds the options of EXPIRE.
+type expireCondition struct {
+	// withoutTTL is NX and withTTL is XX.
+	withoutTTL, withTTL bool
+	// later is GT and earlier is LT.
 	later, earlier bool
 }
 
-func parseEndCondition(options [][]byte) (c endCondition, reply resp.Reply) {
+func parseExpireCondition(options [][]byte) (c expireCondition, reply resp.Reply) {
 	for _, option := range options {
 		switch strings.ToUpper(string(option)) {
 		case "NX":
-			c.never = true
+			c.withoutTTL = true
 		case "XX":
-			c.sometimes = true
+			c.withTTL = true
 		case "GT":
 			c.later = true
 		case "LT":
 			c.earlier = true
 		default:
-			return c, resp.Errorf("ERR Unsupported option %s", shown(option, longestShown))
+			return c, resp.Errorf("ERR Unsupported option %s", truncate(option, maxQuoted))
 		}
 	}
 	switch {
-	case c.never && (c.sometimes || c.later || c.earlier):
+	case c.withoutTTL && (c.withTTL || c.later || c.earlier):
 		reply = resp.Errorf("ERR NX and XX, GT or LT options at the same time are not compatible")
 	case c.later && c.earlier:
 		reply = resp.Errorf("ERR GT and LT options at the same time are not compatible")
@@ -112,23 +111,23 @@ func parseEndCondition(options [][]byte) (c endCondition, reply resp.Reply) {
 	return c, reply
 }
 
-// holds reports whether a value that expires at current may get the end next. A value that never
-// expires, with the time zero, has a later end than any other.
-func (c endCondition) holds(current, next time.Time) bool {
+// holds reports whether the expiry time may change from current to next. A zero current time means
+// no TTL and counts as later than any other time.
+func (c expireCondition) holds(current, next time.Time) bool {
 	forever := current.IsZero()
-	return !(c.never && !forever ||
-		c.sometimes && forever ||
+	return !(c.withoutTTL && !forever ||
+		c.withTTL && forever ||
 		c.later && (forever || !next.After(current)) ||
 		c.earlier && !forever && !next.Before(current))
 }
 
-// setEnd has the value expire at ends, or deletes it if that time is over.
-func (e *Entry) setEnd(ends, now time.Time) {
-	if !ends.After(now) {
+// setExpiry sets the expiry time, or deletes the value if that time has passed.
+func (e *Entry) setExpiry(expiry, now time.Time) {
+	if !expiry.After(now) {
 		e.remove()
 		return
 	}
-	e.set(e.Value, ends)
+	e.set(e.Value, expiry)
 }
 
 func persist(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
@@ -139,10 +138,9 @@ func persist(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	return resp.OneIf(expires)
 }
 
-// timeLeft returns the command that tells when a value expires. The answer in seconds is rounded to
-// the nearest one, as in Redis; because a value goes half a second after its end, that is never
-// more than what is left.
-func timeLeft(c clock) func(*Entry, [][]byte, time.Time) resp.Reply {
+// ttl returns the handler of TTL, PTTL, EXPIRETIME or PEXPIRETIME. Seconds are rounded to the nearest
+// integer, as in Redis.
+func ttl(c timeFormat) ApplyFunc {
 	return func(entry *Entry, _ [][]byte, now time.Time) resp.Reply {
 		switch {
 		case !entry.Exists:

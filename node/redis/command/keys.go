@@ -34,10 +34,10 @@ func typeOf(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	return resp.StatusText("none")
 }
 
-// object answers what Redis tells of how it keeps a value. Programs that look for large keys ask.
+// object executes OBJECT, which tools use to find large keys.
 func object(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
-	what := strings.ToLower(string(args[1]))
-	switch what {
+	subcommand := strings.ToLower(string(args[1]))
+	switch subcommand {
 	case "help":
 		return Help("OBJECT", "ENCODING <key>", "FREQ <key>", "IDLETIME <key>", "REFCOUNT <key>")
 	case "encoding", "freq", "idletime", "refcount":
@@ -46,22 +46,22 @@ func object(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	}
 	switch {
 	case len(args) != 3:
-		return WrongArity("object|" + what)
+		return WrongArity("object|" + subcommand)
 	case !entry.Exists:
 		return resp.Reply{Kind: resp.Null}
 	}
-	switch what {
+	switch subcommand {
 	case "encoding":
 		return resp.Value([]byte(encoding(entry.Value)))
 	case "freq":
-		return resp.Errorf("ERR snakes does not count how often a key is used")
+		return resp.Errorf("ERR snakes does not track key access frequency")
 	case "idletime":
 		return resp.Number(0)
 	}
 	return resp.Number(1)
 }
 
-// encoding returns how Redis would keep the value.
+// encoding returns the encoding that Redis would use for value.
 func encoding(value []byte) string {
 	const longestEmbedded = 44
 	if _, ok := parseInteger(value); ok {
@@ -73,7 +73,7 @@ func encoding(value []byte) string {
 	return "raw"
 }
 
-// recordOverhead is about what a key takes in memory, without its value.
+// recordOverhead is the approximate memory usage of a key, excluding its value.
 const recordOverhead = 300
 
 func memory(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
@@ -95,7 +95,7 @@ func memory(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	return resp.Number(recordOverhead + int64(len(args[2])+len(entry.Value)))
 }
 
-// Help answers "COMMAND HELP" with the subcommands that there are.
+// Help returns the reply to the HELP subcommand of a command.
 func Help(name string, subcommands ...string) resp.Reply {
 	first := name + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"
 	items := []resp.Reply{resp.StatusText(first)}

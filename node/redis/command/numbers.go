@@ -14,8 +14,8 @@ var (
 	errNotFloat   = resp.Errorf("ERR value is not a valid float")
 )
 
-// parseInteger accepts a signed integer of 64 bits in the one spelling that Redis takes: without
-// spaces, plus sign or leading zeros.
+// parseInteger parses a signed 64-bit integer in the canonical form that Redis requires: no spaces,
+// plus sign or leading zeros.
 func parseInteger(text []byte) (int64, bool) {
 	const longest = len("-9223372036854775808")
 	if len(text) == 0 || len(text) > longest {
@@ -26,16 +26,16 @@ func parseInteger(text []byte) (int64, bool) {
 }
 
 const (
-	// mantissa is how many bits the numbers of INCRBYFLOAT have: those of a long double on amd64, in
-	// which Redis computes. So 0.1 and 0.2 make 0.3, which they do not with 53 bits.
+	// mantissa is the precision of INCRBYFLOAT in bits. Redis uses the amd64 long double, in which
+	// 0.1 + 0.2 prints as 0.3. With 53 bits it would not.
 	mantissa = 64
 	// maxExponent is the largest binary exponent of a long double.
 	maxExponent = 16384
-	// fraction is how many digits after the point Redis writes, before it drops the zeros.
+	// fraction is the number of decimals that Redis prints before it trims trailing zeros.
 	fraction = 17
 )
 
-// parseFloat accepts a decimal number as strtold in C does, infinity included.
+// parseFloat parses a decimal number or infinity, like strtold in C.
 func parseFloat(text []byte) (*big.Float, bool) {
 	if len(text) == 0 || len(text) > 255 {
 		return nil, false
@@ -48,13 +48,13 @@ func parseFloat(text []byte) (*big.Float, bool) {
 	case "inf", "infinity":
 		return new(big.Float).SetInf(text[0] == '-'), true
 	}
-	// Only these characters, because big.Float takes more: "0b1", "1_000", "1p3".
+	// big.Float also accepts forms such as "0b1", "1_000" and "1p3", so restrict the characters.
 	if len(bytes.Trim(digits, "0123456789.eE+-")) > 0 {
 		return nil, false
 	}
 	if _, exponent, found := bytes.Cut(bytes.ToLower(digits), []byte("e")); found {
 		if n, err := strconv.Atoi(string(exponent)); err != nil || n > 6000 || n < -6000 {
-			return nil, false // a huge one would take big.Float long
+			return nil, false // big.Float is slow for huge exponents
 		}
 	}
 	f, _, err := big.ParseFloat(string(text), 10, mantissa, big.ToNearestEven)
@@ -64,7 +64,7 @@ func parseFloat(text []byte) (*big.Float, bool) {
 	return f, true
 }
 
-// formatFloat writes f as Redis does: with up to 17 digits after the point, never with an exponent.
+// formatFloat formats f like Redis, with up to 17 decimals and no exponent.
 func formatFloat(f *big.Float) []byte {
 	text := f.Append(nil, 'f', fraction)
 	text = bytes.TrimRight(text, "0")

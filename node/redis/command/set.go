@@ -8,39 +8,44 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
-// options are those of SET and GETEX.
+// options holds the options of SET and GETEX.
 type options struct {
-	// absent is NX and present XX: whether there has to be a value.
+	// absent is NX and present is XX.
 	absent, present bool
-	// equal is the value that there has to be for IFEQ, else nil.
+	// equal is the argument of IFEQ, or nil.
 	equal []byte
-	// get has SET answer with the value that was there.
+	// get makes SET return the previous value.
 	get bool
-	// keep has SET leave the time to live as it is, and persist has GETEX end it.
+	// keep is KEEPTTL and persist is PERSIST.
 	keep, persist bool
-	// end is the time to live, in the unit of clock; nil if none is given.
-	end   []byte
-	clock clock
+	// expiry is the argument of EX, PX, EXAT or PXAT, or nil.
+	expiry []byte
+	format timeFormat
 }
 
-// parseOptions accepts what may follow the value in SET, or the key in GETEX. Options may be given
-// twice, but not two that contradict each other.
+var expiryOptions = map[string]timeFormat{"EX": inSeconds, "PX": inMilliseconds, "EXAT": atSecond, "PXAT": atMillisecond}
+
+// isPlainSet reports whether a SET has no options other than a relative TTL.
+func isPlainSet(args [][]byte) bool {
+	return len(args) == 3 || len(args) == 5 && (isOption(args[3], "ex") || isOption(args[3], "px"))
+}
+
+// parseOptions parses the arguments after the value of SET or the key of GETEX. An option may be
+// repeated, but conflicting options are invalid.
 func parseOptions(args [][]byte, isSet bool) (o options, ok bool) {
 	for i := 0; i < len(args); i++ {
 		name := strings.ToUpper(string(args[i]))
-		clock, isTime := map[string]clock{
-			"EX": inSeconds, "PX": inMilliseconds, "EXAT": atSecond, "PXAT": atMillisecond,
-		}[name]
+		format, isTime := expiryOptions[name]
 		last := i == len(args)-1
 		switch {
-		case isTime && !last && !o.keep && !o.persist && (o.end == nil || o.clock == clock):
+		case isTime && !last && !o.keep && !o.persist && (o.expiry == nil || o.format == format):
 			i++
-			o.end, o.clock = args[i], clock
-		case name == "PERSIST" && !isSet && o.end == nil:
+			o.expiry, o.format = args[i], format
+		case name == "PERSIST" && !isSet && o.expiry == nil:
 			o.persist = true
 		case !isSet:
 			return o, false
-		case name == "KEEPTTL" && o.end == nil:
+		case name == "KEEPTTL" && o.expiry == nil:
 			o.keep = true
 		case name == "GET":
 			o.get = true
@@ -83,14 +88,14 @@ func set(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 	return resp.OK
 }
 
-// store puts value into the entry if the options allow it. It returns an error if the value is too
-// long, or its time to live makes no sense.
+// store writes value to the entry if the conditions hold. It returns an error reply if the value is
+// too large or the TTL is invalid.
 func store(
 	entry *Entry, args [][]byte, value []byte, o options, now time.Time,
 ) (written bool, reply resp.Reply) {
-	var ends time.Time
-	if o.end != nil {
-		if ends, reply = o.clock.parseEnd(args, o.end, now); reply.Kind == resp.Error {
+	var expiry time.Time
+	if o.expiry != nil {
+		if expiry, reply = o.format.parseExpiry(args, o.expiry, now); reply.Kind == resp.Error {
 			return false, reply
 		}
 	}
@@ -103,19 +108,19 @@ func store(
 	switch {
 	case o.keep:
 		entry.set(value, entry.Ends)
-	case o.end == nil:
+	case o.expiry == nil:
 		entry.set(value, time.Time{})
-	case entry.Exists || ends.After(now):
+	case entry.Exists || expiry.After(now):
 		entry.Value = value
-		entry.setEnd(ends, now)
+		entry.setExpiry(expiry, now)
 	}
 	return true, resp.Reply{}
 }
 
-// setFor returns SETEX or PSETEX, whose time to live comes before the value.
-func setFor(c clock) func(*Entry, [][]byte, time.Time) resp.Reply {
+// setFor returns the handler of SETEX or PSETEX key ttl value.
+func setFor(format timeFormat) ApplyFunc {
 	return func(entry *Entry, args [][]byte, now time.Time) resp.Reply {
-		_, reply := store(entry, args, args[3], options{end: args[2], clock: c}, now)
+		_, reply := store(entry, args, args[3], options{expiry: args[2], format: format}, now)
 		if reply.Kind == resp.Error {
 			return reply
 		}
@@ -144,10 +149,10 @@ func getEx(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 	if !ok {
 		return errSyntax
 	}
-	var ends time.Time
-	if o.end != nil {
+	var expiry time.Time
+	if o.expiry != nil {
 		var reply resp.Reply
-		if ends, reply = o.clock.parseEnd(args, o.end, now); reply.Kind == resp.Error {
+		if expiry, reply = o.format.parseExpiry(args, o.expiry, now); reply.Kind == resp.Error {
 			return reply
 		}
 	}
@@ -156,8 +161,8 @@ func getEx(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 	case !entry.Exists:
 	case o.persist:
 		persist(entry, args, now)
-	case o.end != nil:
-		entry.setEnd(ends, now)
+	case o.expiry != nil:
+		entry.setExpiry(expiry, now)
 	}
 	return value
 }

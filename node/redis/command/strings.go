@@ -36,8 +36,8 @@ func appendTo(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	return resp.Number(int64(length))
 }
 
-// getRange returns the bytes from one position to another, the last one included. Positions below
-// zero count from the end.
+// getRange executes GETRANGE key start end. The end is inclusive, and negative offsets count from
+// the end of the value.
 func getRange(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	first, ok := parseInteger(args[2])
 	last, ok2 := parseInteger(args[3])
@@ -51,8 +51,8 @@ func getRange(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	return resp.Value(entry.Value[first : last+1])
 }
 
-// clip turns positions that may count from the end, or be outside, into such that are inside of
-// length. It returns false if nothing is between them.
+// clip resolves negative offsets and clamps the range to length. It returns false if the range is
+// empty.
 func clip(first, last, length int64) (int64, int64, bool) {
 	if first < 0 && last < 0 && first > last {
 		return 0, 0, false
@@ -67,6 +67,12 @@ func clip(first, last, length int64) (int64, int64, bool) {
 	return first, last, first <= last
 }
 
+// setRangeLength returns the length that SETRANGE key offset value writes up to.
+func setRangeLength(args [][]byte) int64 {
+	offset, _ := parseInteger(args[2]) // setRange rejects an invalid offset
+	return max(0, offset+int64(len(args[3])))
+}
+
 func setRange(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	offset, ok := parseInteger(args[2])
 	part := args[3]
@@ -78,7 +84,7 @@ func setRange(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	case len(part) == 0:
 		return resp.Number(int64(len(entry.Value)))
 	}
-	end := offset + int64(len(part)) // below zero if it is out of range
+	end := offset + int64(len(part)) // negative on overflow
 	if reply, ok := entry.fits(end); !ok {
 		return reply
 	}

@@ -16,7 +16,7 @@ func TestAnswersAreThoseOfValkey(t *testing.T) {
 		func(args [][]byte) resp.Reply { return do(t, keys, args) })
 }
 
-// do carries out a command as the server does, on keys that only this test has.
+// do executes a command on the entries in keys.
 func do(t *testing.T, keys map[string]*Entry, args [][]byte) resp.Reply {
 	t.Helper()
 	c, found := Find(args[0])
@@ -40,7 +40,7 @@ func do(t *testing.T, keys map[string]*Entry, args [][]byte) resp.Reply {
 	}
 	before := *entry
 	beforeBytes := bytes.Clone(entry.Value)
-	reply = c.Apply(entry, args, time.Now())
+	reply = c.ApplyToOne(entry, args, time.Now())
 	if !bytes.Equal(before.Value, beforeBytes) {
 		t.Errorf("%q changed the bytes of the value before it", args)
 	}

@@ -52,6 +52,8 @@ func (e *ProtocolError) Error() string { return "protocol error: " + e.Problem }
 // Refusal is why a command was dropped while it arrived. The next one can be read.
 type Refusal struct {
 	Err error
+	// Command is the name of the command, truncated. It is empty if the name itself was dropped.
+	Command string
 }
 
 // Error implements error.
@@ -82,7 +84,7 @@ type Reader struct {
 	owned    int      // how many of them are in memory of their own
 	size     int64    // what its words take, the next one included
 	reserved int64
-	refused  error // why it is dropped
+	refused  *Refusal // why it is dropped
 
 	// The next word of it:
 	length int    // -1: not known yet
@@ -175,7 +177,7 @@ func (r *Reader) Next() ([][]byte, error) {
 	words, refused := r.words, r.refused
 	r.words, r.owned, r.refused, r.size, r.reserved = nil, 0, nil, 0, 0
 	if refused != nil {
-		return nil, &Refusal{refused}
+		return nil, refused
 	}
 	return words, nil
 }
@@ -261,7 +263,11 @@ func (r *Reader) readLength() (complete bool, err error) {
 	}
 	r.length = length
 	if r.size += int64(length) + wordBytes; r.refused == nil {
-		if r.refused = r.admit(); r.refused != nil {
+		if err := r.admit(); err != nil {
+			r.refused = &Refusal{Err: err}
+			if len(r.words) > 0 {
+				r.refused.Command = string(r.words[0][:min(len(r.words[0]), maxHeader)])
+			}
 			r.words, r.owned = nil, 0
 		}
 	}
@@ -272,9 +278,9 @@ func (r *Reader) readLength() (complete bool, err error) {
 func (r *Reader) admit() error {
 	switch {
 	case int64(r.length) > r.limits.Value:
-		return fmt.Errorf("%w: the command has a value of %d bytes, and this node takes up to %d", ErrTooLong, r.length, r.limits.Value)
+		return fmt.Errorf("%w: an argument has %d bytes", ErrTooLong, r.length)
 	case r.size > r.limits.Command:
-		return fmt.Errorf("%w: a command may have %d bytes", ErrTooLong, r.limits.Command)
+		return fmt.Errorf("%w: a command must not exceed %d bytes", ErrTooLong, r.limits.Command)
 	case r.size <= SmallWord || r.size <= r.reserved || r.Reserve == nil:
 		return nil
 	}

@@ -33,6 +33,8 @@ const (
 	BigNumber
 	// Verbatim is text for people, as INFO answers. Version 2 writes it as a bulk string.
 	Verbatim
+	// Push is an out-of-band message with its elements in Reply.Items. Version 2 writes it as an array.
+	Push
 )
 
 // Reply is the answer to one command, independent of the version of the protocol.

@@ -3,7 +3,7 @@ package resp
 import "strconv"
 
 // inVersion2 has, for kinds that only version 3 of the protocol has, those that take their place.
-var inVersion2 = [...]Kind{Map: Array, Set: Array, Double: Bulk, Boolean: Integer, BigNumber: Bulk, Verbatim: Bulk}
+var inVersion2 = [...]Kind{Map: Array, Set: Array, Double: Bulk, Boolean: Integer, BigNumber: Bulk, Verbatim: Bulk, Push: Array}
 
 // Append appends r as a client reads it that speaks the given version of the protocol, 2 or 3.
 func Append(out []byte, r Reply, version int) []byte {
@@ -32,6 +32,8 @@ func Append(out []byte, r Reply, version int) []byte {
 		return appendItems(out, '%', len(r.Items)/2, r.Items, version)
 	case Set:
 		return appendItems(out, '~', len(r.Items), r.Items, version)
+	case Push:
+		return appendItems(out, '>', len(r.Items), r.Items, version)
 	case Boolean:
 		return appendLine(out, '#', []byte{"ft"[r.Integer&1]})
 	case Double:

@@ -113,7 +113,10 @@ const argumentBytes = 24
 func (s *session) apply(args [][]byte) resp.Reply {
 	c, found := command.Find(args[0])
 	if !found {
-		return resp.Errorf("ERR Unknown command called from script; snakes keeps strings only")
+		if reply, ok := command.Unsupported(args[0]); ok {
+			return reply
+		}
+		return resp.Errorf("ERR Unknown command called from script")
 	}
 	if c.Flags&command.NoScript != 0 {
 		return resp.Errorf("ERR This command is not allowed from script")
@@ -130,11 +133,11 @@ func (s *session) apply(args [][]byte) resp.Reply {
 	}
 	for _, key := range keys {
 		if !s.HasKey || !bytes.Equal(key, s.Key) {
-			return resp.Errorf("ERR Script attempted to access the key '%.100s', which is not in KEYS; "+
+			return resp.Errorf(command.CodeCrossSlot+" Script attempted to access the key '%.100s', which is not in KEYS; "+
 				"snakes runs a script on one key", key)
 		}
 	}
-	return command.ApplyToOne(c, &s.entry, args, len(keys), s.now)
+	return c.ApplyToOne(&s.entry, args, s.now)
 }
 
 var errReplyArguments = resp.Errorf("ERR wrong number or type of arguments")

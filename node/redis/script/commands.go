@@ -78,15 +78,3 @@ func (e *Engine) show(args [][]byte) resp.Reply {
 	}
 	return errNoScript
 }
-
-// Functions executes the FUNCTION command. Functions are not supported, but FLUSH and LIST succeed
-// because test suites use them to reset a server. args is the whole command.
-func Functions(args [][]byte) resp.Reply {
-	switch strings.ToLower(string(args[1])) {
-	case "flush":
-		return resp.OK
-	case "list":
-		return resp.List()
-	}
-	return resp.Errorf("ERR snakes does not support functions; use EVAL")
-}

@@ -66,16 +66,15 @@ func TestFailedScriptChangesNothing(t *testing.T) {
 func TestUndeclaredKeysAreRejected(t *testing.T) {
 	e := New(Config{})
 	for line, want := range map[string]string{
-		`eval "return redis.call('get', 'other')" 1 k`:             "the key 'other', which is not in KEYS",
-		`eval "return redis.call('get', ARGV[1])" 1 k other`:       "the key 'other', which is not in KEYS",
-		`eval "return redis.call('get', 'k')" 0`:                   "the key 'k', which is not in KEYS",
-		`eval "return redis.call('mget', KEYS[1], 'other')" 1 k`:   "the key 'other', which is not in KEYS",
-		`eval "return 1" 2 k other`:                                "CROSSSLOT",
-		`eval "return #KEYS" 2 k k`:                                "(integer) 2",
-		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`:  "(integer) 0",
-		`eval "return redis.call('lpush', KEYS[1], 1)" 1 k`:        "snakes keeps strings only",
-		`eval "return redis.call('scan', 0)" 1 k`:                  "SCAN cannot be used here",
-		`eval "return redis.call('rename', KEYS[1], KEYS[1])" 1 k`: "RENAME cannot be used here",
+		`eval "return redis.call('get', 'other')" 1 k`:            "the key 'other', which is not in KEYS",
+		`eval "return redis.call('get', ARGV[1])" 1 k other`:      "the key 'other', which is not in KEYS",
+		`eval "return redis.call('get', 'k')" 0`:                  "the key 'k', which is not in KEYS",
+		`eval "return redis.call('mget', KEYS[1], 'other')" 1 k`:  "the key 'other', which is not in KEYS",
+		`eval "return 1" 2 k other`:                               "CROSSSLOT",
+		`eval "return #KEYS" 2 k k`:                               "(integer) 2",
+		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`: "(integer) 0",
+		`eval "return redis.call('lpush', KEYS[1], 1)" 1 k`:       "UNSUPPORTED unknown command 'lpush'",
+		`eval "return redis.call('scan', 0)" 1 k`:                 "UNSUPPORTED SCAN cannot be called from a script",
 	} {
 		got := valkeytest.Show(execute(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))
 		if !strings.Contains(got, want) {

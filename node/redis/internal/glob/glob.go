@@ -1,20 +1,20 @@
-package redis
+package glob
 
 import "bytes"
 
-// literalPrefix returns how all texts begin that match pattern; nil is the pattern of all texts.
-func literalPrefix(pattern []byte) string {
+// LiteralPrefix returns the prefix that all matches of pattern share.
+func LiteralPrefix(pattern []byte) string {
 	if end := bytes.IndexAny(pattern, `*?[\`); end >= 0 {
 		pattern = pattern[:end]
 	}
 	return string(pattern)
 }
 
-// matches reports whether text matches a pattern as Redis has them (stringmatchlen): * is any text, ?
-// any byte, [a-z] one of these, [^a-z] another one, and a backslash takes the meaning from what
-// follows. It takes at most as many steps as the product of the two lengths.
-func matches(pattern, text []byte) bool {
-	afterStar, retry := -1, 0 // where to go on in pattern and text with a longer text for the last *
+// Match reports whether text matches pattern, like stringmatchlen in Redis: * matches any bytes, ?
+// one byte, [a-z] a byte in the set and [^a-z] a byte outside it. A backslash escapes the next byte.
+// The running time is at most proportional to the product of the two lengths.
+func Match(pattern, text []byte) bool {
+	afterStar, retry := -1, 0 // where to resume in pattern and text if the last * must match more
 	p := 0
 	for t := 0; t < len(text); {
 		if p < len(pattern) && pattern[p] == '*' {
@@ -35,7 +35,7 @@ func matches(pattern, text []byte) bool {
 	return len(bytes.TrimLeft(pattern[p:], "*")) == 0
 }
 
-// matchByte reports whether c matches the beginning of pattern, and how long that is.
+// matchByte reports whether c matches the first element of pattern, and returns that element's length.
 func matchByte(pattern []byte, c byte) (width int, ok bool) {
 	switch {
 	case len(pattern) == 0:
@@ -50,8 +50,8 @@ func matchByte(pattern []byte, c byte) (width int, ok bool) {
 	return 1, pattern[0] == c
 }
 
-// matchSet is matchByte for a pattern that begins with a bracket. Without an end, the set goes on to
-// the end of the pattern.
+// matchSet is matchByte for a pattern that starts with a bracket. An unterminated set extends to the
+// end of the pattern.
 func matchSet(pattern []byte, c byte) (width int, ok bool) {
 	i := 1
 	isNegated := i < len(pattern) && pattern[i] == '^'

@@ -1,4 +1,4 @@
-package redis
+package glob
 
 import (
 	"math/rand/v2"
@@ -29,7 +29,7 @@ func TestPatternsMatchAsInRedis(t *testing.T) {
 	} {
 		for want, texts := range map[bool]string{true: row.yes, false: row.no} {
 			for text := range strings.SplitSeq(texts, " ") {
-				if texts != "" && matches([]byte(row.pattern), []byte(text)) != want {
+				if texts != "" && Match([]byte(row.pattern), []byte(text)) != want {
 					t.Errorf("%q matches %q: want %t", row.pattern, text, want)
 				}
 			}
@@ -65,12 +65,12 @@ func FuzzPattern(f *testing.F) {
 		f.Add(text(`ab*?[^-]\`), text("ab"))
 	}
 	f.Fuzz(func(t *testing.T, pattern, text string) {
-		got := matches([]byte(pattern), []byte(text))
+		got := Match([]byte(pattern), []byte(text))
 		if len(pattern) < 12 && len(text) < 12 && got != slowMatches([]byte(pattern), []byte(text)) {
 			t.Errorf("%q matches %q: got %t", pattern, text, got)
 		}
-		if got && !strings.HasPrefix(text, literalPrefix([]byte(pattern))) {
-			t.Errorf("%q matches %q, which does not begin with %q", pattern, text, literalPrefix([]byte(pattern)))
+		if got && !strings.HasPrefix(text, LiteralPrefix([]byte(pattern))) {
+			t.Errorf("%q matches %q, which does not begin with %q", pattern, text, LiteralPrefix([]byte(pattern)))
 		}
 	})
 }
@@ -78,7 +78,7 @@ func FuzzPattern(f *testing.F) {
 // A pattern with many stars must not keep the node busy.
 func TestNoPatternTakesLong(t *testing.T) {
 	began := time.Now()
-	if matches([]byte(strings.Repeat("a*", 100)+"b"), []byte(strings.Repeat("a", 255))) {
+	if Match([]byte(strings.Repeat("a*", 100)+"b"), []byte(strings.Repeat("a", 255))) {
 		t.Error("it matches")
 	}
 	if took := time.Since(began); took > time.Second {

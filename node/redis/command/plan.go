@@ -1,0 +1,134 @@
+package command
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// Plan is a command split into one step per key.
+type Plan struct {
+	// Reply is the command's reply if Apply is nil.
+	Reply resp.Reply
+
+	// Apply executes one step. If Args is empty, it is called once with an empty entry.
+	Apply ApplyFunc
+	// Args holds Width arguments for each step, of which the first is the key.
+	Args  [][]byte
+	Width int
+	// Join combines the replies of the steps.
+	Join func(replies []resp.Reply) resp.Reply
+	// ReadOnly is set if no step writes, even if the command may write in general.
+	ReadOnly bool
+	// IsScript is set if a step can use much more CPU time than the size of its value suggests.
+	IsScript bool
+}
+
+// Steps returns the number of steps.
+func (p *Plan) Steps() int { return len(p.Args) / p.Width }
+
+// Key returns the key of step i.
+func (p *Plan) Key(i int) []byte { return p.Args[i*p.Width] }
+
+// StepArgs returns the arguments for Apply in step i of the command with the given name.
+func (p *Plan) StepArgs(name []byte, i int) [][]byte {
+	return append(append(make([][]byte, 0, 1+p.Width), name), p.Args[i*p.Width:(i+1)*p.Width]...)
+}
+
+// ScriptPlan returns the plan for a script that declares the given keys, at most one.
+func ScriptPlan(run ApplyFunc, readOnly bool, keys ...[]byte) Plan {
+	return Plan{Apply: run, Args: keys, Width: 1, Join: joinOne, ReadOnly: readOnly, IsScript: true}
+}
+
+func planScript(env *Env, args [][]byte) Plan { return env.Scripts.Plan(args) }
+
+// eachKey returns the Plan function of a command whose arguments are all keys.
+func eachKey(apply ApplyFunc, join func([]resp.Reply) resp.Reply) func(*Env, [][]byte) Plan {
+	return func(_ *Env, args [][]byte) Plan { return Plan{Apply: apply, Args: args[1:], Width: 1, Join: join} }
+}
+
+// planMSet plans MSET key value [key value ...].
+func planMSet(_ *Env, args [][]byte) Plan {
+	if len(args)%2 == 0 {
+		return Plan{Reply: WrongArity("mset")}
+	}
+	return Plan{Apply: set, Args: args[1:], Width: 2, Join: joinOK}
+}
+
+// planMSetNX plans MSETNX key value [key value ...]. All keys must be equal, and the last value wins.
+func planMSetNX(_ *Env, args [][]byte) Plan {
+	if len(args)%2 == 0 {
+		return Plan{Reply: WrongArity("msetnx")}
+	}
+	for i := 3; i < len(args); i += 2 {
+		if !bytes.Equal(args[i], args[1]) {
+			return Plan{Reply: ErrCrossSlot.Reply()}
+		}
+	}
+	return Plan{Apply: setNX, Args: args[len(args)-2:], Width: 2, Join: joinOne}
+}
+
+// planRename returns the Plan function of RENAME or RENAMENX. They can only rename a key to itself,
+// and then return reply.
+func planRename(reply resp.Reply) func(*Env, [][]byte) Plan {
+	apply := func(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
+		if !entry.Exists {
+			return resp.Errorf("ERR no such key")
+		}
+		return reply
+	}
+	return func(_ *Env, args [][]byte) Plan {
+		if !bytes.Equal(args[1], args[2]) {
+			return Plan{Reply: ErrCrossSlot.Reply()}
+		}
+		return Plan{Apply: apply, Args: args[1:2], Width: 1, Join: joinOne, ReadOnly: true}
+	}
+}
+
+func joinOne(replies []resp.Reply) resp.Reply { return replies[0] }
+
+// joinList returns the replies of a read as an array, or the first error.
+func joinList(replies []resp.Reply) resp.Reply {
+	if failure, _ := firstError(replies); failure.Kind == resp.Error {
+		return failure
+	}
+	return resp.List(replies...)
+}
+
+func joinOK(replies []resp.Reply) resp.Reply { return unlessFailed(replies, resp.OK) }
+
+func joinSum(replies []resp.Reply) resp.Reply {
+	total := int64(0)
+	for _, r := range replies {
+		total += r.Integer
+	}
+	return unlessFailed(replies, resp.Number(total))
+}
+
+// unlessFailed returns success, or the first error among replies. The error is not retryable if other
+// steps succeeded.
+func unlessFailed(replies []resp.Reply, success resp.Reply) resp.Reply {
+	switch failure, someSucceeded := firstError(replies); {
+	case failure.Kind != resp.Error:
+		return success
+	case someSucceeded:
+		return errreply.NotRetryable(failure, errreply.PartlyWritten)
+	default:
+		return failure
+	}
+}
+
+// firstError returns the first error among replies, preferring errors that are not retryable.
+func firstError(replies []resp.Reply) (failure resp.Reply, someSucceeded bool) {
+	for _, r := range replies {
+		switch {
+		case r.Kind != resp.Error:
+			someSucceeded = true
+		case failure.Kind != resp.Error, errreply.IsRetryable(failure) && !errreply.IsRetryable(r):
+			failure = r
+		}
+	}
+	return failure, someSucceeded
+}

@@ -1,0 +1,123 @@
+package command
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/internal/glob"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// infoSection is a section of the INFO reply.
+type infoSection struct {
+	name   string
+	fields []infoField
+}
+
+type infoField struct {
+	name  string
+	value any
+}
+
+// info executes INFO [section ...]. Client libraries read the version and the loading state from it.
+func info(env *Env, args [][]byte) resp.Reply {
+	var text []byte
+	for _, s := range infoSections(env.Node.Settings(), env.Node.Status()) {
+		selects := func(name []byte) bool {
+			return isOption(name, s.name) || isOption(name, "all") || isOption(name, "default") || isOption(name, "everything")
+		}
+		if len(args) > 1 && !slices.ContainsFunc(args[1:], selects) {
+			continue
+		}
+		if len(text) > 0 {
+			text = append(text, "\r\n"...)
+		}
+		text = fmt.Appendf(text, "# %s\r\n", s.name)
+		for _, f := range s.fields {
+			text = fmt.Appendf(text, "%s:%v\r\n", f.name, f.value)
+		}
+	}
+	return resp.Reply{Kind: resp.Verbatim, Text: text}
+}
+
+func infoSections(settings NodeSettings, status NodeStatus) []infoSection {
+	uptime := int64(time.Since(settings.Started).Seconds())
+	var memory runtime.MemStats
+	runtime.ReadMemStats(&memory)
+	var databases []infoField
+	if status.Keys > 0 {
+		databases = []infoField{{"db0", fmt.Sprintf("keys=%d,expires=0,avg_ttl=0", status.Keys)}}
+	}
+	return []infoSection{
+		{"Server", []infoField{
+			{"redis_version", RedisVersion},
+			{"server_name", "snakes"},
+			{"snakes_version", settings.Version},
+			{"snakes_node", status.Name},
+			{"redis_mode", "standalone"},
+			{"os", runtime.GOOS},
+			{"arch_bits", strconv.IntSize},
+			{"process_id", os.Getpid()},
+			{"tcp_port", settings.Port},
+			{"uptime_in_seconds", uptime},
+			{"uptime_in_days", uptime / 86400},
+		}},
+		{"Clients", []infoField{{"connected_clients", status.Clients}, {"blocked_clients", 0}}},
+		{"Memory", []infoField{{"used_memory", memory.HeapAlloc}, {"maxmemory", 0}, {"maxmemory_policy", "noeviction"}}},
+		{"Persistence", []infoField{{"loading", 0}, {"aof_enabled", 1}}},
+		{"Replication", []infoField{{"role", "master"}, {"connected_slaves", max(0, status.LiveMembers-1)}}},
+		{"Cluster", []infoField{{"cluster_enabled", 0}}},
+		{"Keyspace", databases},
+	}
+}
+
+// config executes CONFIG GET pattern [pattern ...], which benchmark and migration tools send first.
+func config(env *Env, args [][]byte) resp.Reply {
+	if !isOption(args[1], "get") || len(args) < 3 {
+		return resp.Errorf("ERR only CONFIG GET is supported; snakes is configured with command-line flags")
+	}
+	reply := resp.Reply{Kind: resp.Map}
+	for _, setting := range [][2]string{
+		{"appendfsync", "always"},
+		{"appendonly", "yes"},
+		{"databases", strconv.Itoa(keyspace.MaxDatabase + 1)},
+		{"maxmemory", "0"},
+		{"maxmemory-policy", "noeviction"},
+		{"notify-keyspace-events", ""},
+		{"proto-max-bulk-len", strconv.FormatInt(env.Node.Settings().MaxValue, 10)},
+		{"save", ""},
+		{"timeout", "0"},
+	} {
+		selects := func(pattern []byte) bool { return glob.Match(bytes.ToLower(pattern), []byte(setting[0])) }
+		if slices.ContainsFunc(args[2:], selects) {
+			reply.Items = append(reply.Items, bulk(setting[0]), bulk(setting[1]))
+		}
+	}
+	return reply
+}
+
+// currentTime executes TIME, which returns Unix seconds and microseconds.
+func currentTime(_ [][]byte, now time.Time) resp.Reply {
+	return resp.List(bulk(strconv.FormatInt(now.Unix(), 10)), bulk(strconv.Itoa(now.Nanosecond()/1000)))
+}
+
+func manageScripts(env *Env, args [][]byte) resp.Reply { return env.Scripts.Script(args) }
+
+// functions executes FUNCTION. snakes has no functions, but test suites flush and list them on startup.
+func functions(_ *Env, args [][]byte) resp.Reply {
+	switch {
+	case isOption(args[1], "flush"):
+		return resp.OK
+	case isOption(args[1], "list"):
+		return resp.List()
+	}
+	return resp.Errorf("%s snakes does not support functions; use EVAL", CodeUnsupported)
+}
+
+func describeCommands(_ *Env, args [][]byte) resp.Reply { return Describe(args) }

@@ -1,0 +1,218 @@
+package executor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// maxStageKeys is the maximum number of tasks in a stage.
+	maxStageKeys = 512
+	// maxTaskCost limits the approximate number of bytes that a task copies, because other updates of
+	// its key wait for it. Further steps of a pipeline go to the next stage. A script counts as
+	// scriptCost.
+	maxTaskCost = 64 << 20
+	scriptCost  = 4 << 20
+)
+
+// Coordinator reads and writes keys across the cluster. See package replication.
+type Coordinator interface {
+	Recall(key string) (record replication.Record, known bool)
+	Get(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error)
+	GetAll(ctx context.Context, keys []string, level replication.Level) []replication.Result
+	WriteAll(ctx context.Context, records []replication.Record, level replication.Level) []replication.Result
+	Update(
+		ctx context.Context, key string, level replication.Level, change func(current replication.Record) (next replication.Record, write bool),
+	) (replication.Receipt, error)
+	Inspect(ctx context.Context, key string) (replication.Inspection, error)
+}
+
+// Store holds the records of this node.
+type Store interface {
+	Lookup(key string) (replication.Meta, error)
+}
+
+// Config is what the executors of a node share. All fields are required.
+type Config struct {
+	Coordinator Coordinator
+	Store       Store
+	Clock       Clock
+	// MaxValue is the maximum value size in bytes.
+	MaxValue int64
+	// Reads and Writes limit the operations in flight, and Responses the memory for replies.
+	Reads, Writes, Responses admission.Limit
+	Metrics                  *metrics.Commands
+	// OnPanic is called when a command panics. The command fails, and the connection stays open.
+	OnPanic func(value any, stack []byte)
+}
+
+// Kind is how a command accesses its keys.
+type Kind uint8
+
+const (
+	// Read commands do not write.
+	Read Kind = iota + 1
+	// BlindWrite commands overwrite the value regardless of what it was.
+	BlindWrite
+	// Update commands may write, depending on the current value.
+	Update
+	// mixed is the kind of a stage that has commands of several kinds on one key.
+	mixed
+)
+
+// Step is a command, or the part of a command, that concerns one key.
+type Step struct {
+	Apply command.ApplyFunc
+	Args  [][]byte
+	// Reply receives the result when the step's stage runs.
+	Reply *resp.Reply
+	// Grows is the length to which the step may extend the value, if that exceeds its arguments.
+	Grows    int64
+	IsScript bool
+}
+
+// Executor executes the key commands of one connection. It is not safe for concurrent use.
+type Executor struct {
+	*Config
+	// ReadLevel is the consistency level of reads. It must not change while a stage is open.
+	ReadLevel replication.Level
+
+	stage       stage
+	commandKind Kind         // of the command whose steps are being added
+	transaction *transaction // nil outside EXEC
+	replies     replyBudget
+	writeCount  uint64
+	lastWrite   lastWrite
+}
+
+// stage holds the tasks that will run concurrently.
+type stage struct {
+	kind      Kind
+	tasks     []*task
+	byKey     map[string]*task
+	readBytes int64 // estimated size of the values in the replies
+}
+
+// New returns the executor for a new connection.
+func New(config *Config) *Executor {
+	e := &Executor{Config: config, ReadLevel: replication.LevelDefault}
+	e.replies.memory, e.replies.limit = config.Responses.NewReservation(), max(minReplyLimit, 2*config.MaxValue)
+	return e
+}
+
+// Begin starts a command on the given keys, for each of which the caller then calls Add. If the command
+// must not run concurrently with the open stage, Begin runs that stage first.
+func (e *Executor) Begin(kind Kind, keys ...string) {
+	s := &e.stage
+	isSameKind := e.transaction == nil && s.kind == kind
+	isSameKey := len(s.tasks) == 1 && !slices.ContainsFunc(keys, func(key string) bool { return key != s.tasks[0].key })
+	e.commandKind = kind
+	e.transaction.checkKeys(keys)
+	switch {
+	case isSameKind:
+	case isSameKey:
+		s.kind = mixed
+	default:
+		e.Run()
+		s.kind = kind
+	}
+}
+
+// Add adds a step of the current command.
+func (e *Executor) Add(key string, step Step) {
+	t := e.stage.byKey[key]
+	size := e.estimateSize(key, step, t)
+	cost := size
+	if step.IsScript {
+		cost += scriptCost
+	}
+	isStageFull := t == nil && len(e.stage.tasks) == maxStageKeys
+	isTaskFull := t != nil && t.cost+cost > maxTaskCost && e.transaction == nil
+	if isStageFull || isTaskFull {
+		e.Run()
+		e.stage.kind, t = e.commandKind, nil
+	}
+	if t == nil {
+		t = e.stage.addTask(key)
+		t.startsBlind = e.commandKind == BlindWrite
+	}
+	t.steps = append(t.steps, step)
+	t.writes = t.writes || e.commandKind != Read
+	t.size, t.cost = max(t.size, size), t.cost+cost
+	if e.commandKind != BlindWrite {
+		e.stage.readBytes += size
+	}
+}
+
+// estimateSize returns the size of the largest value that a step may handle. t holds the earlier steps
+// on the key and may be nil. The local record is nearly always as large as the current one.
+func (e *Executor) estimateSize(key string, step Step, t *task) int64 {
+	size := min(step.Grows, e.MaxValue)
+	if e.commandKind != Read {
+		for _, arg := range step.Args[1:] {
+			size = max(size, int64(len(arg)))
+		}
+	}
+	if e.commandKind == BlindWrite {
+		return size
+	}
+	if local, err := e.Store.Lookup(key); err == nil {
+		size = max(size, local.Size)
+	}
+	if t != nil {
+		size = max(size, t.size)
+	}
+	return size
+}
+
+func (s *stage) addTask(key string) *task {
+	t := &task{key: key}
+	if s.byKey == nil {
+		s.byKey = make(map[string]*task)
+	}
+	s.tasks, s.byKey[key] = append(s.tasks, t), t
+	return t
+}
+
+// take empties the stage and returns its tasks.
+func (s *stage) take() (tasks []*task, readBytes int64) {
+	tasks, readBytes = s.tasks, s.readBytes
+	clear(s.byKey)
+	*s = stage{byKey: s.byKey}
+	return tasks, readBytes
+}
+
+// WriteCount returns how many tasks may have written so far. If it has not changed since a command
+// started, the command can be retried.
+func (e *Executor) WriteCount() uint64 { return e.writeCount }
+
+// ApplyWithoutKey executes a command that has a key handler but names no key, such as OBJECT HELP.
+func (e *Executor) ApplyWithoutKey(apply command.ApplyFunc, args [][]byte) resp.Reply {
+	return apply(&command.Entry{MaxValue: e.MaxValue}, args, e.Clock.Wall())
+}
+
+// ReadCached executes a read immediately if the connection reads locally and this node has the value in
+// memory. It is three times as fast as a task. buffered is the size of the unsent replies. The caller
+// ensures that no earlier command is pending.
+func (e *Executor) ReadCached(key string, apply command.ApplyFunc, args [][]byte, buffered int) (reply resp.Reply, ok bool) {
+	if e.ReadLevel != replication.LevelOne {
+		return reply, false
+	}
+	started := time.Now()
+	record, known := e.Coordinator.Recall(key)
+	if !known || buffered+len(record.Value) > web.SmallBody { // larger replies need a reservation
+		return reply, false
+	}
+	entry := e.entryOf(record)
+	reply = apply(&entry, args, e.Clock.Wall())
+	e.Metrics.Observe(false, false, time.Since(started))
+	return reply, true
+}

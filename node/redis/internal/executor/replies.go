@@ -1,0 +1,89 @@
+package executor
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/web"
+)
+
+const (
+	// maxBatchBytes is how many bytes of replies a pipeline accumulates before they are sent.
+	maxBatchBytes = 1 << 20
+	// minReplyLimit limits the replies of one command or transaction, unless values may be larger.
+	minReplyLimit = 64 << 20
+)
+
+// replyBudget accounts for the replies that have not been sent yet.
+type replyBudget struct {
+	limit  int64
+	used   atomic.Int64 // the tasks of a stage charge it concurrently
+	memory admission.Reservation
+}
+
+// charge accounts for a reply of the given size, unless that exceeds the limit.
+func (b *replyBudget) charge(size int64) error {
+	if b.used.Add(size) > b.limit {
+		b.used.Add(-size)
+		return b.errTooLarge()
+	}
+	return nil
+}
+
+// reserve ensures that there is memory for the unsent replies and for expected more bytes.
+func (b *replyBudget) reserve(expected int64) error {
+	total := b.used.Load() + expected
+	switch {
+	case expected > b.limit:
+		return b.errTooLarge()
+	case total <= max(web.SmallBody, b.memory.Held()):
+		return nil
+	}
+	return b.memory.Grow(total - b.memory.Held())
+}
+
+func (b *replyBudget) errTooLarge() error {
+	return errreply.Error(fmt.Sprintf("ERR the reply would exceed %d bytes; request less data at a time", b.limit))
+}
+
+// replySize returns the approximate memory usage of a reply.
+func replySize(r resp.Reply) int64 {
+	size := int64(len(r.Text)) + command.ReplyOverhead
+	for _, item := range r.Items {
+		size += replySize(item)
+	}
+	return size
+}
+
+// ChargeReply accounts for a reply that no task produced. It returns that reply, or an error reply if
+// the unsent replies would be too large.
+func (e *Executor) ChargeReply(reply resp.Reply) resp.Reply {
+	if err := e.replies.charge(replySize(reply)); err != nil {
+		return errreply.ForRead(err)
+	}
+	return reply
+}
+
+// ReserveReply reserves n more bytes for a reply that is built in parts.
+func (e *Executor) ReserveReply(n int64) error {
+	if e.replies.memory.Held()+n > e.replies.limit {
+		return e.replies.errTooLarge()
+	}
+	return e.replies.memory.Grow(n)
+}
+
+// IsBatchFull reports whether the replies should be sent before more commands are added.
+func (e *Executor) IsBatchFull() bool {
+	return e.stage.readBytes+e.replies.used.Load() > maxBatchBytes
+}
+
+// EndBatch releases the memory of the replies, which have been sent.
+func (e *Executor) EndBatch() {
+	e.replies.memory.ShrinkTo(0)
+	e.replies.used.Store(0)
+	e.lastWrite.isInBatch = false
+}

@@ -1,0 +1,189 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
+)
+
+// Run runs the open stage. Afterwards every step that was added has its reply.
+func (e *Executor) Run() {
+	if len(e.stage.tasks) == 0 {
+		return
+	}
+	tasks, readBytes := e.stage.take()
+	if err := e.transaction.skipReason(); err != nil {
+		failAll(tasks, err)
+		return
+	}
+	started := time.Now()
+	if err := e.replies.reserve(readBytes); err != nil {
+		failAll(tasks, err)
+	} else {
+		e.admitAndRun(tasks)
+	}
+	elapsed := time.Since(started)
+	for _, t := range tasks {
+		failed := t.err != nil && web.Status(t.err) >= http.StatusInternalServerError
+		for range t.steps {
+			e.Metrics.Observe(t.writes, failed, elapsed)
+		}
+		if t.mayHaveWritten() {
+			e.writeCount++
+		}
+		e.lastWrite.record(t)
+		e.transaction.record(t)
+	}
+}
+
+// admitAndRun runs the tasks of a stage, of which either all or none write.
+func (e *Executor) admitAndRun(tasks []*task) {
+	isWrite := tasks[0].writes || tasks[0].guard != nil
+	limit := e.Reads
+	if isWrite {
+		limit = e.Writes
+	}
+	cost := int64(0)
+	for _, t := range tasks {
+		cost += limit.Cost(t.size)
+	}
+	if err := limit.Admit(cost); err != nil {
+		failAll(tasks, err)
+		return
+	}
+	defer limit.Release(cost)
+	defer e.failOnPanic(tasks...)
+	if isWrite {
+		defer limit.Observe(cost, time.Now()) // the write limit adapts to the speed of the disks
+		e.writeAll(tasks)
+	} else {
+		e.readAll(tasks)
+	}
+}
+
+// failOnPanic must be deferred. It turns a panic into an error for the tasks.
+func (e *Executor) failOnPanic(tasks ...*task) {
+	if value := recover(); value != nil {
+		e.OnPanic(value, debug.Stack())
+		failAll(tasks, web.ErrInternal)
+	}
+}
+
+func (e *Executor) readAll(tasks []*task) {
+	keys := make([]string, len(tasks))
+	for i, t := range tasks {
+		keys[i] = t.key
+	}
+	results := e.Coordinator.GetAll(context.Background(), keys, e.ReadLevel)
+	now := e.Clock.Wall()
+	for i, result := range results {
+		err := result.Err
+		if err == nil || errors.Is(err, replication.ErrNotFound) {
+			entry := e.entryOf(result.Record)
+			err = e.apply(tasks[i], &entry, now)
+		}
+		if err != nil {
+			tasks[i].fail(err)
+		}
+	}
+}
+
+// writeAll runs tasks that may write. It reads the clock after admission, so that waiting for the limit
+// does not shorten a TTL.
+func (e *Executor) writeAll(tasks []*task) {
+	now, isTimeKnown := e.Clock.read()
+	var blind, updates []*task
+	var records []replication.Record
+	for _, t := range tasks {
+		switch record, isBlind := e.applyBlind(t, now); {
+		case !isBlind:
+			updates = append(updates, t)
+		case record.Ends != 0 && !isTimeKnown:
+			t.fail(replication.ErrTimeless)
+		default:
+			blind, records = append(blind, t), append(records, record)
+		}
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	for i, t := range updates {
+		if i == len(updates)-1 && len(blind) == 0 {
+			e.update(t) // saves a goroutine in the common case of one command
+		} else {
+			running.Go(func() { e.update(t) })
+		}
+	}
+	if len(blind) == 0 {
+		return
+	}
+	defer e.failOnPanic(blind...)
+	for i, result := range e.Coordinator.WriteAll(context.Background(), records, replication.LevelDefault) {
+		t := blind[i]
+		if t.receipt, t.written = result.Receipt, result.Err == nil; !t.written {
+			t.fail(result.Err)
+		}
+	}
+}
+
+// applyBlind executes t without reading its key, and returns the record to write. It returns false if
+// the result depends on the current value. That includes a blind write that is rejected, because the
+// steps after it must see the value that it left in place.
+func (e *Executor) applyBlind(t *task, now time.Time) (record replication.Record, ok bool) {
+	if !t.startsBlind || t.guard != nil {
+		return record, false
+	}
+	entry := e.entryOf(replication.Record{})
+	if e.apply(t, &entry, now) != nil || t.steps[0].Reply.Kind == resp.Error {
+		return record, false
+	}
+	record = e.recordOf(&entry, new(command.Entry), replication.Record{})
+	record.Key = t.key
+	return record, true
+}
+
+// update applies all steps of t to the current value atomically.
+func (e *Executor) update(t *task) {
+	defer e.failOnPanic(t)
+	var rejected error
+	receipt, err := e.Coordinator.Update(context.Background(), t.key, replication.LevelDefault,
+		func(current replication.Record) (next replication.Record, write bool) {
+			next, write, rejected = e.applyTo(t, current)
+			return next, write
+		})
+	t.receipt, t.written = receipt, err == nil
+	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp {
+		err = rejected
+	}
+	if p, ok := errors.AsType[*replication.PanicError](err); ok {
+		e.OnPanic(p.Value, p.Stack)
+	}
+	if err != nil {
+		t.fail(err)
+	}
+}
+
+// applyTo returns the record that t makes of the current one, and whether to write it.
+func (e *Executor) applyTo(t *task, current replication.Record) (next replication.Record, write bool, err error) {
+	if t.guardFailed = t.guard != nil && !t.guard.isUnchanged(current); t.guardFailed {
+		return current, false, nil
+	}
+	now, isTimeKnown := e.Clock.read() // the update may have waited seconds for its key
+	before := e.entryOf(current)
+	entry := before
+	if err := e.apply(t, &entry, now); err != nil || !entry.Changed {
+		return current, false, err
+	}
+	next = e.recordOf(&entry, &before, current)
+	if !isTimeKnown && next.Ends != 0 && next.Ends != current.Ends {
+		return current, false, replication.ErrTimeless
+	}
+	return next, true, nil
+}

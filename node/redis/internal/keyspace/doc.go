@@ -1,0 +1,14 @@
+// Package keyspace maps Redis databases and key names to the keys of the store, and lists them.
+//
+// A name is what a Redis client calls a key: any bytes. A key is the spelling under which the store
+// and HTTP know it. Database N keeps its keys under the prefix "N/". Database 0 has no prefix, so it
+// sees all keys.
+//
+// # Long names
+//
+// A key has at most 255 characters. A name that needs more is shortened to as much of its beginning
+// as fits, followed by "~sha256:" and the hexadecimal SHA-256 of the database prefix and the name. The
+// shortened name is an ordinary name for the same key, so listings and exports can return it.
+//
+// Stored data depends on this mapping. It must never change.
+package keyspace

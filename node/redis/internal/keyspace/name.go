@@ -1,0 +1,76 @@
+package keyspace
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"sort"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// MaxDatabase is the highest database number.
+	MaxDatabase = 9999
+	// MaxName is the length of the longest key name in bytes.
+	MaxName = 64 << 10
+	// hashMarker separates the beginning of a shortened name from its hash.
+	hashMarker = "~sha256:"
+)
+
+const errNotPlain = errreply.Error("ERR keys must consist of 1 to 255 letters and digits, because this node runs with --keys plain")
+
+// prefixOf returns the prefix of the keys in a database.
+func prefixOf(database int) string {
+	if database == 0 {
+		return ""
+	}
+	return strconv.Itoa(database) + "/"
+}
+
+// isInNumberedDatabase reports whether key belongs to one of the databases 1 to MaxDatabase.
+func isInNumberedDatabase(key string) bool {
+	first, _, found := strings.Cut(key, "/")
+	number, err := strconv.Atoi(first)
+	return found && err == nil && number > 0 && number <= MaxDatabase && strconv.Itoa(number) == first
+}
+
+// Key returns the key for a name in the database.
+func (d *Database) Key(name []byte) (string, error) {
+	if len(name) > MaxName {
+		return "", errreply.Error(fmt.Sprintf("TOOLARGE the key has %d bytes, and the limit is %d", len(name), MaxName))
+	}
+	full := d.prefix + string(name)
+	switch {
+	case replication.PlainKey(full):
+		return full, nil
+	case d.PlainKeys:
+		return "", errNotPlain
+	case !strings.Contains(full, "%") && replication.ValidKey(full) == nil && !replication.OwnKey(full):
+		return full, nil // needs no escaping, which SpellName is slower to find out
+	}
+	if key, err := client.SpellName(full); err == nil { // it fails only for a long name
+		return key, nil
+	}
+	return client.SpellName(shorten(full))
+}
+
+// shorten returns the shortened form of a name that is too long for a key.
+func shorten(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	suffix := hashMarker + hex.EncodeToString(sum[:])
+	kept := sort.Search(min(len(name), replication.MaxKeyBytes), func(n int) bool {
+		_, err := client.SpellName(name[:n+1] + suffix)
+		return err != nil
+	})
+	// Cut between characters, because clients may decode listed names as UTF-8.
+	for i := 1; i < utf8.UTFMax && !utf8.RuneStart(name[kept]); i++ {
+		kept--
+	}
+	return name[:kept] + suffix
+}

@@ -1,0 +1,204 @@
+package transport
+
+import (
+	"errors"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/web"
+)
+
+const (
+	// drainTime is how long a draining connection waits for the rest of a pipeline.
+	drainTime = 2 * time.Second
+	// lingerTime is how long a client has to read the last replies.
+	lingerTime = 500 * time.Millisecond
+)
+
+// Handler processes the commands of a connection. Serve calls it from one goroutine.
+type Handler interface {
+	// ServeBatch reads the available commands with Conn.Next and replies with Conn.Reply. It returns
+	// true if it stopped early and must be called again once the replies have been sent.
+	ServeBatch() (hasMore bool)
+	// RepliesSent is called when the replies no longer occupy memory.
+	RepliesSent()
+	// HoldsMemory reports whether the handler keeps reserved memory between batches.
+	HoldsMemory() bool
+	// Protocol returns the RESP version in which to encode replies.
+	Protocol() int
+}
+
+// Conn is a Redis connection. Only Push, Drain and Abort are safe for concurrent use.
+type Conn struct {
+	raw     *web.Conn
+	socket  *web.Socket // set while serveSocket runs
+	handler Handler
+
+	in        *resp.Reader
+	requests  admission.Reservation // for the arguments of the current batch
+	readAhead readAhead
+	out       []byte // encoded replies
+	pushes    pushQueue
+
+	deadline time.Time // the read deadline, apart from wake-ups; zero means none
+	received int       // bytes since the deadline was set
+
+	hasMore   bool // see Handler.ServeBatch
+	closing   bool // no further command is executed
+	draining  atomic.Bool
+	drainedBy time.Time // zero until the serving goroutine has noticed the drain
+}
+
+// New returns a Conn that reserves the memory for commands from requests.
+func New(raw *web.Conn, limits resp.Limits, requests admission.Limit) *Conn {
+	c := &Conn{raw: raw, requests: requests.NewReservation()}
+	c.readAhead.memory = requests.NewReservation()
+	c.in = resp.NewReader(readerFunc(c.read), limits)
+	c.in.Reserve = c.requests.Grow
+	return c
+}
+
+// Refuse sends reply, whatever the client has requested, and closes raw. It does not block.
+func Refuse(raw *web.Conn, reply resp.Reply) {
+	go func() { // ends after lingerTime
+		_, _ = raw.Write(resp.Append(nil, reply, 2)) // fails if the client has disconnected
+		linger(raw)
+	}()
+}
+
+// linger closes raw once the client has closed its side, or after lingerTime. Closing with unread
+// commands would send a reset, and the client could lose the last replies.
+func linger(raw *web.Conn) {
+	if raw.CloseWrite() == nil && raw.SetReadDeadline(time.Now().Add(lingerTime)) == nil {
+		_, _ = io.CopyN(io.Discard, raw, 64<<20) // any error also ends the wait
+	}
+	_ = raw.Close()
+}
+
+// Serve passes commands to h until either side ends the connection, and then closes it.
+func (c *Conn) Serve(h Handler) {
+	c.handler = h
+	defer c.requests.ShrinkTo(0)
+	defer c.readAhead.memory.ShrinkTo(0)
+	for !c.closing && c.await() {
+		c.serveBatch()
+		c.serveSocket()
+		if c.send() != nil {
+			_ = c.raw.Close() // the client has disconnected or is not reading
+			return
+		}
+	}
+	linger(c.raw)
+}
+
+func (c *Conn) serveBatch() {
+	c.hasMore = c.handler.ServeBatch()
+	for _, message := range c.pushes.take() {
+		c.Reply(message)
+	}
+}
+
+// serveSocket is the fast path of Serve, which needs fewer system calls per batch. It returns as soon
+// as the connection needs more than reading a batch and writing its replies without blocking.
+func (c *Conn) serveSocket() {
+	if !c.deadline.IsZero() {
+		return
+	}
+	c.raw.ServeSocket(func(socket *web.Socket) (isDone bool) {
+		c.socket = socket
+		defer func() { c.socket = nil }()
+		for {
+			if len(c.out) > 0 {
+				c.out = c.out[:copy(c.out, c.out[socket.Write(c.out):])]
+			}
+			if len(c.out) > 0 || c.hasMore || c.closing || c.holdsMemory() || c.draining.Load() || c.pushes.isPending() {
+				return true
+			}
+			c.releaseReplies()
+			c.raw.SetWaiting()
+			if err := c.in.Fill(); err != nil {
+				return !errors.Is(err, web.ErrNothingArrived)
+			}
+			if !c.raw.SetWorking() {
+				c.closing = true // evicted: the client may resend these commands elsewhere
+				return true
+			}
+			c.serveBatch()
+		}
+	})
+}
+
+// await blocks until there is work for serveBatch. It returns false if the connection must close.
+func (c *Conn) await() bool {
+	if c.hasMore {
+		return true
+	}
+	c.requests.ShrinkTo(c.in.Reserved())
+	switch holdsMemory := c.holdsMemory(); {
+	case holdsMemory && (c.deadline.IsZero() || c.received >= web.ProgressBytes):
+		c.setDeadline(time.Now().Add(web.ProgressTime))
+	case !holdsMemory && !c.deadline.IsZero():
+		c.setDeadline(time.Time{})
+	}
+	for {
+		if c.draining.Load() && !c.awaitsRestOfPipeline() {
+			return false
+		}
+		if c.pushes.isPending() {
+			return true
+		}
+		c.raw.SetWaiting()
+		err := c.in.Fill()
+		if !c.raw.SetWorking() {
+			return false
+		}
+		isWakeUp := errors.Is(err, os.ErrDeadlineExceeded) && (c.deadline.IsZero() || time.Now().Before(c.deadline))
+		if !isWakeUp {
+			return err == nil
+		}
+		c.restoreDeadline()
+	}
+}
+
+func (c *Conn) holdsMemory() bool { return c.requests.Held() > 0 || c.handler.HoldsMemory() }
+
+// awaitsRestOfPipeline reports whether a draining connection should keep reading. A client library
+// that receives only some replies of a pipeline resends all of its commands.
+func (c *Conn) awaitsRestOfPipeline() bool {
+	if c.drainedBy.IsZero() {
+		c.drainedBy = time.Now().Add(drainTime)
+	}
+	c.setDeadline(c.drainedBy)
+	return c.HasPendingInput() && time.Now().Before(c.drainedBy)
+}
+
+func (c *Conn) setDeadline(t time.Time) {
+	c.deadline, c.received = t, 0
+	c.restoreDeadline()
+}
+
+func (c *Conn) restoreDeadline() {
+	_ = c.raw.SetReadDeadline(c.deadline) // fails only on a closed connection
+}
+
+// wake interrupts a blocked read.
+func (c *Conn) wake() {
+	_ = c.raw.SetReadDeadline(time.Now()) // fails only on a closed connection
+}
+
+// CloseAfterReplies closes the connection once the replies of the current batch have been sent.
+func (c *Conn) CloseAfterReplies() { c.closing = true }
+
+// Drain closes the connection once the commands that have started to arrive have been answered.
+func (c *Conn) Drain() {
+	c.draining.Store(true)
+	c.wake()
+}
+
+// Abort closes the connection without further replies. The client notices immediately, but Abort may
+// block until the current batch has finished.
+func (c *Conn) Abort() { _, _ = c.raw.CloseWrite(), c.raw.Close() }

@@ -1,0 +1,108 @@
+package transport
+
+import (
+	"errors"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/internal/admission"
+	"github.com/protocol7/snakes/node/web"
+)
+
+const (
+	// maxReadAhead is how much the node reads while the client is not reading, in steps of
+	// readAheadStep.
+	maxReadAhead  = 32 << 20
+	readAheadStep = 64 << 10
+	// pipelineGap is the usual maximum delay between two segments of a pipeline.
+	pipelineGap = time.Millisecond
+)
+
+// Next returns the arguments of the next command, or nil if no complete command is available. The
+// arguments are valid until ServeBatch returns. The errors are those of [resp.Reader.Next].
+func (c *Conn) Next() ([][]byte, error) {
+	if c.closing {
+		return nil, nil
+	}
+	return c.in.Next()
+}
+
+// SetAuthenticated says whether the client has authenticated. Until then it may send only short
+// commands.
+func (c *Conn) SetAuthenticated(is bool) { c.in.Stranger = !is }
+
+// Reserve reserves n bytes of request memory until the end of the batch.
+func (c *Conn) Reserve(n int64) error { return c.requests.Grow(n) }
+
+// HasPendingInput reports whether at least part of another command has arrived.
+func (c *Conn) HasPendingInput() bool { return c.in.HasBegun() || len(c.readAhead.data) > 0 }
+
+// AwaitPendingInput waits a moment for more input, in case a pipeline was split across packets.
+func (c *Conn) AwaitPendingInput() {
+	if c.HasPendingInput() {
+		return
+	}
+	if c.socket != nil { // its Read does not block
+		time.Sleep(pipelineGap)
+	} else {
+		_ = c.raw.SetReadDeadline(time.Now().Add(pipelineGap)) // fails only on a closed connection
+		defer c.restoreDeadline()
+	}
+	var next [1]byte
+	n, _ := c.read(next[:]) // the next read returns the error again
+	c.readAhead.data = append(c.readAhead.data, next[:n]...)
+}
+
+type readerFunc func(p []byte) (int, error)
+
+// Read implements io.Reader.
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+// read is the source of the command reader.
+func (c *Conn) read(p []byte) (n int, err error) {
+	if n = c.readAhead.read(p); n > 0 {
+		return n, nil
+	}
+	if c.socket != nil {
+		return c.socket.Read(p)
+	}
+	n, err = c.raw.Read(p)
+	c.received += n
+	return n, err
+}
+
+// readAhead holds input that was read before the command reader asked for it.
+type readAhead struct {
+	memory admission.Reservation
+	data   []byte
+}
+
+func (r *readAhead) read(p []byte) int {
+	n := copy(p, r.data)
+	if r.data = r.data[n:]; len(r.data) == 0 {
+		r.data = nil
+		r.memory.ShrinkTo(0)
+	}
+	return n
+}
+
+// fill reads from raw until it runs out of memory, or is woken up with stop set.
+func (r *readAhead) fill(raw *web.Conn, stop *atomic.Bool) {
+	buffer := make([]byte, readAheadStep)
+	for r.memory.Held() < maxReadAhead && r.memory.TryGrow(readAheadStep) {
+		for left := readAheadStep; left > 0; {
+			if stop.Load() {
+				return
+			}
+			n, err := raw.Read(buffer[:left])
+			r.data, left = append(r.data, buffer[:n]...), left-n
+			if errors.Is(err, os.ErrDeadlineExceeded) {
+				err = raw.SetReadDeadline(time.Time{}) // the write timeout bounds this wait
+			}
+			if err != nil {
+				return // the next read returns the error again
+			}
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package transport
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/web"
+)
+
+const (
+	// maxIdleBuffer is the largest reply buffer that a connection keeps between batches.
+	maxIdleBuffer = 16 << 10
+	// stallTime is how long a write may block before the node starts to read ahead.
+	stallTime = 50 * time.Millisecond
+	// maxPushes is how many pushed messages may wait for a client.
+	maxPushes = 1024
+)
+
+// Reply queues the reply to the next command.
+func (c *Conn) Reply(reply resp.Reply) { c.out = resp.Append(c.out, reply, c.handler.Protocol()) }
+
+// Buffered returns the size of the queued replies in bytes.
+func (c *Conn) Buffered() int { return len(c.out) }
+
+// Push sends a message that is not the reply to a command, such as a notification. Messages are sent
+// in order, after the replies of the current batch. Push does not block. If too many messages are
+// waiting, it drains the connection, so that the client does not miss a message unnoticed.
+func (c *Conn) Push(message resp.Reply) {
+	if c.pushes.add(message) {
+		c.wake()
+	} else {
+		c.Drain()
+	}
+}
+
+// send writes the queued replies. While the write is blocked, it reads ahead.
+func (c *Conn) send() error {
+	defer c.releaseReplies()
+	if len(c.out) == 0 {
+		return nil
+	}
+	var reading sync.WaitGroup
+	var stop atomic.Bool
+	reading.Add(1)
+	stalled := time.AfterFunc(stallTime, func() {
+		defer reading.Done()
+		c.readAhead.fill(c.raw, &stop)
+	})
+	_, err := c.raw.Write(c.out)
+	if !stalled.Stop() {
+		stop.Store(true)
+		c.wake()
+		reading.Wait()
+		c.restoreDeadline()
+		c.received = web.ProgressBytes // the time spent writing does not count against the client
+	}
+	return err
+}
+
+func (c *Conn) releaseReplies() {
+	c.handler.RepliesSent()
+	if c.out = c.out[:0]; cap(c.out) > maxIdleBuffer {
+		c.out = nil
+	}
+}
+
+// pushQueue holds pushed messages until the serving goroutine sends them.
+type pushQueue struct {
+	pending atomic.Bool // messages is not empty; written with mu held
+
+	mu         sync.Mutex // guards the fields below
+	messages   []resp.Reply
+	overflowed bool // a message was dropped, so all later ones are dropped too
+}
+
+// add queues a message. It returns false if the queue has overflowed.
+func (q *pushQueue) add(message resp.Reply) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.overflowed = q.overflowed || len(q.messages) == maxPushes; q.overflowed {
+		return false
+	}
+	q.messages = append(q.messages, message)
+	q.pending.Store(true)
+	return true
+}
+
+func (q *pushQueue) isPending() bool { return q.pending.Load() }
+
+// take removes and returns all messages.
+func (q *pushQueue) take() (messages []resp.Reply) {
+	if !q.isPending() {
+		return nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	messages, q.messages = q.messages, nil
+	q.pending.Store(false)
+	return messages
+}

@@ -1,0 +1,96 @@
+package redis
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+const (
+	// warnInterval is the minimum time between two warnings for the same command and error code.
+	warnInterval = time.Minute
+	// rejectionWindow is how long a rejection counts as recent.
+	rejectionWindow = time.Hour
+	// maxReported is how many kinds of rejection a node reports.
+	maxReported = 10
+)
+
+// incompatibilities are the error codes of commands that Redis would have accepted.
+var incompatibilities = []string{command.CodeUnsupported, command.CodeCrossSlot, command.CodeTooLarge}
+
+// rejectionLog tells the operator about commands that fail because snakes differs from Redis. Many
+// applications swallow such errors. It is safe for concurrent use.
+type rejectionLog struct {
+	log hclog.Logger
+
+	mu sync.Mutex // guards entries
+	// entries is bounded, because only known command names and codes are recorded.
+	entries map[rejectionKind]*rejection
+}
+
+type rejectionKind struct{ command, code string }
+
+type rejection struct {
+	client.RedisRejection
+	warned time.Time
+}
+
+// record notes an error reply to the named command, if it is caused by an incompatibility.
+func (l *rejectionLog) record(name string, reply resp.Reply, from *command.Client, now time.Time) {
+	code, _, _ := bytes.Cut(reply.Text, []byte(" "))
+	i := slices.IndexFunc(incompatibilities, func(known string) bool { return known == string(code) })
+	if i < 0 || name == "" {
+		return
+	}
+	if count, shouldWarn := l.add(rejectionKind{name, incompatibilities[i]}, from.Addr, now); shouldWarn {
+		// The error text is left out, because it may contain a key.
+		l.log.Warn("redis command rejected", "command", name, "code", incompatibilities[i], "count", count,
+			"client", from.Addr, "client_name", from.Name, "library", from.Library, "db", from.Database)
+	}
+}
+
+// add counts a rejection, and reports whether a warning is due.
+func (l *rejectionLog) add(kind rejectionKind, address string, now time.Time) (count uint64, shouldWarn bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := l.entries[kind]
+	if r == nil || now.Sub(r.Last) > rejectionWindow {
+		r = &rejection{RedisRejection: client.RedisRejection{Command: kind.command, Code: kind.code}}
+		if l.entries == nil {
+			l.entries = make(map[rejectionKind]*rejection)
+		}
+		l.entries[kind] = r
+	}
+	r.Count, r.Client, r.Last = r.Count+1, address, now
+	if shouldWarn = now.Sub(r.warned) >= warnInterval; shouldWarn {
+		r.warned = now
+	}
+	return r.Count, shouldWarn
+}
+
+// recent returns the recent rejections, newest first.
+func (l *rejectionLog) recent(now time.Time) (recent []client.RedisRejection) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range l.entries {
+		if now.Sub(r.Last) <= rejectionWindow {
+			recent = append(recent, r.RedisRejection)
+		}
+	}
+	slices.SortFunc(recent, func(a, b client.RedisRejection) int {
+		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Command, b.Command))
+	})
+	return recent[:min(len(recent), maxReported)]
+}
+
+// Rejections returns the commands that were rejected in the last hour because snakes does not support
+// them or they exceed its limits, newest first.
+func (s *Server) Rejections() []client.RedisRejection { return s.rejections.recent(time.Now()) }

@@ -1,0 +1,64 @@
+package redis
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+func TestIncompatibilitiesHaveOwnCodesAndAreReported(t *testing.T) {
+	n := newCluster().start(t, func(c *Config) { c.MaxValue = 100 << 10 })
+	client := n.dial()
+	client.want(
+		"sadd tag a", "-UNSUPPORTED...",
+		"SADD tag b", "-UNSUPPORTED...",
+		`eval "return redis.call('smembers', KEYS[1])" 1 a`, "-UNSUPPORTED...",
+		`eval "return redis.call('del', ARGV[1])" 0 a`, "-CROSSSLOT...",
+		"multi", "OK", "setrange a 200000 x", "QUEUED", "exec", "[-TOOLARGE...",
+		"cluster slots", "-ERR unknown command...",
+		"set a 1 EX 0", "-ERR invalid expire time...",
+	)
+	if got := client.do("set", "a", strings.Repeat("x", 200<<10)); !strings.HasPrefix(got, "-TOOLARGE") {
+		t.Errorf("got %s, want TOOLARGE", got)
+	}
+	var got []string
+	for _, r := range n.Rejections() {
+		got = append(got, fmt.Sprint(r.Command, " ", r.Code, " ", r.Count))
+		if r.Client != client.LocalAddr().String() {
+			t.Errorf("got client %s, want %s", r.Client, client.LocalAddr())
+		}
+	}
+	slices.Sort(got)
+	if want := []string{"eval CROSSSLOT 1", "eval UNSUPPORTED 1", "sadd UNSUPPORTED 2", "set TOOLARGE 1", "setrange TOOLARGE 1"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRejectionWarningsAreRateLimitedAndRejectionsExpire(t *testing.T) {
+	var output bytes.Buffer
+	l := rejectionLog{log: hclog.New(&hclog.LoggerOptions{Output: &output})}
+	from := &command.Client{Addr: "10.0.0.7:4000", Settings: command.Settings{Name: "shop"}}
+	start := time.Now()
+	for second := range 100 {
+		l.record("hset", resp.Errorf("UNSUPPORTED secret"), from, start.Add(time.Duration(second)*time.Second))
+	}
+	logged := output.String()
+	if strings.Count(logged, "\n") != 2 || strings.Contains(logged, "secret") ||
+		!strings.Contains(logged, "command=hset code=UNSUPPORTED count=61 client=10.0.0.7:4000 client_name=shop") {
+		t.Errorf("want two warnings that name the command and the client, got\n%s", logged)
+	}
+	if got := l.recent(start.Add(time.Hour)); len(got) != 1 || got[0].Count != 100 {
+		t.Errorf("got %v, want 100 rejections of one kind", got)
+	}
+	if got := l.recent(start.Add(2 * time.Hour)); len(got) != 0 {
+		t.Errorf("got %v after two hours, want none", got)
+	}
+}

@@ -1,0 +1,35 @@
+package web
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/replication"
+)
+
+// rejections are the errors with which a node turns down a write before any replica receives it.
+var rejections = []error{
+	ErrOverloaded, ErrStarting, membership.ErrNotSynced,
+	replication.ErrClosed, replication.ErrNotReady, replication.ErrBehind,
+	replication.ErrTimeless, replication.ErrFenced, replication.ErrReadOnly,
+}
+
+// MayHaveTakenEffect reports whether a write that failed with err may still have been applied. It is
+// the only place that decides this, for every protocol. An error that it does not know may have had
+// any effect.
+func MayHaveTakenEffect(err error) bool {
+	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
+		return e.Written == replication.WrittenUnknown
+	}
+	return !slices.ContainsFunc(rejections, func(rejection error) bool { return errors.Is(err, rejection) })
+}
+
+// IsRetryable reports whether a request that failed with err may succeed later or on another node, and
+// can be sent again without being applied twice.
+//
+// Many clients retry automatically after Retry-After or TRYAGAIN, so only such a request gets them.
+func IsRetryable(err error, isWrite bool) bool {
+	return Status(err) == http.StatusServiceUnavailable && (!isWrite || !MayHaveTakenEffect(err))
+}
