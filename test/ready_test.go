@@ -23,7 +23,7 @@ var readyRounds = flag.Int("ready-rounds", 3, "how often nodes with data join a 
 //
 // Rounds differ in their data, and in whether one node joins or two at once. For twenty of them:
 //
-//	go test ./test -run TestANodeThatIsReadyHasNothingAlone -ready-rounds 20
+//	go test -tags e2e ./test -run TestANodeThatIsReadyHasNothingAlone -ready-rounds 20
 func TestANodeThatIsReadyHasNothingAlone(t *testing.T) {
 	t.Parallel()
 	// Their number is odd, so that each amount comes with one node and with two.

@@ -135,7 +135,7 @@ func measureOrdinary(t testing.TB, n *cluster.Node, connections int, d time.Dura
 
 // TestThousandsOfSlowConnectionsLeaveOrdinaryClientsAlone also prints what they cost:
 //
-//	go test ./test -run ThousandsOfSlow -v -siege 15s
+//	go test -tags system ./test -run ThousandsOfSlow -v -siege 15s
 func TestThousandsOfSlowConnectionsLeaveOrdinaryClientsAlone(t *testing.T) {
 	const slow = 2000
 	c := cluster.Start(t, 1)
@@ -267,7 +267,7 @@ func TestABodyWithoutProgressIsCutOff(t *testing.T) {
 // TestTwiceWhatANodeCarriesIsSurvived also prints how much of it is served, and how soon all is
 // well after it:
 //
-//	go test ./test -run TwiceWhat -v -siege 15s
+//	go test -tags system ./test -run TwiceWhat -v -siege 15s
 func TestTwiceWhatANodeCarriesIsSurvived(t *testing.T) {
 	c := cluster.Start(t, 1)
 	n := c.Node(0)

@@ -64,7 +64,7 @@ func (c *crowd) follow(conn net.Conn, last []byte) {
 // TestManyWatchesLeaveASmallNodeAlive: the kernel would kill a node that takes more than its
 // control group may have. It also prints what the watches take:
 //
-//	go test ./test -run ManyWatches -v -siege 15s
+//	go test -tags system ./test -run ManyWatches -v -siege 15s
 func TestManyWatchesLeaveASmallNodeAlive(t *testing.T) {
 	const watches = 1500
 	memory, limit := int64(512<<20), 192 // MiB, what the watches may take

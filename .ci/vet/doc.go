@@ -2,7 +2,7 @@
 //
 // It reads all imported packages as source. go vet has them compiled first, which takes minutes for
 // each system. The checks are those of golang.org/x/tools in go.mod, so they may find more than
-// go vet does. To run them as .ci/run does:
+// go vet does. .ci/run uses it for macOS and Windows:
 //
-//	go -C .ci/vet install && vet ./...
+//	go -C .ci/vet install && GOOS=windows vet ./...
 package main

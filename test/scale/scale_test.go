@@ -84,7 +84,7 @@ func TestRoundApart(t *testing.T) {
 func TestProcesses(t *testing.T) {
 	requireNetwork(t)
 	began := time.Now()
-	r := report{day: began.Format(time.DateOnly), command: "go test ./test/scale -run TestProcesses -full -results RESULTS.md"}
+	r := report{day: began.Format(time.DateOnly), command: "go test -tags system ./test/scale -run TestProcesses -full -results RESULTS.md"}
 	var err error
 	if r.machine, err = machine.This(t.TempDir()); err != nil {
 		t.Fatal(err)
@@ -132,7 +132,7 @@ func checkFigures(t *testing.T, r round, p plan) {
 // TestCrowds measures memberships in one process, see doc.go, and without -full small crowds.
 func TestCrowds(t *testing.T) {
 	began := time.Now()
-	r := report{day: began.Format(time.DateOnly), command: "go test ./test/scale -run TestCrowds -full -results CROWDS.md"}
+	r := report{day: began.Format(time.DateOnly), command: "go test -tags system ./test/scale -run TestCrowds -full -results CROWDS.md"}
 	var err error
 	if r.machine, err = machine.This(t.TempDir()); err != nil {
 		t.Fatal(err)

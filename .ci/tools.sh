@@ -1,0 +1,91 @@
+# shellcheck shell=bash disable=SC2154
+# Installs the tools that are missing, and keeps them for later runs. Sourced by .ci/run.
+#
+# Each function continues after a failure, so that only the tests that need the missing tool fail.
+
+tools=${CI_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/snakes-ci}
+mkdir -p "$tools/bin" || exit
+PATH=$tools/bin:$PATH
+
+install_linters() {
+  install_go honnef.co/go/tools/cmd/staticcheck v0.8.2 && install_go mvdan.cc/gofumpt v0.12.0
+}
+
+install_e2e_tools() {
+  local status=0
+  install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
+    openssl:openssl mkfs.ext4:e2fsprogs chromium:chromium npm:npm groff:groff-base zsh:zsh fish:fish || status=1
+  unpack_debian nginx usr/sbin/nginx || status=1
+  unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
+  install_conda tofu opentofu || status=1
+  install_conda valkey-server valkey-server=9 || status=1
+  return $status
+}
+
+install_system_tools() {
+  local status=0
+  install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
+    openssl:openssl mkfs.ext4:e2fsprogs mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs npm:npm tclsh:tcl \
+    lintian:lintian buildah:buildah adduser:adduser systemd-analyze:systemd dbus-daemon:dbus || status=1
+  fetch_valkey_source || status=1
+  return $status
+}
+
+# install_go PACKAGE VERSION builds a Go program.
+install_go() {
+  local name=${1##*/}
+  [ -x "$tools/$name-$2/$name" ] || GOBIN=$tools/$name-$2 go install "$1@$2" || return
+  ln -s -f "$tools/$name-$2/$name" "$tools/bin/"
+}
+
+update_package_lists() { [ -e "$work/updated" ] || { apt-get update -qq && touch "$work/updated"; }; }
+
+# install_debian COMMAND:PACKAGE... installs the packages whose commands are missing.
+install_debian() {
+  local pair packages=()
+  for pair; do
+    command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
+  done
+  [ ${#packages[@]} -gt 0 ] || return 0
+  echo "installing ${packages[*]}"
+  update_package_lists && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y "${packages[@]}" >/dev/null
+}
+
+# unpack_debian PACKAGE PATH... extracts programs from a package whose installation would start a server.
+unpack_debian() {
+  local package=$1 path
+  shift
+  command -v "${1##*/}" >/dev/null && return
+  update_package_lists && env -C "$work" apt-get download -qq -o APT::Sandbox::User=root "$package" &&
+    dpkg-deb -x "$work/$package"_*.deb "$tools/$package" || return
+  for path; do ln -s -f "$tools/$package/$path" "$tools/bin/" || return; done
+}
+
+# install_conda COMMAND PACKAGE installs a program that Debian 12 lacks from conda-forge.
+install_conda() {
+  command -v "$1" >/dev/null && return
+  command -v micromamba >/dev/null || { echo "$1 is missing: install it, or install micromamba"; return 1; }
+  rm -rf "${tools:?}/$1"
+  micromamba create -y -q -p "$tools/$1" --override-channels -c conda-forge "$2" && ln -s -f "$tools/$1/bin/$1" "$tools/bin/"
+}
+
+# fetch_valkey_source provides Valkey's test suite for test/redis. Debian has the source from release 13 on.
+fetch_valkey_source() {
+  [ -z "${VALKEY_SOURCE:-}" ] || return 0
+  export VALKEY_SOURCE=$tools/valkey-source
+  [ ! -d "$VALKEY_SOURCE" ] || return 0
+  local dir=$work/valkey mirror
+  mkdir -p "$dir/source" "$dir/lists/partial" && update_package_lists || return
+  # shellcheck disable=SC2016
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Component: main' | grep -v security | sed -n 1p)
+  echo "deb-src $mirror trixie main" >"$dir/sources"
+  local apt=(env -C "$dir" apt-get -qq -o "Dir::Etc::sourcelist=$dir/sources" -o Dir::Etc::sourceparts=-
+    -o "Dir::State::lists=$dir/lists" -o APT::Sandbox::User=root)
+  "${apt[@]}" update && "${apt[@]}" source --tar-only --download-only valkey &&
+    tar -xf "$dir"/valkey_*.orig.tar.* -C "$dir/source" --strip-components=1 && mv "$dir/source" "$VALKEY_SOURCE"
+}
+
+# fetch_history completes a shallow clone, because the compatibility checks build earlier releases.
+fetch_history() {
+  [ "$(git rev-parse --is-shallow-repository)" = false ] || git fetch --quiet --unshallow --tags
+}
