@@ -14,20 +14,21 @@ import (
 const (
 	First  = "e7419cd6368adf99a6da3164fa8c844a75795e73"
 	Second = "8d16b80a02bc3e157c4dff8dcf0f53b01869af10"
-	Third  = "9b1b01d5ebb57280624a85c2a4bdefd0c58f3f77"
+	Third  = "9b1b01d5ebb57280624a85c2a4bdefd0c58f3f77" // 1.0.0
+	Fourth = "2df6070dc8ae9e5c5a2bba3c3cd299c31e7fdb32" // 1.1.0
 )
 
 // ErrNoHistory is returned by Before and Build if git does not have the commit, as in a shallow
 // clone.
 var ErrNoHistory = errors.New("this clone does not have the commit in its history")
 
-// Before returns the commit of the release before this one: that of the last tag v* before this
-// commit.
+// Before returns the commit of the previous release: the last tag v* before this commit, or Fourth
+// if there is no tag.
 func Before(ctx context.Context) (commit string, err error) {
 	if tag, err := runGit(ctx, ".", "describe", "--tags", "--abbrev=0", "--match", "v[0-9]*", "HEAD~1"); err == nil {
 		return resolveCommit(ctx, tag)
 	}
-	return resolveCommit(ctx, Third)
+	return resolveCommit(ctx, Fourth)
 }
 
 // Build builds the program from a commit in dir, an existing directory in which it leaves files.

@@ -74,7 +74,7 @@ func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 	m.Run("dpkg -i " + released)
 	m.Run("echo SNAKES_NAME=ann >> /etc/default/snakes && systemctl restart snakes")
 	m.Run("snakes put greeting 'hello there'")
-	for _, step := range []struct{ file, version string }{{current, "9.9.9"}, {released, "1.0.0"}} {
+	for _, step := range []struct{ file, version string }{{current, "9.9.9"}, {released, "1.1.0"}} {
 		process := m.Run("cat /var/lib/snakes/data/lock")
 		m.Run("dpkg -i " + step.file)
 		if again := m.Run("cat /var/lib/snakes/data/lock"); again == process {

@@ -25,7 +25,7 @@ const root = "../../.."
 const (
 	packages = "/srv/packages"
 	current  = packages + "/snakes_9.9.9-1_amd64.deb"
-	released = packages + "/snakes_1.0.0-1_amd64.deb"
+	released = packages + "/snakes_1.1.0-1_amd64.deb"
 )
 
 var dir string // of the packages; TestMain removes it
@@ -55,7 +55,11 @@ var buildReleased = sync.OnceValue(func() error {
 		return err
 	}
 	defer os.RemoveAll(files)
-	source, _, err := release.Extract(context.Background(), release.Third, files)
+	commit, err := release.Before(context.Background())
+	if err != nil {
+		return err
+	}
+	source, _, err := release.Extract(context.Background(), commit, files)
 	if err != nil {
 		return err
 	}
@@ -63,7 +67,7 @@ var buildReleased = sync.OnceValue(func() error {
 	if err != nil {
 		return fmt.Errorf("find the history: %w", err)
 	}
-	return buildPackage(source, "1.0.0", "GIT_DIR="+string(history[:len(history)-1])) // for the time of the commit
+	return buildPackage(source, "1.1.0", "GIT_DIR="+string(history[:len(history)-1])) // for the time of the commit
 })
 
 func buildPackage(source, version string, environment ...string) error {

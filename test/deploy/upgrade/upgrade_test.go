@@ -24,7 +24,7 @@ const patience = time.Minute
 
 func TestMain(m *testing.M) {
 	code := cluster.Main(m)
-	for _, p := range []*program{before, first} {
+	for _, p := range []*program{before, third, first} {
 		if err := os.RemoveAll(p.dir); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 		}
@@ -43,6 +43,7 @@ type program struct {
 
 var (
 	before = &program{commit: release.Before}
+	third  = &program{commit: func(context.Context) (string, error) { return release.Third, nil }}
 	first  = &program{commit: func(context.Context) (string, error) { return release.First, nil }}
 )
 
@@ -189,7 +190,15 @@ func (s *story) change(n *cluster.Node, binary, what string) {
 // go back.
 func TestReleasesInteroperateOnTheWireAndOnDisk(t *testing.T) {
 	t.Parallel()
-	old, current := before.build(t), cluster.Binary(t)
+	for name, p := range map[string]*program{"previous release": before, "1.0.0": third} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			upgradeAndDowngrade(t, p.build(t), cluster.Binary(t))
+		})
+	}
+}
+
+func upgradeAndDowngrade(t *testing.T, old, current string) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("a secret of the two releases\n"), 0o600); err != nil {
 		t.Fatal(err)
