@@ -3,6 +3,7 @@ package node
 import (
 	"go/parser"
 	gotoken "go/token"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -14,32 +15,48 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// TestRoomsKnowOnlyThoseBelow: this package wires the rooms, and none of them needs to know another one but as said here.
+// Package node wires the layers together. A layer, including its subpackages, may import only the
+// layers listed for it, and never package node.
 func TestRoomsKnowOnlyThoseBelow(t *testing.T) {
-	below := map[string][]string{"page": {"api", "web"}, "api": {"web"}, "peer": {"web"}, "web": nil}
+	below := map[string][]string{"page": {"api", "web"}, "redis": {"api", "web"}, "api": {"web"}, "peer": {"web"}, "web": nil}
 	const here = "github.com/protocol7/snakes/node"
 	for room, may := range below {
-		files, err := filepath.Glob(filepath.Join(room, "*.go"))
-		if err != nil || len(files) == 0 {
-			t.Errorf("%s has no files: %v", room, err)
+		imports := importsBelow(t, room)
+		if len(imports) == 0 {
+			t.Errorf("found no imports in %s", room)
 		}
-		for _, file := range files {
-			if strings.HasSuffix(file, "_test.go") {
-				continue
-			}
-			parsed, err := parser.ParseFile(gotoken.NewFileSet(), file, nil, parser.ImportsOnly)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, spec := range parsed.Imports {
-				path, _ := strconv.Unquote(spec.Path.Value) // it was parsed
-				other, within := strings.CutPrefix(path, here+"/")
-				if _, isRoom := below[other]; path == here || within && isRoom && !slices.Contains(may, other) {
-					t.Errorf("%s imports %s", file, path)
-				}
+		for path, file := range imports {
+			rest, within := strings.CutPrefix(path, here+"/")
+			other, _, _ := strings.Cut(rest, "/")
+			if _, isRoom := below[other]; path == here || within && isRoom && other != room && !slices.Contains(may, other) {
+				t.Errorf("%s imports %s", file, path)
 			}
 		}
 	}
+}
+
+// importsBelow maps each package that the code in dir and its subdirectories imports to one of the
+// importing files. It ignores tests.
+func importsBelow(t *testing.T, dir string) map[string]string {
+	imports := make(map[string]string)
+	err := filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
+			return err
+		}
+		parsed, err := parser.ParseFile(gotoken.NewFileSet(), file, nil, parser.ImportsOnly)
+		if err != nil {
+			return err
+		}
+		for _, spec := range parsed.Imports {
+			path, _ := strconv.Unquote(spec.Path.Value) // the parser has checked it
+			imports[path] = file
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return imports
 }
 
 // The OpenAPI document has all routes of package api. So whatever else a node serves has to be for its

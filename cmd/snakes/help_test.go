@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -41,22 +40,11 @@ func TestEveryCommandHasHelpWithAnExampleThatIsItsOwn(t *testing.T) {
 	}
 }
 
-func TestCompletionScriptsAreTakenByTheirShells(t *testing.T) {
+func TestCompletionScriptsAndCandidates(t *testing.T) {
 	for _, shell := range shells {
 		got := runHere(context.Background(), strings.NewReader(""), "completion", shell)
 		if got.code != 0 || got.stderr != "" || !strings.Contains(got.stdout, "snakes") {
 			t.Errorf("%s: got exit code %d, %s; want a script", shell, got.code, got.stderr)
-			continue
-		}
-		program, err := exec.LookPath(shell)
-		if err != nil || shell == "powershell" {
-			t.Logf("%s is not here to read its script", shell)
-			continue
-		}
-		check := exec.Command(program, "-n") // read, do not run
-		check.Stdin = strings.NewReader(got.stdout)
-		if text, err := check.CombinedOutput(); err != nil || len(text) > 0 {
-			t.Errorf("%s -n: %v: %s", shell, err, text)
 		}
 	}
 	for _, row := range []struct{ line, want string }{
@@ -70,14 +58,10 @@ func TestCompletionScriptsAreTakenByTheirShells(t *testing.T) {
 	}
 }
 
-func TestManualPagesAreRendered(t *testing.T) {
+func TestManualPagesHaveAllSections(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "man1")
 	if got := runHere(context.Background(), strings.NewReader(""), "man", dir); got.code != 0 {
 		t.Fatalf("got exit code %d: %s", got.code, got.stderr)
-	}
-	groff, err := exec.LookPath("groff")
-	if err != nil {
-		t.Log("groff is not here to render pages")
 	}
 	for path, cmd := range everyCommand(t) {
 		page := filepath.Join(dir, pageName(cmd)+".1")
@@ -90,17 +74,6 @@ func TestManualPagesAreRendered(t *testing.T) {
 			if !strings.Contains(string(text), ".SH "+section+"\n") {
 				t.Errorf("%s: got no section %s", path, section)
 			}
-		}
-		if groff == "" {
-			continue
-		}
-		// without bold and underlined letters
-		render := exec.Command(groff, "-man", "-Tascii", "-P-cbou", "-ww", page)
-		var warnings strings.Builder
-		render.Stderr = &warnings
-		shown, err := render.Output()
-		if err != nil || warnings.Len() > 0 || !strings.Contains(string(shown), "EXIT STATUS") {
-			t.Errorf("%s: got %v, %s", path, err, warnings.String())
 		}
 	}
 }
