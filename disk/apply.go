@@ -167,7 +167,7 @@ func (s *Store) planWrites(p *applyPlan) {
 			p.outcomes[i].Err = &replication.ConflictError{Loser: r.Version}
 			continue
 		}
-		if promised := s.promises.get(r.Key); !p.ignorePromises && r.Version.Compare(promised) < 0 && !(exists && newer == 0) {
+		if promised := s.promises.get(r.Key); !p.ignorePromises && r.Version.Compare(promised.Floor()) < 0 && !(exists && newer == 0) {
 			p.outcomes[i].Err = promiseError(promised, current.Meta.Version)
 			if exists && newer < 0 {
 				p.outcomes[i].Current = current.Meta

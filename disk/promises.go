@@ -85,7 +85,7 @@ func (s *Store) Promise(key string, b version.Version) (replication.Meta, error)
 		return replication.Meta{}, replication.ErrDamaged
 	}
 	promised := s.promises.get(key)
-	if b.Compare(promised) <= 0 || b.Compare(current.Meta.Version) <= 0 {
+	if floor := b.Floor(); floor.Compare(promised) <= 0 || floor.Compare(current.Meta.Version) <= 0 {
 		return replication.Meta{}, promiseError(promised, current.Meta.Version)
 	}
 	if err := s.volume.failure(); err != nil {

@@ -216,6 +216,11 @@ type setup struct {
 	slept *atomic.Int64
 	// pageBytes and pageRecords are the size of a page, 0 for the default.
 	pageBytes, pageRecords int
+	// legacy makes the nodes behave as they do while a member runs 1.1.0, so that plain writes are
+	// optimistic and send no probe.
+	legacy bool
+	// instantProbes exempts probes from spoiled links, so that a test affects only the writes.
+	instantProbes bool
 	// blank are the nodes that were never synced.
 	blank string
 	// ownBytes, syncLimit, loserBytes, tombstoneAge and loserAge are those of replication.Config.
@@ -237,6 +242,7 @@ func newCluster(t testing.TB, ids string, with setup) cluster {
 		n := &node{
 			id: id, with: with, store: new(storetest.Memory), members: newMembers(id, ids), origin: uint64(i + 1),
 		}
+		n.members.changeMember(ids, func(m *replication.Member) { m.Legacy = with.legacy })
 		n.clock = version.NewClock(n.now, version.Timestamp{})
 		n.peers = &peers{self: n, cluster: cl, links: make(map[string]link)}
 		if !strings.Contains(with.blank, id) {
@@ -547,7 +553,7 @@ func ask[A any](ctx context.Context, p *peers, what, id string, answer func(r *r
 	p.mu.Lock()
 	l := p.links[id]
 	p.mu.Unlock()
-	if l == nil {
+	if l == nil || what == "probe" && p.self.with.instantProbes {
 		l = takes(0)
 	}
 	if err := l(ctx); err != nil {
@@ -612,6 +618,20 @@ func (p *peers) BeginLookup(id, key string, answer func(replication.Meta, error)
 	return begin(time.Time{}, func(ctx context.Context) (replication.Meta, error) {
 		return ask(ctx, p, "lookup", id, func(r *replication.Replica) (replication.Meta, error) { return p.hear(r.Lookup(key)) })
 	}, answer)
+}
+
+func (p *peers) BeginLookupAll(id string, keys []string, answer func([]replication.Outcome, error)) replication.Call {
+	return begin(time.Time{}, func(ctx context.Context) ([]replication.Outcome, error) {
+		return ask(ctx, p, "probe", id, func(r *replication.Replica) ([]replication.Outcome, error) { return lookUpAll(r, keys), nil })
+	}, answer)
+}
+
+func lookUpAll(r *replication.Replica, keys []string) []replication.Outcome {
+	outcomes := make([]replication.Outcome, len(keys))
+	for i, key := range keys {
+		outcomes[i].Current, outcomes[i].Err = r.Lookup(key)
+	}
+	return outcomes
 }
 
 func (p *peers) BeginPromise(id string, f replication.PromiseRequest, answer func(replication.Meta, error)) replication.Call {

@@ -217,7 +217,7 @@ func TestALoserOutlivesAWrongClock(t *testing.T) {
 // conflicting values until the nodes exchange what they have seen.
 func TestAWriteAfterOneThatAMajorityHasIsNotEarly(t *testing.T) {
 	for _, retries := range []bool{false, true} { // others may have something newer instead of a retry
-		runInCluster(t, fmt.Sprint("after a retry: ", retries), "abc", setup{}, func(t *testing.T, cl cluster) {
+		runInCluster(t, fmt.Sprint("after a retry: ", retries), "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
 			for i, level := range []replication.Level{replication.LevelOne, replication.LevelDefault, replication.LevelDefault} {
 				if i == 1 && retries {

@@ -23,6 +23,9 @@
 //     count toward quorums.
 //   - level, R, W: the consistency level, that is, how many replicas must take part. See [Level].
 //   - superseded: the reply of a replica that already has a newer record than the one it was sent.
+//   - probe: a query of a majority for the newest versions of the keys in a batch of plain writes.
+//     A write that gets its version without one is optimistic.
+//   - root: the last plain write that a value derives from. See package version.
 //   - straggler: a call that is still in flight after its request has completed.
 //   - promise: as in Paxos, a replica's commitment not to accept records of a key below a given
 //     version. See [PromiseRequest].
@@ -79,6 +82,8 @@
 //     of the key did too.
 //   - I13: a value lives for its full TTL, whatever happens to the wall clocks, as long as the
 //     machine of at least one member stays up.
+//   - I14: if all members run 1.2.0 or later and no write of a key is early, every write of that key
+//     takes effect at most once, and reads of a majority, writes and updates are linearizable.
 //
 // # Layers
 //
@@ -134,14 +139,10 @@
 //
 // # Hazards
 //
-//   - One value may appear under two versions. A write that misses its level because of newer
-//     versions is stamped again, once, above them. Replicas that accepted it the first time may
-//     return it under the first version until the second arrives. A reader may then see the value,
-//     another client's value, and the first value again. The two writes were concurrent, so this
-//     order is allowed.
-//   - A plain write is also stamped again each time it is rejected by the promise for a conditional
-//     write. It may then undo a conditional write that completed in between, so locks must be
-//     released only by conditional writes.
+//   - An optimistic write can take effect twice. If it misses its level because of newer records or
+//     promises, it is stamped again above them. A reader may then see the value, another client's
+//     value, and the first value again, and the write may undo an update that had read it. I14 says
+//     which writes are exempt.
 //   - If a conditional write leaves a value or a deletion on only a few nodes, the next request
 //     that finds it writes it again with a new version.
 //   - A write that failed with WrittenUnknown may become visible later, and may win over a write

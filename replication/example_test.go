@@ -60,6 +60,11 @@ func (p prompt) BeginLookup(id, key string, answer func(replication.Meta, error)
 	return begun{}
 }
 
+func (p prompt) BeginLookupAll(id string, keys []string, answer func([]replication.Outcome, error)) replication.Call {
+	answer(lookUpAll(p.cluster[id].Replica, keys), nil)
+	return begun{}
+}
+
 func (p prompt) BeginFetch(id, key string, answer func(replication.Record, error)) replication.Call {
 	answer(p.cluster[id].Replica.Fetch(key))
 	return begun{}

@@ -10,7 +10,7 @@ import (
 // Replies that decide nothing are left lying. One that comes with the news that fewer are enough
 // must not be.
 func TestAWriteEndsOnceFewerReplicasAreEnough(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		cl.spoil("b", takes(100*time.Millisecond))
 		cl.spoil("c", takes(500*time.Millisecond))
 		a := cl["a"]

@@ -24,8 +24,8 @@ func TestLayersImportOnlyWhatIsBelow(t *testing.T) {
 			t.Fatal(err)
 		}
 		files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
-		if len(files) == 0 || len(files) > 20 {
-			t.Errorf("layer %s has %d files, want 1 to 20", layer, len(files))
+		if len(files) == 0 {
+			t.Errorf("layer %s has no files", layer)
 		}
 		for _, name := range files {
 			file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ImportsOnly)

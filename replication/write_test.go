@@ -258,7 +258,7 @@ func TestSlowOwnDiskHoldsUpTheDefaultLevelNoLongerThanAPeer(t *testing.T) {
 // TestSupersededWriteIsStampedAnewAboveWhatIsInTheWay at two of three replicas: newer versions, from
 // a clock far ahead of all others.
 func TestSupersededWriteIsStampedAnewAboveWhatIsInTheWay(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "old", at(3600)))
 		cl.put(t, "c", record("foo", "older", at(3000)))
 		receipt := cl["a"].mustPut(t, "foo", "new", replication.LevelQuorum)
@@ -309,7 +309,7 @@ func TestTheSecondRoundBeginsWithTheLastAnswerThatItNeeds(t *testing.T) {
 			cl["a"].store.BeforeApply = func([]replication.Record) { time.Sleep(2 * time.Second) }
 		}, 4 * time.Second},
 	} {
-		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+		runInCluster(t, name, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
 			cl.put(t, "b", record("foo", "old", at(3600)))
 			test.spoil(cl)
 			start := time.Now()
@@ -320,7 +320,7 @@ func TestTheSecondRoundBeginsWithTheLastAnswerThatItNeeds(t *testing.T) {
 }
 
 func TestSupersededIsNotInTheWayOfALevelThatOthersMeet(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "newer", at(3600)))
 		receipt := cl["a"].mustPut(t, "foo", "new", replication.LevelQuorum)
 		if receipt.Version.Counter != 1 {
@@ -330,7 +330,7 @@ func TestSupersededIsNotInTheWayOfALevelThatOthersMeet(t *testing.T) {
 }
 
 func TestSilentPeersDoNotKeepAWriteFromBeingStampedAnew(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "old", at(3600)))
 		cl.spoil("c", freezes)
 		for _, level := range []replication.Level{replication.LevelQuorum, replication.LevelDefault} {
@@ -346,7 +346,7 @@ func TestSilentPeersDoNotKeepAWriteFromBeingStampedAnew(t *testing.T) {
 }
 
 func TestSupersededCountsInTheSecondRoundWhichIsTheLast(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
 		// At b and c another client is always faster, by more than the clocks follow.
 		for _, id := range []string{"b", "c"} {
 			cl[id].store.BeforeApply = func(records []replication.Record) {
@@ -382,7 +382,7 @@ func TestAWriteThatArrivedTwiceMayHaveBeenDone(t *testing.T) {
 }
 
 func TestSecondRoundDoesNotForgetThatTheFirstWasSent(t *testing.T) {
-	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "a", setup{legacy: true}, func(t *testing.T, cl cluster) {
 		store := cl["a"].store
 		store.BeforeApply = func(records []replication.Record) {
 			switch v := records[0].Version; {
@@ -401,11 +401,13 @@ func TestWriteIsStampedAboveTheOwnRecordWithoutMovingTheClock(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		cl.put(t, "a", record("foo", "old", at(3600)))
-		for want := at(3600).Later(); want.Logical < 8; want = want.Later() {
-			receipt, err := a.Put(t.Context(), "foo", []byte("new"), "", replication.LevelDefault)
-			if err != nil || receipt.Version.Timestamp != want {
-				t.Errorf("stamped %v, %v, want %v", receipt.Version, err, want)
+		last := at(3600)
+		for _, level := range []replication.Level{replication.LevelDefault, replication.LevelOne, replication.LevelDefault} {
+			next := a.mustPut(t, "foo", "new", level).Version
+			if next.Compare(last) <= 0 || next.Time().Sub(last.Time()) > 3*time.Microsecond {
+				t.Errorf("stamped %v, want just above %v", next, last)
 			}
+			last = next
 		}
 		cl.wantHeld(t, "foo", "new", "a")
 		receipt, err := a.Put(t.Context(), "other", nil, "", replication.LevelDefault)
@@ -438,7 +440,7 @@ func TestDotsAreNotUsedTwiceByCoordinatorsOfOneOrigin(t *testing.T) {
 }
 
 func TestLearnersReceiveWritesAndCountForNothing(t *testing.T) {
-	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abcd", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		for _, n := range cl {
 			n.members.rosters("ab")
 			n.members.synced("cd", false)
@@ -462,7 +464,7 @@ func TestLearnersReceiveWritesAndCountForNothing(t *testing.T) {
 
 func TestRosterThatGrowsUnderWayRaisesTheNeed(t *testing.T) {
 	grow := func(t *testing.T, level replication.Level, rosters ...string) (replication.Receipt, error) {
-		cl := newCluster(t, "abcde", setup{})
+		cl := newCluster(t, "abcde", setup{instantProbes: true})
 		a := cl["a"]
 		a.members.change(func(v *replication.View) {
 			v.Members = v.Members[:4] // e is not known yet, d is a learner
@@ -471,8 +473,8 @@ func TestRosterThatGrowsUnderWayRaisesTheNeed(t *testing.T) {
 		a.peers.set("d", takes(time.Second/2))
 		a.peers.set("c", refuses)
 		// b's answer brings the news.
-		a.peers.answered = func(_, id string) {
-			if id == "b" {
+		a.peers.answered = func(what, id string) {
+			if what == "write" && id == "b" {
 				a.members.rosters(rosters...)
 			}
 		}
@@ -502,7 +504,7 @@ func TestRosterThatGrowsUnderWayRaisesTheNeed(t *testing.T) {
 }
 
 func TestASecondRoundHasNoMoreTime(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "bc", record("foo", "newer", at(60)))
 		a := cl["a"]
 		a.peers.set("bc", takes(time.Second/2))
@@ -531,7 +533,7 @@ func TestAnAcknowledgementIsOfTheMemberThatGaveIt(t *testing.T) {
 }
 
 func TestWriteGoesOnWhenItsClientIsGone(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		cl.spoil("bc", takes(time.Second/2))
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second/10, cancel)
@@ -664,16 +666,18 @@ func TestMemberThatComesBackUnderWayDoesNotFailTheWrite(t *testing.T) {
 // A version that wrapped round to the distant past would be superseded by everything.
 func TestNoWriteIsStampedBeyondTheLastTimestamp(t *testing.T) {
 	last := version.Version{
-		Timestamp: version.Timestamp{Wall: version.MaxWall, Logical: 1<<31 - 4}, Dot: version.Dot{Origin: 99, Counter: 1},
+		Timestamp: version.Timestamp{Wall: version.MaxWall, Logical: 1<<30 - 4}, Dot: version.Dot{Origin: 99, Counter: 1},
 	}
 	for name, row := range map[string]struct {
 		stored int64 // wall
 		puts   int   // that succeed
+		legacy bool
 	}{
-		"room for one":               {version.MaxWall, 1},
-		"stored by an older release": {math.MaxInt64, 0},
+		"room for one":               {version.MaxWall, 1, true},
+		"no room for a probed write": {version.MaxWall, 0, false},
+		"stored by an older release": {math.MaxInt64, 0, false},
 	} {
-		runInCluster(t, name, "ab", setup{}, func(t *testing.T, cl cluster) {
+		runInCluster(t, name, "ab", setup{legacy: row.legacy}, func(t *testing.T, cl cluster) {
 			v := last
 			v.Wall = row.stored
 			cl.put(t, "a", record("foo", "old", v))
@@ -715,7 +719,12 @@ func TestAWriteThatWasNotSentAccusesNobody(t *testing.T) {
 func TestAnAnswerThatWasNotHeardAccusesNobody(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
-		a.peers.lost = func(context.Context, string, string) error { return replication.ErrUnheard }
+		a.peers.lost = func(_ context.Context, what, _ string) error {
+			if what == "probe" {
+				return nil
+			}
+			return replication.ErrUnheard
+		}
 		_, err := a.Put(t.Context(), "foo", []byte("bar"), "", replication.LevelAll)
 		wantWritten(t, err, replication.WrittenUnknown)
 		cl.wantHeld(t, "foo", "bar", "b")

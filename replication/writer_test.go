@@ -57,7 +57,7 @@ func TestNobodyIsAccusedWhileTheOwnDiskIsAsSlow(t *testing.T) {
 		own    time.Duration
 		blamed bool
 	}{"the own disk is quick": {0, true}, "the own disk is as slow": {2 * time.Second, false}} {
-		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+		runInCluster(t, name, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
 			if tc.own > 0 {
 				a.store.BeforeApply = func([]replication.Record) { time.Sleep(tc.own) }
@@ -73,7 +73,7 @@ func TestNobodyIsAccusedWhileTheOwnDiskIsAsSlow(t *testing.T) {
 
 // A value of 64 MiB takes disks and networks longer than others may take.
 func TestLargeValuesHaveMoreTime(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.store.BeforeApply = func([]replication.Record) { time.Sleep(6 * time.Second) }
 		cl.spoil("bc", takes(6*time.Second))
@@ -254,7 +254,7 @@ func TestTheNextWritesWaitForTheReplicasThatTheLastOnesNeed(t *testing.T) {
 		"the own disk is slow, and a peer": {own: 12, b: 1, c: 500, level: replication.LevelAll, want: 20},
 		"the own disk is slow, no peer is": {own: 500, b: 1, c: 1, level: replication.LevelAll, want: 20},
 	} {
-		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+		runInCluster(t, name, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 			a, began := cl["a"], time.Now()
 			var left time.Duration
 			a.store.BeforeApply = func(records []replication.Record) {

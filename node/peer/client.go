@@ -124,6 +124,11 @@ func (p *Client) BeginLookup(id, key string, answer func(replication.Meta, error
 	})
 }
 
+// BeginLookupAll implements replication.Peers.
+func (p *Client) BeginLookupAll(id string, keys []string, answer func([]replication.Outcome, error)) replication.Call {
+	return begin(p, id, answer, func(l *link) replication.Call { return l.probes.start(keys, time.Time{}, answer) })
+}
+
 // BeginFetch implements replication.Peers.
 func (p *Client) BeginFetch(id, key string, answer func(replication.Record, error)) replication.Call {
 	return begin(p, id, answer, func(l *link) replication.Call { return l.fetches.start(key, time.Time{}, answer) })
@@ -168,7 +173,7 @@ func (p *Client) Silent(id string, since time.Time) bool {
 	}
 	defer p.running.Done()
 	idle := true
-	for _, b := range []interface{ activity() (int, time.Time) }{&l.writes, &l.lookups, &l.fetches, &l.fences} {
+	for _, b := range []interface{ activity() (int, time.Time) }{&l.writes, &l.lookups, &l.probes, &l.fetches, &l.fences} {
 		batches, answered := b.activity()
 		if batches > 0 && answered.Before(since) {
 			return true

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -17,6 +18,7 @@ const fetchWidth = 64
 type link struct {
 	writes  batcher[[]replication.Record, []replication.Outcome]
 	lookups batcher[string, replication.Outcome]
+	probes  batcher[[]string, []replication.Outcome] // lookups of several keys
 	fetches batcher[string, replication.Record]
 	fences  batcher[replication.PromiseRequest, replication.Outcome]
 
@@ -37,6 +39,14 @@ func (p *Client) newLink(id string) *link {
 		}),
 		lookups: newBatcher(p, many, keySize, func(ctx context.Context, keys []string) ([]replication.Outcome, error) {
 			return askForOutcomes(ctx, p, opLookup, id, keys, len(keys))
+		}),
+		probes: newBatcher(p, many, keysSize, func(ctx context.Context, batch [][]string) ([][]replication.Outcome, error) {
+			keys := slices.Concat(batch...)
+			outcomes, err := askForOutcomes(ctx, p, opLookup, id, keys, len(keys))
+			if err != nil {
+				return nil, err
+			}
+			return splitOutcomes(outcomes, batch), nil
 		}),
 		fences: newBatcher(p, many, fenceSize, func(ctx context.Context, fences []replication.PromiseRequest) ([]replication.Outcome, error) {
 			return askForOutcomes(ctx, p, opFence, id, fences, len(fences))
@@ -73,12 +83,17 @@ func (p *Client) sendWrites(ctx context.Context, id string, batch [][]replicatio
 	if err != nil {
 		return nil, err
 	}
+	return splitOutcomes(outcomes, batch), nil
+}
+
+// splitOutcomes returns the outcomes of each call in a batch.
+func splitOutcomes[T any](outcomes []replication.Outcome, batch [][]T) [][]replication.Outcome {
 	answers := make([][]replication.Outcome, len(batch))
-	for i, records := range batch {
-		n := len(records)
+	for i, call := range batch {
+		n := len(call)
 		answers[i], outcomes = outcomes[:n:n], outcomes[n:]
 	}
-	return answers, nil
+	return answers
 }
 
 // askForOutcomes is ask for a message whose answer has n outcomes.

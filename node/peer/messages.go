@@ -98,12 +98,16 @@ type nothing struct{}
 func codeNothing(*codec, *nothing) {}
 
 func codeKeys(c *codec, keys *[]string) {
+	c.grow(keysSize(*keys))
+	codeList(c, keys, 2, codeKey)
+}
+
+func keysSize(keys []string) int {
 	size := maxNumber
-	for _, key := range *keys {
+	for _, key := range keys {
 		size += keySize(key)
 	}
-	c.grow(size)
-	codeList(c, keys, 2, codeKey)
+	return size
 }
 
 // codeState codes whether a record is deleted, and when it expires if it does.

@@ -23,13 +23,19 @@ func (b *ballots) add(v version.Version) {
 	if b.of == nil {
 		b.of = make(map[version.Version]bool)
 	}
-	b.of[v] = true
+	b.of[withoutRoot(v)] = true
 }
 
 func (b *ballots) has(v version.Version) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.of[v]
+	return b.of[withoutRoot(v)]
+}
+
+// withoutRoot returns the part of a version that a ballot and its record have in common.
+func withoutRoot(v version.Version) version.Version {
+	v.Logical = 0
+	return v
 }
 
 // isPlain reports whether r is a write of this process on no condition, isRepair whether it is of

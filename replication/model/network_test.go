@@ -172,6 +172,19 @@ func (n peers) BeginLookup(id, key string, answer func(replication.Meta, error))
 	return n.begin(id, func(to *process) (replication.Meta, error) { return to.Replica.Lookup(key) }, answer)
 }
 
+// BeginLookupAll implements replication.Peers.
+func (n peers) BeginLookupAll(id string, keys []string, answer func([]replication.Outcome, error)) replication.Call {
+	return begin(time.Time{}, func(ctx context.Context) ([]replication.Outcome, error) {
+		return call(ctx, n.from, id, func(to *process) ([]replication.Outcome, error) {
+			outcomes := make([]replication.Outcome, len(keys))
+			for i, key := range keys {
+				outcomes[i].Current, outcomes[i].Err = to.Replica.Lookup(key)
+			}
+			return outcomes, nil
+		})
+	}, answer)
+}
+
 // BeginFetch implements replication.Peers.
 func (n peers) BeginFetch(id, key string, answer func(replication.Record, error)) replication.Call {
 	return begin(time.Time{}, func(ctx context.Context) (replication.Record, error) {

@@ -86,7 +86,7 @@ func (m *Memory) Apply(records []kv.Record) []kv.Outcome {
 	defer m.mu.Unlock()
 	outcomes := make([]kv.Outcome, len(records))
 	for i, r := range records {
-		outcomes[i] = m.applyRecord(r, m.promises[r.Key])
+		outcomes[i] = m.applyRecord(r, m.promises[r.Key].Floor())
 	}
 	return outcomes
 }
@@ -168,7 +168,7 @@ func (m *Memory) Promise(key string, b version.Version) (kv.Meta, error) {
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return kv.Meta{}, err
 	}
-	if highest := m.highestVersion(key); b.Compare(highest) <= 0 {
+	if highest := m.highestVersion(key); b.Floor().Compare(highest) <= 0 {
 		return kv.Meta{}, &kv.FencedError{Highest: highest}
 	}
 	if m.fault != nil {

@@ -29,6 +29,7 @@ func (s Suite) Run(t *testing.T) {
 	tests := map[string]func(*testing.T, kv.Store){
 		"ItAnswersAsMemoryDoes":                  s.compareWithMemory,
 		"LastVersionWinsInAnyOrder":              s.testSteps(recordSteps),
+		"ABallotCoversAllVersionsOfItsWallTime":  testBallotRange,
 		"APromiseKeepsOlderRecordsOut":           s.testSteps(promiseSteps),
 		"DropRemovesATombstoneAtItsVersionOnly":  s.testSteps(dropSteps),
 		"NoValueIsLostWithoutAsking":             s.testLosses,

@@ -51,7 +51,7 @@ func (t Timestamp) Later() Timestamp {
 	if t = t.Next(); t.Logical%2 == 1 {
 		t = t.Next()
 	}
-	if t.Logical >= hasContext {
+	if t.Logical >= rooted {
 		return Timestamp{Wall: t.Wall + 1}
 	}
 	return t

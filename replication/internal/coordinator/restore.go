@@ -320,7 +320,7 @@ func (r *Restore) writeAsNew(ctx context.Context, records []kv.Record) error {
 				return err
 			}
 			record.Version = version.Version{} // it gets its own
-			_, err := r.c.replace(untilFailure, record, quorum.LevelDefault, nil)
+			_, err := r.c.replace(untilFailure, record, quorum.LevelDefault)
 			if missed, ok := errors.AsType[*kv.QuorumError](err); ok && missed.Written == kv.WrittenUnknown {
 				unknown.Add(1)
 			} else if err == nil {

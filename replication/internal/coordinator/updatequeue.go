@@ -14,43 +14,86 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// updateQueue has the updates that wait for their result. All that wait for a key share a round of a
-// proposer: each is applied to the record that the one before it has made, and the last record is
-// written. So a busy key takes as many updates as there are clients in the time of one.
+// updateQueue holds the updates that wait for their result. All updates that are queued for a key when
+// a round starts share that round: each is applied to the result of the previous one, and only the
+// last record is written. Throughput on a hot key therefore grows with the number of clients.
 type updateQueue struct {
-	mu sync.Mutex // guards waiting
-	// waiting are the updates of a target, oldest first. Invariant: there is an entry exactly while a
-	// goroutine works on them.
-	waiting map[target][]*update
+	mu sync.Mutex // guards byTarget and its values
+	// byTarget has an entry exactly while a goroutine works on the updates of that target.
+	byTarget map[target]*backlog
 }
 
-// target is what updates have in common that share a round.
+// target is what updates must have in common to share a round.
 type target struct {
 	key   string
 	level quorum.Level
 }
 
-// add adds an update, and reports whether it is the first one, so that a goroutine has to begin to
-// work on the target.
+// backlog is the queue of one target.
+type backlog struct {
+	updates []*update // oldest first
+	// clients is the number of updates that were queued when the last round ended.
+	clients int
+	// full is closed when updates has that length again. It is nil unless the worker waits for that.
+	full chan struct{}
+}
+
+// add queues an update. It returns true if no goroutine works on the target yet, in which case the
+// caller must do so.
 func (q *updateQueue) add(u *update) (isFirst bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	others, isWorking := q.waiting[u.target]
-	if q.waiting == nil {
-		q.waiting = make(map[target][]*update)
+	b := q.byTarget[u.target]
+	if isFirst = b == nil; isFirst {
+		if q.byTarget == nil {
+			q.byTarget = make(map[target]*backlog)
+		}
+		b = new(backlog)
+		q.byTarget[u.target] = b
 	}
-	q.waiting[u.target] = append(others, u)
-	return !isWorking
+	if b.updates = append(b.updates, u); b.full != nil && len(b.updates) >= b.clients {
+		close(b.full)
+		b.full = nil
+	}
+	return isFirst
 }
 
-// of returns the updates of a target. More may be added to the queue meanwhile.
-func (q *updateQueue) of(t target) []*update {
+// snapshot returns the updates that are queued for a target now.
+func (q *updateQueue) snapshot(t target) []*update {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.waiting[t]
+	return q.byTarget[t].updates
 }
 
-// update carries out an update. The error is that of Update.
+// maxGather limits the pause between two rounds on a hot key.
+const maxGather = 2 * time.Millisecond
+
+// gather waits at most limit for the clients of the last round to return with their next updates.
+// Without the pause each round would serve only half of them, because an update cannot join a round
+// that has started. gather returns false, and releases the target, if no update is queued.
+func (q *updateQueue) gather(t target, limit time.Duration) (more bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	b := q.byTarget[t]
+	if len(b.updates) < b.clients && limit > 0 {
+		full, timer := make(chan struct{}), time.NewTimer(limit)
+		b.full = full
+		q.mu.Unlock()
+		select {
+		case <-full:
+		case <-timer.C:
+		}
+		timer.Stop()
+		q.mu.Lock()
+		b.full = nil
+	}
+	if len(b.updates) == 0 {
+		delete(q.byTarget, t)
+	}
+	return len(b.updates) > 0
+}
+
+// update executes an update. The error is that of Update.
 func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error) {
 	r := c.sender.NewRequest(u.op, u.level)
 	err := r.Quorum().CheckMajority()
@@ -60,35 +103,38 @@ func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error)
 	if err != nil {
 		return r.Receipt(version.Version{}), u.explain(err, kv.WrittenNo)
 	}
-	if current, receipt, sure := c.contradicts(ctx, u); u.err != nil {
+	if current, receipt, sure := c.isNoOp(ctx, u); u.err != nil {
 		return receipt, u.err
 	} else if sure {
 		return receipt, &ConditionError{current}
 	}
 	u.began, u.done = time.Now(), make(chan struct{})
-	if c.updates.add(u) {
-		// A caller that cannot leave works on its update itself, which saves a goroutine.
-		if ctx.Done() != nil || c.runRound(u.target) {
-			c.sender.Running.Go(func() { c.work(u.target) })
+	switch {
+	case !c.updates.add(u):
+	case ctx.Done() != nil:
+		c.sender.Running.Go(func() { c.work(u.target, 0) })
+	default: // ctx cannot be cancelled, so the round runs inline, which saves a goroutine
+		if took, more := c.runRound(u.target); more {
+			c.sender.Running.Go(func() { c.work(u.target, took) })
 		}
 	}
 	written := kv.WrittenNo
 	select {
 	case <-u.done:
-		if !u.isLate {
+		if !u.timedOut {
 			return u.result.receipt, u.result.err
 		}
 	case <-ctx.Done():
-		written = u.leave()
+		written = u.abandon()
 	}
 	return r.Receipt(version.Version{}), u.explain(r.QuorumError(written, ctx.Err()), written)
 }
 
-// contradicts reports whether the update is known to leave the record as it is. If this node's own
-// record says so, a read is enough to be sure, which delays no other write.
-func (c *Coordinator) contradicts(ctx context.Context, u *update) (current kv.Meta, receipt kv.Receipt, sure bool) {
+// isNoOp reports whether the update is known to leave the record unchanged. If this node's own record
+// suggests so, a quorum read is enough to confirm it, and a read delays no other write.
+func (c *Coordinator) isNoOp(ctx context.Context, u *update) (current kv.Meta, receipt kv.Receipt, sure bool) {
 	local, meta, known := c.localRecord(u)
-	if !known {
+	if !known || u.skipsRead {
 		return kv.Meta{}, kv.Receipt{}, false
 	}
 	if _, write := u.call(local, meta); write || u.err != nil {
@@ -105,8 +151,8 @@ func (c *Coordinator) contradicts(ctx context.Context, u *update) (current kv.Me
 	return record.Meta(), receipt, !write
 }
 
-// localRecord returns this node's own record if that takes no time, without the value if the update
-// does not look at it.
+// localRecord returns this node's own record if it is in memory. The record has no value unless the
+// update reads it.
 func (c *Coordinator) localRecord(u *update) (record kv.Record, meta kv.Meta, known bool) {
 	var err error
 	if u.readsValue {
@@ -123,87 +169,97 @@ func withoutValue(key string, m kv.Meta) kv.Record {
 	return kv.Record{Key: key, Version: m.Version, Deleted: m.Deleted, Ends: m.Ends}
 }
 
-// work carries out the updates of a target until none is left.
-func (c *Coordinator) work(t target) {
-	for c.runRound(t) {
+// work runs rounds for a target until no update is left. took is the duration of the previous round.
+func (c *Coordinator) work(t target, took time.Duration) {
+	for more := true; more && c.updates.gather(t, min(took/2, maxGather)); {
+		took, more = c.runRound(t)
 	}
 }
 
-// runRound carries out the updates of a target that wait, the oldest in any case, and returns false if
-// none is left.
-func (c *Coordinator) runRound(t target) (more bool) {
-	p := proposer{c: c, op: request.OpUpdate, key: t.key, level: t.level, change: func(
-		current kv.Meta, ballot version.Version, fetch func() (kv.Record, error),
-	) (kv.Record, bool, error) {
-		return applyAll(c.updates.of(t), current, ballot, fetch)
-	}}
+// runRound executes the queued updates of a target, at least the oldest one. It returns false if it
+// has released the target.
+func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
+	// Only updates that were queued before the replicas were asked may take part. A later one may have
+	// started after a write that the replies do not show.
+	var updates []*update
+	p := proposer{
+		c: c, op: request.OpUpdate, key: t.key, level: t.level,
+		beforePrepare: func() { updates = c.updates.snapshot(t) },
+		change: func(current kv.Meta, ballot version.Version, fetch func() (kv.Record, error)) (kv.Record, bool, error) {
+			return applyAll(updates, current, ballot, fetch)
+		},
+	}
 	began, done, err := time.Now(), decision{}, errPanicked
-	defer func() { more = c.updates.settle(t, began, done, err) }() // also if it panics and the caller recovers
+	defer func() { more = c.updates.settle(t, began, done, err) }() // even if it panics and the caller recovers
 	done, err = p.run(context.Background())
-	return false
+	return time.Since(began), false
 }
 
 // errPanicked is the result of a round that has panicked.
-var errPanicked = errors.New("a change of the same key has panicked")
+var errPanicked = errors.New("another update of the same key panicked")
 
-// maxApply is after how much time a round takes no further updates. Its record has to reach the
-// replicas while this node has the lease on the key, or other proposers go on without it, and the
-// outcome of all updates in the round may be unknown.
+// maxApply is the time after which a round accepts no further updates. Its record must reach the
+// replicas while this node holds the lease on the key. Otherwise other proposers continue without it,
+// and the outcome of every update in the round may be unknown.
 const maxApply = replica.LeaseTime / 5
 
-// applyAll applies updates one after the other, and returns the record that they make of the current
-// one, and whether they change it. Those that it has no time for wait for the next round. fetch
-// returns the current record with its value, or an error that applyAll returns.
+// applyAll applies updates in order, and returns the resulting record and whether it differs from the
+// current one. Updates that do not fit into maxApply are left for the next round. fetch returns the
+// current record with its value, or an error that applyAll returns.
 func applyAll(updates []*update, current kv.Meta, ballot version.Version, fetch func() (kv.Record, error)) (next kv.Record, changed bool, err error) {
 	next = withoutValue(updates[0].key, current)
-	isWhole, isOwned := current.Deleted || current.Version.IsZero(), false
+	hasValue, isOwned := current.Deleted || current.Version.IsZero(), false
 	began := time.Now()
 	for i, u := range updates {
 		if i > 0 && time.Since(began) >= maxApply {
 			u.postpone()
 			continue
 		}
-		if u.readsValue && !isWhole {
+		if u.readsValue && !hasValue {
 			if next, err = fetch(); err != nil {
 				return next, false, err
 			}
-			isWhole = true
+			hasValue = true
 		}
 		u.followsOther = changed
 		if made, write := u.apply(next, current, isOwned); write {
-			made.Version = ballot
+			if made.Version = ballot.DerivedFrom(current.Version); u.isRoot {
+				made.Version = ballot.DerivedFrom(ballot)
+			}
 			next, current = made, made.Meta()
-			isWhole, changed, isOwned = true, true, u.ownsVersion
+			hasValue, changed, isOwned = true, true, u.ownsVersion
 		}
 	}
 	return next, changed, nil
 }
 
-// settle ends the updates that took part in a round, or all that waited when it began if it failed
-// before it came to them. If it had no quorum, those that have waited long for it are not made to
-// wait for another one, and none is left if it panicked. settle returns false if none is left.
+// settle completes the updates that took part in a round. If the round failed before it applied any,
+// settle fails all that were queued when it began. After a round without a quorum, it also fails those
+// that have already waited long, and after a panic it fails all. It returns false if it has released
+// the target.
 func (q *updateQueue) settle(t target, began time.Time, done decision, err error) (more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	all := q.waiting[t]
-	failedBefore := !slices.ContainsFunc(all, func(u *update) bool { return u.state != waits })
+	b := q.byTarget[t]
+	appliedNone := !slices.ContainsFunc(b.updates, func(u *update) bool { return u.state != waits })
 	missed, _ := errors.AsType[*kv.QuorumError](err)
-	// A round also fails with a quorum, when another proposer overtakes it. The next one can succeed.
-	hadQuorum := err == nil || !failedBefore && missed != nil && missed.Acks >= missed.Need
-	goesOn := func(u *update) bool {
-		isLater := !failedBefore || u.began.After(began)
+	// A round with a quorum can still fail when another proposer overtakes it. The next one can succeed.
+	hadQuorum := err == nil || !appliedNone && missed != nil && missed.Acks >= missed.Need
+	staysQueued := func(u *update) bool {
+		isLater := !appliedNone || u.began.After(began)
 		return hadQuorum || isLater && !errors.Is(err, errPanicked) && time.Since(u.began) < kv.DefaultSilence
 	}
 	var next []*update
-	for _, u := range all {
-		if u.state == waits && goesOn(u) {
+	for _, u := range b.updates {
+		if u.state == waits && staysQueued(u) {
 			next = append(next, u)
 		} else {
-			u.end(done, err)
+			u.complete(done, err)
 		}
 	}
-	if q.waiting[t] = next; len(next) == 0 {
-		delete(q.waiting, t)
+	b.updates, b.clients = next, len(b.updates)
+	if more = len(next) > 0 || b.clients > 1 && err == nil; !more {
+		delete(q.byTarget, t)
 	}
-	return len(next) > 0
+	return more
 }

@@ -42,6 +42,9 @@ type Peers interface {
 	// BeginLookup asks node id for the metadata of key. ErrNotFound and ErrDamaged are those of its
 	// store. An error that wraps ErrNotReady: the node is not synced.
 	BeginLookup(id, key string, answer func(Meta, error)) Call
+	// BeginLookupAll is BeginLookup for several keys, which must not be modified afterwards. The answer
+	// has an outcome for each key.
+	BeginLookupAll(id string, keys []string, answer func([]Outcome, error)) Call
 	// BeginFetch asks node id for the record of key. Errors as for BeginLookup.
 	BeginFetch(id, key string, answer func(Record, error)) Call
 	// BeginPromise asks node id for a promise, and for the metadata of its current record, zero if it

@@ -43,6 +43,8 @@ type Store interface {
 	// A *FencedError: the current record or another promise is not below b. ErrDamaged: the record is
 	// damaged. Other errors as in Outcome. After an error of the disk the promise may have been made
 	// all the same.
+	//
+	// In all these comparisons, a ballot stands for the range of versions from b.Floor() to b.
 	Promise(key string, b version.Version) (Meta, error)
 
 	// Lookup returns the metadata of the key's current record, tombstones included.

@@ -90,13 +90,20 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 // once: if the next coordinator went ahead before a majority has this record, the other replicas
 // could get the next one first, and no node would know any more that there was this one.
 func (l *leases) shorten(key string, v version.Version) {
-	l.update(key, v, func(k *lease) { k.since = time.Now().Add(commitTime - LeaseTime) })
+	l.update(key, v.Origin, func(k *lease) {
+		if k.promised.Dot == v.Dot { // a plain write through the same coordinator must not shorten it
+			k.since = time.Now().Add(commitTime - LeaseTime)
+		}
+	})
 }
 
 // release ends the lease of the coordinator that has the promise for v or an older version, because
 // a majority has its record or none follows.
 func (l *leases) release(key string, v version.Version) {
-	l.update(key, v, func(k *lease) {
+	l.update(key, v.Origin, func(k *lease) {
+		if v.Compare(k.promised) < 0 {
+			return
+		}
 		if k.promised = (version.Version{}); len(k.queue) == 0 {
 			delete(l.byKey, key)
 			l.areSome.Store(len(l.byKey) > 0)
@@ -104,15 +111,14 @@ func (l *leases) release(key string, v version.Version) {
 	})
 }
 
-// update calls change if the coordinator that wrote v has the lease on key, for v or an older
-// version.
-func (l *leases) update(key string, v version.Version, change func(*lease)) {
+// update calls change if the coordinator with the given origin has the lease on key.
+func (l *leases) update(key string, origin uint64, change func(*lease)) {
 	if !l.areSome.Load() {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if k := l.byKey[key]; k != nil && k.promised.Origin == v.Origin && v.Compare(k.promised) >= 0 {
+	if k := l.byKey[key]; k != nil && k.promised.Origin == origin {
 		change(k)
 	}
 }

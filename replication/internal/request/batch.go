@@ -59,6 +59,8 @@ func (s *Sender) writeTo(p *part, until time.Time, t *turn) {
 		}
 		if err != nil {
 			outcomes = nil
+		} else {
+			s.latencies.observe(p.id, time.Since(sent))
 		}
 		s.Report(p.id, sent, cmp.Or(err, p.findNonsense(outcomes)))
 		if errors.Is(err, kv.ErrDiskFull) { // of the call: the records may be stored

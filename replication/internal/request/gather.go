@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -56,12 +57,7 @@ func (r *Request) BeginGather(ctx context.Context, q Query) (done bool) {
 func (r *Request) FinishGather(ctx context.Context, q Query) error {
 	defer r.Stop()
 	for {
-		result := r.askEnough(ctx, q)
-		if r.hedge && result == quorum.VotePending {
-			r.askAnother(ctx, q) // the first answer is taken; there may be no replica left to ask
-		}
-		r.hedge = false
-		switch result {
+		switch r.askOrHedge(ctx, q) {
 		case quorum.VoteWon:
 			if q.Repair() {
 				return nil
@@ -76,6 +72,16 @@ func (r *Request) FinishGather(ctx context.Context, q Query) error {
 			return r.QuorumError("", err)
 		}
 	}
+}
+
+// askOrHedge is askEnough, and also sends a hedged request if a replica has become late.
+func (r *Request) askOrHedge(ctx context.Context, q Query) quorum.VoteResult {
+	result := r.askEnough(ctx, q)
+	if r.hedge && result == quorum.VotePending {
+		r.askAnother(ctx, q) // the first reply wins; there may be no replica left to ask
+	}
+	r.hedge = false
+	return result
 }
 
 // askEnough asks replicas until the level can be met, or none is left to ask.
@@ -101,33 +107,39 @@ func (r *Request) askMemory(q Query) bool {
 	return known
 }
 
-// askAnother asks one more replica and reports whether there was one. This node comes first,
-// because that costs least. The others follow, beginning with another one each time, and last those
-// that are about to stop or were late a moment ago.
+// askAnother asks one more replica and reports whether there was one. This node comes first, because
+// it is the cheapest. Peers follow in round-robin order, or by latency if the request prefers the
+// nearest. Peers that are draining or were recently late come last.
 func (r *Request) askAnother(ctx context.Context, q Query) bool {
 	rule := r.Quorum()
 	if r.CanAsk(rule, rule.SelfIndex) {
 		r.Go(r.VoteOf(rule.SelfIndex), q.AskLocal)
 		return true
 	}
-	first, members := int(r.sender.roundRobin.Add(1)), rule.Members
-	var last *Vote
+	first, members := 0, rule.Members
+	if !r.prefersNearest {
+		first = int(r.sender.roundRobin.Add(1))
+	}
+	var best, last *Vote
 	for i := range members {
 		i = (first + i) % len(members)
 		if !r.CanAsk(rule, i) {
 			continue
 		}
-		vote := r.VoteOf(i)
-		if !members[i].Draining && !r.sender.wasLate(vote.ID) {
+		switch vote := r.VoteOf(i); {
+		case members[i].Draining || r.sender.wasLate(vote.ID):
+			last = vote
+		case !r.prefersNearest:
 			q.AskPeer(ctx, vote)
 			return true
+		case best == nil || r.sender.latencies.of(vote.ID) < r.sender.latencies.of(best.ID):
+			best = vote
 		}
-		last = vote
 	}
-	if last != nil {
-		q.AskPeer(ctx, last)
+	if best = cmp.Or(best, last); best != nil {
+		q.AskPeer(ctx, best)
 	}
-	return last != nil
+	return best != nil
 }
 
 // CanAsk reports whether a member can be asked, was not asked yet, and its answer counts.

@@ -34,6 +34,8 @@ type Request struct {
 	read   bool
 	// hedges: the request asks one more replica when one is late. hedge: it should do so now.
 	hedges, hedge bool
+	// prefersNearest makes the request ask peers in the order of their latency.
+	prefersNearest bool
 	// RequireLocal: this node must take part.
 	RequireLocal bool
 
@@ -44,6 +46,7 @@ type Request struct {
 	Votes []Vote
 	// view is the View as of the last call of Quorum, began that of the start.
 	view, began *quorum.View
+	stamp       *Stamp // of a write, until isProbing has found that it was sent
 	inbox       *inbox // made for the first call
 
 	TransferTime time.Duration // how much longer it may take because of a large value, see kv.More
@@ -54,6 +57,7 @@ type Request struct {
 	SendUntil time.Time
 	timer     *time.Timer // fires at wake, once there is something to wait for
 	wake      time.Time
+	notBefore time.Time // the earliest wake, see probeCheck
 }
 
 // Deadline is when a request ends, by the monotonic clock and by the wall clock: the monotonic one
@@ -77,15 +81,17 @@ type Reply struct {
 	// been sent twice.
 	Sent            *kv.Record
 	MaybeDuplicated bool
-	Stretch         *kv.Stretch  // of a call for a list
-	Seen            *seen.Set    // of a call for a backup; nil if it is that of this node
-	Outcomes        []kv.Outcome // of a call with the records of a restore
-	Err             error
+	// Unsent is true if the record was sent to no replica, because its probe failed.
+	Unsent   bool
+	Stretch  *kv.Stretch  // of a call for a list
+	Seen     *seen.Set    // of a call for a backup; nil if it is that of this node
+	Outcomes []kv.Outcome // of a call with the records of a restore
+	Err      error
 }
 
 // isAck reports whether the reply is one more acknowledgement, so that it can wait for others.
 func (r *Reply) isAck() bool {
-	return r.Err == nil && (r.Sent == nil || r.Current.Version == r.Sent.Version)
+	return r.Err == nil && !r.Unsent && (r.Sent == nil || r.Current.Version == r.Sent.Version)
 }
 
 // NewRequest returns a request that has asked no replica yet.

@@ -90,10 +90,26 @@ func (w *Writer) sendQueue() {
 		s.setTimer(w, maxTurn)
 	}
 	w.mu.Unlock()
-	w.send(batch, time.Time{}, t)
+	w.sendBatch(batch, t)
 	if t == nil {
 		w.sendNext()
 	}
+}
+
+// sendBatch sends the writes that have a version immediately, and the others after a probe. It does not
+// block.
+func (w *Writer) sendBatch(batch []*queuedWrite, t *turn) {
+	var stamped []*queuedWrite
+	unstamped := slices.DeleteFunc(batch, func(next *queuedWrite) bool {
+		if next.stamp.assign == nil {
+			stamped = append(stamped, next)
+		}
+		return next.stamp.assign == nil
+	})
+	if len(unstamped) > 0 {
+		w.sender.Running.Go(func() { w.sendProbed(unstamped, t) })
+	}
+	w.send(stamped, time.Time{}, t)
 }
 
 // takeBatch removes the next batch from the queue, and returns the size of its values. The caller
@@ -140,6 +156,16 @@ func (t *turn) countAnswer() {
 		return
 	}
 	s.setTimer(w, time.Since(t.began))
+}
+
+// end ends the turn of a batch that was not sent.
+func (t *turn) end() {
+	if t != nil {
+		t.writer.mu.Lock()
+		t.missing = 1
+		t.writer.mu.Unlock()
+		t.countAnswer()
+	}
 }
 
 // countStore is countAnswer for this node's store.

@@ -1,0 +1,36 @@
+package request
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// latencies has a moving average of the write latency of each peer. Every batch of writes goes to all
+// live peers, so the averages stay current without extra messages. The zero value is ready to use, and
+// it is safe for concurrent use.
+type latencies struct {
+	byID sync.Map // of *atomic.Int64, in nanoseconds
+}
+
+// observe adds a sample. Concurrent samples of the same peer may overwrite each other, which does not
+// matter for an estimate.
+func (l *latencies) observe(id string, took time.Duration) {
+	found, known := l.byID.Load(id)
+	if !known {
+		first := new(atomic.Int64)
+		first.Store(int64(took))
+		found, _ = l.byID.LoadOrStore(id, first)
+	}
+	average := found.(*atomic.Int64)
+	old := average.Load()
+	average.Store(old + (int64(took)-old)/8)
+}
+
+// of returns the average of a peer, or 0 if there is no sample yet.
+func (l *latencies) of(id string) time.Duration {
+	if found, known := l.byID.Load(id); known {
+		return time.Duration(found.(*atomic.Int64).Load())
+	}
+	return 0
+}

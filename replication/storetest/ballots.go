@@ -1,0 +1,40 @@
+package storetest
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/protocol7/snakes/replication/internal/kv"
+)
+
+// testBallotRange checks the promise for a ballot whose record stores its root, see
+// version.Version.AsBallot.
+func testBallotRange(t *testing.T, store kv.Store) {
+	ballot := at(2).AsBallot()
+	if _, err := store.Promise("a", ballot); err != nil {
+		t.Fatal(err)
+	}
+	rival := ballot
+	rival.Origin++
+	if _, err := store.Promise("a", rival); !errors.Is(err, kv.ErrFenced) {
+		t.Errorf("a higher ballot with the same wall time: got %v, want ErrFenced", err)
+	}
+	if err := store.Apply([]kv.Record{put("a", 2, "older")})[0].Err; !errors.Is(err, kv.ErrFenced) {
+		t.Errorf("a record below the range: got %v, want ErrFenced", err)
+	}
+	record := kv.Record{Key: "a", Version: ballot.DerivedFrom(ballot), Value: []byte("value")}
+	expiry := tombstone("a", 3)
+	expiry.Version.Timestamp = record.Version.Next()
+	for _, r := range []kv.Record{record, expiry} {
+		if o := store.Apply([]kv.Record{r})[0]; o.Err != nil || o.Current.Version != r.Version {
+			t.Errorf("a record in the range: got %v, %v, want %v", o.Current.Version, o.Err, r.Version)
+		}
+	}
+	record.Key = "b" // it arrives without a promise
+	if err := store.Apply([]kv.Record{record})[0].Err; err != nil {
+		t.Fatal(err)
+	}
+	if _, err := store.Promise("b", rival); !errors.Is(err, kv.ErrFenced) {
+		t.Errorf("a ballot with the wall time of the record: got %v, want ErrFenced", err)
+	}
+}
