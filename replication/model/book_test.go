@@ -40,6 +40,9 @@ type promise struct {
 	key     string
 	version version.Version
 	holders []*disk
+	// overwritten is true for a plain write that a majority rejected, and that was acknowledged because a
+	// later write had replaced it. It is ordered right before that write, not at its own version.
+	overwritten bool
 	// quorum says that a majority of the members, so many, has it, so that every quorum sees it.
 	quorum   bool
 	majority int

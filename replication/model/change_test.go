@@ -111,7 +111,7 @@ func (w *world) unconditional() {
 		}
 		for _, p := range w.promises {
 			between := p.key == a.key && p.version.Compare(a.from) > 0 && p.version.Compare(to) < 0
-			if between && w.state(p.version) != a.was && w.binds(p, a.began) {
+			if between && !p.overwritten && w.state(p.version) != a.was && w.binds(p, a.began) {
 				w.broken = append(w.broken, fmt.Sprintf("condition: %s wrote %v after %v, and %s was told of %v, then on %s",
 					a.what, to, a.from, p.what, p.version, places(p.holders)))
 			}

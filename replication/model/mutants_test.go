@@ -30,6 +30,10 @@ type mutant struct {
 	change func(l *roster.Ledger, want func(roster.Roster) (roster.Change, bool))
 	// repeats: clients take an unknown outcome of a change for a failure, and change the key again.
 	repeats bool
+	// joinsLate: an update joins another one that has already asked for its promises.
+	joinsLate bool
+	// watchesExistence: a transaction on a missing key only checks that the key is still missing.
+	watchesExistence bool
 	// heard is told what a node heard of the roster and has merged.
 	heard func(p *process, k roster.Knowledge)
 

@@ -27,6 +27,7 @@ type process struct {
 	volume  *volume
 	clock   *version.Clock
 	ballots ballots
+	rounds  lateRounds // only for a mutant
 	*membership
 
 	*replication.Node
@@ -60,6 +61,9 @@ func (p *process) replicate() {
 	cfg := replication.Config{
 		Store: p.volume, State: p.volume, Members: p.membership, Peers: peers{p}, Clock: p.clock, Origin: p.origin, Now: p.machine.now, Uptime: uptime, Boot: "1",
 		TombstoneAge: minAge, GoneBack: func(error) { p.w.background.Go(func() { p.w.goneBack(p) }) },
+	}
+	if p.w.legacy {
+		withLegacyMember(p, &cfg)
 	}
 	if spoil := p.w.mutant.config; spoil != nil {
 		spoil(p, &cfg)

@@ -1,0 +1,91 @@
+package model
+
+import (
+	"context"
+	"maps"
+	"sync"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+type changeFunc = func(replication.Record) (replication.Record, bool)
+
+// lateRounds lets an update join another one whose replicas have already been asked for their
+// promises. All updates must write.
+type lateRounds struct {
+	mu   sync.Mutex // guards open and its changes
+	open *lateRound // has not seen the current record yet
+}
+
+type lateRound struct {
+	changes []changeFunc
+	done    chan struct{}
+	err     error
+}
+
+func (l *lateRounds) update(p *process, key string, level replication.Level, change changeFunc) error {
+	l.mu.Lock()
+	if round := l.open; round != nil {
+		round.changes = append(round.changes, change)
+		l.mu.Unlock()
+		<-round.done
+		return round.err
+	}
+	round := &lateRound{changes: []changeFunc{change}, done: make(chan struct{})}
+	l.open = round
+	l.mu.Unlock()
+	shut := func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.open == round {
+			l.open = nil
+		}
+	}
+	defer close(round.done)
+	defer shut()
+	calls := 0
+	_, round.err = p.Update(context.Background(), key, level, func(r replication.Record) (replication.Record, bool) {
+		if calls++; calls == 1 { // the coordinator only checks whether the update is a no-op
+			return r, true
+		}
+		shut()
+		for _, change := range round.changes {
+			r, _ = change(r)
+		}
+		return r, true
+	})
+	return round.err
+}
+
+// blindProbes reports that peers have no record of the keys in a probe.
+type blindProbes struct{ replication.Peers }
+
+// BeginLookupAll implements replication.Peers.
+func (b blindProbes) BeginLookupAll(id string, keys []string, answer func([]replication.Outcome, error)) replication.Call {
+	return b.Peers.BeginLookupAll(id, keys, func(outcomes []replication.Outcome, err error) {
+		answer(make([]replication.Outcome, len(outcomes)), err)
+	})
+}
+
+// withLegacyMember makes a node believe that a member runs a release before 1.2.0.
+func withLegacyMember(_ *process, cfg *replication.Config) {
+	cfg.Members = changedView{cfg.Members, func(v *replication.View) {
+		v.Members = append([]replication.Member(nil), v.Members...)
+		for i := range v.Members {
+			v.Members[i].Legacy = true
+		}
+	}}
+}
+
+// racingMutants each break linearizability in a way that only shows when different kinds of
+// operations share a key.
+var racingMutants = map[string]mutant{
+	"update joins a round that has started":  {mix: &racing, joinsLate: true},
+	"watch of a missing key ignores deletes": {mix: &watching, watchesExistence: true},
+	"superseded write is stamped again":      {mix: &racing, config: withLegacyMember},
+	"probe ignores the versions of peers": {mix: &lagging, config: func(_ *process, cfg *replication.Config) {
+		cfg.Peers = blindProbes{cfg.Peers}
+	}},
+}
+
+func init() { maps.Copy(mutants, racingMutants) }
