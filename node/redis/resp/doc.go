@@ -1,15 +1,15 @@
-// Package resp reads commands and writes replies of the Redis protocol, in its versions 2 and 3
-// (RESP2 and RESP3), as https://valkey.io/topics/protocol/ describes it.
+// Package resp parses commands and encodes replies in versions 2 and 3 of the Redis protocol (RESP2
+// and RESP3), as specified at https://valkey.io/topics/protocol/.
 //
-// It knows no command: a [Reader] returns words, and [Append] writes a [Reply]. What a command does
-// is decided in packages command and redis.
+// The package knows nothing about individual commands. A [Reader] returns the arguments of each
+// command, and [Append] encodes a [Reply].
 //
 //	in := resp.NewReader(conn, resp.Limits{Value: 1 << 20, Command: 16 << 20})
 //	for in.Fill() == nil {
 //		for {
-//			words, err := in.Next()
-//			if words == nil && err == nil {
-//				break // the rest has not arrived
+//			args, err := in.Next()
+//			if args == nil && err == nil {
+//				break // The next command is incomplete.
 //			}
 //			...
 //			out = resp.Append(out, reply, 2)
@@ -17,18 +17,17 @@
 //		conn.Write(out)
 //	}
 //
-// # What clients send
+// # Command formats
 //
-// Nearly always an array of bulk strings: "*2\r\n$3\r\nGET\r\n$1\r\na\r\n". A line without such a
-// frame is a command, too, as people type it with telnet, and health checks send it. Its words may
-// have quotes, as in redis-cli.
+// Client libraries send an array of bulk strings, such as "*2\r\n$3\r\nGET\r\n$1\r\na\r\n". Health
+// checks and telnet users send inline commands: lines of arguments, quoted as in redis-cli.
 //
 // # Invariants
 //
-//   - A word takes no more memory than four times what has arrived of it, and 16 KiB. What is above
-//     that was reserved before.
-//   - The work is in proportion to what arrives, however small the pieces are.
-//   - After a [*Refusal] the next command is read as if nothing had happened. After any other error
-//     nobody knows where the next command begins, so the connection has to end.
-//   - No reply has a line break that its sender did not mean, whatever text an error quotes.
+//   - An argument occupies at most four times the bytes received for it, plus 16 KiB, regardless of
+//     its declared length. A command larger than 16 KiB reserves its memory first.
+//   - Parsing time is proportional to the input, however the input is fragmented.
+//   - After a [*Refusal], the Reader continues with the next command. After any other error the
+//     command boundaries are lost, and the caller must close the connection.
+//   - Text that an error or status reply quotes cannot inject a line break into the stream.
 package resp

@@ -10,46 +10,46 @@ import (
 )
 
 const (
-	// SmallWord is the longest word that Next returns in the memory of its Reader, and for which no
-	// memory is reserved.
+	// SmallWord is the size up to which an argument may point into the Reader's buffer and needs no
+	// memory reservation.
 	SmallWord = 16 << 10
-	// minBuffer and maxBuffer are the sizes of the buffer for what has arrived. Idle connections have
-	// the small one. What arrives at once is carried out at once, up to the large one.
+	// minBuffer and maxBuffer bound the size of the input buffer. Idle connections use the minimum.
+	// The maximum limits how much of a pipeline is executed as one batch.
 	minBuffer = 1 << 10
 	maxBuffer = SmallWord
-	// maxLine limits a command without a frame, as Redis does (PROTO_INLINE_MAX_SIZE).
+	// maxLine limits an inline command, as Redis does (PROTO_INLINE_MAX_SIZE).
 	maxLine = 64 << 10
-	// maxHeader is the longest line with a number: its kind, 20 digits and the end of the line.
+	// maxHeader limits an array or bulk header: a type byte, 20 digits and CRLF.
 	maxHeader = 32
-	// maxLength is the longest word that may be announced, as in Redis (proto-max-bulk-len). What is
-	// above Limits.Value is dropped while it arrives, so that the client gets its answer.
+	// maxLength limits the declared length of an argument, as in Redis (proto-max-bulk-len). A shorter
+	// argument that exceeds Limits.Value is read and discarded, so that the client gets an error reply.
 	maxLength = 512 << 20
-	// maxWords limits the words of a command, as Redis does.
-	maxWords = 1 << 20
-	// wordBytes is what a word takes beside its text.
-	wordBytes = 32
-	// A client that has not shown who it is may send no more than this, as in Redis.
-	maxStrangerWords  = 10
-	maxStrangerLength = 16 << 10
+	// maxArgs limits the number of arguments, as Redis does.
+	maxArgs = 1 << 20
+	// argOverhead is the memory overhead of one argument.
+	argOverhead = 32
+	// These limits apply to unauthenticated clients, as in Redis.
+	maxUnauthenticatedArgs   = 10
+	maxUnauthenticatedLength = 16 << 10
 )
 
-// Limits says how long a command may be. Longer ones are dropped.
+// Limits bounds the size of a command. Larger commands are discarded.
 type Limits struct {
-	// Value is the longest word in bytes, and Command how much all words of one command may take.
+	// Value limits a single argument, and Command all arguments of a command, in bytes.
 	Value, Command int64
 }
 
-// ProtocolError says that what arrived is no command. Nobody knows where the next one begins, so the
-// connection has to end.
+// ProtocolError reports malformed input. The start of the next command is unknown, so the caller must
+// close the connection.
 type ProtocolError struct {
-	// Problem is in the words of Redis, for the client.
+	// Problem is the message for the client, worded as in Redis.
 	Problem string
 }
 
 // Error implements error.
 func (e *ProtocolError) Error() string { return "protocol error: " + e.Problem }
 
-// Refusal is why a command was dropped while it arrived. The next one can be read.
+// Refusal reports why a command was read but discarded. The connection remains usable.
 type Refusal struct {
 	Err error
 	// Command is the name of the command, truncated. It is empty if the name itself was dropped.
@@ -59,80 +59,80 @@ type Refusal struct {
 // Error implements error.
 func (r *Refusal) Error() string { return r.Err.Error() }
 
-// Unwrap is for errors.Is and errors.As.
+// Unwrap returns the cause.
 func (r *Refusal) Unwrap() error { return r.Err }
 
-// ErrTooLong is wrapped by the Refusal of a command that is above the Limits.
+// ErrTooLong is wrapped by the Refusal of a command that exceeds the Limits.
 var ErrTooLong = errors.New("too long")
 
 // Reader reads commands. It is not safe for concurrent use.
 type Reader struct {
-	// Stranger: the client has not shown who it is, and may only send short commands.
+	// Stranger restricts the client to short commands. Set it until the client has authenticated.
 	Stranger bool
-	// Reserve acquires n more bytes for the command that arrives. The caller releases them once the
-	// command is done or refused. An error is the reason to drop the command. nil: memory is free.
+	// Reserve acquires n more bytes for the current command, or returns an error to reject it. The
+	// caller releases the bytes when the command has finished or was rejected. Reserve may be nil.
 	Reserve func(n int64) error
 
 	src    io.Reader
 	limits Limits
-	buffer []byte // what has arrived; from at on, nothing was read yet
+	buffer []byte // received bytes, of which buffer[at:] are not parsed yet
 	at     int
 
-	// The command that arrives:
-	missing  int      // how many of its words are missing; 0: none has begun
-	words    [][]byte // those that have arrived
-	owned    int      // how many of them are in memory of their own
-	size     int64    // what its words take, the next one included
-	reserved int64
-	refused  *Refusal // why it is dropped
+	// The command that is being read.
+	missing   int      // arguments still to read, or 0 between commands
+	args      [][]byte // arguments read so far
+	owned     int      // the leading arguments that do not point into buffer
+	size      int64    // the size of the arguments, including the current one
+	reserved  int64
+	rejection *Refusal // why the command is being discarded
 
-	// The next word of it:
-	length int    // -1: not known yet
-	taken  int    // how many of its bytes have left the buffer
-	long   []byte // those bytes, unless the command is dropped
+	// The argument that is being read.
+	length int    // -1 until its header has been read
+	taken  int    // bytes already moved out of buffer
+	long   []byte // those bytes, unless the command is being discarded
 }
 
-// NewReader returns a Reader of the commands that src sends.
+// NewReader returns a Reader that reads commands from src.
 func NewReader(src io.Reader, limits Limits) *Reader {
 	return &Reader{src: src, limits: limits, length: -1}
 }
 
-// HasBegun reports whether a part of a command has arrived.
+// HasBegun reports whether part of a command has been received.
 func (r *Reader) HasBegun() bool { return r.missing > 0 || r.at < len(r.buffer) }
 
-// Reserved returns how many bytes the command that arrives has reserved.
+// Reserved returns the number of bytes reserved for the incomplete command.
 func (r *Reader) Reserved() int64 { return r.reserved }
 
-// Fill waits until more has arrived. The words that Next has returned are then invalid, except
-// those above SmallWord.
+// Fill blocks until more input arrives. It invalidates the arguments that Next has returned, except
+// those longer than SmallWord.
 func (r *Reader) Fill() error {
-	for ; r.owned < len(r.words); r.owned++ {
-		if word := &r.words[r.owned]; len(*word) <= SmallWord {
-			*word = bytes.Clone(*word)
+	for ; r.owned < len(r.args); r.owned++ {
+		if arg := &r.args[r.owned]; len(*arg) <= SmallWord {
+			*arg = bytes.Clone(*arg)
 		}
 	}
 	if free := r.long[len(r.long):cap(r.long)]; len(free) > 0 && r.at == len(r.buffer) {
 		n, err := r.src.Read(free)
 		r.long, r.taken = r.long[:len(r.long)+n], r.taken+n
-		return ignoreIf(n > 0, err)
+		return deferError(n > 0, err)
 	}
-	r.makeRoom()
+	r.compact()
 	n, err := r.src.Read(r.buffer[len(r.buffer):cap(r.buffer)])
 	r.buffer = r.buffer[:len(r.buffer)+n]
-	return ignoreIf(n > 0, err)
+	return deferError(n > 0, err)
 }
 
-// ignoreIf returns nil if something was read: the next read returns the error again.
-func ignoreIf(hasRead bool, err error) error {
+// deferError defers an error that came with data. The next read returns the error again.
+func deferError(hasRead bool, err error) error {
 	if hasRead {
 		return nil
 	}
 	return err
 }
 
-// makeRoom moves the rest of the buffer to its beginning. The buffer grows if it was full, and
+// compact moves the unparsed bytes to the start of the buffer. The buffer grows if it was full, and
 // shrinks if it was nearly empty.
-func (r *Reader) makeRoom() {
+func (r *Reader) compact() {
 	rest, size := r.buffer[r.at:], cap(r.buffer)
 	switch {
 	case len(r.buffer) == size:
@@ -140,7 +140,7 @@ func (r *Reader) makeRoom() {
 	case len(r.buffer) < size/8:
 		size = max(size/4, minBuffer)
 	}
-	if size < len(rest)+minBuffer/2 { // a long line
+	if size < len(rest)+minBuffer/2 { // a long inline command
 		size = 2 * (len(rest) + minBuffer)
 	}
 	if size != cap(r.buffer) {
@@ -151,7 +151,7 @@ func (r *Reader) makeRoom() {
 	r.at = 0
 }
 
-// Next returns the words of the next command, at least one; nil if the rest of it has not arrived.
+// Next returns the arguments of the next command, or nil if that command is incomplete.
 // The error is a [*Refusal] or a [*ProtocolError].
 func (r *Reader) Next() ([][]byte, error) {
 	for r.missing == 0 {
@@ -159,92 +159,92 @@ func (r *Reader) Next() ([][]byte, error) {
 			return nil, nil
 		}
 		if r.buffer[r.at] != '*' {
-			words, complete, err := r.readLine()
-			if !complete || err != nil || len(words) > 0 {
-				return words, err
+			args, complete, err := r.readLine()
+			if !complete || err != nil || len(args) > 0 {
+				return args, err
 			}
 			continue
 		}
-		if complete, err := r.begin(); !complete || err != nil {
+		if complete, err := r.readCount(); !complete || err != nil {
 			return nil, err
 		}
 	}
 	for r.missing > 0 {
-		if complete, err := r.readWord(); !complete || err != nil {
+		if complete, err := r.readArg(); !complete || err != nil {
 			return nil, err
 		}
 	}
-	words, refused := r.words, r.refused
-	r.words, r.owned, r.refused, r.size, r.reserved = nil, 0, nil, 0, 0
-	if refused != nil {
-		return nil, refused
+	args, rejection := r.args, r.rejection
+	r.args, r.owned, r.rejection, r.size, r.reserved = nil, 0, nil, 0, 0
+	if rejection != nil {
+		return nil, rejection
 	}
-	return words, nil
+	return args, nil
 }
 
-// begin reads the number of words of a command, which is 0 or less if it has none.
-func (r *Reader) begin() (complete bool, err error) {
-	count, complete, err := r.readNumber("invalid multibulk length", maxWords)
+// readCount reads an array header. A count of 0 or less denotes an empty command.
+func (r *Reader) readCount() (complete bool, err error) {
+	count, complete, err := r.readNumber("invalid multibulk length", maxArgs)
 	if !complete || err != nil {
 		return false, err
 	}
-	if r.Stranger && count > maxStrangerWords {
+	if r.Stranger && count > maxUnauthenticatedArgs {
 		return false, &ProtocolError{"unauthenticated multibulk length"}
 	}
 	r.missing = max(0, count)
-	r.words = make([][]byte, 0, min(r.missing, 16)) // the number may be false
+	r.args = make([][]byte, 0, min(r.missing, 16)) // The declared count is not trusted.
 	return true, nil
 }
 
-// readNumber reads the line with a number that follows one byte of its kind.
-func (r *Reader) readNumber(problem string, most int64) (number int, complete bool, err error) {
+// readNumber reads a header: a type byte followed by a number.
+func (r *Reader) readNumber(problem string, limit int64) (number int, complete bool, err error) {
 	line, _, complete := bytes.Cut(r.buffer[r.at:min(len(r.buffer), r.at+maxHeader)], []byte("\r\n"))
 	if !complete && len(line) < maxHeader {
 		return 0, false, nil
 	}
 	n, err := strconv.ParseInt(string(line[1:]), 10, 64)
-	if !complete || err != nil || n > most {
+	if !complete || err != nil || n > limit {
 		return 0, false, &ProtocolError{problem}
 	}
 	r.at += len(line) + 2
 	return int(n), true, nil
 }
 
-// readWord reads the next word of the command, as far as it has arrived.
-func (r *Reader) readWord() (complete bool, err error) {
+// readArg consumes as much of the current argument as has been received.
+func (r *Reader) readArg() (complete bool, err error) {
 	if r.length < 0 {
 		if complete, err := r.readLength(); !complete || err != nil {
 			return false, err
 		}
 	}
 	arrived := r.buffer[r.at:]
-	if r.taken == 0 && r.refused == nil && r.length+2 <= min(cap(r.buffer), maxBuffer) {
+	if r.taken == 0 && r.rejection == nil && r.length+2 <= min(cap(r.buffer), maxBuffer) {
 		if len(arrived) < r.length+2 {
 			return false, nil
 		}
-		r.words = append(r.words, arrived[:r.length:r.length])
+		r.args = append(r.args, arrived[:r.length:r.length])
 		r.at += r.length
-		return r.endWord()
+		return r.endArg()
 	}
 	part := arrived[:min(len(arrived), r.length-r.taken)]
 	r.at, r.taken = r.at+len(part), r.taken+len(part)
-	if r.refused == nil {
+	if r.rejection == nil {
 		r.long = append(r.long, part...)
 		if len(r.long) == cap(r.long) && r.taken < r.length {
 			r.long = slices.Grow(r.long, min(max(3*len(r.long), SmallWord), r.length-r.taken))
 		}
-		r.long = r.long[:len(r.long):min(cap(r.long), r.length)] // so that Fill reads no further
+		r.long = r.long[:len(r.long):min(cap(r.long), r.length)] // Fill must not read past the argument.
 	}
 	if r.taken < r.length || len(r.buffer)-r.at < 2 {
 		return false, nil
 	}
-	if r.refused == nil {
-		r.words = append(r.words, r.long)
+	if r.rejection == nil {
+		r.args = append(r.args, r.long)
 	}
-	return r.endWord()
+	return r.endArg()
 }
 
-// readLength reads the length of the next word, and finds out whether the command can be taken.
+// readLength reads a bulk header and checks the command against the limits.
 func (r *Reader) readLength() (complete bool, err error) {
 	if r.at == len(r.buffer) {
 		return false, nil
@@ -258,23 +258,23 @@ func (r *Reader) readLength() (complete bool, err error) {
 		return false, err
 	case length < 0:
 		return false, &ProtocolError{"invalid bulk length"}
-	case r.Stranger && length > maxStrangerLength:
+	case r.Stranger && length > maxUnauthenticatedLength:
 		return false, &ProtocolError{"unauthenticated bulk length"}
 	}
 	r.length = length
-	if r.size += int64(length) + wordBytes; r.refused == nil {
+	if r.size += int64(length) + argOverhead; r.rejection == nil {
 		if err := r.admit(); err != nil {
-			r.refused = &Refusal{Err: err}
-			if len(r.words) > 0 {
-				r.refused.Command = string(r.words[0][:min(len(r.words[0]), maxHeader)])
+			r.rejection = &Refusal{Err: err}
+			if len(r.args) > 0 {
+				r.rejection.Command = string(r.args[0][:min(len(r.args[0]), maxHeader)])
 			}
-			r.words, r.owned = nil, 0
+			r.args, r.owned = nil, 0
 		}
 	}
 	return true, nil
 }
 
-// admit returns why a command of this size is dropped, or nil once it has the memory.
+// admit checks the size of the command so far and reserves memory for it.
 func (r *Reader) admit() error {
 	switch {
 	case int64(r.length) > r.limits.Value:
@@ -284,15 +284,15 @@ func (r *Reader) admit() error {
 	case r.size <= SmallWord || r.size <= r.reserved || r.Reserve == nil:
 		return nil
 	}
-	more := max(r.size-r.reserved, min(r.reserved, r.limits.Command-r.reserved)) // twice as much, to ask rarely
+	more := max(r.size-r.reserved, min(r.reserved, r.limits.Command-r.reserved)) // Doubling keeps reservations rare.
 	r.reserved += more
 	return r.Reserve(more)
 }
 
-// endWord reads the end of the line behind a word.
-func (r *Reader) endWord() (complete bool, err error) {
+// endArg consumes the CRLF after an argument.
+func (r *Reader) endArg() (complete bool, err error) {
 	if !bytes.HasPrefix(r.buffer[r.at:], []byte("\r\n")) {
-		return false, &ProtocolError{"a word is longer than was announced"}
+		return false, &ProtocolError{"bulk string is longer than its declared length"}
 	}
 	r.at += 2
 	r.missing--

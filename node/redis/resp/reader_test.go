@@ -15,20 +15,20 @@ import (
 
 var limits = Limits{Value: 100 << 10, Command: 300 << 10}
 
-// readAll returns what a Reader makes of a whole connection: each command as its words in quotes, or
-// "refused", and the last error.
+// readAll parses all of src. It returns each command as its quoted arguments or as "rejected", and
+// the final error.
 func readAll(src io.Reader, l Limits) (commands []string, err error) {
 	r := NewReader(src, l)
 	for {
-		words, err := r.Next()
-		refused := new(Refusal)
+		args, err := r.Next()
+		refusal := new(Refusal)
 		switch {
-		case errors.As(err, &refused):
-			commands = append(commands, "refused")
+		case errors.As(err, &refusal):
+			commands = append(commands, "rejected")
 		case err != nil:
 			return commands, err
-		case words != nil:
-			commands = append(commands, fmt.Sprintf("%q", words))
+		case args != nil:
+			commands = append(commands, fmt.Sprintf("%q", args))
 		default:
 			if err := r.Fill(); err != nil {
 				return commands, err
@@ -38,35 +38,35 @@ func readAll(src io.Reader, l Limits) (commands []string, err error) {
 }
 
 // frame returns a command as client libraries send it.
-func frame(words ...string) string {
-	text := fmt.Sprintf("*%d\r\n", len(words))
-	for _, w := range words {
+func frame(args ...string) string {
+	text := fmt.Sprintf("*%d\r\n", len(args))
+	for _, w := range args {
 		text += fmt.Sprintf("$%d\r\n%s\r\n", len(w), w)
 	}
 	return text
 }
 
-// sizes are those at which a Reader changes its mind about where to keep a word.
+// sizes surround the thresholds at which a Reader stores an argument differently.
 var sizes = []int{0, 1, 20, minBuffer - 30, minBuffer - 2, minBuffer, 5000, maxBuffer - 2, maxBuffer, maxBuffer + 1, 50_000, 100 << 10}
 
-func TestCommandsAreReadWhateverTheirSizeAndHoweverTheyArrive(t *testing.T) {
-	dice := rand.New(rand.NewPCG(1, 2))
+func TestCommandsOfAnySizeSurviveFragmentation(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
 	for range 20 {
 		var sent strings.Builder
 		var want []string
-		for range 1 + dice.IntN(40) {
-			words := make([]string, 1+dice.IntN(3))
-			for i := range words {
-				words[i] = strings.Repeat(string(rune('a'+dice.IntN(26))), sizes[dice.IntN(1+dice.IntN(len(sizes)))])
+		for range 1 + random.IntN(40) {
+			args := make([]string, 1+random.IntN(3))
+			for i := range args {
+				args[i] = strings.Repeat(string(rune('a'+random.IntN(26))), sizes[random.IntN(1+random.IntN(len(sizes)))])
 			}
-			sent.WriteString(frame(words...))
-			want = append(want, fmt.Sprintf("%q", words))
+			sent.WriteString(frame(args...))
+			want = append(want, fmt.Sprintf("%q", args))
 		}
 		for name, src := range map[string]io.Reader{
-			"at once":   strings.NewReader(sent.String()),
-			"in halves": iotest.HalfReader(strings.NewReader(sent.String())),
-			"by bytes":  iotest.OneByteReader(strings.NewReader(sent.String())),
-			"with EOF":  iotest.DataErrReader(strings.NewReader(sent.String())),
+			"unfragmented": strings.NewReader(sent.String()),
+			"in halves":    iotest.HalfReader(strings.NewReader(sent.String())),
+			"by bytes":     iotest.OneByteReader(strings.NewReader(sent.String())),
+			"with EOF":     iotest.DataErrReader(strings.NewReader(sent.String())),
 		} {
 			if got, err := readAll(src, limits); !slices.Equal(got, want) || err != io.EOF {
 				t.Fatalf("%s: got %.200q, %v; want %.200q", name, got, err, want)
@@ -75,27 +75,27 @@ func TestCommandsAreReadWhateverTheirSizeAndHoweverTheyArrive(t *testing.T) {
 	}
 }
 
-// Words of one batch are used together, after all of them were read.
-func TestWordsStayUntilTheNextFill(t *testing.T) {
+// The commands of a batch are executed after all of them have been parsed.
+func TestArgumentsStayValidUntilTheNextFill(t *testing.T) {
 	sent := frame("set", "a", "1") + frame("get", "a") + "get b\r\n"
 	r := NewReader(strings.NewReader(sent+frame("x")), limits)
 	var got [][]byte
 	for len(got) < 7 {
-		words, err := r.Next()
-		if err == nil && words == nil {
+		args, err := r.Next()
+		if err == nil && args == nil {
 			err = r.Fill()
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		got = append(got, words...)
+		got = append(got, args...)
 	}
 	if text := string(bytes.Join(got, []byte(" "))); text != "set a 1 get a get b" {
 		t.Errorf("got %s", text)
 	}
 }
 
-func TestLinesAreSplitAsPeopleTypeThem(t *testing.T) {
+func TestInlineCommandsAreSplitAsInRedis(t *testing.T) {
 	for line, want := range map[string][]string{
 		"ping":                           {"ping"},
 		"  set\tuser:1   ann  ":          {"set", "user:1", "ann"},
@@ -113,42 +113,42 @@ func TestLinesAreSplitAsPeopleTypeThem(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoCommandEndsTheConnection(t *testing.T) {
+func TestMalformedInputIsAProtocolError(t *testing.T) {
 	for sent, want := range map[string]string{
 		"*x\r\n":                        "invalid multibulk length",
 		"*1048577\r\n":                  "invalid multibulk length",
 		"*99999999999999999999\r\n":     "invalid multibulk length",
 		"*" + strings.Repeat("1", 1000): "invalid multibulk length",
-		"*1\n$1\n":                      "", // the rest may still come
+		"*1\n$1\n":                      "", // incomplete, but not malformed
 		"*1\r\nfoo\r\n":                 "expected '$', got 'f'",
 		"*1\r\n$-1\r\n":                 "invalid bulk length",
 		"*1\r\n$x\r\n":                  "invalid bulk length",
 		"*1\r\n$2000000000\r\n":         "invalid bulk length",
-		"*1\r\n$1\r\nabc":               "a word is longer",
+		"*1\r\n$1\r\nabc":               "bulk string is longer",
 		`set a "x` + "\r\n":             "unbalanced quotes",
 		`set a "x"y` + "\r\n":           "unbalanced quotes",
 		strings.Repeat("a", 100<<10):    "too big inline request",
 	} {
 		got, err := readAll(strings.NewReader(frame("ping")+sent), limits)
-		wrong, isWrong := errors.AsType[*ProtocolError](err)
-		if len(got) != 1 || want == "" && err != io.EOF || want != "" && (!isWrong || !strings.HasPrefix(wrong.Problem, want)) {
+		wrong, isMalformed := errors.AsType[*ProtocolError](err)
+		if len(got) != 1 || want == "" && err != io.EOF || want != "" && (!isMalformed || !strings.HasPrefix(wrong.Problem, want)) {
 			t.Errorf("%.40q: got %q, %v; want a ping and %q", sent, got, err, want)
 		}
 	}
 }
 
-func TestWhatIsTooLongIsDroppedAndTheNextCommandRead(t *testing.T) {
+func TestOversizedCommandsAreSkipped(t *testing.T) {
 	long, many := strings.Repeat("x", 100<<10+1), slices.Repeat([]string{strings.Repeat("x", 10<<10)}, 40)
 	sent := frame("set", "a", long) + frame("get", "a") + frame(many...) + frame("get", "b") + frame(slices.Repeat([]string{""}, 20_000)...) + "ping\r\n"
-	for name, src := range map[string]io.Reader{"at once": strings.NewReader(sent), "by bytes": iotest.OneByteReader(strings.NewReader(sent))} {
+	for name, src := range map[string]io.Reader{"unfragmented": strings.NewReader(sent), "by bytes": iotest.OneByteReader(strings.NewReader(sent))} {
 		got, err := readAll(src, limits)
-		if want := []string{"refused", `["get" "a"]`, "refused", `["get" "b"]`, "refused", `["ping"]`}; !slices.Equal(got, want) || err != io.EOF {
+		if want := []string{"rejected", `["get" "a"]`, "rejected", `["get" "b"]`, "rejected", `["ping"]`}; !slices.Equal(got, want) || err != io.EOF {
 			t.Errorf("%s: got %.200q, %v; want %q", name, got, err, want)
 		}
 	}
 }
 
-func TestStrangersMaySendOnlyShortCommands(t *testing.T) {
+func TestUnauthenticatedClientsAreLimitedToShortCommands(t *testing.T) {
 	for sent, want := range map[string]string{
 		frame("auth", "secret"):          "",
 		"*11\r\n":                        "unauthenticated multibulk length",
@@ -157,15 +157,15 @@ func TestStrangersMaySendOnlyShortCommands(t *testing.T) {
 	} {
 		r := NewReader(strings.NewReader(sent), limits)
 		r.Stranger = true
-		var words [][]byte
+		var args [][]byte
 		var err error
-		for words == nil && err == nil {
-			if words, err = r.Next(); words == nil && err == nil {
+		for args == nil && err == nil {
+			if args, err = r.Next(); args == nil && err == nil {
 				err = r.Fill()
 			}
 		}
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%.30q: got %q, %v; want %q", sent, words, err, want)
+			t.Errorf("%.30q: got %q, %v; want %q", sent, args, err, want)
 		}
 	}
 }
@@ -183,27 +183,27 @@ func TestMemoryIsReservedBeforeItIsUsed(t *testing.T) {
 	}
 	var got []string
 	for len(got) < 4 {
-		words, err := r.Next()
+		args, err := r.Next()
 		switch {
 		case errors.Is(err, full):
-			got = append(got, "refused")
+			got = append(got, "rejected")
 		case err != nil:
 			t.Fatal(err)
-		case words != nil:
-			got = append(got, string(words[0]))
+		case args != nil:
+			got = append(got, string(args[0]))
 		default:
 			if err := r.Fill(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	if text := fmt.Sprint(got, reserved); text != "[set set refused ping] [50100 90068 90068]" {
+	if text := fmt.Sprint(got, reserved); text != "[set set rejected ping] [50100 90068 90068]" {
 		t.Errorf("got %s", text)
 	}
 }
 
-// A client may announce more than it sends.
-func TestAnAnnouncedLengthTakesNoMemory(t *testing.T) {
+// A client can declare more than it sends.
+func TestADeclaredLengthAllocatesNothing(t *testing.T) {
 	big := Limits{Value: maxLength, Command: maxLength}
 	for _, sent := range []string{"*1048576\r\n$1\r\nx\r\n", "*1\r\n$500000000\r\nxyz"} {
 		var before, after runtime.MemStats
@@ -218,7 +218,7 @@ func TestAnAnnouncedLengthTakesNoMemory(t *testing.T) {
 	}
 }
 
-// FuzzReader checks that it does not matter in what pieces anything arrives.
+// FuzzReader checks that fragmentation of the input does not change the result.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{
 		frame("set", "a", "1") + "get a\r\n", "*0\r\n*-1\r\n\r\nping\r\n", "*1\r\n$2000\r\n" + strings.Repeat("x", 2000) + "\r\nget \"a\\x00\"\n",
@@ -229,21 +229,21 @@ func FuzzReader(f *testing.F) {
 	f.Fuzz(func(t *testing.T, sent []byte, seed uint64) {
 		small := Limits{Value: 5000, Command: 20_000}
 		want, wantErr := readAll(bytes.NewReader(sent), small)
-		got, err := readAll(pieces{bytes.NewReader(sent), rand.New(rand.NewPCG(seed, 0))}, small)
+		got, err := readAll(fragmented{bytes.NewReader(sent), rand.New(rand.NewPCG(seed, 0))}, small)
 		if !slices.Equal(got, want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
-			t.Errorf("in pieces: got %q, %v; at once: %q, %v", got, err, want, wantErr)
+			t.Errorf("fragmented: got %q, %v; unfragmented: %q, %v", got, err, want, wantErr)
 		}
 	})
 }
 
-// pieces reads pieces of random length.
-type pieces struct {
+// fragmented returns its input in reads of random length.
+type fragmented struct {
 	io.Reader
-	dice *rand.Rand
+	random *rand.Rand
 }
 
-func (p pieces) Read(b []byte) (int, error) {
-	return p.Reader.Read(b[:min(len(b), 1+p.dice.IntN(3000))])
+func (p fragmented) Read(b []byte) (int, error) {
+	return p.Reader.Read(b[:min(len(b), 1+p.random.IntN(3000))])
 }
 
 func BenchmarkNext(b *testing.B) {
@@ -255,8 +255,8 @@ func BenchmarkNext(b *testing.B) {
 	for b.Loop() {
 		src.Reset(sent)
 		for count := 0; count < 100; {
-			words, err := r.Next()
-			if words != nil {
+			args, err := r.Next()
+			if args != nil {
 				count++
 			} else if err == nil {
 				err = r.Fill()

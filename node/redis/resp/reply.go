@@ -2,44 +2,44 @@ package resp
 
 import "fmt"
 
-// Kind is the type of a [Reply], one of those that version 3 of the protocol has.
+// Kind is the type of a [Reply]. The kinds are those of RESP3.
 type Kind uint8
 
 const (
 	// Status is a short text such as "OK", without line breaks.
 	Status Kind = iota + 1
-	// Error is the text of an error, which begins with its code: "ERR syntax error".
+	// Error is a message that starts with an error code, such as "ERR syntax error".
 	Error
 	// Integer has its number in Reply.Integer.
 	Integer
-	// Bulk is any bytes.
+	// Bulk is a binary-safe string.
 	Bulk
-	// Null is the absence of a value. Version 2 writes it as a missing bulk string.
+	// Null is the absence of a value. RESP2 encodes it as a null bulk string.
 	Null
-	// NullArray is the absence of an array, as EXEC answers when it did nothing. Version 3 does not
-	// tell it from Null.
+	// NullArray is the absence of an array, which EXEC returns if a watched key has changed. RESP3
+	// encodes it as Null.
 	NullArray
 	// Array has its elements in Reply.Items.
 	Array
-	// Map has its keys and values by turns in Reply.Items. Version 2 writes it as an array.
+	// Map has alternating keys and values in Reply.Items. RESP2 encodes it as an array.
 	Map
-	// Set has its elements in Reply.Items. Version 2 writes it as an array.
+	// Set has its elements in Reply.Items. RESP2 encodes it as an array.
 	Set
-	// Double has the decimal digits of its number in Reply.Text. Version 2 writes it as a bulk string.
+	// Double has the decimal digits of its number in Reply.Text. RESP2 encodes it as a bulk string.
 	Double
-	// Boolean is true if Reply.Integer is 1. Version 2 writes it as an integer.
+	// Boolean is true if Reply.Integer is 1. RESP2 encodes it as an integer.
 	Boolean
-	// BigNumber has its decimal digits in Reply.Text. Version 2 writes it as a bulk string.
+	// BigNumber has its decimal digits in Reply.Text. RESP2 encodes it as a bulk string.
 	BigNumber
-	// Verbatim is text for people, as INFO answers. Version 2 writes it as a bulk string.
+	// Verbatim is human-readable text, such as the reply to INFO. RESP2 encodes it as a bulk string.
 	Verbatim
-	// Push is an out-of-band message with its elements in Reply.Items. Version 2 writes it as an array.
+	// Push is an out-of-band message with its elements in Reply.Items. RESP2 encodes it as an array.
 	Push
 )
 
-// Reply is the answer to one command, independent of the version of the protocol.
+// Reply is the reply to one command, independent of the protocol version.
 //
-// Text and Items are not changed once the reply is made, because they may be shared.
+// Text and Items may be shared and must not be modified.
 type Reply struct {
 	Kind    Kind
 	Integer int64
@@ -47,16 +47,16 @@ type Reply struct {
 	Items   []Reply
 }
 
-// OK is the answer of most commands that have nothing to say.
+// OK is the reply of commands that have no result.
 var OK = Reply{Kind: Status, Text: []byte("OK")}
 
-// Errorf returns an error. The text begins with a code in capitals, which client libraries look at:
-// "ERR" if there is no better one. Line breaks become spaces, since an error is one line.
+// Errorf returns an error reply. The text must start with an upper-case code, usually "ERR", which
+// client libraries use to classify errors. Line breaks are replaced by spaces.
 func Errorf(format string, args ...any) Reply {
 	return Reply{Kind: Error, Text: oneLine(fmt.Appendf(nil, format, args...))}
 }
 
-// StatusText returns a status. Line breaks become spaces, since a status is one line.
+// StatusText returns a status reply. Line breaks are replaced by spaces.
 func StatusText(text string) Reply { return Reply{Kind: Status, Text: oneLine([]byte(text))} }
 
 func oneLine(text []byte) []byte {
@@ -68,12 +68,12 @@ func oneLine(text []byte) []byte {
 	return text
 }
 
-// Number returns an integer.
+// Number returns an integer reply.
 func Number(n int64) Reply { return Reply{Kind: Integer, Integer: n} }
 
-// OneIf returns 1 for true and 0 for false, which is how commands say whether they did something.
-func OneIf(is bool) Reply {
-	if is {
+// OneIf returns 1 for true and 0 for false, which is how commands report whether they had an effect.
+func OneIf(condition bool) Reply {
+	if condition {
 		return Number(1)
 	}
 	return Number(0)

@@ -2,14 +2,14 @@ package resp
 
 import "strconv"
 
-// inVersion2 has, for kinds that only version 3 of the protocol has, those that take their place.
-var inVersion2 = [...]Kind{Map: Array, Set: Array, Double: Bulk, Boolean: Integer, BigNumber: Bulk, Verbatim: Bulk, Push: Array}
+// resp2Substitute maps the kinds that only RESP3 has to their RESP2 equivalents.
+var resp2Substitute = [...]Kind{Map: Array, Set: Array, Double: Bulk, Boolean: Integer, BigNumber: Bulk, Verbatim: Bulk, Push: Array}
 
-// Append appends r as a client reads it that speaks the given version of the protocol, 2 or 3.
+// Append appends the encoding of r in the given protocol version, 2 or 3.
 func Append(out []byte, r Reply, version int) []byte {
 	kind := r.Kind
-	if version < 3 && inVersion2[kind] != 0 {
-		kind = inVersion2[kind]
+	if version < 3 && resp2Substitute[kind] != 0 {
+		kind = resp2Substitute[kind]
 	}
 	switch kind {
 	case Status:
@@ -60,8 +60,8 @@ func appendNumber(out []byte, kind byte, n int64) []byte {
 	return append(strconv.AppendInt(append(out, kind), n, 10), "\r\n"...)
 }
 
-// appendLine appends text as one line. A line break in it, as in the name of a command that an error
-// quotes, becomes a blank: otherwise the client would take what follows for another reply.
+// appendLine appends text as one line. It replaces line breaks, for example in a command name that
+// an error quotes, because the client would parse the text after them as another reply.
 func appendLine(out []byte, kind byte, text []byte) []byte {
 	start := len(out) + 1
 	out = append(append(out, kind), text...)

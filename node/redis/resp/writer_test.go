@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestEachVersionHasItsSpellingOfAReply(t *testing.T) {
+func TestRepliesAreEncodedForEachProtocolVersion(t *testing.T) {
 	text := func(kind Kind, text string) Reply { return Reply{Kind: kind, Text: []byte(text)} }
 	for _, row := range []struct {
 		reply      Reply
