@@ -2,17 +2,18 @@ package command
 
 import (
 	"math/bits"
-	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
+// maxBits is the number of bits in the longest value that the protocol allows.
+const maxBits = 512 << 20 * 8
+
 // parseBit parses a bit offset. Offset 0 is the most significant bit of the first byte.
 func parseBit(text []byte) (int64, bool) {
-	const limit = 512 << 20 * 8
 	n, ok := parseInteger(text)
-	return n, ok && n >= 0 && n < limit
+	return n, ok && n >= 0 && n < maxBits
 }
 
 var errBitOffset = resp.Errorf("ERR bit offset is not an integer or out of range")
@@ -71,38 +72,40 @@ type bitRange struct {
 	open bool
 }
 
+type rangeResolver func(first, last, length int64) (int64, int64, bool)
+
 // parseBitRange parses "[start [end [BYTE|BIT]]]". It returns false if the range is empty for a value
-// of length bytes.
-func parseBitRange(args [][]byte, length int) (r bitRange, ok bool, reply resp.Reply) {
+// of length bytes. resolve is clip or clamp: in Redis, BITCOUNT and BITPOS differ in this respect.
+func parseBitRange(args [][]byte, length int, resolve rangeResolver) (r bitRange, ok bool, reply resp.Reply) {
 	r = bitRange{last: -1, open: len(args) < 2}
-	unit := int64(8)
-	for i, p := range []*int64{&r.first, &r.last} {
-		if i < len(args) {
-			if *p, ok = parseInteger(args[i]); !ok {
-				return r, false, errNotInteger
-			}
-		}
-	}
-	if len(args) > 2 {
-		switch strings.ToUpper(string(args[2])) {
-		case "BIT":
-			unit = 1
-		case "BYTE":
-		default:
-			return r, false, errSyntax
-		}
-	}
 	if len(args) > 3 {
 		return r, false, errSyntax
 	}
-	r.first, r.last, ok = clip(r.first, r.last, int64(length)*8/unit)
+	// The arguments are checked in Valkey's order, so that the same error is reported first.
+	if len(args) > 0 {
+		if r.first, ok = parseInteger(args[0]); !ok {
+			return r, false, errNotInteger
+		}
+	}
+	unit := int64(8)
+	if len(args) > 2 && isOption(args[2], "BIT") {
+		unit = 1
+	} else if len(args) > 2 && !isOption(args[2], "BYTE") {
+		return r, false, errSyntax
+	}
+	if len(args) > 1 {
+		if r.last, ok = parseInteger(args[1]); !ok {
+			return r, false, errNotInteger
+		}
+	}
+	r.first, r.last, ok = resolve(r.first, r.last, int64(length)*8/unit)
 	r.first *= unit
 	r.last = r.last*unit + unit - 1
 	return r, ok, reply
 }
 
 func bitCount(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
-	r, ok, reply := parseBitRange(args[2:], len(entry.Value))
+	r, ok, reply := parseBitRange(args[2:], len(entry.Value), clip)
 	if reply.Kind == resp.Error {
 		return reply
 	}
@@ -136,7 +139,7 @@ func bitPos(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	if bit != 0 && bit != 1 {
 		return resp.Errorf("ERR The bit argument must be 1 or 0.")
 	}
-	r, ok, reply := parseBitRange(args[3:], len(entry.Value))
+	r, ok, reply := parseBitRange(args[3:], len(entry.Value), clamp)
 	switch {
 	case reply.Kind == resp.Error:
 		return reply

@@ -169,6 +169,16 @@ var bitCommands = []Command{
 		Apply: bitPos,
 		Since: "2.8.7", Group: "bitmap", Summary: "Finds the first set or clear bit",
 	},
+	{
+		Name: "bitfield", Arity: -2, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: oneKey,
+		Apply: bitfield, Grows: bitfieldLength,
+		Since: "3.2.0", Group: "bitmap", Summary: "Reads, sets and increments integers at bit offsets",
+	},
+	{
+		Name: "bitfield_ro", Arity: -2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
+		Apply: bitfieldReadOnly,
+		Since: "6.0.0", Group: "bitmap", Summary: "Reads integers at bit offsets",
+	},
 }
 
 var expiryCommands = []Command{

@@ -51,12 +51,17 @@ func getRange(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	return resp.Value(entry.Value[first : last+1])
 }
 
-// clip resolves negative offsets and clamps the range to length. It returns false if the range is
-// empty.
+// clip is like clamp, but a reversed range of negative offsets is always empty.
 func clip(first, last, length int64) (int64, int64, bool) {
 	if first < 0 && last < 0 && first > last {
 		return 0, 0, false
 	}
+	return clamp(first, last, length)
+}
+
+// clamp resolves negative offsets and clamps the range to length. It returns false if the range is
+// empty.
+func clamp(first, last, length int64) (int64, int64, bool) {
 	if first < 0 {
 		first = max(first+length, 0)
 	}
