@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/lua"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -88,6 +89,10 @@ func (s *session) execute(c lua.Call) resp.Reply {
 	for i, arg := range c.Args {
 		switch arg := arg.(type) {
 		case string:
+			// Commands cannot be interrupted, so they get no longer arguments than a client can send.
+			if limit := s.entry.MaxValue; limit > 0 && int64(len(arg)) > max(limit, keyspace.MaxName) {
+				return command.ValueTooLarge(limit)
+			}
 			c.Alloc(len(arg))
 			args[i] = []byte(arg)
 		case float64:

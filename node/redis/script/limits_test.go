@@ -85,6 +85,7 @@ var endlessScripts = []string{
 	"local s = '--' .. (' '):rep(2e6) while true do loadstring(s) end",
 	"redis.call('setbit', 'k', 8e6, 1) while true do redis.call('bitcount', 'k') end",
 	"redis.call('setbit', 'k', 8e6, 1) while true do redis.call('setrange', 'k', 0, 'x') end",
+	"local s = ('\\255'):rep(2e6) while true do redis.pcall('set', 'k', 'v', s) redis.pcall(s) end",
 	"while true do redis.pcall('incrbyfloat', 'k', '1e-4900') end",
 	"while true do redis.log(redis.LOG_DEBUG, 'x') end",
 }
@@ -277,6 +278,14 @@ func FuzzLimits(f *testing.F) {
 }
 
 func isFuzzing() bool { return flag.Lookup("test.fuzz").Value.String() != "" }
+
+func TestCommandArgumentsAreLimitedAsForClients(t *testing.T) {
+	entry := &command.Entry{MaxValue: testMaxValue}
+	reply := run(t, New(Config{}), entry, "return redis.call('set', 'k', 'v', ('x'):rep(2e6))")
+	if got := valkeytest.Show(reply); !strings.HasPrefix(got, "(error) "+command.CodeTooLarge) {
+		t.Errorf("got %.100s, want %s", got, command.CodeTooLarge)
+	}
+}
 
 // A blocked log writer stands in for a machine that does not schedule the script for a while.
 func TestWaitingDoesNotCountAgainstTheTimeLimit(t *testing.T) {
