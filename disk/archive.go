@@ -62,7 +62,7 @@ func (s *Store) Archive(o ArchiveOptions) (path string, err error) {
 		path, err = s.volume.startArchiving(o, s.history.clone())
 	}
 	if err = errors.Join(err, s.lock.Close()); err != nil {
-		return "", fmt.Errorf("set data aside: %w", err)
+		return "", fmt.Errorf("archive data: %w", err)
 	}
 	return path, nil
 }
@@ -75,7 +75,7 @@ func (s *Store) Written() int64 { return s.writtenBytes.Load() }
 func (o *ArchiveOptions) validate() error {
 	for _, name := range append([]string{o.Reason}, o.Keep...) {
 		if err := validateName(name); err != nil {
-			return fmt.Errorf("set data aside: %w", err)
+			return fmt.Errorf("archive data: %w", err)
 		}
 	}
 	return nil
@@ -138,7 +138,7 @@ func (v *volume) resumeArchiving() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", intentFile, err)
 	}
-	v.logger.Info("archiving the data of this node, as the previous process began to", "path", in.Path)
+	v.logger.Info("resuming an interrupted archiving of this node's data", "path", in.Path)
 	return v.finishArchiving(in)
 }
 

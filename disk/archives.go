@@ -134,7 +134,7 @@ func (s *Store) readArchived(path, file string) (replication.Record, error) {
 		r, err = parseRecord(data)
 	}
 	if err == nil && keyPath(r.Key) != file && journalOnlyPath(r.Key) != file {
-		err = fmt.Errorf("%w: record of %s in the file of another key", ErrBadContent, r.Key)
+		err = fmt.Errorf("%w: record of %s is in the file of another key", ErrBadContent, r.Key)
 	}
 	if err != nil {
 		return replication.Record{}, fmt.Errorf("%w: %s: %w", replication.ErrDamaged, joinPath(path, file), err)

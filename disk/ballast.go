@@ -42,7 +42,7 @@ func (v *volume) setFull(err error) error {
 	v.full = err
 	v.mu.Unlock()
 	if first {
-		v.logger.Warn("disk is full, refusing values until there is space", "error", err)
+		v.logger.Warn("disk is full; rejecting new values until space is freed", "error", err)
 		v.onFull()
 	}
 	return err

@@ -333,7 +333,7 @@ func (m *machine) open() (*Store, error) {
 	cfg.segmentBytes = m.segmentBytes
 	cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Error})
 	s, err := Open(cfg)
-	if err == nil && strings.Contains(log.String(), "journal is damaged") {
+	if err == nil && strings.Contains(log.String(), "journal is corrupt") {
 		err = fmt.Errorf("a crash was taken for damage: %s", &log)
 	}
 	if err == nil {

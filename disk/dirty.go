@@ -235,7 +235,7 @@ func (s *Store) flush() error {
 }
 
 // errStopping ends background flushing when the store is closed.
-var errStopping = errors.New("the store is being closed")
+var errStopping = errors.New("store is closing")
 
 // flushKeys writes the dirty records of keys to their files, except those in later segments than
 // upTo. It syncs nothing: the journal keeps the records until a checkpoint has synced the files.

@@ -24,7 +24,7 @@ type FormatError struct {
 
 // Error implements error.
 func (e *FormatError) Error() string {
-	return fmt.Sprintf("data directory %s has format %.80q, this release reads %q and %q only; use the release that wrote it",
+	return fmt.Sprintf("data directory %s has format %.80q, but this release reads only %q and %q; use the release that wrote it",
 		e.Dir, e.Found, Format, currentFormat)
 }
 

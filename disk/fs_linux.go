@@ -72,7 +72,7 @@ func checkLogWrites(d *os.File) error {
 		return os.NewSyscallError("close", unix.Close(fd))
 	}
 	if err == unix.EROFS || err == unix.EIO {
-		return fmt.Errorf("log of the file system of %s: %w", d.Name(), err)
+		return fmt.Errorf("sync file system log of %s: %w", d.Name(), err)
 	}
 	return nil
 }

@@ -169,7 +169,7 @@ func TestAFullJournalOnAFullDiskRefusesWritesAndIsKept(t *testing.T) {
 		t.Helper()
 		before := s.Seen()
 		must(t, s.Close())
-		if got := strings.Count(log.String(), "values are refused"); got > 1 {
+		if got := strings.Count(log.String(), "disk is full"); got > 1 {
 			t.Errorf("got %d warnings from one process, want 1 at most:\n%s", got, &log)
 		}
 		log.Reset()

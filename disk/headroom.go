@@ -72,7 +72,7 @@ func (l *freeSpaceCache) invalidate() {
 // at the sync.
 func (s *Store) checkHeadroom(age time.Duration) error {
 	if s.freeIndexBytes() < headroomIndexBytes {
-		return fmt.Errorf("%w: the index of keys is limited to 32 GiB, and its last %d bytes are reserved for deletes; restarting the node frees the space of removed keys", replication.ErrDiskFull, headroomIndexBytes)
+		return fmt.Errorf("%w: the key index is limited to 32 GiB, and its last %d bytes are reserved for deletes; restart the node to free the space of removed keys", replication.ErrDiskFull, headroomIndexBytes)
 	}
 	return s.checkHeadroomOf(1, age)
 }
@@ -92,7 +92,7 @@ func (s *Store) checkHeadroomOf(divisor uint64, age time.Duration) error {
 	case room.Free/divisor < need:
 		return fmt.Errorf("%w: the last %d bytes are reserved for deletes", replication.ErrDiskFull, need)
 	case room.Files > 0 && room.FreeFiles/divisor < files:
-		return fmt.Errorf("%w: the last %d files are reserved for deletes", replication.ErrDiskFull, files)
+		return fmt.Errorf("%w: the last %d inodes are reserved for deletes", replication.ErrDiskFull, files)
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (s *Store) checkCheckpointSpace() error {
 	}
 	room, need := s.freeSpace.roomNow(maxRoomAge), relogged+snapshot
 	if room.Size > 0 && room.Free < uint64(need) {
-		return fmt.Errorf("%w: a checkpoint takes %d bytes", replication.ErrDiskFull, need)
+		return fmt.Errorf("%w: a checkpoint needs %d bytes", replication.ErrDiskFull, need)
 	}
 	return nil
 }

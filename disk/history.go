@@ -129,7 +129,7 @@ func (h *history) encode() []byte {
 
 func decodeHistory(b []byte) (*history, error) {
 	if len(b) < 16 {
-		return nil, fmt.Errorf("%w: history cut short", ErrBadContent)
+		return nil, fmt.Errorf("%w: truncated history", ErrBadContent)
 	}
 	h := &history{ownOrigins: make(map[uint64]bool)}
 	h.clockFloor = version.Timestamp{Wall: int64(binary.BigEndian.Uint64(b)), Logical: binary.BigEndian.Uint32(b[8:])}

@@ -61,10 +61,10 @@ func (v *volume) handleFileError(err error) error {
 // keepInJournal makes the dirty record u of key journal-only, because its file cannot be written.
 func (s *Store) keepInJournal(key string, u *dirtyRecord, length int, err error) {
 	cause, now := causeOf(err), time.Now()
-	s.logger.Debug("file of a record cannot be written", "key", key, "error", err)
+	s.logger.Debug("cannot write record file", "key", key, "error", err)
 	if s.dirty.setFailure(key, u, flushFailure{cause, int64(length) + typicalHeaderBytes, now, now}) {
 		dir, _ := splitPath(keyPath(key))
-		s.logger.Warn("files of some records cannot be written; the records stay in the journal, and the files are tried again",
+		s.logger.Warn("cannot write some record files; keeping the records in the journal and retrying",
 			"directory", dir, "error", cause)
 	}
 }
@@ -112,7 +112,7 @@ func (s *Store) relogJournalOnly(upto uint64) error {
 
 // errPostponed is returned by a checkpoint that would remove a record which the disk does not
 // return now but may return later.
-var errPostponed = errors.New("checkpoint postponed: the journal cannot be read now")
+var errPostponed = errors.New("checkpoint postponed: the journal is temporarily unreadable")
 
 func (s *Store) relogRecord(key string, upto uint64) error {
 	s.keyLocks.lockKeys(key) // so that later writes of the key come later in the journal, too

@@ -55,7 +55,7 @@ func (s *Store) saveLoss(l Loss) error {
 		err = s.SaveState(LossState, text)
 	}
 	if err != nil {
-		return fmt.Errorf("record that writes may be lost: %w", err)
+		return fmt.Errorf("record possible data loss: %w", err)
 	}
 	s.loss.Store(&l)
 	return nil

@@ -179,7 +179,7 @@ func (s *Store) loadRecords(synced func(time.Duration), progress *progressReport
 		return s.volume.handleError(err)
 	}
 	if replayed.lost && hasSnapshot {
-		s.logger.Info("reading the headers of all records, to find what the journal has lost")
+		s.logger.Info("scanning all record headers to find lost journal entries")
 		if err := s.loadKeyDirs(true, progress); err != nil {
 			return err
 		}
@@ -234,7 +234,7 @@ func (s *Store) logDamage() {
 	records, unreadable := s.index.Snapshot()
 	defer records.Close()
 	for _, name := range unreadable {
-		s.logger.Error("record is damaged", "file", name, "error", "no header can be read")
+		s.logger.Error("record is damaged", "file", name, "error", "unreadable header")
 	}
 	for e := range records.All() {
 		if e.Damaged {
@@ -323,7 +323,7 @@ func (s *Store) loadKeyDirs(scan bool, progress *progressReporter) error {
 			continue
 		}
 		if !isKeyDir(name) {
-			s.logger.Warn("unknown file among the keys is ignored", "file", joinPath(keysDir, name))
+			s.logger.Warn("ignoring unknown file in the keys directory", "file", joinPath(keysDir, name))
 			continue
 		}
 		dirs = append(dirs, joinPath(keysDir, name))
@@ -333,7 +333,7 @@ func (s *Store) loadKeyDirs(scan bool, progress *progressReporter) error {
 	}
 	if s.journal == nil {
 		s.scannedFiles = true
-		s.logger.Info("no snapshot of the index, reading the headers of all records")
+		s.logger.Info("no index snapshot; scanning all record headers")
 	}
 	if err := s.syncFiles(true); err != nil { // a killed process may have left any of them unsynced
 		return err
@@ -377,7 +377,7 @@ func (s *Store) loadKeyDir(dir string) (found []version.Version, err error) {
 			}
 			continue
 		case keyPath(h.key) != file:
-			s.logger.Warn("record in a wrong place is ignored", "file", file, "key", h.key)
+			s.logger.Warn("ignoring misplaced record file", "file", file, "key", h.key)
 			continue
 		}
 		if s.isOutdated(h) {
@@ -422,7 +422,7 @@ func (s *Store) readHeader(name string) (h header, sizeOK bool, err error) {
 	const typical = 512 // sufficient for nearly every header
 	line, err := bufio.NewReaderSize(io.LimitReader(f, maxHeader), typical).ReadBytes('\n')
 	if err != nil {
-		return header{}, false, fmt.Errorf("%w: no header: %w", ErrBadContent, err)
+		return header{}, false, fmt.Errorf("%w: missing header: %w", ErrBadContent, err)
 	}
 	h, err = parseHeader(line[:len(line)-1])
 	return h, info.Size() == int64(len(line))+h.meta.Size, err

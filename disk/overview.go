@@ -28,7 +28,7 @@ func (s *Store) Unite(dots *seen.Set) error {
 		err = s.logHistory(&history{seen: dots.Clone()}, false)
 	}
 	if err != nil {
-		return fmt.Errorf("unite seen set: %w", err)
+		return fmt.Errorf("merge seen set: %w", err)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (s *Store) Scan(after string) iter.Seq2[string, replication.Meta] {
 func (s *Store) Range(span replication.Span) (replication.Stretch, error) {
 	found, known := s.index.Range(span)
 	if !known {
-		return replication.Stretch{}, fmt.Errorf("%w: the key of a file cannot be read", replication.ErrDamaged)
+		return replication.Stretch{}, fmt.Errorf("%w: cannot read the key from a record file", replication.ErrDamaged)
 	}
 	return found, nil
 }

@@ -84,7 +84,7 @@ func (s *Store) getRecord(key string, c *cache) (replication.Record, error) {
 			s.index.Set(e)
 		}
 		s.readFailures.remove(key)
-		s.logger.Warn("damaged file is replaced from the journal", "key", key, "file", keyPath(key), "error", err)
+		s.logger.Warn("restoring corrupt record file from the journal", "key", key, "file", keyPath(key), "error", err)
 		return r, nil
 	}
 	if r, damaged := s.retryDamaged(e); damaged == nil {
@@ -102,7 +102,7 @@ var (
 	// errReadFailed is wrapped by all errors of reading a record.
 	errReadFailed = errors.New("record was not read")
 	// errMismatch is wrapped by errors about a file with another record than the index has.
-	errMismatch = errors.New("not the record of the index")
+	errMismatch = errors.New("record does not match the index")
 )
 
 func (s *Store) readRecord(key string, c *cache) (replication.Record, error) {

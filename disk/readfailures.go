@@ -161,7 +161,7 @@ func (s *Store) handleReadFailure(e index.Entry, cause error) error {
 		since, first := s.readFailures.add(e.Key, cause)
 		if first {
 			dir, _ := splitPath(keyPath(e.Key))
-			s.logger.Warn("some records cannot be read; they are retried, and other nodes supply them", "directory", dir, "error", causeOf(cause))
+			s.logger.Warn("cannot read some records; retrying, and fetching them from other nodes", "directory", dir, "error", causeOf(cause))
 		}
 		if time.Since(since) < damageAfter {
 			return fmt.Errorf("%w: %w", replication.ErrUnread, cause)
@@ -170,7 +170,7 @@ func (s *Store) handleReadFailure(e index.Entry, cause error) error {
 		// is written.
 		e.Damaged = true
 		s.index.Set(e)
-		s.logger.Debug("record has been unreadable for long; another node will send it", "key", e.Key, "error", cause)
+		s.logger.Debug("record is persistently unreadable; fetching it from another node", "key", e.Key, "error", cause)
 	}
 	if !e.Damaged {
 		s.markDamaged(e, cause)
@@ -207,7 +207,7 @@ func (s *Store) retryDamaged(e index.Entry) (replication.Record, error) {
 		return replication.Record{}, err
 	}
 	s.readFailures.remove(e.Key)
-	s.logger.Debug("damaged record can be read again", "key", e.Key)
+	s.logger.Debug("corrupt record is readable again", "key", e.Key)
 	return r, nil
 }
 

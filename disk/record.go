@@ -35,7 +35,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // ErrBadContent is wrapped by all errors about file content that this package does not write.
-var ErrBadContent = errors.New("bad file content")
+var ErrBadContent = errors.New("invalid file content")
 
 // header is the first line of a record file.
 type header struct {
@@ -109,18 +109,18 @@ func parseHeader(line []byte) (header, error) {
 	}
 	h.contentType, errs[5] = strconv.Unquote(strings.TrimPrefix(rest, "type=")) // it may contain spaces
 	if err := errors.Join(errs[:]...); err != nil {
-		return header{}, fmt.Errorf("%w: header %.80q", ErrBadContent, line)
+		return header{}, fmt.Errorf("%w: malformed header %.80q", ErrBadContent, line)
 	}
 	// Encoding it again checks everything else at once: the first word, the names, the checksum,
 	// and that there is only one form.
 	buffer := headerBuffers.Get().(*[256]byte) // sufficient for most
 	defer headerBuffers.Put(buffer)
 	if again := h.appendTo(buffer[:0]); !bytes.Equal(again[:len(again)-1], line) {
-		return header{}, fmt.Errorf("%w: header checksum or form", ErrBadContent)
+		return header{}, fmt.Errorf("%w: header is malformed or has a wrong checksum", ErrBadContent)
 	}
 	r := replication.Record{Key: h.key, Version: h.meta.Version, Deleted: h.meta.Deleted, ContentType: h.contentType, Ends: h.meta.Ends}
 	if err := cmp.Or(validateRecord(&r), h.meta.Valid()); err != nil {
-		return header{}, fmt.Errorf("%w: header of an invalid record", ErrBadContent)
+		return header{}, fmt.Errorf("%w: header describes an invalid record", ErrBadContent)
 	}
 	return h, nil
 }
@@ -130,14 +130,14 @@ func parseHeader(line []byte) (header, error) {
 func parseRecord(data []byte) (replication.Record, error) {
 	line, value, found := bytes.Cut(data, []byte("\n"))
 	if !found {
-		return replication.Record{}, fmt.Errorf("%w: no header", ErrBadContent)
+		return replication.Record{}, fmt.Errorf("%w: missing header", ErrBadContent)
 	}
 	h, err := parseHeader(line)
 	if err != nil {
 		return replication.Record{}, err
 	}
 	if int64(len(value)) != h.meta.Size {
-		return replication.Record{}, fmt.Errorf("%w: %d bytes of %d", ErrBadContent, len(value), h.meta.Size)
+		return replication.Record{}, fmt.Errorf("%w: value has %d bytes, want %d", ErrBadContent, len(value), h.meta.Size)
 	}
 	if got := crc32.Checksum(value, castagnoli); got != h.sum {
 		return replication.Record{}, fmt.Errorf("%w: value checksum %08x, want %08x", ErrBadContent, got, h.sum)
@@ -160,7 +160,7 @@ func wrapPayload(kind string, payload []byte) []byte {
 func unwrapPayload(kind string, data []byte) ([]byte, error) {
 	_, payload, found := bytes.Cut(data, []byte("\n"))
 	if !found || !bytes.Equal(wrapPayload(kind, payload), data) {
-		return nil, fmt.Errorf("%w: %s file is damaged", ErrBadContent, kind)
+		return nil, fmt.Errorf("%w: %s file is corrupt", ErrBadContent, kind)
 	}
 	return payload, nil
 }

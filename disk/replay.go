@@ -67,7 +67,7 @@ func (r *replayer) replayEntry(at journal.Position, payload []byte, damage error
 	}
 	if damage != nil {
 		r.lost = true
-		r.store.logger.Error("journal is damaged, writes may be lost", "error", damage)
+		r.store.logger.Error("journal is corrupt; writes may be lost", "error", damage)
 		if err := r.store.recordLoss(damage); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (r *replayer) decodeEntry(at journal.Position, payload []byte) error {
 		h.addDrop(v)
 		r.queueChange(change{at: at, record: replication.Record{Key: key, Version: v}, dropped: true})
 	default:
-		return fmt.Errorf("%w: entry of kind %q", ErrBadContent, kind)
+		return fmt.Errorf("%w: unknown entry kind %q", ErrBadContent, kind)
 	}
 	return nil
 }

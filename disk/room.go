@@ -16,7 +16,7 @@ type Room struct {
 func RoomAt(dir string) (Room, error) {
 	room, err := roomAt(dir)
 	if err != nil {
-		return Room{}, fmt.Errorf("room at %s: %w", dir, err)
+		return Room{}, fmt.Errorf("get free space of %s: %w", dir, err)
 	}
 	return room, nil
 }

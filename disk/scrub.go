@@ -96,6 +96,6 @@ func (s *Store) verifyRecord(key string) {
 	case err == nil, errors.Is(err, replication.ErrNotFound):
 		s.readFailures.remove(key)
 	case !errors.Is(err, replication.ErrDamaged): // getRecord has logged those
-		s.logger.Debug("record not verified", "key", key, "error", err)
+		s.logger.Debug("cannot verify record", "key", key, "error", err)
 	}
 }

@@ -161,22 +161,22 @@ func parseSnapshotRecord(b []byte, text string) (e index.Entry, rest []byte, err
 	if len(b) > 0 && b[0] == 0 {
 		ends, used := binary.Uvarint(b[1:])
 		if used <= 0 || ends == 0 || ends > math.MaxInt64 {
-			return index.Entry{}, nil, fmt.Errorf("%w: expiry of a record in a snapshot", ErrBadContent)
+			return index.Entry{}, nil, fmt.Errorf("%w: invalid expiry time in snapshot", ErrBadContent)
 		}
 		e.Meta.Ends = int64(ends)
 		b, text = b[1+used:], text[1+used:]
 	}
 	if len(b) == 0 || len(b) < 1+int(b[0])+version.Size+1 {
-		return index.Entry{}, nil, fmt.Errorf("%w: record in a snapshot is cut short", ErrBadContent)
+		return index.Entry{}, nil, fmt.Errorf("%w: truncated record in snapshot", ErrBadContent)
 	}
 	n := 1 + int(b[0])
 	e.Key = text[1:n]
 	if e.Meta.Version, err = version.Decode(b[n:]); err != nil {
-		return index.Entry{}, nil, fmt.Errorf("%w: record in a snapshot: %w", ErrBadContent, err)
+		return index.Entry{}, nil, fmt.Errorf("%w: invalid record in snapshot: %w", ErrBadContent, err)
 	}
 	flags, used := binary.Uvarint(b[n+version.Size:])
 	if used <= 0 {
-		return index.Entry{}, nil, fmt.Errorf("%w: size of a record in a snapshot", ErrBadContent)
+		return index.Entry{}, nil, fmt.Errorf("%w: invalid record size in snapshot", ErrBadContent)
 	}
 	e.Meta.Size = int64(flags >> 2)
 	e.Meta.Deleted = flags&deletedFlag != 0
@@ -236,7 +236,7 @@ func parseSnapshot(data []byte, onProgress func(bytes int) error) (x *index.Inde
 		}
 	}
 	if count != 0 || len(r.rest) > 0 {
-		return nil, c, fmt.Errorf("%w: snapshot lacks %d records, or has bytes after its end", ErrBadContent, int64(count))
+		return nil, c, fmt.Errorf("%w: snapshot lacks %d records or has trailing bytes", ErrBadContent, int64(count))
 	}
 	for _, name := range c.unreadable {
 		x.SetUnreadable(name)
@@ -246,14 +246,14 @@ func parseSnapshot(data []byte, onProgress func(bytes int) error) (x *index.Inde
 
 func parseFirstPart(b []byte) (c snapshotContent, count uint64, err error) {
 	if len(b) < 24 {
-		return c, 0, fmt.Errorf("%w: snapshot is cut short", ErrBadContent)
+		return c, 0, fmt.Errorf("%w: truncated snapshot", ErrBadContent)
 	}
 	c.segment, count = binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
 	n := binary.BigEndian.Uint64(b[16:])
 	b = b[24:]
 	for range n {
 		if len(b) < 4 || uint64(len(b)-4) < uint64(binary.BigEndian.Uint32(b)) {
-			return c, 0, fmt.Errorf("%w: snapshot is cut short", ErrBadContent)
+			return c, 0, fmt.Errorf("%w: truncated snapshot", ErrBadContent)
 		}
 		end := 4 + int(binary.BigEndian.Uint32(b))
 		c.unreadable = append(c.unreadable, string(b[4:end]))
@@ -271,13 +271,13 @@ type partReader struct {
 // nextPart returns the payload of the next part.
 func (r *partReader) nextPart() ([]byte, error) {
 	if len(r.rest) < 8 || uint64(len(r.rest)-8) < uint64(binary.BigEndian.Uint32(r.rest)) {
-		return nil, fmt.Errorf("%w: snapshot is cut short", ErrBadContent)
+		return nil, fmt.Errorf("%w: truncated snapshot", ErrBadContent)
 	}
 	end := 8 + int(binary.BigEndian.Uint32(r.rest))
 	part := r.rest[8:end]
 	r.sum = crc32.Update(r.sum, castagnoli, part)
 	if binary.BigEndian.Uint32(r.rest[4:]) != r.sum {
-		return nil, fmt.Errorf("%w: checksum of a snapshot", ErrBadContent)
+		return nil, fmt.Errorf("%w: snapshot checksum mismatch", ErrBadContent)
 	}
 	r.rest = r.rest[end:]
 	return part, nil
@@ -301,7 +301,7 @@ func (s *Store) loadSnapshot(progress *progressReporter) (found bool, err error)
 			return false, fmt.Errorf("read snapshot: %w", err)
 		}
 		if err != nil {
-			s.logger.Warn("snapshot of the index cannot be read, using an older one or all files", "file", name, "error", err)
+			s.logger.Warn("cannot read index snapshot; falling back to an older snapshot or a full scan", "file", name, "error", err)
 			continue
 		}
 		generation, _, _ := parseSnapshotHeader(data)
@@ -314,7 +314,7 @@ func (s *Store) loadSnapshot(progress *progressReporter) (found bool, err error)
 			return false, progress.err
 		}
 		if err != nil {
-			s.logger.Warn("snapshot of the index is incomplete, as after a crash, using an older one or all files",
+			s.logger.Warn("index snapshot is incomplete, probably after a crash; falling back to an older snapshot or a full scan",
 				"file", c.name, "error", err)
 			continue
 		}

@@ -185,7 +185,7 @@ func (s *Store) writeProbe() error {
 // returned only after very many starts on a disk that was full all the time.
 func (s *Store) Begin(origin uint64) (floor version.Timestamp, err error) {
 	if origin == 0 {
-		return version.Timestamp{}, errors.New("origin 0 names no process")
+		return version.Timestamp{}, errors.New("origin must not be 0")
 	}
 	if err := s.beginOperation(); err != nil {
 		return version.Timestamp{}, err

@@ -418,7 +418,7 @@ func TestStrayFilesAmongTheKeysAreLeftAlone(t *testing.T) {
 	files.root.names[keysDir].set("notes", node)
 	var log bytes.Buffer
 	s = mustOpen(t, Config{fs: files, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})})
-	if s.Len() != 1 || strings.Count(log.String(), "is ignored") != 3 {
+	if s.Len() != 1 || strings.Count(log.String(), "ignoring ") != 3 {
 		t.Errorf("got %d keys and the log\n%s\nwant 1 key and three lines", s.Len(), &log)
 	}
 }

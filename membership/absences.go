@@ -28,7 +28,7 @@ func (m *Membership) loadAbsences() {
 		err = json.Unmarshal(b, &m.absences.times)
 	}
 	if err != nil {
-		m.logger.Debug("absences of nodes not loaded", "error", err)
+		m.logger.Debug("cannot load node downtimes", "error", err)
 		m.absences.times = make(map[string]time.Duration)
 	}
 	m.absences.saved = maps.Clone(m.absences.times)
@@ -59,7 +59,7 @@ func (m *Membership) trackAbsentNodes() {
 		err = m.cfg.Storage.SaveState(absencesState, b)
 	}
 	if err != nil {
-		m.logger.Debug("absences of nodes not saved", "error", err)
+		m.logger.Debug("cannot save node downtimes", "error", err)
 	}
 }
 

@@ -20,8 +20,8 @@ func (m *Membership) findCluster(ctx context.Context) {
 	}
 	isFirst := len(others) > 0 && m.cfg.ID < slices.Min(others) && m.isSettled()
 	if before.IsZero() && !m.lostCluster() && len(hosts) == 0 && !orphans && isFirst && !m.awaitsSeeds() {
-		if err := m.bootstrap("lowest id of the nodes that look for a cluster"); err != nil {
-			m.logger.Warn("cluster not bootstrapped", "error", err)
+		if err := m.bootstrap("lowest id among the nodes looking for a cluster"); err != nil {
+			m.logger.Warn("cannot bootstrap a cluster", "error", err)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 		return false
 	}
 	if err := m.ledger.Join(before, r); err != nil {
-		m.logger.Warn("cluster not joined", "id", host.id, "error", err)
+		m.logger.Warn("cannot join the cluster", "id", host.id, "error", err)
 		return false
 	}
 	m.logger.Info("joined a cluster", "cluster_id", r.Cluster, "members", len(r.Members()), "address", host.address)

@@ -50,7 +50,7 @@ func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) er
 	err = m.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) { return change, !r.HasRemoved(target.ID) })
 	if errors.Is(err, ErrNoMajority) && force && m.Snapshot().Joined() {
 		if reached, _ := m.probeIndirectly(ctx, target.ID, len(m.Snapshot().Members)); reached {
-			return fmt.Errorf("%w: another member reaches %s", ErrMemberAlive, target.Name)
+			return fmt.Errorf("%w: another member can still reach %s", ErrMemberAlive, target.Name)
 		}
 		err = m.forceOut(ctx, target)
 	}
@@ -152,7 +152,7 @@ func (m *Membership) prepareProposal(ask roster.Message) func(context.Context, s
 	return func(ctx context.Context, id string) (roster.Reply, error) {
 		address, known := m.Address(id)
 		if !known {
-			return roster.Reply{}, errors.New("address not known")
+			return roster.Reply{}, errors.New("address is unknown")
 		}
 		if invalid != nil {
 			return roster.Reply{}, invalid
@@ -162,7 +162,7 @@ func (m *Membership) prepareProposal(ask roster.Message) func(context.Context, s
 			return roster.Reply{}, err
 		}
 		if a.Agree == nil {
-			return roster.Reply{}, errors.New("answer without a reply")
+			return roster.Reply{}, errors.New("empty response")
 		}
 		return *a.Agree, nil
 	}
@@ -174,7 +174,7 @@ func (m *Membership) pushUpdate(ctx context.Context) (informed int32) {
 	n := m.rosterUpdate()
 	encoded, err := json.Marshal(message{Update: &n, Stamp: m.Stamp()})
 	if err != nil {
-		m.logger.Error("roster update not encoded", "error", err)
+		m.logger.Error("cannot encode roster update", "error", err)
 		return 0
 	}
 	var count atomic.Int32
@@ -235,7 +235,7 @@ func (m *Membership) maintainRoster(ctx context.Context, work *pendingWork) {
 		return
 	}
 	if err := m.changeRoster(ctx, want); err != nil && ctx.Err() == nil {
-		m.logger.Debug("roster not changed", "error", err)
+		m.logger.Debug("cannot change the roster", "error", err)
 	}
 }
 

@@ -157,13 +157,13 @@ func (c Config) Validate() error {
 		wrong("node id %q is not 32 lower-case hexadecimal digits", c.ID)
 	}
 	if c.Origin == 0 {
-		wrong("origin is 0")
+		wrong("origin must not be 0")
 	}
 	if !namePattern.MatchString(c.Name) {
-		wrong("name %q is not 1 to 63 of [a-z0-9.-]", c.Name)
+		wrong("name %q must be 1 to 63 characters from [a-z0-9.-]", c.Name)
 	}
 	if !clusterPattern.MatchString(c.Cluster) {
-		wrong("cluster name %q is not 1 to 63 of [a-z0-9-]", c.Cluster)
+		wrong("cluster name %q must be 1 to 63 characters from [a-z0-9-]", c.Cluster)
 	}
 	if err := validAddress(c.Address); c.Locator == nil && err != nil {
 		wrong("address: %w", err)
@@ -175,16 +175,16 @@ func (c Config) Validate() error {
 	}
 	for i, key := range c.Keys {
 		if len(key) != keyBytes {
-			wrong("key %d has %d bytes, not %d", i+1, len(key), keyBytes)
+			wrong("key %d has %d bytes, want %d", i+1, len(key), keyBytes)
 		}
 	}
 	if !versionPattern.MatchString(c.Version) {
-		wrong(`version %q is longer than 32 bytes, or not printable ASCII without "&<>\`, c.Version)
+		wrong(`version %q must be at most 32 bytes of printable ASCII without "&<>\`, c.Version)
 	}
 	if c.Transport == nil || c.Storage == nil || c.Link == nil {
 		wrong("transport, storage and link are required")
 	}
-	for name, d := range map[string]time.Duration{"probe interval": c.ProbeInterval, "rejoin interval": c.RejoinEvery, "bootstrap delay": c.BootstrapAfter, "settle time": c.SettleFor, "learner time": c.LearnerTime, "time until members are forgotten": c.ForgetAfter} {
+	for name, d := range map[string]time.Duration{"probe interval": c.ProbeInterval, "rejoin interval": c.RejoinEvery, "bootstrap delay": c.BootstrapAfter, "settle time": c.SettleFor, "learner time": c.LearnerTime, "forget-after time": c.ForgetAfter} {
 		if d < 0 {
 			wrong("%s of %v is negative", name, d)
 		}
@@ -198,7 +198,7 @@ func validAddress(address string) error {
 		return fmt.Errorf("%q is not HOST:PORT: %w", address, err)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("%q: port is not 1 to 65535", address)
+		return fmt.Errorf("%q: port must be between 1 and 65535", address)
 	}
 	if !hostPattern.MatchString(host) || len(address) > 255 {
 		return fmt.Errorf("%q: host is missing, too long, or neither a name nor an IP address", address)

@@ -58,7 +58,7 @@ func (m *Membership) exchangeWithCrowd(d *discovery) {
 	}
 	d.exchangedAt = time.Now()
 	if _, err := m.gossipList().Join([]string{address}); err != nil {
-		m.logger.Debug("state not exchanged with one of many newcomers", "address", address, "error", err)
+		m.logger.Debug("cannot exchange state with one of many new nodes", "address", address, "error", err)
 	}
 }
 
@@ -84,8 +84,8 @@ func (m *Membership) bootstrapIfAlone(d *discovery, result dialResult) {
 	case d.onlySelfSince.IsZero():
 		d.onlySelfSince = time.Now()
 	case time.Since(d.onlySelfSince) >= m.cfg.BootstrapAfter && !m.lostCluster():
-		if err := m.bootstrap("no seed is another node"); err != nil {
-			m.logger.Warn("cluster not bootstrapped", "error", err)
+		if err := m.bootstrap("all seeds refer to this node"); err != nil {
+			m.logger.Warn("cannot bootstrap a cluster", "error", err)
 		}
 	}
 }
@@ -101,16 +101,16 @@ func (m *Membership) warnIfNotJoined(d *discovery, result dialResult, problem er
 		return
 	}
 	d.warnedAt = time.Now()
-	message := "no seed answers as a node of this cluster yet; trying for ever"
+	message := "no seed has responded as a node of this cluster yet; retrying indefinitely"
 	if m.keyring != nil {
-		message = "no seed answers as a node of this cluster with a secret that this node accepts yet; trying for ever"
+		message = "no seed has responded as a node of this cluster with an accepted secret yet; retrying indefinitely"
 	}
 	if result.reached {
-		message = "no member of the cluster was reached yet; trying for ever"
+		message = "no cluster member has been reached yet; retrying indefinitely"
 	}
 	if m.lostCluster() {
-		message = "this node was in a cluster before, bootstraps none, and no seed accepted it yet; " +
-			"trying for ever, but it may have to be started with --join and the address of a member"
+		message = "no seed has accepted this node yet, and it will not bootstrap a cluster because it was in one before; " +
+			"retrying indefinitely, but you may need to restart it with --join and the address of a member"
 	}
 	m.logger.Warn(message, "cluster", m.cfg.Cluster, "seeds", m.seedAddresses(), "error", problem)
 }
@@ -170,9 +170,9 @@ func (m *Membership) explainNoLeader() error {
 	slices.Sort(reached)
 	goOn := "start this node once without --join, so that it bootstraps a new cluster"
 	if learners != nil {
-		goOn = "go on with what a node has that was joining them; this tells how: snakes status --server " + slices.Min(learners)
+		goOn = "continue with the data of a node that was joining them; for instructions, run: snakes status --server " + slices.Min(learners)
 	}
-	return fmt.Errorf("%s: not a member either, and waits for the members of its cluster; start them, or if they are lost for ever, %s",
+	return fmt.Errorf("%s: also not a member, and waiting for the members of its cluster; start those members or, if they are permanently lost, %s",
 		strings.Join(reached, ", "), goOn)
 }
 
@@ -341,20 +341,20 @@ func (m *Membership) resolveSeeds(ctx context.Context) (seeds []netip.AddrPort, 
 	for _, seed := range m.seedAddresses() {
 		addresses, err := resolveAddress(ctx, seed)
 		if unknown, answered := errors.AsType[*net.DNSError](err); answered && unknown.IsNotFound {
-			unresolved.add(seed, "this name does not resolve")
+			unresolved.add(seed, "the host name does not resolve")
 		} else if err != nil {
-			unresolved.add(seed, "no name server answers")
+			unresolved.add(seed, "no DNS server responds")
 		}
 		usable := slices.DeleteFunc(addresses, func(a netip.AddrPort) bool { return !canConnect(m.cfg.Transport.Addr().Addr(), a.Addr()) })
 		if len(addresses) > 0 && len(usable) == 0 {
-			unresolved.add(seed, "it has an IPv4 address where this node listens on IPv6, or the other way round")
+			unresolved.add(seed, "its address family (IPv4 or IPv6) differs from the one this node listens on")
 		}
 		seeds = append(seeds, usable...)
 	}
 	if m.cfg.Nearby != nil && m.isDiscovering() {
 		addresses, err := m.cfg.Nearby(ctx)
 		if err != nil {
-			unresolved.add("nodes nearby", err.Error())
+			unresolved.add("mDNS discovery", err.Error())
 		}
 		seeds = append(seeds, addresses...)
 	}

@@ -71,11 +71,11 @@ func (m *Membership) claim() claim {
 }
 
 // errCopy is why a process with the id of this node is not joined.
-var errCopy = errors.New("another process runs on a copy of the data of this node")
+var errCopy = errors.New("another process is running on a copy of this node's data")
 
 // errEnding is the answer of a process that has given up its node id. Otherwise other nodes would
 // take it for the node, and refuse the process that keeps the id, so that both would give way.
-var errEnding = errors.New("this process ends, and no longer speaks for its node id")
+var errEnding = errors.New("this process is exiting and has released its node id")
 
 // resolveDuplicate finds out which process answers with the id of this node at another address than
 // its own, and which of both keeps the id. Through a router or the name of a service, a node may
@@ -161,8 +161,7 @@ func (m *Membership) answerClaim(h Hello, other claim) (*claim, error) {
 func (m *Membership) yieldID(address string, isInvited bool) {
 	switch {
 	case !isInvited && !m.cfg.hasSeeds() && m.isOnlyMember():
-		m.warnOnce("another process runs on a copy of this data as a member of a cluster; this node stays a cluster of its own unless it is "+
-			"started with --join", errors.New(cmp.Or(address, "another node has met it")))
+		m.warnOnce("another process is running on a copy of this data as a cluster member; this node remains a separate cluster unless it is started with --join", errors.New(cmp.Or(address, "reported by another node")))
 	case m.canChangeID():
 		// Other nodes may refuse this process, too, and do not say where the other one is.
 		m.update(func() { m.idKeptAt = cmp.Or(m.idKeptAt, address) })

@@ -16,7 +16,7 @@ func (m *Membership) runForgetting(ctx context.Context) {
 	for pause(ctx, m.cfg.ProbeInterval) {
 		if failed, found := m.findOverdue(); found {
 			if err := m.forgetOverdue(ctx, failed); err != nil && ctx.Err() == nil {
-				m.logger.Debug("failed member not forgotten yet", "node", failed.Name, "error", err)
+				m.logger.Debug("cannot forget failed member yet", "node", failed.Name, "error", err)
 			}
 		}
 	}

@@ -146,7 +146,7 @@ func (g gossipDelegate) LocalState(bool) []byte { return g.State() }
 // MergeRemoteState implements memberlist.Delegate. memberlist calls it without its lock.
 func (g gossipDelegate) MergeRemoteState(b []byte, _ bool) {
 	if err := g.Merge(b); err != nil {
-		g.logger.Warn("roster update not merged", "error", err)
+		g.logger.Warn("cannot merge roster update", "error", err)
 	}
 }
 
@@ -162,7 +162,7 @@ func (g gossipDelegate) handleNode(n *memberlist.Node, gossiping bool) {
 	}
 	i, err := g.parseNode(n)
 	if err != nil {
-		g.logger.Warn("invalid info of a member", "id", n.Name, "error", err)
+		g.logger.Warn("invalid member metadata", "id", n.Name, "error", err)
 		return
 	}
 	first := false
@@ -214,7 +214,7 @@ func (g gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 			g.mergeInfo(n.Name, i, string(n.Meta)) // it may have moved to another cluster
 		}
 	})
-	return fmt.Errorf("%w: %s at %s is of %s, this node of %s", ErrOtherCluster, i.Name, i.Address, i.Cluster, cmp.Or(self.Cluster, "none"))
+	return fmt.Errorf("%w: %s at %s is in cluster %s, and this node is in %s", ErrOtherCluster, i.Name, i.Address, i.Cluster, cmp.Or(self.Cluster, "none"))
 }
 
 // NotifyMerge implements memberlist.MergeDelegate. It cancels a join with a cluster with which this
@@ -229,10 +229,10 @@ func (g gossipDelegate) NotifyMerge(nodes []*memberlist.Node) error {
 				g.foreign.Store(&foreignMember{i.Address, time.Now()})
 			}
 			if !g.Snapshot().Joined() {
-				g.warnOnce("members of a cluster to which --join does not lead look for one of their members at the address of this node; they were rejected", err)
+				g.warnOnce("rejected members of a cluster that --join does not lead to; they expect one of their members at this node's address", err)
 				return err
 			}
-			g.warnOnce("node of another cluster was rejected; if it lost its data directory, restart it with --join", err)
+			g.warnOnce("rejected a node of another cluster; if it lost its data directory, restart it with --join", err)
 			return err
 		}
 	}

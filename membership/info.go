@@ -55,7 +55,7 @@ func equalIgnoringTime(a, b info) bool {
 func (i info) encode() []byte {
 	b, err := json.Marshal(i)
 	if err != nil || len(b) > memberlist.MetaMaxSize {
-		panic(fmt.Sprintf("membership: info of %d bytes: %v", len(b), err)) // a bug in validate
+		panic(fmt.Sprintf("membership: metadata of %d bytes: %v", len(b), err)) // a bug in validate
 	}
 	return b
 }
@@ -73,7 +73,7 @@ func encodeInfos(infos map[string]info) map[string]json.RawMessage {
 func decodeInfo(b []byte, now time.Time) (info, error) {
 	var i info
 	if err := json.Unmarshal(b, &i); err != nil {
-		return info{}, fmt.Errorf("read info of a member: %w", err)
+		return info{}, fmt.Errorf("decode member metadata: %w", err)
 	}
 	return i, i.validate(now)
 }
@@ -92,11 +92,11 @@ var diskPattern = regexp.MustCompile(`^[a-z]{0,8}$`)
 // validate returns an error for an info that no node sends.
 func (i info) validate(now time.Time) error {
 	if time.Unix(0, i.At).Sub(now) > maxAhead {
-		return fmt.Errorf("info of a member is from the far future: %d", i.At)
+		return fmt.Errorf("member metadata has a timestamp far in the future: %d", i.At)
 	}
 	if validAddress(i.Address) != nil || !namePattern.MatchString(i.Name) || !versionPattern.MatchString(i.Version) || i.Cluster != "" && !idPattern.MatchString(i.Cluster) ||
 		!diskPattern.MatchString(i.Disk) || i.Protocol > maxProtocol {
-		return fmt.Errorf("invalid info of a member: %.200q", fmt.Sprint(i))
+		return fmt.Errorf("invalid member metadata: %.200q", fmt.Sprint(i))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // errForeignNode is why a node is not joined that has the address of another one.
-var errForeignNode = errors.New("another node is there, which this one does not look for")
+var errForeignNode = errors.New("an unexpected node is at that address")
 
 // joinableClusters has the clusters that a node without a cluster may join: those to which its
 // seeds lead. It joins no other, because any node that has the secret may look for a dead member at

@@ -13,20 +13,20 @@ var joinErrors = []struct {
 	said, means string
 	answers     bool // something answers at the address, which may be no node
 }{
-	{"encryption is not configured", "it has a secret, and this node has none", true},
-	{"remote state is not encrypted", "it has no secret, and this node has one", true},
-	{"no installed keys", "it has another secret, or belongs to a cluster of another name", true},
+	{"encryption is not configured", "it has a cluster secret, but this node has none", true},
+	{"remote state is not encrypted", "it has no cluster secret, but this node has one", true},
+	{"no installed keys", "it has a different cluster secret or cluster name", true},
 	{"EOF", hangsUp, true},
 	{syscall.ECONNRESET.Error(), hangsUp, true},
 	{syscall.EPIPE.Error(), hangsUp, true},
-	{syscall.ECONNREFUSED.Error(), "nothing listens there, or a firewall refuses connections", false},
-	{"read tcp", "something takes connections there and does not answer as a node: the address is wrong, or the node hangs", false},
-	{"i/o timeout", "nothing answers there: a firewall is closed, the address is wrong, or the machine is off", false},
-	{syscall.EHOSTUNREACH.Error(), "there is no machine at that address", false},
-	{syscall.ENETUNREACH.Error(), "there is no way to that address", false},
+	{syscall.ECONNREFUSED.Error(), "connection refused: nothing is listening there, or a firewall rejects connections", false},
+	{"read tcp", "the connection was accepted, but no node responded: the address is wrong, or the node hangs", false},
+	{"i/o timeout", "connection timed out: a firewall drops the traffic, the address is wrong, or the machine is off", false},
+	{syscall.EHOSTUNREACH.Error(), "no route to host", false},
+	{syscall.ENETUNREACH.Error(), "network is unreachable", false},
 }
 
-const hangsUp = "it belongs to a cluster of another name, or is still loading its data"
+const hangsUp = "it has a different cluster name, or is still loading its data"
 
 // explainJoinError returns in words why the node at an address could not be joined.
 func (m *Membership) explainJoinError(ctx context.Context, address string, err error) string {
@@ -34,7 +34,7 @@ func (m *Membership) explainJoinError(ctx context.Context, address string, err e
 		switch {
 		case !strings.Contains(err.Error(), row.said):
 		case row.answers && !m.cfg.IsNode(ctx, address):
-			return "what answers there is not a node of snakes"
+			return "the service at that address is not a snakes node"
 		default:
 			return row.means
 		}

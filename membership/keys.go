@@ -28,11 +28,11 @@ func newKeyring(keys [][]byte) (*memberlist.Keyring, error) {
 // Nothing changes then.
 func (m *Membership) SetKeys(keys [][]byte) error {
 	if m.keyring == nil || len(keys) == 0 {
-		return errors.New("encryption of gossip cannot be switched on or off while a node runs")
+		return errors.New("gossip encryption cannot be enabled or disabled while the node is running")
 	}
 	for i, key := range keys {
 		if len(key) != keyBytes {
-			return fmt.Errorf("key %d has %d bytes, not %d", i+1, len(key), keyBytes)
+			return fmt.Errorf("key %d has %d bytes, want %d", i+1, len(key), keyBytes)
 		}
 	}
 	m.keyringMu.Lock()

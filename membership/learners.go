@@ -50,7 +50,7 @@ func (m *Membership) enrollLearners() {
 	// All at once, because many joining nodes would otherwise each wait for the disk, one after the
 	// other.
 	if err := m.ledger.Enroll(known.Roster.Cluster, newcomers...); err != nil {
-		m.logger.Debug("learners not enrolled", "ids", newcomers, "error", err)
+		m.logger.Debug("cannot enroll learners", "ids", newcomers, "error", err)
 	}
 }
 

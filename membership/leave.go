@@ -45,7 +45,7 @@ func (m *Membership) announceLeave(ctx context.Context) error {
 	// node gets: a node that refuses requests seems not to answer, and is sent nothing more.
 	for !m.isRemovalKnown.Load() && m.pushUpdate(ctx) == 0 {
 		if !pause(ctx, m.cfg.ProbeInterval/4) {
-			return fmt.Errorf("left, but no other member knows yet: %w", ctx.Err())
+			return fmt.Errorf("left the cluster, but no other member has confirmed it yet: %w", ctx.Err())
 		}
 	}
 	m.isRemovalKnown.Store(true)

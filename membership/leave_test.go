@@ -333,7 +333,7 @@ func TestARemovedNodeWithoutOthersBootstrapsNothingAndWarns(t *testing.T) {
 				n.config.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 			})
 			holds(t, "it founds nothing", func() bool { return a2.picture() == "0: a=joining" })
-			if got := log.count("started with --join"); got != 1 {
+			if got := log.count("may need to restart it with --join"); got != 1 {
 				t.Errorf("%s: got %d warnings that it may need --join, want 1", name, got)
 			}
 			a2.kill()

@@ -62,7 +62,7 @@ func (m *Membership) shutDown() {
 	err := errors.Join(m.session.Load().stop(), m.cfg.Transport.Shutdown())
 	m.gossipLock.Unlock()
 	if err != nil {
-		m.logger.Debug("gossip did not end in good order", "error", err)
+		m.logger.Debug("gossip did not shut down cleanly", "error", err)
 	}
 	m.loops.Wait()
 	m.stopMetrics()
@@ -76,7 +76,7 @@ func (m *Membership) announceLeaveAtStop() {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	if err := m.announceLeave(ctx); err != nil {
-		m.logger.Error("this node ends before the others know that it has left; if they still expect it, remove it there with snakes forget --force", "error", err)
+		m.logger.Error("exiting before the other members learned that this node left; if they still list it, remove it with snakes forget --force", "error", err)
 	}
 }
 
@@ -87,7 +87,7 @@ func (m *Membership) announceStop() {
 	m.sendOwnInfo()
 	for _, step := range []func(time.Duration) error{m.broadcastInfo, m.leaveGossip} {
 		if err := step(callTimeout / 2); err != nil {
-			m.logger.Debug("stop not broadcast", "error", err)
+			m.logger.Debug("cannot broadcast shutdown", "error", err)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func (m *Membership) sendOwnInfo() {
 			return
 		}
 		if _, err := m.call(ctx, member.ID, member.Address, message{Self: &self}); err != nil {
-			m.logger.Debug("info of this node not sent", "node", member.Name, "error", err)
+			m.logger.Debug("cannot send this node's metadata", "node", member.Name, "error", err)
 		}
 	})
 }

@@ -136,7 +136,7 @@ var (
 	ErrMinority = errors.New("too few members are live")
 	// ErrLastMember is returned by Leave on the only member, and by Forget of that member on a learner
 	// that is not synced.
-	ErrLastMember = errors.New("no member would be left")
+	ErrLastMember = errors.New("no member would remain")
 	// ErrTooFewStay is returned by Leave and MayLeave if no majority of the remaining members would
 	// be live.
 	ErrTooFewStay = errors.New("too few of the remaining members are alive")
@@ -145,13 +145,13 @@ var (
 	// ErrOtherHistory is delivered by Fatal if the cluster that this node is to join has another
 	// history than its data. If a node has seen a record and no longer has it, then the record was
 	// deleted in its cluster. The other cluster may never have deleted it.
-	ErrOtherHistory = errors.New("data is of another cluster than the one to join")
+	ErrOtherHistory = errors.New("data belongs to a different cluster than the one to join")
 	// ErrRemoved is returned to, and about, a node that has left or was forgotten.
 	ErrRemoved = errors.New("node was removed from the cluster")
 	// ErrOtherCluster is returned to, and about, a node of another cluster.
 	ErrOtherCluster = errors.New("node belongs to another cluster")
 	// ErrOtherName is returned by New for data of a cluster with another name.
-	ErrOtherName = errors.New("data belongs to a cluster of another name")
+	ErrOtherName = errors.New("data belongs to a cluster with a different name")
 	// ErrNotEnrolled is returned by Merge if new learners could not be saved. Everything else was
 	// merged.
 	ErrNotEnrolled = roster.ErrNotEnrolled
@@ -165,7 +165,7 @@ var (
 	// ErrCopy is delivered by Fatal, instead of ErrDuplicateID, if this machine can join the cluster
 	// as a new node: its data counted no other member when the process began, and no other node has
 	// joined it since, or only in its first minute.
-	ErrCopy = errors.New("another live process runs on a copy of this data, and keeps its node id")
+	ErrCopy = errors.New("another live process is running on a copy of this data and keeps its node id")
 )
 
 // AmbiguousError is returned by Forget for a name that several members have.
@@ -176,5 +176,5 @@ type AmbiguousError struct {
 
 // Error implements error.
 func (e *AmbiguousError) Error() string {
-	return fmt.Sprintf("%d members have the name %s: %s", len(e.IDs), e.Name, strings.Join(e.IDs, ", "))
+	return fmt.Sprintf("%d members are named %s: %s", len(e.IDs), e.Name, strings.Join(e.IDs, ", "))
 }

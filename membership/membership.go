@@ -212,7 +212,7 @@ func New(cfg Config) (*Membership, error) {
 	m.loadAbsences()
 	place, err := m.findAddress(context.Background())
 	if err != nil {
-		return nil, fmt.Errorf("find out where others reach this node: %w", err)
+		return nil, fmt.Errorf("determine the address to advertise: %w", err)
 	}
 	m.address.Store(&place)
 	maps.DeleteFunc(m.previousMembers, func(_ string, i info) bool { return i.Address == place.HostPort })
@@ -262,16 +262,16 @@ func (m *Membership) Apart() error {
 	known := m.Snapshot()
 	if !known.Joined() {
 		if why := m.joinProblem.Load(); why != nil && *why != nil {
-			return fmt.Errorf("no member of the cluster was reached yet: %w", *why)
+			return fmt.Errorf("no cluster member has been reached yet: %w", *why)
 		}
-		return errors.New("no member of the cluster was reached yet")
+		return errors.New("no cluster member has been reached yet")
 	}
 	if known.Known() == 1 && m.isAboutToJoin() {
-		return errors.New("this node is a cluster of its own, and looks for the one that it should join")
+		return errors.New("this node is a single-node cluster and is still looking for the cluster to join")
 	}
 	if s := m.foreign.Load(); s != nil && time.Since(s.metAt) < 5*m.cfg.RejoinEvery && known.Known() == 1 {
-		return fmt.Errorf("this node is a cluster of its own, and another cluster of the same name, at %s, looks for a member at this address; "+
-			"if this node is that member and has lost its data, start it with --join; otherwise forget the member there, or choose another --cluster", s.address)
+		return fmt.Errorf("this node is a single-node cluster, but another cluster with the same name, at %s, expects a member at this address; "+
+			"if this node is that member and lost its data, start it with --join; otherwise forget the member in that cluster, or choose a different --cluster", s.address)
 	}
 	return nil
 }
@@ -384,7 +384,7 @@ func (m *Membership) Failed(id string, sent time.Time, err error) {
 			return
 		}
 		if member.Live {
-			m.logger.Debug("member does not answer", "node", member.Name, "id", id, "error", err)
+			m.logger.Debug("member does not respond", "node", member.Name, "id", id, "error", err)
 		}
 		p.unresponsive = true
 		if refused {

@@ -128,7 +128,7 @@ func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 		defer cancel()
 		a, err := m.call(asking, h.ID, before.info.Address, message{Ping: true, Rival: h.Address})
 		if err == nil && a.Origin != h.Origin {
-			m.logger.Error("two processes have one node id", "id", h.ID, "address", before.info.Address, "refused", h.Address)
+			m.logger.Error("two processes have the same node id", "id", h.ID, "address", before.info.Address, "refused", h.Address)
 			return ErrDuplicateID
 		}
 		if ctx.Err() != nil { // the caller has ended before the old process could answer
@@ -157,7 +157,7 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 		return nil, fmt.Errorf("%w: %w", ErrBadMessage, err)
 	}
 	if ask.countRequests() != 1 {
-		return nil, fmt.Errorf("%w: it has several requests, or none", ErrBadMessage)
+		return nil, fmt.Errorf("%w: it must contain exactly one request", ErrBadMessage)
 	}
 	if m.isEnding.Load() && (ask.Ping || ask.Claim != nil) {
 		return nil, errEnding
@@ -270,7 +270,7 @@ func (m *Membership) callEncoded(ctx context.Context, id, address string, messag
 	}
 	var a answer
 	if err := json.Unmarshal(b, &a); err != nil {
-		return answer{}, fmt.Errorf("invalid answer between members: %w", err)
+		return answer{}, fmt.Errorf("invalid response from a member: %w", err)
 	}
 	return a, nil
 }
@@ -316,7 +316,7 @@ func (m *Membership) State() []byte {
 	}
 	b, err := json.Marshal(rosterUpdate{Knowledge: m.ledger.Knowledge(), Infos: encodeInfos(m.infos())})
 	if err != nil {
-		m.logger.Error("state not encoded", "error", err)
+		m.logger.Error("cannot encode state", "error", err)
 		return nil
 	}
 	now.encoded = b
@@ -329,7 +329,7 @@ func (m *Membership) State() []byte {
 func (m *Membership) Merge(state []byte) error {
 	var n rosterUpdate
 	if err := json.Unmarshal(state, &n); err != nil {
-		return fmt.Errorf("invalid state of another node: %w", err)
+		return fmt.Errorf("invalid state from another node: %w", err)
 	}
 	return m.mergeUpdate(n)
 }
@@ -350,6 +350,6 @@ func (m *Membership) mergeUpdate(n rosterUpdate) error {
 // mergeUpdateOrLog is mergeUpdate for callers that cannot return the error.
 func (m *Membership) mergeUpdateOrLog(n rosterUpdate) {
 	if err := m.mergeUpdate(n); err != nil {
-		m.logger.Warn("roster update not merged", "error", err)
+		m.logger.Warn("cannot merge roster update", "error", err)
 	}
 }

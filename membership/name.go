@@ -35,7 +35,7 @@ func (m *Membership) avoidDuplicateName(ctx context.Context) {
 			continue
 		}
 		m.update(func() { m.self.Name = uniqueName(m.cfg.Name, m.cfg.ID) })
-		m.logger.Info("another node has the same host name, so this one has changed its name", "node", m.Name(), "other", other.Name, "address", other.Address)
+		m.logger.Info("renamed this node because another node has the same host name", "node", m.Name(), "other", other.Name, "address", other.Address)
 		return
 	}
 }

@@ -356,17 +356,17 @@ func TestJoinErrorsAreExplained(t *testing.T) {
 		isNode bool
 		want   string
 	}{
-		{"dial tcp " + address + ": connect: connection refused", true, "nothing listens there, or a firewall refuses connections"},
-		{"dial tcp " + address + ": i/o timeout", true, "nothing answers there: a firewall is closed, the address is wrong, or the machine is off"},
+		{"dial tcp " + address + ": connect: connection refused", true, "connection refused: nothing is listening there, or a firewall rejects connections"},
+		{"dial tcp " + address + ": i/o timeout", true, "connection timed out: a firewall drops the traffic, the address is wrong, or the machine is off"},
 		{
 			"read tcp 10.0.0.1:40000->" + address + ": i/o timeout", true,
-			"something takes connections there and does not answer as a node: the address is wrong, or the node hangs",
+			"the connection was accepted, but no node responded: the address is wrong, or the node hangs",
 		},
-		{"dial tcp " + address + ": connect: no route to host", true, "there is no machine at that address"},
-		{"Remote state is encrypted and encryption is not configured", true, "it has a secret, and this node has none"},
-		{"EOF", true, "it belongs to a cluster of another name, or is still loading its data"},
-		{"remote state is not encrypted", true, "it has no secret, and this node has one"},
-		{"remote state is not encrypted", false, "what answers there is not a node of snakes"},
+		{"dial tcp " + address + ": connect: no route to host", true, "no route to host"},
+		{"Remote state is encrypted and encryption is not configured", true, "it has a cluster secret, but this node has none"},
+		{"EOF", true, "it has a different cluster name, or is still loading its data"},
+		{"remote state is not encrypted", true, "it has no cluster secret, but this node has one"},
+		{"remote state is not encrypted", false, "the service at that address is not a snakes node"},
 		{"something new\n\n", true, "something new"},
 	} {
 		m.cfg.IsNode = func(_ context.Context, asked string) bool { return asked == address && row.isNode }

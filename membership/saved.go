@@ -29,7 +29,7 @@ func (m *Membership) checkClusterName() error {
 	case err != nil:
 		return err
 	case string(saved) != m.cfg.Cluster:
-		return fmt.Errorf("%w: of %q, not %q", ErrOtherName, saved, m.cfg.Cluster)
+		return fmt.Errorf("%w: it belongs to %q, not %q", ErrOtherName, saved, m.cfg.Cluster)
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (m *Membership) saveMembers(last *savedInfos, isLast bool) {
 		err = m.cfg.Storage.SaveState(membersState, b)
 	}
 	if err != nil {
-		m.logger.Debug("names and addresses of members not saved", "error", err)
+		m.logger.Debug("cannot save member names and addresses", "error", err)
 		return
 	}
 	*last = savedInfos{infos, time.Now()}

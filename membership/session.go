@@ -130,20 +130,20 @@ func (m *Membership) updateAddress(ctx context.Context) {
 	before := m.address.Load()
 	now, err := m.findAddress(ctx)
 	if err != nil {
-		m.warnOnce("the address at which others reach this node is not known; keeping the previous one", err)
+		m.warnOnce("cannot determine the address to advertise; keeping the previous address", err)
 		return
 	}
 	if now == *before {
 		return
 	}
-	m.logger.Info("others now reach this node at another address", "address", now.HostPort, "ip", now.IP, "before", before.HostPort)
+	m.logger.Info("advertised address changed", "address", now.HostPort, "ip", now.IP, "before", before.HostPort)
 	m.address.Store(&now)
 	m.update(func() { m.self.Address = now.HostPort })
 	if now.IP == before.IP && portOf(now) == portOf(*before) {
 		return
 	}
 	if err := m.restartGossip(ctx); err != nil {
-		m.logger.Error("gossip not started at the new address; trying again", "error", err)
+		m.logger.Error("cannot start gossip at the new address; retrying", "error", err)
 		m.address.Store(before)
 	}
 }
@@ -165,7 +165,7 @@ func (m *Membership) restartGossip(ctx context.Context) error {
 		// Otherwise others would first have to declare the old address dead.
 		err := old.list.Leave(m.cfg.ProbeInterval / 2)
 		if err = errors.Join(err, old.stop()); err != nil {
-			m.logger.Debug("gossip did not leave the old address in good order", "error", err)
+			m.logger.Debug("gossip did not shut down cleanly at the old address", "error", err)
 		}
 	}
 	if err := m.startGossip(); err != nil {

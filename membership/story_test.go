@@ -168,8 +168,8 @@ func TestANodeThatCannotJoinExplainsEachSeed(t *testing.T) {
 	net := newNetwork()
 	other := net.start(t, cluster("another"))
 	n := net.start(t, seeds("127.0.0.1:1", "127.0.0.1:2", "nobody.invalid:9000", other.address))
-	awaitApart(t, n, "127.0.0.1:1, 127.0.0.1:2: nothing listens there")
-	awaitApart(t, n, other.address+": it belongs to a cluster of another name")
+	awaitApart(t, n, "127.0.0.1:1, 127.0.0.1:2: connection refused: nothing is listening there")
+	awaitApart(t, n, other.address+": it has a different cluster name")
 	awaitApart(t, n, "nobody.invalid:9000: ")
 }
 
@@ -246,7 +246,7 @@ func TestNewNodesWaitForAMemberThatLoadsItsData(t *testing.T) {
 		await(t, "0: b=joining c=joining", b, c)
 		time.Sleep(8 * pace) // longer than BootstrapAfter and SettleFor
 		await(t, "0: b=joining c=joining", b, c)
-		awaitApart(t, b, a.address+": it belongs to a cluster of another name, or is still loading its data")
+		awaitApart(t, b, a.address+": it has a different cluster name, or is still loading its data")
 		if why := b.Apart().Error(); strings.Contains(why, "--join") {
 			t.Errorf("while a member may be about to start, b says %q, which would make a second cluster", why)
 		}
@@ -291,7 +291,7 @@ func TestANodeThatReachesNoMemberSaysWhatToDo(t *testing.T) {
 		a2 := net.start(t, named("a"), at(a.address), seedsOf(b), func(n *node) {
 			n.config.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 		})
-		awaitApart(t, a2, b.address+": not a member either")
+		awaitApart(t, a2, b.address+": also not a member")
 		advice := "snakes status --server " + b.address
 		awaitApart(t, a2, advice)
 		until(t, func() string { return unless(log.count(advice) > 0, "the log does not say what to do") })
@@ -325,9 +325,9 @@ func TestANodeThatCannotJoinSaysWhy(t *testing.T) {
 		open, closed := net.start(t, named("open")), net.start(t, named("closed"), keyed(1))
 		await(t, "1: open=alive", open)
 		await(t, "1: closed=alive", closed)
-		awaitApart(t, net.start(t, named("a"), seedsOf(closed)), "it has a secret, and this node has none")
-		awaitApart(t, net.start(t, named("b"), seedsOf(closed), keyed(2)), "it has another secret")
-		awaitApart(t, net.start(t, named("c"), seedsOf(open), keyed(2)), "it has no secret")
+		awaitApart(t, net.start(t, named("a"), seedsOf(closed)), "it has a cluster secret, but this node has none")
+		awaitApart(t, net.start(t, named("b"), seedsOf(closed), keyed(2)), "it has a different cluster secret")
+		awaitApart(t, net.start(t, named("c"), seedsOf(open), keyed(2)), "it has no cluster secret")
 		if err := open.Apart(); err != nil {
 			t.Errorf("a cluster of one: got %v", err)
 		}
@@ -338,7 +338,7 @@ func TestAnotherClusterAtAReusedAddressIsRejected(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		b.kill()
 		x := net.start(t, named("x"), at(b.address))
-		awaitApart(t, x, "looks for a member at this address")
+		awaitApart(t, x, "expects a member at this address")
 		y := net.start(t, named("y"), seedsOf(x))
 		await(t, "2: x=alive y=alive", x, y)
 		await(t, "3: a=alive b=failed c=alive", a, c)

@@ -26,7 +26,7 @@ const (
 func (n *Node) mergeArchives(ctx context.Context) {
 	archives, err := n.findUnmerged()
 	for ; err != nil; archives, err = n.findUnmerged() {
-		n.logger.Error("data that was set aside cannot be read", "error", err, "again_in", archiveRetryPause)
+		n.logger.Error("cannot read archived data", "error", err, "again_in", archiveRetryPause)
 		if sleep.For(ctx, archiveRetryPause) != nil {
 			return
 		}
@@ -41,7 +41,7 @@ func (n *Node) mergeArchives(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			n.logger.Warn("data that was set aside is not merged yet", "path", archive.Path, "error", err, "again_in", archiveRetryPause)
+			n.logger.Warn("cannot merge archived data yet", "path", archive.Path, "error", err, "again_in", archiveRetryPause)
 			if sleep.For(ctx, archiveRetryPause) != nil {
 				return
 			}
@@ -121,13 +121,13 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 	fields := []any{"path", archive.Path, "records", missing, "damaged", damaged}
 	switch {
 	case missing == 0 && damaged == 0:
-		n.logger.Info("the cluster has everything that was set aside", fields...)
+		n.logger.Info("the cluster has all archived data", fields...)
 	case missing == 0:
-		n.logger.Warn("the cluster has everything that was set aside, except what cannot be read", fields...)
+		n.logger.Warn("the cluster has all archived data except unreadable records", fields...)
 	case archive.Reason != reasonRemoved:
-		n.logger.Warn("records that only the data set aside had were written again", fields...)
+		n.logger.Warn("rewrote records that existed only in the archived data", fields...)
 	default:
-		n.logger.Warn("what only the data set aside had is kept as conflicting values: see snakes conflicts", fields...)
+		n.logger.Warn("records that existed only in the archived data are kept as conflicting values; see snakes conflicts", fields...)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) e
 	}
 	for i, outcome := range n.replication.Replica.Merge(batch) {
 		if outcome.Err != nil {
-			return fmt.Errorf("write %s again: %w", batch[i].Key, outcome.Err)
+			return fmt.Errorf("rewrite %s: %w", batch[i].Key, outcome.Err)
 		}
 	}
 	return nil
@@ -164,9 +164,9 @@ func (n *Node) checkMerged() error {
 	if n.isMerged.Load() {
 		return nil
 	}
-	const what = "this node still writes to the others what it had before its data was set aside"
+	const what = "this node is still replicating its archived data to the other members"
 	if writes, _ := n.replication.Monitor.UnderReplicated(n.replication.Replica.Seen()); writes > 0 {
-		return fmt.Errorf("%s: %s on too few members yet, and reads through others may answer 404 for their keys", what, verdict.Count(int(writes), "record is", "records are"))
+		return fmt.Errorf("%s: %s still on too few members, and reads through other members may return 404 for those keys", what, verdict.Count(int(writes), "record is", "records are"))
 	}
 	return errors.New(what)
 }

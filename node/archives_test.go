@@ -31,7 +31,7 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 		found, err := filepath.Glob(filepath.Join(cfg.Data, "aside", "*-joined", "settled"))
 		return err == nil && len(found) > 0
 	}
-	waits := regexp.MustCompile(`^503 (?s:.*)\[-\] synced: this node still writes .*: [1-4] records? (is|are) on too few members`)
+	waits := regexp.MustCompile(`^503 (?s:.*)\[-\] synced: this node is still replicating .*: [1-4] records? (is|are) still on too few members`)
 
 	end := serve(t, cfg)
 	await(t, "b to count what a lacks", func() bool { return waits.MatchString(ready()) })
@@ -40,7 +40,7 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	counts := regexp.MustCompile(`: [1-4] records? (is|are) on too few members yet, and reads through others may answer 404`)
+	counts := regexp.MustCompile(`: [1-4] records? (is|are) still on too few members, and reads through other members may return 404`)
 	await(t, "snakes status at a to have the count", func() bool {
 		views, err := c.Survey(t.Context())
 		return err == nil && slices.ContainsFunc(verdict.Of(views, time.Now()).Problems, func(p verdict.Problem) bool { return counts.MatchString(p.What) })

@@ -25,8 +25,8 @@ func (n *Node) awaitResource(ctx context.Context, try func() error, mayAppear fu
 		}
 		if time.Since(reminded) >= awaitReminderInterval {
 			reminded = time.Now()
-			n.logger.Warn("this machine does not have yet what the node needs; waiting for it", "error", err)
-			n.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Waiting for what this machine does not have yet: %v", startExtension.Microseconds(), err))
+			n.logger.Warn("a resource that the node needs is not available yet; waiting", "error", err)
+			n.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Waiting for a resource that is not available yet: %v", startExtension.Microseconds(), err))
 		}
 		if sleep.For(ctx, awaitInterval) != nil {
 			return ctx.Err()

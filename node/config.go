@@ -175,7 +175,7 @@ func (c Config) isExposed() bool { return !isLoopback(c.Bind) && !c.hasSecret() 
 
 // ErrFile is wrapped by the [UsageError] of a file that may yet come: with secrets or tokens, and
 // missing, unreadable or empty, or with a certificate or its key. The same Config may work later.
-var ErrFile = errors.New("a file of the configuration cannot be used yet")
+var ErrFile = errors.New("a configuration file is not usable yet")
 
 // UsageError says what is wrong with a [Config].
 type UsageError struct {
@@ -206,27 +206,27 @@ func (c Config) Validate() error {
 			problems = append(problems, fmt.Sprintf(format, args...))
 		}
 	}
-	addIf(c.Port < 0 || c.Port > 65535, "port %d is not 0 to 65535", c.Port)
-	addIf(c.Name != "" && !namePattern.MatchString(c.Name), "name %q is not 1 to 253 of a-z, 0-9, dot and dash", c.Name)
-	addIf(!clusterPattern.MatchString(c.Cluster), "cluster name %q is not 1 to 63 of a-z, 0-9 and dash", c.Cluster)
-	addIf(c.MaxValue < 1 || c.MaxValue > backup.MaxValue, "largest value of %d bytes is not 1 byte to %d MiB", c.MaxValue, backup.MaxValue>>20)
+	addIf(c.Port < 0 || c.Port > 65535, "port %d must be between 0 and 65535", c.Port)
+	addIf(c.Name != "" && !namePattern.MatchString(c.Name), "name %q must be 1 to 253 characters from a-z, 0-9, dot and dash", c.Name)
+	addIf(!clusterPattern.MatchString(c.Cluster), "cluster name %q must be 1 to 63 characters from a-z, 0-9 and dash", c.Cluster)
+	addIf(c.MaxValue < 1 || c.MaxValue > backup.MaxValue, "maximum value size of %d bytes must be between 1 byte and %d MiB", c.MaxValue, backup.MaxValue>>20)
 	addIf(c.TokenFile != "" && !c.hasSecret(),
-		"--token-file needs --secret-file: without a secret, every client could act as a node, and nodes need no token")
-	addIf((c.TLSCert == "") != (c.TLSKey == ""), "--tls-cert and --tls-key need each other")
+		"--token-file requires --secret-file: nodes need no token, so without a secret any client could pose as a node")
+	addIf((c.TLSCert == "") != (c.TLSKey == ""), "--tls-cert and --tls-key must be used together")
 	addIf(c.TLSCert != "" && c.TLSKey != "" && !c.hasSecret(),
-		"--tls-cert needs --secret-file: without a secret, other nodes connect without TLS, on the same port")
+		"--tls-cert requires --secret-file: without a secret, other nodes connect to the same port without TLS")
 	origins, err := api.ParseOrigins(c.AllowOrigins)
 	addIf(err != nil, "--allow-origin: %v", err)
 	addIf(err == nil && origins.All() && c.TokenFile == "",
-		"--allow-origin '*' needs --token-file: without tokens, every web page opened by a user who can reach this node could read and change all keys")
+		"--allow-origin '*' requires --token-file: without tokens, any web page opened by a user who can reach this node could read and change all keys")
 	addIf(c.SyncLimit < 0, "sync limit of %d bytes per second is negative", c.SyncLimit)
-	addIf(c.CacheBytes < 0, "cache of %d bytes is negative", c.CacheBytes)
+	addIf(c.CacheBytes < 0, "cache size of %d bytes is negative", c.CacheBytes)
 	addIf(c.ConflictAge < 0, "conflict age %v is negative", c.ConflictAge)
 	addIf(c.ForgetAfter != 0 && c.ForgetAfter < minForgetAfter,
-		"after %v a member may still be restarting and must not be forgotten; use %v or more, such as 24h", c.ForgetAfter, minForgetAfter)
+		"--forget-after %v is too short, because a member may still be restarting; use %v or more, such as 24h", c.ForgetAfter, minForgetAfter)
 	addIf(c.TombstoneAge < 0, "tombstone age %v is negative", c.TombstoneAge)
 	addIf(c.CheckpointBytes < disk.MinCheckpointBytes, "checkpoint size of %d bytes is less than 1 MiB", c.CheckpointBytes)
-	addIf(c.Watchdog < 0 || c.Watchdog > 0 && c.Notify == nil, "a watchdog of %v is negative, or there is no supervisor to notify", c.Watchdog)
+	addIf(c.Watchdog < 0 || c.Watchdog > 0 && c.Notify == nil, "watchdog interval %v is negative, or there is no supervisor to notify", c.Watchdog)
 	addIf(c.DrainTimeout < 0, "drain timeout %v is negative", c.DrainTimeout)
 	addIf(len(c.Version) > 32, "version %q is longer than 32 bytes", c.Version)
 	if problems = append(problems, c.addressProblems()...); problems == nil {
@@ -241,7 +241,7 @@ func (c Config) addressProblems() (problems []string) {
 	if _, err := netip.ParseAddr(c.Bind); err != nil && !strings.EqualFold(c.Bind, "localhost") {
 		hint := ""
 		if at, err := netip.ParseAddrPort(c.Bind); err == nil {
-			hint = fmt.Sprintf("; for that port: --bind %s --port %d", at.Addr(), at.Port())
+			hint = fmt.Sprintf("; to use that port: --bind %s --port %d", at.Addr(), at.Port())
 		}
 		addProblem("bind address %q is not an IP address%s", c.Bind, hint)
 	}
@@ -251,7 +251,7 @@ func (c Config) addressProblems() (problems []string) {
 		if ip, ipErr := netip.ParseAddr(host); err != nil {
 			addProblem("advertised address %v", err)
 		} else if ipErr == nil && ip.IsUnspecified() {
-			addProblem("advertised address %s stands for all addresses of a machine; others need one of them, or a name", host)
+			addProblem("advertised address %s is a wildcard address; advertise a specific address or a host name", host)
 		}
 	}
 	seeds, err := c.parseSeeds()
@@ -267,7 +267,7 @@ func (c Config) addressProblems() (problems []string) {
 		}
 	}
 	if host := advertisedHost(c); c.joinsNearby() && isLoopback(host) {
-		addProblem("mdns finds nodes of other machines, which cannot reach this one at %s; add --bind 0.0.0.0%s", host, c.protectionFlag())
+		addProblem("mdns discovers nodes on other machines, which cannot reach this node at %s; add --bind 0.0.0.0%s", host, c.protectionFlag())
 	}
 	if c.isExposed() && !c.Insecure {
 		addProblem("%s", c.suggestProtection())
@@ -293,10 +293,10 @@ func (c Config) seedProblem(seed string) string {
 		default:
 			other = "::" + c.protectionFlag()
 		}
-		return fmt.Sprintf("the seed %s is %s, which a node that listens on %s does not use; use --bind %s", seed, family, c.Bind, other)
+		return fmt.Sprintf("seed %s is %s, which a node listening on %s cannot reach; use --bind %s", seed, family, c.Bind, other)
 	}
 	if host := advertisedHost(c); isLoopback(host) && isRemote(seedHost) {
-		return fmt.Sprintf("others cannot reach this node at %s, and %s is on another machine; add --bind or --advertise with an address that it can reach", host, seed)
+		return fmt.Sprintf("other machines cannot reach this node at %s, but %s is on another machine; add --bind or --advertise with a reachable address", host, seed)
 	}
 	return ""
 }
@@ -314,7 +314,7 @@ func (c Config) protectionFlag() string {
 
 // suggestProtection returns the command lines to use instead of listening without protection.
 func (c Config) suggestProtection() string {
-	return fmt.Sprintf(`listening on %s without protection would let every program on the network read and write everything
+	return fmt.Sprintf(`listening on %s without protection would let anyone on the network read and write all data
   for this machine only:            snakes -p %d
   with a secret for all nodes:      snakes secret secret.txt
                                     snakes -p %d --bind %s --secret-file secret.txt
@@ -406,7 +406,7 @@ func parseAddress(text string, defaultPort int) (string, error) {
 		return net.JoinHostPort(ip.String(), strconv.Itoa(defaultPort)), nil
 	}
 	if port, err := strconv.ParseUint(address, 10, 16); err == nil {
-		return "", fmt.Errorf("%d is a port without a HOST; for this machine, say 127.0.0.1:%d", port, port)
+		return "", fmt.Errorf("%d is a port without a host; for this machine, use 127.0.0.1:%d", port, port)
 	}
 	if !strings.Contains(address, ":") {
 		address = net.JoinHostPort(address, strconv.Itoa(defaultPort))

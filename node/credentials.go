@@ -75,7 +75,7 @@ func newFileError(err error, mayChange bool) error {
 // logDoubts logs probable mistakes in the secret file.
 func (n *Node) logDoubts(logger hclog.Logger, secrets secret.Set) {
 	if doubts := strings.Join(secrets.Doubts(), "; "); doubts != "" {
-		logger.Warn("secret file has a line that may be no secret", "file", n.cfg.SecretFile+": "+doubts)
+		logger.Warn("secret file has a line that may not be a secret", "file", n.cfg.SecretFile+": "+doubts)
 	}
 }
 
@@ -141,4 +141,4 @@ func (n *Node) newTLSConfig() *tls.Config {
 }
 
 // errNoClientTLS ends the handshake of a client if the node has no certificate for clients.
-var errNoClientTLS = errors.New("this node speaks TLS with other nodes only")
+var errNoClientTLS = errors.New("this node uses TLS only for connections from other nodes")

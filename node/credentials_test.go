@@ -264,9 +264,9 @@ func TestASecretInUseIsNotDropped(t *testing.T) {
 		starts     bool // a node would start with the file
 	}{
 		{newSecret + "\nshort", "line 2 has 5 bytes", false},
-		{newSecret, "no secret that is in use is in it", true},
-		{oldSecret + newSecret, "line 1 is a secret that is in use and another one", true}, // as >> writes them if the first has no line end
-		{newSecret + oldSecret, "line 1 is a secret that is in use and another one", true},
+		{newSecret, "it contains none of the current secrets", true},
+		{oldSecret + newSecret, "line 1 contains a current secret followed by another secret", true}, // as >> writes them if the first has no line end
+		{newSecret + oldSecret, "line 1 contains a current secret followed by another secret", true},
 		{"short", "line 1 has 5 bytes", false},
 	} {
 		log.Take(t) // the same mistake is told again
@@ -290,7 +290,7 @@ func TestASecretInUseIsNotDropped(t *testing.T) {
 	reload <- os.Interrupt
 	await(t, "the end of the remark", func() bool { return a.fileProblems() == nil })
 	kept, _ := a.events.After(0)
-	if text := fmt.Sprint(kept); !strings.Contains(text, "secret file not loaded") || strings.Contains(text, file) {
+	if text := fmt.Sprint(kept); !strings.Contains(text, "cannot reload the secret file") || strings.Contains(text, file) {
 		t.Errorf("got events %s, want word of the file without its path", text)
 	}
 }

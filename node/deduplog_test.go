@@ -97,7 +97,7 @@ func TestKeysAreLoggedAtDebugAlone(t *testing.T) {
 		"open keys/2c/,people,_secret@example.com: no room":         "open keys/2c/...: no room",
 		"damaged: -/lost/Secret:@/a/-/18a.0.1.1: no head":           "damaged: -/lost/...: no head",
 	} {
-		log.Error("backup ends early", "error", errors.New(text))
+		log.Error("backup aborted", "error", errors.New(text))
 		if got := out.Take(t); len(got) != 1 || got[0]["error"] != want {
 			t.Errorf("got %v, want %q", got, want)
 		}

@@ -119,7 +119,7 @@ func (n *Node) reloadFiles(ctx context.Context) {
 func (n *Node) reloadAllFiles() {
 	logger := withFreshHistory(n.logger)
 	if len(n.files) == 0 {
-		logger.Info("nothing to read again: this node has no secret file")
+		logger.Info("nothing to reload: this node has no secret file")
 	}
 	for _, f := range n.files {
 		f.reload(n, logger)
@@ -133,7 +133,7 @@ func (n *Node) remindOfExpiry(reminded time.Time) time.Time {
 	if lifetime == nil || !lifetime.EndsSoon(now) || now.Sub(reminded) < expiryReminderInterval {
 		return reminded
 	}
-	n.logger.Warn("certificate for clients expires soon, or has expired; replace its file", "path", n.cfg.TLSCert, "until", lifetime.Ends)
+	n.logger.Warn("TLS certificate expires soon or has expired; replace the certificate file", "path", n.cfg.TLSCert, "until", lifetime.Ends)
 	return now
 }
 
@@ -148,7 +148,7 @@ func (n *Node) certificateLifetime() *client.Lifetime {
 
 func (n *Node) reloadCertificate(logger hclog.Logger) error {
 	if err := n.certificate.Load(); err != nil {
-		logger.Error("certificate not loaded; the present one stays in use", "file", err)
+		logger.Error("cannot reload the certificate; keeping the current certificate", "file", err)
 		return err
 	}
 	logger.Info("certificate loaded", "path", n.cfg.TLSCert, "until", n.certificateLifetime().Ends)
@@ -157,7 +157,7 @@ func (n *Node) reloadCertificate(logger hclog.Logger) error {
 
 func (n *Node) reloadTokens(logger hclog.Logger) error {
 	if err := n.loadTokens(); err != nil {
-		logger.Error("token file not loaded; the present tokens stay in use", "file", err)
+		logger.Error("cannot reload the token file; keeping the current tokens", "file", err)
 		return err
 	}
 	logger.Info("token file loaded", "path", n.cfg.TokenFile)
@@ -165,7 +165,7 @@ func (n *Node) reloadTokens(logger hclog.Logger) error {
 }
 
 func (n *Node) reloadSecrets(logger hclog.Logger) error {
-	const notLoaded = "secret file not loaded; the present secrets stay in use"
+	const notLoaded = "cannot reload the secret file; keeping the current secrets"
 	secrets, err := secret.Reread(n.cfg.SecretFile, *n.secrets.Load(), n.isAlone())
 	if err != nil {
 		logger.Error(notLoaded, "file", err)

@@ -31,21 +31,22 @@ func (n *Node) Leave() error {
 	self, _ := s.Member(n.id)
 	switch live, majority := s.Alive(), replication.Majority(s.Known()); {
 	case !s.Joined():
-		return web.Errorf(replication.ErrNotReady, "This node is in no cluster yet, so there is nothing to leave.")
+		return web.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot leave.")
 	case !self.Counted:
 		return membership.ErrNotMember
 	case s.Known() == 1:
 		return membership.ErrLastMember
 	case live < majority:
 		missed := &replication.QuorumError{Op: "leave", Need: majority, Alive: live, Known: s.Known(), Written: replication.WrittenNo}
-		return web.Errorf(missed, "%d of %s must agree that this node leaves, and %s alive. Try again when more are.",
+		return web.Errorf(missed, "%d of %s must agree before this node can leave, but only %s alive. Retry when more members are alive.",
 			majority, verdict.Count(s.Known(), "member", "members"), verdict.Count(live, "is", "are"))
 	case !n.replication.Syncer.Synced():
-		return web.Errorf(replication.ErrNotReady, "This node is catching up, and only a node that has can leave. Try again when it is ready, or end it and forget it.")
+		return web.Errorf(replication.ErrNotReady, "This node cannot leave until it has caught up. Retry when it is ready, or stop it and then forget it.")
 	case !n.isMerged.Load():
-		return web.Errorf(replication.ErrNotReady, "This node still writes what it had before its data was set aside. Try again when it is ready.")
+		return web.Errorf(replication.ErrNotReady, "This node is still replicating its archived data. Retry when it is ready.")
 	case live-1 < replication.Majority(s.Known()-1):
-		return web.Errorf(membership.ErrTooFewStay, "Of the %s that would stay %s alive, too few for any write. Start the others, or forget those that are gone for good, and try again.",
+		return web.Errorf(membership.ErrTooFewStay, "Of the %s that would remain, %s alive, which is too few for any write. "+
+			"Start the other members or forget those that are permanently lost, then retry.",
 			verdict.Count(s.Known()-1, "member", "members"), verdict.Count(live-1, "is", "are"))
 	}
 	if n.isLeaving.CompareAndSwap(false, true) {
@@ -64,10 +65,10 @@ func (n *Node) AcceptLoss() error {
 		if loss := n.store.Loss(); loss.ID == "" || loss.Accepted {
 			return web.ErrSynced
 		}
-		n.logger.Warn("loss accepted: the part of the journal that cannot be read")
+		n.logger.Warn("loss accepted: the unreadable part of the journal")
 		return n.store.AcceptLoss()
 	}
-	n.logger.Warn("loss accepted: data that only members have that are not live")
+	n.logger.Warn("loss accepted: data that only unavailable members have")
 	n.replication.Syncer.AcceptLoss()
 	return nil
 }
@@ -86,7 +87,7 @@ func (n *Node) runLeave(ctx context.Context) {
 			return
 		}
 		n.replication.Replica.Thaw()
-		n.logger.Error("this node does not leave; it accepts writes again", "error", err)
+		n.logger.Error("cannot leave the cluster; accepting writes again", "error", err)
 		n.leaveError.Store(new(web.Detail(err)))
 		n.cancelLeave()
 	}
@@ -105,9 +106,9 @@ func (n *Node) stayReason() string {
 // have left before, with ErrTooFewStay if so many have failed that the rest could not serve, and if
 // ctx ends.
 func (n *Node) leaveOrStay(ctx context.Context) error {
-	n.logger.Info("leaving the cluster for good; waiting until the other members have everything")
+	n.logger.Info("leaving the cluster permanently; waiting until the other members have all data")
 	// No other node might have the writes that this node accepts from now on.
-	n.replication.Replica.Freeze(fmt.Errorf("%w: it leaves the cluster", replication.ErrClosed))
+	n.replication.Replica.Freeze(fmt.Errorf("%w: this node is leaving the cluster", replication.ErrClosed))
 	n.drainToLeave()
 	n.isHandedOver.Store(false)
 	tooFew := 0 // attempts in a row that ended with ErrTooFewStay
@@ -121,7 +122,7 @@ func (n *Node) leaveOrStay(ctx context.Context) error {
 		if err == nil || errors.Is(err, membership.ErrLastMember) || tooFew == maxLeaveAttempts || ctx.Err() != nil {
 			return err
 		}
-		n.logger.Warn("this node has not left yet; trying again", "error", err, "again_in", leavePause)
+		n.logger.Warn("cannot leave the cluster yet; retrying", "error", err, "again_in", leavePause)
 		if sleep.For(ctx, leavePause) != nil {
 			return ctx.Err()
 		}
@@ -130,7 +131,7 @@ func (n *Node) leaveOrStay(ctx context.Context) error {
 
 // tryToLeave waits until the live members have all data of this node, and then leaves.
 func (n *Node) tryToLeave(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, leaveTimeout, fmt.Errorf("not done after %v", leaveTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, leaveTimeout, fmt.Errorf("timed out after %v", leaveTimeout))
 	defer cancel()
 	s := n.membership.Snapshot()
 	// A node that no longer counts only has to inform the others. The last member has no others;
@@ -140,7 +141,7 @@ func (n *Node) tryToLeave(ctx context.Context) error {
 			return err // before the wait, which may be long, and in which this node accepts no writes
 		}
 		if err := n.replication.Monitor.AllHave(ctx); err != nil {
-			return fmt.Errorf("wait until the live members have everything: %w", context.Cause(ctx))
+			return fmt.Errorf("wait until the live members have all data: %w", context.Cause(ctx))
 		}
 		n.isHandedOver.Store(true)
 	}

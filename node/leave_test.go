@@ -94,7 +94,7 @@ func TestNobodyLeavesAClusterThatCouldNotServeWithoutIt(t *testing.T) {
 	if got := b.ask(t, "PUT", "/foo", "bar"); got != "201" {
 		t.Errorf("write after the leave was given up: got %q, want 201", got)
 	}
-	if got := b.ask(t, "GET", "/-/members", ""); !strings.Contains(got, `"stays":"Of the members that would stay too few are alive`) {
+	if got := b.ask(t, "GET", "/-/members", ""); !strings.Contains(got, `"stays":"Too few of the remaining members are alive`) {
 		t.Errorf("members: got %s, want why it stays", got)
 	}
 

@@ -140,7 +140,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	floor, err := n.store.Begin(n.origin)
 	if err != nil {
-		return fmt.Errorf("begin to write: %w", err)
+		return fmt.Errorf("start writing: %w", err)
 	}
 	clock := version.NewClock(n.cfg.Now, floor)
 	n.peers = peer.NewClient(peer.ClientConfig{
@@ -222,7 +222,7 @@ func (n *Node) createMembership() (err error) {
 	case errors.Is(err, membership.ErrRemoved):
 		return removedError(n.cfg.Data)
 	case errors.Is(err, membership.ErrOtherName):
-		return fmt.Errorf("%s: %w; start with the --cluster that it had, or with another data directory", n.cfg.Data, err)
+		return fmt.Errorf("%s: %w; start with the original --cluster, or use another data directory", n.cfg.Data, err)
 	case err == nil:
 		n.address = n.Address() // which may depend on the members that it knows
 	}
@@ -231,14 +231,14 @@ func (n *Node) createMembership() (err error) {
 
 // removedError returns the error for a node that was removed from its cluster.
 func removedError(data string) error {
-	return fmt.Errorf("%w: it left or was forgotten, and its data in %s is no longer valid; to join again, start with an empty data directory",
+	return fmt.Errorf("%w: it left or was forgotten, and its data in %s is no longer valid; to rejoin, start with an empty data directory",
 		membership.ErrRemoved, data)
 }
 
 // copyError returns the error for a node that runs with a copy of the data of another one.
 func copyError(data string, err error) error {
-	return fmt.Errorf("%w: the data in %s is a copy of that one's; to make this machine a node of its own, move the copy away (mv %[2]s %[2]s.copy) "+
-		"and start with --join", err, data)
+	return fmt.Errorf("%w: the data in %s is a copy of that process's data; "+
+		"to run this machine as a separate node, move the copy away (mv %[2]s %[2]s.copy) and start with --join", err, data)
 }
 
 // createReplication creates the replication, and the servers that need it.
@@ -315,7 +315,7 @@ func (n *Node) Run(ctx context.Context) error {
 	// After this message, systemd kills the process after TimeoutStopSec. So it is only sent if the
 	// process will exit.
 	if waits := n.isServed && n.cfg.WaitAfterLeave && n.hasLeft && ctx.Err() == nil; n.archive == nil && !waits {
-		n.notify("STOPPING=1\nSTATUS=Stopping: requests end, then the other members are told")
+		n.notify("STOPPING=1\nSTATUS=Stopping: finishing requests, then notifying the other members")
 	}
 	return errors.Join(err, n.runSteps(ctx, n.shutdownSteps(time.Now(), n.cfg.DrainTimeout, func() {
 		stop()
@@ -336,7 +336,7 @@ func (n *Node) awaitEnd(ctx context.Context, served <-chan error) error {
 			if n.isHandedOver.Load() {
 				n.logger.Info("this node has left the cluster")
 			} else {
-				n.logger.Warn("this node was forgotten before it could leave; data that the other members did not have is only here", "directory", n.cfg.Data)
+				n.logger.Warn("this node was forgotten before it could leave; data that the other members lacked exists only on this node", "directory", n.cfg.Data)
 			}
 			return nil
 		case removed:

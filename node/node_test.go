@@ -242,25 +242,25 @@ func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
 		"no secret file":    {Config{Bind: "0.0.0.0", SecretFile: "none"}, "secret file: open none: "},
 		"v4 seed, secretly": {Config{Bind: "::1", SecretFile: "s", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file s"},
 		"v4 seed, neither":  {Config{Bind: "::1", Join: []string{"192.0.2.1"}}, "use --bind 0.0.0.0 --secret-file FILE"},
-		"no key":            {Config{TLSCert: "cert.pem"}, "--tls-cert and --tls-key need each other"},
-		"TLS, no secret":    {Config{TLSCert: "cert.pem", TLSKey: "key.pem"}, "--tls-cert needs --secret-file"},
+		"no key":            {Config{TLSCert: "cert.pem"}, "--tls-cert and --tls-key must be used together"},
+		"TLS, no secret":    {Config{TLSCert: "cert.pem", TLSKey: "key.pem"}, "--tls-cert requires --secret-file"},
 		"no certificate":    {Config{TLSCert: "node.go", TLSKey: "node.go", SecretFile: secretFile(t, oldSecret)}, "certificate"},
 		"bad port":          {Config{Port: 70000}, "port 70000"},
 		"bad name":          {Config{Name: "A b"}, `"A b"`},
 		"bad cluster":       {Config{Cluster: "a_b"}, `"a_b"`},
 		"bad seed":          {Config{Join: []string{"ftp://x"}}, `"ftp://x"`},
 		"seed with a path":  {Config{Join: []string{"http://x:1/foo"}}, `--join "http://x:1/foo" is not HOST`},
-		"seed is a port":    {Config{Join: []string{"9000"}}, `--join 9000 is a port without a HOST; for this machine, say 127.0.0.1:9000`},
+		"seed is a port":    {Config{Join: []string{"9000"}}, `--join 9000 is a port without a host; for this machine, use 127.0.0.1:9000`},
 		"unreachable":       {Config{Join: []string{"192.0.2.1:9000"}}, "--advertise"},
 		"negative maximum":  {Config{MaxValue: -1}, "-1 bytes"},
 		"negative limit":    {Config{SyncLimit: -1}, "-1 bytes per second"},
-		"forget in a hurry": {Config{ForgetAfter: 24 * time.Second}, "after 24s a member may still be restarting"},
-		"a page, no origin": {Config{AllowOrigins: []string{"app.example.com"}}, `--allow-origin: "app.example.com" is no origin`},
-		"all, no tokens":    {Config{AllowOrigins: []string{"*"}}, "--allow-origin '*' needs --token-file"},
-		"tokens, no secret": {Config{TokenFile: "tokens"}, "--token-file needs --secret-file"},
+		"forget in a hurry": {Config{ForgetAfter: 24 * time.Second}, "--forget-after 24s is too short, because a member may still be restarting"},
+		"a page, no origin": {Config{AllowOrigins: []string{"app.example.com"}}, `--allow-origin: "app.example.com" is not an origin`},
+		"all, no tokens":    {Config{AllowOrigins: []string{"*"}}, "--allow-origin '*' requires --token-file"},
+		"tokens, no secret": {Config{TokenFile: "tokens"}, "--token-file requires --secret-file"},
 		"advertise no port": {Config{Advertise: "a b"}, `"a b"`},
-		"advertise all":     {Config{Advertise: "0.0.0.0"}, "advertised address 0.0.0.0 stands for all"},
-		"advertise all, v6": {Config{Advertise: "[::]:9000"}, "advertised address :: stands for all"},
+		"advertise all":     {Config{Advertise: "0.0.0.0"}, "advertised address 0.0.0.0 is a wildcard address"},
+		"advertise all, v6": {Config{Advertise: "[::]:9000"}, "advertised address :: is a wildcard address"},
 		"bind nonsense":     {Config{Bind: "nonsense"}, `bind address "nonsense" is not an IP address`},
 		"bind with a port":  {Config{Bind: "127.0.0.1:9005"}, "--bind 127.0.0.1 --port 9005"},
 		"bind bad brackets": {Config{Bind: "[127.0.0.1"}, `"[127.0.0.1"`},
@@ -302,7 +302,7 @@ func TestAdvertisedNameMustResolveBeforeAnythingIsPromised(t *testing.T) {
 	var out strings.Builder
 	// No name ends with a dash and a dot, so that nobody is asked for it.
 	_, err := Open(Config{Data: t.TempDir(), Advertise: "nobody-.", Output: &out})
-	if err == nil || !strings.Contains(err.Error(), "the host nobody-. does not resolve") || out.Len() > 0 {
+	if err == nil || !strings.Contains(err.Error(), "cannot resolve host nobody-.") || out.Len() > 0 {
 		t.Errorf("got %v and banner %q, want an error that names the host and no banner", err, out.String())
 	}
 }

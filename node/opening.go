@@ -60,7 +60,7 @@ func (r *startReporter) report(p disk.Opening) error {
 		r.server = web.NewServer(r.newHandler(), r.node.cfg.Logger.Named("http"))
 		r.server.Start(r.node.newListener(refuseRedis(r.reject)))
 	}
-	r.node.logger.Info("reading the data of this node", "read", progress)
+	r.node.logger.Info("loading data", "read", progress)
 	r.node.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Starting at %s: read %s", startExtension.Microseconds(), r.node.address, progress))
 	return nil
 }
@@ -77,5 +77,5 @@ func (r *startReporter) newHandler() http.Handler {
 }
 
 func (r *startReporter) reject() error {
-	return web.Errorf(web.ErrStarting, "This node is starting, and has read %s. Try again, or ask another member.", *r.progress.Load())
+	return web.Errorf(web.ErrStarting, "This node is starting, and has read %s. Retry, or use another member.", *r.progress.Load())
 }

@@ -96,7 +96,7 @@ func TestFilesThatMakeNoSenseAreRefusedWithTheCause(t *testing.T) {
 		load             func(path string) error
 	}{
 		{
-			"secrets in three encodings", good + "\n" + savedByPowerShell(good+"\n") + good, "line 2 has a byte that is no printable ASCII: zero, as text in UTF-16 has; save the whole file in one encoding",
+			"secrets in three encodings", good + "\n" + savedByPowerShell(good+"\n") + good, "line 2 contains a zero byte, as UTF-16 text does; save the whole file in one encoding",
 			func(path string) error { _, err := secret.Read(path); return err },
 		},
 		{

@@ -104,8 +104,8 @@ func (n *Node) stayOutside(ctx context.Context) error {
 		if absolute, err := filepath.Abs(path); err == nil {
 			path = absolute
 		}
-		n.logger.Warn("this node has left its cluster, and stays down; to have it join again as a new node, run this command and start it", "command", "touch "+path)
-		n.notify("STATUS=Has left its cluster, and stays down. To have it join again: touch " + path + ", and start it")
+		n.logger.Warn("this node has left its cluster and stays down; to rejoin as a new node, run this command and start the node", "command", "touch "+path)
+		n.notify("STATUS=Left its cluster and stays down. To rejoin: touch " + path + ", then start the node")
 	}
 	if n.cfg.WaitAfterLeave {
 		return n.waitOutside(ctx)
@@ -117,7 +117,7 @@ func (n *Node) stayOutside(ctx context.Context) error {
 // service runs.
 func (n *Node) waitOutside(ctx context.Context) error {
 	n.logger.Info("waiting to be stopped", "joins_again_when_started", !n.cfg.NoRejoin)
-	n.notify("READY=1\nSTATUS=Has left the cluster, and waits to be stopped")
+	n.notify("READY=1\nSTATUS=Left the cluster; waiting to be stopped")
 	feeding, stop := context.WithCancel(ctx)
 	var feeder sync.WaitGroup
 	if n.cfg.Watchdog > 0 {
@@ -126,7 +126,7 @@ func (n *Node) waitOutside(ctx context.Context) error {
 			}
 		})
 	}
-	err := n.serveOutside(ctx, "cluster", "has left the cluster, and waits to be stopped")
+	err := n.serveOutside(ctx, "cluster", "has left the cluster and is waiting to be stopped")
 	stop()
 	feeder.Wait() // a message after STOPPING=1 would start the watchdog again
 	n.notify("STOPPING=1\nSTATUS=Stopping")
@@ -145,7 +145,7 @@ func (n *Node) serveOutside(ctx context.Context, check, activity string) (err er
 	if err := outside.listen(ctx, n.id); err != nil {
 		return err
 	}
-	rejection := web.Errorf(replication.ErrClosed, "This node %s. Ask another member.", activity)
+	rejection := web.Errorf(replication.ErrClosed, "This node %s. Use another member.", activity)
 	reject := func() error { return rejection }
 	server := web.NewServer(outside.newOutsideHandler(check, reject, func() error { return fmt.Errorf("this node %s", activity) }), cfg.Logger.Named("http"))
 	served := server.Start(outside.newListener(refuseRedis(reject)))
@@ -164,21 +164,21 @@ func (n *Node) planArchive(cause error) {
 	}
 	switch {
 	case errors.Is(cause, replication.ErrGoneBack):
-		n.logger.Error("the data of this node is an old copy; it is set aside, and everything is fetched from the other members", "error", cause)
+		n.logger.Error("this node's data is an old copy; archiving it and fetching all data from the other members", "error", cause)
 		if err := n.replication.Memory.GiveUp(); err != nil {
-			n.logger.Error("the old copy cannot be given up", "error", err)
+			n.logger.Error("cannot discard the old copy", "error", err)
 			return
 		}
 		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: append(replication.HeldStates(), "roster", "members", "cluster", replication.NextLifeState, disk.LossState)}
 	case errors.Is(cause, membership.ErrOtherHistory):
-		n.logger.Warn("this node joins another cluster; its data is set aside, and what that cluster has never had is written to it")
+		n.logger.Warn("joining another cluster; archiving this node's data and writing the records that the cluster has never had")
 		n.archive = &disk.ArchiveOptions{Reason: reasonJoined, Keep: replication.HeldStates(), NewID: true}
 	case errors.Is(cause, membership.ErrCopy):
-		n.logger.Warn("another machine runs with a copy of the data of this node, probably made from the same image, and stays this node; " +
-			"here the data is set aside, and this machine joins as a new node and writes what the cluster has never had")
+		n.logger.Warn("another machine runs on a copy of this node's data, probably from the same image, and keeps the node id; " +
+			"archiving the local data, joining as a new node and writing the records that the cluster has never had")
 		n.archive = &disk.ArchiveOptions{Reason: reasonJoined, Keep: append(replication.HeldStates(), "members", "cluster"), NewID: true}
 	case errors.Is(cause, membership.ErrRemoved):
-		n.logger.Warn("this node was removed from its cluster: it left, was forgotten or was replaced; its data is set aside, and it joins as a new node")
+		n.logger.Warn("this node was removed from its cluster (it left, was forgotten or was replaced); archiving its data and joining as a new node")
 		n.archive = &disk.ArchiveOptions{Reason: reasonRemoved, Keep: append(replication.HeldStates(), "members", "cluster"), NewID: true}
 	}
 }
@@ -209,10 +209,10 @@ func (n *Node) archiveData() (path string, err error) {
 		if sleep.For(ctx, archivePatience) != nil {
 			return
 		}
-		n.logger.Info("data is being set aside; with many deleted keys that takes minutes", "directory", n.cfg.Data)
-		n.notify("STATUS=Setting data aside, to start again without it")
-		if err := n.serveOutside(ctx, "started", "sets its data aside, to start again without it"); err != nil && ctx.Err() == nil {
-			n.logger.Warn("the port is closed until the data is set aside", "error", err)
+		n.logger.Info("archiving data; this can take minutes if there are many deleted keys", "directory", n.cfg.Data)
+		n.notify("STATUS=Archiving data before restarting without it")
+		if err := n.serveOutside(ctx, "started", "is archiving its data and will restart without it"); err != nil && ctx.Err() == nil {
+			n.logger.Warn("the port stays closed until the data is archived", "error", err)
 		}
 	})
 	if n.cfg.Watchdog > 0 {

@@ -177,7 +177,7 @@ func TestWhoStillWritesWhatWasSetAsideIsNotReadyAndCannotLeave(t *testing.T) {
 	if err := a.Leave(); !errors.Is(err, replication.ErrNotReady) {
 		t.Errorf("leave: got %v, want ErrNotReady", err)
 	}
-	if got := a.ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "[-] synced: this node still writes") {
+	if got := a.ask(t, "GET", "/-/ready", ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "[-] synced: this node is still replicating") {
 		t.Errorf("ready: got %s", got)
 	}
 }
@@ -222,7 +222,7 @@ func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
 	go func() { closed <- n.close() }()
 	await(t, "healthy", func() bool { return strings.HasPrefix(ask(t, n.address, "GET", "/-/healthy", ""), "200") })
 	for _, path := range []string{"/-/ready", "/foo"} {
-		if got := ask(t, n.address, "GET", path, ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "sets its data aside") {
+		if got := ask(t, n.address, "GET", path, ""); !strings.HasPrefix(got, "503") || !strings.Contains(got, "is archiving its data") {
 			t.Errorf("GET %s: got %s, want 503 and why", path, got)
 		}
 	}
@@ -366,7 +366,7 @@ func TestWhoCannotLeaveOrNeedsNoRepairIsToldWhy(t *testing.T) {
 	if err := errors.Join(joining.Leave(), joining.AcceptLoss()); !errors.Is(err, replication.ErrNotReady) {
 		t.Errorf("while joining: got %v, want ErrNotReady", err)
 	}
-	if err := joining.Leave(); !strings.Contains(fmt.Sprint(err), "in no cluster yet, so there is nothing to leave") {
+	if err := joining.Leave(); !strings.Contains(fmt.Sprint(err), "has not joined a cluster yet, so it cannot leave") {
 		t.Errorf("leave while joining: got %v, want that there is nothing to leave", err)
 	}
 	alone := run(t, Config{})

@@ -70,7 +70,7 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 		}},
 		{awaited: "writes to other members", deadline: requestsEnd, run: func(context.Context) error { n.replication.Close(); return nil }},
 		{awaited: "exchanges with other members", deadline: membersEnd, run: func(context.Context) error { stop(); return nil }},
-		{awaited: "members being told", deadline: membersEnd, run: func(context.Context) error { n.membership.Stop(); return nil }},
+		{awaited: "notification of the members", deadline: membersEnd, run: func(context.Context) error { n.membership.Stop(); return nil }},
 		{awaited: "directory and port", deadline: end, progress: progress, run: func(context.Context) error {
 			// The port must be closed before its server. Otherwise a new connection would be reset,
 			// and its client could not tell why.
@@ -108,7 +108,7 @@ func (n *Node) runStep(process context.Context, s step) error {
 		}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		n.logger.Warn("cut off at the drain timeout", "awaited", s.awaited, "timeout", n.cfg.DrainTimeout)
+		n.logger.Warn("shutdown step aborted at the drain timeout", "awaited", s.awaited, "timeout", n.cfg.DrainTimeout)
 		return nil
 	}
 	return err
@@ -132,7 +132,7 @@ func (n *Node) awaitProgress(process context.Context, progress func() int64, don
 			}
 		case <-time.After(stallTimeout):
 			if progress() == before {
-				return fmt.Errorf("the disk has accepted nothing for %v", stallTimeout)
+				return fmt.Errorf("the disk has made no progress for %v", stallTimeout)
 			}
 		}
 	}

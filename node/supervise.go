@@ -23,7 +23,7 @@ func (n *Node) notify(message string) {
 		return
 	}
 	if err := n.cfg.Notify(message); err != nil {
-		n.logger.Warn("supervisor not notified", "error", err)
+		n.logger.Warn("cannot notify the supervisor", "error", err)
 	}
 }
 
@@ -64,7 +64,7 @@ func (n *Node) handleReload() {
 func (n *Node) statusLine() string {
 	s := n.membership.Snapshot()
 	if !s.Joined() {
-		return fmt.Sprintf("Joining at %s: no member of cluster %s was reached yet", n.Address(), n.cfg.Cluster)
+		return fmt.Sprintf("Joining at %s: no member of cluster %s has been reached yet", n.Address(), n.cfg.Cluster)
 	}
 	members := fmt.Sprintf("%d of %s alive in cluster %s", s.Alive(), verdict.Count(s.Known(), "member", "members"), n.cfg.Cluster)
 	if err := n.api.Ready(); err != nil {

@@ -22,7 +22,7 @@ func emergencies() []emergency {
 		{
 			name:    "all are down",
 			happens: func(_ *testing.T, c *cluster.Cluster) { c.Node(0).Kill(); c.Node(1).Kill(); c.Node(2).Kill() },
-			first:   `(?s)^snakes: .*no server answered.*\nNo node is running at .*\nOtherwise start it( again| and check its log)`,
+			first:   `(?s)^snakes: .*no server responded.*\nNo node is running at .*\nOtherwise start it( again| and check its log)`,
 		},
 		{
 			name: "a split", options: cluster.Options{Network: cluster.Namespaces, Secret: true},

@@ -268,7 +268,7 @@ func TestLeaveAsksOtherMembersByTLS(t *testing.T) {
 		}
 		return nil
 	})
-	plain := func(n *cluster.Node) int { return strings.Count(n.Log(), "plain HTTP where TLS is spoken") }
+	plain := func(n *cluster.Node) int { return strings.Count(n.Log(), "plain HTTP on a TLS port") }
 	// by the start of this test
 	before := map[*cluster.Node]int{c.Node(0): plain(c.Node(0)), c.Node(1): plain(c.Node(1))}
 	cmd := exec.Command(cluster.Binary(t), "leave", "--yes", "--server", "https://"+n.Addr(), "--cacert", a.file)
@@ -299,7 +299,7 @@ func TestACertificateIsReplacedWithoutAStop(t *testing.T) {
 	must(t, os.WriteFile(certFile, []byte("no certificate"), 0o600))
 	n.HangUp()
 	c.Await(time.Minute, "the log says that it is none", func() error {
-		if !strings.Contains(n.Log(), "certificate not loaded") {
+		if !strings.Contains(n.Log(), "cannot reload the certificate") {
 			return errors.New("not yet")
 		}
 		return nil

@@ -57,7 +57,7 @@ func TestBackupThatIsNotWholeIsNotSaved(t *testing.T) {
 		dir := t.TempDir()
 		file := filepath.Join(dir, "keys.backup")
 		got := runHere(t.Context(), nil, "backup", file, "--server", url)
-		if got.code != 1 || got.stdout != "" || !strings.Contains(got.stderr, "backup: nothing was saved: not a whole backup: at byte ") {
+		if got.code != 1 || got.stdout != "" || !strings.Contains(got.stderr, "backup: nothing was saved: backup is incomplete or corrupt: at byte ") {
 			t.Errorf("%s: got %+v, want exit code 1 and why", name, got)
 		}
 		if left := names(t, dir); len(left) > 0 {

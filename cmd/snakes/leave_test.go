@@ -90,7 +90,7 @@ func TestLeaveSaysWhenItIsNotDone(t *testing.T) {
 		{"given up", `"known":3,"stays":"Too few.","members":[{"id":"` + leavingID + `","state":"alive"}]`, other, "c did not leave and accepts writes again: Too few."},
 		{"restarted", `"known":3,"members":[{"id":"` + leavingID + `","state":"alive"}]`, other, "c did not leave: it was restarted"},
 		{"still a member", "", other, "is still a member; start it, or forget it: snakes forget " + leavingID + " --server " + other},
-		{"nobody to ask", "", "http://127.0.0.1:1", "no server answered"},
+		{"nobody to ask", "", "http://127.0.0.1:1", "no server responded"},
 	} {
 		node := "http://127.0.0.1:1"
 		if row.node != "" {

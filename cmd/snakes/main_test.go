@@ -210,11 +210,11 @@ func TestTimeoutIsNoAnswer(t *testing.T) {
 	url := fake(t, func(http.ResponseWriter, *http.Request) { <-release })
 	t.Cleanup(func() { close(release) })
 	got := runHere(t.Context(), nil, "get", "foo", "--server", url, "--timeout", "20ms")
-	if want := fmt.Sprintf("snakes: get \"foo\": no server answered: %s: no response within --timeout 20ms\n", url); got != (result{5, "", want}) {
+	if want := fmt.Sprintf("snakes: get \"foo\": no server responded: %s: no response within --timeout 20ms\n", url); got != (result{5, "", want}) {
 		t.Errorf("got %+v, want exit code 5 and %q", got, want)
 	}
 	got = runHere(t.Context(), nil, "events", "--server", url, "--timeout", "20ms")
-	if want := fmt.Sprintf("snakes: events: no server answered: %s: no response within --timeout 20ms\n", url); got != (result{5, "", want}) {
+	if want := fmt.Sprintf("snakes: events: no server responded: %s: no response within --timeout 20ms\n", url); got != (result{5, "", want}) {
 		t.Errorf("events: got %+v, want exit code 5 and %q", got, want)
 	}
 }
@@ -235,7 +235,7 @@ func TestWriteWithoutAnAnswerMayHaveBeenDone(t *testing.T) {
 		{[]string{"get", "foo"}, silent, false},
 	} {
 		got := runHere(t.Context(), nil, append(test.args, "--server", test.url, "--timeout", "50ms")...)
-		if got.code != 5 || strings.Contains(got.stderr, "may have done it") != test.done {
+		if got.code != 5 || strings.Contains(got.stderr, "may have been executed") != test.done {
 			t.Errorf("%v at %s: got %+v, want exit code 5 and that it may have been done: %v", test.args, test.url, got, test.done)
 		}
 	}

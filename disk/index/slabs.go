@@ -80,7 +80,7 @@ func (s *slabs) grow(n cellRef) cellRef {
 		s.next += slabUnits - s.next%slabUnits
 	}
 	if s.next > lastSlab {
-		panic("index: cells take 32 GiB, which is the limit")
+		panic("index: cells have reached the limit of 32 GiB")
 	}
 	r := s.next
 	s.next += n

@@ -86,16 +86,16 @@ func entryChecksum(length, payload []byte) uint32 {
 // parseEntry returns the payload of the entry at the start of b, and the rest of b.
 func parseEntry(b []byte) (payload, rest []byte, err error) {
 	if len(b) < entryHeadSize {
-		return nil, nil, fmt.Errorf("%w: entry cut short", ErrDamaged)
+		return nil, nil, fmt.Errorf("%w: truncated entry", ErrDamaged)
 	}
 	length := binary.BigEndian.Uint32(b)
 	if uint64(length) > uint64(len(b)-entryHeadSize) {
-		return nil, nil, fmt.Errorf("%w: entry of %d bytes cut short", ErrDamaged, length)
+		return nil, nil, fmt.Errorf("%w: truncated entry of %d bytes", ErrDamaged, length)
 	}
 	end := entryHeadSize + int(length)
 	payload = b[entryHeadSize:end:end]
 	if entryChecksum(b[:4], payload) != binary.BigEndian.Uint32(b[4:]) {
-		return nil, nil, fmt.Errorf("%w: entry checksum", ErrDamaged)
+		return nil, nil, fmt.Errorf("%w: entry checksum mismatch", ErrDamaged)
 	}
 	return payload, b[end:], nil
 }

@@ -16,7 +16,7 @@ var (
 	// left the journal as it was.
 	ErrNotWritten = errors.New("nothing was written")
 	// ErrDamaged is wrapped by errors about bytes that differ from what was written.
-	ErrDamaged = errors.New("journal is damaged")
+	ErrDamaged = errors.New("journal is corrupt")
 	// ErrRemoved is wrapped by the errors of ReadAt for a position in a removed segment.
 	ErrRemoved = errors.New("segment was removed")
 )

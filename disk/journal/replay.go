@@ -138,7 +138,7 @@ func (r *replayer) replaySegment(number uint64) error {
 		r.last.maybeDamaged = &DamageError{Segment: number, Offset: r.last.end, What: "cannot be read"}
 	}
 	if s.length < int64(s.size) {
-		return r.reportDamage(number, s.length, "cut short")
+		return r.reportDamage(number, s.length, "truncated")
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (r *replayer) replayFrames(s *segment) error {
 			}
 		}
 		if f.offset > last.end {
-			if err := r.reportDamage(s.number, last.end, fmt.Sprintf("no whole frame before byte %d", f.offset)); err != nil {
+			if err := r.reportDamage(s.number, last.end, fmt.Sprintf("no complete frame before byte %d", f.offset)); err != nil {
 				return err
 			}
 		}

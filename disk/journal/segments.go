@@ -119,7 +119,7 @@ func (j *Journal) handleSegmentError(err error) error {
 	if j.isTemporary(err) {
 		return fmt.Errorf("%w: new segment: %w", ErrNotWritten, err)
 	}
-	return j.setFailed(fmt.Errorf("new segment of the journal: %w", err))
+	return j.setFailed(fmt.Errorf("create journal segment: %w", err))
 }
 
 // blank is what writeBlank writes. Nothing changes it, so it takes no memory: the kernel maps all
@@ -147,7 +147,7 @@ func (j *Journal) publishSegment(s *segment) error {
 	}
 	j.spares = j.spares[1:]
 	if err := j.dir.SyncNames(); err != nil { // never temporary, because a second sync proves nothing
-		return j.setFailed(fmt.Errorf("new segment of the journal: %w", err))
+		return j.setFailed(fmt.Errorf("create journal segment: %w", err))
 	}
 	var err error
 	if s.file, err = j.dir.Open(segmentName(s.number)); err != nil {

@@ -95,7 +95,7 @@ func (f *Finder) configuredAddress(ctx context.Context, last netip.Addr, picked 
 	if ips, exists := f.system.ofInterface(host); exists {
 		ip := bestAddress(ips, rankAddress, last)
 		if !ip.IsValid() {
-			return Address{}, fmt.Errorf("the interface %s has no address yet", host)
+			return Address{}, fmt.Errorf("interface %s has no address yet", host)
 		}
 		return Address{net.JoinHostPort(ip.String(), port), ip}, nil
 	}
@@ -103,14 +103,14 @@ func (f *Finder) configuredAddress(ctx context.Context, last netip.Addr, picked 
 	defer cancel()
 	ips, err := f.system.lookup(ctx, host)
 	if err != nil {
-		return Address{}, fmt.Errorf("the host %s does not resolve: %w", host, err)
+		return Address{}, fmt.Errorf("cannot resolve host %s: %w", host, err)
 	}
 	ip := bestAddress(ips, rankAddress, last)
 	if other := picked(); ip.IsLoopback() && other.IsValid() {
 		ip = other
 	}
 	if !ip.IsValid() {
-		return Address{}, fmt.Errorf("the host %s has no address that others reach", host)
+		return Address{}, fmt.Errorf("host %s has no address that other nodes can reach", host)
 	}
 	return Address{f.Configured, ip}, nil
 }

@@ -131,8 +131,8 @@ func TestAConfiguredAddressTakesPrecedence(t *testing.T) {
 		"b:9000":             "b:9000 is 192.0.2.7",
 		"c:9000":             "c:9000 is 2001:db8::8",
 		"docker0:9000":       "172.17.0.1:9000 is 172.17.0.1",
-		"tun0:9000":          "the interface tun0 has no address yet",
-		"d:9000":             "the host d does not resolve: no such host: d",
+		"tun0:9000":          "interface tun0 has no address yet",
+		"d:9000":             "cannot resolve host d: no such host: d",
 	} {
 		f := &Finder{Listening: netip.MustParseAddrPort("[::]:9000"), Configured: advertise, system: here.system()}
 		got, err := f.Find(t.Context(), netip.Addr{}, parse("10.1.0.2"))

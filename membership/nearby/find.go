@@ -90,17 +90,16 @@ func (b *Beacon) Find(ctx context.Context) ([]netip.AddrPort, error) {
 // receives its own questions, if its firewall accepts them.
 func explainSilence(silent []network, err error) error {
 	if err != nil {
-		return fmt.Errorf("no other node answers, and this one cannot ask on all networks: UDP port 5353, for multicast DNS: %w", err)
+		return fmt.Errorf("no other node responded, and this node cannot query all networks on UDP port 5353 (multicast DNS): %w", err)
 	}
 	if len(silent) > 0 {
 		var names []string
 		for _, n := range silent {
 			names = append(names, n.Name)
 		}
-		return fmt.Errorf("no other node can be heard: a firewall on this machine drops UDP to port 5353 (multicast DNS) on %s", strings.Join(names, ", "))
+		return fmt.Errorf("cannot discover other nodes: a firewall on this machine drops UDP to port 5353 (multicast DNS) on %s", strings.Join(names, ", "))
 	}
-	return errors.New("no other node answers on this network: none runs, the firewall of its machine drops UDP to port 5353 (multicast DNS), " +
-		"or the network drops multicast")
+	return errors.New("no other node responded on this network: none is running, its firewall drops UDP to port 5353 (multicast DNS), or the network drops multicast")
 }
 
 // response is the content of one packet: the addresses of nodes, or the address of a node that

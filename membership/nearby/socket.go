@@ -40,7 +40,7 @@ func networks() (all []network, err error) {
 		}
 	}
 	if len(all) == 0 {
-		return nil, errors.New("no network of this machine supports IPv4 multicast")
+		return nil, errors.New("no network interface of this machine supports IPv4 multicast")
 	}
 	return all, nil
 }

@@ -35,7 +35,7 @@ func (l *Ledger) Change(ctx context.Context, send Send, want func(Roster) (Chang
 			change = Change{}
 		}
 		if !base.Has(l.cfg.Self) {
-			return fmt.Errorf("%w: only members propose changes", ErrBadChange)
+			return fmt.Errorf("%w: only members can propose changes", ErrBadChange)
 		}
 		err := l.decide(ctx, send, base, change)
 		if err == nil {
@@ -58,7 +58,7 @@ func (l *Ledger) Change(ctx context.Context, send Send, want func(Roster) (Chang
 var errRefused = errors.New("refused")
 
 // errAbsurdBallot is for a ballot that no correct proposer can have reached.
-var errAbsurdBallot = errors.New("absurd ballot")
+var errAbsurdBallot = errors.New("implausible ballot")
 
 // decide runs both phases of Paxos, with one ballot, to decide which roster follows base.
 func (l *Ledger) decide(ctx context.Context, send Send, base Roster, change Change) error {
@@ -135,10 +135,10 @@ func (l *Ledger) requestMajority(ctx context.Context, send Send, base Roster, m 
 		case err != nil:
 			missing = append(missing, fmt.Errorf("%s: %w", a.id, err))
 		case !a.reply.OK:
-			missing = append(missing, fmt.Errorf("%s: refused, having promised round %d", a.id, a.reply.Promised.Round))
+			missing = append(missing, fmt.Errorf("%s: rejected, having promised round %d", a.id, a.reply.Promised.Round))
 		case a.reply.From.Roster.Hash() != m.Base:
 			// Its vote is for another base, for whatever reason.
-			missing = append(missing, fmt.Errorf("%s: voted on what follows another roster", a.id))
+			missing = append(missing, fmt.Errorf("%s: voted on the successor of a different roster", a.id))
 		default:
 			yes = append(yes, a.reply)
 		}

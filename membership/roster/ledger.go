@@ -54,10 +54,10 @@ func (k Knowledge) HasEnrolled(id string) bool { return k.Roster.Has(id) || cont
 
 // ErrOtherCluster is returned by Merge and Answer for knowledge of another cluster, and by Enroll
 // for nodes of another cluster.
-var ErrOtherCluster = errors.New("roster of another cluster")
+var ErrOtherCluster = errors.New("roster belongs to another cluster")
 
 // ErrMoved is returned by Join if the roster has changed since the decision to join.
-var ErrMoved = errors.New("roster has changed meanwhile")
+var ErrMoved = errors.New("roster was changed concurrently")
 
 // ErrNotEnrolled is returned, with the error of Save, by Merge and Answer if learners could not be
 // saved. Merge has merged everything else.
@@ -298,7 +298,7 @@ func (l *Ledger) Join(before, next Roster) error {
 		return err
 	}
 	if next.Cluster == before.Cluster {
-		return fmt.Errorf("%w: this node is in that cluster already", ErrBadChange)
+		return fmt.Errorf("%w: this node is already in that cluster", ErrBadChange)
 	}
 	return l.update(func() error {
 		if k := l.known.Load(); !k.Roster.Equal(before) || k.Accepted != nil {
@@ -419,7 +419,7 @@ func (k Knowledge) validate() error {
 		return err
 	}
 	if len(k.Roster.unmentioned(k.Learners)) != len(k.Learners) {
-		return errors.New("a learner is in the roster or was removed")
+		return errors.New("a learner is already in the roster or was removed")
 	}
 	if k.Accepted == nil {
 		return nil

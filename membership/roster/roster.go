@@ -30,7 +30,7 @@ type Change struct {
 
 // ErrBadChange is returned by With for an impossible change: adding a node that is a member or was
 // removed, removing a node for the second time, removing the last member, or no change at all.
-var ErrBadChange = errors.New("impossible change of the roster")
+var ErrBadChange = errors.New("invalid roster change")
 
 // New returns the roster of a new cluster, with a random id and one member.
 func New(member string) Roster {
@@ -97,9 +97,9 @@ func (r Roster) With(c Change) (Roster, error) {
 	case c.Add != "" && !isID(c.Add):
 		return Roster{}, fmt.Errorf("%w: %.40q is not a node id", ErrBadChange, c.Add)
 	case c.Add != "" && (contains(r.Added, c.Add) || contains(r.Removed, c.Add)):
-		return Roster{}, fmt.Errorf("%w: %s was added before", ErrBadChange, c.Add)
+		return Roster{}, fmt.Errorf("%w: %s was already added", ErrBadChange, c.Add)
 	case c.Remove != "" && (!isID(c.Remove) || c.Remove == c.Add || r.HasRemoved(c.Remove)):
-		return Roster{}, fmt.Errorf("%w: %.40q is not a node id, or was removed before", ErrBadChange, c.Remove)
+		return Roster{}, fmt.Errorf("%w: %.40q is not a node id, or was already removed", ErrBadChange, c.Remove)
 	}
 	step := Roster{Cluster: r.Cluster}
 	if c.Add != "" {
@@ -110,7 +110,7 @@ func (r Roster) With(c Change) (Roster, error) {
 	}
 	next := r.union(step)
 	if len(next.Members()) == 0 {
-		return Roster{}, fmt.Errorf("%w: no member would be left", ErrBadChange)
+		return Roster{}, fmt.Errorf("%w: no member would remain", ErrBadChange)
 	}
 	return next, nil
 }

@@ -32,7 +32,7 @@ func (t *Transport) acceptAll(ctx context.Context, accept func() (*net.TCPConn, 
 		}
 		if err != nil {
 			t.count(&t.stats.AcceptErrors)
-			t.logger.Warn("connection not accepted", "error", err)
+			t.logger.Warn("cannot accept connection", "error", err)
 			pause.wait(ctx.Done())
 			continue
 		}
@@ -69,7 +69,7 @@ func (t *Transport) deliver(ctx context.Context, tcp *net.TCPConn) {
 	switch {
 	case err != nil:
 		t.count(&t.stats.Silent)
-		t.logger.Debug("silent connection closed", "remote", remote, "error", err)
+		t.logger.Debug("closed idle connection", "remote", remote, "error", err)
 	case first == gossipByte:
 		if t.cfg.Allow(unmap(remote.AddrPort())) {
 			t.serveStream(ctx, tcp)
@@ -79,7 +79,7 @@ func (t *Transport) deliver(ctx context.Context, tcp *net.TCPConn) {
 		to = t.requests
 	default:
 		t.count(&t.stats.Unknown)
-		t.logger.Debug("connection of unknown kind closed", "remote", remote, "first_byte", first)
+		t.logger.Debug("closed connection with unknown protocol", "remote", remote, "first_byte", first)
 	}
 	if to == nil || !to.offer(ctx, newConn(tcp, first)) {
 		_ = tcp.Close() // nothing was written to it

@@ -99,14 +99,14 @@ func (t *Transport) readPackets() {
 			return
 		}
 		if err != nil {
-			t.logger.Warn("packet not received", "error", err)
+			t.logger.Warn("cannot receive packet", "error", err)
 			pause.wait(t.gossip.ended)
 			continue
 		}
 		pause.reset()
 		if n == 0 || buf[0] != gossipByte {
 			t.count(&t.stats.PacketsDropped)
-			t.logger.Debug("packet of unknown kind dropped", "remote", from, "bytes", n)
+			t.logger.Debug("dropped packet of unknown type", "remote", from, "bytes", n)
 			continue
 		}
 		if !t.cfg.Allow(unmap(from.AddrPort())) {

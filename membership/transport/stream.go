@@ -16,7 +16,7 @@ const (
 	maxStreamBytes = 64 << 20
 )
 
-var errStreamLimit = errors.New("too much gossip at once")
+var errStreamLimit = errors.New("too many concurrent gossip connections")
 
 // stream is a gossip connection with a limit on what is read from it. Anybody on the network may
 // have opened it: memberlist finds out who sends only after it has read everything into memory.

@@ -73,7 +73,7 @@ func Listen(cfg Config) (*Transport, error) {
 	t.closeTCP = sync.OnceValue(tcp.Close)
 	t.close = sync.OnceValue(t.closeAll)
 	if err := enlargeReceiveBuffer(udp); err != nil {
-		t.logger.Warn("udp receive buffer not enlarged", "error", err)
+		t.logger.Warn("cannot enlarge the UDP receive buffer", "error", err)
 	}
 	t.packetLoop.Go(t.readPackets)
 	t.connections.Go(func() { t.acceptAll(ctx, tcp.AcceptTCP) })

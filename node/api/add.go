@@ -45,7 +45,7 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 	case stays:
 		return refused
 	case errors.Is(err, replication.ErrBadLevel):
-		return web.Errorf(web.ErrBadParameter, "To add needs a majority of the members at least. Leave w out, or send quorum, all or a larger number.")
+		return web.Errorf(web.ErrBadParameter, "Adding to a counter requires at least a majority of the members. Omit w, or set it to quorum, all or a larger number.")
 	case err != nil:
 		return err
 	}
@@ -60,7 +60,7 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (m
 	var ttl time.Duration
 	if text, limited := args.lookup("ttl"); limited {
 		if ttl, err = client.ParseTTL(text); err != nil {
-			return more, web.Errorf(web.ErrBadParameter, "ttl %v, not %q. A value that expires already goes on to do so without it.", err, web.Truncate(text))
+			return more, web.Errorf(web.ErrBadParameter, "ttl %v, not %q. Omit it to keep the current TTL.", err, web.Truncate(text))
 		}
 	}
 	text, present := args.lookup("add")
@@ -72,11 +72,11 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (m
 	more.number, err = strconv.ParseInt(text, 10, 64)
 	switch {
 	case err != nil:
-		return more, web.Errorf(web.ErrBadParameter, "add is a whole number from %d to %d, such as 1 or -5, not %q.", math.MinInt64, math.MaxInt64, web.Truncate(text))
+		return more, web.Errorf(web.ErrBadParameter, "add must be an integer from %d to %d, such as 1 or -5, not %q.", math.MinInt64, math.MaxInt64, web.Truncate(text))
 	case r.ContentLength != 0:
-		return more, web.Errorf(web.ErrBadParameter, "The number to add is in the parameter add, and this request has a body, too. Send none. Nothing was written.")
+		return more, web.Errorf(web.ErrBadParameter, "A request with add must not have a body. Pass the amount in the add parameter only. Nothing was written.")
 	case r.Header["If-Match"] != nil || r.Header["If-None-Match"] != nil:
-		return more, web.Errorf(web.ErrUnsupported, "To add is done in one step, and has no condition: leave If-Match and If-None-Match out.")
+		return more, web.Errorf(web.ErrUnsupported, "add is atomic and does not support conditions. Omit If-Match and If-None-Match.")
 	case ttl != 0:
 		more.ends, err = a.Coordinator.EndsAfter(ttl)
 	}
@@ -89,11 +89,11 @@ func (m addition) addTo(current replication.Record) (next replication.Record, er
 	if current.Version.IsZero() || current.Deleted {
 		current = replication.Record{ContentType: web.PlainText}
 	} else if number, err = strconv.ParseInt(string(bytes.TrimSpace(current.Value)), 10, 64); err != nil {
-		return next, web.Errorf(web.ErrNoNumber, "The value of this key is no whole number from %d to %d, and stays as it is.", math.MinInt64, math.MaxInt64)
+		return next, web.Errorf(web.ErrNoNumber, "The value of this key is not an integer from %d to %d. It was not changed.", math.MinInt64, math.MaxInt64)
 	}
 	sum := number + m.number
 	if (sum > number) != (m.number > 0) && m.number != 0 {
-		return next, web.Errorf(web.ErrNoNumber, "The value is %d, and the sum would be beyond what 64 bits can hold. It stays as it is.", number)
+		return next, web.Errorf(web.ErrNoNumber, "The value is %d, and the sum would overflow a 64-bit integer. The value was not changed.", number)
 	}
 	if current.Ends == 0 {
 		current.Ends = m.ends

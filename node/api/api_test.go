@@ -185,7 +185,7 @@ func (f *fakeCluster) Snapshot() *membership.Snapshot { return f.snapshot }
 
 func (f *fakeCluster) Apart() error {
 	if !f.snapshot.Joined() {
-		return errors.New("no member of the cluster was reached yet")
+		return errors.New("no cluster member has been reached yet")
 	}
 	return nil
 }

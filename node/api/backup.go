@@ -48,7 +48,7 @@ func (a *API) getBackup(w *web.Response, r *http.Request, _ arguments) error {
 	out := w.Writer()
 	if err := a.writeBackup(r.Context(), out, header, from); err != nil {
 		if out.Err == nil {
-			a.Log.Error("backup ends early", "request_id", w.ID, "error", err)
+			a.Log.Error("backup aborted", "request_id", w.ID, "error", err)
 		}
 		w.Err = err
 		panic(http.ErrAbortHandler) // the client must not take it for a whole backup
@@ -84,7 +84,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	options := replication.RestoreOptions{DryRun: args.hasAny("dry-run"), AsNew: args.hasAny("as-new")}
 	// Any other content type is accepted.
 	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); refuseForm(mediaType) != nil {
-		return web.Errorf(web.ErrUnsupported, "This is a form with the backup inside, as curl -F sends it. Send the file alone: curl --data-binary @FILE URL")
+		return web.Errorf(web.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the backup file as the raw body: curl --data-binary @FILE URL")
 	}
 	restore, err := a.Coordinator.Restore(r.Context(), options)
 	if err != nil {
@@ -102,9 +102,9 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrFormat):
 		return web.Errorf(web.ErrBadBackup, "%v. %s", err, describeCounts(options, counts))
 	case errors.Is(in.Err, os.ErrDeadlineExceeded):
-		return web.Errorf(web.ErrTimeout, "Less than %d bytes of the backup, or of the rest of it, came within %v. %s", web.ProgressBytes, web.ProgressTime, describeCounts(options, counts))
+		return web.Errorf(web.ErrTimeout, "The upload timed out: neither %d more bytes nor the end of the backup arrived within %v. %s", web.ProgressBytes, web.ProgressTime, describeCounts(options, counts))
 	case in.Err != nil:
-		return web.Errorf(web.ErrBadHeader, "The body ended before its end. %s", describeCounts(options, counts))
+		return web.Errorf(web.ErrBadHeader, "The request body was truncated. %s", describeCounts(options, counts))
 	default:
 		return err
 	}
@@ -125,7 +125,7 @@ func describeCounts(options replication.RestoreOptions, counts replication.Resto
 	if options.DryRun || counts.Written == 0 {
 		return "Nothing was written."
 	}
-	return fmt.Sprintf("Before that %s written; nothing needs to be undone.", verdict.Count(int(counts.Written), "record was", "records were"))
+	return fmt.Sprintf("Before the error, %s written; nothing needs to be undone.", verdict.Count(int(counts.Written), "record was", "records were"))
 }
 
 // applyBackup restores the records of from in batches. It reads the next batch only when the last

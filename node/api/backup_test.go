@@ -185,8 +185,8 @@ func TestRestoreRefusesWhatIsNoWholeBackup(t *testing.T) {
 		"something else": {"key=value&other=value", "Nothing was written.", false},
 		"cut early":      {whole[:300], "Nothing was written.", false},
 		"cut":            {whole[:len(whole)-1], "nothing needs to be undone", true},
-		"flipped":        {string(flipped), "Before that 1000 records were written", true},
-		"later format":   {"snakes-backup 3" + whole[15:], "a later release of snakes reads it", false},
+		"flipped":        {string(flipped), "Before the error, 1000 records were written", true},
+		"later format":   {"snakes-backup 3" + whole[15:], "use a later release of snakes to read it", false},
 	} {
 		store := new(storetest.Memory)
 		a := keeping(t, store, nil).Ask("POST", "/-/restore", row.body)

@@ -33,9 +33,9 @@ const (
 
 // Errors for operations that were not begun, although they make sense.
 var (
-	errBatchTimeout = web.Errorf(web.ErrOverloaded, "The batch takes too long, and nothing was done of this operation. Send it again, to another member or later.")
-	errBatchFull    = web.Errorf(web.ErrTooLarge, "The values that this batch gets have more than %d bytes together, so nothing was done of this operation. "+
-		"Send it in another batch, or alone.", client.MaxBatchBytes)
+	errBatchTimeout = web.Errorf(web.ErrOverloaded, "The batch ran out of time, so this operation was not executed. Retry it later or on another member.")
+	errBatchFull    = web.Errorf(web.ErrTooLarge, "The values read by this batch exceed %d bytes in total, so this operation was not executed. "+
+		"Retry it in another batch or as a separate request.", client.MaxBatchBytes)
 )
 
 // operation is one operation of a batch in JSON. Its fields are named after the parameters and
@@ -120,11 +120,12 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 // parseOperations reads a JSON array of operations, or a sequence of them.
 func parseOperations(body []byte) (all []operation, err error) {
 	refuse := func(why string) ([]operation, error) {
-		return nil, web.Errorf(web.ErrBadParameter, `Operation %d of the batch makes no sense: %s. Nothing was done. Send a list like [{"put":"KEY","value":"TEXT"},{"get":"KEY"}]`,
+		return nil, web.Errorf(web.ErrBadParameter, "Operation %d of the batch is invalid: %s. No operation was executed. "+
+			`Send a JSON array such as [{"put":"KEY","value":"TEXT"},{"get":"KEY"}]`,
 			len(all)+1, why)
 	}
 	if !utf8.Valid(body) {
-		return refuse("there are bytes in it that are no UTF-8; a value of any bytes goes into base64")
+		return refuse("the body is not valid UTF-8; send binary values in the base64 field")
 	}
 	in := json.NewDecoder(bytes.NewReader(body))
 	in.DisallowUnknownFields()
@@ -144,17 +145,17 @@ func parseOperations(body []byte) (all []operation, err error) {
 			*cmp.Or(o.Get, o.Put, o.Delete), o.badName = spellName(*o.Name)
 		}
 		if len(all) == client.MaxBatch {
-			return nil, web.Errorf(web.ErrTooLarge, "A batch has up to %d operations. Nothing was done.", client.MaxBatch)
+			return nil, web.Errorf(web.ErrTooLarge, "A batch is limited to %d operations. No operation was executed.", client.MaxBatch)
 		}
 		all = append(all, o)
 	}
 	if isList {
 		if _, err := in.Token(); err != nil {
-			return refuse("the list has no end")
+			return refuse("the array is not closed")
 		}
 	}
 	if _, err := in.Token(); !errors.Is(err, io.EOF) {
-		return refuse("something follows the list")
+		return refuse("there is trailing data after the array")
 	}
 	return all, nil
 }
@@ -164,12 +165,12 @@ func describeJSONError(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		name := e.Field[strings.LastIndexByte(e.Field, '.')+1:]
 		if name == "" {
-			return "it is a " + e.Value
+			return "expected an object, not a " + e.Value
 		}
-		return fmt.Sprintf("%s is text in quotes, and not a %s", name, e.Value)
+		return fmt.Sprintf("%s must be a string, not a %s", name, e.Value)
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return "it has no end"
+		return "the JSON is truncated"
 	}
 	return strings.TrimPrefix(err.Error(), "json: ")
 }
@@ -187,13 +188,13 @@ func (o *operation) findMistake() string {
 	renewsTTL := !hasValue && o.TTL != nil && o.Type == ""
 	switch {
 	case verbs != 1:
-		return "it is one of get, put and delete, each with a key"
+		return "it must have exactly one of get, put and delete, with a key"
 	case o.Name != nil && o.targetKey() != "":
-		return `a name is in place of a key: {"get":"","name":"NAME"}`
+		return `the key must be empty when name is set: {"get":"","name":"NAME"}`
 	case o.Put == nil && (hasValue || o.Type != ""):
-		return "a value and its type are for put"
+		return "only put takes a value and a type"
 	case o.Put != nil && !renewsTTL && (!hasValue || o.Text != nil && o.Base64 != nil):
-		return `put needs either a value, which may be "", or base64; or a ttl alone, for the value that there is`
+		return `put needs either value (which may be "") or base64, or only a ttl to change the TTL of the existing value`
 	}
 	return ""
 }

@@ -134,15 +134,15 @@ func TestABatchThatMakesNoSenseDoesNothing(t *testing.T) {
 		"[" + strings.Repeat(good+",", client.MaxBatch) + good + "]": 413,
 	} {
 		a := n.Ask("POST", "/-/batch", body)
-		if a.StatusCode != status || !strings.Contains(a.Text, "Nothing was done") {
+		if a.StatusCode != status || !strings.Contains(a.Text, "No operation was executed") {
 			t.Errorf("%.80s: got %d %s, want %d", body, a.StatusCode, a.Text, status)
 		}
 	}
 	for body, want := range map[string]string{
-		`[{"get":"a"},{"put":"foo","value":5}]`: "Operation 2 of the batch makes no sense: value is text in quotes, and not a number.",
-		`["foo"]`:                               "Operation 1 of the batch makes no sense: it is a string.",
-		`[{"get":"a"`:                           "Operation 1 of the batch makes no sense: it has no end.",
-		`[{"gte":"a"}]`:                         `Operation 1 of the batch makes no sense: unknown field "gte".`,
+		`[{"get":"a"},{"put":"foo","value":5}]`: "Operation 2 of the batch is invalid: value must be a string, not a number.",
+		`["foo"]`:                               "Operation 1 of the batch is invalid: expected an object, not a string.",
+		`[{"get":"a"`:                           "Operation 1 of the batch is invalid: the JSON is truncated.",
+		`[{"gte":"a"}]`:                         `Operation 1 of the batch is invalid: unknown field "gte".`,
 	} {
 		if detail, _ := n.Ask("POST", "/-/batch", body).Problem(t)["detail"].(string); !strings.HasPrefix(detail, want) {
 			t.Errorf("%s: got %q, want %q", body, detail, want)

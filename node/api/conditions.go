@@ -26,11 +26,12 @@ type precondition struct {
 func parseCondition(h http.Header) (c precondition, err error) {
 	// Beside If-Match, If-Unmodified-Since is ignored: section 13.1.4.
 	if _, present := h["If-Unmodified-Since"]; present && h["If-Match"] == nil {
-		return c, web.Errorf(web.ErrUnsupported, "If-Unmodified-Since is not supported on writes, since values may change many times in a second. Send If-Match with the ETag.")
+		return c, web.Errorf(web.ErrUnsupported, "If-Unmodified-Since is not supported on writes, because a value can change many times per second. "+
+			"Use If-Match with the ETag.")
 	}
 	for _, name := range []string{"If-Match", "If-None-Match"} {
 		if headers := h[name]; headers != nil && skipCommas(strings.Join(headers, ",")) == "" {
-			return c, web.Errorf(web.ErrBadHeader, "%s names no ETag. Send the one of the value as it was read, or *.", name)
+			return c, web.Errorf(web.ErrBadHeader, "%s contains no ETag. Send the ETag that you read, or *.", name)
 		}
 	}
 	c.match, c.noneMatch = h["If-Match"], h["If-None-Match"]
@@ -92,7 +93,8 @@ func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
 	failed, broken := errors.AsType[*replication.ConditionError](err)
 	switch {
 	case errors.Is(err, replication.ErrBadLevel):
-		return web.Errorf(web.ErrBadParameter, "A conditional write, or one with keep, needs a majority of the members at least. Leave w out, or send quorum, all or a larger number.")
+		return web.Errorf(web.ErrBadParameter, "A conditional write, or a write with keep, requires at least a majority of the members. "+
+			"Omit w, or set it to quorum, all or a larger number.")
 	case !broken:
 		return err
 	case !c.isSet(): // ttl=keep, and there is no value
@@ -107,13 +109,14 @@ func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
 	case tag == "" && c.match == nil: // as above
 		return replication.ErrNotFound
 	case c.settles: // a write with the ETag of the current value alone would not settle the conflict
-		return web.Errorf(web.ErrPrecondition, "The values of this key have changed since you read them, and nothing was written. GET /-/conflicts/KEY tells those of now.")
+		return web.Errorf(web.ErrPrecondition, "The values of this key have changed since you read them. Nothing was written. "+
+			"GET /-/conflicts/KEY returns the current values.")
 	case findStrangeTag(c.match) != "":
 		return web.Errorf(web.ErrPrecondition, strangeTag, findStrangeTag(c.match), "written")
 	case tag == "":
-		return web.Errorf(web.ErrPrecondition, "There is no value under this key, and nothing was written. If-None-Match: * writes the first one.")
+		return web.Errorf(web.ErrPrecondition, "The key does not exist. Nothing was written. Use If-None-Match: * to create it.")
 	case c.match == nil:
-		return web.Errorf(web.ErrPrecondition, "This key has a value, with ETag %s, and nothing was written.", tag)
+		return web.Errorf(web.ErrPrecondition, "The key already exists, with ETag %s. Nothing was written.", tag)
 	}
-	return web.Errorf(web.ErrPrecondition, "The value has changed, and nothing was written: its ETag is %s now. Read it again, and send what you make of it with that.", tag)
+	return web.Errorf(web.ErrPrecondition, "The value has changed, and its ETag is now %s. Nothing was written. Read the value again and retry with the new ETag.", tag)
 }

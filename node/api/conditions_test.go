@@ -167,9 +167,9 @@ func TestAWriteTakesTheETagThatAProxyHasChanged(t *testing.T) {
 		{"W/" + tag, true, false, "", "gzip off"},
 		{compressedTag(old, "-gzip"), false, false, "The value has changed", "has ETag"},
 		{"W/" + old, false, false, "The value has changed", "has ETag"},
-		{"abc", false, false, `If-Match names \"abc\", which is no ETag of a node`, `names \"abc\", which is no`},
-		{compressedTag(tag, "-mine"), false, false, "which is no ETag of a node", "which is no ETag of a node"},
-		{old + `, "x"`, false, false, `names \"x\"`, `names \"x\"`},
+		{"abc", false, false, `If-Match contains \"abc\", which is not a snakes ETag`, `contains \"abc\", which is not`},
+		{compressedTag(tag, "-mine"), false, false, "which is not a snakes ETag", "which is not a snakes ETag"},
+		{old + `, "x"`, false, false, `contains \"x\"`, `contains \"x\"`},
 	} {
 		for method, want := range map[string]bool{"PUT": row.wrote, "DELETE": row.wrote, "GET": row.read} {
 			a, says := n.Ask(method, "/foo", "", "If-Match", row.tag), row.says

@@ -40,7 +40,7 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 	page, receipt, err := a.Coordinator.Conflicts(r.Context(), after, limit, args.level)
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrBadSpan) {
-		return web.Errorf(web.ErrBadParameter, "after is the next of the page before, not %q.", web.Truncate(after))
+		return web.Errorf(web.ErrBadParameter, "after must be the next field of the previous page, not %q.", web.Truncate(after))
 	}
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (a *API) getConflictingValue(w *web.Response, r *http.Request, key, tag str
 	original, _, _ := cutTag(tag)
 	v, err := version.Parse(strings.Trim(original, `"`))
 	if err != nil {
-		return web.Errorf(web.ErrBadParameter, "etag is that of a conflicting value, not %q.", web.Truncate(tag))
+		return web.Errorf(web.ErrBadParameter, "etag must be the ETag of a conflicting value, not %q.", web.Truncate(tag))
 	}
 	var value replication.Loser
 	err = w.WithLimit(r.Context(), a.readLimiter, a.Coordinator.LargestLoser(key), func() error {
@@ -175,7 +175,8 @@ func (c precondition) settleConflict(ctx context.Context, to coordinator, key st
 		return receipt, err
 	}
 	if checksumVersions(conflicting) != c.conflicting {
-		return receipt, web.Errorf(web.ErrPrecondition, "The conflicting values of this key have changed since you read them, and nothing was written. GET /-/conflicts/%s tells all.", key)
+		return receipt, web.Errorf(web.ErrPrecondition, "The conflicting values of this key have changed since you read them. Nothing was written. "+
+			"GET /-/conflicts/%s returns the current values.", key)
 	}
 	receipt, err = write()
 	if err == nil {

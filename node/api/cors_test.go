@@ -127,14 +127,14 @@ func TestOriginsAreTakenAsPeopleWriteThem(t *testing.T) {
 		"http://localhost:3000, http://a.local": "http://localhost:3000 http://a.local",
 		"http://[::1]:80":                       "http://[::1]",
 		"capacitor://localhost":                 "capacitor://localhost",
-		"app.example.com":                       "is no origin",
-		"localhost:3000":                        "is no origin",
-		"https://app.example.com/page":          "is no origin",
-		"https://":                              "is no origin",
-		"":                                      "is no origin",
-		"null":                                  "null is the origin of files",
-		"https://*.example.com":                 "only alone; name each",
-		"https://bücher.example":                "another form",
+		"app.example.com":                       "is not an origin",
+		"localhost:3000":                        "is not an origin",
+		"https://app.example.com/page":          "is not an origin",
+		"https://":                              "is not an origin",
+		"":                                      "is not an origin",
+		"null":                                  "null is not allowed",
+		"https://*.example.com":                 "use * alone to allow all origins, or list each",
+		"https://bücher.example":                "a different form",
 	} {
 		o, err := ParseOrigins([]string{given})
 		if err != nil && !strings.Contains(err.Error(), want) || err == nil && strings.Join(o, " ") != want {

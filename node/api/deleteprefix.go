@@ -34,7 +34,7 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 	})
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrUnknownMarker) {
-		return web.Errorf(web.ErrBadParameter, "The marker is too old, or of another cluster. Without one, all keys are deleted that there are now.")
+		return web.Errorf(web.ErrBadParameter, "The marker is too old or belongs to another cluster. Omit it to delete all keys that currently match.")
 	}
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 	}
 	switch all := args.hasAny("all"); {
 	case all == (d.Prefix != ""):
-		return d, web.Errorf(web.ErrBadParameter, "Say which keys to delete: either prefix=TEXT, for those that begin with it, or all=1, for all there are.")
+		return d, web.Errorf(web.ErrBadParameter, "Specify which keys to delete: either prefix=TEXT for the keys with that prefix, or all=1 for all keys.")
 	case !all:
 		if err := a.checkAccepted(d.Prefix); err != nil {
 			return d, err
@@ -96,7 +96,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 	}
 	if text, present := args.lookup("limit"); present {
 		if d.Limit, err = strconv.Atoi(text); err != nil || d.Limit < 1 {
-			return d, web.Errorf(web.ErrBadParameter, "limit is a number from 1 on, not %q.", web.Truncate(text))
+			return d, web.Errorf(web.ErrBadParameter, "limit must be a positive integer, not %q.", web.Truncate(text))
 		}
 	}
 	d.Time = maxDeleteTime
@@ -104,7 +104,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 		after, began, _ := strings.Cut(text, ",") // no key has a comma
 		marker, err := a.markers.Parse(began)
 		if err != nil || checkPrefix(after) != nil {
-			return d, web.Errorf(web.ErrBadParameter, "marker is the one of the answer before, not %q.", web.Truncate(text))
+			return d, web.Errorf(web.ErrBadParameter, "marker must be the marker from the previous response, not %q.", web.Truncate(text))
 		}
 		d.After, d.Began = after, marker
 	}

@@ -42,12 +42,12 @@ func (g *Guard) Check(w *web.Response, r *http.Request) error {
 		return web.ErrPlain
 	}
 	if !g.isExpectedHost(r) {
-		return web.Errorf(web.ErrHost, "This node listens on this machine only and is not called %q; a page of another site may have been given its address. "+
-			"Ask it at localhost, have a proxy on this machine send that as the Host, or start the node with --advertise and the name that it has.", web.Truncate(r.Host))
+		return web.Errorf(web.ErrHost, "This node listens on loopback only and rejects the host name %q to prevent DNS rebinding. "+
+			"Connect to localhost, configure your local proxy to send localhost as the Host header, or start the node with --advertise and this name.", web.Truncate(r.Host))
 	}
 	if !g.allowsPage(w, r, r.Method) && sameOrigin.Check(r) != nil {
-		return web.Errorf(web.ErrForbidden, "A page of another site asked for this. Only pages of this node may change anything from a browser, "+
-			"and those of sites named by --allow-origin may change keys.")
+		return web.Errorf(web.ErrForbidden, "Cross-origin request rejected. In a browser, only this node's web UI can make changes, "+
+			"and only origins listed in --allow-origin can change keys.")
 	}
 	if web.IsPeer(r) {
 		return nil
@@ -65,11 +65,14 @@ func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 		return g.refuseToken(w, r, need)
 	}
 	if g.senderOf(r) == web.SenderHidden {
-		return web.Errorf(web.ErrForbidden, "This node cannot tell people from services, because it runs in a user namespace that hides them (PrivateUsers= of systemd, or a container). "+
-			"Ask for what changes the cluster, or copies all of it, as root or the user of the node, or start the node with --token-file and show an admin token.")
+		return web.Errorf(web.ErrForbidden, "This node cannot distinguish login users from service accounts, "+
+			"because it runs in a user namespace (systemd's PrivateUsers=, or a container). "+
+			"Send admin requests as root or as the node's user, or start the node with --token-file and send an admin token.")
 	}
-	return web.Errorf(web.ErrForbidden, "What changes the cluster, or copies all of it, is for this machine only, and not through a proxy. "+
-		"Ask for it on the machine of this node, at localhost, as root, the user of the node or a person, or start the node with --token-file and show an admin token.")
+	return web.Errorf(web.ErrForbidden, "Admin requests, which change the cluster or copy all its data, "+
+		"are accepted only from this machine and not through a proxy. "+
+		"Send the request to localhost on the node's machine as root, the node's user or a login user, "+
+		"or start the node with --token-file and send an admin token.")
 }
 
 // roleOf returns the role of the client that sent r. Without tokens, a person on this machine is an
@@ -148,16 +151,16 @@ func (g *Guard) refuseToken(w *web.Response, r *http.Request, need token.Role) e
 	case role == token.None && IsPage(r):
 		// The browser asks for a password then, and sends it with all requests of the page.
 		w.Header().Set("WWW-Authenticate", `Basic realm="snakes: any name, and a token as the password", charset="UTF-8"`)
-		return web.Errorf(web.ErrUnauthorized, "This page needs a token: give it as the password; the name does not matter.")
+		return web.Errorf(web.ErrUnauthorized, "This page requires a token. Enter it as the password, with any user name.")
 	case !present:
 		w.Header().Set("WWW-Authenticate", challenge)
-		return web.Errorf(web.ErrUnauthorized, "This needs a token: send it as a header, Authorization: Bearer TOKEN.")
+		return web.Errorf(web.ErrUnauthorized, "This request requires a token: send it as a header, Authorization: Bearer TOKEN.")
 	case role == token.None:
 		w.Header().Set("WWW-Authenticate", challenge+`, error="invalid_token"`)
-		return web.Errorf(web.ErrUnauthorized, "This node does not know the token.")
+		return web.Errorf(web.ErrUnauthorized, "The token is not valid on this node.")
 	}
 	w.Header().Set("WWW-Authenticate", challenge+`, error="insufficient_scope"`)
-	return web.Errorf(web.ErrForbidden, "This needs a token for %s, and the one that was sent is for %s.", need, role)
+	return web.Errorf(web.ErrForbidden, "This request requires a token with the %s role, but the token has the %s role.", need, role)
 }
 
 // tokenOf returns the token of r. For the operator's page alone, it may be the password of basic

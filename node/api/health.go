@@ -30,13 +30,13 @@ func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 		remarks = append(remarks, fmt.Sprintf("nearly full: the disk has %d%% of its %s left", percent, of))
 	}
 	if lost := a.diskStatus().Lost; lost != nil {
-		remarks = append(remarks, fmt.Sprintf("writes may be missing: %s; accept that with: snakes recover --accept-loss", verdict.Missing(*lost)))
+		remarks = append(remarks, fmt.Sprintf("writes may be missing: %s; to accept the loss, run: snakes recover --accept-loss", verdict.Missing(*lost)))
 	}
 	if a.ClockAlone() {
 		remarks = append(remarks, "this machine's clock is not synchronised: "+verdict.ClockRisk)
 	}
 	for _, problem := range a.FileProblems() {
-		remarks = append(remarks, "at the next start this node will not come up: "+problem)
+		remarks = append(remarks, "this node will fail to start after a restart: "+problem)
 	}
 	return a.sendReadiness(w, a.readinessChecks(), remarks, a.describeTroubles)
 }
@@ -47,10 +47,10 @@ func (a *API) describeTroubles() (all []string) {
 	self, _ := a.Cluster.Snapshot().Member(a.Self)
 	for _, t := range a.Troubles() {
 		if t.Cause != "" {
-			all = append(all, fmt.Sprintf("this node does not reach %s at %s: %s", t.Name, t.Address, verdict.Why(t, t.Cause)))
+			all = append(all, fmt.Sprintf("this node cannot reach %s at %s: %s", t.Name, t.Address, verdict.Why(t, t.Cause)))
 		}
 		if t.Back != "" {
-			all = append(all, fmt.Sprintf("%s does not reach this node at %s: %s", t.Name, self.Address, verdict.Why(client.Trouble{}, t.Back)))
+			all = append(all, fmt.Sprintf("%s cannot reach this node at %s: %s", t.Name, self.Address, verdict.Why(client.Trouble{}, t.Back)))
 		}
 	}
 	return all
@@ -70,7 +70,7 @@ func (g *Guard) sendReadiness(w *web.Response, checks []check, remarks []string,
 		fmt.Fprintf(&text, "[-] %s: %v\n", check.name, check.err)
 	}
 	if g.Exposed {
-		remarks = append(remarks, "INSECURE: anybody who reaches this node can read and write everything")
+		remarks = append(remarks, "INSECURE: anyone who can reach this node can read and write all data")
 	}
 	if status != http.StatusOK {
 		remarks = append(remarks, explain()...)
@@ -124,9 +124,9 @@ func (a *API) readinessChecks() []check {
 	var staying error
 	switch {
 	case a.Drained():
-		staying = errors.New("this node is drained; a restart ends that, or POST /-/undrain")
+		staying = errors.New("this node is drained; restart it or send POST /-/undrain to put it back into service")
 	case self.State == membership.Draining:
-		staying = errors.New("this node is about to stop or to leave")
+		staying = errors.New("this node is stopping or leaving the cluster")
 	}
 	return []check{
 		{"joined", a.Cluster.Apart()},
@@ -144,17 +144,17 @@ func (a *API) checkSynced(s *membership.Snapshot, self membership.Member) error 
 	case self.Synced && self.Counted:
 		return a.Merged()
 	case self.Synced && s.Joined():
-		return errors.New("this node has everything, and waits for a majority of the members to let it count")
+		return errors.New("this node has caught up and is waiting for a majority of the members to admit it")
 	}
 	progress := ""
 	switch p := a.Syncer.Progress(); {
 	case p.Offered > 0:
 		progress = fmt.Sprintf(", and has fetched %d of %d keys", p.Pulled, p.Offered)
 	case p.Awaited > 0:
-		progress = fmt.Sprintf(", and waits until %s back with what they have; if that will never be, see snakes recover",
+		progress = fmt.Sprintf(", and is waiting until %s back online; if that will never happen, see snakes recover",
 			verdict.Count(p.Awaited, "more member is", "more members are"))
 	}
-	return errors.New("this node catches up with the others" + progress)
+	return errors.New("this node is catching up with the other members" + progress)
 }
 
 // checkDisk returns why this node's disk takes no writes, or nil.

@@ -23,8 +23,8 @@ var indexText = sync.OnceValue(func() []byte {
 	}
 	_ = t.Flush() // writing to a buffer does not fail
 	b.WriteString(`
-A KEY is 1 to 255 ASCII letters and digits; with --keys any it may be user/ann@example.com, too.
-Browsers get a page about the cluster: /-/ui/
+A KEY is 1 to 255 ASCII letters and digits. With --keys any, keys such as user/ann@example.com are also allowed.
+The web UI is at /-/ui/
 `)
 	return b.Bytes()
 })

@@ -46,21 +46,21 @@ func checkKey(key string) error {
 	case err == nil && !replication.OwnKey(key):
 		return nil
 	case err == nil, key+"/" == replication.OwnPrefix:
-		return web.Errorf(replication.ErrBadKey, "What begins with %s belongs to the node itself.", replication.OwnPrefix)
+		return web.Errorf(replication.ErrBadKey, "Keys that start with %s are reserved for the node.", replication.OwnPrefix)
 	case key == "", len(key) > replication.MaxKeyBytes:
-		return web.Errorf(replication.ErrBadKey, "A key has 1 to %d characters; this one has %d.", replication.MaxKeyBytes, len(key))
+		return web.Errorf(replication.ErrBadKey, "A key must have 1 to %d characters, but this key has %d.", replication.MaxKeyBytes, len(key))
 	}
 	text, err := url.PathUnescape(key)
 	if err != nil {
 		text = key
 	}
 	if spelled := client.SpellKey(text); replication.ValidKey(spelled) == nil {
-		return web.Errorf(replication.ErrBadKey, "This key is spelled %s, and not %q.", spelled, key)
+		return web.Errorf(replication.ErrBadKey, "This key must be URL-encoded as %s, not %q.", spelled, key)
 	}
 	if rest := strings.TrimPrefix(key, "/"); rest != key && replication.ValidKey(rest) == nil {
-		return web.Errorf(replication.ErrBadKey, "Keys do not begin with a slash; use %s", rest)
+		return web.Errorf(replication.ErrBadKey, "A key must not start with a slash; use %s", rest)
 	}
-	return web.Errorf(replication.ErrBadKey, "The parts of a key between its slashes are not empty, nor . or .. alone, as in %q.", key)
+	return web.Errorf(replication.ErrBadKey, "A key must not have an empty, . or .. segment between slashes, but %q does.", key)
 }
 
 // checkAccepted returns why clients of this node may not write to key, or nil. They may read values
@@ -69,12 +69,12 @@ func (a *API) checkAccepted(key string) error {
 	if a.AnyKeys || replication.PlainKey(key) || len(key) > replication.MaxKeyBytes {
 		return nil
 	}
-	return web.Errorf(replication.ErrBadKey, "A key is 1 to %d ASCII letters and digits, not %q. A node takes others, too, if it is started with --keys any.",
+	return web.Errorf(replication.ErrBadKey, "A key must be 1 to %d ASCII letters and digits, not %q. To allow other characters, start the node with --keys any.",
 		replication.MaxKeyBytes, key)
 }
 
 // nameTooLong is the text for a name without a key.
-const nameTooLong = "This name is too long: a key has at most %d characters, and all but ASCII letters, digits and -._~:@/ take three."
+const nameTooLong = "This name is too long. A key has at most %d characters, and each byte other than ASCII letters, digits and -._~:@/ counts as three."
 
 // parseKey returns the key that a request names by a parameter: key, as it is spelled, or name, as
 // any text.
@@ -85,7 +85,7 @@ func (g arguments) parseKey() (string, error) {
 	case !isNamed:
 		return spellTyped(key), nil
 	case key != "":
-		return "", web.Errorf(web.ErrBadParameter, "key and name are two ways to say which key. Send one of the two, or leave key empty.")
+		return "", web.Errorf(web.ErrBadParameter, "key and name are mutually exclusive. Send only one of them, or leave key empty.")
 	}
 	return spellName(name)
 }
@@ -140,7 +140,7 @@ func parseKeyPrefix(args arguments) (string, error) {
 		return parsePrefix(args, "prefix")
 	}
 	if _, both := args.lookup("prefix"); both {
-		return "", web.Errorf(web.ErrBadParameter, "prefix and name-prefix are two ways to say how keys begin. Send one of the two.")
+		return "", web.Errorf(web.ErrBadParameter, "prefix and name-prefix are mutually exclusive. Send only one of them.")
 	}
 	spelled, err := client.SpellPrefix(prefix)
 	if err != nil {
@@ -154,13 +154,13 @@ func parsePrefix(args arguments, name string) (string, error) {
 	sent, _ := args.lookup(name)
 	text := spellTyped(sent)
 	if checkPrefix(text) != nil && text != "/" && checkPrefix(strings.TrimPrefix(text, "/")) == nil {
-		return "", web.Errorf(web.ErrBadParameter, "Keys do not begin with a slash; use %s=%s", name, web.Truncate(text[1:]))
+		return "", web.Errorf(web.ErrBadParameter, "A key must not start with a slash; use %s=%s", name, web.Truncate(text[1:]))
 	}
 	if checkPrefix(text) != nil {
-		return "", web.Errorf(web.ErrBadParameter, "%s is how keys begin, with up to %d characters, and not %q.", name, replication.MaxKeyBytes, web.Truncate(sent))
+		return "", web.Errorf(web.ErrBadParameter, "%s must be a key prefix of at most %d characters, not %q.", name, replication.MaxKeyBytes, web.Truncate(sent))
 	}
 	if replication.OwnKey(text) {
-		return "", web.Errorf(web.ErrBadParameter, "%s is not %s: that belongs to the node itself.", name, web.Truncate(text))
+		return "", web.Errorf(web.ErrBadParameter, "%s must not be %s, which is reserved for the node.", name, web.Truncate(text))
 	}
 	return text, nil
 }

@@ -32,16 +32,16 @@ func TestAnyKeyHasOneSpelling(t *testing.T) {
 	for target, says := range map[string]string{
 		"/foo": "", "/my-key": "", "/user:1": "", "/user/ann@example.com/name": "", "/J%C3%B6rg%20B.": "", "/50%25": "", "/%00%FF": "", "/-a": "", "/a/-/b": "",
 		"/favicon.ico": "", "/" + strings.Repeat("a/", 127) + "b": "", "/2f1c8a0e-9f0b-4c9e-8a39-0e6f2f6c2d11": "",
-		"/user%2f1":                              "This key is spelled user/1, and not",
-		"//foo":                                  "Keys do not begin with a slash; use foo",
-		"/foo/":                                  "The parts of a key",
-		"/a//b":                                  "The parts of a key",
-		"/a/../b":                                "The parts of a key",
-		"/a/%2e%2e/b":                            "The parts of a key",
-		"/a/%2F":                                 "The parts of a key",
-		"/.":                                     "The parts of a key",
-		"/" + strings.Repeat("a/", 128) + "b":    "this one has 257",
-		"/" + strings.Repeat("%20", 86) + "?w=1": "this one has 258",
+		"/user%2f1":                              "This key must be URL-encoded as user/1, not",
+		"//foo":                                  "A key must not start with a slash; use foo",
+		"/foo/":                                  "empty, . or .. segment",
+		"/a//b":                                  "empty, . or .. segment",
+		"/a/../b":                                "empty, . or .. segment",
+		"/a/%2e%2e/b":                            "empty, . or .. segment",
+		"/a/%2F":                                 "empty, . or .. segment",
+		"/.":                                     "empty, . or .. segment",
+		"/" + strings.Repeat("a/", 128) + "b":    "this key has 257",
+		"/" + strings.Repeat("%20", 86) + "?w=1": "this key has 258",
 	} {
 		for _, method := range []string{"PUT", "DELETE"} {
 			*keys = nil
@@ -197,7 +197,7 @@ func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 	if !strings.Contains(a.Text, `"status":400`) || !strings.Contains(a.Text, `"status":200`) || !strings.Contains(a.Text, "too long") {
 		t.Errorf("a name without a key beside another operation: got %s", a.Text)
 	}
-	if a := n.Ask("POST", "/-/batch", `[{"get":"a","name":"b"}]`); a.StatusCode != 400 || !strings.Contains(a.Text, "in place of a key") {
+	if a := n.Ask("POST", "/-/batch", `[{"get":"a","name":"b"}]`); a.StatusCode != 400 || !strings.Contains(a.Text, "the key must be empty when name is set") {
 		t.Errorf("a name beside a key: got %d %s", a.StatusCode, a.Text)
 	}
 }

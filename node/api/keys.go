@@ -137,7 +137,7 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 		if strange := findStrangeTag(match); strange != "" {
 			return web.Errorf(web.ErrPrecondition, strangeTag, strange, "read")
 		}
-		return web.Errorf(web.ErrPrecondition, "The value of this key has ETag %s, which If-Match does not name.", tag)
+		return web.Errorf(web.ErrPrecondition, "The value of this key has ETag %s, which does not match If-Match.", tag)
 	}
 	setSpelling(w, r, "Content-Location", key)
 	if matchesTag(r.Header["If-None-Match"], tag, false) {
@@ -201,12 +201,13 @@ func (a *API) readValue(
 // encoding, which readers would get without a hint.
 func checkContentHeaders(h http.Header) error {
 	if _, present := h["Content-Range"]; present { // RFC 9110, section 14.4
-		return web.Errorf(web.ErrBadHeader, "A PUT replaces the whole value, so Content-Range makes no sense. Send the whole value without it.")
+		return web.Errorf(web.ErrBadHeader, "Content-Range is not supported, because a PUT replaces the whole value. Send the whole value without that header.")
 	}
 	for _, text := range h["Content-Encoding"] {
 		for coding := range strings.SplitSeq(text, ",") {
 			if coding = strings.TrimSpace(coding); coding != "" && !strings.EqualFold(coding, "identity") {
-				return web.Errorf(web.ErrUnsupported, "Content-Encoding %q is not kept with a value. Send the value as readers are to get it, or name its form in Content-Type.", web.Truncate(coding))
+				return web.Errorf(web.ErrUnsupported, "Content-Encoding %q is not supported, because it is not stored with the value. "+
+					"Send the value as readers should receive it, or describe its format in Content-Type.", web.Truncate(coding))
 			}
 		}
 	}
@@ -224,14 +225,14 @@ func parseContentType(h http.Header) (string, error) {
 	case len(sent) == 0 || len(sent) == 1 && sent[0] == "":
 		return web.PlainText, nil
 	case len(sent) > 1:
-		return "", web.Errorf(web.ErrBadHeader, "There are %d Content-Type headers; send one.", len(sent))
+		return "", web.Errorf(web.ErrBadHeader, "The request has %d Content-Type headers. Send only one.", len(sent))
 	}
 	text := sent[0]
 	if text == formType { // curl -d sends this for any data
 		return web.PlainText, nil
 	}
 	if len(text) > backup.MaxContentType {
-		return "", web.Errorf(web.ErrBadHeader, "Content-Type has %d characters; up to %d are taken.", len(text), backup.MaxContentType)
+		return "", web.Errorf(web.ErrBadHeader, "Content-Type has %d characters, but the limit is %d.", len(text), backup.MaxContentType)
 	}
 	mediaType, _, err := mime.ParseMediaType(text)
 	if errors.Is(err, mime.ErrInvalidMediaParameter) && unquotedParameters.MatchString(text) {
@@ -239,7 +240,7 @@ func parseContentType(h http.Header) (string, error) {
 	}
 	switch {
 	case err != nil || !strings.Contains(mediaType, "/") || !web.IsPrintable(text):
-		return "", web.Errorf(web.ErrBadHeader, "Content-Type %q is no media type. Send one like text/plain, or none.", web.Truncate(text))
+		return "", web.Errorf(web.ErrBadHeader, "Content-Type %q is not a valid media type. Send a type such as text/plain, or omit the header.", web.Truncate(text))
 	case mediaType == formType:
 		return web.PlainText, nil // as above, with parameters
 	}
@@ -252,7 +253,7 @@ func refuseForm(mediaType string) error {
 	if mediaType != "multipart/form-data" {
 		return nil
 	}
-	return web.Errorf(web.ErrUnsupported, "This is a form with the file inside, as curl -F sends it. Send the file alone: curl -T FILE URL")
+	return web.Errorf(web.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the file as the raw body: curl -T FILE URL")
 }
 
 // setVersionHeaders tells the client which version it has written or read, and returns its ETag.

@@ -74,7 +74,7 @@ func TestKeyRequestsAnswerAsTheContractSays(t *testing.T) {
 			if method == http.MethodPost { // without add
 				methods = "GET, HEAD, PUT, DELETE"
 			}
-			if allow := a.Header.Get("Allow"); status == "405" && (allow != methods || !strings.Contains(a.Text, "This path takes "+methods+".")) {
+			if allow := a.Header.Get("Allow"); status == "405" && (allow != methods || !strings.Contains(a.Text, "This path allows "+methods+".")) {
 				t.Errorf("%q: got Allow %q and %s, want %q in both", request, allow, a.Text, methods)
 			}
 		}

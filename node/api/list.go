@@ -36,7 +36,7 @@ func parseListQuery(args arguments) (q listQuery, err error) {
 	}
 	var present bool
 	if q.delimiter, present = args.lookup("delimiter"); present && !isDelimiter(q.delimiter) {
-		return q, web.Errorf(web.ErrBadParameter, "delimiter is what separates the parts of keys, such as a slash, and not %q.", web.Truncate(q.delimiter))
+		return q, web.Errorf(web.ErrBadParameter, "delimiter must be a separator that can occur in keys, such as a slash, not %q.", web.Truncate(q.delimiter))
 	}
 	return q, nil
 }
@@ -98,7 +98,7 @@ func parseLimit(args arguments) (int, error) {
 	}
 	limit, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || limit < 1 || limit > replication.MaxSpan {
-		return 0, web.Errorf(web.ErrBadParameter, "limit is a number from 1 to %d, not %q.", replication.MaxSpan, web.Truncate(text))
+		return 0, web.Errorf(web.ErrBadParameter, "limit must be an integer from 1 to %d, not %q.", replication.MaxSpan, web.Truncate(text))
 	}
 	return int(limit), nil
 }

@@ -26,7 +26,7 @@ func (a *API) setLogLevel(w *web.Response, r *http.Request, _ arguments) error {
 	}
 	level := strings.ToLower(strings.TrimSpace(string(body)))
 	if !slices.Contains(logLevels, level) {
-		return web.Errorf(web.ErrBadParameter, "The body is a level: %s.", strings.Join(logLevels, ", "))
+		return web.Errorf(web.ErrBadParameter, "The body must be a log level: %s.", strings.Join(logLevels, ", "))
 	}
 	before := a.Log.GetLevel()
 	a.Log.SetLevel(hclog.LevelFromString(level))

@@ -22,7 +22,7 @@ import (
 func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error {
 	format, present := args.lookup("format")
 	if present && format != "text" {
-		return web.Errorf(web.ErrBadParameter, "format is text, or left out for JSON, not %q.", web.Truncate(format))
+		return web.Errorf(web.ErrBadParameter, "format must be text, or omitted for JSON, not %q.", web.Truncate(format))
 	}
 	if present {
 		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.View()))
@@ -185,7 +185,8 @@ func (a *API) forgetMember(w *web.Response, r *http.Request, args arguments) err
 // Forget removes a member that is not alive; with force, also without a majority.
 func (a *API) Forget(ctx context.Context, nameOrID string, force bool) error {
 	if !a.Cluster.Snapshot().Joined() {
-		return web.Errorf(replication.ErrNotReady, "This node is in no cluster yet, so it has no member to forget. Ask a node that is: snakes status names it.")
+		return web.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot forget a member. "+
+			"Send the request to a cluster member; snakes status lists the members.")
 	}
 	err := a.Cluster.Forget(ctx, nameOrID, force)
 	switch {
@@ -193,8 +194,9 @@ func (a *API) Forget(ctx context.Context, nameOrID string, force bool) error {
 		// The text of ErrMemberAlive asks to stop the member, which may have happened already.
 		return web.ErrMaybeAlive
 	case errors.Is(err, membership.ErrLastMember):
-		return web.Errorf(err, "This is the last member of the cluster, and this node cannot take its place, because it has not caught up. Ask a node that has. "+
-			"If there is none, have this one continue with what it has, and repeat this: snakes recover --accept-loss")
+		return web.Errorf(err, "This is the last member of the cluster, and this node cannot replace it because it has not caught up. "+
+			"Send the request to a node that has caught up. "+
+			"If there is none, let this node continue with its current data and then retry: snakes recover --accept-loss")
 	}
 	return err
 }

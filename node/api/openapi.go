@@ -43,7 +43,7 @@ var openAPIDocument = sync.OnceValue(func() []byte {
 			operation := r.toOperation(all)
 			if method == http.MethodHead {
 				operation["operationId"] = "head" + strings.ToUpper(r.Name[:1]) + r.Name[1:]
-				operation["summary"] = "the headers of the answer to GET"
+				operation["summary"] = "The same headers as for GET, without a body"
 			}
 			paths[r.Path].(schema)[strings.ToLower(method)] = operation
 		}
@@ -52,13 +52,13 @@ var openAPIDocument = sync.OnceValue(func() []byte {
 		"openapi": "3.1.0",
 		"info": schema{
 			"title": "snakes", "version": "1", "summary": "A replicated key-value store",
-			"description": "Each member of a cluster answers the same.",
+			"description": "Every member of a cluster serves the same API.",
 		},
-		"servers": []schema{{"url": "/", "description": "the node that has this document"}},
+		"servers": []schema{{"url": "/", "description": "The node that served this document"}},
 		"paths":   paths,
 		"components": schema{
 			"schemas": all, "responses": errors,
-			"securitySchemes": schema{"token": schema{"type": "http", "scheme": "bearer", "description": "Needed where nodes have tokens."}},
+			"securitySchemes": schema{"token": schema{"type": "http", "scheme": "bearer", "description": "Required if the nodes are started with a token file."}},
 		},
 	})
 })

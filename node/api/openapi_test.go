@@ -62,14 +62,14 @@ func TestHandlersReadTheParametersThatAreDescribed(t *testing.T) {
 	}
 	for i := range routes {
 		r := &routes[i]
-		if detail := ask(r, "whatever"); !strings.Contains(detail, "no parameter") {
+		if detail := ask(r, "whatever"); !strings.Contains(detail, "Unknown parameter") {
 			t.Errorf("%s with another parameter: got %s", r.Name, detail)
 		}
 		for _, p := range r.Query {
 			if p.Name == "ID" { // any text may be one
 				continue
 			}
-			if detail := ask(r, p.Name); strings.Contains(detail, "no parameter") {
+			if detail := ask(r, p.Name); strings.Contains(detail, "Unknown parameter") {
 				t.Errorf("%s with a senseless %s: got %s", r.Name, p.Name, detail)
 			}
 		}

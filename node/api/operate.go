@@ -33,38 +33,37 @@ func (a *API) drainNode(w *web.Response, r *http.Request, _ arguments) error {
 	if err := a.Operations.Drain(); err != nil {
 		return fmt.Errorf("drain: %w", err)
 	}
-	return a.sendBegun(w, "This node is not ready from now on, so that clients and other members choose others. It stays a member, takes what "+
-		"others write, and answers whoever still comes. A restart ends that, and so does POST /-/undrain.")
+	return a.sendBegun(w, "This node now reports that it is not ready, so clients and members will use other nodes. "+
+		"It remains a member, replicates writes and serves requests that still arrive. Restart it or send POST /-/undrain to put it back into service.")
 }
 
 func (a *API) undrainNode(w *web.Response, r *http.Request, _ arguments) error {
 	if err := a.Operations.Undrain(); err != nil {
 		return fmt.Errorf("undrain: %w", err)
 	}
-	return a.sendBegun(w, "Clients and other members may choose this node again; GET /-/ready tells whether it is ready.")
+	return a.sendBegun(w, "Clients and members may use this node again. GET /-/ready reports whether it is ready.")
 }
 
 func (a *API) leaveCluster(w *web.Response, r *http.Request, _ arguments) error {
 	if err := a.Operations.Leave(); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
-	return a.sendBegun(w, "This node takes no more writes. Once the others have all that it has, it leaves the cluster "+
-		"for good, so that there is one member less, and ends. Until then it stays a member, "+
-		"and stopping it keeps it one.")
+	return a.sendBegun(w, "This node no longer accepts writes. Once the other members have all its data, it permanently leaves the cluster and exits, "+
+		"which reduces the member count by one. If you stop it before then, it remains a member.")
 }
 
 func (a *API) repairNode(w *web.Response, r *http.Request, args arguments) error {
 	if accepted, _ := args.lookup("accept-loss"); accepted != "1" {
-		return web.Errorf(web.ErrBadParameter, "A repair needs ?accept-loss=1: this node then counts as synced once it has what the "+
-			"members have that are live, and what only others had is lost. It is for when those never come back.")
+		return web.Errorf(web.ErrBadParameter, "A repair requires ?accept-loss=1. This node then counts as synced once it has the data of the live "+
+			"members, and data that only other members had is lost. Use this only if those members will never return.")
 	}
 	before := a.Store.Stats().Lost
 	if err := a.Operations.AcceptLoss(); err != nil {
 		return fmt.Errorf("repair: %w", err)
 	}
 	if a.Store.Stats().Lost != before {
-		return a.sendBegun(w, "The loss is accepted. This node says no more that writes may be missing.")
+		return a.sendBegun(w, "The loss is accepted. This node no longer reports that writes may be missing.")
 	}
-	return a.sendBegun(w, "This node goes on without what only members had that are not live. It fetches what the live ones have, "+
-		"and counts as synced then; GET /-/ready tells when.")
+	return a.sendBegun(w, "This node continues without the data that only unavailable members had. "+
+		"It counts as synced once it has fetched the data of the live members. GET /-/ready reports when it is ready.")
 }

@@ -21,7 +21,7 @@ type problem struct {
 var problems, meanings = readReference(docs.API)
 
 // headerTable is the title of the table of headers.
-const headerTable = "Headers of answers"
+const headerTable = "Response headers"
 
 // typeLink is the link behind a field to the table of its own fields.
 var typeLink = regexp.MustCompile(`, \[\w+\]\(#\w+\)$`)

@@ -50,7 +50,7 @@ func reference(t *testing.T) []byte {
 		r := &routes[i]
 		if r.Section != section {
 			section = r.Section
-			fmt.Fprintf(b, "\n## %s\n\n| request | what it does | parameters and headers | answers | errors |\n|---|---|---|---|---|\n", section)
+			fmt.Fprintf(b, "\n## %s\n\n| request | description | parameters and headers | responses | errors |\n|---|---|---|---|---|\n", section)
 		}
 		if r.Path != valuePath {
 			writeRoute(b, r)
@@ -77,7 +77,7 @@ func writeRoute(b *bytes.Buffer, r *Route) {
 	for _, p := range slices.Concat(r.Query, r.Header) {
 		text := "`" + p.Name + "`: " + p.Description
 		if p.Required {
-			text += " (needed)"
+			text += " (required)"
 		}
 		given = append(given, text)
 	}

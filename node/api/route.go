@@ -92,13 +92,13 @@ func (a *API) NotFound(r *http.Request, allow string) error {
 	switch {
 	case path == "/" && (r.Method == http.MethodPut || r.Method == http.MethodDelete): // a key is missing
 	case allow != "" && r.Method == http.MethodPost && !strings.HasPrefix(path, "/-/"): // curl -d or -F
-		return web.Errorf(web.ErrMethod, "This path takes %s. To store a file: curl -T FILE URL; a text: curl -X PUT -d TEXT URL", allow)
+		return web.Errorf(web.ErrMethod, "This path allows %s. To store a file, use curl -T FILE URL. To store text, use curl -X PUT -d TEXT URL", allow)
 	case allow != "":
-		return web.Errorf(web.ErrMethod, "This path takes %s.", allow)
+		return web.Errorf(web.ErrMethod, "This path allows %s.", allow)
 	case web.IsPeer(r):
-		return web.Errorf(web.ErrNoResource, "There is nothing at this path.")
+		return web.Errorf(web.ErrNoResource, "This path does not exist.")
 	case strings.HasPrefix(path, "/-/"):
-		return web.Errorf(web.ErrNoResource, "There is nothing at this path. GET /-/ lists what there is.")
+		return web.Errorf(web.ErrNoResource, "This path does not exist. GET /-/ lists the available endpoints.")
 	}
 	return checkKey(keyFromPath(r, "/"))
 }
@@ -209,7 +209,7 @@ func (g arguments) hasAny(names ...string) bool {
 // parseFlag checks a parameter that can only be 1, see hasAny.
 func parseFlag(name, text string, _ *arguments) error {
 	if text != "1" {
-		return web.Errorf(web.ErrBadParameter, "%s is 1 or left out, not %q.", name, web.Truncate(text))
+		return web.Errorf(web.ErrBadParameter, "%s must be 1 or omitted, not %q.", name, web.Truncate(text))
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func parseFlag(name, text string, _ *arguments) error {
 // parseLevel reads a consistency level.
 func parseLevel(name, text string, into *arguments) (err error) {
 	if into.level, err = replication.ParseLevel(text); err != nil {
-		return web.Errorf(web.ErrBadParameter, "%s is one, quorum, all or a number of 1 to 9 digits from 1 on, not %q.", name, web.Truncate(text))
+		return web.Errorf(web.ErrBadParameter, "%s must be one, quorum, all or a positive integer of at most 9 digits, not %q.", name, web.Truncate(text))
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ const valuePath = "/-/value"
 // withKeyParameter returns the same routes with the key as a parameter. In OpenAPI, a variable in a
 // path has no slash (3.1.0, Path Templating), while keys may have some.
 func withKeyParameter(routes []Route) []Route {
-	key := keyParameter("key", "the key, which may have slashes")
+	key := keyParameter("key", "the key, which may contain slashes")
 	key.Required = true // as in the first release, by which clients were generated; beside a name it may be empty
 	routes = slices.Clone(routes)
 	for i := range routes {
@@ -62,20 +62,20 @@ var (
 	getMethods = []string{http.MethodGet, http.MethodHead}
 	postMethod = []string{http.MethodPost}
 
-	readLevel    = levelParameter("r", "how many members have to answer")
-	writeLevel   = levelParameter("w", "how many members have to store it")
-	seenWrites   = Parameter{Name: "seen", parse: parseSeen, Description: "the ETag of a write that the answer must not be older than, or up to 100 with commas between them"}
-	keyPrefix    = keyParameter("prefix", "how the keys begin")
-	namePrefix   = Parameter{Name: "name-prefix", Description: "in place of `prefix`: how their [names](names.md#names) begin"}
-	keyName      = Parameter{Name: "name", Description: "in place of `key`, which is left out or empty then: the [name](names.md#names) of the key, which is never taken for escaped"}
-	afterKey     = keyParameter("after", "the `next` of the page before")
-	withValues   = flagParameter("values", "`1`: with the values")
-	pageLimit    = Parameter{Name: "limit", Description: "how many keys a page has at most", Schema: schema{"type": "integer", "minimum": 1, "maximum": replication.MaxSpan, "default": defaultLimit}}
-	acceptedLoss = Parameter{Name: "accept-loss", Description: "`1`: that is lost", Schema: schema{"type": "string", "enum": []string{"1"}}, Required: true}
+	readLevel    = levelParameter("r", "read consistency level (how many members must respond)")
+	writeLevel   = levelParameter("w", "write consistency level (how many members must store the write)")
+	seenWrites   = Parameter{Name: "seen", parse: parseSeen, Description: "up to 100 comma-separated ETags of writes that the response must reflect"}
+	keyPrefix    = keyParameter("prefix", "the key prefix")
+	namePrefix   = Parameter{Name: "name-prefix", Description: "alternative to `prefix`: a prefix of the keys' [names](names.md#names)"}
+	keyName      = Parameter{Name: "name", Description: "alternative to `key`, which must then be empty or omitted: the key's [name](names.md#names), taken literally"}
+	afterKey     = keyParameter("after", "the `next` field of the previous page")
+	withValues   = flagParameter("values", "`1` includes the values")
+	pageLimit    = Parameter{Name: "limit", Description: "maximum number of keys per page", Schema: schema{"type": "integer", "minimum": 1, "maximum": replication.MaxSpan, "default": defaultLimit}}
+	acceptedLoss = Parameter{Name: "accept-loss", Description: "`1` confirms the data loss", Schema: schema{"type": "string", "enum": []string{"1"}}, Required: true}
 
-	ifMatch     = Parameter{Name: "If-Match", Description: "do it only if the value has this ETag"}
-	ifNoneMatch = Parameter{Name: "If-None-Match", Description: "do it only if the value does not have this ETag; `*`: only if there is none"}
-	lastEventID = Parameter{Name: "Last-Event-ID", Description: "the id of the last event that the client has, to go on after it"}
+	ifMatch     = Parameter{Name: "If-Match", Description: "write only if the current value has this ETag (compare-and-swap)"}
+	ifNoneMatch = Parameter{Name: "If-None-Match", Description: "write only if the current value does not have this ETag; with `*`, only if the key does not exist"}
+	lastEventID = Parameter{Name: "Last-Event-ID", Description: "resume after the event with this id"}
 
 	versionHeaders = []string{"ETag", "Last-Modified", "Expires", "Snakes-Acks"}
 	readErrors     = []string{"quorum", "not-ready"}
@@ -110,14 +110,14 @@ var (
 	textBody = &Content{Type: "text/plain"}
 
 	indexAnswers = []Answer{
-		{Status: http.StatusOK, Description: "the list", Body: textBody},
-		{Status: http.StatusSeeOther, Description: "a browser is sent to the page", Header: []string{"Location"}},
+		{Status: http.StatusOK, Description: "the list of endpoints", Body: textBody},
+		{Status: http.StatusSeeOther, Description: "redirects browsers to the web UI", Header: []string{"Location"}},
 	}
 	readyAnswers = []Answer{
 		{Status: http.StatusOK, Description: "this node is ready", Body: textBody},
-		{Status: http.StatusServiceUnavailable, Description: "what is missing", Body: textBody},
+		{Status: http.StatusServiceUnavailable, Description: "this node is not ready; the body lists the failed checks", Body: textBody},
 	}
-	begunAnswers = []Answer{{Status: http.StatusAccepted, Description: "the node has begun", Body: jsonOf(client.Begun{})}}
+	begunAnswers = []Answer{{Status: http.StatusAccepted, Description: "the operation has started", Body: jsonOf(client.Begun{})}}
 )
 
 func jsonOf(v any) *Content      { return &Content{Type: "application/json", Value: v} }
@@ -133,45 +133,46 @@ func okAnswer(description string, body *Content, header ...string) []Answer {
 
 var keyRoutes = []Route{
 	{
-		Name: "getKey", Path: web.KeyPath, Methods: getMethods, Role: token.Read, Summary: "the value",
+		Name: "getKey", Path: web.KeyPath, Methods: getMethods, Role: token.Read, Summary: "read a value",
 		Query: []Parameter{readLevel, seenWrites},
 		Header: []Parameter{
-			{Name: "If-Match", Description: "answer 412 if the value has another ETag"},
-			{Name: "If-None-Match", Description: "answer 304 if the value has this ETag"},
+			{Name: "If-Match", Description: "respond with 412 unless the value has this ETag"},
+			{Name: "If-None-Match", Description: "respond with 304 if the value has this ETag"},
 		},
 		Answers: []Answer{
-			{Status: http.StatusOK, Description: "the value as it was stored", Header: append([]string{"Content-Location"}, versionHeaders...), Body: anyBody},
-			{Status: http.StatusNotModified, Description: "the client has it", Header: versionHeaders},
+			{Status: http.StatusOK, Description: "the stored value", Header: append([]string{"Content-Location"}, versionHeaders...), Body: anyBody},
+			{Status: http.StatusNotModified, Description: "the value is unchanged", Header: versionHeaders},
 		},
 		Errors: append([]string{"not-found", "precondition-failed"}, readErrors...), serve: (*API).getKey,
 	},
 	{
-		Name: "putKey", Path: web.KeyPath, Methods: []string{http.MethodPut}, Role: token.Write, Summary: "store the body as the value",
+		Name: "putKey", Path: web.KeyPath, Methods: []string{http.MethodPut}, Role: token.Write, Summary: "store the request body as the value",
 		Query: []Parameter{
 			writeLevel,
-			{Name: "ttl", Description: "after how long the value expires, such as `90s`, `30m` or `7d`; `keep`: when the one before would have. Without a body the value becomes empty, unless there is `value=keep`"},
-			enumParameter("value", "`keep`: without a body, the value stays and gets the `ttl`", keep),
-			{Name: "ID", Description: "of the [lock](locks.md#opentofu-and-terraform) that LOCK has taken: answer 423 if there is another one, or none"},
+			{Name: "ttl", Description: "time to live, such as `90s`, `30m` or `7d`; `keep` preserves the current expiry time. " +
+				"A request without a body stores an empty value unless it has `value=keep`"},
+			enumParameter("value", "`keep` changes only the TTL of the existing value; send no body", keep),
+			{Name: "ID", Description: "the ID of the [state lock](locks.md#opentofu-and-terraform) acquired with LOCK; the response is 423 if that lock is not held"},
 		},
-		Header: []Parameter{ifMatch, ifNoneMatch, {Name: "Content-Type", Description: "is kept with the value"}}, Body: anyBody,
-		Answers: []Answer{{Status: http.StatusCreated, Description: "it is stored", Header: append([]string{"Location"}, versionHeaders...)}},
+		Header: []Parameter{ifMatch, ifNoneMatch, {Name: "Content-Type", Description: "stored with the value"}}, Body: anyBody,
+		Answers: []Answer{{Status: http.StatusCreated, Description: "the value was stored", Header: append([]string{"Location"}, versionHeaders...)}},
 		Errors:  append([]string{"not-found", "unsupported"}, writeErrors...), serve: (*API).putKey,
 	},
 	{
-		Name: "addToKey", Path: web.KeyPath, Methods: postMethod, Role: token.Write, Summary: "add to the number that the value is",
-		Description: "A key without a value counts as 0. See [Counters](conditions.md#counters).",
+		Name: "addToKey", Path: web.KeyPath, Methods: postMethod, Role: token.Write, Summary: "atomically add to a counter",
+		Description: "A missing key counts as 0. See [Counters](conditions.md#counters).",
 		Query: []Parameter{
-			{Name: "add", Description: "how much, such as `1` or `-5`", Schema: schema{"type": "integer", "format": "int64"}, Required: true},
-			{Name: "ttl", Description: "after how long the value expires, such as `90s`, `30m` or `7d`, unless it expires already"},
+			{Name: "add", Description: "the amount to add, such as `1` or `-5`", Schema: schema{"type": "integer", "format": "int64"}, Required: true},
+			{Name: "ttl", Description: "time to live, such as `90s`, `30m` or `7d`; ignored if the value already has a TTL"},
 			writeLevel,
 		},
-		Answers: okAnswer("the sum", textBody, "Expires", "Snakes-Acks", "Snakes-Seen"),
+		Answers: okAnswer("the new value", textBody, "Expires", "Snakes-Acks", "Snakes-Seen"),
 		Errors:  []string{"method-not-allowed", "conflict", "unsupported", "quorum", "not-ready", "disk-full"}, serve: (*API).addToKey,
 	},
 	{
-		Name: "deleteKey", Path: web.KeyPath, Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete the key",
+		Name: "deleteKey", Path: web.KeyPath, Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete a key",
 		Query: []Parameter{writeLevel}, Header: []Parameter{ifMatch, ifNoneMatch},
-		Answers: []Answer{{Status: http.StatusNoContent, Description: "there is no value, or none any more", Header: []string{"ETag", "Last-Modified", "Snakes-Acks"}}},
+		Answers: []Answer{{Status: http.StatusNoContent, Description: "the key was deleted or did not exist", Header: []string{"ETag", "Last-Modified", "Snakes-Acks"}}},
 		Errors:  append([]string{"unsupported"}, writeErrors...), serve: (*API).deleteKey,
 	},
 }
@@ -185,21 +186,21 @@ const (
 
 var stateRoutes = []Route{
 	{
-		Name: "lockState", Path: web.KeyPath, Methods: []string{methodLock}, Role: token.Write, Summary: "lock the state of OpenTofu or Terraform",
+		Name: "lockState", Path: web.KeyPath, Methods: []string{methodLock}, Role: token.Write, Summary: "lock an OpenTofu or Terraform state",
 		Description: "See [OpenTofu and Terraform](locks.md#opentofu-and-terraform).",
 		Body:        textBody,
 		Answers: []Answer{
-			{Status: http.StatusOK, Description: "it is locked", Body: textBody},
-			{Status: http.StatusLocked, Description: "another client has locked it: the JSON of that", Body: textBody},
+			{Status: http.StatusOK, Description: "the lock was acquired", Body: textBody},
+			{Status: http.StatusLocked, Description: "another client holds the lock; the body is its lock info as JSON", Body: textBody},
 		},
 		Errors: []string{"quorum", "not-ready", "disk-full"}, serve: (*API).lockState,
 	},
 	{
-		Name: "unlockState", Path: web.KeyPath, Methods: []string{methodUnlock}, Role: token.Write, Summary: "unlock it; without a body, whatever client has locked it",
+		Name: "unlockState", Path: web.KeyPath, Methods: []string{methodUnlock}, Role: token.Write, Summary: "unlock the state; without a body, force-unlock it",
 		Body: textBody,
 		Answers: []Answer{
-			{Status: http.StatusOK, Description: "it is not locked"},
-			{Status: http.StatusLocked, Description: "another client has locked it: the JSON of that", Body: textBody},
+			{Status: http.StatusOK, Description: "the state is unlocked"},
+			{Status: http.StatusLocked, Description: "another client holds the lock; the body is its lock info as JSON", Body: textBody},
 		},
 		Errors: []string{"quorum", "not-ready", "disk-full", "precondition-failed"}, serve: (*API).unlockState,
 	},
@@ -207,164 +208,167 @@ var stateRoutes = []Route{
 
 var manyKeysRoutes = []Route{
 	{
-		Name: "listKeys", Path: "/-/keys", Methods: getMethods, Role: token.Read, Summary: "the keys in order, 100 at a time",
+		Name: "listKeys", Path: "/-/keys", Methods: getMethods, Role: token.Read, Summary: "list keys in order, 100 per page by default",
 		Query: []Parameter{
 			keyPrefix, namePrefix, afterKey, pageLimit, readLevel, seenWrites, withValues,
-			{Name: "delimiter", Description: "such as `/`: one level of a tree, with the folders below"},
+			{Name: "delimiter", Description: "a separator such as `/`; lists one level of the hierarchy and groups deeper keys into folders"},
 		},
-		Answers: okAnswer("a page", jsonOf(KeyPage{}), "Snakes-Acks"), Errors: append([]string{"precondition-failed"}, readErrors...),
+		Answers: okAnswer("one page of keys", jsonOf(KeyPage{}), "Snakes-Acks"), Errors: append([]string{"precondition-failed"}, readErrors...),
 		serve: (*API).listKeys,
 	},
 	{
-		Name: "deleteKeys", Path: "/-/keys", Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete all keys that begin alike",
+		Name: "deleteKeys", Path: "/-/keys", Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete all keys with a prefix",
 		Description: "See [Deleting by prefix](lists.md#deleting-by-prefix).",
 		Query: []Parameter{
-			keyPrefix, namePrefix, flagParameter("all", "`1`: in place of `prefix`, for all keys that there are"),
-			{Name: "limit", Description: "how many keys to delete at most", Schema: schema{"type": "integer", "minimum": 1}},
-			{Name: "marker", Description: "the one of the answer before, to go on"},
+			keyPrefix, namePrefix, flagParameter("all", "alternative to `prefix`: `1` deletes all keys"),
+			{Name: "limit", Description: "maximum number of keys to delete", Schema: schema{"type": "integer", "minimum": 1}},
+			{Name: "marker", Description: "the `marker` field of the previous response, to continue"},
 		},
-		Answers: okAnswer("how many were deleted, and a marker if some are left", jsonOf(client.PrefixDeleted{}), "Snakes-Acks"),
+		Answers: okAnswer("the number of deleted keys, and a marker if more remain", jsonOf(client.PrefixDeleted{}), "Snakes-Acks"),
 		Errors:  append([]string{"bad-key"}, writeErrors...), serve: (*API).deletePrefix,
 	},
 	{
 		Name: "doBatch", Path: "/-/batch", Methods: postMethod, Role: token.Read,
-		Summary:     `many puts, gets and deletes: [{"put":"KEY","value":"TEXT"}]`,
-		Description: "Each operation needs a role of its own. See [Batches](batches.md).",
+		Summary:     `execute many puts, gets and deletes: [{"put":"KEY","value":"TEXT"}]`,
+		Description: "The required role is checked for each operation. See [Batches](batches.md).",
 		Body:        jsonOf([]operation{}),
-		Answers:     okAnswer("what came of each, in their order", jsonOf([]result{})), Errors: readErrors, serve: (*API).doBatch,
+		Answers:     okAnswer("one result per operation, in request order", jsonOf([]result{})), Errors: readErrors, serve: (*API).doBatch,
 	},
 	{
-		Name: "watchKeys", Path: "/-/watch", Methods: getMethods, Role: token.Read, Summary: "what changes, as server-sent events",
+		Name: "watchKeys", Path: "/-/watch", Methods: getMethods, Role: token.Read, Summary: "stream changes as server-sent events",
 		Description: "See [Watching](watching.md).",
-		Query:       []Parameter{keyPrefix, namePrefix, keyParameter("key", "the one key to watch"), keyName, withValues},
-		Header:      []Parameter{{Name: lastEventID.Name, Description: lastEventID.Description + "; `0`: what there is comes first"}},
-		Answers:     okAnswer("events without end, whose data are JSON", eventsOf(event{})), Errors: []string{"bad-key", "bad-header", "not-ready"},
+		Query:       []Parameter{keyPrefix, namePrefix, keyParameter("key", "watch only this key"), keyName, withValues},
+		Header:      []Parameter{{Name: lastEventID.Name, Description: lastEventID.Description + "; `0` sends the current state first"}},
+		Answers:     okAnswer("an endless stream of events with JSON data", eventsOf(event{})), Errors: []string{"bad-key", "bad-header", "not-ready"},
 		serve: (*API).watchKeys,
 	},
 	{
-		Name: "listConflicts", Path: ConflictsPath, Methods: getMethods, Role: token.Read, Summary: "the keys with conflicting values",
+		Name: "listConflicts", Path: ConflictsPath, Methods: getMethods, Role: token.Read, Summary: "list keys with conflicting values",
 		Description: "See [Conflicts](conflicts.md).",
 		Query:       []Parameter{afterKey, pageLimit, readLevel},
-		Answers:     okAnswer("a page", jsonOf(conflicts{}), "Snakes-Acks"), Errors: readErrors, serve: (*API).listConflicts,
+		Answers:     okAnswer("one page of keys", jsonOf(conflicts{}), "Snakes-Acks"), Errors: readErrors, serve: (*API).listConflicts,
 	},
 	{
-		Name: "getConflict", Path: ConflictsPath + "/{key}", Methods: getMethods, Role: token.Read, Summary: "all values of the key, to be read and merged",
-		Query:   []Parameter{{Name: "etag", Description: "of the one value to get, as it is"}},
-		Answers: append(okAnswer("all values", jsonOf(client.Values{}), "ETag", "Snakes-Acks"), okAnswer("with `etag`: that value", anyBody)...),
+		Name: "getConflict", Path: ConflictsPath + "/{key}", Methods: getMethods, Role: token.Read, Summary: "read all conflicting values of a key",
+		Query:   []Parameter{{Name: "etag", Description: "return only the value with this ETag, as the raw body"}},
+		Answers: append(okAnswer("all values", jsonOf(client.Values{}), "ETag", "Snakes-Acks"), okAnswer("with `etag`, the selected value", anyBody)...),
 		Errors:  append([]string{"not-found"}, readErrors...), serve: (*API).getConflict,
 	},
 	{
-		Name: "inspectKey", Path: "/-/inspect/{key}", Methods: getMethods, Role: token.Read, Summary: "what each member has for the key",
-		Answers: okAnswer("also if no member has it", jsonOf(client.Inspection{})), Errors: []string{"not-ready"}, serve: (*API).inspectKey,
+		Name: "inspectKey", Path: "/-/inspect/{key}", Methods: getMethods, Role: token.Read, Summary: "show each member's replica of a key",
+		Answers: okAnswer("the replicas, even if no member has the key", jsonOf(client.Inspection{})), Errors: []string{"not-ready"}, serve: (*API).inspectKey,
 	},
 }
 
 var clusterRoutes = []Route{
 	{
-		Name: "getMembers", Path: "/-/members", Methods: getMethods, Role: token.Read, Summary: "the members of the cluster",
-		Query:   []Parameter{enumParameter("format", "`text`: a table for people", "text")},
-		Answers: append(okAnswer("the cluster as this node sees it", jsonOf(client.Members{})), okAnswer("with `format`: the table", textBody)...),
+		Name: "getMembers", Path: "/-/members", Methods: getMethods, Role: token.Read, Summary: "list the cluster members",
+		Query:   []Parameter{enumParameter("format", "`text` returns a human-readable table", "text")},
+		Answers: append(okAnswer("the cluster as this node sees it", jsonOf(client.Members{})), okAnswer("with `format=text`, the table", textBody)...),
 		serve:   (*API).getMembers,
 	},
 	{
 		Name: "forgetMember", Path: "/-/members/{member}", Methods: []string{http.MethodDelete}, Role: token.Admin,
-		Summary: "forget a member that will not come back",
-		Description: "409 if it is or may be alive; also without a live majority, and while those that would stay are behind, unless with `force`. " +
+		Summary: "remove a member that is permanently lost",
+		Description: "Fails with 409 if the member is or may be alive. " +
+			"Without `force`, it also fails if no majority is live or the remaining members have not caught up. " +
 			"See [Removing a node](operations.md#removing-a-node).",
-		Query:   []Parameter{flagParameter("force", "`1`: without asking a majority")},
-		Answers: emptyAnswer("it is no member any more"), Errors: []string{"not-found", "conflict", "not-ready"}, serve: (*API).forgetMember,
+		Query:   []Parameter{flagParameter("force", "`1` removes the member without the agreement of a majority")},
+		Answers: emptyAnswer("the member was removed"), Errors: []string{"not-found", "conflict", "not-ready"}, serve: (*API).forgetMember,
 	},
 	{
-		Name: "getDigest", Path: "/-/digest", Methods: getMethods, Role: token.Read, Summary: "the same on all nodes that have the same keys",
-		Answers: okAnswer("a sum of all keys and their versions", jsonOf(Digest{})), serve: (*API).getDigest,
+		Name: "getDigest", Path: "/-/digest", Methods: getMethods, Role: token.Read, Summary: "get a digest for comparing the data of nodes",
+		Answers: okAnswer("a checksum of all keys and their versions", jsonOf(Digest{})), serve: (*API).getDigest,
 	},
 }
 
 var nodeRoutes = []Route{
 	{
-		Name: "getIndex", Path: "/", Methods: getMethods, Summary: "the requests that there are",
+		Name: "getIndex", Path: "/", Methods: getMethods, Summary: "list the endpoints",
 		Answers: indexAnswers, serve: (*API).getIndex,
 	},
 	{ // HAProxy sends this by default to check a server by HTTP: its manual, option httpchk
-		Name: "checkReady", Path: "/", Methods: []string{http.MethodOptions}, Summary: "the same as GET /-/ready",
+		Name: "checkReady", Path: "/", Methods: []string{http.MethodOptions}, Summary: "same as GET /-/ready",
 		Answers: readyAnswers, serve: (*API).getReady,
 	},
 	{
-		Name: "listRoutes", Path: "/-/", Methods: getMethods, Summary: "the requests that there are",
+		Name: "listRoutes", Path: "/-/", Methods: getMethods, Summary: "list the endpoints",
 		Answers: indexAnswers, serve: (*API).getIndex,
 	},
 	{
-		Name: "describeRoutes", Path: "/-/openapi.json", Methods: getMethods, Summary: "the same for programs, as OpenAPI 3.1",
-		Answers: okAnswer("the description", jsonOf(schema{})), serve: (*API).getOpenAPI,
+		Name: "describeRoutes", Path: "/-/openapi.json", Methods: getMethods, Summary: "describe the API as OpenAPI 3.1",
+		Answers: okAnswer("the OpenAPI document", jsonOf(schema{})), serve: (*API).getOpenAPI,
 	},
 	{
-		Name: "getHealthy", Path: "/-/healthy", Methods: getMethods, Summary: "200 while this node serves",
-		Answers: okAnswer("it does", textBody), serve: (*API).getHealthy,
+		Name: "getHealthy", Path: "/-/healthy", Methods: getMethods, Summary: "liveness check: 200 while this node is running",
+		Answers: okAnswer("this node is running", textBody), serve: (*API).getHealthy,
 	},
 	{
-		Name: "getReady", Path: "/-/ready", Methods: getMethods, Summary: "200 while this node can do its work, else why not",
-		Description: "A node is ready that has joined and caught up, can write to its disk, could do a PUT without `w`, agrees with the others about the time, " +
-			"and is neither drained nor stopping. A line with `[!]` is a remark, such as that the disk is nearly full.",
+		Name: "getReady", Path: "/-/ready", Methods: getMethods, Summary: "readiness check: 200 if this node is ready, otherwise 503 with the reasons",
+		Description: "A node is ready if it has joined and caught up, its disk is writable, a PUT at the default level can succeed, " +
+			"its clock agrees with the other members, and it is neither drained nor stopping. " +
+			"Lines that start with `[!]` are warnings, for example about a nearly full disk.",
 		Answers: readyAnswers, serve: (*API).getReady,
 	},
 	{
-		Name: "getMetrics", Path: "/-/metrics", Methods: getMethods, Role: token.Read, Summary: "how this node is doing, for Prometheus",
+		Name: "getMetrics", Path: "/-/metrics", Methods: getMethods, Role: token.Read, Summary: "get this node's Prometheus metrics",
 		Description: "See [Metrics](monitoring.md#metrics).",
 		Answers:     okAnswer("metrics", textBody), serve: (*API).getMetrics,
 	},
 	{
-		Name: "getEvents", Path: "/-/events", Methods: getMethods, Role: token.Read, Summary: "what happened to this node, as server-sent events",
-		Description: "First the last 500 things, then what happens. To go on after an event works as long as the process is the same.",
-		Query:       []Parameter{enumParameter("follow", "`0`: end after what has happened", "0", "1")}, Header: []Parameter{lastEventID},
-		Answers: okAnswer("events whose data are JSON", eventsOf(client.Happening{})), serve: (*API).getEvents,
+		Name: "getEvents", Path: "/-/events", Methods: getMethods, Role: token.Read, Summary: "stream this node's events as server-sent events",
+		Description: "The stream starts with the last 500 events and continues with new events. It can be resumed until the node restarts.",
+		Query:       []Parameter{enumParameter("follow", "`0` closes the stream after the past events", "0", "1")}, Header: []Parameter{lastEventID},
+		Answers: okAnswer("a stream of events with JSON data", eventsOf(client.Happening{})), serve: (*API).getEvents,
 	},
 	{
-		Name: "getLogLevel", Path: "/-/log-level", Methods: getMethods, Role: token.Read, Summary: "how much this node logs",
+		Name: "getLogLevel", Path: "/-/log-level", Methods: getMethods, Role: token.Read, Summary: "get this node's log level",
 		Description: "See [Logs](monitoring.md#logs).",
-		Answers:     okAnswer("the level", textBody), serve: (*API).getLogLevel,
+		Answers:     okAnswer("the log level", textBody), serve: (*API).getLogLevel,
 	},
 	{
 		Name: "setLogLevel", Path: "/-/log-level", Methods: []string{http.MethodPut}, Role: token.Admin,
-		Summary: "log at the level in the body: trace, debug, info, warn or error",
+		Summary: "set the log level to the request body: trace, debug, info, warn or error",
 		Body:    anyBody,
-		Answers: emptyAnswer("it does, until it is restarted"), serve: (*API).setLogLevel,
+		Answers: emptyAnswer("the level applies until the node restarts"), serve: (*API).setLogLevel,
 	},
 }
 
 var operatorRoutes = []Route{
 	{
 		Name: "getBackup", Path: "/-/backup", Methods: getMethods, Role: token.Admin,
-		Summary:     "a backup of all keys",
-		Description: "It has values and deletions, and writes go on meanwhile. See [Backups](backups.md).",
-		Answers:     okAnswer("a backup; one that was cut off has no trailer", anyBody, "Snakes-Acks"), Errors: readErrors, serve: (*API).getBackup,
+		Summary:     "download a backup of all keys",
+		Description: "The backup contains values and tombstones. Writes continue while it runs. See [Backups](backups.md).",
+		Answers:     okAnswer("the backup; a truncated backup has no trailer", anyBody, "Snakes-Acks"), Errors: readErrors, serve: (*API).getBackup,
 	},
 	{
-		Name: "restoreBackup", Path: "/-/restore", Methods: postMethod, Role: token.Admin, Summary: "restore the backup in the body; what is newer stays",
+		Name: "restoreBackup", Path: "/-/restore", Methods: postMethod, Role: token.Admin, Summary: "restore the backup in the request body, keeping newer values",
 		Description: "See [Backups](backups.md).",
-		Query:       []Parameter{flagParameter("dry-run", "`1`: only count"), flagParameter("as-new", "`1`: write the values anew, so that they replace newer ones")},
+		Query:       []Parameter{flagParameter("dry-run", "`1` counts the records without writing them"), flagParameter("as-new", "`1` writes the values with new versions, so that they replace newer values")},
 		Body:        anyBody,
-		Answers:     okAnswer("what was done", jsonOf(client.Restored{})),
+		Answers:     okAnswer("a summary of the restore", jsonOf(client.Restored{})),
 		Errors:      []string{"bad-backup", "unsupported", "quorum", "not-ready", "disk-full"}, serve: (*API).restoreBackup,
 	},
 	{
-		Name: "drainNode", Path: "/-/drain", Methods: postMethod, Role: token.Admin, Summary: "have clients and members choose others than this node",
-		Description: "Undrain or a restart ends that. See [Draining a node](operations.md#draining-a-node).",
+		Name: "drainNode", Path: "/-/drain", Methods: postMethod, Role: token.Admin, Summary: "drain this node, so that clients and members use other nodes",
+		Description: "The node stays drained until it is undrained or restarted. See [Draining a node](operations.md#draining-a-node).",
 		Answers:     begunAnswers, serve: (*API).drainNode,
 	},
 	{
-		Name: "undrainNode", Path: "/-/undrain", Methods: postMethod, Role: token.Admin, Summary: "have them choose this node again",
-		Description: "409 while this node leaves the cluster.",
+		Name: "undrainNode", Path: "/-/undrain", Methods: postMethod, Role: token.Admin, Summary: "put a drained node back into service",
+		Description: "Fails with 409 while this node is leaving the cluster.",
 		Answers:     begunAnswers, Errors: []string{"conflict"}, serve: (*API).undrainNode,
 	},
 	{
-		Name: "leaveCluster", Path: "/-/leave", Methods: postMethod, Role: token.Admin, Summary: "have this node leave the cluster for good, and end",
-		Description: "It does so once the others have all that it has. 409 for the last member. See [Removing a node](operations.md#removing-a-node).",
-		Answers:     begunAnswers, Errors: []string{"conflict", "quorum", "not-ready"}, serve: (*API).leaveCluster,
+		Name: "leaveCluster", Path: "/-/leave", Methods: postMethod, Role: token.Admin, Summary: "permanently remove this node from the cluster and stop it",
+		Description: "The node leaves once the other members have all its data. Fails with 409 for the last member. " +
+			"See [Removing a node](operations.md#removing-a-node).",
+		Answers: begunAnswers, Errors: []string{"conflict", "quorum", "not-ready"}, serve: (*API).leaveCluster,
 	},
 	{
-		Name: "repairNode", Path: "/-/repair", Methods: postMethod, Role: token.Admin, Summary: "have this node go on without what no live member has",
-		Description: "See [Losing several disks](emergencies.md#losing-several-disks). Or it says no more that writes " +
-			"[may be missing](emergencies.md#disk-read-errors). 409 if there is neither.",
+		Name: "repairNode", Path: "/-/repair", Methods: postMethod, Role: token.Admin, Summary: "accept the loss of data that no live member has",
+		Description: "Use it after [losing several disks](emergencies.md#losing-several-disks), " +
+			"or to clear the warning that writes [may be missing](emergencies.md#disk-read-errors). Fails with 409 if neither applies.",
 		Query:   []Parameter{acceptedLoss},
 		Answers: begunAnswers, Errors: []string{"conflict", "not-ready"}, serve: (*API).repairNode,
 	},

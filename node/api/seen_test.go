@@ -54,9 +54,9 @@ func TestAReadSaysWhyItMissesAWrite(t *testing.T) {
 		detail string
 	}{
 		{&replication.UnseenError{Version: someVersion(7), Lost: true}, 412, "precondition-failed", "No member has the write with ETag " + tag},
-		{&replication.UnseenError{Version: someVersion(7), Missing: []string{"b", "c"}}, 503, "not-ready", tag + ", and does not hear from b and c."},
+		{&replication.UnseenError{Version: someVersion(7), Missing: []string{"b", "c"}}, 503, "not-ready", tag + " and cannot reach b and c."},
 		{&replication.UnseenError{Version: someVersion(7)}, 503, "not-ready", tag + " yet."},
-		{replication.ErrBehind, 503, "not-ready", "waits for writes"},
+		{replication.ErrBehind, 503, "not-ready", "is waiting for writes"},
 	} {
 		unseen = row.err
 		a := n.Ask("GET", "/foo?seen="+someVersion(7).String(), "")

@@ -40,7 +40,8 @@ func (a *API) lockState(w *web.Response, r *http.Request, args arguments) error 
 	}
 	id := lockID(body)
 	if id == "" {
-		return web.Errorf(web.ErrBadParameter, "LOCK is for the state of OpenTofu and Terraform, and its body is JSON with an ID. For other locks there is 'snakes lock'.")
+		return web.Errorf(web.ErrBadParameter, "LOCK is for OpenTofu and Terraform state, and its body must be JSON with an ID field. "+
+			"For other locks, use 'snakes lock'.")
 	}
 	lock, err := a.updateLock(w, r, args.key, func(lock []byte) (next []byte) {
 		if lock == nil {
@@ -63,7 +64,7 @@ func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) erro
 			return err
 		}
 		if id = lockID(body); id == "" && len(body) > 0 { // a body in chunks may be empty
-			return web.Errorf(web.ErrBadParameter, "The body of UNLOCK is JSON with an ID. To take the lock from whatever client has it, send no body.")
+			return web.Errorf(web.ErrBadParameter, "The body of UNLOCK must be JSON with an ID field. To force-unlock, send no body.")
 		}
 	}
 	lock, err := a.updateLock(w, r, args.key, func(lock []byte) (next []byte) {

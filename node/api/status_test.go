@@ -128,7 +128,7 @@ func TestAMemberThatHasNotEverythingSaysHowFarItIs(t *testing.T) {
 		offered                uint64
 		cell, json, ready, not string
 	}{
-		{0, " syncing ", `"progress":{"pulled":0,"offered":0}`, "[-] synced: this node catches up with the others\n", "fetched"},
+		{0, " syncing ", `"progress":{"pulled":0,"offered":0}`, "[-] synced: this node is catching up with the other members\n", "fetched"},
 		{9, " syncing(2/9) ", `"progress":{"pulled":2,"offered":9}`, "and has fetched 2 of 9 keys\n", " syncing "},
 	} {
 		config.Syncer = fakeSyncer{From: idB, Pulled: min(2, row.offered), Offered: row.offered}
@@ -166,13 +166,13 @@ func TestForgetSaysWhyItFails(t *testing.T) {
 		{"node-c?w=1", nil, 400, "bad-parameter", "", ""},
 		{"node%2dc", membership.ErrUnknownMember, 404, "not-found", "node%2dc false", ""},
 		{"..", membership.ErrUnknownMember, 404, "not-found", ".. false", ""},
-		{"node-a", membership.ErrMemberAlive, 409, "conflict", "node-a false", `"title":"Member is alive","status":409,"detail":"Only a member that is not alive can be forgotten. Stop it first."`},
-		{"node-b", membership.ErrMemberAlive, 409, "conflict", "node-b false", `"title":"Member may be alive","status":409,"detail":"This member does not answer, but has not failed yet. Repeat`},
+		{"node-a", membership.ErrMemberAlive, 409, "conflict", "node-a false", `"title":"Member is alive","status":409,"detail":"A live member cannot be forgotten. Stop it first."`},
+		{"node-b", membership.ErrMemberAlive, 409, "conflict", "node-b false", `"title":"Member may be alive","status":409,"detail":"This member is not responding, but has not been marked as failed yet. Retry`},
 		{idB, membership.ErrMemberAlive, 409, "conflict", idB + " false", `"title":"Member may be alive"`},
-		{"node-c", membership.ErrNoMajority, 409, "conflict", "node-c false", "may still take effect. Repeat it when more members are alive, or with ?force=1"},
-		{"node-c", errors.Join(membership.ErrNoMajority, membership.ErrMinority), 409, "conflict", "node-c false", "nothing was changed. Repeat it when more members are alive, or with ?force=1"},
-		{"node-c", membership.ErrNotSpared, 409, "conflict", "node-c false", "nothing was changed. Repeat it when GET /-/members shows no member behind"},
-		{"node-c?force=1", membership.ErrLastMember, 409, "conflict", "node-c true", "This is the last member of the cluster, and this node cannot take its place, because it has not caught up."},
+		{"node-c", membership.ErrNoMajority, 409, "conflict", "node-c false", "may still take effect. Retry when more members are alive, or use ?force=1"},
+		{"node-c", errors.Join(membership.ErrNoMajority, membership.ErrMinority), 409, "conflict", "node-c false", "Nothing was changed. Retry when more members are alive, or use ?force=1"},
+		{"node-c", membership.ErrNotSpared, 409, "conflict", "node-c false", "Nothing was changed. Retry when GET /-/members shows that no member is behind"},
+		{"node-c?force=1", membership.ErrLastMember, 409, "conflict", "node-c true", "This is the last member of the cluster, and this node cannot replace it because it has not caught up."},
 		{"twins", &membership.AmbiguousError{Name: "twins", IDs: []string{idB, idC}}, 409, "conflict", "twins false", idB + ", " + idC},
 	} {
 		got, fails = "", row.fails
@@ -192,7 +192,7 @@ func TestForgetSaysWhyItFails(t *testing.T) {
 func TestReadyRemarksWhatIsToBeDoneSoon(t *testing.T) {
 	config, _ := fakes()
 	config.FileProblems = func() []string { return []string{"secret file: open secret.txt: permission denied"} }
-	const remark = "[!] at the next start this node will not come up: secret file: open secret.txt: permission denied\n"
+	const remark = "[!] this node will fail to start after a restart: secret file: open secret.txt: permission denied\n"
 	if a := start(t, config).Ask("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.HasSuffix(a.Text, remark) {
 		t.Errorf("a file that cannot be read again: got %d %q, want 200 with %q", a.StatusCode, a.Text, remark)
 	}
@@ -207,7 +207,7 @@ func TestReadyRemarksWhatIsToBeDoneSoon(t *testing.T) {
 		"[!] nearly full: the disk has 4% of its room left\n":   {room: disk.Room{Free: 49, Size: 1000, FreeFiles: 0, Files: 0}},
 		"[!] nearly full: the disk has 0% of its inodes left\n": {room: disk.Room{Free: 49, Size: 1000, FreeFiles: 0, Files: 100}},
 		"[!] writes may be missing: part of its journal has been unreadable since 2026-12-22 01:02 UTC, and the writes in that part may not exist on any other member; " +
-			"accept that with: snakes recover --accept-loss\n": {stats: disk.Stats{Lost: time.Date(2026, 12, 22, 1, 2, 3, 0, time.UTC)}},
+			"to accept the loss, run: snakes recover --accept-loss\n": {stats: disk.Stats{Lost: time.Date(2026, 12, 22, 1, 2, 3, 0, time.UTC)}},
 	} {
 		config, _ := fakes()
 		config.Store = &store
@@ -237,7 +237,7 @@ func TestReadyNamesWhatIsMissing(t *testing.T) {
 		{"syncing", func(config *testConfig, _ *fakeCoordinator) { joined(config, false, true) }, []string{"[-] synced: "}},
 		{
 			"learner", func(config *testConfig, _ *fakeCoordinator) { joined(config, true, false) },
-			[]string{"[-] synced: this node has everything, and waits for a majority of the members to let it count"},
+			[]string{"[-] synced: this node has caught up and is waiting for a majority of the members to admit it"},
 		},
 		{"disk latched", func(config *testConfig, _ *fakeCoordinator) {
 			config.Store.(*fakeStore).writable = fmt.Errorf("sync /data/secret: %w", replication.ErrReadOnly)
@@ -255,7 +255,7 @@ func TestReadyNamesWhatIsMissing(t *testing.T) {
 					{Name: "b", Err: replication.ErrDiskFull}, {Name: "c", Err: replication.ErrReadOnly},
 				}}
 			}
-		}, []string{"[-] default write level reachable: a plain PUT needs 2 of 3 members, and 1 can take it: the disk of b is full, and that of c failed"}},
+		}, []string{"[-] default write level reachable: a plain PUT needs 2 of 3 members, and 1 can store it: the disk of b is full, and that of c failed"}},
 		{"draining", func(config *testConfig, _ *fakeCoordinator) {
 			config.Cluster.(*fakeCluster).snapshot = &membership.Snapshot{
 				Self: idA, Rosters: [][]string{{idA}},
@@ -388,7 +388,7 @@ func TestInspectShowsEveryCopy(t *testing.T) {
 	want := `{"key":"foo","winner":"` + v2 + `","why":"2 of 4 members hold it","replicas":[` +
 		`{"id":"` + idA + `","name":"node-a","state":"present","version":"` + v2 + `","size":3,"checksum":"364b3fb7","error":""},` +
 		`{"id":"` + idB + `","name":"node-b","state":"deleted","version":"` + v1 + `","size":0,"checksum":"","error":""},` +
-		`{"id":"` + idC + `","name":"node-c","state":"unreachable","version":"","size":0,"checksum":"","error":"no answer"},` +
+		`{"id":"` + idC + `","name":"node-c","state":"unreachable","version":"","size":0,"checksum":"","error":"no response"},` +
 		`{"id":"d","name":"node-d","state":"damaged","version":"","size":0,"checksum":"","error":"record damaged"}]}` + "\n"
 	if diff := cmp.Diff(want, n.Ask("GET", "/-/inspect/foo", "").Text); diff != "" {
 		t.Errorf("inspect (-want +got):\n%s", diff)

@@ -24,7 +24,7 @@ func (a *API) ReadForm(w *web.Response, r *http.Request, limit int64) (url.Value
 	}
 	fields, err := url.ParseQuery(string(body))
 	if err != nil {
-		return nil, web.Errorf(web.ErrBadParameter, "The body is a form; this one makes no sense.")
+		return nil, web.Errorf(web.ErrBadParameter, "The body is not a valid form.")
 	}
 	return fields, nil
 }

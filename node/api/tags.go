@@ -21,10 +21,11 @@ const (
 	// weakTag is the text for a GET whose If-Match has the right ETag as a weak one. That never
 	// matches (RFC 9110, section 13.1.1), because the client could put parts of two different
 	// answers together.
-	weakTag = "If-Match names the ETag of the value as a weak one, with W/ before it, so that nothing was read. Proxies that compress answers make ETags weak. " +
-		"Send it without W/, or turn compression off in the proxy, in nginx with gzip off."
+	weakTag = "If-Match contains the value's ETag as a weak ETag (prefixed with W/), so nothing was read. " +
+		"Proxies weaken ETags when they compress responses. Remove W/, or disable compression in the proxy (gzip off in nginx)."
 	// strangeTag is the text for an If-Match with an ETag that is not from a node.
-	strangeTag = "If-Match names %s, which is no ETag of a node, so that nothing was %s. Send the ETag as the node gave it; a proxy or a program may have changed it."
+	strangeTag = "If-Match contains %s, which is not a snakes ETag, so nothing was %s. Send the ETag exactly as the node returned it; " +
+		"a proxy or client library may have changed it."
 )
 
 // matchesTag reports whether an If-Match or If-None-Match header names etag, which is a strong one

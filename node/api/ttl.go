@@ -20,18 +20,19 @@ func parseTTL(args arguments, condition precondition) (ttl time.Duration, renews
 	value, renews := args.lookup("value")
 	switch {
 	case renews && value != keep:
-		return 0, false, web.Errorf(web.ErrBadParameter, "value is keep or left out, not %q: a value goes into the body.", web.Truncate(value))
+		return 0, false, web.Errorf(web.ErrBadParameter, "value must be keep or omitted, not %q. Send the value in the request body.", web.Truncate(value))
 	case !limited:
 		return 0, renews, nil
 	case text != keep:
 		if ttl, err = client.ParseTTL(text); err != nil {
-			err = web.Errorf(web.ErrBadParameter, "ttl %v, or keep, not %q. Without it the value stays.", err, web.Truncate(text))
+			err = web.Errorf(web.ErrBadParameter, "ttl %v, or keep, not %q. Omit it to store a value that does not expire.", err, web.Truncate(text))
 		}
 		return ttl, renews, err
 	case renews:
-		return 0, false, web.Errorf(web.ErrBadParameter, "value=keep with ttl=keep would change nothing. Send one of the two.")
+		return 0, false, web.Errorf(web.ErrBadParameter, "value=keep with ttl=keep would change nothing. Send only one of them.")
 	case matchesTag(condition.noneMatch, "", false) && !condition.settles:
-		return 0, false, web.Errorf(web.ErrBadParameter, "ttl=keep is for a value that there is, and If-None-Match: * for a key without one. Send a time.")
+		return 0, false, web.Errorf(web.ErrBadParameter, "ttl=keep requires an existing value, but If-None-Match: * requires that there is none. "+
+			"Set ttl to a duration.")
 	}
 	return replication.KeepTTL, false, nil
 }
@@ -41,7 +42,8 @@ func (a *API) renewValue(
 	w *web.Response, r *http.Request, condition precondition, ttl time.Duration, key string, level replication.Level,
 ) (receipt replication.Receipt, err error) {
 	if r.ContentLength != 0 {
-		return receipt, web.Errorf(web.ErrBadParameter, "value=keep leaves the value as it is, and this request brings another one. Send either. Nothing was written.")
+		return receipt, web.Errorf(web.ErrBadParameter, "value=keep keeps the current value, so the request must not have a body. "+
+			"Omit either value=keep or the body. Nothing was written.")
 	}
 	var ends int64
 	if ttl != 0 {

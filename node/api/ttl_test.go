@@ -24,19 +24,19 @@ func TestATimeToLiveIsTakenOrRefusedClearly(t *testing.T) {
 		{"PUT /foo?ttl=1.9s", 201, "Thu, 01 Jan 1970 00:00:01 GMT", ""},   // no later than it ends
 		{"PUT /foo", 201, "", ""},
 		{"PUT /foo?ttl=", 400, "", `ttl must be from 1s to 3650d, such as 90s, 30m, 12h or 7d, or keep, not ""`},
-		{"PUT /foo?ttl=1h&value=keep", 400, "", "this request brings another one"},
+		{"PUT /foo?ttl=1h&value=keep", 400, "", "the request must not have a body"},
 		{"PUT /foo?ttl=keep&value=keep", 400, "", "would change nothing"},
-		{"PUT /foo?ttl=1h&value=x", 400, "", "a value goes into the body"},
-		{"GET /foo?value=keep", 400, "", `no parameter "value" for GET`},
+		{"PUT /foo?ttl=1h&value=x", 400, "", "Send the value in the request body"},
+		{"GET /foo?value=keep", 400, "", `Unknown parameter "value" for GET`},
 		{"PUT /foo?ttl=0", 400, "", "ttl must be"},
 		{"PUT /foo?ttl=11y", 400, "", "ttl must be"},
-		{"PUT /foo?ttl=1h&ttl=2h", 400, "", "twice"},
-		{"PUT /foo?TTL=1h", 400, "", `no parameter "TTL"`},
+		{"PUT /foo?ttl=1h&ttl=2h", 400, "", "more than once"},
+		{"PUT /foo?TTL=1h", 400, "", `Unknown parameter "TTL"`},
 		{"GET /foo?_=1441835249458", 200, "", ""}, // jQuery adds it against caches
 		{"HEAD /foo?r=all&_=1", 200, "", ""},
-		{"PUT /foo?_=1", 400, "", `no parameter "_" for PUT`},
-		{"GET /foo?ttl=1h", 400, "", `no parameter "ttl" for GET`},
-		{"DELETE /foo?ttl=1h", 400, "", `no parameter "ttl" for DELETE`},
+		{"PUT /foo?_=1", 400, "", `Unknown parameter "_" for PUT`},
+		{"GET /foo?ttl=1h", 400, "", `Unknown parameter "ttl" for GET`},
+		{"DELETE /foo?ttl=1h", 400, "", `Unknown parameter "ttl" for DELETE`},
 	} {
 		method, path, _ := strings.Cut(row.request, " ")
 		a := n.Ask(method, path, "x")

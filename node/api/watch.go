@@ -33,7 +33,7 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 	}
 	defer a.watches.Add(-1)
 	if a.watches.Add(1) > a.MaxWatches {
-		return web.Errorf(web.ErrOverloaded, "This node has %d watches, as many as it has memory for. Ask another member, or this one later.", a.MaxWatches)
+		return web.Errorf(web.ErrOverloaded, "This node has reached its limit of %d watches, which depends on its memory. Retry later or on another member.", a.MaxWatches)
 	}
 	watch, err := a.Changes.Watch(scope, from)
 	if err != nil {
@@ -58,7 +58,7 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 func parseScope(args arguments) (scope replication.Scope, err error) {
 	switch hasKey, hasPrefix := args.hasAny("key", "name"), args.hasAny("prefix", "name-prefix"); {
 	case hasKey && hasPrefix:
-		return scope, web.Errorf(web.ErrBadParameter, "key is one key, and prefix the beginning of many. Send one of the two.")
+		return scope, web.Errorf(web.ErrBadParameter, "key and prefix are mutually exclusive. Send only one of them.")
 	case hasKey:
 		scope.Exact = true
 		if scope.Prefix, err = args.parseKey(); err == nil {
@@ -78,8 +78,8 @@ func (a *API) parseMarker(h http.Header) (replication.Marker, error) {
 	}
 	m, err := a.markers.Parse(text)
 	if err != nil {
-		return nil, web.Errorf(web.ErrBadHeader, "%s %q is no marker of a watch. Send one as it came, 0 to get the current state first, "+
-			"or none to get only what changes from now on.", headerLastEvent, web.Truncate(text))
+		return nil, web.Errorf(web.ErrBadHeader, "%s %q is not a watch marker. Send a marker exactly as you received it, "+
+			"send 0 to get the current state first, or omit the header to get only new changes.", headerLastEvent, web.Truncate(text))
 	}
 	return m, nil
 }
@@ -119,7 +119,7 @@ func (s *watchStream) addNext(ctx context.Context) bool {
 			s.AddID(s.marker)
 		}
 	case err != nil:
-		s.api.Log.Warn("watch ends", "request_id", s.requestID, "error", err)
+		s.api.Log.Warn("watch aborted", "request_id", s.requestID, "error", err)
 		return false // the client goes on, here or at another node
 	case batch.Reset != "":
 		s.AddEvent("reset", s.updateMarker(), client.Event{Reason: batch.Reset})

@@ -30,5 +30,5 @@ func ExampleVerify() {
 	fmt.Println(err)
 	// Output:
 	// snakes 3 1 <nil>
-	// not a whole backup: at byte 553: it ends here
+	// backup is incomplete or corrupt: at byte 553: unexpected end of file
 }

@@ -50,9 +50,9 @@ const (
 var (
 	// ErrDamaged means that the input is not a complete backup: it was truncated or changed, or
 	// never was a backup.
-	ErrDamaged = errors.New("not a whole backup")
+	ErrDamaged = errors.New("backup is incomplete or corrupt")
 	// ErrFormat means that the backup has a later format than this release reads.
-	ErrFormat = errors.New("backup of another format")
+	ErrFormat = errors.New("unsupported backup format")
 )
 
 // Header describes the origin of a backup.
@@ -111,7 +111,7 @@ func (t *tally) add(r replication.Record) error {
 		return err
 	}
 	if r.Key <= t.last {
-		return fmt.Errorf("key %s is not above %s", r.Key, t.last)
+		return fmt.Errorf("key %s does not sort after %s", r.Key, t.last)
 	}
 	t.last = r.Key
 	if r.Deleted {
@@ -154,7 +154,7 @@ func appendRecord(b []byte, r replication.Record) []byte {
 
 // parseRecord parses a record. The value shares the memory of b. tally validates the record.
 func parseRecord(b []byte) (replication.Record, error) {
-	short := errors.New("record cut short")
+	short := errors.New("truncated record")
 	if len(b) == 0 || len(b) < 1+int(b[0])+version.Size+1+2 {
 		return replication.Record{}, short
 	}
@@ -176,7 +176,7 @@ func parseRecord(b []byte) (replication.Record, error) {
 			return replication.Record{}, short
 		}
 		if r.Ends, b = int64(binary.BigEndian.Uint64(b)), b[8:]; r.Ends == 0 {
-			return replication.Record{}, fmt.Errorf("key %.80q: an end without a time", r.Key)
+			return replication.Record{}, fmt.Errorf("key %.80q: expiry flag without an expiry time", r.Key)
 		}
 	}
 	size := int(binary.BigEndian.Uint16(b))

@@ -112,7 +112,7 @@ func (b *Reader) readRecord() (replication.Record, error) {
 		}
 		return replication.Record{}, err
 	case k != kindRecord:
-		return replication.Record{}, damaged(offset, "a frame of kind %q where a record should be", byte(k))
+		return replication.Record{}, damaged(offset, "found a frame of kind %q, want a record", byte(k))
 	}
 	r, err := parseRecord(body)
 	if err == nil {
@@ -140,7 +140,7 @@ func (b *Reader) readEnd() error {
 	}
 	switch _, err := b.r.ReadByte(); {
 	case err == nil:
-		return damaged(b.offset, "there is more after the trailer")
+		return damaged(b.offset, "unexpected data after the trailer")
 	case !errors.Is(err, io.EOF):
 		return fmt.Errorf("read the backup: %w", err)
 	}
@@ -161,9 +161,9 @@ func (b *Reader) readMagic() error {
 	case err != nil && !errors.Is(err, ErrDamaged):
 		return err
 	case strings.HasPrefix(string(line[:n]), magicPrefix) && line[len(magicPrefix)] >= '3' && line[len(magicPrefix)] <= '9':
-		return fmt.Errorf("%w: %q; a later release of snakes reads it", ErrFormat, bytes.TrimSpace(line[:n]))
+		return fmt.Errorf("%w: %q; use a later release of snakes to read it", ErrFormat, bytes.TrimSpace(line[:n]))
 	}
-	return damaged(0, "it does not begin as a backup does")
+	return damaged(0, "the file does not start with a backup header")
 }
 
 // readFrameOf reads the next frame, which must be of kind want.
@@ -171,7 +171,7 @@ func (b *Reader) readFrameOf(want kind) ([]byte, error) {
 	offset := b.offset
 	k, body, err := b.readFrame()
 	if err == nil && k != want {
-		err = damaged(offset, "a frame of kind %q where one of kind %q should be", byte(k), byte(want))
+		err = damaged(offset, "found a frame of kind %q, want kind %q", byte(k), byte(want))
 	}
 	return body, err
 }
@@ -187,17 +187,17 @@ func (b *Reader) readSet(k kind) (*seen.Set, error) {
 func (b *Reader) parseSet(body []byte) (*seen.Set, error) {
 	set, rest, err := seen.Decode(body)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%d bytes too many", len(rest))
+		err = fmt.Errorf("%d trailing bytes", len(rest))
 	}
 	if err != nil {
-		return nil, damaged(b.offset, "set of writes: %v", err)
+		return nil, damaged(b.offset, "seen set: %v", err)
 	}
 	return set, nil
 }
 
 func (b *Reader) decodeJSON(text []byte, result any) error {
 	if len(text) > maxText {
-		return damaged(b.offset, "a text of %d bytes", len(text))
+		return damaged(b.offset, "text of %d bytes is too long", len(text))
 	}
 	if err := json.Unmarshal(text, result); err != nil {
 		return damaged(b.offset, "%v", err)
@@ -214,7 +214,7 @@ func (b *Reader) readFrame() (kind, []byte, error) {
 	}
 	length := binary.BigEndian.Uint32(head[1:])
 	if length > maxBody {
-		return 0, nil, damaged(offset, "a frame of %d bytes", length)
+		return 0, nil, damaged(offset, "frame of %d bytes is too large", length)
 	}
 	body, err := b.readBody(int(length))
 	if err != nil {
@@ -257,7 +257,7 @@ func (b *Reader) readFull(p []byte) (int, error) {
 	b.offset += int64(n)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return n, damaged(b.offset, "it ends here")
+		return n, damaged(b.offset, "unexpected end of file")
 	case err != nil:
 		return n, fmt.Errorf("read the backup: %w", err)
 	}

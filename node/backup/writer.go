@@ -33,7 +33,7 @@ func NewWriter(w io.Writer, header Header, seen *seen.Set) (*Writer, error) {
 	b.writeBytes(line)
 	text, err := json.Marshal(header)
 	if err != nil || len(text) > maxText {
-		return nil, errors.Join(fmt.Errorf("header of %d bytes", len(text)), err)
+		return nil, errors.Join(fmt.Errorf("header of %d bytes is too large", len(text)), err)
 	}
 	b.writeFrame(kindHeader, text, nil)
 	set, _ := seen.AppendBinary(nil) // the error is always nil
@@ -69,7 +69,7 @@ func (b *Writer) Close(collected *seen.Set) (Trailer, error) {
 // writeFrame writes a frame. Its body is body followed by rest.
 func (b *Writer) writeFrame(k kind, body, rest []byte) {
 	if length := len(body) + len(rest); length > maxBody {
-		b.err = errors.Join(b.err, fmt.Errorf("frame %c of %d bytes", k, length))
+		b.err = errors.Join(b.err, fmt.Errorf("frame %c of %d bytes is too large", k, length))
 	}
 	head := binary.BigEndian.AppendUint32([]byte{byte(k)}, uint32(len(body)+len(rest)))
 	b.checksum = crc32.Update(frameChecksum(b.checksum, head, body), castagnoli, rest)

@@ -29,7 +29,7 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, Receipt, error) {
 	case r.StatusCode != http.StatusOK:
 		_, err = c.readResponse(r, http.StatusOK, c.maxValue)
 	case r.Header.Get(nodeHeader) == "":
-		err = fmt.Errorf("%w: %s sends no backup", ErrNotSnakes, r.Request.URL.Redacted())
+		err = fmt.Errorf("%w: %s did not return a backup", ErrNotSnakes, r.Request.URL.Redacted())
 		_ = r.Body.Close() // its content is of no interest
 	}
 	if err != nil {
@@ -141,7 +141,7 @@ func (s *stream) newBody() io.ReadCloser {
 	return s.last
 }
 
-var errPartlyRead = errors.New("a part of what is to be sent was read already")
+var errPartlyRead = errors.New("cannot retry, because part of the request body was already read")
 
 // rewind prepares the stream for another request, or returns why it cannot be sent again.
 func (s *stream) rewind(ctx context.Context) error {

@@ -108,7 +108,7 @@ func TestRestoreSendsNoHalfBackupToTheNextServer(t *testing.T) {
 		options client.RestoreOptions
 	}{{unseekable{large}, client.RestoreOptions{}}, {large, client.RestoreOptions{AsNew: true}}} {
 		_, err := newClient(t, reads, next).Restore(ctx, row.body, row.options)
-		if !errors.Is(err, client.ErrUnreachable) || !strings.Contains(err.Error(), "was read already") {
+		if !errors.Is(err, client.ErrUnreachable) || !strings.Contains(err.Error(), "was already read") {
 			t.Errorf("%+v: got %v, want ErrUnreachable and why the next one was not asked", row.options, err)
 		}
 	}

@@ -79,7 +79,7 @@ func (c *Client) doOperation(ctx context.Context, o Operation) (r Result) {
 	case http.MethodDelete:
 		r.Receipt, r.Err = c.DeleteIf(ctx, o.Key, o.Condition, o.Level)
 	default:
-		r.Err = fmt.Errorf("%w: the method of %s is %q, and not GET, PUT or DELETE", ErrBadRequest, quoteKey(o.Key), o.Method)
+		r.Err = fmt.Errorf("%w: the method for %s must be GET, PUT or DELETE, not %q", ErrBadRequest, quoteKey(o.Key), o.Method)
 	}
 	return r
 }
@@ -241,7 +241,7 @@ func (c *Client) parseResult(o Operation, answer operationResponse, node string)
 	} else if value := answer.Value(); value != nil {
 		r.Value, r.Value.Ends = *value, r.Receipt.Ends
 		if int64(len(value.Data)) > c.maxValue {
-			r.Value, r.Err = Value{}, fmt.Errorf("get %s: %w: the value has more than %d bytes", quoteKey(o.Key), ErrTooLarge, c.maxValue)
+			r.Value, r.Err = Value{}, fmt.Errorf("get %s: %w: the value exceeds %d bytes", quoteKey(o.Key), ErrTooLarge, c.maxValue)
 		}
 	}
 	c.session.recordResult(o.Key, o.isRead(), answer.ETag, err)

@@ -74,10 +74,10 @@ func New(cfg Config) (*Client, error) {
 	c := &Client{maxValue: cmp.Or(cfg.MaxValue, DefaultMaxValue), token: strings.TrimSpace(cfg.Token)}
 	var errs []error
 	if strings.ContainsFunc(c.token, unicode.IsControl) {
-		errs = append(errs, errors.New("the token has a line end or another control character in it"))
+		errs = append(errs, errors.New("the token contains a newline or another control character"))
 	}
 	if c.maxValue < 0 {
-		errs = append(errs, fmt.Errorf("the largest value, %d bytes, is below zero", c.maxValue))
+		errs = append(errs, fmt.Errorf("the maximum value size of %d bytes is negative", c.maxValue))
 	}
 	for _, server := range cfg.Servers {
 		base, err := parseServer(server)
@@ -148,7 +148,7 @@ func parseServer(server string) (*url.URL, error) {
 	base, err := url.Parse(text)
 	if err != nil || base.Scheme != "http" && base.Scheme != "https" || base.Hostname() == "" ||
 		base.RawQuery != "" || base.ForceQuery || base.Fragment != "" {
-		return nil, fmt.Errorf("server %q is no URL like %s", server, DefaultServer)
+		return nil, fmt.Errorf("server %q is not a URL such as %s", server, DefaultServer)
 	}
 	if !hasScheme && base.Port() == "" {
 		base.Host = strings.TrimSuffix(base.Host, ":") + defaultPort

@@ -195,7 +195,7 @@ func TestServersAreURLsOrHostAndPort(t *testing.T) {
 		}
 	}
 	_, err := client.New(client.Config{Servers: []string{"ftp://a", "http://ok", "http://b?x"}, MaxValue: -1})
-	for _, part := range []string{"ftp://a", "http://b?x", "below zero"} {
+	for _, part := range []string{"ftp://a", "http://b?x", "is negative"} {
 		if err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("got error %v, want one that names %s", err, part)
 		}
@@ -419,7 +419,7 @@ func TestTheNextServerIsAskedWhereItMayDoBetter(t *testing.T) {
 		{"get", []string{gateway(502), joins}, "it joins"},
 		{"put", []string{gateway(504), nobody}, "504"},
 		{"create", []string{nobody, ready}, ""},
-		{"create", []string{hangingUp(t), ready}, "may have done it"},
+		{"create", []string{hangingUp(t), ready}, "may have been executed"},
 		{"create", []string{gateway(502), ready}, "502"},
 		{"create", []string{gateway(504), ready}, "504"},
 		{"create", []string{wroteNone, ready}, ""},

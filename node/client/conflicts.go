@@ -134,7 +134,7 @@ func (c *Client) Pick(ctx context.Context, all Values, etag string, level Level)
 		}
 		return c.PutIf(ctx, all.Key, value, Condition{ETag: all.ETag}, level)
 	}
-	return Receipt{}, fmt.Errorf("pick a value of %s: %w: none has ETag %s", quoteKey(all.Key), ErrNotFound, etag)
+	return Receipt{}, fmt.Errorf("pick a value of %s: %w: no value has ETag %s", quoteKey(all.Key), ErrNotFound, etag)
 }
 
 // readExisting returns v as it is to be written again.

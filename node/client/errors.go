@@ -37,9 +37,9 @@ var (
 	ErrDiskFull = errors.New("disk full")
 	// ErrUnreachable means that no server responded. If a write may have been done, the message
 	// says so.
-	ErrUnreachable = errors.New("no server answered")
+	ErrUnreachable = errors.New("no server responded")
 	// ErrNotSnakes means that no node of snakes sent the response.
-	ErrNotSnakes = errors.New("the answer is not from a snakes node")
+	ErrNotSnakes = errors.New("the response is not from a snakes node")
 )
 
 // Values of [Error].Code that decide whether another server is tried.
@@ -51,8 +51,8 @@ const (
 
 // Reasons for trying the next server although one has responded.
 var (
-	errRejected = errors.New("not ready, or too few members in reach")
-	errGateway  = errors.New("a gateway answers, and no node behind it")
+	errRejected = errors.New("not ready, or too few members are reachable")
+	errGateway  = errors.New("a gateway responded, but no node behind it did")
 )
 
 // sentinels has the sentinel error for each value of [Error].Code that has one.
@@ -128,7 +128,7 @@ func (e *Error) Is(target error) bool {
 }
 
 // useTLS is the detail of the answer of net/http to a request without TLS.
-const useTLS = "this server speaks TLS: use https://"
+const useTLS = "this server requires TLS: use https://"
 
 const (
 	maxErrorBody  = 64 << 10 // how much of an error response is read; nodes send some hundred bytes

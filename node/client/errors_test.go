@@ -215,7 +215,7 @@ func TestATokenMayHaveALineEndBehindIt(t *testing.T) {
 	if _, _, err := c.Get(t.Context(), "foo", client.Default); err != nil {
 		t.Error(err)
 	}
-	if _, err := client.New(client.Config{Token: "two\nlines"}); err == nil || !strings.Contains(err.Error(), "line end") {
+	if _, err := client.New(client.Config{Token: "two\nlines"}); err == nil || !strings.Contains(err.Error(), "newline") {
 		t.Errorf("two lines: got %v, want an error that says so", err)
 	}
 }

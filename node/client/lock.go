@@ -24,9 +24,9 @@ const (
 var (
 	// ErrNotFree is returned by [Client.Lock] if another process has the lock, either at once, with
 	// [LockConfig].NoWait, or when the context ends.
-	ErrNotFree = errors.New("the lock is not free")
+	ErrNotFree = errors.New("the lock is held by another client")
 	// ErrNoLock is returned by [Client.Lock] if the key has a value that is not a lock.
-	ErrNoLock = errors.New("the key has a value that is no lock")
+	ErrNoLock = errors.New("the key's value is not a lock")
 	// ErrLockLost is returned by [Lock.Unlock] if the lock was lost before.
 	ErrLockLost = errors.New("the lock was lost")
 )
@@ -102,7 +102,7 @@ func (h *holder) String() string {
 	if h.Purpose != "" {
 		purpose = " for " + h.Purpose
 	}
-	return printable(fmt.Sprintf("process %d at %s has it%s since %s", h.PID, h.Host, purpose, h.Since.Local().Format(time.DateTime)))
+	return printable(fmt.Sprintf("held by process %d on %s%s since %s", h.PID, h.Host, purpose, h.Since.Local().Format(time.DateTime)))
 }
 
 // startingNow returns h with the present as Since.
@@ -138,11 +138,11 @@ func (d *duration) UnmarshalText(text []byte) error {
 func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, error) {
 	cfg.TTL = cmp.Or(cfg.TTL, DefaultLockTTL)
 	if cfg.TTL < MinLockTTL || cfg.TTL > MaxLockTTL {
-		return nil, fmt.Errorf("%w: the time to live of a lock is %v to %v, not %v", ErrBadRequest, MinLockTTL, MaxLockTTL, cfg.TTL)
+		return nil, fmt.Errorf("%w: the lock TTL must be from %v to %v, not %v", ErrBadRequest, MinLockTTL, MaxLockTTL, cfg.TTL)
 	}
 	holders := max(cfg.Holders, 1)
 	if cfg.Holders < 0 || holders > MaxLockHolders {
-		return nil, fmt.Errorf("%w: a lock is for 1 to %d holders, not %d", ErrBadRequest, MaxLockHolders, cfg.Holders)
+		return nil, fmt.Errorf("%w: a lock must allow 1 to %d holders, not %d", ErrBadRequest, MaxLockHolders, cfg.Holders)
 	}
 	host, _ := os.Hostname() // only for people
 	l := &Lock{client: c, name: name, ttl: cfg.TTL, lost: make(chan struct{}), holders: holders, others: make(renewalTracker)}

@@ -63,7 +63,7 @@ func parseLockStateFor(holders int, text []byte) (lockState, error) {
 	case places == holders && (holders == 1) == (len(s.Places) == 0):
 		return s, nil
 	case len(s.Places) == 0 || holders == 1 || s.isHeld():
-		return lockState{}, fmt.Errorf("%w for %d at a time, but one for %d; all have to give the same number", ErrNoLock, holders, places)
+		return lockState{}, fmt.Errorf("%w for %d holders, but a lock for %d; all clients must use the same number of holders", ErrNoLock, holders, places)
 	}
 	token := time.Now().UnixMicro() // or more, since tokens must not fall
 	for _, p := range s.Places {

@@ -21,7 +21,7 @@ const (
 )
 
 // errReserved is an ErrNotFree for a lock that is free, but for which others have waited longer.
-var errReserved = fmt.Errorf("%w: it is left to others, who have waited for longer", ErrNotFree)
+var errReserved = fmt.Errorf("%w: other clients have waited longer and go first", ErrNotFree)
 
 // lockWaiter is a process that waits for a lock.
 type lockWaiter struct {

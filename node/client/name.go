@@ -26,7 +26,7 @@ func SpellPrefix(prefix string) (string, error) { return spellMarked(prefix, fal
 // spellMarked returns the key for name, or the beginning of keys if name has no end yet.
 func spellMarked(name string, hasEnd bool) (key string, err error) {
 	if len(name) > maxKey { // the key is no shorter
-		return "", fmt.Errorf("%w: this name has %d bytes, and a key has at most %d characters", ErrBadRequest, len(name), maxKey)
+		return "", fmt.Errorf("%w: this name has %d bytes, but a key has at most %d characters", ErrBadRequest, len(name), maxKey)
 	}
 	parts := strings.Split(name, "/")
 	for i, part := range parts {
@@ -35,7 +35,7 @@ func spellMarked(name string, hasEnd bool) (key string, err error) {
 		}
 	}
 	if key = SpellKey(strings.Join(parts, "/")); len(key) > maxKey {
-		return "", fmt.Errorf("%w: spelled as a key, this name has %d characters, and %d are the most", ErrBadRequest, len(key), maxKey)
+		return "", fmt.Errorf("%w: this name has %d characters when URL-encoded, but a key has at most %d", ErrBadRequest, len(key), maxKey)
 	}
 	return key, nil
 }

@@ -153,7 +153,7 @@ func (c *Client) open(ctx context.Context, q request) (*http.Response, error) {
 		return rejection, nil // this says more than that other servers did not respond
 	}
 	if q.method != http.MethodGet && maybeDone.Load() {
-		return nil, fmt.Errorf("%w, but one may have done it: %w", ErrUnreachable, errors.Join(causes...))
+		return nil, fmt.Errorf("%w, but the request may have been executed: %w", ErrUnreachable, errors.Join(causes...))
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(causes...))
 }
@@ -259,12 +259,12 @@ func (c *Client) readResponse(r *http.Response, want int, limit int64) (response
 		}
 		return read, e
 	case err != nil:
-		return read, fmt.Errorf("the answer ended early: %w", err)
+		return read, fmt.Errorf("truncated response: %w", err)
 	case int64(len(body)) > limit:
-		return read, fmt.Errorf("%w: the answer has more than %d bytes", ErrTooLarge, limit)
+		return read, fmt.Errorf("%w: the response exceeds %d bytes", ErrTooLarge, limit)
 	case r.Header.Get(nodeHeader) == "":
 		asked := strings.TrimSpace(r.Request.URL.Redacted() + " " + c.describeProxy(r.Request))
-		return read, fmt.Errorf("%w: %s has status %d, but no header Snakes-Node", ErrNotSnakes, asked, want)
+		return read, fmt.Errorf("%w: %s returned status %d without a Snakes-Node header", ErrNotSnakes, asked, want)
 	}
 	return read, nil
 }
@@ -272,7 +272,7 @@ func (c *Client) readResponse(r *http.Response, want int, limit int64) (response
 // nodeHeader has the name of the node that responds. Every node sets it, and no gateway does.
 const nodeHeader = "Snakes-Node"
 
-var errIdle = errors.New("it was silent for too long")
+var errIdle = errors.New("timed out waiting for data")
 
 // idleTimer ends a context with errIdle unless data keeps arriving. nil never does.
 type idleTimer struct {

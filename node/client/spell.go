@@ -27,13 +27,13 @@ func checkKey(key string) error {
 	case key == "":
 		return fmt.Errorf("%w: the key is empty", ErrBadRequest)
 	case escaped != key:
-		return fmt.Errorf("%w: this key is spelled %s", ErrBadRequest, escaped)
+		return fmt.Errorf("%w: this key must be URL-encoded as %s", ErrBadRequest, escaped)
 	case strings.HasPrefix(key, "/") && path.Clean(key) == key && len(key) > 1:
-		return fmt.Errorf("%w: a key does not begin with a slash; use %s", ErrBadRequest, key[1:])
+		return fmt.Errorf("%w: a key must not start with a slash; use %s", ErrBadRequest, key[1:])
 	case path.Clean("/"+key) != "/"+key:
-		return fmt.Errorf("%w: the parts of a key between its slashes are not empty, nor . or .. alone", ErrBadRequest)
+		return fmt.Errorf("%w: a key must not have an empty, . or .. segment between slashes", ErrBadRequest)
 	case strings.HasPrefix(key+"/", "-/"):
-		return fmt.Errorf("%w: what begins with -/ belongs to the nodes themselves", ErrBadRequest)
+		return fmt.Errorf("%w: keys that start with -/ are reserved for the nodes", ErrBadRequest)
 	}
 	return nil
 }

@@ -168,7 +168,7 @@ func (c *Client) openStream(ctx context.Context, server *url.URL, q request) (*h
 	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if r.Header.Get(nodeHeader) == "" || mediaType != "text/event-stream" {
 		_ = r.Body.Close() // its content is of no interest
-		return nil, fmt.Errorf("%w: %s sends no events", ErrNotSnakes, server.Redacted())
+		return nil, fmt.Errorf("%w: %s did not return an event stream", ErrNotSnakes, server.Redacted())
 	}
 	return r, nil
 }
@@ -176,7 +176,7 @@ func (c *Client) openStream(ctx context.Context, server *url.URL, q request) (*h
 // serverEvent is a server-sent event. Without a name it is a heartbeat, which may have an id.
 type serverEvent struct{ name, data, id string }
 
-var errStreamEnded = errors.New("it ended the stream")
+var errStreamEnded = errors.New("the server closed the stream")
 
 // readEvent reads the lines of one event, up to an empty line.
 func readEvent(lines *bufio.Reader, maxLine int) (e serverEvent, err error) {
@@ -218,5 +218,5 @@ func readLongLine(lines *bufio.Reader, start []byte, maxLine int) (line []byte, 
 			return line, err
 		}
 	}
-	return nil, fmt.Errorf("%w: an event has a line of more than %d bytes", ErrNotSnakes, maxLine)
+	return nil, fmt.Errorf("%w: an event has a line longer than %d bytes", ErrNotSnakes, maxLine)
 }

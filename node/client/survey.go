@@ -61,7 +61,7 @@ func (c *Client) Survey(ctx context.Context) ([]View, error) {
 			server := memberURL(m, byTLS)
 			v := c.fetchView(ctx, server)
 			if v.Err == nil && v.ID != m.ID {
-				v = View{Err: fmt.Errorf("another node answers there: %s", v.Members.Self)}
+				v = View{Err: fmt.Errorf("a different node responds at that address: %s", v.Members.Self)}
 			}
 			v.ID, v.Server = m.ID, server.String()
 			return v
@@ -146,7 +146,7 @@ func surveyError(views []View) error {
 			first = v.Err
 		}
 	}
-	return fmt.Errorf("ask the members: %w", first)
+	return fmt.Errorf("query the members: %w", first)
 }
 
 // fetchView asks one server for the members.
@@ -159,7 +159,7 @@ func (c *Client) fetchView(ctx context.Context, server *url.URL) View {
 		return View{Err: err}
 	}
 	if v.Members.SelfID == "" {
-		return View{Err: fmt.Errorf("%w: it does not say who it is", ErrNotSnakes)}
+		return View{Err: fmt.Errorf("%w: the response does not identify the node", ErrNotSnakes)}
 	}
 	v.ID = v.Members.SelfID
 	return v

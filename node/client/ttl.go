@@ -37,7 +37,7 @@ func (c *Client) SetTTL(ctx context.Context, key string, ttl time.Duration, cond
 	q := newPut(Value{TTL: ttl})
 	q.query.Set("value", "keep")
 	condition.applyTo(&q)
-	return c.writeKey(ctx, "set time to live of", key, level, q)
+	return c.writeKey(ctx, "set TTL of", key, level, q)
 }
 
 var errTTL = errors.New("must be from 1s to 3650d, such as 90s, 30m, 12h or 7d")

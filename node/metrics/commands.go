@@ -28,12 +28,12 @@ type commandKind struct {
 // NewCommands returns a counter of the commands with the given names. It is called once.
 func (m *Metrics) NewCommands(names []string) *Commands {
 	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "snakes_redis_command_duration_seconds", Help: "How long commands of the Redis protocol took, with all that the client had sent together.",
+		Name: "snakes_redis_command_duration_seconds", Help: "Latency of Redis commands, measured over all commands that the client pipelined together.",
 		Buckets: durationBuckets[:],
 	}, []string{"kind"})
 	c := &Commands{
 		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "snakes_redis_commands_total", Help: "Commands of the Redis protocol that were answered, by whether the answer was an error.",
+			Name: "snakes_redis_commands_total", Help: "Redis commands processed, by whether the reply was an error.",
 		}, []string{"command", "result"}),
 		cells: make(map[string]*commandCell, len(names)),
 		reads: commandKind{durations: durations.WithLabelValues("read")}, writes: commandKind{durations: durations.WithLabelValues("write")},

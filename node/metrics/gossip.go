@@ -16,35 +16,35 @@ var gossipMetrics = []struct {
 	values     map[string]string // of the label, by the name in memberlist
 }{
 	{
-		"memberlist_messages_total", "Messages about members that came by gossip, by what they say.", prometheus.CounterValue, "kind",
+		"memberlist_messages_total", "Gossip messages received about members, by message type.", prometheus.CounterValue, "kind",
 		map[string]string{"msg.alive": "alive", "msg.suspect": "suspect", "msg.dead": "dead"},
 	},
 	{
-		"memberlist_sent_bytes_total", "Gossip that was sent.", prometheus.CounterValue, "protocol",
+		"memberlist_sent_bytes_total", "Gossip traffic sent.", prometheus.CounterValue, "protocol",
 		map[string]string{"udp.sent": "udp", "tcp.sent": "tcp"},
 	},
 	{
-		"memberlist_streams_total", "Connections for gossip, by which side opened them.", prometheus.CounterValue, "side",
+		"memberlist_streams_total", "Gossip connections, by the side that opened them.", prometheus.CounterValue, "side",
 		map[string]string{"tcp.accept": "accepted", "tcp.connect": "opened"},
 	},
 	{
-		"memberlist_degraded_total", "Probes and suspicions that took longer, since this node itself seems to be slow.", prometheus.CounterValue, "what",
+		"memberlist_degraded_total", "Probes and suspicions whose timeout was extended because this node itself appears to be slow.", prometheus.CounterValue, "what",
 		map[string]string{"degraded.probe": "probe", "degraded.timeout": "suspicion"},
 	},
 	{
-		"memberlist_nodes", "Nodes by their state in gossip, as of the last full exchange.", prometheus.GaugeValue, "state",
+		"memberlist_nodes", "Nodes by gossip state, as of the last full state exchange.", prometheus.GaugeValue, "state",
 		map[string]string{"node.instances.alive": "alive", "node.instances.suspect": "suspect", "node.instances.dead": "dead", "node.instances.left": "left"},
 	},
 	{
-		"memberlist_health_score", "0 if this node takes part in gossip in time; the more, the slower it seems to itself.", prometheus.GaugeValue, "",
+		"memberlist_health_score", "Local health score of gossip: 0 is healthy, and higher values mean that this node is slow to respond.", prometheus.GaugeValue, "",
 		map[string]string{"health.score": ""},
 	},
 	{
-		"memberlist_queued_broadcasts", "Messages that wait to be spread.", prometheus.GaugeValue, "",
+		"memberlist_queued_broadcasts", "Gossip messages queued for broadcast.", prometheus.GaugeValue, "",
 		map[string]string{"queue.broadcasts": ""},
 	},
 	{
-		"memberlist_duration_seconds", "How long probes of a member, rounds of gossip and full exchanges took.", prometheus.UntypedValue, "what",
+		"memberlist_duration_seconds", "Duration of member probes, gossip rounds and full state exchanges.", prometheus.UntypedValue, "what",
 		map[string]string{"probeNode": "probe", "gossip": "gossip", "pushPullNode": "exchange"},
 	},
 }

@@ -56,10 +56,10 @@ type answerMetrics struct {
 func (m *Metrics) NewHTTP(paths []string) *HTTP {
 	h := &HTTP{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "snakes_http_requests_total", Help: "HTTP requests that were answered, those between nodes included.",
+			Name: "snakes_http_requests_total", Help: "HTTP requests served, including requests between nodes.",
 		}, []string{"method", "path", "code"}),
 		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "snakes_http_request_duration_seconds", Help: "How long HTTP requests took, from their headers to the end of the answer.",
+			Name: "snakes_http_request_duration_seconds", Help: "Latency of HTTP requests, from receiving the headers to the end of the response.",
 			Buckets: durationBuckets[:],
 		}, []string{"method", "path"}),
 		paths: paths,

@@ -28,12 +28,12 @@ func New(version string) *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
 		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "snakes_journal_sync_duration_seconds", Help: "How long syncs of the journal took, for which writers waited.",
+			Name: "snakes_journal_sync_duration_seconds", Help: "Latency of journal syncs that writers waited for.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5},
 		}),
 	}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "snakes_build_info", Help: "1, with the release and the version of Go that it was built with.",
+		Name: "snakes_build_info", Help: "Always 1, labeled with the release and the Go version of the build.",
 		ConstLabels: prometheus.Labels{"version": version, "goversion": runtime.Version()},
 	})
 	build.Set(1)

@@ -52,11 +52,11 @@ func newPeerCounters(op string) *peerCounters {
 	labels := prometheus.Labels{"op": op}
 	return &peerCounters{
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "snakes_peer_request_duration_seconds", Help: "How long requests to another member took, answered or not.",
+			Name: "snakes_peer_request_duration_seconds", Help: "Latency of requests to another member, including failed requests.",
 			Buckets: durationBuckets[:], ConstLabels: labels,
 		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "snakes_peer_request_failures_total", Help: "Requests to another member that got no answer.", ConstLabels: labels,
+			Name: "snakes_peer_request_failures_total", Help: "Requests to another member that received no response.", ConstLabels: labels,
 		}),
 	}
 }

@@ -130,20 +130,20 @@ func fromTime(t time.Time) float64 {
 
 func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	self, _ := snapshot.Member(s.ID)
-	w.writeGauge("node_info", "1, with what the node is called.", 1, "id", s.ID, "name", self.Name, "cluster", s.Cluster)
-	w.writeGauge("node_ready", "1 if the node is ready, as GET /-/ready says.", fromBool(s.Ready()))
-	w.writeGauge("node_synced", "1 if the node has all that it should have.", fromBool(self.Synced))
-	w.writeGauge("node_writable", "1 if a PUT at the default level would pass.", fromBool(s.Coordinator.Writable() == nil))
-	w.writeGauge("clock_agrees", "1 if the wall clock is near the median of the other members' clocks.", fromBool(s.Monitor.Skew() == nil))
+	w.writeGauge("node_info", "Always 1, labeled with the id, name and cluster of the node.", 1, "id", s.ID, "name", self.Name, "cluster", s.Cluster)
+	w.writeGauge("node_ready", "1 if the node is ready, as reported by GET /-/ready.", fromBool(s.Ready()))
+	w.writeGauge("node_synced", "1 if the node has caught up with the other members.", fromBool(self.Synced))
+	w.writeGauge("node_writable", "1 if a PUT at the default consistency level can succeed.", fromBool(s.Coordinator.Writable() == nil))
+	w.writeGauge("clock_agrees", "1 if the wall clock is close to the median of the other members' clocks.", fromBool(s.Monitor.Skew() == nil))
 	if lifetime := s.Certificate(); lifetime != nil {
-		w.writeGauge("certificate_left_ratio", "What is left of the lifetime of the certificate for clients, as a part of all; none without a certificate.",
+		w.writeGauge("certificate_left_ratio", "Remaining fraction of the TLS certificate's validity period. Absent without a certificate.",
 			lifetime.Left(time.Now()))
 	}
-	w.writeGauge("node_files_refused", "How many files of its configuration changed and cannot be used: the node will not start again with them.",
+	w.writeGauge("node_files_refused", "Configuration files that have changed and are invalid. The node cannot restart until they are fixed.",
 		float64(len(s.FileProblems())))
-	w.writeGauge("members_known", "N, the number of members that should exist.", float64(snapshot.Known()))
-	w.writeGauge("members_quorum", "The majority of N.", float64(replication.Majority(snapshot.Known())))
-	w.writeCounter("roster_changes_total", "How often the set of members that should exist has changed.", s.Members.Stats().RosterChanges)
+	w.writeGauge("members_known", "Number of members in the roster (N).", float64(snapshot.Known()))
+	w.writeGauge("members_quorum", "Number of members that form a majority of N.", float64(replication.Majority(snapshot.Known())))
+	w.writeCounter("roster_changes_total", "Changes to the roster.", s.Members.Stats().RosterChanges)
 	states := make(map[membership.State]int)
 	for _, m := range snapshot.Members {
 		states[m.State]++
@@ -162,28 +162,28 @@ func (s Sources) writePeers(w metricWriter, snapshot *membership.Snapshot) {
 			continue
 		}
 		label := labels[m.ID]
-		w.writeGauge("peer_live", "1 if requests are sent to the member, 0 while it is left out.", fromBool(m.Live), "peer", label)
+		w.writeGauge("peer_live", "1 if requests are sent to the member, 0 while it is skipped.", fromBool(m.Live), "peer", label)
 		status, known := s.Monitor.Peer(m.ID)
 		if !known {
 			continue // it has not answered yet, which must not look like 0
 		}
-		w.writeGauge("peer_behind_writes", "Writes known here that the member is not known to have.", float64(status.Behind), "peer", label)
-		w.writeGauge("peer_behind_seconds", "For how long the member has lacked the same write; some seconds mean nothing while clients write.",
+		w.writeGauge("peer_behind_writes", "Writes on this node that the member has not confirmed.", float64(status.Behind), "peer", label)
+		w.writeGauge("peer_behind_seconds", "Time for which the member has been missing the same write. A few seconds are normal while clients write.",
 			status.BehindFor.Seconds(), "peer", label)
-		w.writeGauge("peer_round_trip_seconds", "How long the last exchange with the member took.", status.RTT.Seconds(), "peer", label)
-		w.writeGauge("peer_last_exchange_timestamp_seconds", "When the last exchange with the member was.", fromTime(status.At), "peer", label)
+		w.writeGauge("peer_round_trip_seconds", "Round-trip time of the last exchange with the member.", status.RTT.Seconds(), "peer", label)
+		w.writeGauge("peer_last_exchange_timestamp_seconds", "Unix time of the last exchange with the member.", fromTime(status.At), "peer", label)
 		if status.SkewKnown {
-			w.writeGauge("peer_clock_skew_seconds", "How far the member's wall clock is ahead of this node's.", status.Skew.Seconds(), "peer", label)
+			w.writeGauge("peer_clock_skew_seconds", "Offset of the member's wall clock from this node's clock. Positive if the member is ahead.", status.Skew.Seconds(), "peer", label)
 		}
 	}
 	stats := s.Collector.Stats()
 	for id, label := range labels {
-		w.writeGauge("tombstones_waiting", "Tombstones that are kept for the member, or for this node's own clock.", float64(stats.Blocked[id]), "peer", label)
-		w.writeGauge("tombstones_waiting_seconds", "How long ago the first of the keys was deleted whose tombstones are kept for the member.",
+		w.writeGauge("tombstones_waiting", "Tombstones that cannot be purged yet because of the member or this node's own clock.", float64(stats.Blocked[id]), "peer", label)
+		w.writeGauge("tombstones_waiting_seconds", "Age of the oldest tombstone that is kept for the member.",
 			stats.BlockedFor[id].Seconds(), "peer", label)
 	}
-	w.writeGauge("tombstones", "Tombstones of deleted keys that are still kept.", float64(stats.Tombstones))
-	w.writeCounter("tombstones_collected_total", "Tombstones that were dropped.", stats.Collected)
+	w.writeGauge("tombstones", "Tombstones of deleted keys that have not been purged yet.", float64(stats.Tombstones))
+	w.writeCounter("tombstones_collected_total", "Tombstones purged.", stats.Collected)
 }
 
 func (s Sources) writeRequests(w metricWriter) {
@@ -197,7 +197,7 @@ func (s Sources) writeRequests(w metricWriter) {
 		}
 		for outcome, count := range outcomes {
 			w.writeCounter("quorum_requests_total",
-				"Requests for keys by how they ended: ok; too_few nodes and nothing written; unknown what was written; abandoned by the client.",
+				"Key requests by outcome: ok, too_few (no quorum, nothing written), unknown (may have been written) or abandoned (canceled by the client).",
 				count, "op", op, "outcome", outcome)
 		}
 	}
@@ -206,47 +206,47 @@ func (s Sources) writeRequests(w metricWriter) {
 func (s Sources) writeRepair(w metricWriter) {
 	sync, progress, conflicts := s.Syncer.Stats(), s.Syncer.Progress(), s.Coordinator.LoserStats()
 	for result, count := range map[string]uint64{"complete": sync.Complete, "incomplete": sync.Incomplete, "failed": sync.Failed} {
-		w.writeCounter("sync_pulls_total", "Pulls of what was missed, by how they ended.", count, "result", result)
+		w.writeCounter("sync_pulls_total", "Anti-entropy pulls of missed writes, by result.", count, "result", result)
 	}
-	w.writeCounter("sync_records_total", "Records that were pulled.", sync.Records)
-	w.writeCounter("sync_received_bytes_total", "Keys and values that were pulled.", sync.Bytes)
-	w.writeGauge("sync_last_success_timestamp_seconds", "When a pull was last completed; 0 if none was.", fromTime(sync.LastComplete))
-	w.writeGauge("sync_pending_keys", "Keys that the pull under way has yet to bring.", float64(progress.Offered-min(progress.Pulled, progress.Offered)))
-	w.writeCounter("digest_mismatches_total", "How often a member was found that has seen the same and has other records.", sync.Mismatches)
-	w.writeCounter("digest_mended_records_total", "Damaged records that were replaced by a pull.", sync.Mended)
-	w.writeCounter("digest_unexplained_records_total", "Records of others that are missing here without a trace, and are not copied.", sync.Unexplained)
-	w.writeGauge("digest_differs", "1 if this node has other records than most members, although it has seen the same writes.", fromBool(s.Syncer.Differs()))
+	w.writeCounter("sync_records_total", "Records received by anti-entropy pulls.", sync.Records)
+	w.writeCounter("sync_received_bytes_total", "Bytes of keys and values received by anti-entropy pulls.", sync.Bytes)
+	w.writeGauge("sync_last_success_timestamp_seconds", "Unix time of the last completed pull, or 0 if there was none.", fromTime(sync.LastComplete))
+	w.writeGauge("sync_pending_keys", "Keys that the current pull has yet to fetch.", float64(progress.Offered-min(progress.Pulled, progress.Offered)))
+	w.writeCounter("digest_mismatches_total", "Comparisons that found a member with the same seen set but different records.", sync.Mismatches)
+	w.writeCounter("digest_mended_records_total", "Corrupt records repaired by a pull.", sync.Mended)
+	w.writeCounter("digest_unexplained_records_total", "Records that other members have and this node lacks for no known reason. They are not copied.", sync.Unexplained)
+	w.writeGauge("digest_differs", "1 if this node's records differ from those of most members although it has seen the same writes.", fromBool(s.Syncer.Differs()))
 	w.writeGauge("conflict_keys", "Keys with conflicting values.", float64(conflicts.Keys))
-	w.writeGauge("conflict_bytes", "Conflicting values that are kept.", float64(conflicts.Bytes))
-	w.writeCounter("conflict_dropped_values_total", "Conflicting values that were given up for want of room.", conflicts.Dropped)
+	w.writeGauge("conflict_bytes", "Bytes of conflicting values stored.", float64(conflicts.Bytes))
+	w.writeCounter("conflict_dropped_values_total", "Conflicting values dropped because their size limit was reached.", conflicts.Dropped)
 }
 
 func (s Sources) writeDisk(w metricWriter) {
 	stats := s.Store.Stats()
 	w.writeGauge("keys", "Live keys on this node.", float64(s.Store.Len()))
-	w.writeGauge("journal_bytes", "Length of the journal.", float64(stats.JournalBytes))
-	w.writeGauge("journal_segments", "Files of the journal.", float64(stats.JournalSegments))
-	w.writeGauge("unfiled_records", "Records that are in the journal and not in their files yet.", float64(stats.Unfiled))
-	w.writeGauge("unfiled_bytes", "Values that are in the journal and not in their files yet.", float64(stats.UnfiledBytes))
+	w.writeGauge("journal_bytes", "Size of the journal in bytes.", float64(stats.JournalBytes))
+	w.writeGauge("journal_segments", "Number of journal segment files.", float64(stats.JournalSegments))
+	w.writeGauge("unfiled_records", "Records in the journal that have not been written to their key files yet.", float64(stats.Unfiled))
+	w.writeGauge("unfiled_bytes", "Bytes of values in the journal that have not been written to their key files yet.", float64(stats.UnfiledBytes))
 	if stats.Held > 0 {
-		w.writeGauge("unfiled_held_records", "Those of them whose files cannot be written, by the most common cause.", float64(stats.Held), "cause", stats.HeldCause)
+		w.writeGauge("unfiled_held_records", "Records held in the journal because their key files cannot be written, labeled with the most common cause.", float64(stats.Held), "cause", stats.HeldCause)
 	}
-	w.writeCounter("checkpoints_total", "Checkpoints that were completed.", stats.Checkpoints)
-	w.writeGauge("checkpoint_last_timestamp_seconds", "When a checkpoint was last completed; 0 if none was.", fromTime(stats.LastCheckpoint))
-	w.writeGauge("disk_latched", "1 if the disk failed, so that nothing is written until restart.", fromBool(stats.Latched))
-	w.writeGauge("disk_full", "1 if the disk had no room for the last value.", fromBool(stats.Full))
-	w.writeGauge("disk_hangs", "1 if the disk has not answered for some seconds.", fromBool(stats.Hangs))
+	w.writeCounter("checkpoints_total", "Checkpoints completed.", stats.Checkpoints)
+	w.writeGauge("checkpoint_last_timestamp_seconds", "Unix time of the last completed checkpoint, or 0 if there was none.", fromTime(stats.LastCheckpoint))
+	w.writeGauge("disk_latched", "1 if the disk failed and the node is read-only until it restarts.", fromBool(stats.Latched))
+	w.writeGauge("disk_full", "1 if the last value was rejected for lack of disk space.", fromBool(stats.Full))
+	w.writeGauge("disk_hangs", "1 if the disk has been unresponsive for several seconds.", fromBool(stats.Hangs))
 	room := s.Store.Space()
 	for of, part := range map[string][2]uint64{"room": {room.Free, room.Size}, "inodes": {room.FreeFiles, room.Files}} {
 		if free, all := part[0], part[1]; all > 0 { // 0: it is not known, or there is no limit
-			w.writeGauge("disk_left_ratio", "What is left of the disk, as a part of all: of its room, and of its inodes if there is a fixed number.",
+			w.writeGauge("disk_left_ratio", "Free fraction of the disk's space and, if their number is fixed, of its inodes.",
 				float64(free)/float64(all), "of", of)
 		}
 	}
-	w.writeCounter("disk_no_room_total", "How often the disk had no room for something.", stats.NoRoom)
-	w.writeGauge("damaged_records", "Records that cannot be read.", float64(stats.Damaged))
-	w.writeCounter("damaged_records_found_total", "Damaged records that were found.", stats.DamageFound)
-	w.writeCounter("damaged_records_mended_total", "Damaged records that were replaced.", stats.DamageMended)
+	w.writeCounter("disk_no_room_total", "Operations that failed for lack of disk space.", stats.NoRoom)
+	w.writeGauge("damaged_records", "Records that are currently unreadable.", float64(stats.Damaged))
+	w.writeCounter("damaged_records_found_total", "Corrupt records detected.", stats.DamageFound)
+	w.writeCounter("damaged_records_mended_total", "Corrupt records repaired.", stats.DamageMended)
 }
 
 func (s Sources) writePort(w metricWriter) {
@@ -254,18 +254,18 @@ func (s Sources) writePort(w metricWriter) {
 	for kind, count := range map[string]uint64{
 		"gossip": stats.Streams, "requests": stats.Requests, "silent": stats.Silent, "unknown": stats.Unknown, "crowded": stats.Crowded,
 	} {
-		w.writeCounter("port_connections_total", "Connections to the port, by what they were.", count, "kind", kind)
+		w.writeCounter("port_connections_total", "Connections to the node's port, by kind.", count, "kind", kind)
 	}
 	w.writeCounter("port_accept_errors_total", "Connections that could not be accepted.", stats.AcceptErrors)
 	for kind, count := range map[string]uint64{"gossip": stats.Packets, "dropped": stats.PacketsDropped} {
-		w.writeCounter("port_packets_total", "Packets to the port: gossip, or dropped.", count, "kind", kind)
+		w.writeCounter("port_packets_total", "UDP packets received on the node's port, by kind (gossip or dropped).", count, "kind", kind)
 	}
-	w.writeGauge("http_connections", "Connections for requests that are open, those of other nodes among them.", float64(load.Connections))
-	w.writeCounter("http_connections_turned_out_total", "Connections that did nothing and had to make way, since there were too many.", load.Evicted)
-	w.writeCounter("http_overloaded_requests_total", "Requests that were refused since there was too much to do, or too many connections.", load.Refused)
-	w.writeCounter("log_dropped_lines_total", "Lines of the log that were dropped, since nothing took them.", load.LogDropped)
+	w.writeGauge("http_connections", "Open connections for requests, including those from other nodes.", float64(load.Connections))
+	w.writeCounter("http_connections_turned_out_total", "Idle connections closed because the connection limit was reached.", load.Evicted)
+	w.writeCounter("http_overloaded_requests_total", "Requests rejected because of overload or the connection limit.", load.Refused)
+	w.writeCounter("log_dropped_lines_total", "Log lines dropped because the log output was blocked.", load.LogDropped)
 	for use, bytes := range load.Memory {
-		w.writeGauge("memory_share_bytes", "Bytes that may be in memory at a time, by what for: a cache, bodies of each kind, or values that wait for a store.",
+		w.writeGauge("memory_share_bytes", "Memory budget in bytes, by use: the cache, each kind of body, or values waiting to be stored.",
 			float64(bytes), "use", use)
 	}
 }

@@ -213,13 +213,13 @@ func TestNothingThatWasTypedIsLost(t *testing.T) {
 	kept.value = nil
 	form = expect(post(n, "/-/ui/value", form), 412, "was deleted", "\nmine</textarea>")
 	kept.fails = &replication.QuorumError{Op: "put", Need: 2, Alive: 1, Written: replication.WrittenNo, Receipt: replication.Receipt{N: 3}}
-	form = expect(post(n, "/-/ui/value", form), 503, "Your text was not saved, but is still in the form below. This needs 2 of", "\nmine</textarea>")
+	form = expect(post(n, "/-/ui/value", form), 503, "Your text was not saved, but is still in the form below. This request needs 2 of", "\nmine</textarea>")
 	kept.fails = nil
 	form.Set("text", strings.Repeat("\n", 1<<20+1))
 	form = expect(post(n, "/-/ui/value", form), 413, "Your text was not saved, but is still in the form below. ", "\n\n\n</textarea>")
 	form.Set("text", "mine")
 	form.Set("type", "no type")
-	form = expect(post(n, "/-/ui/value", form), 400, "is no media type", "\nmine</textarea>")
+	form = expect(post(n, "/-/ui/value", form), 400, "is not a valid media type", "\nmine</textarea>")
 	form.Set("type", "")
 	expect(post(n, "/-/ui/value", form), 200, "Saved.")
 	expect(post(n, "/-/ui/value", form), 200, "Saved.") // as browsers do when they load the page anew
@@ -342,7 +342,7 @@ func TestKeysAreListedByPages(t *testing.T) {
 			t.Errorf("the list has no %s: %.3000s", want, a.Text)
 		}
 	}
-	if a := n.Ask("GET", "/-/ui/keys?prefix=-/", "", "Accept", "text/html"); a.StatusCode != 400 || !strings.Contains(a.Text, "belongs to the node itself") {
+	if a := n.Ask("GET", "/-/ui/keys?prefix=-/", "", "Accept", "text/html"); a.StatusCode != 400 || !strings.Contains(a.Text, "reserved for the node") {
 		t.Errorf("of the store's own: got %d %s", a.StatusCode, a.Text)
 	}
 }

@@ -51,7 +51,7 @@ func defaultLimits(held int64) batchLimits {
 
 // errTooManyCalls is returned for calls to a node for which too many wait already. It wraps
 // replication.ErrNotSent.
-var errTooManyCalls = fmt.Errorf("%w: too many requests wait for that node", replication.ErrNotSent)
+var errTooManyCalls = fmt.Errorf("%w: too many requests are queued for that node", replication.ErrNotSent)
 
 // batcher sends calls of one kind to one node, in batches: the calls that arrive while a batch is
 // on its way are sent together in the next one. If none is on its way, a call is sent at once;

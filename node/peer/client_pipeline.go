@@ -57,7 +57,7 @@ const (
 var errNoPipeline = errors.New("pipeline failed")
 
 // errNoAnswer is errNoPipeline for a request that may have arrived.
-var errNoAnswer = fmt.Errorf("%w before the answer", errNoPipeline)
+var errNoAnswer = fmt.Errorf("%w before the response arrived", errNoPipeline)
 
 // pipe has the current pipeline to one node for one kind of requests. The zero value has none.
 type pipe struct {
@@ -316,7 +316,7 @@ func (l *pipeline) readAnswers(r *bufio.Reader) {
 		length := binary.BigEndian.Uint32(head)
 		tag, status := binary.BigEndian.Uint64(head[4:]), binary.BigEndian.Uint16(head[12:])
 		if length < answerHead-4 || length > maxFrame {
-			l.closeWithError(fmt.Errorf("%w: answer of %d bytes", web.ErrBadMessage, length))
+			l.closeWithError(fmt.Errorf("%w: response of %d bytes", web.ErrBadMessage, length))
 			return
 		}
 		_, _ = r.Discard(answerHead) // cannot fail after Peek

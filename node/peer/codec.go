@@ -34,7 +34,7 @@ type codec struct {
 // checkEnd returns the first error of reading, or one if anything is left.
 func (c *codec) checkEnd() error {
 	if len(c.data) > 0 {
-		c.fail("%d bytes too many", len(c.data))
+		c.fail("%d trailing bytes", len(c.data))
 	}
 	return c.err
 }
@@ -70,7 +70,7 @@ func (c *codec) grow(n int) {
 // take reads n bytes.
 func (c *codec) take(n uint64) []byte {
 	if n > uint64(len(c.data)) {
-		c.fail("ends early")
+		c.fail("truncated")
 		return nil
 	}
 	taken := c.data[:n:n]
@@ -87,9 +87,9 @@ func codeNumber[N ~int | ~int64 | ~uint64](c *codec, n *N, most uint64) {
 	read, size := binary.Uvarint(c.data)
 	switch {
 	case size <= 0:
-		c.fail("ends early or has a number beyond 64 bits")
+		c.fail("truncated, or a number overflows 64 bits")
 	case read > most:
-		c.fail("number %d where %d is the limit", read, most)
+		c.fail("number %d exceeds the limit of %d", read, most)
 	default:
 		c.data = c.data[size:]
 		*n = N(read)
@@ -196,7 +196,7 @@ func codeVersion(c *codec, v *version.Version) {
 	codeFixed(c, &v.Origin)
 	codeFixed(c, &v.Counter)
 	if v.Origin == 0 || v.Counter == 0 {
-		c.fail("version %v names no write", *v)
+		c.fail("version %v does not identify a write", *v)
 	}
 }
 

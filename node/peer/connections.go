@@ -135,7 +135,7 @@ func (c *connections) dial(ctx context.Context, host string) (net.Conn, error) {
 			return nil, fmt.Errorf("%w: %w", web.ErrMisdirected, err)
 		}
 		c.logUnproven(ctx, id, address, err)
-		return nil, fmt.Errorf("prove each other to be nodes of one cluster: %w", err)
+		return nil, fmt.Errorf("authenticate as nodes of the same cluster: %w", err)
 	}
 	c.unproven.Delete(id)
 	return protected{conn}, nil
@@ -166,7 +166,7 @@ func (c *connections) logUnproven(ctx context.Context, id, address string, err e
 		return // the node is slow, for example frozen, which says nothing about its identity
 	}
 	if _, said := c.unproven.LoadOrStore(cmp.Or(id, address), true); !said {
-		c.logger.Warn("the node at an address has not proven to be of this cluster; do all nodes have the same --secret-file, and the same time?",
+		c.logger.Warn("cannot authenticate a node; check that all nodes have the same --secret-file and that their clocks agree",
 			"id", id, "address", address, "error", err)
 	}
 }

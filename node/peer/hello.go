@@ -66,17 +66,17 @@ func setHello(h http.Header, hello membership.Hello) {
 func parseHello(h http.Header) (membership.Hello, error) {
 	hello := membership.Hello{ID: h.Get(headerFrom), ClusterID: h.Get(headerCluster), Address: h.Get(headerAddress)}
 	if !isHexadecimal(hello.ID) || len(hello.ID) != 32 {
-		return hello, web.Errorf(web.ErrBadHeader, "%s is no node id", headerFrom)
+		return hello, web.Errorf(web.ErrBadHeader, "%s is not a node id", headerFrom)
 	}
 	if !isHexadecimal(hello.ClusterID) || len(hello.ClusterID) > 64 {
-		return hello, web.Errorf(web.ErrBadHeader, "%s is no cluster id", headerCluster)
+		return hello, web.Errorf(web.ErrBadHeader, "%s is not a cluster id", headerCluster)
 	}
 	if _, _, err := net.SplitHostPort(hello.Address); err != nil || len(hello.Address) > 300 || !web.IsPrintable(hello.Address) {
-		return hello, web.Errorf(web.ErrBadHeader, "%s is no HOST:PORT", headerAddress)
+		return hello, web.Errorf(web.ErrBadHeader, "%s is not HOST:PORT", headerAddress)
 	}
 	origin, err := strconv.ParseUint(h.Get(headerOrigin), 16, 64)
 	if err != nil || origin == 0 {
-		return hello, web.Errorf(web.ErrBadHeader, "%s is no origin", headerOrigin)
+		return hello, web.Errorf(web.ErrBadHeader, "%s is not an origin", headerOrigin)
 	}
 	hello.Origin = origin
 	return hello, nil
@@ -92,11 +92,11 @@ func sentBy(response *http.Response, id string) error {
 	case theirs == "" && response.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("%w: %w", web.ErrBadMessage, replication.ErrUnknownRequest)
 	case theirs == "" || contentType != peerType && theirs == protocol:
-		return fmt.Errorf("%w: status %d with %.80q is no answer of a node", web.ErrBadMessage, response.StatusCode, contentType)
+		return fmt.Errorf("%w: status %d with %.80q is not a valid response from a node", web.ErrBadMessage, response.StatusCode, contentType)
 	case theirs != protocol:
-		return fmt.Errorf("%w: this node speaks %s, the other one %.20s", web.ErrProtocol, protocol, theirs)
+		return fmt.Errorf("%w: this node uses protocol %s, the other node %.20s", web.ErrProtocol, protocol, theirs)
 	case from != id:
-		return fmt.Errorf("%w: node %.40q answers there", web.ErrMisdirected, from)
+		return fmt.Errorf("%w: node %.40q responds at that address", web.ErrMisdirected, from)
 	}
 	return nil
 }

@@ -214,9 +214,9 @@ func (w *LinkProber) recordResult(to membership.Neighbour, found client.Cause, n
 	switch {
 	case cause == before:
 	case cause == "":
-		w.logger.Info("node can be reached without problems again", "node", to.Name, "address", to.Address)
+		w.logger.Info("node is reachable again", "node", to.Name, "address", to.Address)
 	default:
-		w.logger.Warn("node cannot be reached without problems", "node", to.Name, "address", to.Address, "why", verdict.Why(trouble, cause))
+		w.logger.Warn("node is unreachable", "node", to.Name, "address", to.Address, "why", verdict.Why(trouble, cause))
 	}
 }
 

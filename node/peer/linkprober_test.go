@@ -128,7 +128,7 @@ func TestBlockedPacketsAreLoggedOnce(t *testing.T) {
 		}
 		all[1].UDPBlocked = true
 	}
-	if got := strings.Count(log.String(), "node cannot be reached without problems"); got != 1 || !strings.Contains(log.String(), "node=n2") {
+	if got := strings.Count(log.String(), "node is unreachable"); got != 1 || !strings.Contains(log.String(), "node=n2") {
 		t.Errorf("want one warning, of n2:\n%s", log.String())
 	}
 }

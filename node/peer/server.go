@@ -189,7 +189,7 @@ func (a *Server) serve(h handler) web.Handler {
 // request and returns false. It returns an error if the request is not from a node.
 func (a *Server) admitPeer(w *web.Response, r *http.Request, anyNode bool) (from membership.Hello, admitted bool, err error) {
 	if r.Header.Get(headerProtocol) == "" {
-		return from, false, web.Errorf(web.ErrBadHeader, "This path is for requests between nodes, which have a header %s.", headerProtocol)
+		return from, false, web.Errorf(web.ErrBadHeader, "This path is for requests between nodes, which must have a %s header.", headerProtocol)
 	}
 	w.Header().Set(headerProtocol, protocol)
 	w.Header().Set(headerFrom, a.Self)
@@ -224,7 +224,7 @@ func (a *Server) Guard(w *web.Response, r *http.Request) error {
 	}
 	// A node with a removed secret learns the reason on its next connection.
 	w.Header().Set("Connection", "close")
-	return web.Errorf(web.ErrForbidden, "Paths under %s are for the nodes of this cluster, which prove that they have its secret.", web.PeerPath)
+	return web.Errorf(web.ErrForbidden, "Paths under %s are restricted to nodes that authenticate with the cluster secret.", web.PeerPath)
 }
 
 // failPeer answers a request of another node with an error.
@@ -237,7 +237,7 @@ func (a *Server) failPeer(w *web.Response, r *http.Request, news []byte, err err
 // request is for another node or uses an unknown protocol.
 func (a *Server) parseSender(h http.Header) (membership.Hello, error) {
 	if theirs := h.Get(headerProtocol); theirs != protocol {
-		return membership.Hello{}, web.Errorf(web.ErrProtocol, "this node speaks protocol %s, the asking one %s", protocol, web.Truncate(theirs))
+		return membership.Hello{}, web.Errorf(web.ErrProtocol, "this node uses protocol %s, the requesting node %s", protocol, web.Truncate(theirs))
 	}
 	// This comes before everything else: addresses are reused, and a write for another node must
 	// not count as one for this node.
@@ -260,7 +260,7 @@ func (a *Server) openPull(_ context.Context, from membership.Hello, r pullReques
 	// The roster of the other node is sent on with this node's seen set. So every node that has
 	// that set knows all nodes from which the other one got records.
 	if err := a.Roster.Merge(r.roster); err != nil {
-		return replication.Pull{}, fmt.Errorf("merge the asking node's roster: %w", err)
+		return replication.Pull{}, fmt.Errorf("merge the requesting node's roster: %w", err)
 	}
 	return a.Replica.OpenPull(from.ID, r.seen)
 }

@@ -101,7 +101,7 @@ func (a *Server) servePipeline(w *web.Response, r *http.Request) error {
 		return err
 	}
 	if !strings.EqualFold(r.Header.Get("Connection"), "Upgrade") || r.Header.Get("Upgrade") != pipelineName {
-		return web.Errorf(web.ErrBadHeader, "This path is for requests with Connection: Upgrade and Upgrade: %s.", pipelineName)
+		return web.Errorf(web.ErrBadHeader, "This path requires the headers Connection: Upgrade and Upgrade: %s.", pipelineName)
 	}
 	conn, buffered, err := w.Hijack()
 	if err != nil {
@@ -150,7 +150,7 @@ func (p *servedPipeline) serve(reader *bufio.Reader) {
 		if err != nil {
 			switch {
 			case errors.Is(err, web.ErrBadMessage):
-				p.Log.Warn("pipeline of another node ended", "node", p.from.ID, "error", err)
+				p.Log.Warn("pipeline from another node closed", "node", p.from.ID, "error", err)
 			case !errors.Is(err, os.ErrDeadlineExceeded):
 				// The client is gone, and answers may take as long as a disk hangs.
 				_ = p.conn.Close()
@@ -205,7 +205,7 @@ func (p *servedPipeline) readQuestion(r *bufio.Reader) (q question, err error) {
 	q.tag = binary.BigEndian.Uint64(head[4:])
 	length := int64(binary.BigEndian.Uint32(head[:])) - 8
 	if length < 0 || length > maxFrame {
-		return q, web.Errorf(web.ErrBadMessage, "question of %d bytes", length)
+		return q, web.Errorf(web.ErrBadMessage, "request of %d bytes", length)
 	}
 	if int64(r.Buffered()) < length {
 		if err := p.pipelines.awaitUntil(p.conn, time.Now().Add(web.ProgressTime)); err != nil {
@@ -282,7 +282,7 @@ func (p *servedPipeline) handleQuestion(q question) (status int, body []byte, er
 	// Others have answers for which memory must be reserved first.
 	known = known && (q.op == opWrite.op || q.op == opLookup.op || q.op == opFence.op)
 	if err = q.err; err == nil && !known {
-		err = web.Errorf(web.ErrBadMessage, "%.16q is no request", q.op)
+		err = web.Errorf(web.ErrBadMessage, "unknown operation %.16q", q.op)
 	}
 	if err == nil {
 		body, err = h.answer(ctx, p.from, q.body)

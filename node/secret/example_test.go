@@ -13,5 +13,5 @@ func ExampleParse() {
 	fmt.Println(err)
 	// Output:
 	// 2 secrets <nil>
-	// line 1 has 7 bytes; a secret has at least 16, and is drawn, not made up: snakes secret
+	// line 1 has 7 bytes, but a secret needs at least 16 random bytes; to generate one, run: snakes secret
 }

@@ -24,11 +24,11 @@ func Read(path string) (Set, error) {
 func Reread(path string, current Set, alone bool) (Set, error) {
 	return readValid(path, func(text []byte, set Set) error {
 		if number := current.findJoined(text, set); number > 0 {
-			return fmt.Errorf("line %d is a secret that is in use and another one, with no line end between them", number)
+			return fmt.Errorf("line %d contains a current secret followed by another secret; put each secret on its own line", number)
 		}
 		if !alone && !slices.ContainsFunc(set.all(), current.contains) {
-			return errors.New("no secret that is in use is in it, so that no other node could talk to this one; " +
-				"first add the new one to the old one, or, if all others have only the new one, start this node again")
+			return errors.New("it contains none of the current secrets, so no other node could connect to this node; " +
+				"add the new secret alongside the old secret first or, if all other nodes have only the new secret, restart this node")
 		}
 		return nil
 	})
@@ -67,14 +67,14 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no file", path)
+		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
 	if problem := accessProblem(info); problem != "" {
-		return nil, fmt.Errorf("%s %s; run: chmod 600 %s (where that cannot be done, mount it with mode 0400, or name a copy: install -m 600 %s COPY)", path, problem, path, path)
+		return nil, fmt.Errorf("%s %s; run: chmod 600 %s (if that is not possible, mount it with mode 0400 or use a copy: install -m 600 %s COPY)", path, problem, path, path)
 	}
 	text, err := io.ReadAll(io.LimitReader(file, MaxFile+1))
 	if err == nil && len(text) > MaxFile {
-		err = fmt.Errorf("%s has more than %d bytes", path, MaxFile)
+		err = fmt.Errorf("%s is larger than %d bytes", path, MaxFile)
 	}
 	return text, err
 }
@@ -109,7 +109,7 @@ func UseLast(path string) error {
 	return rewrite(path, func(lines [][]byte) ([][]byte, error) {
 		last := len(lines) - 1
 		if last == 0 {
-			return nil, errors.New("there is one secret only; first add the new one")
+			return nil, errors.New("the file has only one secret; add the new secret first")
 		}
 		return append([][]byte{lines[last]}, lines[:last]...), nil
 	})

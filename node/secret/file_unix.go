@@ -17,9 +17,9 @@ func accessProblem(info fs.FileInfo) string {
 	}
 	switch {
 	case mode&0o007 != 0:
-		return "is open to all users of this machine"
+		return "is accessible to all users of this machine"
 	case mode&0o070 != 0:
-		return "is open to its group"
+		return "is accessible to its group"
 	}
 	return ""
 }

@@ -28,11 +28,11 @@ const (
 var (
 	// ErrOtherSecret is returned by the handshake with a node that uses a secret which is not
 	// accepted here, and by [Identity.Peer].
-	ErrOtherSecret = errors.New("the other side uses a secret that is not accepted here")
+	ErrOtherSecret = errors.New("the peer uses a secret that this node does not accept")
 	// ErrOtherNode is returned by the handshake if another node than the expected one answers.
-	ErrOtherNode = errors.New("another node answers")
+	ErrOtherNode = errors.New("a different node responded")
 	// ErrNoNode is returned by [Identity.Peer] if the peer has not proven to be a node.
-	ErrNoNode = errors.New("the other side has not proven to be a node")
+	ErrNoNode = errors.New("the peer did not authenticate as a node")
 )
 
 // Identity is the identity of a node in TLS with other nodes. It is safe for concurrent use.
@@ -83,7 +83,7 @@ func (i *Identity) Use(secrets Set) error {
 	for n, secret := range secrets.all() {
 		a, err := newAuthority(secret, i.cluster)
 		if err != nil {
-			return fmt.Errorf("derive the keys of a secret: %w", err)
+			return fmt.Errorf("derive keys from the secret: %w", err)
 		}
 		if n == 0 {
 			t.used = a
@@ -153,7 +153,7 @@ func (t *trust) currentCertificate(nodeID string, now time.Time) (*tls.Certifica
 	}
 	c, err := t.used.newCertificate(nodeID, now)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate: %w", err)
+		return nil, fmt.Errorf("create a certificate: %w", err)
 	}
 	t.own.Store(c)
 	return &c.Certificate, nil
@@ -218,10 +218,10 @@ func (i *Identity) verifyPeer(state tls.ConnectionState) (string, error) {
 		Roots: authority, CurrentTime: i.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	})
 	if expired, ok := errors.AsType[x509.CertificateInvalidError](err); ok && expired.Reason == x509.Expired {
-		return "", fmt.Errorf("the clocks of both sides are hours apart, or one has stood still: %w", err)
+		return "", fmt.Errorf("the clocks of the two nodes are hours apart, or one of them has stopped: %w", err)
 	}
 	if err != nil {
-		return "", fmt.Errorf("certificate of the other side: %w", err)
+		return "", fmt.Errorf("peer certificate: %w", err)
 	}
 	return parseNodeID(leaf)
 }

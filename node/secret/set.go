@@ -38,7 +38,7 @@ type Set struct {
 type pseudorandomKey string
 
 // ErrNone is wrapped by the error for a file without any line: a program may be about to write it.
-var ErrNone = errors.New("there is no secret in it")
+var ErrNone = errors.New("it contains no secret")
 
 // Parse returns the secrets in text, one on each line. Any encoding that package textfile knows is
 // accepted. Empty and repeated lines are ignored. The error has the number of the invalid line but
@@ -46,7 +46,7 @@ var ErrNone = errors.New("there is no secret in it")
 func Parse(text []byte) (Set, error) {
 	text = textfile.Normalize(text)
 	if len(text) > maxSetBytes {
-		return Set{}, fmt.Errorf("more than %d bytes are too many for %d secrets", maxSetBytes, MaxSecrets)
+		return Set{}, fmt.Errorf("it exceeds %d bytes, the limit for %d secrets", maxSetBytes, MaxSecrets)
 	}
 	var secrets []pseudorandomKey
 	for number, line := range textfile.Lines(text) {
@@ -65,7 +65,7 @@ func Parse(text []byte) (Set, error) {
 	case len(secrets) == 0:
 		return Set{}, ErrNone
 	case len(secrets) > MaxSecrets:
-		return Set{}, fmt.Errorf("%d secrets are more than %d", len(secrets), MaxSecrets)
+		return Set{}, fmt.Errorf("it has %d secrets, but the limit is %d", len(secrets), MaxSecrets)
 	}
 	return Set{func() []pseudorandomKey { return secrets }, findDoubts(text)}, nil
 }
@@ -75,14 +75,14 @@ func findDoubts(text []byte) (doubts []string) {
 	title, isLikely := 0, false // the number of the first line, and whether it looks like a title
 	for number, line := range textfile.Lines(text) {
 		if textfile.Unquote(string(line)) != string(line) {
-			doubts = append(doubts, fmt.Sprintf("line %d is in quotes, which are a part of the secret: the files of all nodes need them", number))
+			doubts = append(doubts, fmt.Sprintf("line %d is quoted, and the quotes are part of the secret, so the files of all nodes must include them", number))
 		}
 		hasSpace := bytes.ContainsRune(line, ' ')
 		switch {
 		case title == 0:
 			title, isLikely = number, hasSpace || bytes.ContainsAny(line[len(line)-1:], ":]")
 		case isLikely && !hasSpace:
-			doubts = append(doubts, fmt.Sprintf("line %d is the secret that is used; if it is a title, take it out, on all nodes", title))
+			doubts = append(doubts, fmt.Sprintf("line %d is used as the active secret; if it is a heading, remove it on all nodes", title))
 			isLikely = false // one warning is enough
 		}
 	}
@@ -93,15 +93,15 @@ func findDoubts(text []byte) (doubts []string) {
 func validateLine(line []byte) error {
 	switch {
 	case line[0] == '#': // comments are easy to guess
-		return errors.New("looks like a comment; a secret file has none")
+		return errors.New("looks like a comment, but secret files do not support comments")
 	case bytes.IndexByte(line, 0) >= 0:
-		return errors.New("has a byte that is no printable ASCII: zero, as text in UTF-16 has; save the whole file in one encoding")
+		return errors.New("contains a zero byte, as UTF-16 text does; save the whole file in one encoding")
 	case len(line) < MinBytes:
-		return fmt.Errorf("has %d bytes; a secret has at least %d, and is drawn, not made up: snakes secret", len(line), MinBytes)
+		return fmt.Errorf("has %d bytes, but a secret needs at least %d random bytes; to generate one, run: snakes secret", len(line), MinBytes)
 	case len(line) > MaxBytes:
-		return fmt.Errorf("has %d bytes; a secret has at most %d", len(line), MaxBytes)
+		return fmt.Errorf("has %d bytes, but a secret can have at most %d", len(line), MaxBytes)
 	case bytes.ContainsFunc(line, func(c rune) bool { return c < ' ' || c > '~' }): // other characters differ between encodings
-		return errors.New("has a byte that is no printable ASCII")
+		return errors.New("contains a byte that is not printable ASCII")
 	}
 	return nil
 }

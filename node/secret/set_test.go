@@ -61,10 +61,10 @@ func TestParseRefusesWhatIsNoSecret(t *testing.T) {
 		"fifteen bytes..":                       "line 1 has 15 bytes",
 		first + "\nshort\n":                     "line 2 has 5 bytes",
 		"# the secret of the cluster\n" + first: "line 1 looks like a comment",
-		"sixteen\x00bytes and more":             "printable",
+		"sixteen\x00bytes and more":             "zero byte",
 		"zwölf Boxkämpfer jagen Eva":            "printable",
 		strings.Repeat("x", MaxBytes+1):         "at most 1024",
-		strings.Repeat("x", 1<<20):              "too many",
+		strings.Repeat("x", 1<<20):              "the limit for 16 secrets",
 		manySecrets(MaxSecrets + 1):             "17 secrets",
 	} {
 		_, err := Parse([]byte(text))
@@ -83,9 +83,9 @@ func TestDoubtfulLinesAreTold(t *testing.T) {
 		first:                                  "",
 		second + "\n" + first:                  "",
 		first + "\n" + third:                   "",
-		"The secret of our cluster\n" + second: "line 1 is the secret that is used; if it is a title",
-		"cluster-secrets:\n" + second:          "line 1 is the secret that is used; if it is a title",
-		third + "\n\"" + second + "\"":         "line 2 is in quotes",
+		"The secret of our cluster\n" + second: "line 1 is used as the active secret; if it is a heading",
+		"cluster-secrets:\n" + second:          "line 1 is used as the active secret; if it is a heading",
+		third + "\n\"" + second + "\"":         "line 2 is quoted",
 	} {
 		set, err := Parse([]byte(text))
 		doubts := strings.Join(set.Doubts(), "\n")
@@ -104,10 +104,10 @@ func TestRereadKeepsANodeInItsCluster(t *testing.T) {
 		{text: first + "\n" + second + "\n" + third},
 		{text: third + "\n" + second},
 		{text: second},
-		{text: third, want: "no secret that is in use is in it"},
+		{text: third, want: "it contains none of the current secrets"},
 		{text: third, alone: true},
-		{text: first + third, want: "line 1 is a secret that is in use and another one", alone: true},
-		{text: second + "\n" + third + first, want: "line 2 is a secret that is in use and another one"},
+		{text: first + third, want: "line 1 contains a current secret followed by another secret", alone: true},
+		{text: second + "\n" + third + first, want: "line 2 contains a current secret followed by another secret"},
 		{text: first + " 2027\n" + first},                     // a longer one, and not two
 		{text: first + "\n" + first + " and some more of it"}, // nothing is missing
 		{text: "short", want: "line 1 has 5 bytes"},
@@ -305,7 +305,7 @@ func TestReadTellsWhatIsNoSecretFile(t *testing.T) {
 	if _, err := Read(filepath.Join(dir, "none")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no file: got error %v, want %v", err, fs.ErrNotExist)
 	}
-	if _, err := Read(dir); err == nil || !strings.Contains(err.Error(), "is no file") {
+	if _, err := Read(dir); err == nil || !strings.Contains(err.Error(), "is not a regular file") {
 		t.Errorf("a directory: got error %v", err)
 	}
 	if _, err := Read(short); err == nil || !strings.Contains(err.Error(), short+": line 1 has 5 bytes") {

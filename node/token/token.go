@@ -63,7 +63,7 @@ func Load(path string) (*Set, error) {
 }
 
 // ErrNone is wrapped by the error for a file without any token: a program may be about to write it.
-var ErrNone = errors.New("there is no token in it")
+var ErrNone = errors.New("it contains no token")
 
 // Parse returns the tokens in text: lines with a role and a token, in any encoding that package
 // textfile knows. Empty lines, and those that begin with #, are ignored.
@@ -74,19 +74,19 @@ func Parse(text []byte) (*Set, error) {
 			continue
 		}
 		if bytes.IndexByte(line, 0) >= 0 {
-			return nil, fmt.Errorf("line %d has zero bytes, as text in UTF-16 has; save the whole file in one encoding", number)
+			return nil, fmt.Errorf("line %d contains zero bytes, as UTF-16 text does; save the whole file in one encoding", number)
 		}
 		words := bytes.Fields(line)
 		role := slices.Index(roleNames, strings.ToLower(string(words[0])))
 		if role < int(Read) || len(words) != 2 {
-			return nil, fmt.Errorf("line %d is not read, write or admin, and a token", number)
+			return nil, fmt.Errorf("line %d must be a role (read, write or admin) followed by a token", number)
 		}
 		if err := checkToken(words[1]); err != nil {
 			return nil, fmt.Errorf("line %d has a token %w", number, err)
 		}
 		t := hashedToken{hashToken(string(words[1])), Role(role)}
 		if slices.ContainsFunc(set.tokens, func(k hashedToken) bool { return k.hash == t.hash }) {
-			return nil, fmt.Errorf("line %d has a token that was there before", number)
+			return nil, fmt.Errorf("line %d has a duplicate token", number)
 		}
 		set.tokens = append(set.tokens, t)
 	}
@@ -94,7 +94,7 @@ func Parse(text []byte) (*Set, error) {
 	case len(set.tokens) == 0:
 		return nil, ErrNone
 	case len(set.tokens) > MaxTokens:
-		return nil, fmt.Errorf("%d tokens are more than %d", len(set.tokens), MaxTokens)
+		return nil, fmt.Errorf("it has %d tokens, but the limit is %d", len(set.tokens), MaxTokens)
 	}
 	return set, nil
 }
@@ -103,9 +103,9 @@ func Parse(text []byte) (*Set, error) {
 func checkToken(token []byte) error {
 	switch {
 	case bytes.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return errors.New("with a byte that is no printable ASCII")
+		return errors.New("with a byte that is not printable ASCII")
 	case len(token) < MinBytes || len(token) > MaxBytes:
-		return fmt.Errorf("of %d bytes, which is not %d to %d; to draw one: snakes secret", len(token), MinBytes, MaxBytes)
+		return fmt.Errorf("of %d bytes, but tokens must have %d to %d; to generate one, run: snakes secret", len(token), MinBytes, MaxBytes)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func ReadOne(path string) (string, error) {
 		}
 		return string(token), nil
 	}
-	return "", fmt.Errorf("there is no token in %s", path)
+	return "", fmt.Errorf("%s contains no token", path)
 }
 
 // hashToken returns the hash of a token. It ignores quotes around the token, which some programs

@@ -70,13 +70,13 @@ func TestAFileThatMakesNoSenseIsRefusedWhole(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                     "no token",
 		"# only a comment":                     "no token",
-		reader:                                 "line 1 is not",
-		"root " + reader:                       "line 1 is not",
-		"nothing " + reader:                    "line 1 is not",
-		"read " + reader + " dashboard":        "line 1 is not",
+		reader:                                 "line 1 must be a role",
+		"root " + reader:                       "line 1 must be a role",
+		"nothing " + reader:                    "line 1 must be a role",
+		"read " + reader + " dashboard":        "line 1 must be a role",
 		"read " + reader + "\nread short":      "line 2 has a token of 5 bytes",
 		"read " + strings.Repeat("x", 1025):    "1025 bytes",
-		"read " + reader + "\nadmin " + reader: "line 2 has a token that was there before",
+		"read " + reader + "\nadmin " + reader: "line 2 has a duplicate token",
 		"read " + reader + "\x01":              "printable",
 	} {
 		set, err := Parse([]byte(text))

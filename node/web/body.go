@@ -38,7 +38,7 @@ const (
 // ErrTimeout if the client was slower than ProgressTime allows. ErrOverloaded if l has no memory.
 func (w *Response) Body(r *http.Request, limit int64, l *Limiter) ([]byte, error) {
 	tooLarge := func() error {
-		return Errorf(ErrTooLarge, "The body has more than the %d bytes that this node takes.", limit)
+		return Errorf(ErrTooLarge, "The body exceeds this node's limit of %d bytes.", limit)
 	}
 	if read, ok := r.Body.(readBody); ok {
 		if int64(len(read.data)) > limit {
@@ -47,7 +47,7 @@ func (w *Response) Body(r *http.Request, limit int64, l *Limiter) ([]byte, error
 		return read.data, nil
 	}
 	if r.ContentLength == 0 && r.Header.Get("Content-Length") == "" {
-		return nil, Errorf(errLengthRequired, "Send a Content-Length, or the body in chunks. For an empty value send Content-Length: 0.")
+		return nil, Errorf(errLengthRequired, "Send a Content-Length header or use chunked encoding. For an empty value, send Content-Length: 0.")
 	}
 	w.conn.setWaiting(time.Now())
 	defer w.conn.setWorking()
@@ -72,9 +72,9 @@ func (w *Response) Body(r *http.Request, limit int64, l *Limiter) ([]byte, error
 	case errors.Is(err, ErrTooLarge):
 		return nil, tooLarge()
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, Errorf(ErrTimeout, "Less than %d bytes of the body, or of the rest of it, came within %v. Nothing was written.", ProgressBytes, ProgressTime)
+		return nil, Errorf(ErrTimeout, "The upload timed out: neither %d more bytes nor the end of the body arrived within %v. Nothing was written.", ProgressBytes, ProgressTime)
 	default:
-		return nil, Errorf(ErrBadHeader, "The body ended before the length that was announced, or its chunks make no sense. Nothing was written.")
+		return nil, Errorf(ErrBadHeader, "The body is shorter than its Content-Length, or its chunked encoding is invalid. Nothing was written.")
 	}
 }
 

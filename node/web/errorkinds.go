@@ -17,20 +17,20 @@ var (
 	ErrNoResource     = errors.New("no such resource")
 	ErrForbidden      = errors.New("forbidden")
 	ErrUnauthorized   = errors.New("unauthorized")
-	ErrHost           = errors.New("other host")
+	ErrHost           = errors.New("host not allowed")
 	ErrMethod         = errors.New("method not allowed")
 	ErrTimeout        = errors.New("timeout")
 	errLengthRequired = errors.New("length required")
 	ErrTooLarge       = errors.New("too large")
-	ErrMisdirected    = errors.New("another node was meant")
-	ErrProtocol       = errors.New("other protocol between nodes")
+	ErrMisdirected    = errors.New("request was meant for another node")
+	ErrProtocol       = errors.New("incompatible peer protocol")
 	ErrPrecondition   = errors.New("precondition failed")
 	ErrNoNumber       = errors.New("not a number")
 	ErrUnsupported    = errors.New("unsupported")
-	ErrPlain          = errors.New("plain HTTP where TLS is spoken")
+	ErrPlain          = errors.New("plain HTTP on a TLS port")
 	ErrInternal       = errors.New("internal error")
 	ErrStarting       = errors.New("node is starting")
-	ErrBadBackup      = errors.New("not a whole backup")
+	ErrBadBackup      = errors.New("backup is incomplete or corrupt")
 )
 
 // Reasons why a node cannot do now what an operator asks for.
@@ -67,72 +67,73 @@ type errorKind struct {
 var kinds = []errorKind{
 	// If disks kept a write from its quorum, the answer says so rather than that too few took part.
 	newKind(replication.ErrDiskFull, "disk-full", 507, "disk-full", "Disk full",
-		"The disk of this node has no room for the write. Free some space, or delete keys.").withQuorumRule(isFull),
+		"This node has no disk space for the write. Free some space or delete keys.").withQuorumRule(isFull),
 	newKind(replication.ErrReadOnly, "read-only", 503, "not-ready", "Node is read-only",
-		"The disk of this node has seen an error, so it takes no writes until it is restarted. Send the request to another member.").withQuorumRule(isReadOnly),
+		"This node had a disk error and rejects writes until it is restarted. Send the request to another member.").withQuorumRule(isReadOnly),
 	{
 		matches: isType[*replication.QuorumError], wireName: "quorum", cause: ErrInternal,
 		status: 503, code: "quorum", title: "Quorum not met",
 	},
 	{
 		matches: isType[*membership.AmbiguousError], wireName: "ambiguous", cause: ErrInternal,
-		status: 409, code: "conflict", title: "Name fits several members",
+		status: 409, code: "conflict", title: "Ambiguous member name",
 	},
 	newKind(replication.ErrNotReady, "joining", 503, "not-ready", "Node is joining",
-		"This node has not reached its cluster yet, or has yet to get what the others have. Try again, or ask another member; with r=1 and w=1 it serves what it has."),
+		"This node has not reached its cluster or has not caught up yet. Retry, or use another member. With r=1 and w=1, it serves requests from its local data."),
 	newKind(replication.ErrBehind, "behind", 503, "not-ready", "Node is behind",
-		"This node waits for writes that other members have. Try again, or ask another member."),
-	newKind(ErrStarting, "starting", 503, "not-ready", "Node is starting", "This node still reads its data. Try again, or ask another member."),
-	newKind(replication.ErrClosed, "stopping", 503, "not-ready", "Node is stopping", "This node is about to stop. Ask another member."),
+		"This node is waiting for writes that other members have. Retry, or use another member."),
+	newKind(ErrStarting, "starting", 503, "not-ready", "Node is starting", "This node is still loading its data. Retry, or use another member."),
+	newKind(replication.ErrClosed, "stopping", 503, "not-ready", "Node is stopping", "This node is shutting down. Use another member."),
 	newKind(replication.ErrBadSpan, "bad-span", 400, "bad-parameter", "Bad parameter",
-		"A prefix, or a key to go on after, is how keys begin, and a page has 1 to 1000 keys."),
-	newKind(replication.ErrBadKey, "bad-key", 400, "bad-key", "Bad key", "This is no key."),
-	newKind(replication.ErrNotFound, "not-found", 404, "not-found", "Not found", "There is no value under this key."),
+		"prefix and after must be valid key prefixes, and a page must have 1 to 1000 keys."),
+	newKind(replication.ErrBadKey, "bad-key", 400, "bad-key", "Bad key", "The key is invalid."),
+	newKind(replication.ErrNotFound, "not-found", 404, "not-found", "Not found", "The key does not exist."),
 	newKind(replication.ErrDamaged, "damaged", 500, "internal", "Record damaged",
-		"The record of this key is damaged on this node. Read it from another member."),
-	newKind(replication.ErrFenced, "fenced", 503, "not-ready", "Key is being written", "Another client makes a conditional write of this key. Try again."),
-	newKind(replication.ErrTimeless, "timeless", 503, "not-ready", "Node does not know the time",
-		"This node does not know which values have expired. Its machine was started, and it has heard from no other member since, "+
-			"or from one whose clock differs. Try again in a second; if that does not help, set the clocks right. Nothing was written."),
-	newKind(replication.ErrPullGone, "pull-gone", 410, "not-found", "Pull is gone", "The pull was closed; begin another one."),
+		"The record of this key is corrupt on this node. Read it from another member."),
+	newKind(replication.ErrFenced, "fenced", 503, "not-ready", "Key is being written", "Another client is making a conditional write to this key. Retry the request."),
+	newKind(replication.ErrTimeless, "timeless", 503, "not-ready", "Cluster time is unknown",
+		"This node cannot determine which values have expired. "+
+			"Since its machine booted, it has reached no other member, or only a member whose clock differs. "+
+			"Retry in a second, and synchronize the clocks if the error persists. Nothing was written."),
+	newKind(replication.ErrPullGone, "pull-gone", 410, "not-found", "Pull is gone", "The pull was closed. Start a new pull."),
 	newKind(membership.ErrUnknownMember, "unknown-member", 404, "not-found", "No such member",
-		"No member has this name or id. GET /-/members lists them."),
+		"No member has this name or id. GET /-/members lists the members."),
 	newKind(membership.ErrMemberAlive, "member-alive", 409, "conflict", "Member is alive",
-		"Only a member that is not alive can be forgotten. Stop it first."),
+		"A live member cannot be forgotten. Stop it first."),
 	newKind(ErrMaybeAlive, "maybe-alive", 409, "conflict", "Member may be alive",
-		"This member does not answer, but has not failed yet. Repeat this in a few seconds, when GET /-/members shows it as failed."),
+		"This member is not responding, but has not been marked as failed yet. Retry in a few seconds, when GET /-/members shows it as failed."),
 	newKind(membership.ErrLastMember, "last-member", 409, "conflict", "Last member",
-		"This is the only member, so no other one could take over its data. Stop the node; a new cluster begins with an empty data directory."),
-	newKind(membership.ErrTooFewStay, "too-few-stay", 409, "conflict", "Too few members would stay",
-		"Of the members that would stay too few are alive for any write. Start the others, or forget those that are gone for good, and try again."),
+		"This is the only member, so no other member can take over its data. Stop the node instead. To start a new cluster, use an empty data directory."),
+	newKind(membership.ErrTooFewStay, "too-few-stay", 409, "conflict", "Too few members would remain",
+		"Too few of the remaining members are alive for any write to succeed. Start the other members or forget those that are permanently lost, then retry."),
 	newKind(membership.ErrNotMember, "not-member", 409, "conflict", "Not a member yet",
-		"This node is still catching up and does not count yet, so that it has nothing to leave. Stop it, and then forget it: DELETE /-/members/NAME at a member."),
-	newKind(ErrLeaving, "leaving", 409, "conflict", "Node is leaving", "This node leaves its cluster, which only stopping it calls off."),
-	newKind(ErrSynced, "synced", 409, "conflict", "Node is synced", "This node has all that it should have; there is nothing to repair."),
+		"This node is still catching up and is not a member yet, so it cannot leave. Stop it, then forget it by sending DELETE /-/members/NAME to a member."),
+	newKind(ErrLeaving, "leaving", 409, "conflict", "Node is leaving", "This node is leaving its cluster. To cancel that, stop the node."),
+	newKind(ErrSynced, "synced", 409, "conflict", "Node is synced", "This node has all its data, so there is nothing to repair."),
 	newKind(membership.ErrNotSynced, "not-synced", 503, "not-ready", "Member is catching up",
-		"This member has to catch up before it takes part in changes of the cluster. Try again when GET /-/ready says so, or ask another member."),
+		"This member must catch up before it can take part in membership changes. Retry when GET /-/ready succeeds, or use another member."),
 	newKind(membership.ErrNotSpared, "not-spared", 409, "conflict", "Members are behind",
-		"The members that would stay still fetch what was written while they were away, and without this one they might miss some of it; nothing "+
-			"was changed. Repeat it when GET /-/members shows no member behind, or with ?force=1 if what they lack is lost for ever."),
+		"The remaining members are still fetching writes that they missed, and could lose some of them without this member. Nothing was changed. "+
+			"Retry when GET /-/members shows that no member is behind, or use ?force=1 if the missing writes are permanently lost."),
 	newKind(membership.ErrMinority, "minority", 409, "conflict", "No majority of members",
-		"A majority of the members must accept this change, and fewer are live; nothing was changed. "+
-			"Repeat it when more members are alive, or with ?force=1 if they never will be."),
+		"A majority of the members must accept this change, but fewer are live. Nothing was changed. "+
+			"Retry when more members are alive, or use ?force=1 if they will never return."),
 	newKind(membership.ErrNoMajority, "no-majority", 409, "conflict", "No majority of members",
-		"A majority of the members must accept this change and did not in time; it may still take effect. "+
-			"Repeat it when more members are alive, or with ?force=1 if they never will be."),
+		"A majority of the members did not accept this change in time, but it may still take effect. "+
+			"Retry when more members are alive, or use ?force=1 if they will never return."),
 	newKind(membership.ErrRemoved, "removed", 410, "removed", "Node was removed",
-		"The asking node was removed from this cluster; it may return under a new id only."),
-	newKind(membership.ErrOtherCluster, "other-cluster", 421, "misdirected", "Other cluster", "This node belongs to another cluster."),
+		"The requesting node was removed from this cluster and can rejoin only with a new id."),
+	newKind(membership.ErrOtherCluster, "other-cluster", 421, "misdirected", "Wrong cluster", "This node belongs to another cluster."),
 	newKind(membership.ErrDuplicateID, "twin", 409, "conflict", "Node id is taken", "Another live process has the same node id."),
 
 	newKind(ErrBadParameter, "bad-parameter", 400, "bad-parameter", "Bad parameter", ""),
-	newKind(ErrBadBackup, "bad-backup", 400, "bad-backup", "No whole backup", ""),
+	newKind(ErrBadBackup, "bad-backup", 400, "bad-backup", "Invalid backup", ""),
 	newKind(ErrBadHeader, "bad-header", 400, "bad-header", "Bad header", ""),
 	newKind(ErrBadMessage, "bad-message", 400, "bad-message", "Bad message between nodes", ""),
-	newKind(ErrProtocol, "protocol", 400, "bad-header", "Other protocol between nodes", ""),
+	newKind(ErrProtocol, "protocol", 400, "bad-header", "Incompatible peer protocol", ""),
 	newKind(ErrNoResource, "no-resource", 404, "not-found", "Not found", ""),
 	newKind(ErrUnauthorized, "unauthorized", 401, "unauthorized", "Unauthorized", ""),
-	newKind(ErrHost, "host", 421, "misdirected", "Other host", ""),
+	newKind(ErrHost, "host", 421, "misdirected", "Host not allowed", ""),
 	newKind(ErrForbidden, "forbidden", 403, "forbidden", "Forbidden", ""),
 	newKind(ErrMethod, "method", 405, "method-not-allowed", "Method not allowed", ""),
 	newKind(ErrTimeout, "timeout", 408, "timeout", "Timeout", ""),
@@ -141,17 +142,17 @@ var kinds = []errorKind{
 	newKind(ErrTooLarge, "too-large", 413, "too-large", "Too large", ""),
 	newKind(ErrMisdirected, "misdirected", 421, "misdirected", "Misdirected", ""),
 	newKind(ErrOverloaded, "overloaded", 503, "overloaded", "Node is overloaded",
-		"This node has more to do than it can do in time, and did nothing of this. Send the request again later, or to another member."),
+		"This node is overloaded and did not execute the request. Retry later or on another member."),
 	newKind(ErrPrecondition, "precondition", 412, "precondition-failed", "Precondition failed", ""),
 	newKind(ErrNoNumber, "no-number", 409, "conflict", "Not a number", ""),
 	newKind(ErrUnsupported, "unsupported", 501, "unsupported", "Unsupported", ""),
-	newKind(context.Canceled, "canceled", 408, "timeout", "Request ended early", "The request ended before its answer. Send it again."),
-	newKind(context.DeadlineExceeded, "deadline", 503, "not-ready", "Took too long", "The node gave up waiting. Send the request again."),
+	newKind(context.Canceled, "canceled", 408, "timeout", "Request canceled", "The request was canceled before it completed. Retry it."),
+	newKind(context.DeadlineExceeded, "deadline", 503, "not-ready", "Request timed out", "The request timed out on the node. Retry it."),
 }
 
 // internal is the kind of all errors that no row of kinds matches.
 var internal = newKind(ErrInternal, "internal", 500, "internal", "Internal error",
-	"Something went wrong on the node; its log tells more under this request id.")
+	"An internal error occurred. For details, search the node's log for this request id.")
 
 func newKind(cause error, wireName string, status int, code, title, detail string) errorKind {
 	matches := func(err error) bool { return errors.Is(err, cause) }

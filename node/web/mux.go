@@ -90,9 +90,9 @@ func NewMux(config Config, routes ...func(HandleFunc)) *Mux {
 
 func notFound(_ *http.Request, allow string) error {
 	if allow == "" {
-		return Errorf(ErrNoResource, "There is nothing at this path.")
+		return Errorf(ErrNoResource, "This path does not exist.")
 	}
-	return Errorf(ErrMethod, "This path takes %s.", allow)
+	return Errorf(ErrMethod, "This path allows %s.", allow)
 }
 
 // ServeHTTP implements http.Handler.
@@ -126,7 +126,7 @@ func (m *Mux) Respond(rw http.ResponseWriter, r *http.Request, h Handler) {
 // serveRequest has the handler of its route answer r, if r may pass.
 func (m *Mux) serveRequest(w *Response, r *http.Request) error {
 	if w.conn.isAboveLimit() && !IsVital(r) {
-		return Errorf(ErrOverloaded, "This node has as many connections as it takes. Send the request again later, or to another member.")
+		return Errorf(ErrOverloaded, "This node has reached its connection limit. Retry later or on another member.")
 	}
 	if m.Guard != nil {
 		if err := m.Guard(w, r); err != nil {
@@ -187,7 +187,7 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 // CountOverload counts a request that was refused with ErrOverloaded, in whatever protocol it came.
 func (m *Mux) CountOverload() {
 	m.Refused.Add(1)
-	m.OverloadLog.Warn("requests are refused, since there are too many, too large ones, or too many connections")
+	m.OverloadLog.Warn("rejecting requests because of overload: too many requests, too much data or too many connections")
 }
 
 // isSafeToRetry reports whether a request that ended with err had no effect, so that it can be sent

@@ -47,7 +47,7 @@ func describe(err error, namesLevel bool) string {
 		return describeQuorum(e, namesLevel)
 	}
 	if e, ok := errors.AsType[*membership.AmbiguousError](err); ok {
-		return fmt.Sprintf("%s. Name the one you mean by its id.", e.Error())
+		return fmt.Sprintf("%s. Specify the member by its id.", e.Error())
 	}
 	return kindOf(err).detail
 }
@@ -58,7 +58,7 @@ func PublicCause(err error) string {
 	if k := kindOf(err); k.wireName != internal.wireName {
 		return strings.ToLower(k.title)
 	}
-	return "no answer"
+	return "no response"
 }
 
 // PublicWriteError returns why a plain PUT would fail now, without anything private. err comes from

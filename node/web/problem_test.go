@@ -28,16 +28,16 @@ func TestWritesThatDisksRefuseSayWhichAndWhatToDo(t *testing.T) {
 		status int
 		want   string
 	}{
-		{2, [3]error{nil, full, full}, 507, "This needs 2 of 3 members, and 1 can take it: the disks of b and c are full. Nothing was written. " +
-			"Free disk space on b and c, or delete keys. Writes then resume automatically. Until then the others take it with ?w=1."},
-		{2, [3]error{failed, nil, failed}, 503, "This needs 2 of 3 members, and 1 can take it: the disks of a and c failed. Nothing was written. " +
-			"Check the kernel logs on a and c for disk errors. Then restart the nodes. Until then the others take it with ?w=1."},
-		{2, [3]error{failed, full, full}, 507, "This needs 2 of 3 members, and 0 can take it: the disks of b and c are full, and that of a failed. Nothing was written. " +
+		{2, [3]error{nil, full, full}, 507, "This request needs 2 of 3 members, and 1 can store it: the disks of b and c are full. Nothing was written. " +
+			"Free disk space on b and c, or delete keys. Writes then resume automatically. Until then, the other members accept the write with ?w=1."},
+		{2, [3]error{failed, nil, failed}, 503, "This request needs 2 of 3 members, and 1 can store it: the disks of a and c failed. Nothing was written. " +
+			"Check the kernel logs on a and c for disk errors. Then restart the nodes. Until then, the other members accept the write with ?w=1."},
+		{2, [3]error{failed, full, full}, 507, "This request needs 2 of 3 members, and 0 can store it: the disks of b and c are full, and that of a failed. Nothing was written. " +
 			"Free disk space on b and c, or delete keys. Writes then resume automatically. Check the kernel log on a for disk errors. Then restart the node."},
-		{3, [3]error{failed, nil, nil}, 503, "This needs 3 of 3 members, and 2 can take it: the disk of a failed. Nothing was written. " +
-			"Check the kernel log on a for disk errors. Then restart the node. Until then the others take it with ?w=quorum."},
-		{3, [3]error{full, nil, nil}, 507, "This needs 3 of 3 members, and 2 can take it: the disk of a is full. Nothing was written. " +
-			"Free disk space on a, or delete keys. Writes then resume automatically. Until then the others take it with ?w=quorum."},
+		{3, [3]error{failed, nil, nil}, 503, "This request needs 3 of 3 members, and 2 can store it: the disk of a failed. Nothing was written. " +
+			"Check the kernel log on a for disk errors. Then restart the node. Until then, the other members accept the write with ?w=quorum."},
+		{3, [3]error{full, nil, nil}, 507, "This request needs 3 of 3 members, and 2 can store it: the disk of a is full. Nothing was written. " +
+			"Free disk space on a, or delete keys. Writes then resume automatically. Until then, the other members accept the write with ?w=quorum."},
 	} {
 		for self := range row.causes {
 			e := &replication.QuorumError{Need: row.need, Alive: 3, Known: 3, Written: replication.WrittenNo}
@@ -60,30 +60,30 @@ func TestQuorumDetailsSayWhatHappenedAndWhatCanPass(t *testing.T) {
 		written                  replication.Written
 		want                     string
 	}{
-		{2, 1, 3, 0, no, "This needs 2 of 3 members; 1 is alive. Nothing was written. Try again, or ask for less with ?w=1."},
-		{3, 2, 3, 0, no, "This needs 3 of 3 members; 2 are alive. Nothing was written. Try again, or ask for less with ?w=quorum."},
-		{5, 4, 5, 0, no, "This needs 5 of 5 members; 4 are alive. Nothing was written. Try again, or ask for less with ?w=4."},
-		{5, 3, 5, 0, "", "This needs 5 of 5 members; 3 can answer. Try again, or ask for less with ?r=quorum."},
-		{1, 0, 1, 0, "", "This needs 1 of 1 member; 0 can answer. Try again."},
-		{2, 3, 3, 0, "", "This needs 2 of 3 members; 3 are alive and 0 took part in time. Try again."},
-		{2, 3, 3, 1, "", "This needs 2 of 3 members; 3 are alive and 1 took part in time. Try again, or ask for less with ?r=1."},
-		{3, 3, 3, 2, unknown, "This needs 3 of 3 members; 3 are alive and 2 took part in time. Some may have the write, so it may be seen later. " +
-			"Try again, or ask for less with ?w=quorum."},
-		{3, 2, 3, 1, unknown, "This needs 3 of 3 members; 2 are alive and 1 took part in time. Some may have the write, so it may be seen later. " +
-			"Try again, or ask for less with ?w=quorum."},
+		{2, 1, 3, 0, no, "This request needs 2 of 3 members; 1 is alive. Nothing was written. Retry, or lower the consistency level with ?w=1."},
+		{3, 2, 3, 0, no, "This request needs 3 of 3 members; 2 are alive. Nothing was written. Retry, or lower the consistency level with ?w=quorum."},
+		{5, 4, 5, 0, no, "This request needs 5 of 5 members; 4 are alive. Nothing was written. Retry, or lower the consistency level with ?w=4."},
+		{5, 3, 5, 0, "", "This request needs 5 of 5 members; 3 can respond. Retry, or lower the consistency level with ?r=quorum."},
+		{1, 0, 1, 0, "", "This request needs 1 of 1 member; 0 can respond. Retry."},
+		{2, 3, 3, 0, "", "This request needs 2 of 3 members; 3 are alive and 0 responded in time. Retry."},
+		{2, 3, 3, 1, "", "This request needs 2 of 3 members; 3 are alive and 1 responded in time. Retry, or lower the consistency level with ?r=1."},
+		{3, 3, 3, 2, unknown, "This request needs 3 of 3 members; 3 are alive and 2 responded in time. Some members may have stored the write, so it may become visible later. " +
+			"Retry, or lower the consistency level with ?w=quorum."},
+		{3, 2, 3, 1, unknown, "This request needs 3 of 3 members; 2 are alive and 1 responded in time. Some members may have stored the write, so it may become visible later. " +
+			"Retry, or lower the consistency level with ?w=quorum."},
 	} {
 		e := &replication.QuorumError{Need: row.need, Alive: row.alive, Known: row.known, Acks: row.acks, Written: row.written}
 		if got := describeQuorum(e, true); got != row.want {
 			t.Errorf("%+v:\ngot  %s\nwant %s", row, got, row.want)
 		}
 	}
-	const ended = "The time of this value is up, and only a majority knows whether it was deleted or renewed. " +
-		"This needs 2 of 3 members; 1 can answer and 1 took part in time. Try again."
+	const ended = "This value has expired, and only a majority can determine whether it was deleted or renewed. " +
+		"This request needs 2 of 3 members; 1 can respond and 1 responded in time. Retry."
 	if got := describeQuorum(&replication.QuorumError{Need: 2, Alive: 1, Known: 3, Acks: 1, Ended: true}, true); got != ended {
 		t.Errorf("a value whose time is up: got %s\nwant %s", got, ended)
 	}
-	const overtaken = "It is unknown whether this write took place: another client may have changed the key at the same time, through another node. " +
-		"Read the key before you send the write again."
+	const overtaken = "The outcome of this write is unknown, because another client may have changed the key concurrently through another node. " +
+		"Read the key before you retry."
 	if got := describeQuorum(&replication.QuorumError{Need: 2, Alive: 3, Known: 3, Acks: 2, Written: unknown, Conditional: true}, true); got != overtaken {
 		t.Errorf("a conditional write with a quorum: got %s\nwant %s", got, overtaken)
 	}

@@ -43,16 +43,16 @@ func passesElsewhere(e *replication.QuorumError, d verdict.Disks) bool {
 
 // describeTakers says how many members can store the write, and which disks cannot.
 func describeTakers(e *replication.QuorumError, d verdict.Disks) string {
-	return fmt.Sprintf("%d can take it: %s", max(0, e.Alive-d.Count()), d.What())
+	return fmt.Sprintf("%d can store it: %s", max(0, e.Alive-d.Count()), d.What())
 }
 
 // describeDisks returns the text for a write that failed because of disks. It is the same
 // on each node.
 func describeDisks(e *replication.QuorumError, d verdict.Disks, namesLevel bool) string {
-	text := fmt.Sprintf("This needs %d of %s, and %s.%s %s",
+	text := fmt.Sprintf("This request needs %d of %s, and %s.%s %s",
 		e.Need, verdict.Count(e.Known, "member", "members"), describeTakers(e, d), describeRemains(e.Written), d.Do())
 	if level := passingLevel(e); namesLevel && level != "" {
-		text += fmt.Sprintf(" Until then the others take it with ?w=%s.", level)
+		text += fmt.Sprintf(" Until then, the other members accept the write with ?w=%s.", level)
 	}
 	return text
 }
@@ -64,22 +64,22 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 		return describeDisks(e, d, namesLevel)
 	}
 	if e.Conditional && e.Acks >= e.Need && e.Written == replication.WrittenUnknown {
-		return "It is unknown whether this write took place: another client may have changed the key at the same time, through another node. " +
-			"Read the key before you send the write again."
+		return "The outcome of this write is unknown, because another client may have changed the key concurrently through another node. " +
+			"Read the key before you retry."
 	}
 	var b strings.Builder
 	if e.Ended {
-		b.WriteString("The time of this value is up, and only a majority knows whether it was deleted or renewed. ")
+		b.WriteString("This value has expired, and only a majority can determine whether it was deleted or renewed. ")
 	}
 	able := verdict.Count(e.Alive, "is alive", "are alive")
 	if e.Written == "" && e.Alive < e.Need {
-		able = fmt.Sprintf("%d can answer", e.Alive) // a member that is alive and catches up cannot
+		able = fmt.Sprintf("%d can respond", e.Alive) // a member that is alive and catches up cannot
 	}
-	fmt.Fprintf(&b, "This needs %d of %s; %s", e.Need, verdict.Count(e.Known, "member", "members"), able)
+	fmt.Fprintf(&b, "This request needs %d of %s; %s", e.Need, verdict.Count(e.Known, "member", "members"), able)
 	// If nothing was sent to the members, they did not fail to answer.
 	wasSent := e.Alive >= e.Need && e.Written != replication.WrittenNo
 	if wasSent || e.Acks > 0 {
-		fmt.Fprintf(&b, " and %d took part in time", e.Acks)
+		fmt.Fprintf(&b, " and %d responded in time", e.Acks)
 	}
 	b.WriteString("." + describeRemains(e.Written))
 	if len(e.Receipt.Missing) > 0 {
@@ -87,16 +87,16 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 		if damaged := causedBy(e, replication.ErrDamaged); len(damaged) > 0 {
 			fmt.Fprintf(&b, "; the record cannot be read on the disk of %s", strings.Join(damaged, ", "))
 		}
-		b.WriteString(". Start them if they have stopped, or try again")
+		b.WriteString(". Start them if they have stopped, or retry")
 	} else {
-		b.WriteString(" Try again")
+		b.WriteString(" Retry")
 	}
 	if level := passingLevel(e); namesLevel && level != "" {
 		parameter := "w"
 		if e.Written == "" {
 			parameter = "r"
 		}
-		fmt.Fprintf(&b, ", or ask for less with ?%s=%s", parameter, level)
+		fmt.Fprintf(&b, ", or lower the consistency level with ?%s=%s", parameter, level)
 	}
 	return b.String() + "."
 }
@@ -117,7 +117,7 @@ func describeRemains(written replication.Written) string {
 	case replication.WrittenNo:
 		return " Nothing was written."
 	case replication.WrittenUnknown:
-		return " Some may have the write, so it may be seen later."
+		return " Some members may have stored the write, so it may become visible later."
 	}
 	return ""
 }

@@ -53,17 +53,17 @@ func ParseQuery(r *http.Request, known ...string) (map[string]string, error) {
 		name, nameErr := url.QueryUnescape(name)
 		value, valueErr := url.QueryUnescape(value)
 		if nameErr != nil || valueErr != nil {
-			return nil, Errorf(ErrBadParameter, "The query has an escape that makes no sense.")
+			return nil, Errorf(ErrBadParameter, "The query string contains an invalid percent-encoding.")
 		}
 		if _, repeated := values[name]; repeated {
-			return nil, Errorf(ErrBadParameter, "The parameter %q is there twice.", Truncate(name))
+			return nil, Errorf(ErrBadParameter, "The parameter %q is given more than once.", Truncate(name))
 		}
 		if !slices.Contains(known, name) {
 			hint := ""
 			if len(known) > 0 {
-				hint = "; there is " + strings.Join(known, ", ")
+				hint = "; supported parameters: " + strings.Join(known, ", ")
 			}
-			return nil, Errorf(ErrBadParameter, "There is no parameter %q for %s here%s.", Truncate(name), r.Method, hint)
+			return nil, Errorf(ErrBadParameter, "Unknown parameter %q for %s on this path%s.", Truncate(name), r.Method, hint)
 		}
 		values[name] = value
 	}

@@ -51,7 +51,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 }
 
 // ErrNothingArrived is returned by Socket.Read.
-var ErrNothingArrived = errors.New("nothing has arrived")
+var ErrNothingArrived = errors.New("no data has arrived")
 
 // SplitHTTP returns a listener for an HTTP server, which gets the connections of l. If the first
 // line of one is no HTTP, takeOver gets the connection instead, and has to close it. It is called in

@@ -85,7 +85,7 @@ func (d *decoder) decodeCounters() counterSet {
 
 func (d *decoder) uint64() uint64 {
 	if len(d.rest) < 8 {
-		d.fail("cut short")
+		d.fail("truncated")
 		return 0
 	}
 	x := binary.BigEndian.Uint64(d.rest)
@@ -96,7 +96,7 @@ func (d *decoder) uint64() uint64 {
 func (d *decoder) uvarint() uint64 {
 	x, n := binary.Uvarint(d.rest)
 	if n <= 0 || n > 1 && d.rest[n-1] == 0 { // cut, too long, or padded: one form per number
-		d.fail("bad number")
+		d.fail("invalid number")
 		return 0
 	}
 	d.rest = d.rest[n:]

@@ -123,7 +123,7 @@ func (k *keys) refused(t *testing.T, status int, disks, advice string) {
 	t.Helper()
 	k.c.Await(time.Minute, "everything to say that writes do not pass", func() error {
 		for _, n := range k.c.Nodes() {
-			if ready := n.Do("GET", "/-/ready", ""); !strings.Contains(ready.Body, "and 1 can take it: "+disks+"\n") {
+			if ready := n.Do("GET", "/-/ready", ""); !strings.Contains(ready.Body, "and 1 can store it: "+disks+"\n") {
 				return fmt.Errorf("%s, want that %s", ready, disks)
 			}
 		}

@@ -64,7 +64,7 @@ func TestStatusNamesWhatKeepsMachinesFromEachOther(t *testing.T) {
 	m.AwaitStatus(0, closed.says)
 	m.Await(time.Minute, "the newcomer says why it is not ready", func() error {
 		ready := m.Node(2).Do("GET", "/-/ready", "")
-		if !strings.Contains(ready.Body, "[!] n0 does not reach this node at 10.77.0.3:9000: connections time out") {
+		if !strings.Contains(ready.Body, "[!] n0 cannot reach this node at 10.77.0.3:9000: connections time out") {
 			return fmt.Errorf("it says %d %s", ready.Status, ready.Body)
 		}
 		return ready.Expect(503)

@@ -182,8 +182,8 @@ func TestANodeWaitsForTheAddressThatItWasGiven(t *testing.T) {
 		m.Launch(i+1, append(args, "--join", m.Node(0).Host)...)
 	}
 	m.Await(patience, "both say what they wait for", func() error {
-		for i, want := range []string{"cannot assign requested address", "the interface eth0 has no address yet"} {
-			if log := m.Node(i + 1).Log(); !strings.Contains(log, "waiting for it") || !strings.Contains(log, want) {
+		for i, want := range []string{"cannot assign requested address", "interface eth0 has no address yet"} {
+			if log := m.Node(i + 1).Log(); !strings.Contains(log, "is not available yet; waiting") || !strings.Contains(log, want) {
 				return fmt.Errorf("n%d says %q", i+1, log)
 			}
 		}

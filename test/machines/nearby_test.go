@@ -17,7 +17,7 @@ func TestNodesOnOneNetworkFindEachOther(t *testing.T) {
 	m := machines.New(t)
 	m.Launch(0, "--join", "mdns")
 	m.Await(patience, "the first says that it is alone", func() error {
-		if log := m.Node(0).Log(); !strings.Contains(log, "no other node answers on this network") {
+		if log := m.Node(0).Log(); !strings.Contains(log, "no other node responded on this network") {
 			return errors.New(log)
 		}
 		return nil

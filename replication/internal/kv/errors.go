@@ -20,32 +20,32 @@ var (
 	// ErrUnheard is wrapped by errors of Peers for a request that the other node may have carried
 	// out: this node had no room for the answer, or a retry was refused. It says nothing about the
 	// other node.
-	ErrUnheard = errors.New("answer was not heard")
+	ErrUnheard = errors.New("no response was received")
 	// ErrBehind is returned for a backup, and for a restore as new, if writes that another node has
 	// did not arrive in time. It is also returned for a watch on a node that was away and still lacks
 	// what was written meanwhile.
-	ErrBehind = errors.New("node lacks what another one has")
+	ErrBehind = errors.New("node is missing writes that another node has")
 	// ErrClosed is returned by calls to a Coordinator after its Close.
 	ErrClosed = errors.New("coordinator is closed")
 
 	// ErrOwnCrowded is why a write did not reach this node's own store.
-	ErrOwnCrowded = fmt.Errorf("%w: too many writes wait for the disk of this node", ErrNotSent)
+	ErrOwnCrowded = fmt.Errorf("%w: too many writes are queued for this node's disk", ErrNotSent)
 
 	// ErrForgetful is the answer of a node that has stored a record, but may have forgotten a promise
 	// not to accept it.
-	ErrForgetful = fmt.Errorf("%w: it has the record, which does not count until it knows what it has promised", ErrNotReady)
+	ErrForgetful = fmt.Errorf("%w: it has the record, but cannot vote until it has recovered its promises", ErrNotReady)
 
 	// ErrPromoted is why the answer of a learner that has become a member since does not count.
-	ErrPromoted = fmt.Errorf("%w: it has begun to count, and is asked again", ErrNotReady)
+	ErrPromoted = fmt.Errorf("%w: it has just become a voting member, so the request is retried", ErrNotReady)
 
 	// ErrCatchingUp is the answer of a node that is not synced.
 	ErrCatchingUp = fmt.Errorf("%w: it has not caught up", ErrNotReady)
 
-	ErrSilent   = errors.New("no answer in time")
-	ErrLate     = errors.New("too late to bring it up to date")
-	ErrNonsense = errors.New("answer makes no sense")
+	ErrSilent   = errors.New("no response in time")
+	ErrLate     = errors.New("too late to repair the replica")
+	ErrNonsense = errors.New("invalid response")
 	// ErrIncomplete ends a pull in which the source could not read a record.
-	ErrIncomplete = errors.New("a record could not be read there")
+	ErrIncomplete = errors.New("the peer could not read a record")
 )
 
 // Receipt says which replicas took part in a request.
@@ -107,7 +107,7 @@ type Cause struct {
 // Error implements error.
 func (e *QuorumError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %d of %d replicas needed took part, %d of %d members can be asked",
+	fmt.Fprintf(&b, "%s: %d of %d required replicas responded, %d of %d members are available",
 		e.Op, e.Acks, e.Need, e.Alive, e.Known)
 	for _, cause := range e.Causes {
 		fmt.Fprintf(&b, "; %s: %v", cause.Name, cause.Err)
@@ -158,9 +158,9 @@ func (e *UnseenError) Error() string {
 	case e.Lost:
 		return fmt.Sprintf("no member has seen write %v", e.Version)
 	case len(e.Missing) > 0:
-		return fmt.Sprintf("write %v is not here, and members that may have it did not answer: %s", e.Version, strings.Join(e.Missing, ", "))
+		return fmt.Sprintf("write %v is not on this node, and members that may have it did not respond: %s", e.Version, strings.Join(e.Missing, ", "))
 	}
-	return fmt.Sprintf("write %v has not arrived in time", e.Version)
+	return fmt.Sprintf("write %v did not arrive in time", e.Version)
 }
 
 // Unwrap is for errors.Is.
@@ -173,7 +173,7 @@ func (e *UnseenError) Unwrap() error {
 
 // ErrTimeless is returned by PutFor if this node does not know the time. It has compared clocks
 // with no other member, or with a single one that differs, since its machine was started.
-var ErrTimeless = errors.New("the time is unknown: this node has compared clocks with too few members")
+var ErrTimeless = errors.New("cluster time is unknown: this node has compared clocks with too few members")
 
 // LossError is the Err of an Outcome for a record that was not applied because Loser, the older one
 // of two records, would have been lost, and the node that wrote the newer one may not have seen it.
@@ -185,5 +185,5 @@ type ConflictError = LossError
 
 // Error implements error.
 func (e *LossError) Error() string {
-	return fmt.Sprintf("the write at %v would be lost unseen", e.Loser)
+	return fmt.Sprintf("the write at %v would be overwritten without having been read", e.Loser)
 }

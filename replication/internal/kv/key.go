@@ -46,18 +46,18 @@ func ValidKey(key string) error {
 		return fmt.Errorf("%w: %d characters, want 1 to %d", ErrBadKey, len(key), MaxKeyBytes)
 	}
 	if key+"/" == OwnPrefix {
-		return fmt.Errorf("%w: %s is a path of the node", ErrBadKey, key)
+		return fmt.Errorf("%w: %s is reserved for the node", ErrBadKey, key)
 	}
 	for part := range strings.SplitSeq(key, "/") {
 		if part == "" || part == "." || part == ".." {
-			return fmt.Errorf("%w: an empty part, or . or .. alone, between the slashes of %q", ErrBadKey, key)
+			return fmt.Errorf("%w: empty, . or .. segment between the slashes of %q", ErrBadKey, key)
 		}
 	}
 	for i := 0; i < len(key); i++ {
 		if key[i] == '%' && isEscape(key[i:]) {
 			i += 2
 		} else if key[i] != '/' && !standsForItself(key[i]) {
-			return fmt.Errorf("%w: %q is not spelled as in a URL", ErrBadKey, key)
+			return fmt.Errorf("%w: %q is not in canonical URL encoding", ErrBadKey, key)
 		}
 	}
 	return nil

@@ -71,7 +71,7 @@ func ParseLoserName(name string) (key string, v version.Version, err error) {
 	text, ok := strings.CutPrefix(name, LoserPrefix)
 	at := strings.LastIndex(text, loserVersion)
 	if !ok || at < 0 {
-		return "", version.Version{}, fmt.Errorf("%w: %q names no value that lost", ErrBadKey, name)
+		return "", version.Version{}, fmt.Errorf("%w: %q does not identify a conflicting value", ErrBadKey, name)
 	}
 	if v, err = version.Parse(text[at+len(loserVersion):]); OwnKey(text) {
 		return "", v, err
@@ -100,7 +100,7 @@ func DecodeLoser(r Record) (Loser, error) {
 	line, value, found := bytes.Cut(r.Value, []byte("\n"))
 	var head loserHead
 	if err = json.Unmarshal(line, &head); err != nil || !found || LoserName(head.Key, v) != r.Key {
-		return Loser{}, fmt.Errorf("%w: %s keeps no value that lost", ErrDamaged, r.Key)
+		return Loser{}, fmt.Errorf("%w: %s does not contain a conflicting value", ErrDamaged, r.Key)
 	}
 	kept := Record{
 		Key: head.Key, Version: v, Deleted: head.ContentType == DeletedType, ContentType: head.ContentType, Value: value, Ends: head.Ends,

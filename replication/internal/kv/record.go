@@ -40,9 +40,9 @@ func (r Record) Meta() Meta {
 func (m Meta) Valid() error {
 	switch {
 	case m.Version.Origin == 0 || m.Version.Counter == 0 || m.Version.Wall < 0:
-		return fmt.Errorf("version %v names no write", m.Version)
+		return fmt.Errorf("version %v does not identify a write", m.Version)
 	case m.Size < 0 || m.Ends < 0 || m.Deleted && (m.Size > 0 || m.Ends > 0):
-		return fmt.Errorf("record of %d bytes ends at %d, deleted %t", m.Size, m.Ends, m.Deleted)
+		return fmt.Errorf("inconsistent record: %d bytes, expiry time %d, deleted %t", m.Size, m.Ends, m.Deleted)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (r Record) Valid() error {
 		return err
 	}
 	if err = r.Meta().Valid(); err == nil && r.Deleted && r.ContentType != "" {
-		err = errors.New("deletion with a content type")
+		err = errors.New("tombstone with a content type")
 	}
 	if err != nil {
 		return fmt.Errorf("key %s: %w", r.Key, err)
@@ -83,9 +83,9 @@ func (r Record) ValidForAll() error {
 	isOdd := func(c rune) bool { return c < ' ' || c > '~' } // HTTP headers cannot have it
 	switch {
 	case len(r.Value) > MaxValue && !(OwnKey(r.Key) && len(r.Value) <= MaxValue+LoserRoom):
-		return fmt.Errorf("key %s: value of %d bytes", r.Key, len(r.Value))
+		return fmt.Errorf("key %s: invalid value of %d bytes", r.Key, len(r.Value))
 	case len(r.ContentType) > MaxContentType || strings.ContainsFunc(r.ContentType, isOdd):
-		return fmt.Errorf("key %s: content type %.80q", r.Key, r.ContentType)
+		return fmt.Errorf("key %s: invalid content type %.80q", r.Key, r.ContentType)
 	}
 	return nil
 }
@@ -113,12 +113,12 @@ var (
 	ErrDamaged = errors.New("record damaged")
 	// ErrUnread is an ErrDamaged that may be temporary: the disk returned an error, and the record may
 	// be whole.
-	ErrUnread = fmt.Errorf("%w: it cannot be read now", ErrDamaged)
+	ErrUnread = fmt.Errorf("%w: it is temporarily unreadable", ErrDamaged)
 	// ErrReadOnly is returned by writes to a Store after its disk failed.
 	ErrReadOnly = errors.New("store is read-only until restart")
 	// ErrDiskFull is returned by writes for which the disk has no room. They changed nothing.
 	ErrDiskFull = errors.New("disk full")
 	// ErrDiskHangs is returned by Store.Writable while the disk does not answer. Writes wait
 	// for the disk.
-	ErrDiskHangs = errors.New("disk does not answer")
+	ErrDiskHangs = errors.New("disk is unresponsive")
 )

@@ -24,17 +24,17 @@ type Span struct {
 func (s Span) Skips(key string) bool { return OwnKey(key) && !s.All && !OwnKey(s.Prefix) }
 
 // ErrBadSpan is wrapped by the errors of functions that were given an invalid Span.
-var ErrBadSpan = errors.New("bad span of keys")
+var ErrBadSpan = errors.New("invalid key range")
 
 // Valid returns nil, or an error that wraps ErrBadSpan and says what is wrong with s.
 func (s Span) Valid() error {
-	for what, text := range map[string]string{"prefix": s.Prefix, "key to begin after": s.After} {
+	for what, text := range map[string]string{"prefix": s.Prefix, "start key": s.After} {
 		if err := validPrefix(text); err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrBadSpan, what, err)
 		}
 	}
 	if s.Limit < 1 || s.Limit > MaxSpan {
-		return fmt.Errorf("%w: limit %d is not 1 to %d", ErrBadSpan, s.Limit, MaxSpan)
+		return fmt.Errorf("%w: limit %d must be between 1 and %d", ErrBadSpan, s.Limit, MaxSpan)
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (s Span) Answers(x Stretch) error {
 		after = e.Key
 	}
 	if len(x.Entries) > s.Limit || x.More && len(x.Entries) == 0 {
-		return fmt.Errorf("%w: %d keys where %d were asked for, more: %t", ErrNonsense, len(x.Entries), s.Limit, x.More)
+		return fmt.Errorf("%w: got %d keys, requested %d, more: %t", ErrNonsense, len(x.Entries), s.Limit, x.More)
 	}
 	return nil
 }

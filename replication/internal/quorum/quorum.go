@@ -48,7 +48,7 @@ func ParseLevel(s string) (Level, error) {
 			return Level(n), nil
 		}
 	}
-	return 0, fmt.Errorf("%w: %.20q is neither one, quorum, all nor a number from 1 on in up to %d digits",
+	return 0, fmt.Errorf("%w: %.20q is not one, quorum, all or a positive integer of at most %d digits",
 		ErrBadLevel, s, maxLevelDigits)
 }
 
@@ -135,7 +135,7 @@ func (q Rule) CheckReady() error {
 		return fmt.Errorf("%w: %d", ErrBadLevel, int(q.Level))
 	}
 	if q.Joining() && q.Level != LevelOne {
-		return fmt.Errorf("%w: it has not joined a cluster yet, and serves level one alone, from itself", kv.ErrNotReady)
+		return fmt.Errorf("%w: it has not joined a cluster yet, and serves only level one from its local data", kv.ErrNotReady)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (q Rule) CheckReady() error {
 func (q Rule) CheckMajority() error {
 	for _, roster := range q.Indexes {
 		if n := len(roster); q.Level.needOf(n, n) < Majority(n) {
-			return fmt.Errorf("%w: a condition takes a majority, %d of %d", ErrBadLevel, Majority(n), n)
+			return fmt.Errorf("%w: a conditional write requires a majority, %d of %d", ErrBadLevel, Majority(n), n)
 		}
 	}
 	return nil

@@ -115,7 +115,7 @@ func (c *Collector) advanceRound(ctx context.Context, passed time.Duration) {
 func (c *Collector) beginRound() {
 	c.round = nil
 	if err := c.cfg.Replica.Memory.Save(); err != nil {
-		c.cfg.Logger.Warn("tombstones are not collected", "error", err)
+		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		return
 	}
 	s, last := c.stability(), c.last.Load()
@@ -135,7 +135,7 @@ func (c *Collector) dropTombstones(ctx context.Context) {
 	// Save this before anything is dropped, so that a node or client that finds no record can know
 	// that there was one. It is what was seen when the round began: peers that keep up have that much.
 	if err := c.cfg.Replica.Memory.Collect(c.round.seen.Until(c.round.tombstones)); err != nil {
-		c.cfg.Logger.Warn("tombstones are not collected", "error", err)
+		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		return
 	}
 	// Again: while the disk was awaited, a node may have been enrolled, or have given up its data.
@@ -150,7 +150,7 @@ func (c *Collector) dropTombstones(ctx context.Context) {
 		}
 		isDropped, err := store.Drop(key, v)
 		if err != nil {
-			c.cfg.Logger.Warn("tombstone is not collected", "key", key, "error", err)
+			c.cfg.Logger.Warn("cannot purge tombstone", "key", key, "error", err)
 			break
 		}
 		if isDropped {

@@ -32,7 +32,7 @@ func (e expirer) limitConflicts(ctx context.Context) {
 		if !isReplicated && r.CheckSynced() == nil {
 			err := e.replicateHeld()
 			if isReplicated = err == nil; !isReplicated {
-				e.cfg.Logger.Warn("conflicting values wait on this node", "error", err)
+				e.cfg.Logger.Warn("conflicting values are pending on this node", "error", err)
 			}
 		}
 		conflicts, err := r.Losers()
@@ -112,7 +112,7 @@ func (e expirer) replicateHeld() error {
 			err = json.Unmarshal(saved, &values)
 		}
 		if err != nil {
-			e.cfg.Logger.Error("conflicting values cannot be read, and are left as they are", "state", name, "error", err)
+			e.cfg.Logger.Error("cannot read conflicting values; leaving them unchanged", "state", name, "error", err)
 			continue
 		}
 		var records []kv.Record

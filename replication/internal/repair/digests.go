@@ -42,7 +42,7 @@ func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 	case local.Digest == remote.Digest:
 		if m.isFound {
 			p.repair = retry{}
-			s.cfg.Logger.Info("digest is that of the other node again", "node", id)
+			s.cfg.Logger.Info("digest matches the other node again", "node", id)
 		}
 		*m = mismatch{}
 	case m.seenHash != local.SeenHash:
@@ -56,7 +56,7 @@ func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 	case !m.isFound && time.Since(m.since) >= mismatchAfter:
 		m.isFound = true
 		s.stats.Mismatches++
-		s.cfg.Logger.Warn("digest differs from that of a node that has seen the same", "node", id,
+		s.cfg.Logger.Warn("digest differs from a node that has seen the same writes", "node", id,
 			"digest", fmt.Sprintf("%016x", local.Digest), "other", fmt.Sprintf("%016x", remote.Digest))
 	}
 }

@@ -109,7 +109,7 @@ func (s *Syncer) withoutCollected(id string, records []kv.Record) []kv.Record {
 	defer s.mu.Unlock()
 	if len(unexplained) > 0 && s.peer(id).repair.failures == 0 { // the next pulls find the same ones
 		s.stats.Unexplained += uint64(len(unexplained))
-		s.cfg.Logger.Warn("a node has records that are missing here without a trace of damage; they are not copied",
+		s.cfg.Logger.Warn("another node has records that are missing here with no sign of corruption; they are not copied",
 			"node", id, "number", len(unexplained), "key", unexplained[0].Key, "version", unexplained[0].Version)
 	}
 	return records

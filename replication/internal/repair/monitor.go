@@ -143,7 +143,7 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 		return false
 	}
 	if err == nil && status.Recall && remote.Recalled == nil {
-		err = fmt.Errorf("%w: it does not say what this node has reported to it", kv.ErrNonsense)
+		err = fmt.Errorf("%w: the response omits the writes that this node reported", kv.ErrNonsense)
 	}
 	if err != nil {
 		m.reportFailure(id, began, err)

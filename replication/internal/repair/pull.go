@@ -53,7 +53,7 @@ func (s *Syncer) pullRecords(ctx context.Context, id string, local *seen.Set) (*
 		}
 	}
 	if err := s.cfg.Store.Unite(opened.Seen); err != nil {
-		return nil, fmt.Errorf("unite seen sets: %w", err)
+		return nil, fmt.Errorf("merge seen sets: %w", err)
 	}
 	s.cfg.Logger.Debug("pull is complete", "node", id, "records", records, "took", time.Since(started))
 	return opened.Seen, nil
@@ -167,7 +167,7 @@ func (s *Syncer) copyReported(ctx context.Context, id string) error {
 		return nil // another source may know it, and a node of that release never did this
 	}
 	if err != nil {
-		return fmt.Errorf("ask for reported seen sets: %w", err)
+		return fmt.Errorf("request reported seen sets: %w", err)
 	}
 	self := s.cfg.Members.View().Self
 	for _, r := range reported {

@@ -47,7 +47,7 @@ func (m *Monitor) Skew() error {
 	if median < 0 {
 		direction = "ahead of"
 	}
-	return fmt.Errorf("wall clock is %v %s the median of %d peers, more than %v",
+	return fmt.Errorf("wall clock is %v %s the median of %d peers, which exceeds %v",
 		median.Abs().Round(time.Millisecond), direction, peers, replica.MaxSkew)
 }
 

@@ -202,7 +202,7 @@ func (m *Memory) Save() error {
 	defer m.mu.Unlock()
 	if err != nil {
 		m.hasChanged = true
-		return fmt.Errorf("save what is remembered of peers: %w", err)
+		return fmt.Errorf("save peer state: %w", err)
 	}
 	for p, pulled := range saved {
 		p.durable = pulled
@@ -220,7 +220,7 @@ func (m *Memory) Run(ctx context.Context) {
 // SaveOrLog is Save, but logs the error.
 func (m *Memory) SaveOrLog() {
 	if err := m.Save(); err != nil {
-		m.logger.Warn("memory of peers is not durable", "error", err)
+		m.logger.Warn("cannot persist peer state", "error", err)
 	}
 }
 
@@ -247,7 +247,7 @@ func (m *Memory) Collect(set *seen.Set) error {
 	after := uniteSets(before, set)
 	data, _ := after.AppendBinary([]byte{memoryForm}) // the error is always nil
 	if err := m.state.SaveState(collectedState, data); err != nil {
-		return fmt.Errorf("save what was collected: %w", err)
+		return fmt.Errorf("save the set of purged tombstones: %w", err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

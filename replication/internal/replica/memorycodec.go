@@ -33,23 +33,23 @@ func encodeMemory(peers map[string]*peerHistory) []byte {
 	return b
 }
 
-var errBadMemory = errors.New("makes no sense")
+var errBadMemory = errors.New("invalid encoding")
 
 func decodeMemory(b []byte) (map[string]*peerHistory, error) {
 	if len(b) == 0 || b[0] != memoryForm {
-		return nil, fmt.Errorf("%w: unknown form", errBadMemory)
+		return nil, fmt.Errorf("%w: unknown format", errBadMemory)
 	}
 	peers := make(map[string]*peerHistory)
 	for b = b[1:]; len(b) > 0; {
 		length, n := binary.Uvarint(b)
 		if n <= 0 || length > min(maxMemoryID, uint64(len(b)-n)) {
-			return nil, fmt.Errorf("%w: node id cut short", errBadMemory)
+			return nil, fmt.Errorf("%w: truncated node id", errBadMemory)
 		}
 		id := string(b[n : n+int(length)])
 		b = b[n+int(length):]
 		life, n := binary.Uvarint(b)
 		if n <= 0 {
-			return nil, fmt.Errorf("%w: life of %.40q cut short", errBadMemory, id)
+			return nil, fmt.Errorf("%w: truncated life of %.40q", errBadMemory, id)
 		}
 		reported, rest, err := seen.Decode(b[n:])
 		if err != nil {
@@ -67,11 +67,11 @@ func decodeMemory(b []byte) (map[string]*peerHistory, error) {
 
 func decodeCollected(b []byte) (*seen.Set, error) {
 	if len(b) == 0 || b[0] != memoryForm {
-		return nil, fmt.Errorf("%w: unknown form", errBadMemory)
+		return nil, fmt.Errorf("%w: unknown format", errBadMemory)
 	}
 	set, rest, err := seen.Decode(b[1:])
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%w: %d bytes too many", errBadMemory, len(rest))
+		err = fmt.Errorf("%w: %d trailing bytes", errBadMemory, len(rest))
 	}
 	return set, err
 }

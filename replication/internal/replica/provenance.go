@@ -23,7 +23,7 @@ func (m *Memory) AddSource(id string, had *seen.Set) error {
 	m.sources[id] = &peerHistory{reported: *had.Clone()}
 	if err := m.state.SaveState(sourcesState, encodeMemory(m.sources)); err != nil {
 		delete(m.sources, id)
-		return fmt.Errorf("save from where records are taken: %w", err)
+		return fmt.Errorf("save record provenance: %w", err)
 	}
 	return nil
 }
@@ -39,7 +39,7 @@ func (m *Memory) CheckSources(view *quorum.View, local *seen.Set, opened kv.Pull
 			continue
 		}
 		if missing := opened.Collected.Missing(uniteSets(local, &source.reported)); missing > 0 {
-			return fmt.Errorf("%w: it comes from node %s, which was removed and lacked %d writes, among them deletions that the members have collected",
+			return fmt.Errorf("%w: it comes from node %s, which was removed while missing %d writes, including deletes whose tombstones the members have purged",
 				ErrGoneBack, id, missing)
 		}
 	}

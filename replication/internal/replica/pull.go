@@ -59,7 +59,7 @@ func (r *Replica) OpenPull(from string, remote *seen.Set) (kv.Pull, error) {
 	// roster that comes with the set, all nodes that may have the records which the dot has
 	// superseded.
 	if err := r.Members.Enroll(from); err != nil {
-		return kv.Pull{}, fmt.Errorf("enroll the asking node: %w", err)
+		return kv.Pull{}, fmt.Errorf("enroll the requesting node: %w", err)
 	}
 	// Read the seen set first and then the keys. A dot in the set stands for a record that is here, or
 	// for a newer one. When the keys are listed, the dot of the current record is in remote, or its

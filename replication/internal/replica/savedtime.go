@@ -58,7 +58,7 @@ func (r *Replica) KeepTime(ctx context.Context) {
 	for hasEnded := false; !hasEnded; {
 		hasEnded = wait.Sleep(ctx, followInterval) != nil
 		if set := r.Time.followWall(); set != 0 {
-			r.logger.Warn("wall clock was set; values expire as if it had not been", "by", set.Round(time.Millisecond))
+			r.logger.Warn("wall clock was changed; expiry ignores the change", "by", set.Round(time.Millisecond))
 		}
 		now := r.Time.snapshot()
 		isDue := hasEnded || last.at.IsZero() || now.uptime-last.uptime >= saveTimeInterval || (now.ahead-last.ahead).Abs() > ExpiryMargin
@@ -77,7 +77,7 @@ func (m *Memory) loadTime() {
 	for _, name := range []string{timeState, wallTimeState} {
 		var err error
 		if m.savedTime, err = load(m.state, name, savedTime{}, parseSavedTime); err != nil {
-			m.logger.Warn("the time that was saved last cannot be read", "error", err)
+			m.logger.Warn("cannot read the last saved time", "error", err)
 		}
 		if !m.savedTime.at.IsZero() {
 			return
@@ -88,7 +88,7 @@ func (m *Memory) loadTime() {
 // saveTime reports whether t was saved.
 func (m *Memory) saveTime(t savedTime) bool {
 	if err := m.state.SaveState(timeState, t.encode()); err != nil {
-		m.logger.Warn("the time is not saved", "error", err)
+		m.logger.Warn("cannot save the time", "error", err)
 		return false
 	}
 	return true

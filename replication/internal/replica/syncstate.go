@@ -128,7 +128,7 @@ func (s *SyncState) Sync(view *quorum.View) error {
 			err = s.cfg.State.SaveState(syncedState, []byte(mark))
 		}
 		if err != nil {
-			return fmt.Errorf("save that this node is synced: %w", err)
+			return fmt.Errorf("save synced state: %w", err)
 		}
 		s.mark = mark
 	}

@@ -108,7 +108,7 @@ func (r *Replica) Watch(scope Scope, marker Marker) (*Watch, error) {
 		return nil, fmt.Errorf("watch: %w", err)
 	}
 	if kv.OwnKey(scope.Prefix) {
-		return nil, fmt.Errorf("watch: %w: the store's own keys cannot be watched", kv.ErrBadSpan)
+		return nil, fmt.Errorf("watch: %w: internal keys cannot be watched", kv.ErrBadSpan)
 	}
 	if err := r.CheckSynced(); err != nil {
 		return nil, fmt.Errorf("watch: %w", err)

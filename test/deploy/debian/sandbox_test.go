@@ -122,13 +122,13 @@ func TestTheServiceWaitsForItsFiles(t *testing.T) {
 	m := install(t)
 	m.Run("echo SNAKES_SECRET_FILE=/etc/snakes/secret.txt >> /etc/default/snakes")
 	fails(t, m, "systemctl restart snakes")
-	m.Run("install -o snakes -m 600 /dev/null /etc/snakes/secret.txt && " + until("journalctl -u snakes | grep 'no secret in it'")) // it is being written
+	m.Run("install -o snakes -m 600 /dev/null /etc/snakes/secret.txt && " + until("journalctl -u snakes | grep 'contains no secret'")) // it is being written
 	m.Run("snakes secret > /etc/snakes/secret.txt && " + until("systemctl is-active snakes"))
 
 	// A file that root puts in its place is seen before the next start fails.
 	const remark = "will fail to start if it is restarted: secret file: open secret.txt: permission denied"
 	m.Run("cd /etc/snakes && cp -p secret.txt kept && (umask 077; cat kept > next) && mv next secret.txt && " + until("snakes status | grep '"+remark+"'"))
-	m.Run("curl -s localhost:9000/-/ready | grep 'at the next start this node will not come up' && curl -s localhost:9000/-/metrics | grep '^snakes_node_files_refused 1'")
+	m.Run("curl -s localhost:9000/-/ready | grep 'this node will fail to start after a restart' && curl -s localhost:9000/-/metrics | grep '^snakes_node_files_refused 1'")
 	m.Run("chown snakes: /etc/snakes/secret.txt && " + until("! snakes status | grep '"+remark+"'"))
 
 	// What makes no sense is not tried again.

@@ -38,7 +38,7 @@ func TestAUnitWaitsForALateNameServer(t *testing.T) {
 		})
 	}
 	await("the status of the unit", status, "Joining at 127.0.0.12:9000")
-	await("the reason in its log", "journalctl -u snakes", "snakes-nodes:9000: no name server answers")
+	await("the reason in its log", "journalctl -u snakes", "snakes-nodes:9000: no DNS server responds")
 	began := m.Run(pid)
 
 	m.Run("snakes --bind 127.0.0.11 -d /srv/other >/srv/other.log 2>&1 & snakes status --wait ready --server 127.0.0.11")

@@ -161,7 +161,7 @@ func TestNodeThatWaitsAfterItHasLeftRuns(t *testing.T) {
 	c.Start()
 	n := c.Node(1)
 	must(t, n.Do(http.MethodPost, "/-/leave", "").Expect(http.StatusAccepted))
-	waits := m.awaitStatus(0, "Has left the cluster, and waits to be stopped")
+	waits := m.awaitStatus(0, "Left the cluster; waiting to be stopped")
 	c.Node(0).Kill() // so that only the other one tells more
 	waits = max(waits, len(m.words()))
 	for range 3 {
@@ -192,7 +192,7 @@ func TestNodeThatStaysDownIsNoFailure(t *testing.T) {
 	if code := again.AwaitExit(patience); code != 0 {
 		t.Errorf("got exit code %d, want 0", code)
 	}
-	m.awaitStatus(m.awaitLine(0, "READY=1"), "Has left its cluster, and stays down. To have it join again: touch "+n.Data)
+	m.awaitStatus(m.awaitLine(0, "READY=1"), "Left its cluster and stays down. To rejoin: touch "+n.Data)
 }
 
 func TestWatchdogIsFedWhileNobodyWrites(t *testing.T) {
