@@ -23,29 +23,32 @@ const (
 	archiveTimeLayout = "20060102T150405Z"
 )
 
-// ArchiveOptions says why the data of a node is archived, and which parts of it are not.
+// ArchiveOptions specifies why a node's data is archived and which parts are kept.
 type ArchiveOptions struct {
-	// Reason becomes a part of the directory's name: 1 to 64 lower-case letters, digits and "-".
+	// Reason becomes part of the archive's directory name. It consists of 1 to 64 lower-case
+	// letters, digits and "-".
 	Reason string
-	// Keep names the state that stays (see Store.SaveState). Names without state are ignored.
+	// Keep lists the names of the saved state to keep (see Store.SaveState). Unknown names are
+	// ignored.
 	Keep []string
-	// NewID archives the node id, too. The next Open then creates a new one.
+	// NewID also archives the node id, so that the next Open generates a new id.
 	NewID bool
 }
 
-// Archive archives the data of the node, so that the node can start again without data: records,
-// seen set and state, except for what o excludes. Nothing is deleted. Archive waits for operations
-// in progress and closes the store, even if it fails; only an invalid o changes nothing.
+// Archive moves the node's records, seen set and state into an archive, so that the node can
+// restart without data. Nothing is deleted. Archive waits for operations in progress and closes the
+// store even if it fails. If o is invalid, Archive changes nothing.
 //
-// The next Open finds no records and an empty seen set. It still knows this node's origins, the
-// floor of its clock (see Store.Begin), the state in o.Keep, and the node id unless o.NewID is set.
+// The next Open finds no records and an empty seen set. The store keeps this node's origins, its
+// clock floor (see Store.Begin), the state listed in o.Keep and, unless o.NewID is set, the node
+// id.
 //
-// Archive returns the path of the archive, as [Store.Archives] does. Data is archived completely or
-// not at all, even in a crash: the next Open finishes what was begun. Errors are those of Apply, or
-// say that o is invalid. There must be space for the files of all records, and the next Open needs
-// space for a new journal.
+// Archive returns the path of the archive in the same form as [Store.Archives]. Archiving is atomic
+// even across a crash, because the next Open completes it. Archive fails if o is invalid, or with
+// the same errors as Apply. It needs disk space for the files of all records, and the next Open
+// needs space for a new journal.
 //
-// Every tombstone gets a file, which may take minutes if there are many. [Store.Written] shows the
+// Archive writes a file for every tombstone, which can take minutes. Use [Store.Written] to monitor
 // progress.
 func (s *Store) Archive(o ArchiveOptions) (path string, err error) {
 	if err := o.validate(); err != nil {
@@ -67,9 +70,9 @@ func (s *Store) Archive(o ArchiveOptions) (path string, err error) {
 	return path, nil
 }
 
-// Written returns about how many bytes were written to the files of records since Open. It only
-// reads memory and can be called while the store is being closed. It grows as long as Archive
-// writes files, except for some seconds at a time in which files are synced.
+// Written returns the approximate number of bytes written to record files since Open. It does no
+// I/O and can be called while the store is closing. The number grows while Archive writes files,
+// except for pauses of a few seconds in which files are synced.
 func (s *Store) Written() int64 { return s.writtenBytes.Load() }
 
 func (o *ArchiveOptions) validate() error {

@@ -15,20 +15,20 @@ import (
 // settledFile marks an archive as merged.
 const settledFile = "settled"
 
-// Archive is data that [Store.Archive] has moved out of the way.
+// Archive describes data that was archived by [Store.Archive].
 type Archive struct {
-	// Path is the directory of the archive, relative to the data directory, with slashes.
+	// Path is the slash-separated path of the archive, relative to the data directory.
 	Path string
-	// Reason is that given to [Store.Archive].
+	// Reason is the reason that was passed to [Store.Archive].
 	Reason string
-	// Since is the time of archiving, to the second.
+	// Since is the time of archiving, with a precision of one second.
 	Since time.Time
 	// Settled reports whether [Store.Settle] was called.
 	Settled bool
 }
 
-// Archives returns the existing archives, the oldest first. It ignores other files in their place.
-// The error says that the disk cannot be read, or wraps os.ErrClosed.
+// Archives returns the existing archives, oldest first, and ignores unrelated files. It fails if
+// the disk cannot be read, or with an error that wraps os.ErrClosed.
 func (s *Store) Archives() ([]Archive, error) {
 	if err := s.beginOperation(); err != nil {
 		return nil, err
@@ -68,12 +68,12 @@ func parseArchivePath(path string) (Archive, bool) {
 // Records yields the records of the archive at path, including tombstones, in no particular order.
 // It verifies their checksums.
 //
-// A file without an undamaged record of its key yields an error that wraps replication.ErrDamaged,
-// and the iteration continues. So does a file for which the disk has returned errors for a minute,
-// over several calls of Records. Any other error ends the iteration: there is nothing at path
+// If a file is corrupt or holds the record of another key, Records yields an error that wraps
+// replication.ErrDamaged and continues. It does the same for a file that has had read errors for a
+// minute, across several calls. Any other error stops the iteration: the archive does not exist
 // (fs.ErrNotExist), the disk cannot be read, or the store is closed (os.ErrClosed).
 //
-// Records changes nothing. The caller owns the records, may take its time between them, and may
+// Records does not modify the archive. The caller owns the records, and the loop body may block or
 // call the store.
 func (s *Store) Records(path string) iter.Seq2[replication.Record, error] {
 	return func(yield func(replication.Record, error) bool) {
@@ -142,9 +142,9 @@ func (s *Store) readArchived(path, file string) (replication.Record, error) {
 	return r, nil
 }
 
-// Settle durably marks the archive at path as merged, which Archives then reports. The archive
-// stays where it is. The error wraps fs.ErrNotExist if there is nothing at path; other errors are those
-// of Apply.
+// Settle durably marks the archive at path as merged, which Archives then reports. The archive is
+// not removed. The error wraps fs.ErrNotExist if the archive does not exist. Other errors are the
+// same as for Apply.
 func (s *Store) Settle(path string) error {
 	if _, err := s.listArchive(path, path); err != nil {
 		return fmt.Errorf("mark archive as merged: %w", err)

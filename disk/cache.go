@@ -9,8 +9,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// DefaultCacheBytes is twice the limit for the content of dirty records. It is sufficient for some
-// 140,000 values of 256 bytes.
+// DefaultCacheBytes is the default of Config.CacheBytes. It is twice the size limit for dirty
+// records and holds about 140,000 values of 256 bytes.
 const DefaultCacheBytes = 64 << 20
 
 const (

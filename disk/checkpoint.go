@@ -14,9 +14,10 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// DefaultCheckpointBytes is the default of Config.CheckpointBytes, and MinCheckpointBytes its
-// minimum. If the last snapshot was longer, a checkpoint waits for as many bytes of journal. So
-// snapshots never write more than the journal does.
+// DefaultCheckpointBytes and MinCheckpointBytes are the default and minimum of
+// Config.CheckpointBytes. If the last snapshot was larger than the configured size, the next
+// checkpoint waits until the journal has grown by the size of that snapshot. Snapshots therefore
+// never write more bytes than the journal does.
 const (
 	DefaultCheckpointBytes = 128 << 20
 	MinCheckpointBytes     = 1 << 20

@@ -34,12 +34,12 @@ func (d *pendingDrops) add(key string, v version.Version, forget func(key string
 
 // Drop implements replication.Store. Different keys can be dropped concurrently.
 //
-// Drop changes no file. Before the next flush, all pending drops are appended to the journal
-// together, and files are removed only when that is durable. After a crash there are two
-// possibilities. Either the tombstone is back, from the journal or with its file, or replay ends
-// with no trace of the key, whichever snapshot it starts from. The entry of the drop is sufficient
-// even if that of the tombstone is damaged. If a power cut undoes the removal of a file, the next
-// process removes it again, since the segment with the entry is kept until the removal is synced.
+// Drop itself changes no file. Before the next flush, all pending drops are appended to the journal
+// in one batch, and their files are removed only once that batch is durable. After a crash, either
+// the tombstone is restored from the journal or its file, or replay leaves no trace of the key,
+// whichever snapshot it starts from. The drop's journal entry is sufficient even if the tombstone's
+// entry is corrupt. If a power failure undoes the removal of a file, the next process removes the
+// file again, because the segment with the entry is kept until the removal is synced.
 func (s *Store) Drop(key string, v version.Version) (bool, error) {
 	if err := s.beginOperation(); err != nil {
 		return false, err

@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// Format is the first line of the file "format" in a data directory that preview 1 (commit
-	// e7419cd) can read. Open replaces it by currentFormat: preview 1 then refuses the directory,
-	// instead of taking records that it does not know for damaged.
+	// Format is the first line of the "format" file in a data directory that preview 1 (commit
+	// e7419cd) can read. Open replaces it with the current format, so that preview 1 rejects the
+	// directory instead of treating unknown records as corrupt.
 	Format        = "snakes data format 1"
 	currentFormat = "snakes data format 2"
 )
 
-// FormatError is returned by Open for a data directory with a format that this release does not
-// know.
+// FormatError is returned by Open if this release does not support the format of the data
+// directory.
 type FormatError struct {
-	// Dir is the data directory, Found the content of its format file.
+	// Dir is the data directory, and Found is the content of its format file.
 	Dir, Found string
 }
 
@@ -82,5 +82,6 @@ func (v *volume) writeFormat(found string) error {
 	return nil
 }
 
-// Format returns the highest format of the records that a store can have. All stores have the same.
+// Format returns the highest record format that the store supports, which is the same for all
+// stores.
 func (s *Store) Format() int { return replication.Format }

@@ -10,14 +10,14 @@ import (
 // slow disk would be reported. If it were longer, clients would wait for the disk for longer.
 const hangTime = 5 * time.Second
 
-// Look checks the disk even if no values are written, so that Writable, Stats and Space report its
-// state. One goroutine should call it about every second. On a disk that hangs Look blocks, which
-// is how the store finds out.
+// Look checks the disk, so that Writable, Stats and Space stay current even if no values are
+// written. One goroutine should call it about once per second. If the disk hangs, Look blocks,
+// which is how the store detects the hang.
 //
-// A file system that has become read-only after an error opens no file for writing, and trying that
-// costs no write. Only if that fails, Look writes something, and a failure of this write makes the
-// store fail. Look also writes something while other calls wait for the disk: if the disk hangs
-// they wait for ever, and so must Look.
+// Look first tries to open a file for writing. This costs no write, and fails on a file system that
+// became read-only after an error. Only then does Look attempt a write, and a failure of that write
+// puts the store into the failed state. Look also writes while other calls are waiting for the
+// disk, so that it blocks whenever they do.
 func (s *Store) Look() {
 	began := time.Now()
 	s.lookStarted.Store(&began)

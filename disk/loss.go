@@ -10,27 +10,28 @@ import (
 	"time"
 )
 
-// LossState is the name of the state (see [Store.SaveState]) that has the result of [Store.Loss].
+// LossState is the name of the saved state (see [Store.SaveState]) that holds the result of
+// [Store.Loss].
 const LossState = "loss"
 
 // maxPlaces is how many places are recorded for one loss.
 const maxPlaces = 100
 
-// Loss says that a part of the journal was unreadable or damaged when the store was opened.
+// Loss records that part of the journal was unreadable or corrupt when the store was opened.
 // Acknowledged writes may be missing, and the seen set may lack dots that this node has reported to
-// others. The zero Loss means that there was none.
+// other nodes. The zero value means that there was no loss.
 type Loss struct {
 	// ID identifies the last loss. It does not change when the loss is accepted.
 	ID string `json:"id"`
-	// At is when the loss was found.
+	// At is the time at which the loss was detected.
 	At time.Time `json:"at"`
-	// Places describes the damaged parts of the journal in words.
+	// Places contains human-readable descriptions of the corrupt parts of the journal.
 	Places []string `json:"places"`
 	// Accepted reports whether [Store.AcceptLoss] was called.
 	Accepted bool `json:"accepted"`
 }
 
-// Loss returns the last loss. It only reads memory.
+// Loss returns the most recent loss. It does no I/O.
 func (s *Store) Loss() Loss {
 	if l := s.loss.Load(); l != nil {
 		return *l
@@ -38,8 +39,8 @@ func (s *Store) Loss() Loss {
 	return Loss{}
 }
 
-// AcceptLoss durably records that an operator has accepted the last loss. Errors are those of
-// SaveState.
+// AcceptLoss durably records that an operator has accepted the most recent loss. It returns the
+// same errors as SaveState.
 func (s *Store) AcceptLoss() error {
 	l := s.Loss()
 	if l.ID == "" || l.Accepted {

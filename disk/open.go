@@ -34,16 +34,17 @@ const (
 	nodeFile   = "node"
 )
 
-// ErrForeign is wrapped by the error of Open for a directory that has files, but not those of a
-// data directory.
+// ErrForeign is wrapped by the error from Open if the directory is neither empty nor a data
+// directory.
 var ErrForeign = errors.New("neither empty nor a data directory")
 
-// Open opens the data directory, which it creates if it does not exist. It reads the last snapshot
-// and what the journal has since; without a snapshot, it reads the headers of all records. Damage
-// is logged and does not prevent opening. Open finishes an archive that was begun.
+// Open opens the data directory, creating it if necessary. It loads the latest snapshot and replays
+// the journal from that point. Without a snapshot, it scans all record headers. Corruption is
+// logged and does not make Open fail. Open also completes an interrupted [Store.Archive].
 //
-// Open leaves a directory unchanged if it has an unknown format (*FormatError), is not a data
-// directory (ErrForeign), or is open in another process (*InUseError). The store must be closed.
+// Open fails without changing the directory if it has an unknown format (*FormatError), is not a
+// data directory (ErrForeign), or is in use by another process (*InUseError). The caller must close
+// the store.
 func Open(cfg Config) (*Store, error) {
 	if cfg.Dir == "" && cfg.fs == nil {
 		return nil, errors.New("open store: no data directory given")

@@ -2,13 +2,14 @@ package disk
 
 import "sync"
 
-// Opening is the progress of Open.
+// Opening reports the progress of Open.
 type Opening struct {
-	// Node is the node id, as Store.NodeID returns it.
+	// Node is the node id, as returned by Store.NodeID.
 	Node string
-	// What names in words what is being read. Open reads several things, one after the other.
+	// What is a human-readable name for the data being read. It changes as Open moves through its
+	// phases.
 	What string
-	// Done of Total parts of it have been read. Total is at least 1.
+	// Done and Total measure the progress of the current phase. Total is at least 1.
 	Done, Total int64
 }
 

@@ -16,8 +16,8 @@ func (s *Store) Seen() *seen.Set { return s.history.seenSet() }
 // SeenHash implements replication.Store.
 func (s *Store) SeenHash() uint64 { return s.history.seenHash() }
 
-// Unite implements replication.Store. It appends the set to the journal, unless all of its dots are
-// seen already.
+// Unite implements replication.Store. It appends the set to the journal unless all its dots have
+// already been seen.
 func (s *Store) Unite(dots *seen.Set) error {
 	if err := s.beginOperation(); err != nil {
 		return err
@@ -33,20 +33,20 @@ func (s *Store) Unite(dots *seen.Set) error {
 	return nil
 }
 
-// Lacking implements replication.Store. It only reads memory. Damaged records count with the dot in
-// their header. Damage that has not been found yet does not count, and neither does a lost file of
-// which Open finds no trace.
+// Lacking implements replication.Store. It does no I/O. A corrupt record counts with the dot in its
+// header. Corruption that has not been detected yet is not considered, nor is a lost file of which
+// Open found no trace.
 func (s *Store) Lacking(theirs *seen.Set) (keys []string, complete bool) {
 	return s.index.MissingFrom(theirs)
 }
 
-// Digest implements replication.Store. It leaves out damaged records.
+// Digest implements replication.Store. It excludes corrupt records.
 func (s *Store) Digest() uint64 {
 	_, digest := s.index.Totals()
 	return digest
 }
 
-// Damaged implements replication.Store. It only reads memory.
+// Damaged implements replication.Store. It does no I/O.
 func (s *Store) Damaged() (count int, records iter.Seq2[string, replication.Meta]) {
 	count, _, _ = s.index.DamageStats()
 	return count, func(yield func(string, replication.Meta) bool) {
@@ -59,16 +59,16 @@ func (s *Store) Damaged() (count int, records iter.Seq2[string, replication.Meta
 	}
 }
 
-// Buckets returns the digest of each of the replication.DigestBuckets buckets, see
+// Buckets returns the digest of each of the replication.DigestBuckets buckets. See
 // [replication.BucketsOf].
 func (s *Store) Buckets() []uint64 { return replication.BucketsOf(s) }
 
-// Contents returns the undamaged records in the given buckets, see [replication.ContentsOf].
+// Contents returns the intact records in the given buckets. See [replication.ContentsOf].
 func (s *Store) Contents(buckets ...int) []replication.Held {
 	return replication.ContentsOf(s, buckets)
 }
 
-// Tombstones implements replication.Store. It only reads memory.
+// Tombstones implements replication.Store. It does no I/O.
 func (s *Store) Tombstones() iter.Seq2[string, version.Version] {
 	return func(yield func(string, version.Version) bool) {
 		for e := range s.index.Tombstones() {
@@ -79,7 +79,7 @@ func (s *Store) Tombstones() iter.Seq2[string, version.Version] {
 	}
 }
 
-// Ending implements replication.Store. It only reads memory.
+// Ending implements replication.Store. It does no I/O.
 func (s *Store) Ending(by int64) iter.Seq2[string, replication.Meta] {
 	return func(yield func(string, replication.Meta) bool) {
 		for e := range s.index.Expiring(by) {
@@ -93,14 +93,14 @@ func (s *Store) Ending(by int64) iter.Seq2[string, replication.Meta] {
 // TombstoneCount implements replication.Store.
 func (s *Store) TombstoneCount() int { return s.index.TombstoneCount() }
 
-// Len implements replication.Store. It does not count damaged records.
+// Len implements replication.Store. It does not count corrupt records.
 func (s *Store) Len() int {
 	live, _ := s.index.Totals()
 	return live
 }
 
-// Scan implements replication.Store. It yields the keys as of the beginning of the iteration. Its
-// cost is little more than that of the keys yielded: some 20 µs for each million keys in the store.
+// Scan implements replication.Store. It yields the keys that exist when the iteration starts.
+// Besides the cost per yielded key, it takes about 20 µs per million keys in the store.
 func (s *Store) Scan(after string) iter.Seq2[string, replication.Meta] {
 	return func(yield func(string, replication.Meta) bool) {
 		for e := range s.index.Scan(after) {
@@ -111,8 +111,8 @@ func (s *Store) Scan(after string) iter.Seq2[string, replication.Meta] {
 	}
 }
 
-// Range implements replication.Store. It only reads memory. Writes wait for it: about a tenth of a
-// millisecond for a thousand keys.
+// Range implements replication.Store. It does no I/O. It blocks writes for about 0.1 ms per
+// thousand keys.
 func (s *Store) Range(span replication.Span) (replication.Stretch, error) {
 	found, known := s.index.Range(span)
 	if !known {

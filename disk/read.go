@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Lookup implements replication.Store. It only reads memory.
+// Lookup implements replication.Store. It does no I/O.
 func (s *Store) Lookup(key string) (replication.Meta, error) {
 	s.operations.Add(1)
 	e, found := s.index.Find(key)
@@ -22,13 +22,13 @@ func (s *Store) Lookup(key string) (replication.Meta, error) {
 	return e.Meta, nil
 }
 
-// Get implements replication.Store. It answers from the dirty set, the cache or the key's file. It
-// also reads the file of a record that is marked as damaged.
+// Get implements replication.Store. It reads from the dirty set, the cache or the key's file. It
+// reads the file even if the record is marked as corrupt.
 //
-// If the file cannot be read, or has other content than expected, Get returns the record from the
-// journal and has the file written again, if the journal still has the record. Otherwise see
-// readFailures. If the machine is out of file handles, Get returns that error and the key stays as
-// it is.
+// If the file is unreadable or has unexpected content and the journal still has the record, Get
+// returns the record from the journal and schedules the file to be rewritten. Otherwise the read
+// fails and is retried in the background. If the machine has run out of file descriptors, Get
+// returns that error and does not change the state of the key.
 func (s *Store) Get(key string) (replication.Record, error) {
 	if err := s.beginOperation(); err != nil {
 		return replication.Record{}, err
@@ -37,7 +37,7 @@ func (s *Store) Get(key string) (replication.Record, error) {
 	return s.getRecord(key, &s.cache)
 }
 
-// Cached implements replication.Store. It answers from the index, the dirty set and the cache.
+// Cached implements replication.Store. It reads only the index, the dirty set and the cache.
 func (s *Store) Cached(key string) (record replication.Record, cached bool, err error) {
 	want, err := s.Lookup(key)
 	if err != nil {

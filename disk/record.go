@@ -34,7 +34,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrBadContent is wrapped by all errors about file content that this package does not write.
+// ErrBadContent is wrapped by all errors about file content that this package cannot have written.
 var ErrBadContent = errors.New("invalid file content")
 
 // header is the first line of a record file.

@@ -2,17 +2,18 @@ package disk
 
 import "fmt"
 
-// Room is the space on the volume of a directory.
+// Room describes the disk space of the volume that contains a directory.
 type Room struct {
-	// Free is how many bytes this process can still write, Size how many there are in total.
+	// Free is the number of bytes that this process can still write. Size is the total number of
+	// bytes.
 	Free, Size uint64
-	// FreeFiles is how many files this process can still create, Files how many there can be in
-	// total. Both are 0 if the file system has no fixed number.
+	// FreeFiles is the number of inodes available to this process. Files is the total number of
+	// inodes. Both are 0 if the file system has no fixed number of inodes.
 	FreeFiles, Files uint64
 }
 
-// RoomAt returns the space on the volume of a directory, as the operating system reports it. It
-// reads no file, but may block on a disk that hangs. It is safe for concurrent use.
+// RoomAt returns the disk space of the volume that contains dir, as reported by the operating
+// system. It reads no file, but may block if the disk hangs. It is safe for concurrent use.
 func RoomAt(dir string) (Room, error) {
 	room, err := roomAt(dir)
 	if err != nil {

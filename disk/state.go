@@ -8,8 +8,9 @@ import (
 )
 
 // LoadState returns the data that the last successful SaveState stored under name. If a later
-// SaveState failed, it may return that call's data. The error wraps fs.ErrNotExist if there is
-// none; other errors mean that the data cannot be read or is damaged.
+// SaveState failed, LoadState may return the data of that call instead. The error wraps
+// fs.ErrNotExist if no state has that name. Other errors mean that the data is unreadable or
+// corrupt.
 func (s *Store) LoadState(name string) ([]byte, error) {
 	var data []byte
 	err := s.useState("load", name, func(file string) (err error) {
@@ -19,8 +20,8 @@ func (s *Store) LoadState(name string) ([]byte, error) {
 	return data, err
 }
 
-// ReadState is LoadState for the data directory of a store that need not be open. Another process may
-// have it open.
+// ReadState is like [Store.LoadState], but reads from a data directory without opening the store.
+// Another process may have the store open.
 func ReadState(dir, name string) ([]byte, error) {
 	if err := validateName(name); err != nil {
 		return nil, fmt.Errorf("state: %w", err)
@@ -32,16 +33,16 @@ func ReadState(dir, name string) ([]byte, error) {
 	return unwrapPayload("state", content)
 }
 
-// SaveState durably stores a small piece of data, such as a list of nodes, under name: 1 to 64
-// lower-case letters, digits and "-". After a crash, either the old data or the new data is there.
-// It keeps no reference to data. Errors are those of Apply; on a full disk it may use the ballast.
+// SaveState durably and atomically stores a small piece of data, such as a list of nodes, under
+// name. The name consists of 1 to 64 lower-case letters, digits and "-". SaveState does not retain
+// data. It returns the same errors as Apply. On a full disk it may use the reserved ballast space.
 func (s *Store) SaveState(name string, data []byte) error {
 	return s.useState("save", name, func(string) error {
 		return s.volume.replaceFile(stateDir, name, "state", wrapPayload("state", data))
 	})
 }
 
-// RemoveState durably removes the data that SaveState stored under name, if there is any.
+// RemoveState durably removes the data that SaveState stored under name, if any.
 func (s *Store) RemoveState(name string) error {
 	return s.useState("remove", name, func(string) error { return s.volume.removeFiles(stateDir, name) })
 }

@@ -7,45 +7,46 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Stats is the state of a Store, with counters since Open. Some fields have other names than the
-// package documentation: Unfiled stands for dirty, Held for journal-only, Latched for failed.
+// Stats describes the state of a Store. Counters start at Open. Some field names differ from the
+// terms in the package documentation: Unfiled means dirty, Held means journal-only, and Latched
+// means failed.
 type Stats struct {
-	// JournalBytes and JournalSegments are the total length and the number of the journal's
-	// segments.
+	// JournalBytes is the total size of the journal, and JournalSegments is its number of segments.
 	JournalBytes    int64
 	JournalSegments int
-	// Unfiled is the number of dirty records: those in the journal but not in their files yet,
-	// including removals. UnfiledBytes is the length of their values.
+	// Unfiled is the number of dirty records, which are in the journal but not yet in their files.
+	// It includes removals. UnfiledBytes is the total size of their values.
 	Unfiled      int
 	UnfiledBytes int64
-	// Held is how many of those are journal-only, because their files cannot be written although
-	// the disk works. HeldCause is the most common reason.
+	// Held is the number of dirty records that are journal-only, because their files cannot be
+	// written although the disk works. HeldCause is the most common reason.
 	Held      int
 	HeldCause string
-	// Checkpoints is the number of completed checkpoints, LastCheckpoint the time of the last one,
-	// or zero.
+	// Checkpoints is the number of completed checkpoints. LastCheckpoint is the time of the latest
+	// checkpoint, or zero if there was none.
 	Checkpoints    uint64
 	LastCheckpoint time.Time
-	// Latched means that the disk has failed and nothing is written until restart; Full, that it
-	// had no space for the last value; Hangs, that it has not answered for some seconds.
+	// Latched reports that the disk has failed and the store is read-only until restart. Full
+	// reports that there was no space for the last value. Hangs reports that the disk has been
+	// unresponsive for several seconds.
 	Latched, Full, Hangs bool
-	// NoRoom is how often there was no space for something.
+	// NoRoom counts the operations that failed for lack of disk space.
 	NoRoom uint64
-	// Lost is when the last [Loss] was found. It is zero if there was none, or if an operator has
-	// accepted it.
+	// Lost is the time at which the most recent [Loss] was detected. It is zero if there was no
+	// loss or an operator has accepted it.
 	Lost time.Time
-	// Damaged is how many records cannot be read now. DamageCause is the most common error of the
-	// disk that may be temporary, or empty.
+	// Damaged is the number of records that are currently unreadable. DamageCause is their most
+	// common disk error that may be temporary, or empty if there is none.
 	Damaged     int
 	DamageCause string
-	// DamageFound is how many damaged records were found, including those that Open found.
-	// DamageMended is how many of them were replaced since: from the journal, by another node, or
+	// DamageFound counts the corrupt records detected, including those detected by Open.
+	// DamageMended counts those that have since been replaced from the journal, by another node or
 	// by a newer record.
 	DamageFound, DamageMended uint64
 }
 
-// Stats returns the state of the store. It only reads memory, at a cost that does not depend on the
-// number of keys.
+// Stats returns the state of the store. It does no I/O, and its cost does not depend on the number
+// of keys.
 func (s *Store) Stats() Stats {
 	stats := Stats{
 		JournalBytes: s.journal.Size(), JournalSegments: s.journal.Count(),
@@ -69,9 +70,10 @@ func (s *Store) Stats() Stats {
 	return stats
 }
 
-// Space returns the space for values on the volume of the data directory. Headroom does not count,
-// so nothing is free when values are refused. The result is as of the last Look, or current if
-// there was none; see RoomAt. It is the zero Room if the space is unknown.
+// Space returns the disk space available for values on the volume of the data directory. It
+// excludes the reserved headroom, so the free space is zero when values are rejected. The result
+// dates from the last Look or, if Look was never called, is queried with RoomAt. It is the zero
+// Room if the space is unknown.
 func (s *Store) Space() Room {
 	var room Room
 	if last := s.room.Load(); last != nil {

@@ -22,23 +22,24 @@ import (
 type Config struct {
 	// Dir is the data directory. Open creates it if it does not exist.
 	Dir string
-	// Logger gets damage, leftover files and, once, the failure of the disk. Default: nothing is
-	// logged.
+	// Logger receives messages about corruption, leftover files and (once) the failure of the disk.
+	// If nil, nothing is logged.
 	Logger hclog.Logger
-	// CheckpointBytes is how many bytes of journal cause a checkpoint. 0 means
-	// DefaultCheckpointBytes; less than MinCheckpointBytes is raised to that. A lower value syncs
-	// all files more often and keeps the journal smaller. The journal may grow to four times this
-	// size before writers wait. A segment takes a sixteenth of it, 4 MiB at most.
+	// CheckpointBytes is the number of journal bytes that triggers a checkpoint. Zero means
+	// DefaultCheckpointBytes, and smaller values are raised to MinCheckpointBytes. A lower value
+	// syncs all files more often and keeps the journal smaller. The journal can grow to four times
+	// this size before writers block. The segment size is a sixteenth of this size, up to 4 MiB.
 	CheckpointBytes int64
-	// CacheBytes limits the memory for cached values, including bookkeeping; 0 means
-	// DefaultCacheBytes. If all values that are read often fit, their reads open no files.
+	// CacheBytes limits the memory for cached values, including overhead. Zero means
+	// DefaultCacheBytes. Reads of cached values open no files.
 	CacheBytes int64
-	// Synced, if not nil, is called after each sync of the journal with its duration, for which
-	// writers waited. It must not block.
+	// Synced, if not nil, is called with the duration of each journal sync that writers waited for.
+	// It must not block.
 	Synced func(took time.Duration)
-	// Opening, if not nil, gets the progress of Open from when the directory is locked: several
-	// times a second unless the disk hangs. Different goroutines may call it, but one at a time. If
-	// it returns an error, Open soon returns that error and leaves the directory as a kill would.
+	// Opening, if not nil, receives the progress of Open once the directory is locked. It is called
+	// several times per second unless the disk hangs, possibly from different goroutines but never
+	// concurrently. If it returns an error, Open soon returns that error and leaves the directory
+	// as if the process had been killed.
 	Opening func(Opening) error
 
 	// The fields below are for tests. Zero means the default of the constant or function named.
@@ -56,12 +57,12 @@ type Config struct {
 	freeIndexBytes func() int64         // FreeBytes of the index
 }
 
-// Store is a replication.Store in a directory. It is safe for concurrent use. [Store.Close] must be
-// called to end it.
+// Store is a replication.Store backed by a directory. It is safe for concurrent use. The caller
+// must call [Store.Close].
 //
-// It has three goroutines, which [Open] starts and Close ends. One flushes records and makes
-// checkpoints (see runFlusher); one slowly reads all files again and again (see runScrub); one
-// retries failed reads (see readFailures).
+// [Open] starts three goroutines, and Close stops them. The first flushes records and takes
+// checkpoints (runFlusher), the second slowly and continuously verifies all files (runScrub), and
+// the third retries failed reads (readFailures).
 type Store struct {
 	volume          *volume
 	logger          hclog.Logger
@@ -149,8 +150,8 @@ func (s *Store) endOperation() { s.use.RUnlock() }
 // directory was created.
 func (s *Store) NodeID() string { return s.node }
 
-// Writable implements replication.Store. It reports what writes and Look have found out. A full
-// disk that has space again is noticed within a second or two.
+// Writable implements replication.Store. It reports the disk state observed by writes and by Look.
+// It notices within a second or two that a full disk has space again.
 func (s *Store) Writable() error {
 	if err := s.hangError(); err != nil && s.volume.failure() == nil {
 		return err
@@ -158,9 +159,9 @@ func (s *Store) Writable() error {
 	return s.volume.writable()
 }
 
-// Probe appends an empty entry to the journal and returns once that entry, and everything before
-// it, is durable. If the disk hangs, so does Probe. Any error shows that the disk still answers;
-// errors are those of Apply.
+// Probe appends an empty entry to the journal and returns once that entry and all earlier entries
+// are durable. It blocks while the disk hangs, so even an error shows that the disk is responsive.
+// It returns the same errors as Apply.
 func (s *Store) Probe() error {
 	if err := s.beginOperation(); err != nil {
 		return err
@@ -176,13 +177,12 @@ func (s *Store) writeProbe() error {
 }
 
 // Begin durably records that this process stamps versions with origin, which must not be 0. It
-// returns the floor of the clock; the caller must start its clock above it. The floor is the
-// highest timestamp that this node is known to have stamped, or that a tombstone had which it
-// dropped, since other nodes may still have that tombstone. Other timestamps of other nodes do not
-// count.
+// returns the clock floor, above which the caller must start its clock. The floor is the highest
+// timestamp that this node is known to have issued or that belonged to a tombstone it has dropped,
+// because other nodes may still have that tombstone. Other timestamps from other nodes are ignored.
 //
-// A process may call Begin again with another origin. Errors are those of Apply. ErrDiskFull is
-// returned only after very many starts on a disk that was full all the time.
+// A process may call Begin again with another origin. Begin returns the same errors as Apply, but
+// returns ErrDiskFull only after very many starts on a disk that has stayed full.
 func (s *Store) Begin(origin uint64) (floor version.Timestamp, err error) {
 	if origin == 0 {
 		return version.Timestamp{}, errors.New("origin must not be 0")
@@ -198,13 +198,13 @@ func (s *Store) Begin(origin uint64) (floor version.Timestamp, err error) {
 	return s.history.floor(), nil
 }
 
-// Close waits for operations in progress, makes a last checkpoint, so that the next Open is quick,
-// and releases the directory. After a burst of writes, if more than some thousand records are
-// dirty, Close leaves their files to the next Open. Everything acknowledged is durable even if
-// Close fails.
+// Close waits for operations in progress, takes a final checkpoint to speed up the next Open, and
+// releases the directory. If more than a few thousand records are dirty, as after a burst of
+// writes, Close leaves writing their files to the next Open. All acknowledged writes are durable
+// even if Close fails.
 //
-// Operations on a closed store that need files return an error that wraps os.ErrClosed. Closing
-// again does nothing.
+// After Close, operations that need files return an error that wraps os.ErrClosed. Further calls to
+// Close do nothing.
 func (s *Store) Close() error {
 	s.use.Lock()
 	defer s.use.Unlock()

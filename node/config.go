@@ -32,7 +32,7 @@ const (
 	DefaultMaxValue     = 1 << 20
 	DefaultDrainTimeout = 10 * time.Second
 	DefaultTombstoneAge = replication.DefaultTombstoneAge
-	// DefaultCheckpointBytes is that of package disk.
+	// DefaultCheckpointBytes is the same as in package disk.
 	DefaultCheckpointBytes = disk.DefaultCheckpointBytes
 )
 
@@ -45,122 +45,124 @@ const loopback = "127.0.0.1"
 
 // Config configures a node. It is passed by value.
 type Config struct {
-	// Port is the TCP and UDP port, from 0 to 65535. 0 means any free port.
+	// Port is the TCP and UDP port, from 0 to 65535. Zero picks a free port.
 	Port int
 	// Bind is the address to listen on: an IP address, with or without brackets, or "localhost".
-	// Empty means 127.0.0.1, or all addresses if SecretFile is set. Any other than a loopback
-	// address requires SecretFile or Insecure.
+	// Empty means 127.0.0.1, or all addresses if SecretFile is set. A non-loopback address requires
+	// SecretFile or Insecure.
 	Bind string
-	// Advertise is the address at which other nodes reach this one, HOST or HOST:PORT. HOST is an
-	// IP address, a name, or a network interface of this machine. Empty means the address in Bind.
-	// If the node listens on all addresses, it finds out which of them others reach, again and
-	// again, see package advertise.
+	// Advertise is the HOST or HOST:PORT at which other nodes reach this node. HOST is an IP
+	// address, a host name or a network interface of this machine. Empty means the Bind address. A
+	// node that listens on all addresses periodically determines which of them other nodes can
+	// reach (see package advertise).
 	Advertise string
 	// Data is the data directory. Empty means DefaultData.
 	Data string
-	// Join has the seeds: HOST, HOST:PORT, http://HOST:PORT or [IPv6]:PORT. Each element may have
-	// several, separated by commas. The default port is DefaultPort. "mdns" stands for the nodes of
-	// the cluster on the same network, see package nearby.
+	// Join lists the seeds as HOST, HOST:PORT, http://HOST:PORT or [IPv6]:PORT. Each element may be
+	// a comma-separated list. The default port is DefaultPort. The seed "mdns" discovers the
+	// cluster's nodes on the local network (see package nearby).
 	Join []string
-	// Name is the name of the node for people, 1 to 253 of [a-z0-9.-]. If it is longer than 63, a
-	// hash replaces its middle. Empty means HOST-PORT, with six digits of the node id if another
-	// node had that name before.
+	// Name is the human-readable node name: 1 to 253 characters from [a-z0-9.-]. If it is longer
+	// than 63 characters, a hash replaces its middle. Empty means HOST-PORT, extended by six digits
+	// of the node id if another node already has that name.
 	Name string
-	// Cluster is the name of the cluster, 1 to 63 of [a-z0-9-]. Empty means DefaultCluster.
+	// Cluster is the cluster name: 1 to 63 characters from [a-z0-9-]. Empty means DefaultCluster.
 	Cluster string
-	// SecretFile is the path of the file with the secret that all nodes of the cluster share, or
-	// with several secrets during a rotation, see package secret. Empty means that there is none.
-	// Every program on the network can then read the traffic between nodes and act as a node.
+	// SecretFile is the path of the file that contains the cluster secret, or several secrets
+	// during a rotation (see package secret). Empty means no secret, in which case anyone on the
+	// network can read the traffic between nodes and pose as a node.
 	SecretFile string
-	// TokenFile is the path of the file with the tokens of clients, which decide what a client may
-	// do, see package token. It requires SecretFile, since a client could otherwise act as a node.
-	// Empty means that clients need no token. Only clients on this machine may then change the
-	// cluster or back it up.
+	// TokenFile is the path of the file that contains the client tokens and their roles (see
+	// package token). It requires SecretFile, because a client could otherwise pose as a node. If
+	// it is empty, clients need no token, and only clients on this machine can change the cluster
+	// or back it up.
 	TokenFile string
-	// TLSCert and TLSKey are the paths of a certificate and its key, in PEM. If they are set,
-	// clients must use TLS, on the same port. They require SecretFile, since nodes only use TLS
-	// with a secret. Empty means that clients use plain HTTP.
+	// TLSCert and TLSKey are the paths of a PEM-encoded certificate and its key. If they are set,
+	// clients must use TLS on the same port. They require SecretFile, because nodes use TLS with
+	// each other only if they have a secret. If they are empty, clients use plain HTTP.
 	TLSCert, TLSKey string
-	// AllowOrigins has the web sites whose pages may use keys from a browser (CORS), such as
-	// https://app.example.com. Each element may have several, separated by commas. "*" means all
-	// sites, and requires TokenFile. Empty means none.
+	// AllowOrigins lists the origins, such as https://app.example.com, whose web pages may access
+	// keys from a browser (CORS). Each element may be a comma-separated list. "*" allows all
+	// origins and requires TokenFile. Empty allows none.
 	AllowOrigins []string
-	// Reload makes the node read SecretFile, TokenFile and the certificate again whenever it
-	// receives a signal. Without a signal, the node does so within seconds after a file has
-	// changed. If a file cannot be read, or has none of the present secrets while other nodes need
-	// one, the node logs that and keeps what it has. The channel should have a buffer of one. nil
-	// means never.
+	// Reload makes the node reload SecretFile, TokenFile and the certificate whenever it delivers a
+	// signal. The node also reloads a file automatically a few seconds after it changes. If a file
+	// is unreadable, or contains none of the current secrets while other nodes need one, the node
+	// logs the error and keeps its current credentials. The channel should have a buffer of one. It
+	// may be nil.
 	Reload <-chan os.Signal
-	// Notify, if not nil, sends messages to the supervisor of this process in the format of
-	// sd_notify(3):
+	// Notify, if not nil, sends these sd_notify(3) messages to the process supervisor:
 	//
-	//   - "READY=1" once the node listens and has looked for other members, even if it found none;
-	//   - "STATUS=" and a line for people, whenever the line changes;
-	//   - "RELOADING=1", followed by "READY=1", at each Reload;
+	//   - "READY=1" once the node is listening and has looked for other members, even if it found none;
+	//   - "STATUS=" with a human-readable status, whenever the status changes;
+	//   - "RELOADING=1", followed by "READY=1", for each signal on Reload;
 	//   - "STOPPING=1";
-	//   - "WATCHDOG=1", see Watchdog.
+	//   - "WATCHDOG=1" (see Watchdog).
 	//
-	// Several goroutines may call it at the same time. It should not block.
+	// It may be called concurrently and should not block.
 	Notify func(state string) error
-	// Watchdog is the time within which Notify receives the next "WATCHDOG=1", as long as the
-	// journal and the membership make progress. 0 means never.
+	// Watchdog is the maximum interval between "WATCHDOG=1" notifications, which are sent as long
+	// as the journal and the membership make progress. Zero disables them.
 	Watchdog time.Duration
 	// Insecure allows the node to listen on the network without any protection.
 	Insecure bool
 	// OpenToClients confirms that every client on the network may read and write keys without a
-	// token. It only changes what the node reports about that.
+	// token. It affects only the node's warnings and status, not access control.
 	OpenToClients bool
-	// MaxValue is the size in bytes of the largest value that clients may put, at most 64 MiB. 0
+	// MaxValue is the maximum size in bytes of a value that clients can put, up to 64 MiB. Zero
 	// means DefaultMaxValue.
 	MaxValue int64
-	// AnyKeys lets clients of this node put values under every key that a URL path can contain.
-	// Otherwise keys consist of letters and digits. Every node serves the keys that exist.
+	// AnyKeys lets clients of this node put values under any key that a URL path can contain.
+	// Otherwise new keys must consist of letters and digits. Every node serves existing keys
+	// regardless of this setting.
 	AnyKeys bool
-	// PlainKeys has clients that speak the Redis protocol use keys of letters and digits only, like
-	// those that speak HTTP without AnyKeys. Otherwise they may use any bytes.
+	// PlainKeys restricts Redis clients to keys of letters and digits, like HTTP clients without
+	// AnyKeys. Otherwise Redis keys can contain any bytes.
 	PlainKeys bool
-	// SyncLimit is how many bytes of keys and values this node fetches per second while it catches
-	// up. 0 means no limit. A lower limit disturbs clients less, but catching up takes longer.
-	// Large values are not slowed below 64 KiB per second.
+	// SyncLimit is the maximum rate, in bytes of keys and values per second, at which this node
+	// fetches data while it catches up. Zero means no limit. A lower limit reduces the impact on
+	// clients but makes catching up take longer. Large values are never throttled below 64 KiB per
+	// second.
 	SyncLimit int64
-	// CacheBytes is that of disk.Config. 0 means a sixteenth of the memory that this process may
-	// use.
+	// CacheBytes is the size of the value cache (see disk.Config). Zero means a sixteenth of the
+	// memory available to this process.
 	CacheBytes int64
-	// WaitAfterLeave makes Serve wait for the end of its context once the node has left the
-	// cluster. It is for supervisors that restart every process that exits.
+	// WaitAfterLeave makes Serve block until its context is done after the node has left the
+	// cluster. Use it with supervisors that restart every process that exits.
 	WaitAfterLeave bool
-	// NoRejoin keeps a node that has left its cluster from joining again when Serve is called
-	// later, for instance at the next boot. To make it join again as a new node, create a file
-	// named "rejoin" in Data, which may be empty. The node removes it.
+	// NoRejoin prevents a node that has left its cluster from rejoining when Serve is called again,
+	// for example at the next boot. To let it rejoin as a new node, create a file named "rejoin" in
+	// Data. The file may be empty, and the node removes it.
 	NoRejoin bool
-	// ForgetAfter is how long a member may be failed before the others forget it automatically, see
-	// membership.Config. It is at least a minute. 0 means never.
+	// ForgetAfter is the time after which the other members automatically forget a failed member
+	// (see membership.Config). It must be at least a minute. Zero means never.
 	ForgetAfter time.Duration
-	// ConflictAge is how long conflicting values are kept that this node has found. 0 means 30
-	// days.
+	// ConflictAge is the retention time for conflicting values that this node detects. Zero means
+	// 30 days.
 	ConflictAge time.Duration
-	// TombstoneAge is how long this node keeps a tombstone after every node is known to have it. 0
-	// means DefaultTombstoneAge. A write that was delayed for longer than this may restore a
-	// deleted key.
+	// TombstoneAge is the time for which this node keeps a tombstone after every node is known to
+	// have it. Zero means DefaultTombstoneAge. A write that is delayed for longer than this may
+	// resurrect a deleted key.
 	TombstoneAge time.Duration
-	// CheckpointBytes is how much journal is written between two checkpoints, at least
-	// disk.MinCheckpointBytes. 0 means DefaultCheckpointBytes. See disk.Config.
+	// CheckpointBytes is the number of journal bytes between checkpoints, at least
+	// disk.MinCheckpointBytes. Zero means DefaultCheckpointBytes. See disk.Config.
 	CheckpointBytes int64
-	// DrainTimeout is how long Run may take to end. 0 means DefaultDrainTimeout. Two seconds of it,
-	// or half if that is less, are reserved for informing the other members; the rest is for
-	// present requests. A value below 0.6 s only shortens the wait for requests.
+	// DrainTimeout limits the duration of a graceful shutdown. Zero means DefaultDrainTimeout. Two
+	// seconds, or half of the timeout if that is less, are reserved for notifying the other
+	// members, and the rest is for requests in progress. A value below 0.6 s shortens only the wait
+	// for requests.
 	DrainTimeout time.Duration
-	// Now returns the wall clock time. It stamps writes and is compared with the clocks of other
-	// members. nil means time.Now. It must be safe for concurrent use.
+	// Now returns the wall clock time, which timestamps writes and is compared with the clocks of
+	// other members. If nil, time.Now is used. It must be safe for concurrent use.
 	Now func() time.Time
 	// Version is the release that the node reports, at most 32 bytes.
 	Version string
-	// Logger receives all logs. nil means none.
+	// Logger receives all logs. If nil, nothing is logged.
 	Logger hclog.Logger
-	// LogDropped returns how many lines of the log were dropped, for the metrics. nil means none.
+	// LogDropped, if not nil, returns the number of dropped log lines for the metrics.
 	LogDropped func() uint64
-	// Output receives a few lines once the node listens: its address, and what to do next. nil
-	// means none.
+	// Output, if not nil, receives the startup banner once the node is listening. The banner shows
+	// the node's address and suggests next steps.
 	Output io.Writer
 }
 
@@ -173,13 +175,14 @@ func (c Config) isOpenToClients() bool { return !isLoopback(c.Bind) && c.TokenFi
 // isExposed reports whether every program on the network can act as a node.
 func (c Config) isExposed() bool { return !isLoopback(c.Bind) && !c.hasSecret() }
 
-// ErrFile is wrapped by the [UsageError] of a file that may yet come: with secrets or tokens, and
-// missing, unreadable or empty, or with a certificate or its key. The same Config may work later.
+// ErrFile is wrapped by a [UsageError] about a file that may become usable later: a secret or token
+// file that is missing, unreadable or empty, or a certificate or its key. Retrying with the same
+// Config may succeed.
 var ErrFile = errors.New("a configuration file is not usable yet")
 
-// UsageError says what is wrong with a [Config].
+// UsageError describes an invalid [Config].
 type UsageError struct {
-	// Problems are sentences, or command lines to run.
+	// Problems contains descriptions of the problems and suggested command lines.
 	Problems []string
 
 	causes []error // for errors.Is and errors.As; may be empty
@@ -188,7 +191,7 @@ type UsageError struct {
 // Error implements error.
 func (e *UsageError) Error() string { return strings.Join(e.Problems, "\n") }
 
-// Unwrap returns the causes, if a file is the problem.
+// Unwrap returns the underlying errors if a file caused the problem.
 func (e *UsageError) Unwrap() []error { return e.causes }
 
 var (
@@ -196,8 +199,8 @@ var (
 	clusterPattern = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
 )
 
-// Validate returns a [*UsageError] with all problems of c, or nil. It neither changes c nor uses
-// the network.
+// Validate returns a [*UsageError] that lists all problems of c, or nil. It neither modifies c nor
+// uses the network.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var problems []string

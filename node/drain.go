@@ -4,7 +4,8 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// Drain implements api.Config.Operations.
+// Drain directs clients and other members away from this node until Undrain or a restart. It
+// implements api.Config.Operations.
 func (n *Node) Drain() error {
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()
@@ -17,7 +18,7 @@ func (n *Node) Drain() error {
 	return nil
 }
 
-// Undrain implements api.Config.Operations.
+// Undrain puts a drained node back into service. It implements api.Config.Operations.
 func (n *Node) Undrain() error {
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()

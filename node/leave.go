@@ -22,7 +22,7 @@ const (
 	maxLeaveAttempts = 3
 )
 
-// Leave implements api.Config.Operations. It makes Run leave the cluster and return.
+// Leave makes Run leave the cluster permanently and return. It implements api.Config.Operations.
 func (n *Node) Leave() error {
 	if n.isLeaving.Load() {
 		return nil
@@ -56,7 +56,8 @@ func (n *Node) Leave() error {
 	return nil
 }
 
-// AcceptLoss implements api.Config.Operations.
+// AcceptLoss accepts the loss of writes in an unreadable part of the journal, or of data that only
+// unavailable members have. It implements api.Config.Operations.
 func (n *Node) AcceptLoss() error {
 	switch {
 	case !n.membership.Snapshot().Joined():

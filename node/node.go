@@ -31,7 +31,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Node is a running node. [Open] creates it, and [Node.Run] ends it.
+// Node is a snakes node. [Open] creates it, and [Node.Run] runs and closes it.
 type Node struct {
 	cfg    Config
 	logger hclog.Logger // that of cfg, for everything but requests; what it logs become events
@@ -93,9 +93,10 @@ type Node struct {
 	isReadySent atomic.Bool   // the supervisor knows that this node is ready
 }
 
-// Open opens the data directory and the port, and creates the parts of a node. It sends nothing to
-// other nodes. Call [Node.Run] afterwards, which also closes what Open has opened. The error is a
-// [*UsageError] if cfg is invalid, and otherwise why the directory or the port cannot be opened.
+// Open opens the data directory and the port and creates the node's components, without contacting
+// other nodes. The caller must then call [Node.Run], which also releases these resources. The error
+// is a [*UsageError] if cfg is invalid. Other errors mean that the directory or the port cannot be
+// opened.
 func Open(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -270,21 +271,22 @@ func (n *Node) readLoad() metrics.Load {
 	}
 }
 
-// Address returns the HOST:PORT at which others reach the node. It may change while the node runs.
+// Address returns the HOST:PORT at which other nodes reach this node. It may change while the node
+// runs.
 func (n *Node) Address() string { return n.membership.Hello().Address }
 
 // Name returns the name of the node. It may change while the node runs if [Config].Name is empty.
 func (n *Node) Name() string { return n.membership.Name() }
 
-// Run serves requests until ctx ends, or until the node has left its cluster as requested over
-// HTTP. It then shuts down in an orderly way within [Config].DrainTimeout and returns nil.
+// Run serves requests until ctx is done or the node has left its cluster on request. It then shuts
+// down gracefully within [Config].DrainTimeout and returns nil.
 //
-// Run returns an error if the node must not or cannot continue: it was removed from the cluster, it
-// should join another cluster than that of its data, its data is an old copy, another live process
-// has its id, or its port is gone.
+// Run returns an error if the node cannot continue: it was removed from the cluster, its data
+// belongs to a different cluster than the one to join, its data is an old copy, another live
+// process has its id, or its port was closed.
 //
-// In any case the directory and the port are closed when Run returns. The exception is a disk that
-// hangs for too long; the process should exit then.
+// The directory and the port are always closed when Run returns, unless the disk hangs for too
+// long. In that case the process should exit.
 func (n *Node) Run(ctx context.Context) error {
 	background, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -26,23 +26,21 @@ const (
 // archivePatience is how long data may take to archive before the node reports that.
 const archivePatience = 2 * time.Second
 
-// Serve opens and runs a node until ctx ends, see [Open] and [Node.Run]. If the data of the node is
-// no longer valid, Serve archives it within the data directory and starts again on the same port:
+// Serve opens and runs a node until ctx is done, like [Open] followed by [Node.Run]. In addition,
+// if the node's data is no longer valid, Serve archives it inside the data directory and restarts
+// the node on the same port. This happens in four cases:
 //
-//   - The data is an older copy of what this node has had, as other members know. The node stays
-//     the same member and fetches everything. Then it writes the records again that only the old
-//     copy has.
-//   - The node joins another cluster than that of its data. It joins without the data, and then
-//     writes the records that this cluster has never had.
-//   - Another process runs with a copy of the data, which counts no other member. This happens to
-//     machines made from one image. One of the two stays the node, and the other one joins as a new
-//     node, as in the case before.
-//   - The node was removed from its cluster: it left, was forgotten, or was replaced. It joins as a
-//     new node, at the addresses of the members that it knew and those in [Config].Join. Records
-//     that only the old data has become conflicting values. If the node has left, [Config].NoRejoin
-//     prevents this at the next start: Serve then logs what to do, and returns nil.
-//
-// Otherwise Serve behaves like Open and Run.
+//   - The other members report that the data is an old copy. The node keeps its identity, fetches
+//     all data, and then rewrites the records that exist only in the old copy.
+//   - The node joins a different cluster than the one its data belongs to. It joins without the
+//     data and then writes the records that the new cluster has never had.
+//   - Another process runs on a copy of the data, and the data lists no other member. This happens
+//     with machines created from one image. One process keeps the node id, and the other joins as
+//     a new node, as in the previous case.
+//   - The node was removed from its cluster: it left, was forgotten or was replaced. It joins as a
+//     new node through the members that it knew and those in [Config].Join. Records that exist
+//     only in the old data become conflicting values. If the node left and [Config].NoRejoin is
+//     set, Serve instead logs instructions for rejoining and returns nil.
 func Serve(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err

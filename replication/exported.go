@@ -109,8 +109,8 @@ var (
 	ErrBehind = kv.ErrBehind
 	// ErrClosed is returned by calls to a Coordinator after its Close.
 	ErrClosed = kv.ErrClosed
-	// ErrFenced is wrapped by the errors of a Store for a record or promise that is below a promise
-	// for the same key.
+	// ErrFenced is wrapped by Store errors for a record or promise whose version is below an
+	// existing promise for the same key.
 	ErrFenced = kv.ErrFenced
 	// ErrTimeless is returned by PutFor if this node has not compared its clock with enough members
 	// to know the time.
@@ -120,21 +120,22 @@ var (
 	ErrUnknownRequest = kv.ErrUnknownRequest
 	// ErrBadLevel is wrapped by ParseLevel's errors.
 	ErrBadLevel = quorum.ErrBadLevel
-	// ErrBadKey is wrapped by the errors of ValidKey, and of all functions that take a key.
+	// ErrBadKey is wrapped by the errors that ValidKey and other functions return for an invalid
+	// key.
 	ErrBadKey = kv.ErrBadKey
-	// ErrNotFound is returned by reads of a key that was never written or is deleted.
+	// ErrNotFound is returned by reads of a key that was never written or has been deleted.
 	ErrNotFound = kv.ErrNotFound
-	// ErrDamaged is returned by a Store for a record that is there but cannot be read whole.
+	// ErrDamaged is returned by a Store for a record that exists but is corrupt or unreadable.
 	ErrDamaged = kv.ErrDamaged
-	// ErrUnread is an ErrDamaged that may be temporary: the disk returned an error.
+	// ErrUnread is an ErrDamaged that may be temporary, because it was caused by a disk error.
 	ErrUnread = kv.ErrUnread
-	// ErrReadOnly is returned by writes to a Store after its disk failed.
+	// ErrReadOnly is returned by writes to a Store after its disk has failed.
 	ErrReadOnly = kv.ErrReadOnly
-	// ErrDiskFull is returned by writes for which the disk has no room.
+	// ErrDiskFull is returned by writes for which there is not enough disk space.
 	ErrDiskFull = kv.ErrDiskFull
-	// ErrDiskHangs is returned by Store.Writable while the disk does not answer.
+	// ErrDiskHangs is returned by Store.Writable while the disk is unresponsive.
 	ErrDiskHangs = kv.ErrDiskHangs
-	// ErrBadSpan is wrapped by the errors of functions that were given an invalid Span.
+	// ErrBadSpan is wrapped by the errors that functions return for an invalid Span.
 	ErrBadSpan = kv.ErrBadSpan
 	// ErrUnknownMarker is returned by DeletePrefix if this node cannot find out what there was when
 	// the deletion began.
@@ -149,28 +150,28 @@ type (
 	// required.
 	Config = replica.Config
 
-	// Record is what a node stores under a key: a value, or a tombstone, which says that the value
-	// was deleted.
+	// Record is a versioned value or tombstone stored under a key. A tombstone marks the key as
+	// deleted.
 	Record = kv.Record
 	// Meta is the metadata of a record.
 	Meta = kv.Meta
-	// Held is the current record of a key, without its value.
+	// Held identifies the current record of a key, without its value.
 	Held = kv.Held
 	// Entry is a key and the metadata of its record.
 	Entry = kv.Entry
-	// Span is a range of keys in the order of their bytes: the first Limit, 1 to MaxSpan, of those
-	// above After that begin with Prefix.
+	// Span is a range of keys in byte order: the first Limit keys (1 to MaxSpan) that start with
+	// Prefix and sort after After.
 	Span = kv.Span
-	// Stretch is the part of a Span that one node has, ascending.
+	// Stretch contains one node's entries within a Span, in ascending key order.
 	Stretch = kv.Stretch
-	// Store keeps one record per key and the set of dots that this node has seen, durably.
+	// Store durably stores one record per key and the set of dots that this node has seen.
 	Store = kv.Store
 	// Outcome is the result of Store.Apply for one record.
 	Outcome = kv.Outcome
-	// LossError is the Err of an Outcome for a record that was not applied because a value would have
-	// been lost that the node with the newer one may not have seen.
+	// LossError is the Err of an Outcome for a record that was not applied because it would have
+	// discarded a value that the writer of the newer record may not have seen.
 	LossError = kv.LossError
-	// ConflictError is a better name of LossError: the two writes conflict.
+	// ConflictError is the preferred name for LossError.
 	ConflictError = kv.ConflictError
 	// Loser is a conflicting value, a sibling in Riak: it was overwritten although the node that
 	// wrote the newer record had not seen it. It may also be a delete that lost to a newer value.
@@ -195,7 +196,7 @@ type (
 	// PromiseRequest is the Prepare message of Paxos: a coordinator asks a replica for the promise to
 	// accept no record of a key below a version.
 	PromiseRequest = kv.PromiseRequest
-	// FencedError is the rejection of a record or promise that is below a promise.
+	// FencedError rejects a record or promise whose version is below an existing promise.
 	FencedError = kv.FencedError
 
 	// Members says which nodes are the replicas at this moment.

@@ -22,10 +22,10 @@ const (
 	headSize     = 1 + 4 // kind and length of a frame
 	checksumSize = 4
 
-	// MaxValue is the size in bytes of the largest value of a client, since no node accepts a
-	// larger one. Values of the store itself may have replication.LoserRoom more.
+	// MaxValue is the maximum size of a client's value in bytes. No node accepts a larger value.
+	// Internal records can be larger by replication.LoserRoom.
 	MaxValue = replication.MaxValue
-	// MaxContentType is the length in bytes of the longest content type.
+	// MaxContentType is the maximum length of a content type in bytes.
 	MaxContentType = replication.MaxContentType
 	// maxBody is the size of the largest body of a frame.
 	maxBody = MaxValue + replication.LoserRoom + 1 + replication.MaxKeyBytes + version.Size + 1 + 8 + 2 + MaxContentType
@@ -48,40 +48,38 @@ const (
 )
 
 var (
-	// ErrDamaged means that the input is not a complete backup: it was truncated or changed, or
-	// never was a backup.
+	// ErrDamaged means that the input is truncated, corrupt or not a backup at all.
 	ErrDamaged = errors.New("backup is incomplete or corrupt")
-	// ErrFormat means that the backup has a later format than this release reads.
+	// ErrFormat means that the backup has a newer format than this release supports.
 	ErrFormat = errors.New("unsupported backup format")
 )
 
 // Header describes the origin of a backup.
 type Header struct {
-	// Cluster is the name of the cluster, and ClusterID its id.
+	// Cluster and ClusterID are the name and id of the cluster.
 	Cluster   string `json:"cluster"`
 	ClusterID string `json:"cluster_id"`
-	// Node is the name of the node that wrote the backup, NodeID its id, and Release the release
-	// that it ran.
+	// Node, NodeID and Release are the name, id and release of the node that wrote the backup.
 	Node    string `json:"node"`
 	NodeID  string `json:"node_id"`
 	Release string `json:"release,omitempty"`
-	// Time is when the backup began, by the clock of that node. The backup has every write that was
-	// acknowledged before.
+	// Time is the start time of the backup, by that node's clock. The backup contains every write
+	// that was acknowledged before this time.
 	Time time.Time `json:"time"`
-	// Format is that of a file that was read: 2, or 0 if preview 1 (commit e7419cd) could read it.
-	// Writers ignore it.
+	// Format is the format of a backup that was read. It is 2, or 0 if preview 1 (commit e7419cd)
+	// can read the backup. Writers ignore it.
 	Format int `json:"-"`
 }
 
 // Trailer describes the content of a backup.
 type Trailer struct {
-	// Keys is the number of keys with a value, without those of the store itself. Deletions is the
-	// number of tombstones.
+	// Keys is the number of keys with a value, excluding internal keys. Deletions is the number of
+	// tombstones.
 	Keys      uint64 `json:"keys"`
 	Deletions uint64 `json:"deletions"`
 	// Bytes is the total size of the values.
 	Bytes uint64 `json:"bytes"`
-	// Digest is what GET /-/digest returns in a cluster that has exactly these keys and versions.
+	// Digest is the result of GET /-/digest in a cluster that has exactly these keys and versions.
 	Digest string `json:"digest"`
 	// SHA256 is the hash of everything before the trailer, in hexadecimal.
 	SHA256 string `json:"sha256"`

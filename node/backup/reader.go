@@ -23,7 +23,7 @@ const (
 	initialBody = 1 << 20
 )
 
-// Reader reads a backup once from beginning to end. It is not safe for concurrent use.
+// Reader reads a backup sequentially. It is not safe for concurrent use.
 type Reader struct {
 	r         *bufio.Reader
 	sha       hash.Hash
@@ -37,8 +37,8 @@ type Reader struct {
 	err       error // the first one, which all later calls return
 }
 
-// NewReader returns a reader for the backup in r and reads its header. It may read more of r than
-// it needs. The error matches [ErrDamaged] or [ErrFormat], or is that of r.
+// NewReader reads the header of the backup in r and returns a Reader for the rest. It may read
+// ahead in r. The error matches [ErrDamaged] or [ErrFormat], or comes from r.
 func NewReader(r io.Reader) (*Reader, error) {
 	b := &Reader{r: bufio.NewReaderSize(r, readBuffer), sha: sha256.New()}
 	if err := b.readMagic(); err != nil {
@@ -60,21 +60,21 @@ func NewReader(r io.Reader) (*Reader, error) {
 // Header returns the header of the backup.
 func (b *Reader) Header() Header { return b.header }
 
-// Seen returns the writes that the node had seen when it wrote the backup. For each of them, the
-// backup has its record or a newer one of the same key, or the write was a delete that had no
-// tombstone left. The caller must not change the set.
+// Seen returns the writes that the node had seen when it wrote the backup. For each of these
+// writes, the backup contains its record or a newer record of the same key, unless the write was a
+// delete whose tombstone had been purged. The caller must not modify the set.
 func (b *Reader) Seen() *seen.Set { return b.seen }
 
-// Collected returns the writes that may have been deletes that had no tombstone left. It is valid
-// once [Reader.Next] has returned [io.EOF]. The caller must not change the set.
+// Collected returns the writes that may have been deletes whose tombstones had been purged. It is
+// valid once [Reader.Next] has returned [io.EOF]. The caller must not modify the set.
 func (b *Reader) Collected() *seen.Set { return b.collected }
 
 // Trailer returns the trailer. It is valid once [Reader.Next] has returned [io.EOF].
 func (b *Reader) Trailer() Trailer { return b.trailer }
 
-// Next returns the next record. Keys ascend, and the caller owns the value. After the last record
-// of a complete backup, the error is [io.EOF]. Any other error matches [ErrDamaged] or is that of
-// the underlying reader, and further calls return the same.
+// Next returns the next record in ascending key order. The caller owns the value. After the last
+// record of a complete backup, Next returns [io.EOF]. Any other error matches [ErrDamaged] or comes
+// from the underlying reader, and further calls return the same error.
 func (b *Reader) Next() (replication.Record, error) {
 	if b.err != nil {
 		return replication.Record{}, b.err
@@ -84,8 +84,8 @@ func (b *Reader) Next() (replication.Record, error) {
 	return r, b.err
 }
 
-// Verify reads a backup to its end. The errors are those of [NewReader] and [Reader.Next]. The
-// Header is also valid with an error of Next.
+// Verify reads and checks an entire backup. It returns the same errors as [NewReader] and
+// [Reader.Next]. The Header is valid even if the error comes from Next.
 func Verify(r io.Reader) (Header, Trailer, error) {
 	b, err := NewReader(r)
 	if err != nil {

@@ -24,9 +24,9 @@ type Writer struct {
 	err      error // the first one, which all later calls return
 }
 
-// NewWriter returns a writer to w and writes the header. seen are the writes that the node had seen
-// before it read the records. The writer writes many small pieces, so w should be buffered. The
-// error is that of w.
+// NewWriter writes the header to w and returns a Writer for the records. seen is the set of writes
+// that the node had seen before it read the records. The Writer makes many small writes, so w
+// should be buffered. Any error comes from w.
 func NewWriter(w io.Writer, header Header, seen *seen.Set) (*Writer, error) {
 	line := []byte(magic)
 	b := &Writer{w: w, sha: sha256.New(), checksum: crc32.Checksum(line, castagnoli)}
@@ -41,9 +41,9 @@ func NewWriter(w io.Writer, header Header, seen *seen.Set) (*Writer, error) {
 	return b, b.err
 }
 
-// Write writes a record. It neither changes r nor uses it after it has returned. Keys must ascend.
-// The error is why no backup can have this record, or that of the destination. Further calls return
-// the same error.
+// Write writes a record. It neither modifies nor retains r. Keys must be written in ascending
+// order. Write fails if the record is not valid in a backup or the underlying writer fails. Further
+// calls then return the same error.
 func (b *Writer) Write(r replication.Record) error {
 	if b.err == nil {
 		b.err = b.tally.add(r)
@@ -52,8 +52,9 @@ func (b *Writer) Write(r replication.Record) error {
 	return b.err
 }
 
-// Close writes the end of the backup, which is incomplete without it. collected are the writes that
-// may have been deletes that have no tombstone left. Close does not close the destination.
+// Close writes the trailer, without which the backup is incomplete. collected is the set of writes
+// that may have been deletes whose tombstones have been purged. Close does not close the underlying
+// writer.
 func (b *Writer) Close(collected *seen.Set) (Trailer, error) {
 	set, _ := collected.AppendBinary(nil) // the error is always nil
 	b.writeFrame(kindCollected, set, nil)

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// Add adds n, which may be negative, to the number that the value of key is, and returns the sum. A
-// key without a value counts as 0. Nodes do it in one atomic step, so that concurrent calls are all
-// counted, whatever nodes they use.
+// Add atomically adds n, which may be negative, to the integer stored under key and returns the new
+// value. A missing key counts as 0. Concurrent calls are all counted, even if they use different
+// nodes. level must be Default or at least a majority. The receipt has no ETag.
 //
-// If ttl is not 0 and the value does not expire yet, it does so after ttl. So a counter with a ttl
-// begins again at 0 after that time, however often it is added to.
+// If ttl is not 0 and the value has no TTL yet, the value expires after ttl. The counter therefore
+// restarts at 0 after that time, no matter how often it is incremented.
 //
-// It is never done twice. If the connection is lost after a server has received the request, the
-// error is [ErrUnreachable]; then, as with [WrittenUnknown], n may have been added or not. An [*Error]
-// with the Code "conflict" means that the value is no whole number, or that the sum is none of 64 bits.
-// The receipt has no ETag. level is Default or at least a majority.
+// An addition is never applied twice. If the connection is lost after a server has received the
+// request, the error is [ErrUnreachable]. In that case, as with [WrittenUnknown], n may or may not
+// have been added. An [*Error] with the code "conflict" means that the value is not an integer or
+// that the sum would overflow 64 bits.
 func (c *Client) Add(ctx context.Context, key string, n int64, ttl time.Duration, level Level) (sum int64, receipt Receipt, err error) {
 	q := request{method: http.MethodPost, want: http.StatusOK, result: &sum, onlyOnce: true, query: url.Values{"add": {strconv.FormatInt(n, 10)}}}
 	if ttl != 0 {

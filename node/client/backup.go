@@ -12,13 +12,14 @@ import (
 	"time"
 )
 
-// Backup returns a backup of all keys and the members that took part in it. The caller reads it to
-// its end and closes it. Package [github.com/protocol7/snakes/node/backup] describes the format and
-// verifies it: a backup that ends early was cut off by the node or on the network. ctx ends the
-// backup, and the node ends it if the caller reads nothing for ten seconds.
+// Backup streams a backup of all keys. The receipt reports which members took part. The caller must
+// read the stream to the end and close it. Canceling ctx aborts the backup, and the node aborts it
+// if the caller reads nothing for ten seconds. Use package
+// [github.com/protocol7/snakes/node/backup], which describes the format, to verify that neither the
+// node nor the network truncated the backup.
 //
 // The error is [ErrQuorum] if fewer than a majority of the members responded, and [ErrNotReady] if
-// the node is not synced or lacks data that others have.
+// the node is not synced or lacks data that other members have.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, Receipt, error) {
 	r, err := c.open(ctx, request{method: http.MethodGet, path: "/-/backup", want: http.StatusOK})
 	if err != nil {
@@ -40,54 +41,54 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, Receipt, error) {
 
 // RestoreOptions are the options of [Client.Restore].
 type RestoreOptions struct {
-	// DryRun counts what would be restored and changes nothing.
+	// DryRun counts the records that would be restored without changing anything.
 	DryRun bool
-	// AsNew writes the values of the backup as new versions, which replace what the keys have now.
+	// AsNew writes the values of the backup as new versions, which replace the current values.
 	AsNew bool
 }
 
-// Restored is what a restore did with the records of a backup.
+// Restored summarizes the outcome of a restore.
 type Restored struct {
-	// Cluster and Node are the names of the cluster and the node that made the backup. Time is when
-	// it began.
+	// Cluster and Node are the names of the cluster and node that made the backup. Time is the
+	// start time of the backup.
 	Cluster string    `json:"cluster"`
 	Node    string    `json:"node"`
 	Time    time.Time `json:"time"`
-	// Keys is how many values the backup has, Bytes their total size, and Deletions how many
-	// deleted keys it has.
+	// Keys is the number of values in the backup, Bytes is their total size, and Deletions is the
+	// number of tombstones.
 	Keys      uint64 `json:"keys"`
 	Deletions uint64 `json:"deletions"`
 	Bytes     uint64 `json:"bytes"`
-	// The next five add up to Keys and Deletions.
-	//
-	// Written records were written, or would be in a dry run.
+	// Written counts the records that were written, or would be written in a dry run. Written and
+	// the next four fields add up to Keys plus Deletions.
 	Written uint64 `json:"written"`
-	// Present records were there already.
+	// Present counts the records that the cluster already had.
 	Present uint64 `json:"present"`
-	// Newer records were not written, since the key has a newer version.
+	// Newer counts the records that were not written because the key has a newer version.
 	Newer uint64 `json:"newer"`
-	// Forgotten records stay deleted: they were deleted so long ago that no tombstone is left.
+	// Forgotten counts the records that stay deleted because their tombstones have already been
+	// purged.
 	Forgotten uint64 `json:"forgotten"`
-	// Skipped are deletions, which a restore with AsNew leaves out.
+	// Skipped counts the tombstones that a restore with AsNew omits.
 	Skipped uint64 `json:"skipped"`
 	DryRun  bool   `json:"dry_run"`
 	AsNew   bool   `json:"as_new"`
-	// Body is the body of the response.
+	// Body is the raw response body.
 	Body []byte `json:"-"`
 }
 
-// Restore merges a backup into the cluster. Newer values stay, and so do later deletes. It may be
-// repeated. The node verifies the backup while it arrives, and writes its valid beginning before it
-// knows the rest, so verify a file before you restore it.
+// Restore merges a backup into the cluster. Newer values and later deletes are preserved, so a
+// restore can be repeated. The node verifies and writes records as they arrive, which means that it
+// restores the valid start of a corrupt backup. Verify a file before you restore it.
 //
-// body may still be read for a moment after Restore has returned. After a lost connection, the
-// restore continues at the next server if nothing was read from body yet. It also does so if body
-// is an [io.Seeker], unless AsNew is set: a second run would undo what clients have written since
-// the first.
+// body may still be read briefly after Restore returns. If the connection is lost, Restore fails
+// over to the next server provided that nothing has been read from body yet. It also fails over if
+// body is an [io.Seeker], unless AsNew is set, because a second run would overwrite values that
+// clients wrote after the first.
 //
 // The error is an [*Error] with the code "bad-backup" if body is not a complete backup. After any
-// error, part of the backup may have been restored, except if the node rejected the request at
-// once.
+// error, part of the backup may have been restored, unless the node rejected the request
+// immediately.
 func (c *Client) Restore(ctx context.Context, body io.Reader, options RestoreOptions) (Restored, error) {
 	query := make(url.Values)
 	if options.DryRun {

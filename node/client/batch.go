@@ -12,8 +12,9 @@ import (
 	"github.com/protocol7/snakes/node/internal/wire"
 )
 
-// MaxBatch is how many operations a node accepts in one request. MaxBatchBytes limits the size of
-// the request, and that of the values in the response. [Client.Batch] splits batches accordingly.
+// MaxBatch is the maximum number of operations in one request. MaxBatchBytes limits both the size
+// of the request and the total size of the values in the response. [Client.Batch] splits larger
+// batches automatically.
 const (
 	MaxBatch      = 1000
 	MaxBatchBytes = 4 << 20
@@ -24,29 +25,29 @@ type Operation struct {
 	// Method is PUT, DELETE or GET. Empty means GET, as in net/http.
 	Method string
 	Key    string
-	// Value is the value of a PUT.
+	// Value is the value to store with a PUT.
 	Value Value
-	// Condition is the condition of a PUT or DELETE.
+	// Condition is the precondition of a PUT or DELETE.
 	Condition Condition
 	Level     Level
 }
 
-// Result is the result of one [Operation]: what [Client.Get], [Client.PutIf] or [Client.DeleteIf]
-// returns.
+// Result is the result of one [Operation]. Its fields correspond to the results of [Client.Get],
+// [Client.PutIf] and [Client.DeleteIf].
 type Result struct {
-	Value   Value // of a GET
+	Value   Value // set for a GET
 	Receipt Receipt
 	Err     error
 }
 
-// Batch does any number of operations and returns their results in the same order. This takes far
-// less time than one call for each. The error is that of the first operation which failed; a GET of
-// a key without a value does not count as failed.
+// Batch executes any number of operations and returns their results in the same order. It is much
+// faster than one call per operation. The error comes from the first operation that failed. A GET
+// of a missing key does not count as a failure.
 //
-// A batch is not a transaction: each operation succeeds or fails by itself. Operations on the same
-// key are done in their order. Batch sends up to [MaxBatch] operations in a request, and large
-// values in requests of their own. If a node can do none of the operations, or lacks the time for
-// all of them, the rest goes to the next server.
+// A batch is not a transaction: each operation succeeds or fails independently. Operations on the
+// same key are executed in order. Batch sends up to [MaxBatch] operations per request, and sends
+// large values in separate requests. If a node cannot execute any of the operations or runs out of
+// time, the remaining operations go to the next server.
 func (c *Client) Batch(ctx context.Context, operations []Operation) ([]Result, error) {
 	results := make([]Result, len(operations))
 	for done := 0; done < len(operations); {

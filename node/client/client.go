@@ -35,21 +35,21 @@ const (
 
 // Config configures a [Client]. It is passed by value.
 type Config struct {
-	// Servers are base URLs, in the order in which the client tries them. "host:port" stands for
-	// "http://host:port", and "host" for the same with port 9000. An empty list means
+	// Servers lists the base URLs of nodes in the order in which the client tries them. "host:port"
+	// is short for "http://host:port", and the default port is 9000. An empty list means
 	// DefaultServer.
 	Servers []string
-	// HTTPClient sends the requests. The client uses a copy, which follows no redirects. nil means
-	// an HTTP client that waits at most 2 s for a connection.
+	// HTTPClient sends the requests. The client uses a copy that does not follow redirects. If nil,
+	// the client uses an HTTP client with a connect timeout of 2 s.
 	HTTPClient *http.Client
-	// RootCAs are the trusted certificate authorities for https servers. nil means those that the
-	// system trusts. RootCAs is ignored if HTTPClient is set.
+	// RootCAs is the set of certificate authorities trusted for https servers. If nil, the system's
+	// set is used. RootCAs is ignored if HTTPClient is set.
 	RootCAs *x509.CertPool
-	// Token authenticates the client. Surrounding white space is ignored; empty means no token. The
-	// client sends it to all Servers, without encryption to those that are not https URLs.
+	// Token authenticates the client. Surrounding white space is ignored, and an empty token means
+	// none. The client sends the token to all Servers, in clear text unless the URL is https.
 	Token string
-	// MaxValue is the size in bytes of the largest value that the client reads. 0 means
-	// DefaultMaxValue. Memory is allocated only as a response arrives.
+	// MaxValue is the maximum size in bytes of a value that the client reads. Zero means
+	// DefaultMaxValue. Memory is allocated only as the response arrives.
 	MaxValue int64
 }
 
@@ -65,8 +65,8 @@ type Client struct {
 	idleTimeout time.Duration // ends a call that receives nothing for so long; 0 means no limit
 }
 
-// New returns a client. It does not connect yet. The error lists every server that is not a base
-// URL, and other invalid settings.
+// New returns a client without connecting to any server. The error lists all invalid settings,
+// including every server that is not a base URL.
 func New(cfg Config) (*Client, error) {
 	if len(cfg.Servers) == 0 {
 		cfg.Servers = []string{DefaultServer}
@@ -127,7 +127,7 @@ func (c *Client) Servers() []string {
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // ServerURL returns the base URL of the node at address, which is HOST:PORT as in [Member].Address.
-// byTLS is the value of [Members].TLS.
+// Pass [Members].TLS as byTLS.
 func ServerURL(address string, byTLS bool) string {
 	if byTLS {
 		return "https://" + address

@@ -11,13 +11,13 @@ import (
 	"github.com/protocol7/snakes/node/internal/sleep"
 )
 
-// Condition is a precondition of a write. Nodes check it and write in one atomic step
-// (compare-and-swap), whatever node serves the request. The zero Condition always holds.
+// Condition is the precondition of a conditional write (compare-and-swap). The check and the write
+// are atomic, whichever node serves the request. The zero Condition always holds.
 type Condition struct {
-	// ETag is the version that the write replaces, from a [Receipt]. Its quotes may be missing. "*"
-	// stands for any value.
+	// ETag, taken from a [Receipt], is the version that the key must currently have. The quotes are
+	// optional. "*" matches any existing value.
 	ETag string
-	// Absent requires that the key has no value.
+	// Absent requires that the key does not exist.
 	Absent bool
 }
 
@@ -35,19 +35,21 @@ func (c Condition) applyTo(q *request) {
 	}
 }
 
-// PutIf is [Client.Put] if condition holds. Otherwise the error is [ErrPrecondition], nothing is
-// written, and the receipt has the current ETag.
+// PutIf is like [Client.Put], but writes only if condition holds. Otherwise it writes nothing and
+// returns [ErrPrecondition] with the current ETag in the receipt. level must be Default or at least
+// a majority.
 //
-// The write is never done twice. If the connection is lost after a server has received the request,
-// the error is [ErrUnreachable]. Then, as with [WrittenUnknown], only reading the key tells whether
-// the value was written. level is Default or at least a majority.
+// The write is never applied twice. If the connection is lost after a server has received the
+// request, the error is [ErrUnreachable]. In that case, as with [WrittenUnknown], read the key to
+// find out whether the value was written.
 func (c *Client) PutIf(ctx context.Context, key string, value Value, condition Condition, level Level) (Receipt, error) {
 	q := newPut(value)
 	condition.applyTo(&q)
 	return c.writeKey(ctx, "put", key, level, q)
 }
 
-// DeleteIf is [Client.Delete] if condition holds. Otherwise it is like [Client.PutIf].
+// DeleteIf is like [Client.Delete], but deletes only if condition holds. Errors and levels are the
+// same as for [Client.PutIf].
 func (c *Client) DeleteIf(ctx context.Context, key string, condition Condition, level Level) (Receipt, error) {
 	q := request{method: http.MethodDelete, want: http.StatusNoContent, header: make(http.Header)}
 	condition.applyTo(&q)
@@ -58,16 +60,16 @@ func (c *Client) DeleteIf(ctx context.Context, key string, condition Condition, 
 // With it, even a hundred clients of one key mostly do not collide.
 const maxUpdatePause = time.Second
 
-// Update reads the value of key, calls change with it, and writes the result if the key has not
-// changed in between. If it has, Update starts again. So concurrent updates are never lost,
-// whatever nodes the clients use.
+// Update performs an atomic read-modify-write. It reads the value of key, calls change, and writes
+// the result if the key has not changed in the meantime. Otherwise it retries from the start.
+// Concurrent updates are never lost, even if the clients use different nodes.
 //
-// old is nil if the key has no value. change may be called many times. If it returns an error,
-// Update stops and returns that error unchanged. The other errors are those of [Client.Get] and
-// [Client.PutIf].
+// old is nil if the key does not exist. change may be called many times. If change returns an
+// error, Update stops and returns that error unchanged. Other errors are the same as for
+// [Client.Get] and [Client.PutIf].
 //
-// A result without a TTL does not expire, even if the old value would have; old.Ends tells when.
-// With [KeepTTL] the result expires at that time, too.
+// A result without a TTL does not expire, even if the old value had an expiry time (old.Ends). Use
+// [KeepTTL] to preserve that expiry time.
 func (c *Client) Update(ctx context.Context, key string, change func(old *Value) (Value, error)) (Receipt, error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, maxUpdatePause) {
 		current, receipt, err := c.Get(ctx, key, Default)

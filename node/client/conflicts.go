@@ -10,59 +10,59 @@ import (
 	"time"
 )
 
-// Conflicts is a page of the keys that have conflicting values.
+// Conflicts is one page of the keys that have conflicting values.
 type Conflicts struct {
 	Conflicts []Conflict `json:"conflicts"`
-	// Next is where the next page starts. It is empty on the last page.
+	// Next is the cursor for the next page. It is empty on the last page.
 	Next string `json:"next"`
-	// Body is the body of the response.
+	// Body is the raw response body.
 	Body []byte `json:"-"`
 }
 
 // Conflict is a key that has conflicting values.
 type Conflict struct {
 	Key string `json:"key"`
-	// Lost is how many conflicting values there are beside the current one. The first of them was
-	// detected at Since.
+	// Lost is the number of conflicting values besides the current value. Since is the time at
+	// which the first was detected.
 	Lost  int       `json:"lost"`
 	Since time.Time `json:"since"`
 }
 
-// Values has the current value of a key and those that conflict with it.
+// Values contains the current value of a key and the values that conflict with it.
 type Values struct {
 	Key string `json:"key"`
-	// ETag identifies this set of values. A write with it as [Condition].ETag resolves the
-	// conflict: the written value is then the only one.
+	// ETag identifies this set of values. A write with it as [Condition].ETag resolves the conflict
+	// by replacing all of the values.
 	ETag   string     `json:"etag"`
 	Values []Existing `json:"values"`
-	// Body is the body of the response.
+	// Body is the raw response body.
 	Body []byte `json:"-"`
 }
 
-// Existing is one of the [Values] of a key. Its Content is left out if all values together have
-// more than 1 MiB; [Client.Lost] returns it then.
+// Existing is one of the [Values] of a key. Its Content is omitted if the values exceed 1 MiB in
+// total. Use [Client.Lost] to fetch it in that case.
 type Existing struct {
 	// ETag identifies the version of the value.
 	ETag string `json:"etag"`
 	// Current is set for the value that Get returns.
 	Current bool `json:"current"`
-	// Written is when the value was written. Node is the name of the node that coordinated the
-	// write, or empty if that is no longer known.
+	// Written is the time at which the value was written. Node is the name of the node that
+	// coordinated the write, or empty if it is no longer known.
 	Written time.Time `json:"written"`
 	Node    string    `json:"node,omitempty"`
-	// Lost is when the conflict was detected. It is zero for the current value.
+	// Lost is the time at which the conflict was detected. It is zero for the current value.
 	Lost time.Time `json:"lost,omitzero"`
 	// Deleted is set for a delete that conflicts with a value. Its Content is an empty value.
 	Deleted bool  `json:"deleted,omitempty"`
 	Size    int64 `json:"size"`
-	// Ends is when the value expires. It is zero if the value does not expire.
+	// Ends is the expiry time, or zero if the value has no TTL.
 	Ends time.Time `json:"ends,omitzero"`
 	Content
 }
 
-// Conflicts returns one page of the keys that have conflicting values. after is empty for the first
-// page, and Next of the page before for the others. A page has at most limit keys, from 1 to
-// [MaxPage]; 0 means the default of the node, 100.
+// Conflicts returns one page of the keys that have conflicting values. Pass an empty after for the
+// first page, and the previous page's Next for later pages. limit is the maximum page size, from 1
+// to [MaxPage]. Zero means the node's default of 100.
 func (c *Client) Conflicts(ctx context.Context, after string, limit int) (Conflicts, error) {
 	query := make(url.Values)
 	setNonEmpty(query, "after", after)
@@ -75,7 +75,7 @@ func (c *Client) Conflicts(ctx context.Context, after string, limit int) (Confli
 	return page, err
 }
 
-// AllConflicts yields all keys that have conflicting values. An error is yielded last.
+// AllConflicts yields all keys that have conflicting values. The iteration stops after an error.
 func (c *Client) AllConflicts(ctx context.Context) iter.Seq2[Conflict, error] {
 	return func(yield func(Conflict, error) bool) {
 		for after := ""; ; {
@@ -96,8 +96,8 @@ func (c *Client) AllConflicts(ctx context.Context) iter.Seq2[Conflict, error] {
 	}
 }
 
-// Values returns all values of key: the current one first, if there is one, then the others from
-// newest to oldest.
+// Values returns all values of key. The current value, if any, comes first, followed by the
+// conflicting values from newest to oldest.
 func (c *Client) Values(ctx context.Context, key string) (Values, error) {
 	var values Values
 	r, err := c.doFor(ctx, key, request{verb: "values of", method: http.MethodGet, path: "/-/conflicts/", want: http.StatusOK, result: &values})
@@ -117,9 +117,9 @@ func (c *Client) Lost(ctx context.Context, key, etag string) (Value, error) {
 	return Value{Data: r.body, ContentType: r.header.Get("Content-Type")}, nil
 }
 
-// Pick resolves a conflict: of the values in all it writes the one that has the given ETag, or
-// deletes the key if that one is Deleted. The error is [ErrPrecondition] if the key has other
-// values by now, and nothing is changed then.
+// Pick resolves a conflict by writing the value in all that has the given ETag, or by deleting the
+// key if that value is Deleted. If the key's values have changed since all was read, Pick changes
+// nothing and returns [ErrPrecondition].
 func (c *Client) Pick(ctx context.Context, all Values, etag string, level Level) (Receipt, error) {
 	for _, v := range all.Values {
 		if v.ETag != etag {

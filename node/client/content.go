@@ -2,15 +2,16 @@ package client
 
 import "unicode/utf8"
 
-// Content is a value in the JSON of requests and responses: as text if that is readable, otherwise
-// in base64, in another field. The zero Content means that there is no value.
+// Content is the JSON representation of a value in requests and responses. Readable text and
+// Base64-encoded binary data use separate fields. The zero Content means that there is no value.
 type Content struct {
 	Type   string  `json:"type,omitempty"`
 	Text   *string `json:"value,omitempty"`
 	Base64 []byte  `json:"base64,omitempty"`
 }
 
-// ContentOf returns v for JSON, or the zero Content if v is nil. It may share the memory of v.Data.
+// ContentOf returns the JSON representation of v, or the zero Content if v is nil. The result may
+// share memory with v.Data.
 func ContentOf(v *Value) Content {
 	switch {
 	case v == nil:

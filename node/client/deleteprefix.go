@@ -12,31 +12,30 @@ import (
 // unless members fail meanwhile.
 const deleteIdleTimeout = 45 * time.Second
 
-// PrefixDeletion selects the keys to delete: those that begin with Prefix, which must not be empty,
-// or all keys if All is set.
+// PrefixDeletion selects the keys to delete: either the keys that start with a non-empty Prefix, or
+// all keys if All is set.
 type PrefixDeletion struct {
 	Prefix string
 	All    bool
-	// Marker continues a deletion that ended early, see [PrefixDeleted].
+	// Marker resumes an interrupted deletion. See [PrefixDeleted].
 	Marker string
 }
 
-// PrefixDeleted is the result of a deletion.
+// PrefixDeleted is the result of [Client.DeletePrefix].
 type PrefixDeleted struct {
-	// Deleted is how many keys were deleted.
+	// Deleted is the number of deleted keys.
 	Deleted int `json:"deleted"`
-	// Marker is empty if the deletion is complete. Otherwise another call can continue it with this
-	// marker.
+	// Marker is empty if the deletion is complete. Otherwise, pass it to another call to resume.
 	Marker string `json:"marker"`
 }
 
-// DeletePrefix deletes all keys with a prefix that have a value when it begins. Values that are
-// written meanwhile stay, even if their key is deleted later in the run. When it returns nil, a
-// majority of the members has stored the deletes.
+// DeletePrefix deletes all keys with a prefix that exist when the deletion starts. Values written
+// after that are kept, even if the deletion has not reached their key yet. If DeletePrefix returns
+// nil, a majority of the members has stored the deletes.
 //
-// If a server is lost, the deletion continues at the next one. With an error, DeletePrefix returns
-// what was deleted so far, and the Marker unless no node has responded. The reads of a
-// [Client.Session] do not wait for these deletes.
+// If a server is lost, the deletion fails over to the next server. On error, DeletePrefix returns
+// the count so far and, if any node responded, the Marker. Reads in a [Client.Session] do not wait
+// for these deletes.
 func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDeleted, error) {
 	patient := c.withServers(c.servers) // a copy, to set the timeout of
 	patient.idleTimeout = deleteIdleTimeout

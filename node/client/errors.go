@@ -13,32 +13,32 @@ import (
 	"github.com/protocol7/snakes/node/internal/wire"
 )
 
-// Errors that every method of [Client] may return, for use with [errors.Is]. If a server responded,
-// all but ErrUnreachable come with an [*Error].
+// Errors that any method of [Client] may return, for use with [errors.Is]. If a server responded,
+// the error also contains an [*Error], except for ErrUnreachable.
 var (
-	// ErrBadRequest means that the key, the level or another parameter is invalid. Nothing was
-	// done.
+	// ErrBadRequest means that the key, the consistency level or another parameter is invalid. The
+	// request was not executed.
 	ErrBadRequest = errors.New("bad request")
-	// ErrNotFound means that the key has no value.
+	// ErrNotFound means that the key does not exist.
 	ErrNotFound = errors.New("not found")
-	// ErrPrecondition means that a condition of the request does not hold. Nothing was done.
+	// ErrPrecondition means that a precondition of the request does not hold. The request was not
+	// executed.
 	ErrPrecondition = errors.New("precondition failed")
-	// ErrTooLarge means that the value is larger than the node accepts, or than [Config].MaxValue
-	// when reading.
+	// ErrTooLarge means that a written value exceeds the node's limit, or that a value being read
+	// exceeds [Config].MaxValue.
 	ErrTooLarge = errors.New("too large")
-	// ErrQuorum means that fewer members took part than the level requires. [Error].Written tells
-	// what happened to a write.
+	// ErrQuorum means that fewer members responded than the consistency level requires. For a
+	// write, [Error].Written reports the outcome.
 	ErrQuorum = errors.New("quorum not met")
-	// ErrNotReady means that the node has not joined, is stopping or overloaded, or that its disk
-	// has failed. Another node may serve the request.
+	// ErrNotReady means that the node has not joined a cluster, is stopping or overloaded, or has a
+	// failed disk. Another node may be able to serve the request.
 	ErrNotReady = errors.New("not ready")
-	// ErrDiskFull means that the disk of the node has no space left. Reads and deletes may still
-	// work.
+	// ErrDiskFull means that the node is out of disk space. Reads and deletes may still work.
 	ErrDiskFull = errors.New("disk full")
-	// ErrUnreachable means that no server responded. If a write may have been done, the message
-	// says so.
+	// ErrUnreachable means that no server responded. The message states whether a write may have
+	// been executed.
 	ErrUnreachable = errors.New("no server responded")
-	// ErrNotSnakes means that no node of snakes sent the response.
+	// ErrNotSnakes means that the response did not come from a snakes node.
 	ErrNotSnakes = errors.New("the response is not from a snakes node")
 )
 
@@ -70,38 +70,39 @@ var sentinels = map[string]error{
 	"disk-full":           ErrDiskFull,
 }
 
-// Written tells what happened to a write that ended with an error. It is empty if nothing is known
-// of a write.
+// Written is the outcome of a write that returned an error. It is empty if the error has no
+// information about a write.
 type Written string
 
 // The values of [Written].
 const (
-	WrittenNo      Written = "no"      // no member has it
-	WrittenUnknown Written = "unknown" // some members may have it, so it may become visible later
+	WrittenNo      Written = "no"      // no member stored the write
+	WrittenUnknown Written = "unknown" // some members may have stored it, so it may become visible later
 )
 
-// Error is an error response. Its texts contain no control characters, so they can be printed to a
-// terminal.
+// Error is an error response. Its strings contain no control characters, so they are safe to print
+// to a terminal.
 type Error struct {
 	// Status is the HTTP status.
 	Status int
-	// Code identifies the error in one word that does not change between releases, such as
-	// "quorum". It is empty if the response is not from a node.
+	// Code is an error code that is stable across releases, such as "quorum". It is empty if the
+	// response did not come from a node.
 	Code string
-	// Title and Detail describe the error for people.
+	// Title and Detail are human-readable descriptions of the error.
 	Title, Detail string
 	// Node is the name of the node that responded. RequestID identifies the request in its log.
 	Node, RequestID string
-	// Need, Alive, Known and Acks are set if Code is "quorum". They are the numbers of members that
-	// the level requires, that are alive, that should exist, and that took part.
+	// Need, Alive, Known and Acks are set if Code is "quorum". They count the members that the
+	// consistency level requires, that are alive, that should exist, and that responded.
 	Need, Alive, Known, Acks int
 	// Written is set for writes if Code is "quorum", or if a gateway responded instead of a node.
 	Written Written
-	// Body is the body of the response, up to 64 KiB of it.
+	// Body is the raw response body, truncated to 64 KiB.
 	Body []byte
 }
 
-// Error returns what happened and what to do next, and which node responded to which request.
+// Error returns a description of the error with any advice, the name of the node and the request
+// id.
 func (e *Error) Error() string {
 	var b strings.Builder
 	b.WriteString(strings.ToLower(e.Title))

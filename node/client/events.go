@@ -14,32 +14,31 @@ import (
 // It is enough for a restart.
 const eventsReturnTime = 5 * time.Second
 
-// Happening is an event in the life of a node, as in its log.
+// Happening is an event from a node's log.
 type Happening struct {
-	// ID identifies the event among those of one process.
+	// ID identifies the event within one run of the node's process.
 	ID   string    `json:"id,omitempty"`
 	Time time.Time `json:"time"`
 	// Level is info, warn or error.
 	Level string `json:"level"`
-	// Part is the part of the node that logged the event, such as membership.
+	// Part is the component that logged the event, such as membership.
 	Part string `json:"part"`
-	// What is the constant message, and Facts are its key/value pairs.
+	// What is the log message, which has no variable parts. Facts holds its key-value pairs.
 	What  string            `json:"what"`
 	Facts map[string]string `json:"facts"`
 	// Node is the name of the node.
 	Node string `json:"node,omitempty"`
 }
 
-// Events yields the latest events of a node in the order in which they happened: at most 500, and
-// only those since the node started.
+// Events yields a node's most recent events in chronological order. A node keeps up to 500 events,
+// and none from before its last start. The iteration stops after an error.
 //
-// With follow, it continues with new events until ctx ends, or until no server has responded for
-// [DefaultPatience]. After a restart of the node it yields all events since then. The error is
-// yielded last.
+// If follow is set, Events continues with new events until ctx is done or no server has responded
+// for [DefaultPatience]. If the node restarts, Events yields all events since the restart.
 //
-// If the client has several servers, the events may be from any of them. Events stays with that
-// server. If it does not return within 5 s after a loss, Events continues with those of the next
-// one.
+// If the client has several servers, Events may pick any of them and then stays with that server.
+// If the server is lost and does not return within 5 s, Events switches to the events of the next
+// server.
 func (c *Client) Events(ctx context.Context, follow bool) iter.Seq2[Happening, error] {
 	return func(yield func(Happening, error) bool) {
 		lastIDs := make([]string, len(c.servers)) // the last event of each server, empty before the first

@@ -10,14 +10,15 @@ import (
 	"time"
 )
 
-// Level is how many members must take part in a request for it to succeed. It is a decimal number
-// from 1 on, or one of the constants. A number above the number of members means all of them.
+// Level is a consistency level: the number of members that must respond for a request to succeed.
+// It is one of the constants or a positive decimal number. A number above the cluster size means
+// all members.
 type Level string
 
-// The levels that have a name.
+// The named consistency levels.
 const (
-	Default Level = ""       // the default of the cluster, which tolerates the loss of a minority
-	One     Level = "one"    // only the node that serves the request: fast, and possibly out of date
+	Default Level = ""       // the cluster's default, which tolerates the loss of a minority
+	One     Level = "one"    // only the node that serves the request: fast, but possibly stale
 	Quorum  Level = "quorum" // a majority of the members that should exist
 	All     Level = "all"    // every member that should exist
 )
@@ -31,40 +32,40 @@ const largeValue = 64 << 10
 type Value struct {
 	// Data is any sequence of bytes, possibly empty.
 	Data []byte
-	// ContentType is the media type. For a put, empty means "text/plain; charset=utf-8".
+	// ContentType is the media type. In a put, empty means "text/plain; charset=utf-8".
 	ContentType string
-	// TTL is the time to live of a value that is put, from MinTTL to MaxTTL. After it, the value
-	// expires on all nodes at once. 0 means that the value does not expire. With KeepTTL it expires
-	// when the value that it replaces would have expired, if ever. Get leaves TTL 0.
+	// TTL is the time to live for a put, from MinTTL to MaxTTL. The value expires on all nodes at
+	// the same time. Zero means that the value does not expire, and KeepTTL preserves the expiry
+	// time of the value being replaced. Get leaves TTL zero.
 	TTL time.Duration
-	// Ends is when the value expires, as Receipt.Ends. Get and Update set it; puts ignore it.
+	// Ends is the expiry time, as in Receipt.Ends. Get and Update set it, and puts ignore it.
 	Ends time.Time
 }
 
-// Receipt tells which version a request read or wrote, and which members took part. Fields that the
-// response does not contain are zero.
+// Receipt reports which version a request read or wrote and which members responded. Fields that
+// are missing from the response are zero.
 type Receipt struct {
 	// ETag identifies the version. It is the same on every node and changes with every write. It
 	// includes the quotes, as in HTTP.
 	ETag string
-	// Modified is when the version was written, to the second.
+	// Modified is the time at which the version was written, with a precision of one second.
 	Modified time.Time
-	// Ends is when the value expires: at that second or within the next one. It is zero if the
-	// value does not expire.
+	// Ends is the expiry time, rounded down to the second. It is zero if the value has no TTL.
 	Ends time.Time
 	// Node is the name of the node that responded.
 	Node string
-	// Acks is how many of the N members took part in time. Missing has the names of the members
-	// that are not live or have failed.
+	// Acks is the number of members, out of N, that responded in time. Missing lists the names of
+	// the members that are not live or have failed.
 	Acks, N int
 	Missing []string
 }
 
-// Get returns the value of key. The caller owns it.
+// Get returns the value of key. The caller owns the value. A key has 1 to 255 characters (see
+// [SpellKey]).
 //
-// key has 1 to 255 characters, see [SpellKey]. The error is [ErrNotFound] if the key has no value
-// or was deleted, [ErrTooLarge] if the value has more than [Config].MaxValue bytes, and [ErrQuorum]
-// if fewer members took part than level requires. The receipt is also valid with an [*Error].
+// The error is [ErrNotFound] if the key does not exist, [ErrTooLarge] if the value exceeds
+// [Config].MaxValue bytes, and [ErrQuorum] if fewer members responded than level requires. The
+// receipt is valid even if the error is an [*Error].
 func (c *Client) Get(ctx context.Context, key string, level Level) (Value, Receipt, error) {
 	r, err := c.doKey(ctx, key, "r", level, request{verb: "get", method: http.MethodGet, want: http.StatusOK})
 	receipt := parseReceipt(r.header)
@@ -74,13 +75,12 @@ func (c *Client) Get(ctx context.Context, key string, level Level) (Value, Recei
 	return Value{Data: r.body, ContentType: r.header.Get("Content-Type"), Ends: receipt.Ends}, receipt, nil
 }
 
-// Put sets the value of key, whatever it was before. It neither changes value nor uses it after it
-// has returned.
+// Put unconditionally sets the value of key. It neither modifies nor retains value. A key has 1 to
+// 255 characters (see [SpellKey]).
 //
-// key has 1 to 255 characters, see [SpellKey]. The error is [ErrTooLarge] if the value is larger
-// than the node accepts, and [ErrQuorum] if fewer members stored it than level requires;
-// [Error].Written then tells whether any did. A write may be done twice, see Failover in the
-// package documentation.
+// The error is [ErrTooLarge] if the value exceeds the node's limit, and [ErrQuorum] if fewer
+// members stored it than level requires. [Error].Written then reports whether any member may have
+// stored it. A write may be applied twice; see Failover in the package documentation.
 func (c *Client) Put(ctx context.Context, key string, value Value, level Level) (Receipt, error) {
 	return c.writeKey(ctx, "put", key, level, newPut(value))
 }
@@ -102,7 +102,8 @@ func newPut(value Value) request {
 	return q
 }
 
-// Delete deletes the value of key. It succeeds if there is none. Otherwise it is like [Client.Put].
+// Delete deletes key. It succeeds even if the key does not exist. In other respects it behaves like
+// [Client.Put].
 func (c *Client) Delete(ctx context.Context, key string, level Level) (Receipt, error) {
 	return c.writeKey(ctx, "delete", key, level, request{method: http.MethodDelete, want: http.StatusNoContent})
 }

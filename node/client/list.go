@@ -11,59 +11,59 @@ import (
 	"time"
 )
 
-// MaxPage is the largest number of keys on a page.
+// MaxPage is the maximum number of keys on a page.
 const MaxPage = 1000
 
-// Span selects the keys to list: those that begin with Prefix and come after After, in the order of
-// their bytes. Both may be empty.
+// Span selects the keys to list: those that start with Prefix and sort after After in byte order.
+// Both may be empty.
 type Span struct {
 	Prefix, After string
 	// Delimiter, such as a slash, groups keys into folders. Keys that contain it after Prefix are
-	// listed as [Page].Folders instead. Empty means no folders.
+	// listed in [Page].Folders instead of Keys. Empty disables grouping.
 	Delimiter string
-	// Limit is the largest number of keys on a page, from 1 to MaxPage. 0 means the default of the
-	// node, 100.
+	// Limit is the maximum number of keys on a page, from 1 to MaxPage. Zero means the node's
+	// default of 100.
 	Limit int
-	// Seen is the ETag of a write that the list must not fall behind, or up to MaxSeen ETags
-	// separated by commas. Writes in which all members took part need not be named.
+	// Seen contains up to MaxSeen comma-separated ETags of writes that the list must reflect.
+	// Writes that all members acknowledged can be omitted.
 	Seen string
-	// Values makes the list include the Value of each Key. A page may then have fewer keys, since
-	// its values have at most 1 MiB together.
+	// Values includes the Value of each Key. A page may then have fewer keys, because its values
+	// are limited to 1 MiB in total.
 	Values bool
 }
 
-// Page is a part of a list of keys.
+// Page is one page of a key listing.
 type Page struct {
-	// Keys are in ascending order. A page may have fewer than Span.Limit or none, for instance
-	// where many keys were deleted.
+	// Keys is in ascending order. A page may have fewer keys than Span.Limit, or none, for example
+	// in a range where many keys were deleted.
 	Keys []Key `json:"keys"`
 	// Folders are the prefixes of keys up to and including Span.Delimiter, in ascending order.
 	Folders []string `json:"folders"`
-	// Next is the After of the next page. It is empty on the last page.
+	// Next is the Span.After for the next page. It is empty on the last page.
 	Next string `json:"next"`
-	// Receipt tells which members took part. It has no version.
+	// Receipt reports which members responded. It has no version.
 	Receipt Receipt `json:"-"`
-	// Body is the body of the response.
+	// Body is the raw response body.
 	Body []byte `json:"-"`
 }
 
-// Key is a key in a list.
+// Key is one entry of a key listing.
 type Key struct {
 	Key string `json:"key"`
 	// ETag identifies the version of the value, as in Receipt.
 	ETag string `json:"etag"`
 	// Size is the size of the value in bytes.
 	Size int64 `json:"size"`
-	// Written is when the value was written, to the millisecond.
+	// Written is the time at which the value was written, with a precision of one millisecond.
 	Written time.Time `json:"written,omitzero"`
-	// Ends is when the value expires. It is zero if the value does not expire.
+	// Ends is the expiry time, or zero if the value has no TTL.
 	Ends time.Time `json:"ends,omitzero"`
-	// Value is set if Span.Values is. It is missing if the value has more than 1 MiB or cannot be
-	// read at the moment; Get may return it then.
+	// Value is set if Span.Values is true. It is nil if the value exceeds 1 MiB or is temporarily
+	// unreadable. Get may still be able to return it.
 	Value *Value `json:"-"`
 }
 
-// Keys returns one page of keys. The error is [ErrQuorum] if fewer members took part than level
+// Keys returns one page of keys. The error is [ErrQuorum] if fewer members responded than level
 // requires.
 func (c *Client) Keys(ctx context.Context, span Span, level Level) (Page, error) {
 	query := make(url.Values)
@@ -113,9 +113,9 @@ func (p *Page) isAfter(span Span) bool {
 	return p.Next == "" || p.Next > span.After || span.Delimiter != "" && strings.HasPrefix(span.After, p.Next) && span.After != p.Next
 }
 
-// Pages yields the page that span selects and all that follow it. An error is yielded last. Each
-// page is requested when the loop reaches it. Keys that are written or deleted meanwhile may be
-// missing or included.
+// Pages yields the page that span selects and all following pages, and stops after an error. Each
+// page is requested when the loop reaches it. The listing is not a snapshot: keys that are written
+// or deleted concurrently may or may not be included.
 func (c *Client) Pages(ctx context.Context, span Span, level Level) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
 		for {

@@ -14,7 +14,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/sleep"
 )
 
-// The time to live of a lock.
+// The default and limits of a lock's TTL.
 const (
 	DefaultLockTTL = 15 * time.Second
 	MinLockTTL     = time.Second
@@ -22,47 +22,48 @@ const (
 )
 
 var (
-	// ErrNotFree is returned by [Client.Lock] if another process has the lock, either at once, with
-	// [LockConfig].NoWait, or when the context ends.
+	// ErrNotFree is returned by [Client.Lock] if another process holds the lock. It is returned
+	// immediately with [LockConfig].NoWait, and otherwise when the context is done.
 	ErrNotFree = errors.New("the lock is held by another client")
 	// ErrNoLock is returned by [Client.Lock] if the key has a value that is not a lock.
 	ErrNoLock = errors.New("the key's value is not a lock")
-	// ErrLockLost is returned by [Lock.Unlock] if the lock was lost before.
+	// ErrLockLost is returned by [Lock.Unlock] if the lock had already been lost.
 	ErrLockLost = errors.New("the lock was lost")
 )
 
 // LockConfig configures a lock. Its zero value is ready to use.
 type LockConfig struct {
-	// TTL is how long the lock stays with a process that does not renew it, from MinLockTTL to
-	// MaxLockTTL. 0 means DefaultLockTTL. The process renews it three times as often. With less
-	// than 5 s, the loss of a node may cost the lock.
+	// TTL is the time after which a lock expires unless its holder renews it, from MinLockTTL to
+	// MaxLockTTL. Zero means DefaultLockTTL. The holder renews the lock three times per TTL. With a
+	// TTL below 5 s, a node failure may cause the lock to be lost.
 	TTL time.Duration
-	// Holders is how many processes can have the lock at the same time, up to MaxLockHolders. 0
-	// means one. All users of the lock must configure the same number. It can change while the lock
-	// is free.
+	// Holders is the number of processes that can hold the lock concurrently, up to MaxLockHolders.
+	// Zero means one. All users of the lock must configure the same number, which can change only
+	// while the lock is free.
 	Holders int
-	// Purpose describes what the lock is for.
+	// Purpose is a human-readable description of the lock's use.
 	Purpose string
-	// Waits, if not nil, is called by Lock for each process that it has to wait for. holder says in
-	// words which process that is, and since when it has the lock.
+	// Waits, if not nil, is called by Lock for each process that it has to wait for. holder
+	// describes that process and the time at which it acquired the lock.
 	Waits func(holder string)
-	// Outage, if not nil, is called by Lock when no server has served its requests for a second,
-	// once for each outage. Lock then also waits for the first response of any server. Without
-	// Outage it does not, because a wrong address would look like a lock that is not free.
+	// Outage, if not nil, is called by Lock once per outage, when no server has served its requests
+	// for a second. Setting Outage also makes Lock wait if no server has ever responded. By default
+	// Lock fails in that case, because a wrong address would otherwise look like a busy lock.
 	Outage func(reason error)
-	// NoWait makes Lock return ErrNotFree at once if another process has the lock, and any other
-	// error after which the lock was certainly not taken. Lock only retries if it may have taken
-	// the lock.
+	// NoWait makes Lock return ErrNotFree immediately if another process holds the lock. Lock also
+	// returns any other error after which it has certainly not acquired the lock, and retries only
+	// if it may have acquired it.
 	NoWait bool
 }
 
-// Lock is a lock that this process has taken. It is safe for concurrent use.
+// Lock is a distributed lock held by this process. It is safe for concurrent use.
 //
-// A lock is the value of a key, which is only changed by conditional writes. Each process measures
-// time by its own monotonic clock: the holder from before it sends a renewal, the others from when
-// they see it. So there is only one holder at a time as long as processes run. A process that was
-// paused may notice late that it has lost the lock, and still act on its behalf. Whatever it writes
-// to must therefore reject tokens below the highest one seen, see [Lock.Token].
+// A lock is stored as the value of a key and is changed only by conditional writes. Each process
+// measures the TTL with its own monotonic clock: the holder from before it sends a renewal, and the
+// other processes from when they see the renewal. This guarantees mutual exclusion as long as no
+// process is paused. A paused process may keep working before it notices that it has lost the lock.
+// The protected resource must therefore reject fencing tokens below the highest token it has seen.
+// See [Lock.Token].
 type Lock struct {
 	client  *Client
 	name    string
@@ -124,17 +125,16 @@ func (d *duration) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Lock waits until the lock is free and takes it. This process has the lock until [Lock.Unlock], or
-// until it is lost. name is a key that is used only for this lock.
+// Lock waits until the lock is free and acquires it. This process holds the lock until it calls
+// [Lock.Unlock] or loses the lock. name is a key that must be used only for this lock.
 //
-// Lock watches the key as long as ctx allows, also while no server responds. If a holder dies, Lock
-// takes over after the TTL of that holder. Several waiting processes get the lock in no particular
-// order.
+// Lock watches the key until ctx is done, even during an outage. If a holder dies, Lock takes over
+// once that holder's TTL has expired. Waiting processes acquire the lock in no particular order.
 //
-// When ctx ends, the error matches that of ctx and also says what prevented the lock: ErrNotFree,
-// or an error of Get or PutIf such as ErrQuorum. Other errors are ErrNoLock, errors of Get, PutIf
-// and Watch that waiting would not resolve, and ErrUnreachable if no server has ever responded, see
-// [LockConfig].Outage.
+// When ctx is done, the error matches both the context's error and the reason why the lock was not
+// acquired: ErrNotFree, or an error from Get or PutIf such as ErrQuorum. Lock can also return
+// ErrNoLock, a permanent error from Get, PutIf or Watch, or ErrUnreachable if no server has ever
+// responded (see [LockConfig].Outage).
 func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, error) {
 	cfg.TTL = cmp.Or(cfg.TTL, DefaultLockTTL)
 	if cfg.TTL < MinLockTTL || cfg.TTL > MaxLockTTL {
@@ -156,32 +156,32 @@ func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, 
 	return l, nil
 }
 
-// Token returns the fencing token. It is higher than the tokens of all earlier holders of this
-// place, see [Lock.Place]. It starts at the time in microseconds when the key was first written,
-// and increases by one with each holder. So it also rises if the key was deleted meanwhile, unless
-// the clock of the process that wrote it again was behind.
+// Token returns the fencing token, which is higher than the tokens of all earlier holders of the
+// same place (see [Lock.Place]). The first token is the time in microseconds at which the key was
+// created, and each new holder increments it. Tokens therefore keep increasing even if the key is
+// deleted, unless the clock of the process that recreates it is behind.
 func (l *Lock) Token() int64 { return l.token }
 
-// Place returns the number of the place that this process has, from 1 to [LockConfig].Holders. No
-// other process has the same place at the same time.
+// Place returns the slot that this process holds, from 1 to [LockConfig].Holders. No two processes
+// hold the same slot at the same time.
 func (l *Lock) Place() int { return l.place }
 
-// Lost returns a channel that is closed when the lock is no longer certain: a quarter of its TTL
-// before another process may take it, or when the key was written or deleted by others. Unlock does
-// not close it.
+// Lost returns a channel that is closed when this process can no longer rely on the lock. That
+// happens a quarter of the TTL before another process may acquire the lock, or when another client
+// writes or deletes the key. Unlock does not close the channel.
 func (l *Lock) Lost() <-chan struct{} { return l.lost }
 
-// Until returns when another process may take the lock, unless this one renews it before.
+// Until returns the time at which another process may acquire the lock unless it is renewed first.
 func (l *Lock) Until() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.renewed.Add(l.ttl)
 }
 
-// Unlock frees the lock. It retries until another process may take the lock anyway, or until ctx
-// ends. The error is [ErrLockLost] if the lock was lost before, that of ctx, or the reason why no
-// server has freed the lock. It is then free after its TTL. Further calls after a successful one do
-// nothing.
+// Unlock releases the lock. It retries until the lock expires or ctx is done. The error is
+// [ErrLockLost] if the lock had already been lost, the context's error, or the reason why no server
+// released the lock. In the last two cases the lock becomes free when its TTL expires. After a
+// successful Unlock, further calls do nothing.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.cancel()
 	l.background.Wait()

@@ -8,33 +8,33 @@ import (
 	"time"
 )
 
-// LockProcess is a process that has a lock or waits for it.
+// LockProcess is a process that holds or waits for a lock.
 type LockProcess struct {
 	Host string `json:"host"`
 	PID  int    `json:"pid"`
-	// Purpose is that of its [LockConfig].
+	// Purpose is the Purpose from the process's [LockConfig].
 	Purpose string `json:"purpose,omitempty"`
-	// Since is when the process got the lock or began to wait, by its own clock.
+	// Since is the time at which the process acquired the lock or started waiting, by its own
+	// clock.
 	Since time.Time `json:"since"`
-	// Place and Token are set for a process that has the lock.
+	// Place and Token are set if the process holds the lock.
 	Place int   `json:"place,omitempty"`
 	Token int64 `json:"token,omitempty"`
 }
 
-// LockList has the processes that have a lock and those that wait for it.
+// LockList lists the processes that hold or wait for a lock.
 type LockList struct {
-	// Places is how many processes can have the lock at the same time. It is 0 if no process has
-	// ever had it.
+	// Places is the number of processes that can hold the lock concurrently. It is 0 if the lock
+	// has never been held.
 	Places  int           `json:"places"`
 	Holders []LockProcess `json:"holders"`
-	// Waiting has up to 20 of the processes that wait for a lock with several places. A process
-	// that has given up may be listed until a place is taken.
+	// Waiting lists up to 20 of the processes that wait for a lock with several places. A process
+	// that has stopped waiting may remain listed until a place is acquired.
 	Waiting []LockProcess `json:"waiting"`
 }
 
-// ListLock returns the processes that have the lock with this name or wait for it. A holder that
-// has died is listed until its TTL is over. The error is [ErrNoLock] if the key has a value that is
-// not a lock.
+// ListLock returns the processes that hold or wait for the named lock. A holder that has died is
+// listed until its TTL expires. The error is [ErrNoLock] if the key's value is not a lock.
 func (c *Client) ListLock(ctx context.Context, name string) (LockList, error) {
 	list := LockList{Holders: []LockProcess{}, Waiting: []LockProcess{}}
 	value, _, err := c.Get(ctx, name, Default)

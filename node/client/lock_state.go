@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// MaxLockHolders is how many processes can have a lock at the same time.
+// MaxLockHolders is the maximum number of processes that can hold a lock concurrently.
 const MaxLockHolders = 100
 
 // maxWaiting is how many waiting processes the value of a lock lists.

@@ -9,18 +9,21 @@ import (
 // maxKey is the length of the longest key.
 const maxKey = 255
 
-// SpellName returns the key for name, which may be any text or bytes, even none, such as the key of
-// another store. Different names always have different keys, and [NameOf] is the inverse.
+// SpellName encodes an arbitrary name, such as a key from another store, as a key. The name may be
+// empty or contain any bytes. Different names always map to different keys, and [NameOf] is the
+// inverse.
 //
-// The key is that of [SpellKey], unless that is no key, because a part between slashes is empty,
-// "." or "..", or the first is "-". Such a part gets a byte 1 before it: "page:https://a.b" becomes
-// "page:https:/%01/a.b". A part that has such bytes already, like "\x01.", gets one more.
+// The result is normally the same as that of [SpellKey]. A slash-separated segment that would make
+// the key invalid (an empty segment, ".", "..", or a leading "-") is prefixed with the byte 1, so
+// "page:https://a.b" becomes "page:https:/%01/a.b". A segment that already has this form, such as
+// "\x01.", gets one more such byte.
 //
-// The error is [ErrBadRequest] if the key would have more than 255 characters.
+// The error is [ErrBadRequest] if the key would exceed 255 characters.
 func SpellName(name string) (key string, err error) { return spellMarked(name, true) }
 
-// SpellPrefix returns the prefix of the keys for all names that begin with prefix. Only parts "." and
-// "..", and a first part "-", are not found by their beginning. The error is as for [SpellName].
+// SpellPrefix returns the key prefix that matches the names starting with prefix. The exceptions
+// are the segments "." and ".." and a leading "-", which a partial segment does not match. Errors
+// are the same as for [SpellName].
 func SpellPrefix(prefix string) (string, error) { return spellMarked(prefix, false) }
 
 // spellMarked returns the key for name, or the beginning of keys if name has no end yet.
@@ -40,7 +43,7 @@ func spellMarked(name string, hasEnd bool) (key string, err error) {
 	return key, nil
 }
 
-// NameOf returns the name for which [SpellName] returns key. What is no key is returned as it is.
+// NameOf is the inverse of [SpellName]. It returns an invalid key unchanged.
 func NameOf(key string) string {
 	name, err := url.PathUnescape(key)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// MaxSeen is how many writes one read can name.
+// MaxSeen is the maximum number of writes that one read can be required to reflect.
 const MaxSeen = 100
 
 // session remembers which writes the reads of a client must not fall behind. It is safe for
@@ -19,19 +19,19 @@ type session struct {
 	latest map[string]string // by key, the newest ETag that the session wrote or read
 }
 
-// Session returns a client that reads its own writes, whatever nodes and levels it uses, [One]
-// included. Get returns nothing older than what the session has written to the key or read from it,
-// and no value that the session has seen deleted. A node that does not have these writes yet
-// fetches them first, or the client tries the next server. If a [Client.Batch] writes a key and
-// then reads it, the read and all later operations are sent after the write is done.
+// Session returns a client with read-your-writes consistency on any node and at any level,
+// including [One]. Get never returns a version older than one that the session has written or read,
+// nor a value that the session has seen deleted. If a node lacks these writes, it fetches them
+// first or the client fails over to the next server. If a [Client.Batch] writes a key and then
+// reads it, the read and all later operations are sent after the write has completed.
 //
-// etags are writes by others, such as another session: at most MaxSeen-1 of them. Reads of their
-// keys, and all lists, are no older than these writes. Lists consider the session's own writes only
-// if [Span].Seen names them.
+// etags identifies up to MaxSeen-1 writes made by other clients, such as another session. Reads of
+// their keys and all listings reflect these writes. Listings reflect the session's own writes only
+// if [Span].Seen includes them.
 //
-// Get returns [ErrPrecondition] if no member has such a write any more: the only node that had it
-// has lost its disk, or this is another cluster. It does so once. A session takes about 100 bytes
-// for each key. It shares the connections of c, which does not change.
+// Get returns [ErrPrecondition] once if no member has a required write, either because the only
+// node that had it lost its disk or because the write was made in another cluster. A session uses
+// about 100 bytes per key. It shares the connections of c and does not modify c.
 func (c *Client) Session(etags ...string) *Client {
 	s := c.withServers(c.servers)
 	s.session = &session{shared: strings.Join(etags, ","), latest: make(map[string]string)}

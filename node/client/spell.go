@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// SpellKey returns text escaped as a key, which is how it stands in the path of a URL. For example,
-// "Jörg B." becomes "J%C3%B6rg%20B.". Slashes are not escaped, because they divide a key into
-// parts; see [KeyOf] for texts that may contain slashes. Nodes accept keys with more than letters
-// and digits only if they run with --keys any. The escaped key may have at most 255 characters.
+// SpellKey URL-encodes text as a key. For example, "Jörg B." becomes "J%C3%B6rg%20B.". Slashes are
+// not escaped, because they separate the segments of a key; use [KeyOf] for text that may contain
+// slashes. Nodes accept keys with characters other than letters and digits only if they run with
+// --keys any. The encoded key must not exceed 255 characters.
 func SpellKey(text string) string { return keyEscapes.Replace(url.QueryEscape(text)) }
 
 // keyEscapes turns the escapes of queries into those of keys. It is never changed.
@@ -38,11 +38,11 @@ func checkKey(key string) error {
 	return nil
 }
 
-// KeyOf returns the key that consists of parts, which may be any texts that are not empty, such as
-// names chosen by users. For example, KeyOf("user", "ann@example.com", "name") returns
-// "user/ann@example.com/name". Different parts always give different keys: "/" in a part becomes
-// "%2F", "%" becomes "%25", and the dots of "." and ".." are escaped, before [SpellKey] escapes all
-// of it. [PartsOf] is the inverse.
+// KeyOf joins parts into a key. The parts can be any non-empty strings, such as names chosen by
+// users. For example, KeyOf("user", "ann@example.com", "name") returns "user/ann@example.com/name".
+// Different parts always produce different keys: within a part, "/" becomes "%2F", "%" becomes
+// "%25", and the dots of "." and ".." are escaped. [SpellKey] then encodes the result. [PartsOf] is
+// the inverse.
 func KeyOf(parts ...string) string {
 	escaped := make([]string, len(parts))
 	for i, part := range parts {
@@ -54,7 +54,7 @@ func KeyOf(parts ...string) string {
 	return SpellKey(strings.Join(escaped, "/"))
 }
 
-// PartsOf returns the parts from which [KeyOf] made key.
+// PartsOf is the inverse of [KeyOf].
 func PartsOf(key string) []string {
 	parts := strings.Split(key, "/")
 	for i, part := range parts {

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// DefaultPatience is how long a watch continues without a response from any server.
+	// DefaultPatience is the time for which a watch keeps retrying when no server responds.
 	DefaultPatience = 30 * time.Second
 
 	// streamOpenTimeout is how long a server may take to begin a stream.

@@ -17,26 +17,27 @@ const surveyTimeout = 2 * time.Second
 
 // View is the cluster as one node sees it.
 type View struct {
-	// ID is that of the node. It is empty for a server that did not respond and is not known to be
-	// a member.
+	// ID is the node id. It is empty for a server that did not respond and is not known to be a
+	// member.
 	ID string
 	// Server is the base URL of the request.
 	Server string
 	// Members is the response if Err is nil.
 	Members Members
-	// Err is why there is no response.
+	// Err is the reason why there is no response.
 	Err error
 }
 
-// Survey asks all servers for the members, and then all members that they list. So it also finds
-// nodes that do not see each other. The views are in the order of the servers, followed by the
-// other members by name. Each node has one view, even if two servers lead to it. Nodes that do not
-// respond within 2 s have a view with an error, whatever state others report for them.
+// Survey requests the member list from all servers, and then from all members that they list. This
+// reveals nodes that cannot see each other. The views are in the order of the servers, followed by
+// the other members sorted by name. Each node has one view, even if two servers lead to it. A node
+// that does not respond within 2 s has a view with an error, regardless of the state that other
+// nodes report for it.
 //
-// Members are asked at their own addresses, by https if a server says that clients must use TLS.
-// They are not asked if that would send a token in the clear that the servers receive over https.
-// The error is [ErrUnreachable] if no server responds. If servers respond only with errors, it is
-// the first of these. The views have the details.
+// Members are contacted at their own addresses, over https if a server reports that clients must
+// use TLS. They are skipped if that would send a token in clear text that the servers receive over
+// https. The error is [ErrUnreachable] if no server responds, or the first error if the servers
+// respond only with errors. The views contain the details.
 func (c *Client) Survey(ctx context.Context) ([]View, error) {
 	views := fetchViews(c.servers, func(server *url.URL) View {
 		v := c.fetchView(ctx, server)
@@ -70,12 +71,12 @@ func (c *Client) Survey(ctx context.Context) ([]View, error) {
 	return views, nil
 }
 
-// Others returns a client for the members in m, except the node that returned m. Like
-// [Client.Survey], it uses their own addresses, with https if m.TLS is set, and the certificates
-// and the token of c. Closing c closes the connections of both.
+// Others returns a client for all members in m except the node that returned m. Like
+// [Client.Survey], it uses the members' own addresses, https if m.TLS is set, and the certificates
+// and token of c. Closing c closes the connections of both clients.
 //
-// Others returns nil if no member has an address, or if the token would be sent in the clear, see
-// [Client.Survey].
+// Others returns nil if no member has an address or if the token would be sent in clear text (see
+// [Client.Survey]).
 func (c *Client) Others(m Members) *Client {
 	var servers []*url.URL
 	for _, other := range m.Members {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// MinTTL and MaxTTL bound the time to live of a value that expires.
+// MinTTL and MaxTTL are the limits of a value's time to live.
 const (
 	MinTTL = time.Second
 	MaxTTL = 3650 * day
@@ -16,8 +16,9 @@ const (
 	day = 24 * time.Hour
 )
 
-// KeepTTL as the TTL of a [Value] keeps the expiry of the value that it replaces, or keeps it from
-// expiring if that one does not. Without an old value, the error is [ErrNotFound].
+// KeepTTL, as the TTL of a [Value], preserves the expiry time of the value being replaced. If that
+// value has no TTL, neither does the new value. If the key does not exist, the error is
+// [ErrNotFound].
 const KeepTTL time.Duration = -1
 
 // formatTTL returns ttl as nodes parse it.
@@ -28,11 +29,12 @@ func formatTTL(ttl time.Duration) string {
 	return ttl.String()
 }
 
-// SetTTL makes the value of key expire after ttl from now, or never if ttl is 0. It neither changes
-// nor transfers the value. It counts as a write: the value gets a new ETag, and watches report it.
+// SetTTL makes the value of key expire after ttl, or removes its TTL if ttl is 0. It neither
+// changes nor transfers the value. It counts as a write, so the value gets a new ETag and watches
+// report it.
 //
-// The error is [ErrNotFound] if the key has no value. condition, level and the other errors are
-// those of [Client.PutIf].
+// The error is [ErrNotFound] if the key does not exist. condition, level and the other errors are
+// the same as for [Client.PutIf].
 func (c *Client) SetTTL(ctx context.Context, key string, ttl time.Duration, condition Condition, level Level) (Receipt, error) {
 	q := newPut(Value{TTL: ttl})
 	q.query.Set("value", "keep")
@@ -42,8 +44,8 @@ func (c *Client) SetTTL(ctx context.Context, key string, ttl time.Duration, cond
 
 var errTTL = errors.New("must be from 1s to 3650d, such as 90s, 30m, 12h or 7d")
 
-// ParseTTL parses a time to live: 30s, 1h30m, 7d, 1d12h, or a plain number of seconds. If text is
-// invalid or not between MinTTL and MaxTTL, the error says what is allowed.
+// ParseTTL parses a time to live such as 30s, 1h30m, 7d, 1d12h or a plain number of seconds. If
+// text is invalid or outside the range from MinTTL to MaxTTL, the error describes the valid values.
 func ParseTTL(text string) (time.Duration, error) {
 	days, rest, hasDays := strings.Cut(text, "d")
 	if !hasDays {

@@ -12,24 +12,25 @@ import (
 	"time"
 )
 
-// Beginning as [Watch].Marker makes a watch yield the current state first, after an event of type
-// [Reset].
+// Beginning, as [Watch].Marker, makes a watch start with a [Reset] event followed by the current
+// state.
 const Beginning = "0"
 
 // EventType is the type of an [Event].
 type EventType string
 
-// The types of events of a watch.
+// The types of watch events.
 const (
-	Started EventType = "start"  // changes are reported from here on, by Node
+	Started EventType = "start"  // Node reports the changes from this point on
 	Put     EventType = "put"    // Key has the value with ETag
 	Deleted EventType = "delete" // Key was deleted; ETag is the version of the delete
-	Reset   EventType = "reset"  // earlier events are invalid, see Reason; the current state follows
-	// Complete follows the state that existed when the watch began with a marker, or after a Reset.
-	// Later events are later changes. It is sent if Watch.Complete is set.
+	Reset   EventType = "reset"  // discard earlier events (see Reason); the current state follows
+	// Complete marks the end of the initial state of a watch that started with a marker, or of the
+	// state that follows a Reset. Later events are new changes. It is sent only if Watch.Complete
+	// is set.
 	Complete EventType = "complete"
-	// Outage means that no server has responded for a second, see Reason. The watch continues when
-	// one does. It is sent if Watch.Outages is set.
+	// Outage means that no server has responded for a second (see Reason). The watch resumes when a
+	// server responds. It is sent only if Watch.Outages is set.
 	Outage EventType = "outage"
 )
 
@@ -38,11 +39,11 @@ type Event struct {
 	Type EventType `json:"event,omitempty"`
 	Key  string    `json:"key,omitempty"`
 	ETag string    `json:"etag,omitempty"`
-	// Reason is why earlier events are invalid, or why no server responds.
+	// Reason explains a Reset or an Outage.
 	Reason string `json:"reason,omitempty"`
-	// Node is the name of the node that reports from here on.
+	// Node is the name of the node that serves the watch from this point on.
 	Node string `json:"node,omitempty"`
-	// Marker continues the watch after this event, at any server, see Watch.Marker.
+	// Marker resumes the watch after this event on any server. See Watch.Marker.
 	Marker string `json:"marker,omitempty"`
 	// Value is the value of a Put if Watch.Values is set.
 	Value *Value `json:"-"`
@@ -52,34 +53,35 @@ type Event struct {
 type Watch struct {
 	// Prefix is the prefix of the keys to watch. Empty means all keys.
 	Prefix string
-	// Key, if not empty, is the only key to watch. Prefix must be empty then.
+	// Key, if not empty, is the only key to watch. Prefix must then be empty.
 	Key string
 	// Values makes events of type Put include the value. Complete requests events of type Complete.
 	Values, Complete bool
 	// Outages requests events of type Outage.
 	Outages bool
-	// Marker is where to begin: the Marker of the last event of an earlier watch, or Beginning.
-	// Empty means that only changes from now on are reported.
+	// Marker is the starting point: either the Marker of the last event from an earlier watch, or
+	// Beginning. If it is empty, only new changes are reported.
 	Marker string
-	// Patience is how long the watch continues after the last server was lost. 0 means
-	// DefaultPatience, and a negative value means for ever.
+	// Patience is the time for which the watch keeps retrying after it has lost the last server.
+	// Zero means DefaultPatience, and a negative value means no limit.
 	Patience time.Duration
-	// First replaces Patience until a server has responded for the first time. 0 means Patience.
+	// First replaces Patience until a server has responded for the first time. Zero means Patience.
 	First time.Duration
 }
 
-// Watch yields changes of keys until ctx ends, the loop stops, or an error occurs, which is yielded
-// last. If a server is lost, the watch continues at the next one where it was. A server that sends
-// nothing for 20 s counts as lost, also while it is asked for a value.
+// Watch yields key changes until ctx is done, the loop stops or an error occurs. An error is always
+// the last item. If a server is lost, the watch resumes at the same position on the next server. A
+// server counts as lost if it sends nothing for 20 s, including while the client is fetching a
+// value from it.
 //
-// The last state of every key is yielded at least once, deletes included. Intermediate states may
-// be left out, and states may be repeated. The last event for a key is its current state unless a
-// [Reset] follows. If a write cannot be read, since the only node that had it is lost or cannot
-// read it for some seconds, the event has the value that is there instead, which may be older.
+// The final state of every key, including a delete, is delivered at least once. Intermediate states
+// may be skipped, and states may be repeated. The last event for a key is its current state unless
+// a [Reset] follows. If a write is unreadable, because the only node that had it is lost or cannot
+// read it for several seconds, the event contains the available value instead, which may be older.
 //
-// The error is [ErrUnreachable] or [ErrNotReady] if for [Watch].Patience no server has responded,
-// or none could return a value. [ErrBadRequest] and [ErrNotSnakes] mean the same as for other
-// calls. If ctx ends, its error is yielded.
+// The error is [ErrUnreachable] or [ErrNotReady] if no server has responded, or none could return a
+// value, for [Watch].Patience. [ErrBadRequest] and [ErrNotSnakes] have their usual meanings. If ctx
+// is done, Watch yields the context's error.
 func (c *Client) Watch(ctx context.Context, watch Watch) iter.Seq2[Event, error] {
 	watch.Patience = cmp.Or(watch.Patience, DefaultPatience)
 	watch.First = cmp.Or(watch.First, watch.Patience)

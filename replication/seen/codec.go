@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// ErrInvalid is returned by Decode and ParseCounters for input that is no set's form.
+// ErrInvalid is returned by Decode and ParseCounters if the input is not a valid encoding of a set.
 var ErrInvalid = errors.New("not a seen set")
 
-// AppendBinary appends the binary form of s to b: the number of origins, then for each, in
-// ascending order, the origin (8 bytes), its base, its number of spans, and for each span its
-// distance from the end before it and its length; all but the origin as unsigned varints.
-// Equal sets have equal forms. The error is always nil; it is there for
-// encoding.BinaryAppender.
+// AppendBinary appends the binary encoding of s to b. The encoding starts with the number of
+// origins. Each origin follows in ascending order, as the origin (8 bytes), its base, its number of
+// spans, and each span's distance from the previous end and its length. All numbers except the
+// origin are unsigned varints. Equal sets have equal encodings. The error is always nil and exists
+// to satisfy encoding.BinaryAppender.
 func (s *Set) AppendBinary(b []byte) ([]byte, error) {
 	origins := s.Origins()
 	b = binary.AppendUvarint(b, uint64(len(origins)))
@@ -35,8 +35,9 @@ func (s *Set) AppendBinary(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Decode reads a set from the start of b and returns the bytes behind it. It accepts exactly
-// what AppendBinary writes and allocates in proportion to len(b), whatever b claims.
+// Decode decodes a set from the start of b and returns the remaining bytes. It accepts only
+// encodings that AppendBinary produces, and its allocations are proportional to len(b) even for
+// malicious input.
 func Decode(b []byte) (s *Set, rest []byte, err error) {
 	d := decoder{rest: b}
 	s = new(Set)
@@ -111,8 +112,8 @@ func (d *decoder) fail(why string) {
 	d.rest = nil
 }
 
-// ParseCounters reads what Counters writes and adds the counters to origin in s. It accepts
-// ascending numbers and ranges only, from 1 on. On an error s is unchanged.
+// ParseCounters parses the output of [Set.Counters] and adds the counters to origin in s. It
+// accepts only positive numbers and ranges in ascending order. On error, s is unchanged.
 func (s *Set) ParseCounters(origin uint64, text string) error {
 	var counters builder
 	var previous uint64

@@ -13,7 +13,7 @@ func (s *Set) All() iter.Seq2[uint64, uint64] {
 	}
 }
 
-// Gapped yields the origins of which s lacks a dot before the last one, in no particular order.
+// Gapped yields the origins for which s lacks a dot below the last dot, in no particular order.
 func (s *Set) Gapped() iter.Seq[uint64] {
 	return func(yield func(origin uint64) bool) {
 		for origin, r := range s.counters {
@@ -24,11 +24,11 @@ func (s *Set) Gapped() iter.Seq[uint64] {
 	}
 }
 
-// Agrees reports whether s and t have the same dots of origin.
+// Agrees reports whether s and t contain the same dots of origin.
 func (s *Set) Agrees(t *Set, origin uint64) bool {
 	return s.counters[origin].isSame(t.counters[origin])
 }
 
-// Cut removes the dots of origin after last from s. It is only for copies, because the seen set of
-// a node never shrinks.
+// Cut removes the dots of origin after last from s. Use it only on copies, because a node's seen
+// set must never shrink.
 func (s *Set) Cut(origin, last uint64) { s.setCounters(origin, s.counters[origin].upTo(last)) }

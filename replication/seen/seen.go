@@ -12,8 +12,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Set is a set of dots. The zero Set is empty and ready to use. Not safe for concurrent use
-// while one of the uses changes it.
+// Set is a set of dots. The zero Set is empty and ready to use. Concurrent reads are safe, but a
+// Set must not be used concurrently with a modification.
 type Set struct {
 	counters map[uint64]counterSet // of each origin in the set; nil if there is none
 	hash     uint64                // Invariant: XOR of counterSet.hashOrigin over the origins
@@ -25,9 +25,9 @@ type counterSet struct {
 	beyond *edgeTree
 }
 
-// Add adds d to s and reports whether it was new. The zero counter names no write and is never
-// added. The next write of an origin takes constant time, and any other the logarithm of the number
-// of ranges.
+// Add adds d to s and reports whether it was new. A dot with counter zero identifies no write and
+// is never added. Adding an origin's next counter takes constant time, and adding any other counter
+// is logarithmic in the number of ranges.
 func (s *Set) Add(d version.Dot) bool {
 	r := s.counters[d.Origin]
 	if d.Counter == 0 || r.hasCounter(d.Counter) {
@@ -40,8 +40,8 @@ func (s *Set) Add(d version.Dot) bool {
 // Has reports whether d is in s.
 func (s *Set) Has(d version.Dot) bool { return s.counters[d.Origin].hasCounter(d.Counter) }
 
-// Of returns the set of the given dots, in any order; zero counters name no write and are left out.
-// It sorts the dots, which is faster than to add them one by one.
+// Of returns the set of the given dots, which may be in any order. It ignores dots with counter
+// zero. It sorts the dots first, which is faster than adding them one by one.
 func Of(dots ...version.Dot) *Set {
 	dots = slices.Clone(dots)
 	slices.SortFunc(dots, func(a, b version.Dot) int {
@@ -61,16 +61,16 @@ func Of(dots ...version.Dot) *Set {
 	return s
 }
 
-// Union adds all dots of t to s. t is not changed, and later changes of s do not affect it. The
-// time is in proportion to the ranges of t's origins, except for those that s and t share after a
-// Clone.
+// Union adds all dots of t to s. It does not modify t, and later changes to s do not affect t. The
+// cost is proportional to the number of ranges of t's origins, excluding ranges that s and t share
+// after a Clone.
 func (s *Set) Union(t *Set) {
 	for origin, theirs := range t.counters {
 		s.setCounters(origin, s.counters[origin].uniteWith(theirs))
 	}
 }
 
-// Without returns the dots of s that are not in t. The time is as for Union.
+// Without returns the dots of s that are not in t. The cost is the same as for Union.
 func (s *Set) Without(t *Set) *Set {
 	rest := s.Clone()
 	for origin, theirs := range t.counters {
@@ -79,9 +79,9 @@ func (s *Set) Without(t *Set) *Set {
 	return rest
 }
 
-// Gaps yields the ranges of counters of origin that are not in s, from first to last, both
-// included: ascending, and each as long as it can be. The last one ends at the highest
-// number there is, unless that is in s.
+// Gaps yields the maximal ranges of origin's counters that are not in s, in ascending order, as
+// inclusive first and last counters. The final range extends to the maximum uint64 unless s
+// contains that counter.
 func (s *Set) Gaps(origin uint64) iter.Seq2[uint64, uint64] {
 	return func(yield func(first, last uint64) bool) {
 		r := s.counters[origin]
@@ -98,7 +98,7 @@ func (s *Set) Gaps(origin uint64) iter.Seq2[uint64, uint64] {
 	}
 }
 
-// Until returns, for each origin in t, the dots of s up to the last one of t.
+// Until returns, for each origin in t, the dots of s up to that origin's last dot in t.
 func (s *Set) Until(t *Set) *Set {
 	until := new(Set)
 	for origin := range t.counters {
@@ -107,7 +107,7 @@ func (s *Set) Until(t *Set) *Set {
 	return until
 }
 
-// Missing returns how many dots of s are not in t.
+// Missing returns the number of dots of s that are not in t.
 func (s *Set) Missing(t *Set) uint64 {
 	var missing uint64
 	for origin, ours := range s.counters {
@@ -116,7 +116,7 @@ func (s *Set) Missing(t *Set) uint64 {
 	return missing
 }
 
-// Last returns the highest counter of origin in s, 0 if there is none.
+// Last returns the highest counter of origin in s, or 0 if there is none.
 func (s *Set) Last(origin uint64) uint64 {
 	r := s.counters[origin]
 	return max(r.base, r.beyond.lastCounter())
@@ -125,8 +125,8 @@ func (s *Set) Last(origin uint64) uint64 {
 // Origins returns the origins of s in ascending order.
 func (s *Set) Origins() []uint64 { return slices.Sorted(maps.Keys(s.counters)) }
 
-// Counters returns the counters of origin in s as text, such as "1-17,20"; empty if there are
-// none. [ParseCounters] reads it.
+// Counters returns the counters of origin in s as text, such as "1-17,20", or "" if there are none.
+// [Set.ParseCounters] parses this format.
 func (s *Set) Counters(origin uint64) string {
 	var b []byte
 	for first, last := range s.counters[origin].yieldRanges {
@@ -142,8 +142,8 @@ func (s *Set) Counters(origin uint64) string {
 	return string(b)
 }
 
-// String returns s as text for people: one "origin:counters" per origin, origins in
-// hexadecimal, separated by blanks.
+// String returns a human-readable form of s: a space-separated list of "origin:counters" with the
+// origins in hexadecimal.
 func (s *Set) String() string {
 	var parts []string
 	for _, origin := range s.Origins() {
@@ -152,8 +152,8 @@ func (s *Set) String() string {
 	return strings.Join(parts, " ")
 }
 
-// Clone returns a copy of s that changes independently. It takes time in proportion to the
-// origins, however many ranges they have.
+// Clone returns an independent copy of s. The cost is proportional to the number of origins,
+// regardless of the number of ranges.
 func (s *Set) Clone() *Set {
 	return &Set{counters: maps.Clone(s.counters), hash: s.hash}
 }
@@ -163,13 +163,13 @@ func (s *Set) Equal(t *Set) bool {
 	return s.hash == t.hash && maps.EqualFunc(s.counters, t.counters, counterSet.isSame)
 }
 
-// Hash returns a number that is the same for equal sets. For others it differs, except with a
-// probability of 2^-63 or if the dots were chosen for that. It takes no time. Other releases may
-// have another hash for a set with gaps; see Checksum.
+// Hash returns a hash of s in constant time. Equal sets have equal hashes. Different sets collide
+// with a probability of 2^-63, unless the dots were chosen adversarially. The hash of a set with
+// gaps may differ between releases; see Checksum.
 func (s *Set) Hash() uint64 { return s.hash }
 
-// Checksum is a Hash that is the same in all releases, so that nodes can compare their sets. It
-// takes time in proportion to the origins and their ranges.
+// Checksum is like Hash, but is stable across releases, so that nodes can compare their sets. The
+// cost is proportional to the number of origins and ranges.
 func (s *Set) Checksum() (sum uint64) {
 	for origin, r := range s.counters {
 		sum ^= r.legacyHash(origin)

@@ -53,10 +53,10 @@ func ContentsOf(s Store, buckets []int) (contents []Held) {
 	return contents
 }
 
-// Held is the current record of a key, without its value.
+// Held identifies the current record of a key, without its value.
 type Held struct {
 	Key     string
 	Version version.Version
-	// Deleted: the record is a tombstone.
+	// Deleted reports whether the record is a tombstone.
 	Deleted bool
 }

@@ -175,12 +175,13 @@ func (e *UnseenError) Unwrap() error {
 // with no other member, or with a single one that differs, since its machine was started.
 var ErrTimeless = errors.New("cluster time is unknown: this node has compared clocks with too few members")
 
-// LossError is the Err of an Outcome for a record that was not applied because Loser, the older one
-// of two records, would have been lost, and the node that wrote the newer one may not have seen it.
-// Loser is the version of the applied record or of the current one. See Store.RefuseConflicts.
+// LossError is the Err of an Outcome for a record that was not applied because of a conflict.
+// Applying it would have discarded the older of two records, which the writer of the newer record
+// may not have seen. Loser is the version of the older record, which is either the record being
+// applied or the current record. See Store.RefuseConflicts.
 type LossError struct{ Loser version.Version }
 
-// ConflictError is a better name of LossError: the two writes conflict.
+// ConflictError is the preferred name for LossError.
 type ConflictError = LossError
 
 // Error implements error.

@@ -13,25 +13,26 @@ import (
 // more: requests end within StragglerTimeout, which leaves a margin for clocks that differ.
 const FenceTime = time.Minute
 
-// ErrFenced is wrapped by the errors of a Store for a record or promise that is below a promise for
-// the same key.
+// ErrFenced is wrapped by Store errors for a record or promise whose version is below an existing
+// promise for the same key.
 var ErrFenced = errors.New("below a fence")
 
-// FencedError is the rejection of a Paxos acceptor. A record or promise must be above Highest to be
-// accepted. It wraps ErrFenced.
+// FencedError is a Paxos acceptor's rejection. A record or promise must have a version above
+// Highest to be accepted. FencedError wraps ErrFenced.
 type FencedError struct{ Highest version.Version }
 
-// Error implements error. Nodes send each other the text, see ParseFenced.
+// Error implements error. The text is part of the wire protocol and must not change; see
+// ParseFenced.
 func (e *FencedError) Error() string { return fmt.Sprintf("%v: %v", ErrFenced, e.Highest) }
 
-// ParseFenced reads what Error wrote. For any other text, Highest is zero.
+// ParseFenced parses the text returned by FencedError.Error. For any other text, Highest is zero.
 func ParseFenced(text string) *FencedError {
 	_, last, _ := strings.Cut(text, ErrFenced.Error()+": ")
 	highest, _ := version.Parse(last)
 	return &FencedError{Highest: highest}
 }
 
-// Unwrap makes every FencedError an ErrFenced.
+// Unwrap returns ErrFenced.
 func (e *FencedError) Unwrap() error { return ErrFenced }
 
 // PromiseRequest is the Prepare message of Paxos: a coordinator asks a replica for the promise to

@@ -8,16 +8,17 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Record is what a node stores under a key: a value, or a tombstone, which says that the value was
-// deleted. The bytes of Value are shared and must not be changed.
+// Record is a versioned value or tombstone stored under a key. A tombstone marks the key as
+// deleted. The bytes of Value are shared and must not be modified.
 type Record struct {
 	Key     string
 	Version version.Version
-	// Deleted makes the record a tombstone: ContentType and Value are empty.
+	// Deleted marks the record as a tombstone, in which case ContentType and Value are empty.
 	Deleted     bool
 	ContentType string
 	Value       []byte
-	// Ends is when the value expires, in milliseconds since 1970; 0 means never. Tombstones have 0.
+	// Ends is the expiry time in Unix milliseconds. It is 0 for tombstones and for values without a
+	// TTL.
 	Ends int64
 }
 
@@ -27,7 +28,7 @@ type Meta struct {
 	Deleted bool
 	// Size is the length of the value in bytes, 0 for a tombstone.
 	Size int64
-	// Ends is Record.Ends.
+	// Ends is the expiry time, as in Record.Ends.
 	Ends int64
 }
 
@@ -36,7 +37,7 @@ func (r Record) Meta() Meta {
 	return Meta{Version: r.Version, Deleted: r.Deleted, Size: int64(len(r.Value)), Ends: r.Ends}
 }
 
-// Valid returns nil if a record can have m, else an error that says why not.
+// Valid returns an error if m is not valid metadata for a record.
 func (m Meta) Valid() error {
 	switch {
 	case m.Version.Origin == 0 || m.Version.Counter == 0 || m.Version.Wall < 0:
@@ -47,8 +48,8 @@ func (m Meta) Valid() error {
 	return nil
 }
 
-// Valid returns nil if r makes sense, else an error that says why not. How long a value and its type
-// may be is not checked; see ValidForAll.
+// Valid returns an error if r is not a valid record. It does not check the sizes of the value and
+// the content type; see ValidForAll.
 func (r Record) Valid() error {
 	err := ValidKey(r.Key)
 	if err != nil {
@@ -64,15 +65,14 @@ func (r Record) Valid() error {
 }
 
 const (
-	// MaxValue is the size in bytes of the largest value of a client, since no node accepts a larger
-	// one. Values of the store itself may have LoserRoom more.
+	// MaxValue is the maximum size of a client's value in bytes. No node accepts a larger value.
+	// Internal records can be larger by LoserRoom.
 	MaxValue = 64 << 20
-	// MaxContentType is the length in bytes of the longest content type.
+	// MaxContentType is the maximum length of a content type in bytes.
 	MaxContentType = 255
 )
 
-// ValidForAll returns nil if every node takes r from another one and from a backup, else an error
-// that says why not.
+// ValidForAll returns an error unless every node would accept r from another node or from a backup.
 func (r Record) ValidForAll() error {
 	if err := r.Valid(); err != nil {
 		return err
@@ -95,7 +95,8 @@ func (r Record) ValidForAll() error {
 // backups of format 2.
 const Format = 2
 
-// Format returns the lowest format that can express r. It is for programs; nodes need no format 1.
+// Format returns the lowest format that can represent r. It exists for external programs; nodes do
+// not need format 1.
 func (r Record) Format() int {
 	if r.Ends != 0 || !PlainKey(r.Key) {
 		return Format
@@ -104,21 +105,23 @@ func (r Record) Format() int {
 }
 
 var (
-	// ErrBadKey is wrapped by the errors of ValidKey, and of all functions that take a key.
+	// ErrBadKey is wrapped by the errors that ValidKey and other functions return for an invalid
+	// key.
 	ErrBadKey = errors.New("bad key")
-	// ErrNotFound is returned by reads of a key that was never written or is deleted.
+	// ErrNotFound is returned by reads of a key that was never written or has been deleted.
 	ErrNotFound = errors.New("not found")
-	// ErrDamaged is returned by a Store for a record that is there but cannot be read whole. Such a
-	// record is unknown, never absent.
+	// ErrDamaged is returned by a Store for a record that exists but is corrupt or unreadable. Such
+	// a record must be treated as unknown, never as absent.
 	ErrDamaged = errors.New("record damaged")
-	// ErrUnread is an ErrDamaged that may be temporary: the disk returned an error, and the record may
-	// be whole.
+	// ErrUnread is an ErrDamaged that may be temporary: the disk returned an error, and the record
+	// may be intact.
 	ErrUnread = fmt.Errorf("%w: it is temporarily unreadable", ErrDamaged)
-	// ErrReadOnly is returned by writes to a Store after its disk failed.
+	// ErrReadOnly is returned by writes to a Store after its disk has failed.
 	ErrReadOnly = errors.New("store is read-only until restart")
-	// ErrDiskFull is returned by writes for which the disk has no room. They changed nothing.
+	// ErrDiskFull is returned by writes for which there is not enough disk space. Such writes
+	// change nothing.
 	ErrDiskFull = errors.New("disk full")
-	// ErrDiskHangs is returned by Store.Writable while the disk does not answer. Writes wait
-	// for the disk.
+	// ErrDiskHangs is returned by Store.Writable while the disk is unresponsive. Writes block in
+	// that state.
 	ErrDiskHangs = errors.New("disk is unresponsive")
 )

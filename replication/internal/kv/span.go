@@ -6,27 +6,27 @@ import (
 	"strings"
 )
 
-// MaxSpan is how many keys one page of a list has at most.
+// MaxSpan is the maximum number of keys on one page of a listing.
 const MaxSpan = 1000
 
-// Span is a range of keys in the order of their bytes: the first Limit, 1 to MaxSpan, of those
-// above After that begin with Prefix. Both may be empty, and must be the beginning of a valid key.
+// Span is a range of keys in byte order: the first Limit keys (1 to MaxSpan) that start with Prefix
+// and sort after After. Prefix and After must each be empty or a prefix of a valid key.
 type Span struct {
 	Prefix, After string
 	Limit         int
-	// All includes the store's own keys. Otherwise they are only included if Prefix begins with
-	// OwnPrefix. It is for stores, and not sent to other nodes.
+	// All includes the store's internal keys, which are otherwise included only if Prefix starts
+	// with OwnPrefix. It applies to the local store and is not sent to other nodes.
 	All bool
 }
 
-// Skips reports whether key is one of the store's own keys, which s leaves out. Then all keys up to
-// OwnEnd are left out.
+// Skips reports whether key is an internal key that s excludes. If so, s excludes all keys up to
+// OwnEnd.
 func (s Span) Skips(key string) bool { return OwnKey(key) && !s.All && !OwnKey(s.Prefix) }
 
-// ErrBadSpan is wrapped by the errors of functions that were given an invalid Span.
+// ErrBadSpan is wrapped by the errors that functions return for an invalid Span.
 var ErrBadSpan = errors.New("invalid key range")
 
-// Valid returns nil, or an error that wraps ErrBadSpan and says what is wrong with s.
+// Valid returns an error that wraps ErrBadSpan if s is invalid.
 func (s Span) Valid() error {
 	for what, text := range map[string]string{"prefix": s.Prefix, "start key": s.After} {
 		if err := validPrefix(text); err != nil {
@@ -45,15 +45,14 @@ type Entry struct {
 	Meta
 }
 
-// Stretch is the part of a Span that one node has, ascending. More: the node has further keys above
-// the last one.
+// Stretch contains one node's entries within a Span, in ascending key order. More reports whether
+// the node has further keys after the last entry.
 type Stretch struct {
 	Entries []Entry
 	More    bool
 }
 
-// Answers returns nil if x can be the answer to a request for s, else an error that wraps
-// ErrNonsense.
+// Answers returns an error that wraps ErrNonsense unless x is a valid response to a request for s.
 func (s Span) Answers(x Stretch) error {
 	after := s.After
 	for _, e := range x.Entries {
