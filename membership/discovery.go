@@ -168,12 +168,12 @@ func (m *Membership) explainNoLeader() error {
 		return nil
 	}
 	slices.Sort(reached)
-	goOn := "start this node once without --join, so that it bootstraps a new cluster"
+	advice := "start this node once without --join, so that it bootstraps a new cluster"
 	if learners != nil {
-		goOn = "continue with the data of a node that was joining them; for instructions, run: snakes status --server " + slices.Min(learners)
+		advice = "continue with the data of a node that was joining them; for instructions, run: snakes status --server " + slices.Min(learners)
 	}
 	return fmt.Errorf("%s: also not a member, and waiting for the members of its cluster; start those members or, if they are permanently lost, %s",
-		strings.Join(reached, ", "), goOn)
+		strings.Join(reached, ", "), advice)
 }
 
 // pingKnownMembers pings the members that this node knows from earlier, before gossip spreads its

@@ -57,8 +57,8 @@ func (l *Ledger) Change(ctx context.Context, send Send, want func(Roster) (Chang
 // errRefused means that this attempt got no majority. The next one may succeed.
 var errRefused = errors.New("refused")
 
-// errAbsurdBallot is for a ballot that no correct proposer can have reached.
-var errAbsurdBallot = errors.New("implausible ballot")
+// errImplausibleBallot is for a ballot that no correct proposer can have reached.
+var errImplausibleBallot = errors.New("implausible ballot")
 
 // decide runs both phases of Paxos, with one ballot, to decide which roster follows base.
 func (l *Ledger) decide(ctx context.Context, send Send, base Roster, change Change) error {
@@ -183,7 +183,7 @@ func (l *Ledger) observeRound(round uint64) error {
 			continue
 		}
 		if followed < round {
-			return fmt.Errorf("%w: round %d is far above %d", errAbsurdBallot, round, highest)
+			return fmt.Errorf("%w: round %d is far above %d", errImplausibleBallot, round, highest)
 		}
 		return nil
 	}

@@ -138,8 +138,8 @@ func parseOperations(body []byte) (all []operation, err error) {
 		if err := in.Decode(&o); err != nil {
 			return refuse(describeJSONError(err))
 		}
-		if mistake := o.findMistake(); mistake != "" {
-			return refuse(mistake)
+		if problem := o.findProblem(); problem != "" {
+			return refuse(problem)
 		}
 		if o.Name != nil {
 			*cmp.Or(o.Get, o.Put, o.Delete), o.badName = spellName(*o.Name)
@@ -175,9 +175,9 @@ func describeJSONError(err error) string {
 	return strings.TrimPrefix(err.Error(), "json: ")
 }
 
-// findMistake says why the fields of o make no operation together, or returns "". Mistakes in a
-// field are found when the operation runs, and are in its result.
-func (o *operation) findMistake() string {
+// findProblem returns the reason why the combination of fields in o is invalid, or "". An invalid
+// field value is detected when the operation runs and is reported in its result.
+func (o *operation) findProblem() string {
 	verbs := 0
 	for _, key := range []*string{o.Get, o.Put, o.Delete} {
 		if key != nil {

@@ -111,8 +111,8 @@ func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
 	case c.settles: // a write with the ETag of the current value alone would not settle the conflict
 		return web.Errorf(web.ErrPrecondition, "The values of this key have changed since you read them. Nothing was written. "+
 			"GET /-/conflicts/KEY returns the current values.")
-	case findStrangeTag(c.match) != "":
-		return web.Errorf(web.ErrPrecondition, strangeTag, findStrangeTag(c.match), "written")
+	case findForeignTag(c.match) != "":
+		return web.Errorf(web.ErrPrecondition, foreignTagDetail, findForeignTag(c.match), "written")
 	case tag == "":
 		return web.Errorf(web.ErrPrecondition, "The key does not exist. Nothing was written. Use If-None-Match: * to create it.")
 	case c.match == nil:

@@ -132,10 +132,10 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 	a.setExpires(w, record.Ends)
 	if match := r.Header["If-Match"]; match != nil && !matchesTag(match, tag, true) {
 		if matchesTag(match, tag, false) {
-			return web.Errorf(web.ErrPrecondition, weakTag)
+			return web.Errorf(web.ErrPrecondition, weakTagDetail)
 		}
-		if strange := findStrangeTag(match); strange != "" {
-			return web.Errorf(web.ErrPrecondition, strangeTag, strange, "read")
+		if strange := findForeignTag(match); strange != "" {
+			return web.Errorf(web.ErrPrecondition, foreignTagDetail, strange, "read")
 		}
 		return web.Errorf(web.ErrPrecondition, "The value of this key has ETag %s, which does not match If-Match.", tag)
 	}

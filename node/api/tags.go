@@ -18,13 +18,13 @@ import (
 var compressed = []string{"-gzip", "-br", "-zstd", "-deflate", "-df", "--gzip", "--br", "--zstd", "--deflate", ";gzip", ";br", ";zstd", ";deflate"}
 
 const (
-	// weakTag is the text for a GET whose If-Match has the right ETag as a weak one. That never
+	// weakTagDetail is the text for a GET whose If-Match has the right ETag as a weak one. That never
 	// matches (RFC 9110, section 13.1.1), because the client could put parts of two different
 	// answers together.
-	weakTag = "If-Match contains the value's ETag as a weak ETag (prefixed with W/), so nothing was read. " +
+	weakTagDetail = "If-Match contains the value's ETag as a weak ETag (prefixed with W/), so nothing was read. " +
 		"Proxies weaken ETags when they compress responses. Remove W/, or disable compression in the proxy (gzip off in nginx)."
-	// strangeTag is the text for an If-Match with an ETag that is not from a node.
-	strangeTag = "If-Match contains %s, which is not a snakes ETag, so nothing was %s. Send the ETag exactly as the node returned it; " +
+	// foreignTagDetail is the text for an If-Match with an ETag that is not from a node.
+	foreignTagDetail = "If-Match contains %s, which is not a snakes ETag, so nothing was %s. Send the ETag exactly as the node returned it; " +
 		"a proxy or client library may have changed it."
 )
 
@@ -49,8 +49,8 @@ func matchesTag(headers []string, etag string, strong bool) bool {
 	return false
 }
 
-// findStrangeTag returns the first tag in the headers that no node has sent, for a message, or "".
-func findStrangeTag(headers []string) string {
+// findForeignTag returns the first tag in the headers that no node has sent, for a message, or "".
+func findForeignTag(headers []string) string {
 	for _, rest := range headers {
 		for rest = skipCommas(rest); rest != "" && rest[0] != '*'; rest = skipCommas(rest) {
 			var tag string

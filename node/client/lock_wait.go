@@ -45,7 +45,7 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 	defer stop()
 	defer func() {
 		if err != nil && w.maybeTaken {
-			w.undoTaking(context.WithoutCancel(ctx))
+			w.undoAcquire(context.WithoutCancel(ctx))
 		}
 	}()
 	var changes chan error // see watchKey; nil until this process watches the key
@@ -140,11 +140,11 @@ func (e *waitError) Error() string { return e.reason.Error() }
 // Unwrap is for errors.Is and errors.As.
 func (e *waitError) Unwrap() []error { return []error{e.reason, e.ended} }
 
-// undoTaking makes sure that this process does not have the lock after it has stopped waiting.
-// Nodes may still do a write that takes the lock, after the client has given up. So undoTaking
+// undoAcquire makes sure that this process does not have the lock after it has stopped waiting.
+// Nodes may still do a write that takes the lock, after the client has given up. So undoAcquire
 // writes the state in any case, even unchanged: the condition of the late write then no longer
 // holds.
-func (w *lockWaiter) undoTaking(ctx context.Context) {
+func (w *lockWaiter) undoAcquire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	for {

@@ -75,7 +75,7 @@ func PublicWriteError(err error) error {
 		if isReadOnly(e) && passesElsewhere(e, d) {
 			return errors.New(Detail(err))
 		}
-		return fmt.Errorf("a plain PUT needs %d of %s, and %s", e.Need, verdict.Count(e.Known, "member", "members"), describeTakers(e, d))
+		return fmt.Errorf("a plain PUT needs %d of %s, and %s", e.Need, verdict.Count(e.Known, "member", "members"), describeWritableMembers(e, d))
 	}
 	missing := ""
 	if names := e.Receipt.Missing; len(names) > 0 {

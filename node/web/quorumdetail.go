@@ -41,8 +41,8 @@ func passesElsewhere(e *replication.QuorumError, d verdict.Disks) bool {
 	return e.Alive-d.Count() >= e.Need
 }
 
-// describeTakers says how many members can store the write, and which disks cannot.
-func describeTakers(e *replication.QuorumError, d verdict.Disks) string {
+// describeWritableMembers reports how many members can store the write and which disks cannot.
+func describeWritableMembers(e *replication.QuorumError, d verdict.Disks) string {
 	return fmt.Sprintf("%d can store it: %s", max(0, e.Alive-d.Count()), d.What())
 }
 
@@ -50,7 +50,7 @@ func describeTakers(e *replication.QuorumError, d verdict.Disks) string {
 // on each node.
 func describeDisks(e *replication.QuorumError, d verdict.Disks, namesLevel bool) string {
 	text := fmt.Sprintf("This request needs %d of %s, and %s.%s %s",
-		e.Need, verdict.Count(e.Known, "member", "members"), describeTakers(e, d), describeRemains(e.Written), d.Do())
+		e.Need, verdict.Count(e.Known, "member", "members"), describeWritableMembers(e, d), describeWriteOutcome(e.Written), d.Do())
 	if level := passingLevel(e); namesLevel && level != "" {
 		text += fmt.Sprintf(" Until then, the other members accept the write with ?w=%s.", level)
 	}
@@ -81,7 +81,7 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 	if wasSent || e.Acks > 0 {
 		fmt.Fprintf(&b, " and %d responded in time", e.Acks)
 	}
-	b.WriteString("." + describeRemains(e.Written))
+	b.WriteString("." + describeWriteOutcome(e.Written))
 	if len(e.Receipt.Missing) > 0 {
 		fmt.Fprintf(&b, " Missing: %s", strings.Join(e.Receipt.Missing, ", "))
 		if damaged := causedBy(e, replication.ErrDamaged); len(damaged) > 0 {
@@ -111,8 +111,8 @@ func causedBy(e *replication.QuorumError, err error) (names []string) {
 	return names
 }
 
-// describeRemains says whether some members may have stored a write that failed.
-func describeRemains(written replication.Written) string {
+// describeWriteOutcome reports whether some members may have stored a write that failed.
+func describeWriteOutcome(written replication.Written) string {
 	switch written {
 	case replication.WrittenNo:
 		return " Nothing was written."
