@@ -146,6 +146,18 @@ func (p *applyPlan) writeOf(key string) *pendingWrite {
 	return &p.writes[i]
 }
 
+// markedEarlier reports whether the batch marks the dot of record i as seen before it reaches that
+// record. The history has those dots only after the batch is durable.
+func (p *applyPlan) markedEarlier(i int) bool {
+	r := &p.records[i]
+	for j := range i {
+		if earlier := &p.records[j]; earlier.Version == r.Version && earlier.Key == r.Key && !p.outcomes[j].Current.Version.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
 // planWrites decides for each record whether it is written, and fills in the outcomes.
 func (s *Store) planWrites(p *applyPlan) {
 	for i := range p.records {
@@ -163,7 +175,7 @@ func (s *Store) planWrites(p *applyPlan) {
 		}
 		newer := r.Version.Compare(current.Meta.Version)
 		bothDeletes := r.Deleted && current.Meta.Deleted // then neither loses anything
-		if exists && newer < 0 && !bothDeletes && s.isConflict(r.Version, current.Meta.Version) && !s.history.contains(r.Version) {
+		if exists && newer < 0 && !bothDeletes && s.isConflict(r.Version, current.Meta.Version) && !s.history.contains(r.Version) && !p.markedEarlier(i) {
 			p.outcomes[i].Err = &replication.ConflictError{Loser: r.Version}
 			continue
 		}

@@ -186,3 +186,20 @@ func (s Suite) testLosses(t *testing.T, store kv.Store) {
 		}
 	}
 }
+
+// testRepeatedRecord applies a batch in which a record loses without a conflict and then appears
+// again. Its dot is seen by then, so it must not be reported as a conflict with a later winner.
+func testRepeatedRecord(t *testing.T, store kv.Store) {
+	store.RefuseConflicts(func(loser, winner version.Version) bool {
+		return loser == at(1) && winner == at(3) || loser == at(4) && winner == at(6)
+	})
+	superseded, newest := put("a", 1, "first"), put("a", 3, "third")
+	apply(t, store, put("a", 2, "second"))
+	apply(t, store, superseded, newest, superseded)
+	wantRecord(t, store, newest)
+
+	// The same holds for a record that the batch first stores and then replaces.
+	replaced, newest := put("b", 4, "first"), put("b", 6, "third")
+	apply(t, store, replaced, put("b", 5, "second"), newest, replaced)
+	wantRecord(t, store, newest)
+}

@@ -33,6 +33,7 @@ func (s Suite) Run(t *testing.T) {
 		"APromiseKeepsOlderRecordsOut":           s.testSteps(promiseSteps),
 		"DropRemovesATombstoneAtItsVersionOnly":  s.testSteps(dropSteps),
 		"NoValueIsLostWithoutAsking":             s.testLosses,
+		"ARecordRepeatedInABatchIsNotAConflict":  testRepeatedRecord,
 		"ValuesAndTypesComeBackAsGiven":          testValues,
 		"KeysOfAnyLegalFormAreDistinct":          testKeys,
 		"BadKeysAreRefused":                      testBadKeys,
