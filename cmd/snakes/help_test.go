@@ -106,3 +106,13 @@ func TestTheFirstScreenOfHelpHasWhatPeopleNeedFirst(t *testing.T) {
 		}
 	})
 }
+
+// Without --keys, Redis clients may use any key, so the default is not the same as --keys plain.
+func TestHelpStatesTheRealDefaultOfKeys(t *testing.T) {
+	for _, args := range [][]string{{"--help"}, {"demo", "--help"}} {
+		help := runHere(context.Background(), strings.NewReader(""), args...).stdout
+		if !strings.Contains(help, "(default: plain for HTTP clients, any for Redis clients)\n") {
+			t.Errorf("%v: got no line that ends with the default of --keys:\n%s", args, help)
+		}
+	}
+}
