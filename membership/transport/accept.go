@@ -88,10 +88,12 @@ func (t *Transport) deliver(ctx context.Context, tcp *net.TCPConn) {
 	t.count(&t.stats.Requests)
 }
 
-// firstByte reads one byte within timeout and leaves tcp without a deadline.
+// firstByte reads one byte and leaves tcp without a deadline. A timeout of 0 means no limit.
 func firstByte(tcp *net.TCPConn, timeout time.Duration) (byte, error) {
-	if err := tcp.SetReadDeadline(time.Now().Add(timeout)); err != nil {
-		return 0, err
+	if timeout > 0 {
+		if err := tcp.SetReadDeadline(time.Now().Add(timeout)); err != nil {
+			return 0, err
+		}
 	}
 	var first [1]byte
 	if _, err := tcp.Read(first[:]); err != nil {

@@ -11,10 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-const (
-	defaultSniffTimeout = 5 * time.Second
-	defaultMaxUnclaimed = 1024
-)
+const defaultMaxUnclaimed = 1024
 
 // Config configures a Transport. Zero fields mean their defaults.
 type Config struct {
@@ -27,8 +24,9 @@ type Config struct {
 	// Logger gets messages about connections. Default: none.
 	Logger hclog.Logger
 
-	// SniffTimeout is how long an accepted connection may stay silent before it is closed. Default
-	// 5 s. Lowering it frees the slots of silent clients sooner and cuts off clients on slow lines.
+	// SniffTimeout is how long an accepted connection may stay silent before it is closed. By default
+	// there is no timeout, because connection pools connect before they have anything to send. Silent
+	// connections count against MaxUnclaimed.
 	SniffTimeout time.Duration
 
 	// MaxUnclaimed is the maximal number of accepted connections that are unclaimed. One more
@@ -62,7 +60,6 @@ func (c Config) Validate() error {
 
 func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
-	c.SniffTimeout = cmp.Or(c.SniffTimeout, defaultSniffTimeout)
 	c.MaxUnclaimed = cmp.Or(c.MaxUnclaimed, defaultMaxUnclaimed)
 	if c.Allow == nil {
 		c.Allow = func(netip.AddrPort) bool { return true }

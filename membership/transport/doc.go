@@ -46,7 +46,7 @@
 //
 // # Failure handling
 //
-// A client that sends nothing is disconnected after Config.SniffTimeout. A flood of idle
+// A client that sends nothing stays connected, unless Config.SniffTimeout is set. A flood of idle
 // connections can evict only connections that have sent nothing for 500 ms. Closing the newest
 // connection instead would let a thousand idle connections lock everyone out. Once the first byte
 // has arrived, timeouts are the consumer's responsibility. Until a consumer takes the connection,

@@ -102,8 +102,17 @@ func (c *splitConn) Read(p []byte) (int, error) {
 	if c.isHTTP || len(p) == 0 {
 		return c.Conn.Read(p)
 	}
+	// A connection pool may complete the TLS handshake long before its first command, so the timeout for
+	// request headers starts with the first byte. Until then only the ConnLimiter closes the connection.
+	_, hasTLS := c.Conn.(*tlsConn)
+	if hasTLS {
+		_ = c.Conn.SetReadDeadline(time.Time{}) // fails only on a closed connection
+	}
 	for n := 0; ; {
 		more, err := c.Conn.Read(p[n:])
+		if hasTLS && n == 0 && more > 0 {
+			_ = c.Conn.SetReadDeadline(time.Now().Add(headerTime)) // as above
+		}
 		n += more
 		var isKnown bool
 		c.isHTTP, isKnown = speaksHTTP(p[:n], n == len(p))
@@ -111,7 +120,6 @@ func (c *splitConn) Read(p []byte) (int, error) {
 		case isKnown && !c.isHTTP:
 			c.isTaken.Store(true)
 			_ = c.Conn.SetReadDeadline(time.Time{}) // that of net/http for a request; it fails on a closed connection
-			_, hasTLS := c.Conn.(*tlsConn)
 			c.takeOver(&Conn{Conn: c.Conn, HasTLS: hasTLS, counted: serverConnOf(c.Conn), begun: bytes.Clone(p[:n])})
 			return 0, io.EOF
 		case isKnown, err != nil:

@@ -2,12 +2,15 @@ package web
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -108,5 +111,34 @@ func TestTheFirstLineWithinTLSTellsTheSame(t *testing.T) {
 			t.Errorf("%q: got %.60q, want %q", sent, answer, want)
 		}
 		_ = client.Close()
+	}
+}
+
+func TestHeaderTimeoutOnTLSStartsWithTheFirstByte(t *testing.T) {
+	example := httptest.NewUnstartedServer(nil) // for its certificate
+	example.StartTLS()
+	example.Close()
+	for sent, want := range map[string]error{"PING\r\n": io.EOF, "GET /fo": os.ErrDeadlineExceeded} {
+		synctest.Test(t, func(t *testing.T) {
+			near, far := net.Pipe()
+			defer near.Close()
+			defer far.Close()
+			client := tls.Client(near, &tls.Config{InsecureSkipVerify: true})
+			server := &tlsConn{tls.Server(far, &tls.Config{Certificates: example.TLS.Certificates, SessionTicketsDisabled: true}), hclog.NewNullLogger()}
+			go func() {
+				if client.Handshake() == nil {
+					time.Sleep(time.Hour)
+					_, _ = io.WriteString(client, sent)
+				}
+			}()
+			server.ConnectionState()
+			c := &splitConn{Conn: server, takeOver: func(*Conn) {}}
+			_ = c.SetReadDeadline(time.Now().Add(headerTime)) // as net/http does
+			started := time.Now()
+			_, err := c.Read(make([]byte, 4096))
+			if waited := time.Since(started); !errors.Is(err, want) || waited < time.Hour || waited > time.Hour+headerTime {
+				t.Errorf("%q: got %v after %v, want %v after an hour", sent, err, waited, want)
+			}
+		})
 	}
 }
