@@ -199,7 +199,7 @@ func TestRedisClientsComeByTLSOnTheSamePort(t *testing.T) {
 		sent, want string
 	}{
 		{secure, "*3\r\n$3\r\nSET\r\n$3\r\nfoo\r\n$1\r\n1\r\n*2\r\n$3\r\nGET\r\n$3\r\nfoo\r\n*1\r\n$4\r\nQUIT\r\n", "+OK\r\n$1\r\n1\r\n+OK\r\n"},
-		{plain, "*2\r\n$3\r\nGET\r\n$3\r\nfoo\r\n", "-ERR this node takes only TLS: use rediss:// in place of redis://\r\n"},
+		{plain, "*2\r\n$3\r\nGET\r\n$3\r\nfoo\r\n", "-ERR this node requires TLS: use rediss:// instead of redis://\r\n"},
 	} {
 		must(t, row.conn.SetDeadline(time.Now().Add(time.Minute)))
 		_, err := io.WriteString(row.conn, row.sent)

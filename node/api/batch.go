@@ -19,7 +19,6 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/web"
-	"github.com/protocol7/snakes/replication"
 )
 
 const (
@@ -95,7 +94,7 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 			answer.Close()
 		}
 	}()
-	if err := findCommonError(answers); err != nil {
+	if err := findCommonError(operations, answers); err != nil {
 		return err
 	}
 	h := w.Header()
@@ -311,12 +310,11 @@ func (a *API) findAboveLimit(operations []operation) []bool {
 	return isAbove
 }
 
-// findCommonError returns the first error if this node could do none of the operations, else nil.
-// The client then sends the whole batch to another node.
-func findCommonError(answers []*web.SubResponse) error {
-	for _, answer := range answers {
-		missed, ok := errors.AsType[*replication.QuorumError](answer.Err)
-		if answer.Status != http.StatusServiceUnavailable || ok && missed.Written == replication.WrittenUnknown {
+// findCommonError returns the first error if every operation failed and can be retried, and nil
+// otherwise. The client then sends the whole batch to another node.
+func findCommonError(operations []operation, answers []*web.SubResponse) error {
+	for i, answer := range answers {
+		if answer.Err == nil || !web.IsRetryable(answer.Err, operations[i].Get == nil) {
 			return nil
 		}
 	}

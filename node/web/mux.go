@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"maps"
 	"net/http"
@@ -167,7 +166,7 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		w.SetAcks(e.Receipt)
 	}
-	if k.status == http.StatusServiceUnavailable && isSafeToRetry(err, r.Method) {
+	if IsRetryable(err, r.Method != http.MethodGet && r.Method != http.MethodHead) {
 		w.Header().Set("Retry-After", "1")
 	}
 	if errors.Is(err, ErrPlain) {
@@ -188,17 +187,4 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 func (m *Mux) CountOverload() {
 	m.Refused.Add(1)
 	m.OverloadLog.Warn("rejecting requests because of overload: too many requests, too much data or too many connections")
-}
-
-// isSafeToRetry reports whether a request that ended with err had no effect, so that it can be sent
-// again. Many HTTP clients do that by themselves after an answer with Retry-After, also for writes.
-// If the first conditional write had succeeded after all, the second would fail because of it.
-func isSafeToRetry(err error, method string) bool {
-	if method == http.MethodGet || method == http.MethodHead {
-		return true
-	}
-	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
-		return e.Written != replication.WrittenUnknown
-	}
-	return !errors.Is(err, context.DeadlineExceeded)
 }

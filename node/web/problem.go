@@ -89,17 +89,15 @@ func PublicWriteError(err error) error {
 func newProblem(err error, method string) wire.Problem {
 	k := kindOf(err)
 	p := wire.Problem{Type: wire.TypePrefix + k.code, Title: k.title, Status: k.status, Detail: Detail(err)}
+	isWrite := (method == http.MethodPut || method == http.MethodDelete) && errors.Is(err, ErrOverloaded)
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		p.QuorumFacts = &wire.QuorumFacts{Need: e.Need, Alive: e.Alive, Known: e.Known, Acks: e.Acks}
-		switch e.Written {
-		case replication.WrittenNo:
-			p.Written = false
-		case replication.WrittenUnknown:
-			p.Written = string(e.Written)
-		}
+		isWrite = isWrite || e.Written != ""
 	}
-	if errors.Is(err, ErrOverloaded) && (method == http.MethodPut || method == http.MethodDelete) {
-		p.Written = false
+	if isWrite { // only quorum and overload errors have the field
+		if p.Written = false; MayHaveTakenEffect(err) {
+			p.Written = string(replication.WrittenUnknown)
+		}
 	}
 	return p
 }
