@@ -18,8 +18,8 @@ import (
 // addition is what a client wants to add to the value of a key.
 type addition struct {
 	number int64
-	// ends is replication.Record.Ends of a value that does not expire yet; 0: it goes on like that.
-	ends int64
+	// ttl is given to a value that has no TTL yet. If it is 0, such a value stays without one.
+	ttl time.Duration
 }
 
 // addToKey adds to the number that a value is, and answers with the sum. It is a POST, which proxies
@@ -35,6 +35,9 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 	err = a.limitUpdate(w, r, args.key, func(ctx context.Context) error {
 		receipt, err = a.Coordinator.Update(ctx, args.key, args.level, func(current replication.Record) (replication.Record, bool) {
 			next, err := more.addTo(current)
+			if err == nil && next.Ends == 0 {
+				next.Ends, err = a.expiryAfter(more.ttl)
+			}
 			sum, refused = next.Value, err
 			return next, err == nil
 		})
@@ -57,9 +60,8 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 
 // parseAddition returns what the parameters of a request ask to add.
 func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (more addition, err error) {
-	var ttl time.Duration
 	if text, limited := args.lookup("ttl"); limited {
-		if ttl, err = client.ParseTTL(text); err != nil {
+		if more.ttl, err = client.ParseTTL(text); err != nil {
 			return more, web.Errorf(web.ErrBadParameter, "ttl %v, not %q. Omit it to keep the current TTL.", err, web.Truncate(text))
 		}
 	}
@@ -77,10 +79,8 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (m
 		return more, web.Errorf(web.ErrBadParameter, "A request with add must not have a body. Pass the amount in the add parameter only. Nothing was written.")
 	case r.Header["If-Match"] != nil || r.Header["If-None-Match"] != nil:
 		return more, web.Errorf(web.ErrUnsupported, "add is atomic and does not support conditions. Omit If-Match and If-None-Match.")
-	case ttl != 0:
-		more.ends, err = a.Coordinator.EndsAfter(ttl)
 	}
-	return more, err
+	return more, nil
 }
 
 // addTo returns the record that follows the current one. The error is for the client.
@@ -94,9 +94,6 @@ func (m addition) addTo(current replication.Record) (next replication.Record, er
 	sum := number + m.number
 	if (sum > number) != (m.number > 0) && m.number != 0 {
 		return next, web.Errorf(web.ErrNoNumber, "The value is %d, and the sum would overflow a 64-bit integer. The value was not changed.", number)
-	}
-	if current.Ends == 0 {
-		current.Ends = m.ends
 	}
 	current.Value = strconv.AppendInt(nil, sum, 10)
 	return current, nil

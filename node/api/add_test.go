@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/replication"
 )
@@ -110,6 +111,24 @@ func TestAddRefusesWhatItWouldIgnore(t *testing.T) {
 		}
 		if a := n.Ask(http.MethodPost, row.path, row.body, headers...); fmt.Sprint(a.StatusCode, " ", a.Code(t)) != row.want {
 			t.Errorf("%+v: got %d %s", row, a.StatusCode, a.Text)
+		}
+	}
+}
+
+func TestTheTTLOfAnUpdateStartsWhenItIsApplied(t *testing.T) {
+	for method, path := range map[string]string{"POST": "/k?add=1&ttl=1s", "PUT": "/k?value=keep&ttl=1s"} {
+		config, coordinator := fakes()
+		coordinator.get = func(string, replication.Level) (replication.Record, replication.Receipt, error) {
+			coordinator.sinceEpoch += time.Minute // the update has waited for its key
+			return replication.Record{Version: someVersion(1), Value: []byte("1")}, replication.Receipt{}, nil
+		}
+		n := start(t, config)
+		if got, want := n.Ask(method, path, "").Header.Get("Expires"), "Thu, 01 Jan 1970 00:01:01 GMT"; got != want {
+			t.Errorf("%s: expires %q, want %q", path, got, want)
+		}
+		coordinator.noTime = replication.ErrTimeless
+		if a := n.Ask(method, path, ""); a.StatusCode != http.StatusServiceUnavailable {
+			t.Errorf("%s without the cluster time: got %d %s, want 503", path, a.StatusCode, a.Text)
 		}
 	}
 }

@@ -48,6 +48,9 @@ type fakeCoordinator struct {
 	writable     func() error
 	await        func(key string, writes []version.Version) error
 	current      replication.Meta // of all keys, for conditions
+	// sinceEpoch is the cluster time, and noTime the error if it is unknown.
+	sinceEpoch time.Duration
+	noTime     error
 	// largestLoser is how large the values are that lost a conflict.
 	largestLoser int64
 	// losers lost a conflict, and settled are those that clients have discarded.
@@ -116,7 +119,9 @@ func (f *fakeCoordinator) UpdateAlone(
 	return f.Update(ctx, key, level, change)
 }
 
-func (f *fakeCoordinator) EndsAfter(ttl time.Duration) (int64, error) { return ttl.Milliseconds(), nil } // from 1970 on
+func (f *fakeCoordinator) EndsAfter(ttl time.Duration) (int64, error) {
+	return (f.sinceEpoch + ttl).Milliseconds(), f.noTime
+}
 
 func (f *fakeCoordinator) DeleteIf(
 	_ context.Context, key string, level replication.Level, holds func(replication.Meta) bool,

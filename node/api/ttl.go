@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -45,24 +46,31 @@ func (a *API) renewValue(
 		return receipt, web.Errorf(web.ErrBadParameter, "value=keep keeps the current value, so the request must not have a body. "+
 			"Omit either value=keep or the body. Nothing was written.")
 	}
-	var ends int64
-	if ttl != 0 {
-		if ends, err = a.Coordinator.EndsAfter(ttl); err != nil {
-			return receipt, err
-		}
-	}
+	var noTime error
 	err = a.limitUpdate(w, r, key, func(ctx context.Context) error {
 		receipt, err = condition.settleConflict(ctx, a.Coordinator, key, func() (replication.Receipt, error) {
 			return a.Coordinator.UpdateAlone(ctx, key, level, func(current replication.Record) (next replication.Record, write bool) {
 				exists := !current.Version.IsZero() && !current.Deleted
 				next = current
-				next.Ends = ends
-				return next, exists && condition.isMet(current.Meta())
+				next.Ends, noTime = a.expiryAfter(ttl)
+				return next, noTime == nil && exists && condition.isMet(current.Meta())
 			})
 		})
 		return err
 	})
+	if _, unchanged := errors.AsType[*replication.ConditionError](err); unchanged && noTime != nil {
+		err = noTime
+	}
 	return receipt, err
+}
+
+// expiryAfter returns the expiry time for a TTL that starts now, or 0 if ttl is 0. An update calls it
+// when it is applied, because it may have waited for its key for longer than the TTL.
+func (a *API) expiryAfter(ttl time.Duration) (int64, error) {
+	if ttl == 0 {
+		return 0, nil
+	}
+	return a.Coordinator.EndsAfter(ttl)
 }
 
 // setExpires tells the client when the value expires, if it does. The time is rounded down, so that
