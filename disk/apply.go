@@ -25,10 +25,11 @@ const (
 // one, in order. If a key occurs twice, only its last record is written. Batches run concurrently
 // unless they share a key.
 //
-// Records and dots are appended to the journal; all waiting writers share one sync. After the sync
-// they are durable, and Lookup, Get and Seen return them; the key files are written later. The
-// journal has a dot either in the entry of its record, or, if the record is superseded, after the
-// record that supersedes it: a node that has seen a dot never gets its record again.
+// Records and dots are appended to the journal, and all waiting writers share one sync. After the
+// sync they are durable and visible to Lookup, Get and Seen. The key files are written later. A dot
+// is journaled either in the entry of its record or, if the record is superseded, after the record
+// that supersedes it. The order matters because a node that has seen a dot never receives its
+// record again.
 func (s *Store) Apply(records []replication.Record) []replication.Outcome {
 	outcomes := make([]replication.Outcome, len(records))
 	for done := 0; done < len(records); done += maxBatch {
@@ -207,7 +208,7 @@ func (s *Store) planWrites(p *applyPlan) {
 func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 	if s.freeIndexBytes() < minIndexBytes {
 		for _, w := range writes {
-			w.err = fmt.Errorf("%w: the index of keys is full", replication.ErrDiskFull)
+			w.err = fmt.Errorf("%w: the key index is full", replication.ErrDiskFull)
 		}
 		return
 	}

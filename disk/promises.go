@@ -60,15 +60,15 @@ func promiseError(promised, current version.Version) error {
 	return &replication.FencedError{Highest: promised}
 }
 
-// Fence is the name that Promise had before 1.1.0.
+// Fence is the name of [Store.Promise] in releases before 1.1.0.
 func (s *Store) Fence(key string, b version.Version) (replication.Meta, error) {
 	return s.Promise(key, b)
 }
 
 // Promise implements replication.Store. It waits for one sync, which concurrent calls share.
 //
-// The key is locked until the promise is durable, as Apply locks it until its record is. So Promise
-// either returns a concurrent record, or that record is subject to the promise.
+// The key stays locked until the promise is durable, just as Apply locks it until the record is
+// durable. A concurrent record is therefore either returned by Promise or subject to the promise.
 func (s *Store) Promise(key string, b version.Version) (replication.Meta, error) {
 	probe := replication.Record{Key: key, Version: b, Deleted: true}
 	if err := validateRecord(&probe); err != nil {
@@ -221,7 +221,7 @@ func (p *promises) replayEntry(at journal.Position, payload []byte, damage error
 	}
 	p.startGeneration(max(1, at.Segment))
 	if err != nil {
-		p.store.logger.Error("journal of promises is damaged; for a while, writes with an older version need a second round", "error", err)
+		p.store.logger.Error("promise journal is corrupt; writes with an older version temporarily need a second round", "error", err)
 		p.current.floor.Timestamp = version.Timestamp{Wall: time.Now().UnixNano()}
 		return nil
 	}

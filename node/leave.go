@@ -46,7 +46,7 @@ func (n *Node) Leave() error {
 		return web.Errorf(replication.ErrNotReady, "This node is still replicating its archived data. Retry when it is ready.")
 	case live-1 < replication.Majority(s.Known()-1):
 		return web.Errorf(membership.ErrTooFewStay, "Of the %s that would remain, %s alive, which is too few for any write. "+
-			"Start the other members or forget those that are permanently lost, then retry.",
+			"Start the other members, or forget any that are permanently lost, and then retry.",
 			verdict.Count(s.Known()-1, "member", "members"), verdict.Count(live-1, "is", "are"))
 	}
 	if n.isLeaving.CompareAndSwap(false, true) {

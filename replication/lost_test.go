@@ -328,7 +328,7 @@ func TestPeerThatCannotReplaceLostRecordsIsAskedEverMoreRarely(t *testing.T) {
 					t.Errorf("asked %d times in half an hour, want ever more rarely", got)
 				}
 				// The last pull may still be under way.
-				if logged := strings.Count(logs["a"].String(), "lost records were not all replaced"); logged != got && logged != got-1 {
+				if logged := strings.Count(logs["a"].String(), "cannot replace all lost records"); logged != got && logged != got-1 {
 					t.Errorf("the log does not say why: %s", logs["a"])
 				}
 				a.wantLost(t, 1, 0, 0)

@@ -87,7 +87,7 @@ func (c *Client) Keys(ctx context.Context, span Span, level Level) (Page, error)
 		err = q.wrap(page.decodeValues())
 	}
 	if err == nil && !page.isAfter(span) {
-		err = q.wrap(fmt.Errorf("%w: the page after %s continues after %s", ErrNotSnakes, quoteKey(span.After), quoteKey(page.Next)))
+		err = q.wrap(fmt.Errorf("%w: the listing does not advance: the cursor after %s is %s", ErrNotSnakes, quoteKey(span.After), quoteKey(page.Next)))
 	}
 	return page, err
 }

@@ -27,7 +27,7 @@ import (
 // callTime limits a call whose context has no deadline.
 const callTime = 30 * time.Second
 
-var errNoAddress = errors.New("address is not known")
+var errNoAddress = errors.New("address is unknown")
 
 // ClientConfig configures a Client. All fields except the last three are required.
 type ClientConfig struct {
@@ -64,7 +64,7 @@ type RosterUser interface {
 }
 
 // errClosed is returned for calls after Close.
-var errClosed = errors.New("this node sends no more requests")
+var errClosed = errors.New("this node has stopped sending requests")
 
 // Client sends requests to other nodes, which their Servers answer. It implements
 // replication.Peers. errors.Is finds the same errors as on the other node. It is safe for
@@ -265,7 +265,7 @@ func (p *Client) Identify(ctx context.Context, address string) (string, error) {
 	defer response.Body.Close()
 	id := response.Header.Get(headerFrom)
 	if !isHexadecimal(id) || len(id) != 32 {
-		return "", fmt.Errorf("%w: status %d is no answer of a node", web.ErrBadMessage, response.StatusCode)
+		return "", fmt.Errorf("%w: status %d is not a valid response from a node", web.ErrBadMessage, response.StatusCode)
 	}
 	return id, nil
 }
@@ -385,7 +385,7 @@ func (p *Client) post(ctx context.Context, r *request) ([]byte, int, error) {
 		return nil, 0, err
 	}
 	if err := checkFormat(response.Header); err != nil {
-		p.logger.Warn("node runs a release that does not work with this one", "id", r.id, "address", r.address, "error", err)
+		p.logger.Warn("node runs an incompatible release", "id", r.id, "address", r.address, "error", err)
 		return nil, 0, err
 	}
 	if p.OnTrouble != nil {
@@ -400,7 +400,7 @@ func (p *Client) post(ctx context.Context, r *request) ([]byte, int, error) {
 	}
 	answer, err := web.ReadBounded(response.Body, response.ContentLength, r.maxAnswer, reserve)
 	if err != nil {
-		return nil, 0, fmt.Errorf("read answer: %w", maybeDone(err))
+		return nil, 0, fmt.Errorf("read response: %w", maybeDone(err))
 	}
 	return answer, response.StatusCode, nil
 }

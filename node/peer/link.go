@@ -102,7 +102,7 @@ func askForOutcomes[Q any](
 ) ([]replication.Outcome, error) {
 	outcomes, err := ask(ctx, p, m, id, question)
 	if err == nil && len(outcomes) != n {
-		return nil, fmt.Errorf("%s at node %s: %w: %d outcomes where %d were asked for", m.op, id, web.ErrBadMessage, len(outcomes), n)
+		return nil, fmt.Errorf("%s at node %s: %w: got %d outcomes, want %d", m.op, id, web.ErrBadMessage, len(outcomes), n)
 	}
 	return outcomes, err
 }

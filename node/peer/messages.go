@@ -118,7 +118,7 @@ func codeState(c *codec, deleted *bool, ends *int64) {
 		return
 	}
 	if codeNumber(c, ends, math.MaxInt64); *ends == 0 {
-		c.fail("an end without a time")
+		c.fail("expiry flag without an expiry time")
 	}
 }
 
@@ -301,7 +301,7 @@ func codeStatus(c *codec, s *replication.Status) {
 	}
 	s.Wall = time.Unix(0, wall)
 	if hasSeen && s.Seen.Checksum() != s.SeenHash {
-		c.fail("seen set with another checksum than announced")
+		c.fail("seen set does not match its announced checksum")
 	}
 }
 

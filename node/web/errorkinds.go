@@ -105,7 +105,7 @@ var kinds = []errorKind{
 	newKind(membership.ErrLastMember, "last-member", 409, "conflict", "Last member",
 		"This is the only member, so no other member can take over its data. Stop the node instead. To start a new cluster, use an empty data directory."),
 	newKind(membership.ErrTooFewStay, "too-few-stay", 409, "conflict", "Too few members would remain",
-		"Too few of the remaining members are alive for any write to succeed. Start the other members or forget those that are permanently lost, then retry."),
+		"Too few of the remaining members are alive for any write to succeed. Start the other members, or forget any that are permanently lost, and then retry."),
 	newKind(membership.ErrNotMember, "not-member", 409, "conflict", "Not a member yet",
 		"This node is still catching up and is not a member yet, so it cannot leave. Stop it, then forget it by sending DELETE /-/members/NAME to a member."),
 	newKind(ErrLeaving, "leaving", 409, "conflict", "Node is leaving", "This node is leaving its cluster. To cancel that, stop the node."),

@@ -12,7 +12,7 @@ import (
 
 // ErrUnknownRequest is wrapped by the errors of Peers for a request that the other node does not
 // know, because it runs an older release.
-var ErrUnknownRequest = errors.New("node does not know this request")
+var ErrUnknownRequest = errors.New("node does not support this request")
 
 // Reported is what one node has reported to others as seen.
 type Reported struct {

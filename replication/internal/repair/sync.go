@@ -225,7 +225,7 @@ func (s *Syncer) updatePhase() {
 	if hasData && s.monitor.Checked() {
 		err := state.Sync(view)
 		if err != nil && s.syncError == nil {
-			s.cfg.Logger.Error("node cannot become synced", "error", err)
+			s.cfg.Logger.Error("cannot mark this node as synced", "error", err)
 		}
 		s.syncError = err
 	}
@@ -322,10 +322,10 @@ func (s *Syncer) pullFrom(ctx context.Context, id string) {
 		s.stats.Failed++
 	}
 	if replacesLost {
-		s.cfg.Logger.Warn("lost records were not all replaced", "node", id, "error", err)
+		s.cfg.Logger.Warn("cannot replace all lost records", "node", id, "error", err)
 		return // a pull of what is missing may be completed without them
 	}
 	p.retry.delay(minBackoff, maxBackoff)
 	p.retry.isPending = p.pending != nil
-	s.cfg.Logger.Warn("pull was not completed", "node", id, "error", err, "again_in", time.Until(p.retry.nextAt))
+	s.cfg.Logger.Warn("pull failed", "node", id, "error", err, "again_in", time.Until(p.retry.nextAt))
 }

@@ -262,7 +262,7 @@ func (r *Request) Stop() {
 }
 
 // errLeft ends calls under way when their request has ended.
-var errLeft = errors.New("the request has ended")
+var errLeft = errors.New("the request has finished")
 
 // Receipt returns which replicas took part so far.
 func (r *Request) Receipt(v version.Version) kv.Receipt {
