@@ -45,7 +45,7 @@ func TestInspectTellsWhatEveryMemberHolds(t *testing.T) {
 		if in.Copies[1].Checksum != sum || in.Winner != at(-9) || in.Key != "foo" {
 			t.Errorf("got key %s, winner %v with checksum %x, want foo, %v, %x", in.Key, in.Winner, in.Copies[1].Checksum, at(-9), sum)
 		}
-		if want := "2 of 7 members hold it; its timestamp is the highest; what 2 of them hold is unknown and may be newer"; in.Why != want {
+		if want := "2 of 7 members hold it; its timestamp is the highest; the copies of 2 are unknown and may be newer"; in.Why != want {
 			t.Errorf("why: got  %s\nwant %s", in.Why, want)
 		}
 		cl.wantHeld(t, "foo", "old", "a") // nothing was repaired
@@ -61,14 +61,14 @@ func TestInspectSaysWhyTheWinnerWins(t *testing.T) {
 	}
 	low := at(-9)
 	for want, records := range map[string][]replication.Record{
-		"2 of 2 members answered and none has a record of the key": nil,
-		"1 of 2 members hold it; no other version was found":       {record("foo", "", low)},
-		"2 of 2 members hold it; no other version was found":       {record("foo", "", low), record("foo", "", low)},
-		"1 of 2 members hold it; its timestamp is the highest":     {record("foo", "", low), record("foo", "", later(low, 1, 0, 0))},
-		"1 of 2 members hold it; its timestamp is that of another version, and its origin is the higher one": {
+		"2 of 2 members responded and none has a record of the key": nil,
+		"1 of 2 members hold it; no other version was found":        {record("foo", "", low)},
+		"2 of 2 members hold it; no other version was found":        {record("foo", "", low), record("foo", "", low)},
+		"1 of 2 members hold it; its timestamp is the highest":      {record("foo", "", low), record("foo", "", later(low, 1, 0, 0))},
+		"1 of 2 members hold it; another version has the same timestamp but a lower origin": {
 			record("foo", "", later(low, 0, 1, 0)), record("foo", "", later(low, 0, 0, 7)),
 		},
-		"1 of 2 members hold it; its timestamp and origin are those of another version, and its counter is the higher one": {
+		"1 of 2 members hold it; another version has the same timestamp and origin but a lower counter": {
 			record("foo", "", low), record("foo", "", later(low, 0, 0, 1)),
 		},
 		"1 of 2 members hold it; its timestamp is the highest; it is a deletion, so the key has no value": {

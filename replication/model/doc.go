@@ -1,62 +1,82 @@
-// Package model tests the whole protocol with random programs of writes, reads, faults and changes
-// of the roster, in memory and on fake time.
+// Package model tests the whole protocol with random programs of writes, reads, faults and roster
+// changes. The programs run in memory and on simulated time.
 //
-// It runs the production code of packages replication, version, seen and membership/roster. Made up
-// are:
+// The model runs the production code of packages replication, version, seen and membership/roster.
+// It simulates:
 //
-//   - the network, which loses, delays, repeats and cuts;
-//   - the disk, a storetest.Memory that loses what was not synced when its process crashes, and may
-//     bring back tombstones that were dropped just before;
-//   - wall clocks, which are off and step back;
-//   - the thin part of package membership between ledgers and replication's View. The model reports
-//     once a second, and late, which members are live, in place of gossip. A member lets learners
-//     count, replaces dead members of the same name, forgets, removes ghosts and leaves by the same
-//     rules as package membership, in a few lines each;
-//   - the part of package node that archives the data of an old copy, and writes again what only
-//     the old copy has.
+//   - the network, which loses, delays and duplicates messages and can be partitioned.
+//   - the disk, a storetest.Memory that loses unsynced data when its process crashes, and may bring
+//     back recently dropped tombstones.
+//   - wall clocks, which are skewed and can step backwards.
+//   - the thin layer of package membership between the ledgers and replication's View. Instead of
+//     gossip, the model reports the live members once a second, with a delay. Members promote
+//     learners, replace dead members of the same name, forget members, remove ghosts and leave by
+//     the same rules as in package membership.
+//   - the part of package node that archives the data of an old copy and rewrites the records that
+//     only the old copy has.
 //
 // # Programs
 //
-// A program begins with three to five members on six machines. Clients put, delete and get at
-// various levels through any node; some values expire. Links are cut and heal. Nodes crash, stop,
-// start, join, leave and are forgotten, and come back as new ones. Disks are wiped, after which the
-// machine comes back as a new node under its old name, or replaced by an older copy of themselves.
-// Clocks are set, and records become unreadable. A disk is wiped or replaced, and a node leaves or
-// is forgotten, only while a majority of each roster that may be in force remains. In the end all
-// faults cease. There are several mixes of events, see program_test.go.
+// A program starts with three to five members on six machines. It is a random sequence of events,
+// drawn from one of the mixes in program_test.go:
 //
-// # What is checked
+//   - Clients put, delete, update and get keys at various consistency levels through any node. Some
+//     values have a TTL.
+//   - Links are cut and restored.
+//   - Nodes crash, stop, start, join, leave, are forgotten, and return as new nodes.
+//   - A disk is wiped, and its machine returns as a new node under the old name. Or a disk is
+//     replaced by an older copy of itself.
+//   - Clocks are set, and records become unreadable.
+//
+// A disk is wiped or replaced, and a node leaves or is forgotten, only while a majority of each
+// roster that may be in force remains. All faults stop at the end of a program.
+//
+// The linearizable mixes in linearizable_test.go race plain writes, updates, optimistic
+// transactions (WATCH and EXEC) and reads on a single key, with messages delayed for seconds and
+// skewed clocks.
+//
+// A quarter of the other programs are legacy programs. Their nodes behave as they do while a member
+// runs 1.1.0: plain writes are optimistic instead of probed, and updates store no root. They still
+// run the code of this release.
+//
+// # Checked properties
 //
 //   - I1: no disk accepts an older version of a key than it had.
-//   - I3: when w nodes acknowledge a write, it is durable on w disks. In the end every node has
-//     what was acknowledged by a member that still has its disk, and a node that leaves takes no
-//     write with it that the others lack.
-//   - I4: all nodes are synced members and equal within two minutes after the faults.
-//   - I5: after a tombstone was collected anywhere, no node accepts an older version of its key,
-//     and in the end no tombstone is left.
-//   - I6: what is read was written, as a whole, at that version.
-//   - I7: a read that counts as a quorum returns what such a write or read before it returned, or a
-//     newer record, unless a majority of the disks was lost since, or a member that had the record
-//     was forgotten. An old copy of a disk counts as lost once a node notices it: before that, no
-//     live node may have the record.
-//   - I8: rosters in force form one chain, and only members are removed that were forgotten or
-//     replaced.
-//   - A node that has seen a dot has its record or a newer one, or a tombstone was collected in its
-//     place, between all steps.
-//   - One dot names one write.
-//   - While all clocks are off by as much as they may be, or are set by hours, no value expires
-//     before its time, and none is returned 750 ms after it.
-//   - If each client writes what it found and its own name, each name is in the key's value in the
-//     end, or in a conflicting value.
-//   - If each client adds its number to what a key has, every answer is the beginning of the value in
-//     the end. No number is there twice, and none of which the client was told that it is not written.
-//   - No read that counts as a quorum returns anything between a conditional write and the record
-//     on which its condition was checked.
+//   - I3: a write that w nodes acknowledged is durable on w disks. At the end, every node has all
+//     writes that were acknowledged by a member that still has its disk. A node that leaves has no
+//     write that the others lack.
+//   - I4: within two minutes after the last fault, all nodes are synced members and have the same
+//     data.
+//   - I5: once any node has collected a tombstone, no node accepts an older version of its key. At
+//     the end, no tombstone is left.
+//   - I6: a read returns a complete value that was written with that version.
+//   - I7: a quorum read returns the record of any earlier quorum write or read, or a newer one. The
+//     exceptions are that a majority of the disks has been lost since, or that a member with the
+//     record was forgotten. An old copy of a disk counts as lost once a node detects it; before
+//     that, it is possible that no live node has the record.
+//   - I8: the rosters in force form a single chain, and only forgotten or replaced members are
+//     removed.
+//   - After every step, a node that has seen a dot has its record or a newer one, or has collected
+//     a tombstone that replaced it.
+//   - Each dot identifies one write.
+//   - With clocks at the maximum allowed skew or set by hours, no value expires early, and none is
+//     returned 750 ms after its expiry time.
+//   - If each client writes the value that it read plus its own name, every name ends up in the
+//     key's value or in a conflicting value.
+//   - If each client appends its number to a key, every response is a prefix of the final value. No
+//     number appears twice, and none appears whose client was told that it was not written.
+//   - No quorum read returns a version between a conditional write and the record that its
+//     condition was checked on.
+//   - In the linearizable mixes, the history of all requests is linearizable, without an exception
+//     for writes that take effect twice. Porcupine checks it against a sequential register. A write
+//     with an unknown outcome may take effect at any later time, or never.
 //
 // # Mutants
 //
-// Shortcuts that each look harmless must be noticed within a bounded number of programs. Package
-// test says how to try all of those that are marked "here":
+// A mutant is a deliberately planted bug that looks like a harmless shortcut. The model must detect
+// each mutant marked "here" within a bounded number of programs. The default test tier tries a
+// sample of them, and the system tier tries the rest. The other mutants are detected by the tests
+// named.
 //
 //	live list used as N                               here; roster.TestWrongRulesAreCaught
 //	blank node counted for reads                      here
@@ -89,13 +109,20 @@
 //	pull resumed at a cursor with a fresh set         here
 //	records newer than the snapshot left out          here
 //	damaged record skipped and set united             here
+//	update joins a round that has started             here
+//	watch of a missing key ignores deletes            here
+//	superseded write is stamped again                 here
+//	probe ignores the versions of peers               here
 //
-// The model does not notice if a pull leaves out the roster, because gossip and every other answer
-// bring it.
+// The last four are in racingmutants_test.go and run in the linearizable mixes.
 //
-// # Running many
+// The model does not detect a pull that omits the roster, because gossip and all other replies
+// carry the roster too.
+//
+// # Longer runs
 //
 //	go test ./replication/model -v -timeout 2h -args -programs=6000
 //
-// runs that many programs, and as many with each mutant, and reports in how many it was noticed.
+// This command runs 6,000 programs without a mutant and 6,000 with each mutant, and reports how
+// many programs detected each mutant.
 package model

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// MaxAhead is how far a timestamp may be ahead of the local wall clock and still move a Clock.
+// MaxAhead is how far a timestamp may be ahead of the local wall clock and still advance a [Clock].
 const MaxAhead = 500 * time.Millisecond
 
-// Clock is a hybrid logical clock: close to wall time, and above all that it issued or observed.
-// Safe for concurrent use.
+// Clock is a hybrid logical clock. Its timestamps stay close to wall time and are higher than any
+// that it has issued or observed. It is safe for concurrent use.
 type Clock struct {
 	now func() time.Time
 
@@ -17,8 +17,9 @@ type Clock struct {
 	last Timestamp
 }
 
-// NewClock returns a clock that reads wall time from now (nil: time.Now) and issues only
-// timestamps after floor, the highest one that this node is known to have issued before.
+// NewClock returns a clock that reads wall time from now, or from time.Now if now is nil. It issues
+// only timestamps above floor, which is the highest timestamp that this node is known to have
+// issued.
 func NewClock(now func() time.Time, floor Timestamp) *Clock {
 	if now == nil {
 		now = time.Now
@@ -26,8 +27,8 @@ func NewClock(now func() time.Time, floor Timestamp) *Clock {
 	return &Clock{now: now, last: floor}
 }
 
-// Next issues a timestamp: after all that c issued or observed, and not before wall time. It has
-// the form that [Timestamp.Later] returns.
+// Next issues a timestamp that is higher than any that c has issued or observed, and not before the
+// current wall time. It has the form described at [Timestamp.Later].
 func (c *Clock) Next() Timestamp {
 	wall := c.wall()
 	c.mu.Lock()
@@ -40,8 +41,8 @@ func (c *Clock) Next() Timestamp {
 	return c.last
 }
 
-// Observe makes all later timestamps of c come after t, unless t is more than MaxAhead ahead of the
-// local wall clock. It reports whether it did.
+// Observe advances c so that all later timestamps are higher than t, and returns true. If t is more
+// than [MaxAhead] ahead of the local wall clock, Observe ignores it and returns false.
 func (c *Clock) Observe(t Timestamp) bool {
 	if t.Wall-c.wall() > int64(MaxAhead) {
 		return false
@@ -54,8 +55,8 @@ func (c *Clock) Observe(t Timestamp) bool {
 	return true
 }
 
-// Last returns the highest timestamp that c issued or observed, to be sent to
-// peers. It does not move c.
+// Last returns the highest timestamp that c has issued or observed, without advancing c. Nodes send
+// it to their peers.
 func (c *Clock) Last() Timestamp {
 	c.mu.Lock()
 	defer c.mu.Unlock()

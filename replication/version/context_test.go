@@ -8,19 +8,19 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// TestACausalContextTellsWhatAWriteFollowed, and does not change its place: it comes after the
-// timestamp that the clock issued and all before, and before the next one.
+// A causal context identifies the previous version without changing the order of the write. The
+// version stays above the timestamp that the clock issued and below the next one.
 func TestACausalContextTellsWhatAWriteFollowed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		before, other := generate(t, "before"), generate(t, "other")
-		other.Logical &^= 1 // as clocks issue them
+		other.Logical &^= 1 // clocks issue only even values
 		if other.Dot == before.Dot {
 			other.Counter++
 		}
 		issued := generate(t, "issued")
 		issued.Wall, issued.Logical = before.Wall%version.MaxWall+1, rapid.Uint32Range(0, 100).Draw(t, "logical")*2
 		for issued.Origin == before.Origin || issued.Origin == other.Origin {
-			issued.Origin++ // what follows a write of the same process has a test of its own
+			issued.Origin++ // writes of the same process have their own test
 		}
 		isEarly := rapid.Bool().Draw(t, "early")
 		v := issued.Over(before, isEarly)
@@ -43,8 +43,8 @@ func TestACausalContextTellsWhatAWriteFollowed(t *testing.T) {
 	})
 }
 
-// TestWhatAProcessWroteBeforeIsPassedOn: another node may have missed all that the process wrote
-// since.
+// A write inherits the context of its own process's previous write, because another node may have
+// missed all writes of that process since.
 func TestWhatAProcessWroteBeforeIsPassedOn(t *testing.T) {
 	at := func(wall int64, origin uint64) version.Version {
 		return version.Version{Timestamp: version.Timestamp{Wall: wall}, Dot: version.Dot{Origin: origin, Counter: uint64(wall)}}

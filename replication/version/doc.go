@@ -1,26 +1,40 @@
-// Package version gives every write its place in one total order that all nodes agree on.
+// Package version defines the total order of writes that all nodes agree on.
 //
-// A [Version] is a hybrid logical clock [Timestamp] and a [Dot]. The coordinator of a write makes
-// it once, from its [Clock]; it travels with the value and no replica invents another. Versions
-// compare by timestamp, then origin, then counter, so two of them are equal only if they name the
-// same write. Replicas that keep the larger one end with the same value, whatever the order of
-// arrival: the last write wins.
+// A [Version] consists of a hybrid logical clock [Timestamp] and a [Dot]. The coordinator of a
+// write assigns the version, and replicas store it unchanged with the value. Versions compare by
+// timestamp, then origin, then counter, so two versions are equal only if they identify the same
+// write. Replicas keep the higher version and therefore converge on the same value whatever the
+// order of arrival (last write wins).
 //
 // # Terms
 //
-//   - timestamp: wall clock in nanoseconds plus a logical counter for events that the wall
-//     clock cannot tell apart (Kulkarni et al., "Logical Physical Clocks", 2014).
-//   - origin: a random 64-bit number that a process draws when it starts. A restarted node has
-//     another origin, so a counter is never used twice, whatever a crash forgot.
-//   - dot: (origin, counter), the identity of one write (Gonçalves et al., "DottedDB", 2017).
+//   - timestamp: wall time in nanoseconds, plus a logical part that orders events with the same
+//     wall time (Kulkarni et al., "Logical Physical Clocks", 2014). The logical part can also store
+//     a root or a causal context.
+//   - origin: a random 64-bit number that a process generates when it starts. A restarted node has
+//     a new origin, so it never reuses a dot, even if a crash lost its counter.
+//   - dot: the pair (origin, counter), which identifies one write (Gonçalves et al., "DottedDB",
+//     2017).
+//   - root: the last plain write (a put or delete) that a value derives from. A plain write is its
+//     own root, and an update (read-modify-write) inherits the root of the record that it read.
+//     [Version.Includes] uses the root to tell whether a plain write has already taken effect.
+//   - ballot: the version for which an update collects promises from the replicas, as in Paxos. A
+//     ballot from [Version.AsBallot] reserves the range from its [Version.Floor] up to itself, and
+//     [Version.DerivedFrom] picks the version in that range that stores the record's root.
+//   - causal context: a hash of the version that the coordinator had when a write started, see
+//     [Version.Over]. Replicas use it to detect conflicting writes below a majority.
 //
 // # Invariants
 //
-//   - A clock never issues the same timestamp twice and never goes back, across restarts too,
-//     given the floor that the store remembers.
-//   - A timestamp further ahead of the local wall clock than [MaxAhead] never moves a clock. A peer
-//     with a clock that is wrong by a year can spoil the order of its own writes, but not the
-//     clocks of the others. This departs from the paper, which has no such bound. The price is that
-//     such a peer's writes stay "last" until a coordinator that has them stamps a write above them
-//     (see [Timestamp.Next]).
+//   - A [Clock] never issues the same timestamp twice and never goes backwards. This also holds
+//     across restarts, given the floor that the store persists.
+//   - A timestamp more than [MaxAhead] ahead of the local wall clock never advances a clock. A peer
+//     whose clock is a year fast can misorder its own writes, but does not affect the clocks of
+//     other nodes. The paper has no such bound. As a consequence, that peer's writes win until a
+//     coordinator that knows of them assigns a higher version (see [Timestamp.Later] and
+//     [Version.AsRoot]).
+//   - Plain writes and updates get an even logical part. The next timestamp is reserved for the
+//     tombstone that replaces exactly that write, for example when its value expires.
+//   - Roots and causal contexts do not change the text form, the binary form or the comparison, so
+//     releases that do not interpret them still order versions correctly.
 package version

@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// MaxWall is the highest wall time of a version that nodes accept from each other, in the year
-// 2116. So there is always a higher one than any that is stored.
+// MaxWall is the highest wall time that nodes accept in a version. It is in the year 2116, and
+// leaves room for a timestamp above any stored one without overflow.
 const MaxWall = 1<<62 - 1
 
-// Timestamp is a reading of a hybrid logical clock. The zero Timestamp is before all others.
+// Timestamp is a reading of a hybrid logical clock. The zero Timestamp is lower than all others.
 type Timestamp struct {
-	// Wall is nanoseconds since the Unix epoch, never negative.
+	// Wall is the time in nanoseconds since the Unix epoch. It is never negative.
 	Wall int64
-	// Logical orders readings with the same Wall.
+	// Logical orders timestamps with the same Wall. If one of its two highest bits is set, it also
+	// stores a root or a causal context.
 	Logical uint32
 }
 
@@ -27,16 +28,17 @@ func (t Timestamp) Compare(u Timestamp) int {
 	return cmp.Or(cmp.Compare(t.Wall, u.Wall), cmp.Compare(t.Logical, u.Logical))
 }
 
-// Valid returns nil, or an error that wraps ErrInvalid if t is not one that a node may give to a
-// write: its wall time is negative or above MaxWall.
+// Valid returns an error that wraps [ErrInvalid] if the wall time of t is negative or above
+// [MaxWall], and nil otherwise.
 func (t Timestamp) Valid() error {
 	if t.Wall < 0 || t.Wall > MaxWall {
-		return fmt.Errorf("%w: wall time %d is not from 1970 to 2116", ErrInvalid, t.Wall)
+		return fmt.Errorf("%w: wall time %d is outside the years 1970 to 2116", ErrInvalid, t.Wall)
 	}
 	return nil
 }
 
-// Next returns the smallest timestamp after t. After the last one of MaxWall it is not Valid.
+// Next returns the lowest timestamp after t. The result is not valid if t is the last timestamp
+// with the wall time [MaxWall].
 func (t Timestamp) Next() Timestamp {
 	if t.Logical == maxLogical {
 		return Timestamp{Wall: t.Wall + 1}
@@ -44,9 +46,13 @@ func (t Timestamp) Next() Timestamp {
 	return Timestamp{Wall: t.Wall, Logical: t.Logical + 1}
 }
 
-// Later returns the smallest timestamp after t that a [Clock] issues. Its Logical is even and has
-// no causal context, see [Version.Over]. So right after each issued timestamp there is a free one,
-// which comes before all later writes. It is for the tombstone of an expired value.
+// Later returns the lowest timestamp after t that a [Clock] can issue. It skips the logical values
+// that store a root (see [Version.AsRoot]) or a causal context (see [Version.Over]), by advancing
+// the wall time by a nanosecond.
+//
+// The logical part of the result is even. Each issued timestamp is therefore followed by an unused
+// one that is lower than all later writes, and that is reserved for the tombstone of an expired
+// value.
 func (t Timestamp) Later() Timestamp {
 	if t = t.Next(); t.Logical%2 == 1 {
 		t = t.Next()
@@ -62,22 +68,22 @@ func (t Timestamp) Time() time.Time { return time.Unix(0, t.Wall).UTC() }
 
 const maxLogical = 1<<32 - 1
 
-// Dot is the identity of one write: the Counter-th of the process that drew Origin.
-// The zero Dot names no write; origins and counters start at 1.
+// Dot identifies one write by the Origin of the process that coordinated it and that process's
+// Counter. Origins and counters start at 1, and the zero Dot identifies no write.
 type Dot struct {
 	Origin  uint64
 	Counter uint64
 }
 
-// Version is the place of one write in the order that all nodes agree on.
-// The zero Version is before all others and stands for "no write".
+// Version is the position of one write in the order that all nodes agree on. The zero Version is
+// lower than all others and means "no write".
 type Version struct {
 	Timestamp
 	Dot
 }
 
-// Compare returns -1, 0 or +1 as v is before, equal to or after w in the order
-// timestamp, origin, counter. It is 0 only for the same write.
+// Compare returns -1, 0 or +1 as v is before, equal to or after w. It compares the timestamps, then
+// the origins, then the counters, and returns 0 only for the same write.
 func (v Version) Compare(w Version) int {
 	return cmp.Or(
 		v.Timestamp.Compare(w.Timestamp),
@@ -86,19 +92,19 @@ func (v Version) Compare(w Version) int {
 	)
 }
 
-// IsZero reports whether v stands for "no write".
+// IsZero reports whether v is the zero Version, which means "no write".
 func (v Version) IsZero() bool { return v == Version{} }
 
-// String returns the text form of v: wall, logical, origin and counter in lower-case
-// hexadecimal without leading zeros, joined by dots. It is at most 60 bytes long, holds only
-// [0-9a-f.], is the same on every node and is what [Parse] reads.
+// String returns the text form of v: the wall time, logical part, origin and counter in lower-case
+// hexadecimal without leading zeros, separated by dots. The text is at most 60 bytes long, contains
+// only the characters [0-9a-f.], and is the same on every node. [Parse] reads it.
 func (v Version) String() string {
 	b, _ := v.AppendText(make([]byte, 0, 60)) // the error is always nil
 	return string(b)
 }
 
-// AppendText appends what String returns to b. The error is always nil; it is there for
-// encoding.TextAppender.
+// AppendText appends the text form of v to b. It implements encoding.TextAppender and never returns
+// an error.
 func (v Version) AppendText(b []byte) ([]byte, error) {
 	b = strconv.AppendInt(b, v.Wall, 16)
 	for _, part := range [...]uint64{uint64(v.Logical), v.Origin, v.Counter} {
@@ -108,11 +114,11 @@ func (v Version) AppendText(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// ErrInvalid is returned by Parse and Decode for input that no Version has as its form.
-var ErrInvalid = errors.New("not a version")
+// ErrInvalid is wrapped by the errors of [Parse], [Decode] and [Timestamp.Valid].
+var ErrInvalid = errors.New("invalid version")
 
-// Parse reads the text form of a version. It accepts exactly what String writes, so that
-// equal versions have equal texts.
+// Parse parses the text form of a version. It accepts only the canonical form that [Version.String]
+// returns, so equal versions always have equal texts.
 func Parse(s string) (Version, error) {
 	parts := strings.Split(s, ".")
 	if len(parts) != 4 {
@@ -136,12 +142,12 @@ func Parse(s string) (Version, error) {
 	return v, nil
 }
 
-// Size is the length in bytes of a version's binary form.
+// Size is the length of a version's binary form, in bytes.
 const Size = 8 + 4 + 8 + 8
 
-// AppendBinary appends the binary form of v, Size bytes, to b. Comparing binary forms with
-// bytes.Compare gives the same order as Compare. The error is always nil; it is there for
-// encoding.BinaryAppender.
+// AppendBinary appends the binary form of v, which is [Size] bytes long, to b. Binary forms sort by
+// bytes.Compare as versions do by [Version.Compare]. It implements encoding.BinaryAppender and
+// never returns an error.
 func (v Version) AppendBinary(b []byte) ([]byte, error) {
 	b = binary.BigEndian.AppendUint64(b, uint64(v.Wall))
 	b = binary.BigEndian.AppendUint32(b, v.Logical)
@@ -149,10 +155,10 @@ func (v Version) AppendBinary(b []byte) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(b, v.Counter), nil
 }
 
-// Decode reads the binary form of a version from the first Size bytes of b.
+// Decode decodes the binary form of a version from the first [Size] bytes of b.
 func Decode(b []byte) (Version, error) {
 	if len(b) < Size {
-		return Version{}, fmt.Errorf("%w: %d bytes of %d", ErrInvalid, len(b), Size)
+		return Version{}, fmt.Errorf("%w: got %d bytes, need %d", ErrInvalid, len(b), Size)
 	}
 	v := Version{
 		Timestamp: Timestamp{Wall: int64(binary.BigEndian.Uint64(b)), Logical: binary.BigEndian.Uint32(b[8:])},

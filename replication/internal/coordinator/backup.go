@@ -15,22 +15,27 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Backup is the data of this node, once the node has everything that the others had. It is not
-// safe for concurrent use and needs no Close.
+// Backup reads this node's data after the node has caught up with the other members. It is not safe
+// for concurrent use and does not need to be closed.
 type Backup struct {
 	c    *Coordinator
 	seen *seen.Set
 }
 
-// Backup returns a backup of all keys. It first waits until this node has everything that the
-// members had seen when Backup was called: all live synced members, or at least a majority if some
-// do not answer in time. So the backup has every write that a majority had acknowledged before, and
-// other writes if one of these members had them.
+// Backup starts a backup of all keys. It first waits until this node has every write that the live,
+// synced members had seen at the time of the call. If some members do not respond in time, a
+// majority is enough. The backup therefore contains every write that a majority had acknowledged,
+// and any other write that one of the responding members had.
 //
-// Errors: one that wraps ErrNotReady if this node has not joined or is not synced, or ErrClosed;
-// ErrBehind if missing writes did not arrive in time; ErrDamaged if this node does not know all
-// its keys; or a *QuorumError, with a valid Receipt. Backup ends when ctx does and after
-// DefaultTimeout. Safe for concurrent use.
+// The error wraps one of the following, or that of ctx:
+//
+//   - ErrNotReady if this node has not joined or is not synced
+//   - ErrClosed
+//   - ErrBehind if the missing writes did not arrive within DefaultTimeout
+//   - ErrDamaged if this node does not know all of its keys
+//   - a *QuorumError, in which case the Receipt is valid
+//
+// Backup is safe for concurrent use.
 func (c *Coordinator) Backup(ctx context.Context) (*Backup, kv.Receipt, error) {
 	b, receipt, err := c.backup(ctx)
 	if err != nil {
@@ -54,12 +59,12 @@ func (c *Coordinator) backup(ctx context.Context) (*Backup, kv.Receipt, error) {
 	if _, err := c.replica.Store.Range(kv.Span{Limit: 1}); err != nil {
 		return nil, receipt, err
 	}
-	// The seen set is read before any record, as in a pull.
+	// As in a pull, the seen set must be read before any record.
 	return &Backup{c: c, seen: c.replica.Seen()}, receipt, nil
 }
 
-// catchUp waits until this node has everything that the members had seen when it was called. The
-// errors are those of Backup.
+// catchUp waits until this node has every write that the members had seen at the time of the call.
+// The errors are those of Backup.
 func (c *Coordinator) catchUp(ctx context.Context) (kv.Receipt, error) {
 	r := c.sender.NewRequest(request.OpBackup, quorum.LevelQuorum)
 	if err := r.CheckStart(); err != nil {
@@ -75,15 +80,15 @@ func (c *Coordinator) catchUp(ctx context.Context) (kv.Receipt, error) {
 	return receipt, err
 }
 
-// gatherSeen asks all replicas that can be asked what they have seen, and returns the union. The
-// error is a *QuorumError.
+// gatherSeen requests the seen sets of all available replicas and returns their union. The error is
+// a *QuorumError.
 func (c *Coordinator) gatherSeen(ctx context.Context, r *request.Request) (*seen.Set, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // it ends calls that are still under way
+	defer cancel() // cancels the calls that are still in flight
 	r.Local().State = quorum.Acked
 	for q, i := r.Quorum(), 0; i < len(q.Members); i++ {
 		if r.CanAsk(q, i) {
-			r.Go(r.VoteOf(i), func(id string) request.Reply { return c.askSeen(ctx, id) })
+			r.Go(r.VoteOf(i), func(id string) request.Reply { return c.fetchSeen(ctx, id) })
 		}
 	}
 	all := new(seen.Set)
@@ -95,18 +100,18 @@ func (c *Coordinator) gatherSeen(ctx context.Context, r *request.Request) (*seen
 	return all, err
 }
 
-// askSeen asks another node what it has seen.
-func (c *Coordinator) askSeen(ctx context.Context, id string) request.Reply {
+// fetchSeen requests the seen set of a peer.
+func (c *Coordinator) fetchSeen(ctx context.Context, id string) request.Reply {
 	sent := time.Now()
 	status, err := c.sender.Peers.Exchange(ctx, id, c.replica.OwnStatus())
-	if ctx.Err() == nil { // else the call says nothing about the peer
+	if ctx.Err() == nil { // a cancelled call says nothing about the peer's health
 		c.sender.Report(id, sent, err)
 	}
 	return request.Reply{Seen: status.Seen, Err: err}
 }
 
-// awaitSeen waits until this node has seen all writes in target: those that it lacks are on their
-// way, or will be pulled.
+// awaitSeen waits until this node has seen all writes in target. Missing writes are either in
+// flight or arrive with the next pull.
 func (c *Coordinator) awaitSeen(ctx context.Context, target *seen.Set, deadline time.Time) error {
 	inTime, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -116,20 +121,21 @@ func (c *Coordinator) awaitSeen(ctx context.Context, target *seen.Set, deadline 
 		return missing == 0, nil
 	})
 	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("%w: %d writes did not come in time", kv.ErrBehind, missing)
+		return fmt.Errorf("%w: %d writes did not arrive before the timeout", kv.ErrBehind, missing)
 	}
 	return err
 }
 
-// Seen returns what this node had seen before it read the records. For each of these writes,
-// Records yields the record or a newer one of its key, unless it was a tombstone that has been
-// collected. The set must not be changed.
+// Seen returns this node's seen set from before any record was read. For each write in the set,
+// Records yields its record or a newer one of the same key, unless that was a tombstone which has
+// been collected. The caller must not modify the set.
 func (b *Backup) Seen() *seen.Set { return b.seen }
 
-// Records yields the current records, tombstones included, by ascending key. Only a few of them are
-// in memory at a time. A record that is damaged here is fetched from another member. An error is
-// the last thing yielded, and makes the backup useless: it is that of ctx or of the disk, or wraps
-// ErrDamaged if no other member has the record.
+// Records yields the current records, including tombstones, in ascending key order. It holds only a
+// few records in memory at a time, and fetches a locally corrupt record from another member.
+//
+// An error ends the iteration and invalidates the backup. It comes from ctx or the disk, or wraps
+// ErrDamaged if no other member has a corrupt record.
 func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 	return func(yield func(kv.Record, error) bool) {
 		span := kv.Span{Limit: kv.MaxSpan, All: true}
@@ -142,7 +148,7 @@ func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 			for _, e := range found.Entries {
 				record, err := b.fetch(ctx, e)
 				switch {
-				case errors.Is(err, kv.ErrNotFound): // a tombstone that was collected meanwhile
+				case errors.Is(err, kv.ErrNotFound): // a tombstone that has just been collected
 				case err != nil:
 					yield(kv.Record{}, fmt.Errorf("%s: key %s: %w", request.OpBackup, e.Key, err))
 					return
@@ -156,7 +162,8 @@ func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 	}
 }
 
-// fetch returns the record of a key. e is the entry of the key in the index of this node.
+// fetch returns the record for an entry of the local index. If the local copy is corrupt, it tries
+// the other members.
 func (b *Backup) fetch(ctx context.Context, e kv.Entry) (kv.Record, error) {
 	if err := ctx.Err(); err != nil {
 		return kv.Record{}, err
@@ -175,6 +182,6 @@ func (b *Backup) fetch(ctx context.Context, e kv.Entry) (kv.Record, error) {
 	return kv.Record{}, err
 }
 
-// Collected returns the writes with tombstones that this node may have dropped. It is valid after
-// the last record. The set must not be changed.
+// Collected returns the set of writes whose tombstones this node may have dropped. Call it after
+// the last record has been read. The caller must not modify the set.
 func (b *Backup) Collected() *seen.Set { return b.c.replica.Memory.Collected() }

@@ -9,14 +9,14 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// fallBackToCommitted is for a read at the default level or a quorum that failed although enough
-// replicas have answered: the newest record is on too few of them, and the others cannot take it,
-// because their disks are full or failed. A write that failed has left it there, which must not
-// make the key unreadable. It returns true if a majority has the same record, which is newest then.
+// fallBackToCommitted rescues a read at the default or quorum level whose read repair failed. A
+// failed write can leave the newest record on a minority while the other disks are full or failed,
+// and that must not make the key unreadable. If a majority has the same version and no newer one
+// can be committed, fallBackToCommitted sets r.newest to that record and returns true.
 //
-// That is as linearizable as any read. No write of something newer has succeeded, or a majority
-// would have it; and no read has returned it, or it would have brought it to a majority first. What
-// a majority has never gets older (invariant I1).
+// The result is linearizable. No newer write has succeeded and no read has returned one, because
+// either would have stored it on a majority. The version that a majority has never decreases
+// (invariant I1).
 func (r *read) fallBackToCommitted(ctx context.Context) bool {
 	if ctx.Err() != nil || r.Level != quorum.LevelDefault && r.Level != quorum.LevelQuorum {
 		return false
@@ -35,14 +35,14 @@ func (r *read) fallBackToCommitted(ctx context.Context) bool {
 		if !vote.Reported || vote.Current.Version != committed {
 			continue
 		}
-		record := kv.Record{Key: r.key, Version: committed, Deleted: true} // or there is none
+		record := kv.Record{Key: r.key, Version: committed, Deleted: true} // also stands for no record
 		if !committed.IsZero() && !vote.Current.Deleted {
 			var err error
 			if record, err = r.fetchInTime(ctx, vote); err != nil || record.Version != committed {
 				continue
 			}
 			if r.c.replica.SinceExpiry(record.Ends) >= 0 {
-				return false // it may have expired, and too few replicas can take its tombstone
+				return false // the value may have expired, and too few replicas can store its tombstone
 			}
 		}
 		r.newest = record
@@ -52,7 +52,8 @@ func (r *read) fallBackToCommitted(ctx context.Context) bool {
 	return false
 }
 
-// fetchInTime returns the record of a replica, within the time that its value takes.
+// fetchInTime fetches the record of a replica, after extending the deadline by the transfer time of
+// the value.
 func (r *read) fetchInTime(ctx context.Context, vote *request.Vote) (kv.Record, error) {
 	r.ExtendDeadline(int(vote.Current.Size))
 	ctx, cancel := context.WithDeadline(ctx, r.Deadline.At)
@@ -60,7 +61,7 @@ func (r *read) fetchInTime(ctx context.Context, vote *request.Vote) (kv.Record, 
 	return r.c.fetchFrom(ctx, vote.ID, r.key)
 }
 
-// countOnly makes those replicas count that have the given version, and no others.
+// countOnly counts the replicas that reported version v as acknowledgements, and no others.
 func (r *read) countOnly(v version.Version) {
 	for i := range r.Votes {
 		switch vote := &r.Votes[i]; {

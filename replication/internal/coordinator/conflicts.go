@@ -14,32 +14,32 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Conflict is a key with conflicting values: values that lost against a newer write whose writer
-// had not seen them, and that are kept beside the key. CouchDB has the same, Riak calls them
-// siblings.
+// Conflict describes a key that has conflicting values. A conflicting value was overwritten by a
+// write whose coordinator had not seen it, and is kept in a separate record. CouchDB calls such
+// values conflicts, and Riak calls them siblings.
 type Conflict struct {
 	Key string
-	// Losers is how many conflicting values there are, Since when the first was detected.
+	// Losers is the number of conflicting values, and Since is when the first one was detected.
 	Losers int
 	Since  time.Time
 }
 
-// Conflicts is a page of a list of conflicts.
+// Conflicts is one page of a list of conflicts.
 type Conflicts struct {
 	Found []Conflict
-	// Next is where the next page begins, empty after the last page.
+	// Next is the cursor for the next page. It is empty on the last page.
 	Next string
 }
 
-// Conflicts returns the keys with conflicting values that are known to as many replicas as level
-// needs: from the beginning or, if after is not empty, from the Next of the page before. Errors are
+// Conflicts lists up to limit keys that have conflicting values, at the given consistency level.
+// after is empty for the first page, and otherwise the Next of the previous page. The errors are
 // those of List.
 func (c *Coordinator) Conflicts(ctx context.Context, after string, limit int, level quorum.Level) (page Conflicts, receipt kv.Receipt, err error) {
 	span := kv.Span{Prefix: kv.LoserPrefix, Limit: kv.MaxSpan}
 	if after != "" {
 		span.After = kv.LoserPrefix + after
 	}
-	indexes := make(map[string]int) // in page.Found
+	indexes := make(map[string]int) // maps a key to its position in page.Found
 	for {
 		var names Listing
 		if names, receipt, err = c.List(ctx, span, level); err != nil {
@@ -48,7 +48,7 @@ func (c *Coordinator) Conflicts(ctx context.Context, after string, limit int, le
 		for _, e := range names.Keys {
 			key, err := c.keyOfLoser(ctx, e.Key)
 			if err != nil {
-				continue // it was settled meanwhile, or cannot be read
+				continue // the conflict has just been resolved, or its record is unreadable
 			}
 			i, known := indexes[key]
 			if !known {
@@ -72,7 +72,8 @@ func (c *Coordinator) Conflicts(ctx context.Context, after string, limit int, le
 	}
 }
 
-// keyOfLoser returns the key of the conflicting value that the record with this name has.
+// keyOfLoser returns the key that a conflicting value belongs to, given the name of its record. It
+// reads the record if the name does not contain the key.
 func (c *Coordinator) keyOfLoser(ctx context.Context, name string) (string, error) {
 	key, _, err := kv.ParseLoserName(name)
 	if err != nil || key != "" {
@@ -86,8 +87,8 @@ func (c *Coordinator) keyOfLoser(ctx context.Context, name string) (string, erro
 	return loser.Key, err
 }
 
-// Losers returns the versions of the conflicting values of key, the oldest first. Errors are those
-// of List, or one that wraps ErrBadKey.
+// Losers returns the versions of the conflicting values of key, oldest first. The error wraps
+// ErrBadKey or is one of List.
 func (c *Coordinator) Losers(ctx context.Context, key string, level quorum.Level) (losers []version.Version, receipt kv.Receipt, err error) {
 	if err := kv.ValidKey(key); err != nil {
 		return nil, kv.Receipt{}, err
@@ -110,7 +111,7 @@ func (c *Coordinator) Losers(ctx context.Context, key string, level quorum.Level
 	}
 }
 
-// Loser returns the conflicting value that key had at v. Errors are those of Get.
+// Loser returns the conflicting value of key with version v. The errors are those of Get.
 func (c *Coordinator) Loser(ctx context.Context, key string, v version.Version) (kv.Loser, error) {
 	record, _, err := c.Get(ctx, kv.LoserName(key, v), quorum.LevelDefault)
 	if err != nil {
@@ -119,10 +120,10 @@ func (c *Coordinator) Loser(ctx context.Context, key string, v version.Version) 
 	return kv.DecodeLoser(record)
 }
 
-// LargestLoser returns the size of the largest conflicting value of key that this node has. Nearly
-// always it has all.
+// LargestLoser returns the size of the largest conflicting value of key in the local store, which
+// nearly always has all of them.
 func (c *Coordinator) LargestLoser(key string) (bytes int64) {
-	// After an error it is as if there were none.
+	// An error is treated as an empty result.
 	found, _ := c.replica.Store.Range(kv.Span{Prefix: kv.LoserPrefixOf(key), Limit: kv.MaxSpan})
 	for _, e := range found.Entries {
 		bytes = max(bytes, e.Size)
@@ -130,8 +131,8 @@ func (c *Coordinator) LargestLoser(key string) (bytes int64) {
 	return bytes
 }
 
-// Settle deletes those conflicting values of key that have the given versions. The error is one of
-// Delete, after which some may be deleted.
+// Settle resolves a conflict by deleting the conflicting values of key with the given versions. The
+// errors are those of Delete. After an error, some of the values may have been deleted.
 func (c *Coordinator) Settle(ctx context.Context, key string, losers []version.Version) error {
 	for _, v := range losers {
 		if _, err := c.Delete(ctx, kv.LoserName(key, v), quorum.LevelDefault); err != nil && !errors.Is(err, kv.ErrNotFound) {
@@ -141,9 +142,9 @@ func (c *Coordinator) Settle(ctx context.Context, key string, losers []version.V
 	return nil
 }
 
-// LoserStats is Replica.LoserStats.
+// LoserStats returns this node's statistics on conflicting values.
 func (c *Coordinator) LoserStats() replica.LoserStats { return c.replica.LoserStats() }
 
-// Writer returns the name of the node that coordinated the write of v, empty if that is no longer
-// known.
+// Writer returns the name of the node that coordinated the write with version v, or an empty string
+// if the name is no longer known.
 func (c *Coordinator) Writer(v version.Version) string { return c.replica.WriterName(v.Origin) }

@@ -19,51 +19,55 @@ import (
 )
 
 const (
-	// deleteBatch is how many keys a DeletePrefix deletes at once. With more, other writes wait
-	// longer for the disks; with fewer, each key costs more.
+	// deleteBatch is the number of keys that DeletePrefix and Flush delete in one batch. Larger
+	// batches delay other writes for longer, and smaller ones cost more per key.
 	deleteBatch = 100
-	// deletePause is the pause after a batch while other clients use this node. It is
-	// long beside the batch, since most of the work comes later: each store removes a file for each
-	// key.
+	// deletePause is the pause after each batch while other clients use this node. It is much
+	// longer than a batch takes, because most of the work follows later, when each store removes
+	// one file per key.
 	deletePause = 20 * time.Millisecond
 )
 
-// ErrUnknownMarker is returned by DeletePrefix if this node cannot find out which writes there were
-// when the deletion began.
-var ErrUnknownMarker = errors.New("the marker tells of writes that this node does not know, or is too old")
+// ErrUnknownMarker is returned by DeletePrefix if this node cannot determine which writes existed
+// when the deletion started.
+var ErrUnknownMarker = errors.New("the marker is too old or refers to writes that this node has not seen")
 
-// PrefixDeletion says which keys a DeletePrefix deletes: those that begin with Prefix, come after
-// After and had their value when it began. Prefix and After may be empty.
+// PrefixDeletion selects the keys for DeletePrefix: those that start with Prefix, sort after After,
+// and have not been written since the deletion started. Prefix and After may be empty.
 type PrefixDeletion struct {
 	Prefix, After string
-	// Began is a marker of all writes that there were when the deletion began; nil: it begins now.
+	// Began marks the writes that existed when the deletion started. If it is nil, the deletion
+	// starts with this call.
 	Began replica.Marker
-	// Limit is how many keys are deleted at most; 0: all.
+	// Limit is the maximum number of keys to delete. Zero means no limit.
 	Limit int
-	// Time is how long the call deletes keys at most; 0: without limit.
+	// Time is the duration after which the call starts no further batch. Zero means no limit.
 	Time time.Duration
 }
 
-// PrefixDeleted is what a DeletePrefix has done.
+// PrefixDeleted is the result of DeletePrefix.
 type PrefixDeleted struct {
-	// Keys is how many keys were deleted.
+	// Keys is the number of deleted keys.
 	Keys int
-	// Done: no keys are left to delete. Else the next call continues after the key After.
+	// Done is true if no keys are left to delete. Otherwise the next call continues after the key
+	// in After.
 	Done  bool
 	After string
-	// Began are all writes that there were when the deletion began. It must not be changed.
+	// Began is the set of writes that existed when the deletion started. The caller must not modify
+	// it.
 	Began *seen.Set
 }
 
-// DeletePrefix deletes keys, in the order of their bytes. Each tombstone has the version directly
-// after the one that was listed, like the tombstone of an expired value. So all that clients write
-// meanwhile is newer and survives, without a condition on each key.
+// DeletePrefix deletes the selected keys in byte order. Each tombstone gets the version directly
+// after the listed one, like the tombstone of an expired value. Anything that clients write in the
+// meantime is therefore newer and survives, without a conditional write for each key.
 //
-// When it returns nil, a majority has stored the tombstones durably, and the other live members
-// were sent them, too. There is an error only if no key is known to be deleted: a failure after
-// some keys ends the call early, as Limit and Time do. The errors are those of Backup and List,
-// ErrUnknownMarker, and a *QuorumError if the tombstones reached no majority. Safe for concurrent
-// use.
+// When DeletePrefix returns nil, the tombstones are durable on a majority and have been sent to the
+// other live members. It returns an error only if no key is known to be deleted. A later failure
+// ends the call early, as Limit and Time do.
+//
+// The errors are those of Backup and List, ErrUnknownMarker, and a *QuorumError if the tombstones
+// did not reach a majority. DeletePrefix is safe for concurrent use.
 func (c *Coordinator) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDeleted, kv.Receipt, error) {
 	done, receipt, err := c.deletePrefix(ctx, d)
 	c.stats.deletes.count(err)
@@ -83,7 +87,7 @@ func (c *Coordinator) deletePrefix(ctx context.Context, d PrefixDeletion) (Prefi
 	}
 	defer c.leave()
 	began := time.Now()
-	receipt, err := c.findExisting(ctx, d.Began, &done)
+	receipt, err := c.resolveBegan(ctx, d.Began, &done)
 	if err != nil {
 		return done, receipt, err
 	}
@@ -102,8 +106,9 @@ func (c *Coordinator) deletePrefix(ctx context.Context, d PrefixDeletion) (Prefi
 	return done, receipt, nil
 }
 
-// findExisting finds out which writes there were when a deletion began.
-func (c *Coordinator) findExisting(ctx context.Context, from replica.Marker, done *PrefixDeleted) (kv.Receipt, error) {
+// resolveBegan sets done.Began to the writes that existed when the deletion started. from is nil if
+// it starts now.
+func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, done *PrefixDeleted) (kv.Receipt, error) {
 	if err := c.replica.CheckSynced(); err != nil {
 		return kv.Receipt{}, err
 	}
@@ -117,7 +122,7 @@ func (c *Coordinator) findExisting(ctx context.Context, from replica.Marker, don
 		return receipt, err
 	}
 	if done.Began = c.replica.Seen(); from != nil {
-		done.Began = from.Told(done.Began) // this node may have been behind
+		done.Began = from.Told(done.Began) // this node may have been lagging
 	}
 	if done.Began == nil {
 		return receipt, ErrUnknownMarker
@@ -125,8 +130,8 @@ func (c *Coordinator) findExisting(ctx context.Context, from replica.Marker, don
 	return receipt, nil
 }
 
-// deletePage deletes the keys on one page of a list that were written before the deletion began,
-// adds them to done, and moves done behind the page.
+// deletePage deletes the keys on one page of a list that were written before the deletion started.
+// It adds them to done.Keys and advances done.After past the page.
 func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *PrefixDeleted) (kv.Receipt, error) {
 	page, receipt, err := c.list(ctx, span, quorum.LevelQuorum, false)
 	if err != nil {
@@ -148,8 +153,8 @@ func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *Prefix
 	return receipt, nil
 }
 
-// countCurrent returns how many tombstones are the current records of their keys, and marks the
-// others as seen: clients have written those keys again meanwhile.
+// countCurrent returns the number of tombstones that are the current records of their keys. The
+// others lost against a newer client write, and countCurrent marks them as seen.
 func (c *Coordinator) countCurrent(tombstones []kv.Record) int {
 	var dots []version.Dot
 	for _, t := range tombstones {
@@ -158,7 +163,7 @@ func (c *Coordinator) countCurrent(tombstones []kv.Record) int {
 		}
 	}
 	if slices.ContainsFunc(dots, func(d version.Dot) bool { return !c.replica.Seen().Has(d) }) {
-		c.uniteDots(dots)
+		c.addToSeen(dots)
 	}
 	return len(tombstones) - len(dots)
 }

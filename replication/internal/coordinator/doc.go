@@ -1,14 +1,30 @@
-// Package coordinator serves clients on behalf of all replicas of a key, as the coordinator of
-// Dynamo does: reads, writes, conditional writes, lists, backups and restores. It gives each write
-// a version, and each read returns the newest version that is known to enough replicas. How
-// requests reach the replicas is up to package request. Package repair brings replicas up to date
-// that missed a write.
+// Package coordinator executes client requests against the replicas of a key, like the coordinator
+// in Dynamo. It implements reads, plain writes, updates (read-modify-write and compare-and-swap),
+// lists, backups and restores. Package request sends the messages, package quorum decides whether a
+// consistency level is met, and package repair updates replicas that missed a write. The file
+// replication/DESIGN.md explains the protocols.
 //
-// Invariants:
+// # Terms
 //
-//   - Only coordinators make versions.
-//   - A read returns nothing that a later read at the same level could miss: first it writes the
+//   - plain write: a Put or Delete, which does not depend on the current record. It is either
+//     probed or optimistic, see write.
+//   - update: an operation that computes the next record from the current one. A proposer commits
+//     it by consensus.
+//   - committed: stored by a majority.
+//   - preempted: rejected by a replica that has a newer record or has promised a higher ballot.
+//
+// Package version defines dot, root and ballot.
+//
+// # Invariants
+//
+//   - Only coordinators assign versions to client writes. A replica never changes the version of a
+//     record.
+//   - A read returns no record that a later read at the same level could miss. It first writes the
 //     record to as many replicas as the level needs (read repair).
-//   - Between the record that a condition was checked on and its successor, no write is acknowledged
-//     at a majority.
+//   - No write that a majority acknowledged is ordered between the record that an update read and
+//     the record that the update wrote.
+//   - An update takes effect at most once. It only joins a round whose prepare messages have not
+//     been sent, so it sees every write that a majority had acknowledged before it started.
+//   - A probed write takes effect at most once. An optimistic write can take effect twice, and so can
+//     a probed write that continues as an optimistic one, see write.escapesProbe.
 package coordinator

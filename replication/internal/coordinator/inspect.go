@@ -15,46 +15,47 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Inspection is what the members have of one key.
+// Inspection describes every member's copy of one key.
 type Inspection struct {
 	Key string
-	// Winner is the newest version found, which reads at a high enough level return; zero if
-	// none was found.
+	// Winner is the newest version found, or zero if there is none. Reads at a sufficiently high
+	// level return it.
 	Winner version.Version
-	// Why says in a sentence for users why the winner is the newest.
+	// Why explains to users why Winner is the newest version.
 	Why string
-	// Copies has one element per member, learners included, ascending by id.
+	// Copies has one element per member, including learners, sorted by id.
 	Copies []Copy
 }
 
-// Copy is what one member has of a key.
+// Copy describes one member's record of a key.
 type Copy struct {
 	ID, Name string
 	State    CopyState
-	// Version, Size and Checksum, the CRC-32C of the value, are zero unless State is
-	// CopyPresent, or for Version CopyDeleted.
+	// Version is set if State is CopyPresent or CopyDeleted. Size and Checksum, the CRC-32C of the
+	// value, are set if State is CopyPresent.
 	Version  version.Version
 	Size     int64
 	Checksum uint32
-	// Err is why the copy is damaged or the member unreachable.
+	// Err is the cause if State is CopyDamaged or CopyUnreachable.
 	Err error
 }
 
-// CopyState is the state of a Copy. Users see these words.
+// CopyState is the state of a Copy. Its values are part of the API.
 type CopyState string
 
 // The states of a Copy.
 const (
 	CopyPresent     CopyState = "present"
-	CopyAbsent      CopyState = "absent"      // never written, as far as the member knows
-	CopyDeleted     CopyState = "deleted"     // a tombstone
-	CopyDamaged     CopyState = "damaged"     // there, but unreadable: unknown, not absent
-	CopyUnreachable CopyState = "unreachable" // no answer, or one that makes no sense
+	CopyAbsent      CopyState = "absent"      // the member has no record
+	CopyDeleted     CopyState = "deleted"     // the member has a tombstone
+	CopyDamaged     CopyState = "damaged"     // the record exists but is unreadable
+	CopyUnreachable CopyState = "unreachable" // no response, or an invalid one
 )
 
-// Inspect asks every member, live or not, for its record of key, body included, and changes
-// nothing. A member that has not answered after DefaultSilence is unreachable. The error wraps
-// ErrBadKey or ErrClosed, or is ctx's. Safe for concurrent use.
+// Inspect fetches the record of key, including its value, from every member, even from those that
+// are not live. It repairs nothing. A member that does not respond within DefaultSilence is
+// reported as unreachable. The error wraps ErrBadKey, ErrClosed or the error of ctx. Inspect is
+// safe for concurrent use.
 func (c *Coordinator) Inspect(ctx context.Context, key string) (Inspection, error) {
 	if err := c.enterFor("inspect", kv.ValidKey(key)); err != nil {
 		return Inspection{}, err
@@ -62,13 +63,13 @@ func (c *Coordinator) Inspect(ctx context.Context, key string) (Inspection, erro
 	defer c.leave()
 
 	view := c.sender.Members().View()
-	answering, cancel := context.WithTimeout(ctx, kv.DefaultSilence)
+	limited, cancel := context.WithTimeout(ctx, kv.DefaultSilence)
 	defer cancel()
 	in := Inspection{Key: key, Copies: make([]Copy, len(view.Members))}
 	var all sync.WaitGroup
 	for i, m := range view.Members {
 		all.Go(func() {
-			in.Copies[i] = c.inspectMember(ctx, answering, key, m)
+			in.Copies[i] = c.inspectMember(ctx, limited, key, m)
 		})
 	}
 	all.Wait()
@@ -79,10 +80,11 @@ func (c *Coordinator) Inspect(ctx context.Context, key string) (Inspection, erro
 	return in, nil
 }
 
-// inspectMember asks one member until answering ends; ctx is the caller's.
-func (c *Coordinator) inspectMember(ctx, answering context.Context, key string, m quorum.Member) Copy {
+// inspectMember fetches one member's copy. ctx is the caller's context, and limited adds the
+// timeout.
+func (c *Coordinator) inspectMember(ctx, limited context.Context, key string, m quorum.Member) Copy {
 	sent := time.Now()
-	record, err := c.fetchFrom(answering, m.ID, key)
+	record, err := c.fetchFrom(limited, m.ID, key)
 	if ctx.Err() == nil && !c.sender.IsSelf(m.ID) {
 		c.sender.Report(m.ID, sent, err)
 	}
@@ -104,12 +106,12 @@ func (c *Coordinator) inspectMember(ctx, answering context.Context, key string, 
 	return found
 }
 
-// findWinner returns the newest version among copies, and why it is the newest.
+// findWinner returns the newest version among copies, and an explanation for users.
 func findWinner(copies []Copy) (winner version.Version, why string) {
 	known := slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return c.State == CopyDamaged || c.State == CopyUnreachable })
 	slices.SortFunc(known, func(a, b Copy) int { return b.Version.Compare(a.Version) })
 	if len(known) == 0 || known[0].Version.IsZero() {
-		why = fmt.Sprintf("%d of %d members answered and none has a record of the key", len(known), len(copies))
+		why = fmt.Sprintf("%d of %d members responded and none has a record of the key", len(known), len(copies))
 	} else {
 		newest := known[0]
 		winner = newest.Version
@@ -120,12 +122,12 @@ func findWinner(copies []Copy) (winner version.Version, why string) {
 		}
 	}
 	if unknown := len(copies) - len(known); unknown > 0 {
-		why += fmt.Sprintf("; what %d of them hold is unknown and may be newer", unknown)
+		why += fmt.Sprintf("; the copies of %d are unknown and may be newer", unknown)
 	}
 	return winner, why
 }
 
-// explainOrder says why winner is newer than the others, newest first.
+// explainOrder explains why winner is newer than others, which are sorted newest first.
 func explainOrder(winner version.Version, others []Copy) string {
 	switch {
 	case len(others) == 0, others[0].Version.IsZero():
@@ -133,7 +135,7 @@ func explainOrder(winner version.Version, others []Copy) string {
 	case winner.Timestamp != others[0].Version.Timestamp:
 		return "its timestamp is the highest"
 	case winner.Origin != others[0].Version.Origin:
-		return "its timestamp is that of another version, and its origin is the higher one"
+		return "another version has the same timestamp but a lower origin"
 	}
-	return "its timestamp and origin are those of another version, and its counter is the higher one"
+	return "another version has the same timestamp and origin but a lower counter"
 }

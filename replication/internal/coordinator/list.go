@@ -16,45 +16,47 @@ import (
 )
 
 const (
-	// minRetryKeys is how many keys each replica is asked for at least when the first answers were not
-	// enough: where many keys were deleted, few are live.
+	// minRetryKeys is the minimum number of keys that each query after the first requests. A list
+	// needs further queries where many keys are deleted, so few of the keys returned will be live.
 	minRetryKeys = 128
-	// maxQueries is how often the replicas are asked for one list, so that its cost has a limit
-	// whatever was deleted.
+	// maxQueries limits the queries for one page, so that its cost is bounded however many keys are
+	// deleted.
 	maxQueries = 16
 )
 
-// Listing is a page of live keys, ascending.
+// Listing is one page of live keys, in ascending order.
 type Listing struct {
 	Keys []kv.Entry
-	// Folders are the folders that ListFolders found, ascending.
+	// Folders are the folders that ListFolders found, in ascending order.
 	Folders []string
-	// Next is the key or folder to continue after, empty after the last page.
+	// Next is the key or folder to continue after. It is empty on the last page.
 	Next string
 }
 
-// List returns the live keys of span and their newest versions that are known to as many replicas
-// as level needs. It may return fewer keys than there are, even none, if many near there were
-// deleted or have expired; Next says where to continue. A key that is written meanwhile may be in
-// the list or not; any other key is in every list that it belongs to.
+// List returns the live keys of span with their newest versions, merged from as many replicas as
+// level needs. If the range contains many deleted or expired keys, a page may be short or even
+// empty, and Next says where to continue. A key that is written concurrently may or may not be
+// listed. All other live keys are listed.
 //
-// Unlike Get it repairs no replica: a write that failed, or is under way, may be in one list and
-// not in the next one.
+// Unlike Get, List performs no read repair. A write that has failed or is still in flight may
+// therefore appear in one list and be missing from the next.
 //
-// Its cost is in proportion to the keys that it reads, some thousands at most, and it takes no more
-// memory than a page. Errors: one that wraps ErrBadSpan, ErrNotReady or ErrClosed, or a
-// *QuorumError with a valid Receipt. It asks the replicas several times if it has to, for
-// DefaultTimeout each. List ends when ctx does. Safe for concurrent use.
+// The cost is proportional to the number of keys scanned, which is at most a few thousand, and
+// memory use is bounded by the page size. List may query the replicas several times, each time with
+// a timeout of DefaultTimeout, and returns early if ctx is done.
+//
+// The error wraps ErrBadSpan, ErrNotReady or ErrClosed, or is a *QuorumError with a valid Receipt.
+// List is safe for concurrent use.
 func (c *Coordinator) List(ctx context.Context, span kv.Span, level quorum.Level) (Listing, kv.Receipt, error) {
 	return c.listLive(ctx, span, level, false)
 }
 
-// ListHere is List, but fails without this node's own answer.
+// ListHere is like List, but fails unless this node is one of the replicas that respond.
 func (c *Coordinator) ListHere(ctx context.Context, span kv.Span, level quorum.Level) (Listing, kv.Receipt, error) {
 	return c.listLive(ctx, span, level, true)
 }
 
-// listLive is List, or ListHere if requireLocal is true.
+// listLive implements List, and ListHere if requireLocal is true.
 func (c *Coordinator) listLive(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool) (Listing, kv.Receipt, error) {
 	page, receipt, err := c.list(ctx, span, level, requireLocal)
 	page.Keys = c.dropExpired(ctx, page.Keys, level)
@@ -62,7 +64,8 @@ func (c *Coordinator) listLive(ctx context.Context, span kv.Span, level quorum.L
 	return page, receipt, err
 }
 
-// queryRange asks the replicas what they know of span. It returns the query with an error as well.
+// queryRange requests the entries in span from the replicas. It returns the query even with an
+// error.
 func (c *Coordinator) queryRange(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool) (*rangeQuery, error) {
 	var retries transientRetry
 	for {
@@ -78,15 +81,14 @@ func (c *Coordinator) queryRange(ctx context.Context, span kv.Span, level quorum
 	}
 }
 
-// list is listLive, but keeps keys that have expired a moment ago: other nodes may still return
-// them.
+// list is like listLive, but keeps recently expired keys, which other nodes may still return.
 func (c *Coordinator) list(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool) (Listing, kv.Receipt, error) {
 	if err := c.enterFor(request.OpList, span.Valid()); err != nil {
 		return Listing{}, kv.Receipt{}, err
 	}
 	defer c.leave()
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // it ends calls that are still under way
+	defer cancel() // cancels the calls that are still in flight
 
 	var page Listing
 	var receipt kv.Receipt
@@ -97,7 +99,7 @@ func (c *Coordinator) list(ctx context.Context, span kv.Span, level quorum.Level
 		}
 		q, err := c.queryRange(ctx, next, level, requireLocal)
 		if got := q.Receipt(version.Version{}); queries == 1 || err != nil || got.Acks < receipt.Acks {
-			receipt = got // of the query in which the fewest replicas took part
+			receipt = got // report the query with the fewest acknowledgements
 		}
 		if err != nil {
 			return Listing{}, receipt, err
@@ -124,26 +126,26 @@ func (c *Coordinator) list(ctx context.Context, span kv.Span, level quorum.Level
 	}
 }
 
-// rangeQuery is one query of a list. A replica counts, state acked, once it has returned what it
-// knows of the span.
+// rangeQuery is one query of a list. A replica counts as acknowledged once it has returned its
+// entries for the span.
 type rangeQuery struct {
 	request.Request
 	c         *Coordinator
 	span      kv.Span
-	stretches []kv.Stretch // what the replicas returned
+	stretches []kv.Stretch // the replies of the replicas
 }
 
-// AskLocal needs no other goroutine, since the index of the store is in memory.
+// AskLocal implements request.Query.
 func (q *rangeQuery) AskLocal(string) request.Reply {
 	stretch, err := q.c.replica.Store.Range(q.span)
 	return request.Reply{Stretch: &stretch, Err: err}
 }
 
-// AskMemory always succeeds, for the same reason.
+// AskMemory implements request.Query. The index of the store is always in memory.
 func (q *rangeQuery) AskMemory() (got request.Reply, known bool) { return q.AskLocal(""), true }
 
-// AskPeer takes an answer that is not one to the span for an error, so that the peer does not
-// count.
+// AskPeer implements request.Query. A reply that does not match the span counts as a failure of the
+// peer.
 func (q *rangeQuery) AskPeer(ctx context.Context, vote *request.Vote) {
 	c, span := q.c, q.span
 	q.Go(vote, func(id string) request.Reply {
@@ -152,25 +154,26 @@ func (q *rangeQuery) AskPeer(ctx context.Context, vote *request.Vote) {
 		if err == nil {
 			err = span.Answers(stretch)
 		}
-		if ctx.Err() == nil { // else the call says nothing about the peer
+		if ctx.Err() == nil { // a cancelled call says nothing about the peer's health
 			c.sender.Report(id, sent, err)
 		}
 		return request.Reply{Stretch: &stretch, Err: err}
 	})
 }
 
-// HandleReply keeps the stretch that a replica returned.
+// HandleReply implements request.Query. It stores the entries that a replica returned.
 func (q *rangeQuery) HandleReply(vote *request.Vote, got request.Reply) {
 	if vote.SetResult(got.Err); got.Err == nil {
 		q.stretches = append(q.stretches, *got.Stretch)
 	}
 }
 
-// Repair does nothing: a list repairs no replica.
+// Repair implements request.Query. A list performs no read repair.
 func (q *rangeQuery) Repair() (done bool) { return true }
 
-// completeUpTo returns the last key up to which every replica has returned all that it knows, if
-// any of them has more keys. A replica may have something newer of the keys above its stretch.
+// completeUpTo reports whether any replica has more keys, and if so returns the last key up to
+// which all replies are complete. Beyond that key, a replica may have newer records that it has not
+// returned.
 func (q *rangeQuery) completeUpTo() (bound string, more bool) {
 	for _, s := range q.stretches {
 		if s.More {
@@ -183,8 +186,8 @@ func (q *rangeQuery) completeUpTo() (bound string, more bool) {
 	return bound, more
 }
 
-// merge yields the newest entry of each key, ascending: up to bound if bounded is true, else of all
-// keys. It takes them out of the stretches.
+// merge yields the newest entry of each key in ascending order, and stops after bound if bounded is
+// true. It consumes q.stretches.
 func (q *rangeQuery) merge(bound string, bounded bool) iter.Seq[kv.Entry] {
 	return func(yield func(kv.Entry) bool) {
 		for {
@@ -208,28 +211,29 @@ func (q *rangeQuery) merge(bound string, bounded bool) iter.Seq[kv.Entry] {
 }
 
 const (
-	// maxFolderLists is how many lists of keys one list of folders takes at most. Each folder may take
-	// one.
+	// maxFolderLists limits the key lists that one call of ListFolders performs. Each folder may
+	// need one.
 	maxFolderLists = 2 * kv.MaxSpan
-	// afterFolder is how many keys are listed after a folder. With more, the rest is fetched in vain
-	// if the next folder is large, too; with fewer, small folders take longer.
-	afterFolder = 8
+	// keysAfterFolder is the page size of the list that follows a folder. A larger page is wasted
+	// if the next folder is large too, and a smaller one slows down runs of small folders.
+	keysAfterFolder = 8
 )
 
-// ListFolders is List of one level of a tree, like delimiter in the lists of Amazon S3. Keys that
-// have delimiter after the prefix are not listed; their beginnings, up to the first delimiter
-// there, are Folders. So the keys user/ann/name and user/ann/age are the folder user/ann/ of the
-// prefix user/.
+// ListFolders lists one level of a key hierarchy, like the delimiter parameter of Amazon S3. A key
+// that contains delimiter after the prefix is not listed itself. Instead, the key up to and
+// including that delimiter is returned in Folders. For example, with the prefix user/, the keys
+// user/ann/name and user/ann/age yield the folder user/ann/.
 //
-// ListFolders skips the keys of a folder that it has listed, so that the cost depends on what is
-// listed. If all keys of a folder were deleted or have expired, it costs as much as a list of them.
-// requireLocal is for a list that this node has to take part in, as ListHere.
+// ListFolders skips the remaining keys of a folder once it has found a live one, so the cost
+// depends on the size of the result. A folder whose keys are all deleted or expired costs as much
+// as listing those keys.
 //
-// Limit counts keys and folders. To continue after a folder, After is that folder. The errors are
-// those of List, and one that wraps ErrBadSpan for a delimiter that no key can have.
+// span.Limit counts keys and folders together. To continue after a folder, set span.After to that
+// folder. If requireLocal is true, this node must respond, as in ListHere. The errors are those of
+// List. A delimiter that cannot occur in a key is an error that wraps ErrBadSpan.
 func (c *Coordinator) ListFolders(ctx context.Context, span kv.Span, delimiter string, level quorum.Level, requireLocal bool) (Listing, kv.Receipt, error) {
 	if delimiter == "" || (kv.Span{Prefix: "0" + delimiter, Limit: 1}).Valid() != nil {
-		return Listing{}, kv.Receipt{}, fmt.Errorf("%s: %w: no key has the delimiter %q", request.OpList, kv.ErrBadSpan, delimiter)
+		return Listing{}, kv.Receipt{}, fmt.Errorf("%s: %w: the delimiter %q cannot occur in a key", request.OpList, kv.ErrBadSpan, delimiter)
 	}
 	found, receipt, err := c.listFolders(ctx, span, delimiter, level, requireLocal)
 	c.stats.lists.count(err)
@@ -239,7 +243,7 @@ func (c *Coordinator) ListFolders(ctx context.Context, span kv.Span, delimiter s
 func (c *Coordinator) listFolders(ctx context.Context, span kv.Span, delimiter string, level quorum.Level, requireLocal bool) (found Listing, receipt kv.Receipt, err error) {
 	limit := span.Limit
 	if span.After != "" && folderOf(span, delimiter, span.After) == span.After {
-		span.After = lastBelow(span.After)
+		span.After = lastKeyIn(span.After)
 	}
 	clients := c.newClientMeter()
 	for range maxFolderLists {
@@ -251,7 +255,7 @@ func (c *Coordinator) listFolders(ctx context.Context, span kv.Span, delimiter s
 		span.Limit = limit
 		for _, e := range page.Keys {
 			if e.Key <= span.After {
-				continue // it is in a folder that was listed
+				continue // the key is in a folder that is already listed
 			}
 			kept := c.dropExpired(ctx, []kv.Entry{e}, level)
 			if len(kept) == 0 {
@@ -269,28 +273,29 @@ func (c *Coordinator) listFolders(ctx context.Context, span kv.Span, delimiter s
 		if page.Next > span.After {
 			span.After, found.Next = page.Next, page.Next
 		}
-		if len(page.Keys) == 0 { // the list has passed many deleted keys, which cost enough
+		if len(page.Keys) == 0 { // the list has scanned many deleted keys, which is enough work for one call
 			break
 		}
-		if clients.busy() && wait.Sleep(ctx, time.Since(began)) != nil { // half of the time is theirs
+		if clients.busy() && wait.Sleep(ctx, time.Since(began)) != nil { // leave half of the time to other clients
 			break
 		}
 	}
 	return found, receipt, nil
 }
 
-// addNext adds a key, or the folder that it is in, and moves span behind that.
+// addNext adds a key or the folder that contains it, and advances span past that key or folder.
 func (l *Listing) addNext(e kv.Entry, span *kv.Span, delimiter string) {
 	folder := folderOf(*span, delimiter, e.Key)
 	if folder == "" {
 		l.Keys, l.Next, span.After = append(l.Keys, e), e.Key, e.Key
 		return
 	}
-	l.Folders, l.Next, span.After = append(l.Folders, folder), folder, lastBelow(folder)
-	span.Limit = min(span.Limit, afterFolder)
+	l.Folders, l.Next, span.After = append(l.Folders, folder), folder, lastKeyIn(folder)
+	span.Limit = min(span.Limit, keysAfterFolder)
 }
 
-// folderOf returns the folder below the prefix that a key is in, empty if there is none.
+// folderOf returns the folder directly below the prefix that contains key, or an empty string if
+// there is none.
 func folderOf(span kv.Span, delimiter, key string) string {
 	rest, found := strings.CutPrefix(key, span.Prefix)
 	at := strings.Index(rest, delimiter)
@@ -300,7 +305,8 @@ func folderOf(span kv.Span, delimiter, key string) string {
 	return key[:len(span.Prefix)+at+len(delimiter)]
 }
 
-// lastBelow returns the last key that a folder can have. "~" is the last character that keys have.
-func lastBelow(folder string) string {
+// lastKeyIn returns the highest possible key in a folder. "~" is the highest character allowed in
+// keys.
+func lastKeyIn(folder string) string {
 	return folder + strings.Repeat("~", max(0, kv.MaxKeyBytes-len(folder)))
 }

@@ -21,59 +21,59 @@ import (
 )
 
 const (
-	// batchRetryTime is for how long a batch that reached no majority is sent again, with
-	// batchRetryPause in between: a member that paused for a while should not end a long restore.
+	// A batch that does not reach a majority is retried every batchRetryPause for batchRetryTime,
+	// so that a briefly unresponsive member does not abort a long restore.
 	batchRetryTime  = 15 * time.Second
 	batchRetryPause = time.Second
 )
 
-// restoreWrites is how many keys a restore with AsNew writes at a time: enough that they share
-// requests and syncs.
+// restoreWrites is the number of concurrent writes in a restore with AsNew. It is high enough for
+// them to share messages and fsyncs.
 const restoreWrites = 64
 
-// RestoreOptions say how to restore.
+// RestoreOptions configures a restore.
 type RestoreOptions struct {
-	// DryRun counts what would be done and does nothing.
+	// DryRun counts the records without writing any.
 	DryRun bool
-	// AsNew writes every value of the backup as a new write, so that it replaces what its key has
-	// now. Keys that have the value already stay as they are, and so do keys without a value in the
-	// backup.
+	// AsNew writes each value in the backup as a new write, which replaces the current value of its
+	// key. Keys that already have the same value, and keys without a value in the backup, are left
+	// unchanged.
 	AsNew bool
 }
 
-// Restored counts what a restore made of the records of a backup.
+// Restored counts the records of a backup by their outcome.
 type Restored struct {
-	// Written were written, or would be.
+	// Written counts the records that were written, or would be without DryRun.
 	Written uint64
-	// Present had the same version already or, with AsNew, the same value.
+	// Present counts the records whose key already had the same version or, with AsNew, the same
+	// value.
 	Present uint64
-	// Newer were left out because the key has something newer.
+	// Newer counts the records that were not written because their key has a newer version.
 	Newer uint64
-	// Forgotten were deleted so long ago that their tombstones are collected. They stay deleted.
-	// Always 0 with AsNew.
+	// Forgotten counts the records whose key was deleted and whose tombstone has been collected.
+	// These keys stay deleted. It is always 0 with AsNew.
 	Forgotten uint64
-	// Skipped are deletions and the store's own records, which AsNew leaves out, and expired values.
+	// Skipped counts the tombstones, internal records and expired values that AsNew omits.
 	Skipped uint64
 }
 
 // Restore merges the records of a backup into the cluster. It works like a pull from a node that
-// has exactly the data of the backup, so it never goes back: newer writes stay, and so do
-// deletions. A restore that was interrupted leaves nothing to undo and can be started again. Not
-// safe for concurrent use.
+// has exactly the data of the backup, so it never undoes a newer write or a deletion. An
+// interrupted restore needs no cleanup and can be started again. A Restore is not safe for
+// concurrent use.
 type Restore struct {
 	c       *Coordinator
 	options RestoreOptions
 	counts  Restored
-	wrote   bool // something may have been written, also by calls that failed
+	wrote   bool // a record may have been written, even by a call that failed
 }
 
-// Restore begins to restore a backup. The error wraps ErrNotReady if this node has not joined or is
-// not synced, because then it does not know what was deleted; or it wraps ErrClosed; or it is a
-// *QuorumError if nothing could be written now.
+// Restore starts a restore. The error wraps ErrNotReady if this node has not joined or is not
+// synced, because it then does not know which keys were deleted. It can also wrap ErrClosed, or a
+// *QuorumError if the cluster cannot accept writes.
 //
-// With AsNew it first waits, as Backup does, until this node has everything that the members had
-// seen: what keys have here decides what is written. Then the error may also be ErrBehind, or
-// ctx's.
+// With AsNew, the local values determine what is written, so Restore first catches up with the
+// other members as Backup does. The error can then also wrap ErrBehind or the error of ctx.
 func (c *Coordinator) Restore(ctx context.Context, options RestoreOptions) (*Restore, error) {
 	r := &Restore{c: c, options: options}
 	err := c.enter()
@@ -97,17 +97,19 @@ func (c *Coordinator) Restore(ctx context.Context, options RestoreOptions) (*Res
 	return r, nil
 }
 
-// Counts returns what became of the records so far.
+// Counts returns the outcomes of the records applied so far.
 func (r *Restore) Counts() Restored { return r.counts }
 
-// Apply restores some records, a few thousand or a few MiB at most. Their values must not be
-// changed any more. When it returns nil, the records that it wrote are durable here and on a
-// majority. It has sent them to all live members, and waited for each as long as that answers. With
-// AsNew they were written at the default level.
+// Apply restores one batch of at most a few thousand records or a few MiB. The caller must not
+// modify the values afterwards.
 //
-// Errors: a *QuorumError, with WrittenUnknown if any record was written before; one
-// that wraps ErrClosed; or the disk's. Apply ends when ctx does; some records may have been
-// written by then.
+// When Apply returns nil, the records that it wrote are durable on this node and on a majority. It
+// has sent them to all live members and waited for each member that responds. With AsNew, they are
+// written at the default level instead.
+//
+// The error wraps a *QuorumError, ErrClosed, or an error of the disk or of ctx. A *QuorumError has
+// WrittenUnknown if this restore has written any record. If ctx is done, Apply returns early and
+// may have written some of the records.
 func (r *Restore) Apply(ctx context.Context, records []kv.Record) error {
 	if err := r.c.enter(); err != nil {
 		return fmt.Errorf("%s: %w", request.OpRestore, err)
@@ -130,10 +132,10 @@ func (r *Restore) Apply(ctx context.Context, records []kv.Record) error {
 	return nil
 }
 
-// Finish ends a restore once all records were applied. As after a pull, everything that the node
-// of the backup had seen now counts as seen here, so that an older backup cannot bring back what
-// that node knew to be deleted. With AsNew or DryRun it does nothing. The error is the disk's.
-// The sets are not changed or kept.
+// Finish completes a restore after all records have been applied. As after a pull, it merges the
+// seen set of the backup into the local one, so that an older backup cannot resurrect keys that
+// this backup knew to be deleted. With AsNew or DryRun it does nothing. Finish neither modifies nor
+// retains the sets. Any error comes from the disk.
 func (r *Restore) Finish(seen, collected *seen.Set) error {
 	if r.options.AsNew || r.options.DryRun {
 		return nil
@@ -143,53 +145,54 @@ func (r *Restore) Finish(seen, collected *seen.Set) error {
 		err = r.c.replica.Store.Unite(seen)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: unite seen sets: %w", request.OpRestore, err)
+		return fmt.Errorf("%s: merge seen sets: %w", request.OpRestore, err)
 	}
 	r.c.replica.Changed.Broadcast()
 	return nil
 }
 
-// merge writes those records that the cluster lacks.
+// merge writes the records that the cluster lacks.
 //
-// A synced node knows which those are. A node collects a tombstone only after it has pulled from
-// all others that have it, and has then seen every older write of the key that any of them had. So
-// if the backup has such a write, either the tombstone is still there and newer, or the write was
-// seen.
+// A synced node can decide this alone. It collects a tombstone only after it has pulled from all
+// other nodes that have the tombstone, and by then it has seen every older write of the key that
+// any of them had. If the backup contains such a write, either the newer tombstone still exists or
+// the write is in the seen set.
 func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 	seen, collected, store := r.c.replica.Seen(), r.c.replica.Memory.Collected(), r.c.replica.Store
-	var lacking, unconfirmed []kv.Record // unconfirmed: maybe only this node has them
+	var missing, unconfirmed []kv.Record // only this node may have the unconfirmed records
 	for _, record := range records {
 		switch current, err := store.Lookup(record.Key); {
 		case err == nil && current.Version == record.Version:
 			r.counts.Present++
-			if !r.c.replica.IsOnMajority(record.Version.Dot) { // as after a restore that was interrupted
+			if !r.c.replica.IsOnMajority(record.Version.Dot) { // for example after an interrupted restore
 				unconfirmed = append(unconfirmed, record)
 			}
 		case err == nil && current.Version.Compare(record.Version) > 0:
 			r.counts.Newer++
 		case errors.Is(err, kv.ErrNotFound) && seen.Has(record.Version.Dot):
 			r.counts.Forgotten++
-		// The record was deleted and its tombstone collected. Then the key was written again, by a
-		// clock behind that of the record.
+		// The key was deleted and its tombstone collected. It was then written again by a node
+		// whose clock was behind the record's timestamp.
 		case err == nil && seen.Has(record.Version.Dot) && collected.Has(record.Version.Dot):
 			r.counts.Forgotten++
-		// Something older is there though the record was seen: it was lost, and is written again.
+		// The local record is older, missing or corrupt. If the dot has been seen, the record was
+		// lost and is written again.
 		case err == nil, errors.Is(err, kv.ErrNotFound), errors.Is(err, kv.ErrDamaged):
-			lacking = append(lacking, record)
+			missing = append(missing, record)
 		default:
 			return err
 		}
 	}
-	if len(lacking)+len(unconfirmed) == 0 || r.options.DryRun {
-		r.counts.Written += uint64(len(lacking))
+	if len(missing)+len(unconfirmed) == 0 || r.options.DryRun {
+		r.counts.Written += uint64(len(missing))
 		return nil
 	}
-	deleted, err := r.c.writeAllWithRetries(ctx, append(unconfirmed, lacking...))
+	deleted, err := r.c.writeAllWithRetries(ctx, append(unconfirmed, missing...))
 	if err != nil {
 		return err
 	}
 	r.wrote = true
-	for _, record := range lacking {
+	for _, record := range missing {
 		if deleted[record.Key].Deleted {
 			r.counts.Newer++
 		} else {
@@ -199,37 +202,39 @@ func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 	if len(deleted) == 0 {
 		return nil
 	}
-	// Another node has tombstones that this node has collected, of writes that neither had seen. It
-	// may collect them at any time, and the writes would stay where they were stored just now.
+	// Another node still has tombstones that this node has collected, and they supersede records
+	// that neither node had seen. That node may collect them at any time, which would leave the
+	// restored records on the other nodes, so the tombstones are sent to all members.
 	_, err = r.c.writeAllWithRetries(ctx, slices.Collect(maps.Values(deleted)))
 	return err
 }
 
-// writeAllWithRetries is writeAll, retried while too few other members take part.
+// writeAllWithRetries calls writeAll, and retries while too few peers acknowledge the records.
 func (c *Coordinator) writeAllWithRetries(ctx context.Context, records []kv.Record) (deleted map[string]kv.Record, err error) {
 	written := kv.WrittenNo
 	for began := time.Now(); ; {
 		deleted, err = c.writeAll(ctx, records)
 		e, missed := errors.AsType[*kv.QuorumError](err)
 		if missed {
-			written = max(written, e.Written) // "unknown" is the larger one
+			written = max(written, e.Written) // "unknown" sorts after "no"
 			e.Written = written
 		}
 		isLocal := errors.Is(err, kv.ErrDiskFull) || errors.Is(err, kv.ErrReadOnly) || errors.Is(err, kv.ErrClosed)
 		if !missed || isLocal || ctx.Err() != nil || time.Since(began) > batchRetryTime {
 			return deleted, err
 		}
-		_ = wait.Sleep(ctx, batchRetryPause) // if ctx has ended, the next call returns its error
+		_ = wait.Sleep(ctx, batchRetryPause) // if ctx is done, the next attempt returns its error
 	}
 }
 
-// writeAll writes records to this node and to all live members, and waits for each of them while it
-// answers. It returns nil once the records are durable here and on a majority. deleted has, by key,
-// the newest tombstones that some node had instead of a record. The error is a *QuorumError.
+// writeAll writes records, with their existing versions, to this node and all live members, and
+// waits for each member that responds. It returns nil once the records are durable on this node and
+// on a majority. deleted maps each key whose record lost against a tombstone on some node to the
+// newest such tombstone. The error is a *QuorumError.
 func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record) (deleted map[string]kv.Record, err error) {
 	op := request.OpRestore
 	if !slices.ContainsFunc(records, func(r kv.Record) bool { return !r.Deleted }) {
-		op = request.OpDelete // for which full disks have space
+		op = request.OpDelete // full disks still accept tombstones
 	}
 	r := c.sender.NewRequest(op, quorum.LevelQuorum)
 	r.Op, r.TransferTime, r.RequireLocal = request.OpRestore, kv.More(request.SizeOf(records)), true
@@ -264,36 +269,36 @@ func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record) (delete
 	return deleted, nil
 }
 
-// sendAllTo writes records to one replica. It waits as Sender.SendAll does.
+// sendAllTo writes records to one replica, with the timeouts of Sender.SendAll.
 func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 	sent := time.Now()
 	outcomes, err := c.sender.SendAll(id, records)
 	if err == nil && len(outcomes) != len(records) {
 		err = fmt.Errorf("%w: %d outcomes for %d records", kv.ErrNonsense, len(outcomes), len(records))
 	}
-	refused := error(nil)
-	for i := 0; err == nil && refused == nil && i < len(records); i++ {
-		_, refused = kv.Accepted(outcomes[i:i+1], records[i])
-		if errors.Is(refused, kv.ErrFenced) { // there was a conditional write of the key not long ago
+	rejected := error(nil)
+	for i := 0; err == nil && rejected == nil && i < len(records); i++ {
+		_, rejected = kv.Accepted(outcomes[i:i+1], records[i])
+		if errors.Is(rejected, kv.ErrFenced) { // the key was recently updated
 			var done decision
-			done, refused = c.commit(context.Background(), records[i], quorum.LevelQuorum)
+			done, rejected = c.commit(context.Background(), records[i], quorum.LevelQuorum)
 			outcomes[i] = kv.Outcome{Current: done.current}
 		}
-		if errors.Is(refused, kv.ErrNonsense) {
-			err = refused
+		if errors.Is(rejected, kv.ErrNonsense) {
+			err = rejected
 		}
 	}
 	if !c.sender.IsSelf(id) {
 		c.sender.Report(id, sent, err)
 	}
-	if err == nil && refused != nil {
-		err = refused
-		c.sender.Logger.Warn("replica refused records", "node", id, "error", err)
+	if err == nil && rejected != nil {
+		err = rejected
+		c.sender.Logger.Warn("replica rejected records", "node", id, "error", err)
 	}
 	return request.Reply{Outcomes: outcomes, Err: err}
 }
 
-// writeAsNew writes those values that their keys do not have. It returns the first error.
+// writeAsNew writes the values that differ from the local ones. It returns the first error.
 func (r *Restore) writeAsNew(ctx context.Context, records []kv.Record) error {
 	records = slices.DeleteFunc(slices.Clone(records), func(record kv.Record) bool {
 		if record.Deleted || kv.OwnKey(record.Key) || r.c.replica.IsExpired(record.Ends) {
@@ -311,16 +316,16 @@ func (r *Restore) writeAsNew(ctx context.Context, records []kv.Record) error {
 		r.counts.Written += uint64(len(records))
 		return nil
 	}
-	writes, untilFailure := errgroup.WithContext(ctx)
+	writes, groupCtx := errgroup.WithContext(ctx)
 	writes.SetLimit(restoreWrites)
 	var written, unknown atomic.Uint64
 	for _, record := range records {
 		writes.Go(func() error {
-			if err := untilFailure.Err(); err != nil {
+			if err := groupCtx.Err(); err != nil {
 				return err
 			}
-			record.Version = version.Version{} // it gets its own
-			_, err := r.c.replace(untilFailure, record, quorum.LevelDefault)
+			record.Version = version.Version{} // the write gets a new version
+			_, err := r.c.replace(groupCtx, record, quorum.LevelDefault)
 			if missed, ok := errors.AsType[*kv.QuorumError](err); ok && missed.Written == kv.WrittenUnknown {
 				unknown.Add(1)
 			} else if err == nil {

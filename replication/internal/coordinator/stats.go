@@ -9,26 +9,27 @@ import (
 	"github.com/protocol7/snakes/replication/internal/kv"
 )
 
-// Outcomes counts how requests of one kind ended.
+// Outcomes counts the requests of one kind by their outcome.
 type Outcomes struct {
-	// OK is how many met their level, with or without a value.
+	// OK counts the requests that met their consistency level, including reads of missing keys.
 	OK uint64
-	// TooFew is how many missed their level and left nothing behind: too few nodes could be asked
-	// or took part in time, or this node has not joined its cluster.
+	// TooFew counts the requests that missed their level and had no effect, because too few
+	// replicas were available or responded in time, or because this node had not joined its
+	// cluster.
 	TooFew uint64
-	// Unknown is how many writes missed their level and may be seen later all the same.
+	// Unknown counts the writes that missed their level but may still take effect.
 	Unknown uint64
-	// Abandoned is how many ended because the client went away.
+	// Abandoned counts the requests that the client cancelled.
 	Abandoned uint64
 }
 
-// CoordinatorStats counts the requests that a Coordinator has served since it was made. Invalid
-// requests, and those after Close, are not counted.
+// CoordinatorStats counts the requests that a Coordinator has served since it was created. Invalid
+// requests and requests after Close are not counted.
 type CoordinatorStats struct {
 	Puts, Deletes, Gets, Lists Outcomes
 }
 
-// Stats returns how requests ended so far. It does not block.
+// Stats returns the current request counts. It does not block.
 func (c *Coordinator) Stats() CoordinatorStats {
 	return CoordinatorStats{
 		Puts: c.stats.puts.outcomes(), Deletes: c.stats.deletes.outcomes(),
@@ -36,17 +37,17 @@ func (c *Coordinator) Stats() CoordinatorStats {
 	}
 }
 
-// requestStats counts how requests ended.
+// requestStats holds the counters behind CoordinatorStats.
 type requestStats struct{ puts, deletes, gets, lists outcomeCounter }
 
-// outcomeCounter counts how requests of one kind ended.
+// outcomeCounter holds the counters behind Outcomes.
 type outcomeCounter struct{ ok, tooFew, unknown, abandoned atomic.Uint64 }
 
 func (o *outcomeCounter) outcomes() Outcomes {
 	return Outcomes{OK: o.ok.Load(), TooFew: o.tooFew.Load(), Unknown: o.unknown.Load(), Abandoned: o.abandoned.Load()}
 }
 
-// count counts a request that ended with err.
+// count records a request that finished with err.
 func (o *outcomeCounter) count(err error) {
 	missed, isMissed := errors.AsType[*kv.QuorumError](err)
 	switch {
@@ -54,7 +55,7 @@ func (o *outcomeCounter) count(err error) {
 		o.ok.Add(1)
 	case errors.Is(err, kv.ErrNotReady):
 		o.tooFew.Add(1)
-	case !isMissed: // it was invalid
+	case !isMissed: // an invalid request or a failed condition
 	case errors.Is(missed.Err, context.Canceled):
 		o.abandoned.Add(1)
 	case missed.Written == kv.WrittenUnknown:
@@ -64,36 +65,36 @@ func (o *outcomeCounter) count(err error) {
 	}
 }
 
-// meterWindow is how often a clientMeter counts requests.
+// meterWindow is the sampling interval of a clientMeter.
 const meterWindow = 100 * time.Millisecond
 
-// clientMeter reports whether clients use this node, for long operations that leave them time.
-// Requests take a few milliseconds each, so that there may be many although none is under way when
-// the operation looks.
+// clientMeter detects client traffic, so that long operations can yield to it. It counts finished
+// requests, because requests take only milliseconds and a busy node may have none in flight at a
+// given moment.
 type clientMeter struct {
-	stats   *requestStats
-	ended   uint64    // how many requests had ended at the last count
-	counted time.Time // when that was
-	isBusy  bool
+	stats    *requestStats
+	finished uint64    // finished requests at the last sample
+	sampled  time.Time // time of the last sample
+	isBusy   bool
 }
 
 func (c *Coordinator) newClientMeter() *clientMeter {
-	return &clientMeter{stats: &c.stats, ended: c.stats.total(), counted: time.Now()}
+	return &clientMeter{stats: &c.stats, finished: c.stats.total(), sampled: time.Now()}
 }
 
-// busy reports whether requests ended between the last two counts, or since.
+// busy reports whether any request has finished in the current or the previous interval.
 func (m *clientMeter) busy() bool {
-	ended := m.stats.total()
-	if time.Since(m.counted) >= meterWindow {
-		m.isBusy, m.ended, m.counted = ended != m.ended, ended, time.Now()
+	finished := m.stats.total()
+	if time.Since(m.sampled) >= meterWindow {
+		m.isBusy, m.finished, m.sampled = finished != m.finished, finished, time.Now()
 	}
-	return m.isBusy || ended != m.ended
+	return m.isBusy || finished != m.finished
 }
 
-// total returns how many requests of clients have ended.
-func (s *requestStats) total() (ended uint64) {
+// total returns the number of finished client requests.
+func (s *requestStats) total() (finished uint64) {
 	for _, o := range []*outcomeCounter{&s.puts, &s.deletes, &s.gets, &s.lists} {
-		ended += o.ok.Load() + o.tooFew.Load() + o.unknown.Load() + o.abandoned.Load()
+		finished += o.ok.Load() + o.tooFew.Load() + o.unknown.Load() + o.abandoned.Load()
 	}
-	return ended
+	return finished
 }

@@ -10,19 +10,19 @@ import (
 	"github.com/protocol7/snakes/replication/internal/request"
 )
 
-// Result is what WriteAll and GetAll return for one key: what Put, Delete or Get would have. Only
-// reads have a Record.
+// Result is the result of WriteAll or GetAll for one key. It holds what Put, Delete or Get would
+// have returned. Only reads set Record.
 type Result struct {
 	Record  kv.Record
 	Receipt kv.Receipt
 	Err     error
 }
 
-// WriteAll is Put for each record, or Delete if Deleted is set, and returns a result for each. All
-// writes begin before it waits for the first, so that they leave together.
+// WriteAll performs a Put for each record, or a Delete if Deleted is set, and returns one result
+// per record. It starts all writes before it waits for any, so that they share a batch.
 //
-// The records have a Key, and may have a Value, a ContentType and Ends. Their keys must differ:
-// which of two writes that begin together is the later one, is left open.
+// Each record has a Key, and may have a Value, a ContentType and Ends. The keys must be distinct,
+// because the order of the writes is undefined.
 func (c *Coordinator) WriteAll(ctx context.Context, records []kv.Record, level quorum.Level) []Result {
 	results := c.writeTogether(ctx, records, level)
 	for i := range results {
@@ -61,8 +61,8 @@ func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, le
 	return results
 }
 
-// GetAll is Get for each key, and returns a result for each. All reads begin before it waits for the
-// first.
+// GetAll performs a Get for each key, and returns one result per key. It starts all reads before it
+// waits for any.
 func (c *Coordinator) GetAll(ctx context.Context, keys []string, level quorum.Level) []Result {
 	results, reads := make([]Result, len(keys)), make([]*read, len(keys))
 	for i, key := range keys {
@@ -80,9 +80,10 @@ func (c *Coordinator) GetAll(ctx context.Context, keys []string, level quorum.Le
 	return results
 }
 
-// finishAll calls finish for each of n requests that began together, one after the other: when the
-// first has ended, the others are about to. If that takes long, they may all have to wait, for a
-// silent replica or another round, and do so side by side.
+// finishAll calls finish for each of n requests that started together. It does so sequentially,
+// because the other requests are usually complete when the first one is. After request.HedgeAfter
+// it finishes the remaining requests concurrently, because each may have to wait for an
+// unresponsive replica or another round.
 func finishAll(n int, finish func(i int)) {
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -11,24 +11,23 @@ import (
 	"github.com/protocol7/snakes/replication/internal/wait"
 )
 
-// minRetryPause is how long a request waits at least before it is retried. It waits a quarter of
-// the time that it has taken, if that is longer, because a write sends its value each time.
+// minRetryPause is the shortest pause before a retry. The pause grows to a quarter of the elapsed
+// time, because each retry of a write sends the value again.
 const minRetryPause = 5 * time.Millisecond
 
-// transientRetry decides whether a request is retried that failed for a reason which passes. The
-// zero transientRetry is ready to use.
+// transientRetry decides whether to retry a request after a transient failure. The zero value is
+// ready to use. There are two such failures:
 //
-// A change of the roster may leave a request with too few replicas for a moment: a new member first
-// fetches what was written meanwhile, and one that leaves takes no writes while the others agree to
-// go on without it. And a read repairs nothing once the wall clock has leapt past its deadline,
-// since what replicas told it may be outdated; a new read asks them again.
+//   - A roster change briefly leaves too few replicas. A new member must first pull the latest
+//     writes, and a leaving member rejects writes while the others agree on the new roster.
+//   - A read skips read repair because the wall clock has jumped past its deadline, so the replies
+//     may be stale. The retry queries the replicas again.
 //
-// A request that meets either is retried for as long as others wait for a silent replica, and fails
-// only after that.
+// A request is retried for at most DefaultSilence.
 type transientRetry struct{ since time.Time }
 
-// shouldRetry waits for a moment and returns true if a request that failed with err may now
-// succeed. began is when the request was sent first, zero if it was not.
+// shouldRetry reports whether a request that failed with err should be retried, and pauses before
+// it returns true. began is when the request was first sent, or zero if it was not sent.
 func (t *transientRetry) shouldRetry(ctx context.Context, c *Coordinator, began time.Time, err error) bool {
 	missed, ok := errors.AsType[*kv.QuorumError](err)
 	if !ok || missed.Err != nil || !c.isTransient(missed) {
@@ -39,8 +38,8 @@ func (t *transientRetry) shouldRetry(ctx context.Context, c *Coordinator, began 
 	return took < kv.DefaultSilence && wait.Sleep(ctx, max(minRetryPause, min(took/4, kv.DefaultSilence-took))) == nil
 }
 
-// isTransient reports whether the roster changed a moment ago, a member refused the request because
-// it is about to leave, or a read came too late to repair a replica.
+// isTransient reports whether the roster has just changed, a member rejected the request because it
+// is shutting down or leaving, or a read was too late to repair a replica.
 func (c *Coordinator) isTransient(missed *kv.QuorumError) bool {
 	since := c.replica.Members.View().Since
 	return !since.IsZero() && time.Since(since) < kv.DefaultSilence ||
