@@ -215,6 +215,8 @@ func TestABatchOfWhichNothingCanBeDoneIsRefusedWhole(t *testing.T) {
 		{replication.ErrClosed, replication.ErrClosed, 503, "not-ready"},
 		{&replication.QuorumError{Op: "put", Written: replication.WrittenNo}, replication.ErrBehind, 503, "quorum"},
 		{&replication.QuorumError{Op: "put", Written: replication.WrittenUnknown}, replication.ErrClosed, 200, ""},
+		{context.DeadlineExceeded, replication.ErrClosed, 200, ""},
+		{replication.ErrClosed, context.DeadlineExceeded, 503, "not-ready"},
 		{replication.ErrClosed, replication.ErrNotFound, 200, ""},
 		{replication.ErrDiskFull, replication.ErrDiskFull, 200, ""},
 	} {

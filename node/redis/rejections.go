@@ -26,7 +26,7 @@ const (
 // incompatibilities are the error codes of commands that Redis would have accepted.
 var incompatibilities = []string{command.CodeUnsupported, command.CodeCrossSlot, command.CodeTooLarge}
 
-// rejectionLog tells the operator about commands that fail because snakes differs from Redis. Many
+// rejectionLog logs and counts the commands that fail because snakes differs from Redis. Many
 // applications swallow such errors. It is safe for concurrent use.
 type rejectionLog struct {
 	log hclog.Logger

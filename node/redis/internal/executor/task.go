@@ -31,7 +31,7 @@ type task struct {
 	err                  error
 }
 
-// fail answers all steps with err.
+// fail sets the reply of every step to err.
 func (t *task) fail(err error) {
 	t.err = err
 	reply := errreply.For(err, t.writes)

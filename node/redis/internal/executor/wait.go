@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// pollInterval is how often AwaitCopies asks the members what they have.
+// pollInterval is how often AwaitCopies queries the members.
 const pollInterval = 50 * time.Millisecond
 
 // lastWrite is the write for which WAIT waits: the one with the fewest copies in the last batch that
