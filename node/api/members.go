@@ -89,7 +89,7 @@ func newMember(m membership.Member) client.Member {
 	return client.Member{
 		ID: m.ID, Name: m.Name, Address: m.Address, State: string(state), Version: m.Version,
 		Since: m.Since.UTC().Truncate(time.Second), Synced: m.Synced, Learner: m.Enrolled && !m.Counted,
-		Disk: m.Disk,
+		Disk: m.Disk, Protocol: int(m.Protocol),
 	}
 }
 

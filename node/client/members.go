@@ -190,6 +190,9 @@ type Member struct {
 	State   string    `json:"state"`
 	Version string    `json:"version"`
 	Since   time.Time `json:"since"`
+	// Protocol is the revision of the protocol between nodes that the node implements. It is 0 for
+	// releases before 1.2.0, and while it is unknown.
+	Protocol int `json:"protocol,omitempty"`
 	// RTT is the round-trip time and ClockSkew is the clock offset, both in milliseconds. Both are
 	// 0 for the responding node.
 	RTT       float64 `json:"rtt_ms"`
