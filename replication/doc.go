@@ -34,7 +34,7 @@
 //   - early write: a write that may be acknowledged before a majority has it.
 //   - conflicting value: a value that was overwritten by a node that had not seen it, where one of
 //     the two writes was early. It is kept alongside its key. See [Loser].
-//   - expired value: a value whose TTL has elapsed. It gets a tombstone half a second later.
+//   - expired value: a value whose TTL has elapsed. No later request sees it.
 //   - seen set: the dots of all writes that a node has applied, or discarded in favour of a newer
 //     write. See package seen.
 //   - exchange: two nodes send each other their [Status], which contains the seen set and a digest.
