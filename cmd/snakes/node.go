@@ -196,10 +196,10 @@ func explainStartError(err error, data string, variables []string) error {
 		return fmt.Errorf("%w\nTo run another node on this machine, give it its own directory: -d DIRECTORY", err)
 	}
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%w\nAnother node or process is using this port. Choose a free port with -p PORT.", err)
+		return fmt.Errorf("%w\nAnother node or process is using this port. Choose a free port with -p PORT", err)
 	}
 	if errors.Is(err, disk.ErrBadContent) {
-		return fmt.Errorf("%w\nIf other members have the data, move %s aside and start the node with the same --name and with --join. Otherwise restore a backup.", err, data)
+		return fmt.Errorf("%w\nIf other members have the data, move %s aside and start the node with the same --name and with --join; otherwise restore a backup", err, data)
 	}
 	if _, ok := errors.AsType[*node.UsageError](err); ok && len(variables) > 0 {
 		return fmt.Errorf("%w\nThese environment variables are also in effect: %s", err, strings.Join(variables, ", "))
