@@ -5,6 +5,7 @@ package ui
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -38,6 +39,7 @@ var startBrowser = sync.OnceValues(func() (context.Context, error) {
 		return nil, err
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
+		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true), // the tests need no network
 		chromedp.Flag("hide-scrollbars", true), chromedp.WSURLReadTimeout(patience))
 	allocator, endAllocator := chromedp.NewExecAllocator(context.Background(), options...)
 	browser, endBrowser := chromedp.NewContext(allocator)
@@ -261,4 +263,45 @@ func (b *tab) picture(name string) {
 	png := value(b, chromedp.FullScreenshot(100))
 	must(b.t, os.MkdirAll("screenshots", 0o755))
 	must(b.t, os.WriteFile(filepath.Join("screenshots", name+"-"+b.look.String()+".png"), png, 0o644))
+}
+
+// click clicks the element that an XPath expression (starting with "//") or a CSS selector finds.
+func (b *tab) click(selector string) {
+	b.t.Helper()
+	b.use(selector, "e.click()")
+}
+
+// press sends keystrokes to an element.
+func (b *tab) press(selector, keys string) {
+	b.t.Helper()
+	b.use(selector, "")
+	b.do(chromedp.KeyEvent(keys))
+}
+
+// use waits until the page has loaded and the element is visible and not covered by another one.
+// It then focuses the element, e, and executes the statement.
+//
+// All of that is one script, because chromedp.Click and chromedp.SendKeys take several round trips
+// and refer to the element by a node ID. The browser discards those IDs when it finishes parsing a
+// page, so these actions sometimes fail with "Could not find node with given id" after a navigation.
+func (b *tab) use(selector, statement string) {
+	b.t.Helper()
+	script := fmt.Sprintf(`((selector) => {
+		if (document.readyState !== "complete") return "the page is loading";
+		const e = selector.startsWith("//") ? document.evaluate(selector, document).iterateNext() : document.querySelector(selector);
+		if (!e) return "there is no such element";
+		e.scrollIntoView({block: "center"});
+		const box = e.getClientRects()[0];
+		if (!box || !e.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2))) return "it is hidden or covered";
+		e.focus();
+		%s;
+		return "";
+	})(%q)`, statement, selector)
+	cluster.Await(b.t, patience, selector+" to be usable", func() error {
+		problem, err := try(b, chromedp.Evaluate[string](script))
+		if err == nil && problem != "" {
+			err = errors.New(problem)
+		}
+		return err
+	})
 }

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -32,7 +30,7 @@ func TestWhatLostAConflictIsChosen(t *testing.T) {
 		page := open(t, c.Node(2), "/-/ui/?key="+key, l)
 		page.await("#lookup", "conflicting values", "<b>milk</b> of n0", "<b>milk</b> of n1")
 		page.examine("conflict")
-		page.do(chromedp.Click("//button[text()='Choose']"))
+		page.click("//button[text()='Choose']")
 		page.await("main", "This is now the current value")
 		if says(c.Node(0), "/-/conflicts/"+key, `"current":false`) == nil {
 			t.Error("the conflict is still there")

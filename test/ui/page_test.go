@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/protocol7/snakes/test/cluster"
 )
 
@@ -80,7 +78,7 @@ func TestALookUpShowsEveryReplica(t *testing.T) {
 	must(t, c.Node(1).Put("foo", "value").Expect(201))
 	for _, l := range []look{{width: 1400, dark: true}, {width: 320}, {width: 320, noScript: true}} {
 		page := open(t, c.Node(0), "/-/ui/", l)
-		page.do(chromedp.SendKeys(chromedp.CSS("#key"), "foo\r"))
+		page.press("#key", "foo\r")
 		page.await("#lookup", "3 of 3 members hold it", "n0", "n1", "n2", "present", "snakes inspect foo --server http://"+c.Node(0).Addr())
 		page.examine("lookup")
 	}
@@ -96,15 +94,15 @@ func TestAMemberIsForgottenAfterAQuestion(t *testing.T) {
 		c.Node(2).Stop()
 		c.AwaitState(time.Minute, "stopped", c.Node(2))
 		page := open(t, c.Node(0), "/-/ui/", l)
-		page.do(chromedp.Click("//a[text()='Forget…']"))
+		page.click("//a[text()='Forget…']")
 		page.await("main", "Forget n2?", "2 members instead of 3", "snakes forget n2 --server http://"+c.Node(0).Addr())
 		page.examine("forget")
-		page.do(chromedp.Click("//a[text()='Cancel']"))
+		page.click("//a[text()='Cancel']")
 		page.await("#members", "n2")
 
-		page.do(chromedp.Click("//a[text()='Forget…']"))
+		page.click("//a[text()='Forget…']")
 		page.await("main", "Forget n2?")
-		page.do(chromedp.Click(chromedp.CSS("form button")))
+		page.click("form button")
 		page.await("main", "n2 was forgotten. The cluster now has 2 members.")
 		page.examine("forgotten")
 		// The other member hears of it a moment later, and a page without a script stays as it was sent.
@@ -114,7 +112,7 @@ func TestAMemberIsForgottenAfterAQuestion(t *testing.T) {
 			}
 			return nil
 		})
-		page.do(chromedp.Click("//a[text()='Back to the overview']"))
+		page.click("//a[text()='Back to the overview']")
 		page.awaitTitle("OK")
 		if text := eval[string](page, textOf("#members")); strings.Contains(text, "n2") {
 			t.Errorf("n2 is still there: %s", text)
@@ -160,7 +158,7 @@ func TestAPageThatIsPausedStandsStill(t *testing.T) {
 	c := start(t, 3)
 	page := open(t, c.Node(0), "/-/ui/", look{width: 1400})
 	page.await("#link", "live")
-	page.do(chromedp.Click(chromedp.CSS("#pause")))
+	page.click("#pause")
 	page.await("#link", "")
 	c.Node(2).Kill()
 	going := open(t, c.Node(0), "/-/ui/", look{width: 1400})
@@ -168,7 +166,7 @@ func TestAPageThatIsPausedStandsStill(t *testing.T) {
 	if title := eval[string](page, "document.title"); !strings.HasPrefix(title, "OK") {
 		t.Errorf("it goes on while it is paused: %s", title)
 	}
-	page.do(chromedp.Click(chromedp.CSS("#pause")))
+	page.click("#pause")
 	page.awaitTitle("DEGRADED")
 }
 
@@ -177,18 +175,18 @@ func TestANodeIsDrainedFromItsPage(t *testing.T) {
 	c := start(t, 3)
 	watching := open(t, c.Node(0), "/-/ui/", look{width: 1400})
 	page := open(t, c.Node(0), "/-/ui/", look{width: 320})
-	page.do(chromedp.Click("//a[text()='Drain…']"))
+	page.click("//a[text()='Drain…']")
 	page.await("main", "Drain n0?", "snakes drain --server http://"+c.Node(0).Addr())
-	page.do(chromedp.Click(chromedp.CSS("form button")))
+	page.click("form button")
 	page.await("main", "n0 is draining.")
 	watching.awaitTitle("DEGRADED")
 	watching.await("#members tbody tr:nth-child(1)", "draining")
 	watching.examine("drained")
-	watching.do(chromedp.Click("//a[text()='Undrain…']"))
+	watching.click("//a[text()='Undrain…']")
 	watching.await("main", "Undrain n0?")
-	watching.do(chromedp.Click(chromedp.CSS("form button")))
+	watching.click("form button")
 	watching.await("main", "can use n0 again.")
-	watching.do(chromedp.Click("//a[text()='Back to the overview']"))
+	watching.click("//a[text()='Back to the overview']")
 	watching.awaitTitle("OK")
 }
 
@@ -212,7 +210,7 @@ func TestABrowserIsAskedForAToken(t *testing.T) {
 			page.await("#link", "live")
 		}
 		page.examine("token")
-		page.do(chromedp.Click("//a[text()='Leave…']"))
+		page.click("//a[text()='Leave…']")
 		page.await("main", "with an admin token", "snakes leave --server http://"+n.Addr()+" --token-file FILE")
 		page.examine("mayread")
 	}

@@ -25,8 +25,8 @@ func startAny(t *testing.T, nodes int) *cluster.Cluster {
 // fill replaces the content of a text field, as a user does.
 func (b *tab) fill(selector, text string) {
 	b.t.Helper()
-	eval[string](b, fmt.Sprintf("document.querySelector(%q).value = ''", selector))
-	b.do(chromedp.SendKeys(chromedp.CSS(selector), text))
+	b.use(selector, "e.value = ''")
+	b.do(chromedp.KeyEvent(text))
 }
 
 // TestAValueIsLookedAtChangedAndDeleted on a desk and on a phone, with a script and without.
@@ -37,11 +37,11 @@ func TestAValueIsLookedAtChangedAndDeleted(t *testing.T) {
 		must(t, c.Node(1).Put("user/J%C3%B6rg", `{"name":"Jörg","groups":["a","b"]}`).Expect(201))
 		must(t, c.Node(1).Put("other", "text").Expect(201))
 		page := open(t, n, "/-/ui/", l)
-		page.do(chromedp.Click("//a[text()='Browse all keys']"))
+		page.click("//a[text()='Browse all keys']")
 		page.await("main", "user/", "other")
 		page.examine("keys")
 		page.fill("#prefix", "user/")
-		page.do(chromedp.Click("//button[text()='List']"))
+		page.click("//button[text()='List']")
 		page.await("main", "user/J%C3%B6rg")
 		page.await("form + form + table tbody", "user/J%C3%B6rg")
 		cluster.Await(t, patience, "a list of what begins with user/ alone", func() error {
@@ -50,20 +50,20 @@ func TestAValueIsLookedAtChangedAndDeleted(t *testing.T) {
 			}
 			return nil
 		})
-		page.do(chromedp.Click("//a[text()='user/J%C3%B6rg']"))
+		page.click("//a[text()='user/J%C3%B6rg']")
 		page.await("h2", "user/J%C3%B6rg")
 		page.examine("value")
 		page.fill("#text", "changed <b>here</b>\nin two lines")
-		page.do(chromedp.Click("//button[text()='Save']"))
+		page.click("//button[text()='Save']")
 		page.await("main", "Saved.")
 		page.examine("saved")
 		if got := c.Node(2).Get("user/J%C3%B6rg").Body; got != "changed <b>here</b>\nin two lines" {
 			t.Errorf("%s: got %q, want what was typed", l, got)
 		}
-		page.do(chromedp.Click("//a[text()='Delete…']"))
+		page.click("//a[text()='Delete…']")
 		page.await("main", "Delete user/J%C3%B6rg?")
 		page.examine("delete")
-		page.do(chromedp.Click(chromedp.CSS("form button")))
+		page.click("form button")
 		page.await("main", "user/J%C3%B6rg was deleted.")
 		must(t, c.Node(2).Get("user/J%C3%B6rg").Expect(404))
 	}
@@ -80,7 +80,8 @@ func TestABrowserKeepsATextAsItIs(t *testing.T) {
 		strings.Repeat("&+%ü\n", 9000),
 	} {
 		must(t, n.Put("text", text).Expect(201))
-		page.do(chromedp.Navigate("http://"+n.Addr()+"/-/ui/value?key=text"), chromedp.Click("//button[text()='Save']"))
+		page.do(chromedp.Navigate("http://" + n.Addr() + "/-/ui/value?key=text"))
+		page.click("//button[text()='Save']")
 		page.await("main", "Saved.")
 		if got := n.Get("text").Body; got != text {
 			t.Errorf("%.40q became %.40q", text, got)
@@ -96,13 +97,13 @@ func TestATextThatCameTooLateIsNotLost(t *testing.T) {
 		page := open(t, c.Node(0), "/-/ui/value?key=foo", l)
 		page.fill("#text", "mine")
 		must(t, c.Node(1).Put("foo", "newer").Expect(201))
-		page.do(chromedp.Click("//button[text()='Save']"))
+		page.click("//button[text()='Save']")
 		page.await("main", "This value was changed since", "newer", "Your text")
 		page.examine("overtaken")
 		if got := c.Node(1).Get("foo").Body; got != "newer" {
 			t.Errorf("%s: the value is %q, want the newer one", l, got)
 		}
-		page.do(chromedp.Click("//button[text()='Save']"))
+		page.click("//button[text()='Save']")
 		page.await("main", "Saved.")
 		if got := c.Node(1).Get("foo").Body; got != "mine" {
 			t.Errorf("%s: got %q, want what was typed", l, got)
