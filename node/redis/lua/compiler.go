@@ -122,7 +122,14 @@ func (c *compiler) expectClosing(kind string, opening token) {
 
 func (c *compiler) failExpected(kind string) { c.failSyntax("'" + kind + "' expected") }
 
-func (c *compiler) failSyntax(message string) { c.fail(message, c.token.text) }
+// failSyntax raises an error at the current token. Like C Lua, it quotes a string with its escapes decoded.
+func (c *compiler) failSyntax(message string) {
+	near := c.token.text
+	if value, ok := c.token.value.(string); ok && near[0] != '[' {
+		near = near[:1] + truncate(value) + near[:1]
+	}
+	c.fail(message, near)
+}
 
 // here returns the site of an operation whose last token was just consumed.
 func (c *compiler) here(operand variable) site { return site{line: c.lastLine, operand: operand} }

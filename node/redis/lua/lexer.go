@@ -49,9 +49,11 @@ func isNewline(c byte) bool  { return c == '\n' || c == '\r' }
 
 // fail raises a syntax error.
 func (l *lexer) fail(message, near string) {
-	const maxNear = 200
-	l.machine.fail(site{line: l.line}, "%s near '%s'", message, near[:min(len(near), maxNear)])
+	l.machine.fail(site{line: l.line}, "%s near '%s'", message, truncate(near))
 }
+
+// truncate limits the source text that a syntax error quotes.
+func truncate(text string) string { return text[:min(len(text), 200)] }
 
 // peekByte returns the byte at offset i of the remaining text, or 0 beyond its end.
 func (l *lexer) peekByte(i int) byte {
@@ -154,22 +156,22 @@ func (l *lexer) number() float64 {
 }
 
 func (l *lexer) quotedString() string {
-	start := l.rest
 	quote := l.take(1)[0]
 	out := buffer{machine: l.machine}
+	soFar := func() string { return byteString(quote) + truncate(out.String()) }
 	for {
 		out.write(l.takeWhile(func(c byte) bool { return c != quote && c != '\\' && !isNewline(c) }))
 		switch {
 		case l.rest == "" || l.rest == `\`:
 			l.fail("unfinished string", tokenEOF)
 		case isNewline(l.rest[0]):
-			l.fail("unfinished string", start[:len(start)-len(l.rest)])
+			l.fail("unfinished string", soFar())
 		case l.take(1)[0] == quote:
 			return out.String()
 		}
 		c, ok := l.escape()
 		if !ok {
-			l.fail("escape sequence too large", start[:len(start)-len(l.rest)])
+			l.fail("escape sequence too large", soFar())
 		}
 		out.write(byteString(c))
 	}
@@ -211,8 +213,8 @@ func (l *lexer) bracketLevel(bracket byte) int {
 
 func (l *lexer) atLongBracket() bool { return l.bracketLevel('[') >= 0 }
 
-// longString consumes text in long brackets. what is "string" or "comment".
-func (l *lexer) longString(what string) string {
+// longString consumes text in long brackets. kind is "string" or "comment".
+func (l *lexer) longString(kind string) string {
 	level := l.bracketLevel('[')
 	if l.take(level + 2); isNewline(l.peekByte(0)) {
 		l.takeNewline()
@@ -222,7 +224,7 @@ func (l *lexer) longString(what string) string {
 		out.write(l.takeWhile(func(c byte) bool { return c != ']' && !isNewline(c) }))
 		switch {
 		case l.rest == "":
-			l.fail("unfinished long "+what, tokenEOF)
+			l.fail("unfinished long "+kind, tokenEOF)
 		case isNewline(l.rest[0]):
 			l.takeNewline()
 			out.write("\n")

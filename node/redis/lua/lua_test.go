@@ -108,6 +108,7 @@ func TestSyntaxErrorsMatchCLua(t *testing.T) {
 	for source, want := range map[string]string{
 		"return (": "1: unexpected symbol near '<eof>'",
 		"local a, b do for i = 1, 2 do f(function() i end) end end": "1: '=' expected near 'end'",
+		`x = 1 "a\33"`:                     `1: unexpected symbol near '"a!"'`,
 		"x y":                              "1: '=' expected near 'y'",
 		"if x then\n\nreturn":              "3: 'end' expected (to close 'if' at line 1) near '<eof>'",
 		"return 1 return 2":                "1: '<eof>' expected near 'return'",
