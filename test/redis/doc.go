@@ -1,14 +1,27 @@
-// Package redis runs tests that others wrote for Redis against a cluster.
+// Package redis checks the Redis protocol of snakes against Valkey and against third-party test
+// suites.
 //
-// They are no part of this repository, and each test is skipped unless a variable names their
-// directory:
+// # Differential test
 //
-//   - VALKEY_SOURCE: the source of Valkey, as its tar archive has it. Its tests need tclsh. .ci/run
-//     fetches it from Debian, where it can be had.
-//   - TAIR_SUITE: a checkout of github.com/tair-opensource/compatibility-test-suite-for-redis. No
-//     package has it, so .ci/run tries it only if the variable is set.
+// TestDifferential sends generated commands, pipelines, transactions and Lua scripts to a node and to
+// a real Valkey 9.1, and compares the replies and the resulting keys. It needs valkey-server in PATH.
+// The default seed is fixed, and RAPID_SEED selects another:
 //
-// The files in testdata have the tests that are left out, and why. To run all others:
+//	RAPID_SEED=7 go test -tags e2e ./test/redis -run Differential
 //
-//	VALKEY_SOURCE=/tmp/valkey TAIR_SUITE=/tmp/tair go test ./test/redis -v
+// testdata/differences.txt lists the accepted differences, each with its reason. To cover a new
+// command, add its syntax to commandSyntax.
+//
+// # Third-party suites
+//
+// The suites are not part of this repository. An environment variable names the directory of each:
+//
+//   - VALKEY_SOURCE: the unpacked source of Valkey, whose tests need tclsh. .ci/run downloads it from
+//     Debian.
+//   - TAIR_SUITE: a checkout of github.com/tair-opensource/compatibility-test-suite-for-redis. It is
+//     not packaged, so .ci/run only runs it if the variable is set.
+//
+// The skipped-*.txt files in testdata list the excluded tests, each with its reason. To run the rest:
+//
+//	VALKEY_SOURCE=/tmp/valkey TAIR_SUITE=/tmp/tair go test -tags system ./test/redis -v
 package redis

@@ -21,7 +21,7 @@ import (
 // protocol, with how many tests of each have to pass at least.
 var units = map[string]int{
 	"type/incr": 25, "type/string": 60, "expire": 35, "keyspace": 10, "multi": 10, "protocol": 10,
-	"scripting": 60,
+	"scripting": 60, "bitfield": 14,
 }
 
 // failure matches a test that failed, with the line that says why. Errors outside of tests are
