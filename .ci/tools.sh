@@ -18,7 +18,7 @@ install_e2e_tools() {
   unpack_debian nginx usr/sbin/nginx || status=1
   unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
   install_conda tofu opentofu || status=1
-  install_conda valkey-server valkey-server=9 || status=1
+  install_conda valkey-server valkey-server=9.1 || status=1
   return $status
 }
 
