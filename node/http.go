@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/page"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/redis"
@@ -30,6 +31,7 @@ func (n *Node) createServers(clock *version.Clock) {
 		Metrics: n.metrics, Events: n.events, Origin: n.origin, Log: log, EventLog: n.logger.Named("http"),
 		Troubles: n.links.Troubles, Drained: n.isDrained.Load, Merged: n.checkMerged, Stays: n.stayReason, Certificate: n.certificateLifetime, FileProblems: n.fileProblems,
 		ClockAlone: n.reliesOnOwnClock, ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall,
+		RedisRejections: func() []client.RedisRejection { return n.redis.Rejections() }, // n.redis is created next
 	})
 	n.redis = n.newRedisServer()
 	n.page = page.New(n.api, n.peers.Members)

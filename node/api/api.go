@@ -197,6 +197,8 @@ type Config struct {
 	Certificate func() *client.Lifetime
 	// FileProblems says why files cannot be used that have changed since the node loaded them.
 	FileProblems func() []string
+	// RedisRejections returns the recently rejected Redis commands. It may be nil.
+	RedisRejections func() []client.RedisRejection
 	// ToWall returns what wall clocks show when a value expires, and FromWall is its inverse, see
 	// replication.ClusterTime.
 	ToWall, FromWall func(ends int64) int64

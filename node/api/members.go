@@ -45,6 +45,9 @@ func (a *API) View() client.Members {
 		Members:  []client.Member{},
 		Troubles: a.Troubles(), Stays: a.Stays(), Unit: a.Unit, ClockAlone: a.ClockAlone(), Differs: a.Syncer.Differs(),
 	}
+	if a.RedisRejections != nil {
+		answer.RedisRejections = a.RedisRejections()
+	}
 	for _, check := range a.readinessChecks() {
 		if check.err != nil {
 			answer.Unready = append(answer.Unready, client.Unready{Check: check.name, Why: check.err.Error()})

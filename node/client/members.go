@@ -37,6 +37,9 @@ type Members struct {
 	// FileProblems lists errors in secret, token or certificate files that have changed since the
 	// responding node loaded them. The node cannot restart until they are fixed.
 	FileProblems []string `json:"file_problems,omitempty"`
+	// RedisRejections lists the Redis commands that the responding node has rejected in the last hour
+	// because they are unsupported or too large, newest first.
+	RedisRejections []RedisRejection `json:"redis_rejections,omitempty"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node
 	// is ready.
 	Unready []Unready `json:"unready"`

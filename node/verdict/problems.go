@@ -27,7 +27,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		problems = append(problems, c.unreadyProblems(n)...)
 		problems = append(problems, c.diskProblems(n)...)
 	}
-	return slices.Concat(problems, c.rosterProblems(), c.settingProblems(), c.certificateProblems(), c.fileProblems(), c.releaseProblems(), c.intentProblems())
+	return slices.Concat(problems, c.rosterProblems(), c.settingProblems(), c.certificateProblems(), c.fileProblems(), c.releaseProblems(), c.intentProblems(), c.rejectionProblems())
 }
 
 // noWritesProblem returns the problem that no responding node accepts writes.

@@ -1,0 +1,110 @@
+//go:build e2e
+
+package redis
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+func connectTo(t *testing.T, n *cluster.Node) *redis.Conn {
+	t.Helper()
+	conn, err := net.Dial("tcp", n.Addr())
+	cluster.Must(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	cluster.Must(t, conn.SetDeadline(time.Now().Add(3*time.Minute)))
+	return redis.NewConn(conn)
+}
+
+// doOrRetry sends a command until the node does not reply with TRYAGAIN.
+func doOrRetry(t *testing.T, c *redis.Conn, args ...string) string {
+	t.Helper()
+	for {
+		reply, err := c.Do(args...)
+		if !strings.HasPrefix(fmt.Sprint(err), "TRYAGAIN") {
+			cluster.Must(t, err)
+			return string(reply)
+		}
+	}
+}
+
+// "Log everyone out" must not miss the active users.
+func TestFlushDeletesKeysThatAreRenewedMeanwhile(t *testing.T) {
+	t.Parallel()
+	const sessions, active, visits = 1000, 10, 1_000_000_000
+	nodes := cluster.Start(t, 3)
+	admin := connectTo(t, nodes.Node(0))
+	mset := []string{"mset", "visits", strconv.Itoa(visits)}
+	for i := range sessions {
+		mset = append(mset, fmt.Sprintf("session:%04d", i), "user")
+	}
+	for i := 1; i < len(mset); i += 200 {
+		doOrRetry(t, admin, append([]string{"mset"}, mset[i:min(i+200, len(mset))]...)...)
+	}
+
+	var flushed atomic.Bool
+	var started, users sync.WaitGroup
+	for _, n := range nodes.Nodes() {
+		user := connectTo(t, n)
+		started.Add(1)
+		users.Go(func() {
+			for i := 0; !flushed.Load(); i++ { // a renewal that fails is not what is tested
+				_, _ = user.Do("expire", fmt.Sprintf("session:%04d", sessions-1-i%active), "3600")
+				_, _ = user.Do("incr", "visits")
+				if i == 0 {
+					started.Done()
+				}
+			}
+		})
+	}
+	stop := func() { flushed.Store(true); users.Wait() }
+	defer stop()
+	started.Wait()
+	doOrRetry(t, admin, "flushdb")
+	stop()
+
+	if left := doOrRetry(t, admin, "keys", "session:*"); left != "" {
+		t.Errorf("these sessions survived: %s", left)
+	}
+	if count, _ := strconv.Atoi(doOrRetry(t, admin, "get", "visits")); count >= visits {
+		t.Errorf("the counter survived with the value %d", count)
+	}
+}
+
+func TestOperatorLearnsOfRejectedCommands(t *testing.T) {
+	t.Parallel()
+	n := cluster.Start(t, 1).Node(0)
+	application := connectTo(t, n)
+	for range 3 {
+		if _, err := application.Do("sadd", "tag", "a"); !strings.HasPrefix(fmt.Sprint(err), "UNSUPPORTED") {
+			t.Fatalf("got %v, want UNSUPPORTED", err)
+		}
+	}
+	address := application.LocalAddr().String()
+	status, err := n.Exec(cluster.Binary(t), "status", "--server", n.Addr())
+	if err != nil || !strings.Contains(status, "SADD") || !strings.Contains(status, address) {
+		t.Errorf("want a successful status that names SADD and %s, got %v:\n%s", address, err, status)
+	}
+	if log := n.Log(); strings.Count(log, "redis command rejected") != 1 || !strings.Contains(log, address) {
+		t.Errorf("want one warning that names %s, got\n%s", address, log)
+	}
+}
+
+// Connection pools connect before they have a command to send.
+func TestSilentConnectionStaysOpen(t *testing.T) {
+	t.Parallel()
+	pooled := connectTo(t, cluster.Start(t, 1).Node(0))
+	time.Sleep(12 * time.Second) // longer than the timeout for HTTP request headers
+	if got := doOrRetry(t, pooled, "echo", "hello"); got != "hello" {
+		t.Errorf("got %q, want hello", got)
+	}
+}
