@@ -393,7 +393,9 @@ func newView(s *membership.Snapshot, before any) any {
 		}
 		view.Members = append(view.Members, replication.Member{
 			ID: member.ID, Name: member.Name, Live: member.Live, Synced: member.Synced,
-			Draining: member.State == membership.Draining, Disk: replication.Disk(member.Disk), Legacy: member.Protocol == 0,
+			Draining: member.State == membership.Draining, Disk: replication.Disk(member.Disk),
+			// The roster can name a new learner a moment before its info arrives.
+			Legacy: member.Protocol == 0 && (member.Counted || member.Address != ""),
 		})
 	}
 	last, _ := before.(*replication.View)

@@ -83,7 +83,8 @@
 //   - I13: a value lives for its full TTL, whatever happens to the wall clocks, as long as the
 //     machine of at least one member stays up.
 //   - I14: if all members run 1.2.0 or later and no write of a key is early, every write of that key
-//     takes effect at most once, and reads of a majority, writes and updates are linearizable.
+//     takes effect at most once. Reads of a majority, writes and updates are then linearizable,
+//     except for a failed update whose ballot is more than FenceTime ahead of other clocks.
 //
 // # Layers
 //

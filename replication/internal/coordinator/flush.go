@@ -14,9 +14,9 @@ import (
 // Flush deletes every key that starts with prefix, except those for which skip returns true. skip
 // may be nil. It returns the number of deleted keys, even with an error.
 //
-// When Flush returns nil, every key is in the state that it would have if it had been deleted at
-// some point during the call. Each delete is an ordinary Delete at the given level, so unlike
-// DeletePrefix, Flush also removes a value that a client renews or increments in the meantime.
+// level must be at least a majority. When Flush returns nil, every key is in the state that it would
+// have if it had been deleted at some point during the call. Each delete is an ordinary Delete, so
+// unlike DeletePrefix, Flush also removes a value that a client renews or increments in the meantime.
 //
 // The errors are those of List and Delete, or that of ctx. Flush is safe for concurrent use.
 func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key string) bool, level quorum.Level) (deleted int, err error) {

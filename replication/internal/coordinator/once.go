@@ -41,7 +41,8 @@ func (w *write) completeByUpdate(ctx context.Context) (kv.Receipt, error) {
 		rewrites := w.Level != quorum.LevelDefault && w.Level != quorum.LevelQuorum
 		k := &completion{c: w.c, record: w.record}
 		k.update = &update{
-			target: target{w.record.Key, w.Level}, op: w.Op, change: k.change, readsValue: rewrites, ownsVersion: true, skipsRead: true,
+			target: target{w.record.Key, w.Level}, op: w.Op, change: k.change, readsValue: rewrites,
+			ownsVersion: true, skipsRead: true, above: w.highest,
 		}
 		receipt, err := w.c.update(limited, k.update)
 		if _, unchanged := errors.AsType[*ConditionError](err); err == nil || unchanged && !k.undecided {
@@ -65,8 +66,9 @@ func (w *write) completeByUpdate(ctx context.Context) (kv.Receipt, error) {
 // change is the change function of the update.
 func (k *completion) change(current kv.Record, meta kv.Meta) (next kv.Record, write bool) {
 	included, known := meta.Version.Includes(k.record.Version)
-	// A 1.1.0 node can produce a version that only looks as if it had a root.
-	included = included && (meta.Version == k.record.Version || k.c.replica.Members.View().Upgraded)
+	if included && meta.Version != k.record.Version && !k.c.replica.Members.View().Upgraded {
+		known = false // a 1.1.0 node has just appeared, and its versions can look as if they had a root
+	}
 	k.update.isRoot, k.undecided = !included, !known
 	k.wroteRecord = known && (!included || meta.Version == k.record.Version)
 	if k.wroteRecord {

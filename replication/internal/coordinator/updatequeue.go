@@ -184,10 +184,15 @@ func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
 	var updates []*update
 	p := proposer{
 		c: c, op: request.OpUpdate, key: t.key, level: t.level,
-		beforePrepare: func() { updates = c.updates.snapshot(t) },
 		change: func(current kv.Meta, ballot version.Version, fetch func() (kv.Record, error)) (kv.Record, bool, error) {
 			return applyAll(updates, current, ballot, fetch)
 		},
+	}
+	p.beforePrepare = func() {
+		updates = c.updates.snapshot(t)
+		for _, u := range updates {
+			p.highest = later(p.highest, u.above)
+		}
 	}
 	began, done, err := time.Now(), decision{}, errPanicked
 	defer func() { more = c.updates.settle(t, began, done, err) }() // even if it panics and the caller recovers

@@ -196,7 +196,7 @@ type Member struct {
 	Draining bool
 	// Disk is what the node reports of its disk. Nodes of the first release report nothing.
 	Disk Disk
-	// Legacy: the node runs a release before 1.2.0, or its release is not known yet.
+	// Legacy: the node runs a release before 1.2.0, or is a member whose release is not known yet.
 	Legacy bool
 }
 
