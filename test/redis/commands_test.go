@@ -196,7 +196,10 @@ func (g *generator) transaction() (pipeline []request) {
 		keys = []string{g.pick(keys...)}
 		pipeline = append(pipeline, request{"WATCH", keys[0]})
 		for range g.IntN(3) {
-			pipeline = append(pipeline, g.commandOn(keys))
+			r := g.commandOn(keys)
+			if !slices.ContainsFunc(r, func(arg string) bool { return strings.EqualFold(arg, "FAIL") }) {
+				pipeline = append(pipeline, r)
+			}
 		}
 		if g.oneIn(10) {
 			pipeline = append(pipeline, request{"UNWATCH"})

@@ -76,6 +76,7 @@ x]], [==[]]]==], 0xff, 314.16e-2, '\z' --[[ none ]]`, "true x ]] 255 3.1416 z"},
 		{"2.8 metatables", `local m = {__lt = function(a, b) return a.n < b.n end, __le = function(a, b) return a.n <= b.n end, __eq = function() return true end, __unm = function(a) return -a.n end, __concat = function(a, b) return 'joined' end}
 local a, b = setmetatable({n = 1}, m), setmetatable({n = 2}, m) return a < b, a > b, a <= b, a == b, a ~= b, -a, a .. 'x', 1 .. b`, "true false true true false -1 joined joined"},
 		{"5.1 basic functions", `return type(nil), type(type), tostring(1e15), tostring(0.1), tostring(1e100), tonumber('  12  '), tonumber('z', 36), tonumber('1x'), tonumber('')`, "nil function 1e+15 0.1 1e+100 12 35 nil nil"},
+		{"5.1 basic functions", `return pcall(next, {1, 2}, 7)`, "false invalid key to 'next'"},
 		{"5.1 basic functions", `return select(2, 'a', 'b', 'c')`, "b c"},
 		{"5.1 basic functions", `return select(-1, 'a', 'b'), unpack({1, 2, 3}, 2)`, "b 2 3"},
 		{"5.1 basic functions", `local t, keys = {1, 2, nil, 4, x = 5}, 0 for k in pairs(t) do t[k] = nil keys = keys + 1 end return keys, next(t), next({}, nil)`, "4 nil nil"},

@@ -191,7 +191,7 @@ func (m *Machine) Next(t *Table, key Value) (next, value Value, ok bool) {
 			i++
 		} else if at, found := t.find(key); found {
 			start = at + 1
-		} else if i == notArrayKey {
+		} else if i >= cap(t.array) { // A smaller key may have been trimmed during the iteration.
 			return nil, nil, false
 		}
 	}
