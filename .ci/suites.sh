@@ -97,7 +97,8 @@ tier_suites() {
   ' <(suite_table) - | sort -n | cut -d ' ' -f 2-
 }
 
-check_suites() { tier_suites e2e >/dev/null && tier_suites system >/dev/null; }
+# check_suites verifies that each tagged test belongs to a suite and compiles with its own tag alone.
+check_suites() { { tier_suites e2e && tier_suites system; } >"$work/suites" && compile_suites "$work/suites"; }
 
 # selected_suites TIER prints "TIER LANE PACKAGE TEST|TEST..." for each suite that has to run.
 selected_suites() {
@@ -112,12 +113,12 @@ selected_suites() {
   done
 }
 
-# compile_tier TIER compiles the tests of the tier's packages into the build cache.
-compile_tier() {
-  local package status=0
-  for package in $(tier_tests "$1" | cut -d ' ' -f 1 | sort -u); do
-    go -C "$package" list -tags "$1" -export -test >/dev/null || status=1
-  done
+# compile_suites FILE compiles the tests of the suites that the file lists into the build cache.
+compile_suites() {
+  local tier package status=0
+  while read -r tier package; do
+    go -C "$package" list -tags "$tier" -export -test >/dev/null || status=1
+  done < <(cut -d ' ' -f 1,3 "$1" | sort -u)
   return $status
 }
 
@@ -136,7 +137,7 @@ run_reproducibly() { "$@" || { echo "To reproduce: CI=true RAPID_SEED=$RAPID_SEE
 run_tier() {
   local lane
   selected_suites "$1" >"$work/suites" || echo "selection of $1 suites" >>"$work/failed"
-  step "compile -tags $1" compile_tier "$1"
+  step "compile -tags $1" compile_suites "$work/suites"
   export -f run_suite run_reproducibly step
   for lane in cpu wait alone; do
     awk -v lane=$lane '$2 == lane' "$work/suites" |
