@@ -51,6 +51,7 @@ reboots and network partitions. At the end it verifies that:
 
   - no acknowledged write was lost
   - no read went back in time
+  - every write took effect once, and every increment or conditional write saw the latest value
   - no lock had two holders
   - no watch missed a change
   - no request was rejected or timed out while a majority was available
@@ -61,9 +62,10 @@ List all nodes in --server, because each node gets its own clients. The clients 
 barely affect other traffic; --load changes that share. All test keys start with "snakescheck". They are deleted at the
 end, even after Ctrl-C, unless a violation was found.
 
-With --redis, some clients use Redis commands for sessions, counters and SET NX locks. The check then also verifies that
-no session is lost, no such lock has two holders, and every acknowledged increment is applied exactly once. --server must
-point directly at the nodes, because HTTP proxies do not forward Redis commands.
+With --redis, some clients use Redis commands for sessions, counters and SET NX locks, and mix GETDEL, pipelines and WATCH
+with HTTP writes on the same keys. The check then also verifies that no session is lost, no such lock has two holders, and
+every acknowledged increment is applied exactly once. --server must point directly at the nodes, because HTTP proxies do
+not forward Redis commands.
 
 With --keep, every acknowledged write is also synced to a local file, so the check survives a power cut of this machine.
 Afterwards, --resume compares the file with the cluster and deletes the file if it finds no violation.`,
@@ -209,6 +211,10 @@ func formatCheckResult(r check.Result, path, kept string) string {
 		history.Patience, r.Slowest.Round(time.Millisecond))
 	if r.Undecided > 0 {
 		fmt.Fprintf(&text, "      %d keys had too many concurrent requests to verify their order.\n", r.Undecided)
+	}
+	if r.LegacyRounds > 0 {
+		fmt.Fprintf(&text, "      In %d rounds, not all members were known to run release 1.2.0 or later. Those rounds allowed a\n"+
+			"      write to take effect twice, and did not check updates that race with plain writes.\n", r.LegacyRounds)
 	}
 	switch {
 	case !r.Recovered && len(r.Wrong) == 0 && kept != "":

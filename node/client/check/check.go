@@ -68,8 +68,11 @@ type Counts struct {
 	Late       uint64 `json:"late"`    // no answer within history.Patience
 	// Outages is how many times a member went down.
 	Outages int `json:"outages"`
-	// Undecided is how many keys had too many operations at once to find their order.
+	// Undecided is the number of keys whose linearizability check timed out.
 	Undecided int `json:"undecided,omitempty"`
+	// LegacyRounds is the number of rounds in which a member may have run a release before 1.2.0. Such
+	// rounds allow a plain write to take effect twice, and do not check mixed keys.
+	LegacyRounds int `json:"legacy_rounds,omitempty"`
 }
 
 // Result is what came of a run.
@@ -123,6 +126,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	observing, stopObserving := context.WithCancel(context.WithoutCancel(ctx))
 	observed := r.members.startPolling(observing)
+	r.members.awaitFirstView(ctx)
 	working, stop := context.WithCancel(ctx)
 	r.ledger.startWriters(working)
 	takeTurns(working, r.locks, r.each, r.locks.holdLock)
@@ -200,7 +204,7 @@ func newRun(cfg Config) (*run, error) {
 	cfg.Load = cmp.Or(cfg.Load, DefaultLoad)
 	cfg.Recovery = cmp.Or(cfg.Recovery, DefaultRecovery)
 	if cfg.Load < 1 || cfg.Load > 100 {
-		return nil, fmt.Errorf("a load of %d percent is not 1 to 100", cfg.Load)
+		return nil, fmt.Errorf("the load must be between 1 and 100 percent, not %d", cfg.Load)
 	}
 	access := client.Config{Servers: cfg.Servers, Token: cfg.Token, RootCAs: cfg.RootCAs, HTTPClient: cfg.HTTPClient}
 	all, err := client.New(access)
@@ -218,7 +222,11 @@ func newRun(cfg Config) (*run, error) {
 			return nil, err
 		}
 		r.each, r.single = append(r.each, each), append(r.single, single)
-		r.endpoints = append(r.endpoints, history.Endpoint{URL: url, HTTP: newHTTP(cfg), Token: cfg.Token, Redis: &history.Pool{}})
+		endpoint := history.Endpoint{URL: url, HTTP: newHTTP(cfg), Token: cfg.Token}
+		if cfg.Redis {
+			endpoint.Redis = &history.Pool{}
+		}
+		r.endpoints = append(r.endpoints, endpoint)
 	}
 	r.members = newObserver(r.single)
 	r.ledger = newLedger(cfg, r.endpoints, r.members)
@@ -233,21 +241,22 @@ func (r *run) closeClients() {
 		r.each[i].Close()
 		r.single[i].Close()
 		r.endpoints[i].HTTP.CloseIdleConnections()
-		r.endpoints[i].Redis.Close()
+		if r.Redis {
+			r.endpoints[i].Redis.Close()
+		}
 	}
 }
 
-// checkRedis returns an error if a server that answers takes no Redis commands of this client.
-// Others may be down already.
+// checkRedis returns an error if a reachable server does not accept this client's Redis commands.
 func (r *run) checkRedis() error {
 	for _, e := range r.endpoints {
 		_, err := e.Do("GET", r.Config.Prefix)
 		refusal, refused := errors.AsType[redis.Refusal](err)
 		switch {
 		case errors.Is(err, redis.ErrProtocol):
-			return fmt.Errorf("%s takes no Redis commands: %w; nodes do from release 1.1.0 on, proxies for HTTP do not", e.URL, err)
+			return fmt.Errorf("%s does not accept Redis commands: %w; it must be a node of release 1.1.0 or later, not an HTTP proxy", e.URL, err)
 		case refused && !refusal.IsForNow():
-			return fmt.Errorf("%s refuses Redis commands: %w", e.URL, err)
+			return fmt.Errorf("%s rejects Redis commands: %w", e.URL, err)
 		}
 	}
 	return nil

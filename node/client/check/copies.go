@@ -105,7 +105,7 @@ func (c *copies) compareKeys(etags map[string][]string, whole, now time.Time) (s
 			d.lasted = before.lasted + now.Sub(whole)
 		}
 		if d.lasted > copyLimit {
-			wrong = append(wrong, fmt.Sprintf("%s: all members have been there for %v, and still differ: %s", key, copyLimit, d.what))
+			wrong = append(wrong, fmt.Sprintf("%s: the replicas still differ after all members have been available for %v: %s", key, copyLimit, d.what))
 		}
 		differ[key] = d
 	}
@@ -137,7 +137,7 @@ func (r *run) findRevived(etags map[string][]string) (wrong []string) {
 		}
 		i := slices.IndexFunc(each, func(etag string) bool { return etag != "" })
 		if a := r.endpoints[i].Ask(http.MethodGet, "/"+key, "", nil); a.Status == http.StatusOK {
-			wrong = append(wrong, fmt.Sprintf("%s: was deleted in an earlier round, and is there again for clients of n%d, at %v", key, i, a.Version))
+			wrong = append(wrong, fmt.Sprintf("%s: was deleted in an earlier round, but n%d returns it again at version %v", key, i, a.Version))
 		}
 	}
 	return wrong
@@ -168,7 +168,7 @@ func (r *run) awaitDigests(ctx context.Context, fetch func(context.Context) ([]s
 			return
 		}
 		if first = what; time.Since(began) > copyLimit {
-			r.Wrong = append(r.Wrong, fmt.Sprintf("all members have been there for %v, and do not have the same keys: their digests are %s", copyLimit, what))
+			r.Wrong = append(r.Wrong, fmt.Sprintf("the members still store different keys after all have been available for %v: their digests are %s", copyLimit, what))
 		}
 	}
 }

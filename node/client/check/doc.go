@@ -1,26 +1,30 @@
-// Package check finds out whether a cluster keeps its promises while its operators pull plugs,
-// restart machines and cut networks.
+// Package check verifies a cluster's guarantees while its operators cut power, restart machines and
+// partition the network.
 //
-// Run has clients work through all servers, in rounds. In each round they write, write
-// conditionally, delete and read the same few keys, and watch them; when they have stopped, every
-// key is read once more, and package history looks for answers that no correct cluster gives. Two
-// more kinds of clients go on over all rounds: those that take the same lock, and the writers of
-// a ledger: its keys show whether a write that was acknowledged long ago is still there.
+// [Run] runs clients through all servers, in rounds. In each round they read, write, delete and watch
+// the same few keys, with plain and conditional writes. Some keys mix plain writes with increments and
+// other updates. After the clients have stopped, every key is read once more, and package history
+// looks for results that no correct cluster returns. Two more kinds of clients run across all rounds.
+// One kind competes for a lock. The other writes a ledger, whose keys show whether old acknowledged
+// writes still exist.
 //
-// With Config.Redis, clients also use the Redis protocol: in the rounds they keep sessions and
-// count, and over all rounds they take a lock by SET with NX, which they renew and release by
-// scripts.
+// With Config.Redis, clients also use the Redis protocol. They store sessions, increment counters,
+// and send GETDEL, SET NX, pipelines and WATCH transactions to the mixed keys. They also take a lock
+// with SET NX, which they renew and release with scripts.
 //
-// After each round, and in the end, the lists of what each server has on its own disk are
-// compared. Where all members have been there for a while, these must be the same: a copy that is
-// missing or outdated shows in no other answer until another disk is lost. In the end that holds
-// for the keys of all users, by their digest, unless these write meanwhile. The keys of earlier
-// rounds must stay deleted.
+// A round is checked for strict linearizability if all members ran release 1.2.0 or later throughout.
+// Otherwise a plain write may take effect twice and mixed keys are not checked, see
+// Counts.LegacyRounds.
 //
-// Some of the answers that clients get depend on what fails meanwhile. So each server is asked
-// all the time which members are there: a request that is refused or late is a broken promise
-// only if a majority was there for as long, and the server that was asked among it.
+// After each round and at the end, the keys that each server stores locally are compared. They must
+// be equal once all members have been available for a while, because a missing or outdated copy shows
+// in no other result until another disk is lost. At the end the digests of all keys are compared too,
+// unless other clients are writing. The keys of earlier rounds must stay deleted.
 //
-// Everything is written below one prefix, with letters and digits only, and deleted in the end.
-// Memory and disk space are bounded by the length of a round, not by that of the run.
+// Whether a request must succeed depends on the faults at that time, so every server is polled for
+// its view of the members. A rejected or late request is a violation only if a majority that includes
+// its server was available throughout.
+//
+// All keys share one alphanumeric prefix and are deleted at the end. Memory and disk space are bounded
+// by the length of a round, not of the run.
 package check

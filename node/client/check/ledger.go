@@ -58,7 +58,7 @@ func newLedger(cfg Config, endpoints []history.Endpoint, members *observer) *led
 func (l *ledger) createFile(path string) (err error) {
 	l.file, err = os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: it may be of a run whose writes were not compared yet", err)
+		return fmt.Errorf("%w: it may belong to an earlier run whose writes have not been verified; use --resume or remove it", err)
 	}
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func readLedger(path string) (prefix string, entries map[string]version.Version,
 	lines.Scan()
 	prefix, is := strings.CutPrefix(strings.TrimPrefix(lines.Text(), "\ufeff"), ledgerTitle)
 	if prefix = strings.TrimSpace(prefix); !is || prefix == "" {
-		return "", nil, fmt.Errorf("%s is no file that snakes check has kept", path)
+		return "", nil, fmt.Errorf("%s was not written by snakes check --keep", path)
 	}
 	entries = map[string]version.Version{}
 	for lines.Scan() {
@@ -98,7 +98,7 @@ func readLedger(path string) (prefix string, entries map[string]version.Version,
 		}
 		v, err := version.Parse(fields[len(fields)-1])
 		if len(fields) != 2 || !strings.HasPrefix(fields[0], prefix) || err != nil {
-			return "", nil, fmt.Errorf("%s has a line that snakes check has not written: %.80q", path, lines.Text())
+			return "", nil, fmt.Errorf("%s contains an invalid line: %.80q", path, lines.Text())
 		}
 		entries[fields[0]] = v
 	}
@@ -155,7 +155,7 @@ func (l *ledger) compareOne(o history.Operation) {
 	defer l.mu.Unlock()
 	acknowledged, known := l.entries[o.Key]
 	if known && o.Answered() && o.Version.Compare(acknowledged) < 0 {
-		l.wrong = append(l.wrong, fmt.Sprintf("%v: the write at %v was acknowledged before, and is lost", o, acknowledged))
+		l.wrong = append(l.wrong, fmt.Sprintf("%v: the acknowledged write with version %v is lost", o, acknowledged))
 	}
 }
 
@@ -172,7 +172,7 @@ func (l *ledger) compareAll(ctx context.Context) error {
 				break
 			}
 			if o.Status/100 == 4 {
-				return fmt.Errorf("read %s: answer %d", key, o.Status)
+				return fmt.Errorf("read %s: status %d", key, o.Status)
 			}
 			if ctx.Err() != nil {
 				return errNoAnswer

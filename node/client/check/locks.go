@@ -66,10 +66,10 @@ func (l *lockers) recordHolder(lock holding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if other := l.holder; other != nil && time.Now().Before(other.Until()) {
-		l.wrong = append(l.wrong, fmt.Sprintf("lock %s had two holders, with the tokens %d and %d", l.name, other.Token(), lock.Token()))
+		l.wrong = append(l.wrong, fmt.Sprintf("lock %s had two holders, with the fencing tokens %d and %d", l.name, other.Token(), lock.Token()))
 	}
 	if token := lock.Token(); token != 0 && token <= l.token {
-		l.wrong = append(l.wrong, fmt.Sprintf("lock %s gave out the token %d after %d", l.name, lock.Token(), l.token))
+		l.wrong = append(l.wrong, fmt.Sprintf("lock %s issued the fencing token %d after %d", l.name, lock.Token(), l.token))
 	}
 	l.holder, l.token = lock, max(l.token, lock.Token())
 }

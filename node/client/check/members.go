@@ -52,13 +52,16 @@ type observer struct {
 	servers []*client.Client // one each
 	names   map[string]string
 
-	mu       sync.Mutex // guards the fields below, and names
-	views    [][]view   // by server, of the time that failures may need
-	down     map[string]bool
-	whole    time.Time // since when none is down or fetches what it missed; zero: one is or does
-	failures []failure
-	counts   Counts
-	slowest  time.Duration
+	mu    sync.Mutex // guards the fields below, and names
+	views [][]view   // by server, of the time that failures may need
+	down  map[string]bool
+	whole time.Time // since when none is down or fetches what it missed; zero: one is or does
+	// legacyAt and upgradedAt are when a server last reported that some member runs a release before
+	// 1.2.0, and that none does.
+	legacyAt, upgradedAt time.Time
+	failures             []failure
+	counts               Counts
+	slowest              time.Duration
 }
 
 func newObserver(servers []*client.Client) *observer {
@@ -91,6 +94,11 @@ func (b *observer) pollServer(ctx context.Context, server int) {
 	v.to, v.err, v.self, v.known = time.Now(), err, m.SelfID, m.Known
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if slices.ContainsFunc(m.Members, func(member client.Member) bool { return member.Protocol == 0 }) {
+		b.legacyAt = v.to
+	} else if err == nil {
+		b.upgradedAt = v.to
+	}
 	for _, member := range m.Members {
 		b.names[member.ID] = member.Name
 		v.fetches = v.fetches || member.Progress != nil
@@ -108,6 +116,21 @@ func (b *observer) pollServer(ctx context.Context, server int) {
 	}
 	b.views[server] = all
 	b.countOutages()
+}
+
+// awaitFirstView waits until a server has listed the members, for at most pollLimit.
+func (b *observer) awaitFirstView(ctx context.Context) {
+	for began := time.Now(); len(b.presentServers()) == 0 && time.Since(began) < pollLimit && ctx.Err() == nil; {
+		pause(ctx, waitPause)
+	}
+}
+
+// upgradedSince reports whether all members are known to have run release 1.2.0 or later since t.
+func (b *observer) upgradedSince(t time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	// Servers learn of an upgrade at different times, and each is polled at least this often.
+	return !b.upgradedAt.IsZero() && b.legacyAt.Before(t.Add(-pollLimit-pollPause))
 }
 
 // countOutages counts the members that went down since it was called last. b.mu is held.
@@ -208,6 +231,13 @@ func (b *observer) currentCounts() (Counts, time.Duration) {
 	return b.counts, b.slowest
 }
 
+// countLegacyRound counts a round that was checked by the weaker guarantees of earlier releases.
+func (b *observer) countLegacyRound() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.counts.LegacyRounds++
+}
+
 // countUndecided counts keys with operations that could not be put in an order in time.
 func (b *observer) countUndecided(keys int) {
 	b.mu.Lock()
@@ -238,7 +268,7 @@ func (b *observer) judgeFailures(now time.Time) (wrong []string) {
 			return false
 		}
 		if now.Sub(f.from) < viewsKept-before && b.mustServe(f) {
-			wrong = append(wrong, fmt.Sprintf("%v: not served, though a majority was there", f.Operation))
+			wrong = append(wrong, fmt.Sprintf("%v: not served, although a majority was available", f.Operation))
 		}
 		return true
 	})

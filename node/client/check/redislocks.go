@@ -53,7 +53,7 @@ func (l *redisLock) run(script string, args ...string) (found bool, err error) {
 		return false, nil // nobody knows whether it had an effect
 	}
 	if found = string(reply) == "1"; !found && time.Now().Before(l.Until()) {
-		return false, fmt.Errorf("lock %s was lost %v before its time was over", l.key, time.Until(l.Until()).Round(time.Millisecond))
+		return false, fmt.Errorf("lock %s was lost %v before its expiry time", l.key, time.Until(l.Until()).Round(time.Millisecond))
 	}
 	return found, nil
 }

@@ -33,26 +33,32 @@ const (
 	// maxRetryPause is as long as that gets at the end of a round. The history has each request, also
 	// of a day without a majority.
 	maxRetryPause = 2 * time.Second
-	// settings are what clients take turns with: the default levels, quorum, and conditional writes.
-	// With all of them, what is acknowledged is there for all clients.
+	// settings are the settings that clients alternate between: the default level, quorum, and
+	// conditional writes. All of them are linearizable.
 	settings = "dqc"
-	// redisSettings are what one client of each server takes turns with if Config.Redis is set: sessions
-	// and counts.
+	// mixedSetting combines plain writes with updates on one key. It is added once all members run
+	// release 1.2.0, because earlier releases are known to fail it.
+	mixedSetting = "m"
+	// redisSettings are the settings of one client per server if Config.Redis is set: sessions and
+	// counters.
 	redisSettings = "sn"
 )
 
-// runRound has clients work on keys of its own until its time is over or ctx ends, and checks what
-// they were told.
+// runRound runs clients on new keys until the round is over or ctx is done, and checks their results.
 func (r *run) runRound(ctx context.Context, n int) {
 	began, h := time.Now(), history.New()
 	r.History = h
 	prefix := fmt.Sprintf("%sr%d", r.Config.Prefix, n)
-	mixed := settings
+	plain := settings
+	if r.members.upgradedSince(began) {
+		plain += mixedSetting
+	}
+	mixed := plain
 	if r.Redis {
 		mixed = redisSettings
 	}
 	load := &history.Clients{
-		History: h, Nodes: r.endpoints, Prefix: prefix, Plain: settings, Mixed: mixed, Seed: rand.Uint64(),
+		History: h, Nodes: r.endpoints, Prefix: prefix, Plain: plain, Mixed: mixed, Seed: rand.Uint64(),
 		Rest: func(_ *rand.Rand, o history.Operation) time.Duration { return r.restAfter(o) },
 	}
 	watches := watchAll(r.each, prefix)
@@ -118,7 +124,7 @@ func (r *run) reportProgress(h *history.History, waiting bool) {
 }
 
 // errNoAnswer is why not every key could be read.
-var errNoAnswer = errors.New("no server serves it")
+var errNoAnswer = errors.New("no server is available")
 
 // readAll reads every key of a round through each server that serves reads, and through one at
 // least, and returns what was read last. It waits for that as long as ctx lets it and Recovery
@@ -168,15 +174,19 @@ func (r *run) readThroughAll(load *history.Clients, keys map[string]string) iter
 	return slices.Values(slices.Concat(read...))
 }
 
-// judgeHistory looks for answers that no correct cluster gives.
+// judgeHistory looks for results that no correct cluster returns.
 func (r *run) judgeHistory(h *history.History, began time.Time) {
-	for letter, setting := range history.Settings {
-		if setting.Quorate {
+	legacy := !r.members.upgradedSince(began)
+	if legacy {
+		r.members.countLegacyRound()
+	}
+	for _, letter := range slices.Sorted(maps.Keys(history.Settings)) {
+		if setting := history.Settings[letter]; setting.Quorate && !(legacy && setting.Mixed) {
 			found := history.OrderOf(h.Operations, letter, orderLimit)
-			r.Wrong = append(r.Wrong, found.Wrong...)
+			r.Wrong = append(r.Wrong, found.Violations(legacy)...)
 			r.members.countUndecided(found.Undecided)
 		}
 	}
-	r.Wrong = append(r.Wrong, history.Check(h.Operations, history.Circumstances{})...)
+	r.Wrong = append(r.Wrong, history.Check(h.Operations, history.Circumstances{Legacy: legacy})...)
 	r.members.recordOperations(began, slices.Clone(h.Operations)...)
 }

@@ -75,7 +75,7 @@ func TestRunFindsWhatServersDoWrong(t *testing.T) {
 			}
 			return lies
 		}, "was deleted in an earlier round"},
-		"writes are refused":           {refuseWith(`{"written":false}`), "not served, though a majority was there"},
+		"writes are refused":           {refuseWith(`{"written":false}`), "not served, although a majority was available"},
 		"nothing, but have much to do": {refuseWith(`{"type":"urn:snakes:error:overloaded","written":false}`), ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -42,7 +42,7 @@ func watchAll(clients []*client.Client, prefix string) *watches {
 				if err == nil {
 					w.takeEvent(i, e)
 				} else if ctx.Err() == nil {
-					w.reportError("the watch at server %d ended: %v", i, err)
+					w.reportError("the watch on server %d failed: %v", i, err)
 				}
 			}
 		})
@@ -72,7 +72,7 @@ func (w *watches) takeEvent(i int, e client.Event) {
 		v, err := version.Parse(strings.Trim(e.ETag, `"`))
 		before, known := w.told[i][e.Key]
 		if err != nil || known && v.Compare(before.version) < 0 {
-			w.wrong = append(w.wrong, fmt.Sprintf("the watch at server %d told %s at %s after %v", i, e.Key, e.ETag, before.version))
+			w.wrong = append(w.wrong, fmt.Sprintf("the watch on server %d reported %s at version %s after the newer version %v", i, e.Key, e.ETag, before.version))
 		}
 		w.told[i][e.Key] = told{v, e.Type == client.Deleted}
 	}
@@ -112,7 +112,7 @@ func (w *watches) findMissed(last map[string]history.Operation) string {
 			switch {
 			case o.Outcome == history.Absent && known && !said.deleted,
 				o.Outcome == history.Done && (said.deleted || said.version.Compare(o.Version) < 0):
-				return fmt.Sprintf("the watch at server %d told %s at %v last, and has missed this for %v: %v", i, key, said.version, watchLimit, o)
+				return fmt.Sprintf("the watch on server %d last reported %s at version %v, and has not reported this state within %v: %v", i, key, said.version, watchLimit, o)
 			}
 		}
 	}

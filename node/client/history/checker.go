@@ -17,24 +17,26 @@ type Period struct{ From, To time.Duration }
 // contains reports whether all of an operation was in the period.
 func (p Period) contains(o Operation) bool { return p.From < o.Start && o.End < p.To }
 
-// Circumstances are what the checker has to know beyond the operations.
+// Circumstances are the facts that the checker needs besides the operations.
 type Circumstances struct {
 	// Victims are the nodes that the fault hit.
 	Victims []int
-	// Outvoted are the nodes that could reach no majority all of a period.
+	// Outvoted maps nodes to a period during which they could not reach a majority.
 	Outvoted map[int]Period
-	// DiskLost: a node lost what was on its disk, so that what it alone acknowledged need not be
-	// there.
+	// DiskLost is true if a node lost its data. Writes that only that node acknowledged may be gone.
 	DiskLost bool
-	// Alone: there is one node only, so that no write is ever stamped again.
+	// Alone is true if there is only one node, which never gives a write a second version.
 	Alone bool
-	// Final is what all nodes have of each key after the round; nothing for a key that is absent.
+	// Legacy is true if a member runs a release before 1.2.0, so that a plain write may take effect
+	// twice.
+	Legacy bool
+	// Final holds the values that all nodes store after the round. Absent keys are omitted. If Final is
+	// nil, the final state is not checked.
 	Final map[string]Found
 }
 
-// Check returns what an observer can tell is wrong in a history, nothing if all of DESIGN's
-// invariants held as far as clients can see. Each of the operations is looked at once for its own
-// sake and once in the order of its key.
+// Check returns the violations of the cluster's invariants that are visible in a history. It examines
+// each operation by itself, and the order of each key's versions. OrderOf checks linearizability.
 func Check(operations []Operation, c Circumstances) []string {
 	var wrong []string
 	byKey := map[string][]Operation{}
@@ -45,18 +47,23 @@ func Check(operations []Operation, c Circumstances) []string {
 		}
 		// I7: no node passes a quorum without a majority.
 		if lonely, is := c.Outvoted[o.Node]; is && Settings[o.Setting].Quorate && lonely.contains(o) && o.Answered() {
-			wrong = append(wrong, fmt.Sprintf("%v: answered by a node that was cut off from the majority", o))
+			wrong = append(wrong, fmt.Sprintf("%v: served by a node that was partitioned from the majority", o))
 		}
 	}
 	for key, last := range c.Final {
 		if len(byKey[key]) == 0 {
-			wrong = append(wrong, fmt.Sprintf("%s: in the end there is value %d at %v, though nobody wrote this key", key, last.Value, last.Version))
+			wrong = append(wrong, fmt.Sprintf("%s: the final value is %d at %v, although no client wrote this key", key, last.Value, last.Version))
 		}
 	}
 	for key, past := range byKey {
 		k := newKeyChecker(key, past, c)
 		if k.setting.Counts {
 			k.checkCounts()
+			wrong = append(wrong, k.wrong...)
+			continue
+		}
+		if k.setting.Mixed {
+			k.checkFinal()
 			wrong = append(wrong, k.wrong...)
 			continue
 		}
@@ -92,9 +99,8 @@ func (k *keyChecker) addFault(format string, args ...any) {
 	k.wrong = append(k.wrong, fmt.Sprintf(format, args...))
 }
 
-// checkValues: what is read was put, by a client that was not told otherwise, and has one version,
-// or two if it was stamped again; and a version has one value (I6, and that replicas invent no
-// versions).
+// checkValues verifies that every value read comes from a write that was not rejected, that a value
+// has at most two versions, and that a version has one value (I6).
 func (k *keyChecker) checkValues() {
 	puts := map[uint64]Operation{}
 	for _, o := range k.past {
@@ -116,10 +122,10 @@ func (k *keyChecker) checkValues() {
 			origin, known := puts[o.Value]
 			switch {
 			case !known || origin.Start >= o.End:
-				k.addFault("%v: found a value that nobody had put", o)
+				k.addFault("%v: returned a value that no client had written", o)
 				continue
 			case origin.Outcome == Refused:
-				k.addFault("%v: found what was refused: %v", o, origin)
+				k.addFault("%v: returned the value of a rejected write: %v", o, origin)
 			}
 		}
 		if o.Outcome != Done || o.Version.IsZero() {
@@ -154,7 +160,7 @@ func (f floor) isBelow(g floor) bool {
 	return !f.above && g.above
 }
 
-// checkReads: a read finds what was acknowledged or read before it began, or something newer.
+// checkReads verifies that no read returns a value older than one acknowledged or read before it.
 func (k *keyChecker) checkReads() {
 	ended := slices.SortedFunc(slices.Values(k.past), func(a, b Operation) int { return cmp.Compare(a.End, b.End) })
 	before := map[int]floor{} // of the reads that began, by their place in past
@@ -189,12 +195,12 @@ func (k *keyChecker) checkRead(o Operation, f floor) {
 	switch {
 	case o.Outcome == Absent:
 		if !f.above && f.why.Kind != Remove && !f.version.IsZero() && !k.mayBeDeleted(f.version, o.End) {
-			k.addFault("%v: found nothing after %v", o, f.why)
+			k.addFault("%v: found no value after %v", o, f.why)
 		}
 	case f.above && o.Version.Compare(f.version) <= 0:
-		k.addFault("%v: found what was gone already: %v", o, f.why)
+		k.addFault("%v: returned a value that was already deleted: %v", o, f.why)
 	case o.Version.Compare(f.version) < 0:
-		k.addFault("%v: found something older than %v", o, f.why)
+		k.addFault("%v: returned a value older than %v", o, f.why)
 	}
 }
 
@@ -205,9 +211,8 @@ func (k *keyChecker) mayBeDeleted(v version.Version, by time.Duration) bool {
 	})
 }
 
-// checkReadsAfterWrites: with w=all and r=1 a read finds what was acknowledged before it began, or
-// something newer; but what another read found need not be everywhere, and a node that lost its
-// disk answers r=1 from what it has until it has joined again.
+// checkReadsAfterWrites verifies that with w=all and r=1 no read returns a value older than one
+// acknowledged before it. A node that lost its disk is exempt until it has rejoined.
 func (k *keyChecker) checkReadsAfterWrites() {
 	for _, o := range k.past {
 		if o.Kind != Get || !o.Answered() || k.c.DiskLost && slices.Contains(k.c.Victims, o.Node) {
@@ -223,8 +228,8 @@ func (k *keyChecker) checkReadsAfterWrites() {
 	}
 }
 
-// checkReplicas: what a node answers from its own disk never gets older (I1). One that was hit by
-// the fault may ask another node while it catches up.
+// checkReplicas verifies that a node's own copy never gets older (I1). Victims are exempt, because
+// they may forward reads while they catch up.
 func (k *keyChecker) checkReplicas() {
 	if k.setting.R != "?r=1" {
 		return
@@ -236,13 +241,13 @@ func (k *keyChecker) checkReplicas() {
 		}
 		for _, later := range ended[i+1:] {
 			if later.Kind == Get && later.Outcome == Done && later.Node == o.Node && later.Start > o.End && later.Version.Compare(o.Version) < 0 {
-				k.addFault("%v: the node went back from %v", later, o)
+				k.addFault("%v: the node returned an older value than before: %v", later, o)
 			}
 		}
 	}
 }
 
-// finalRead returns a read of what there is in the end, after all other operations.
+// finalRead returns a read of the final state that follows all other operations.
 func (k *keyChecker) finalRead() Operation {
 	last, there := k.c.Final[k.key]
 	read := Operation{Client: -1, Node: -1, Kind: Get, Key: k.key, Setting: k.setting.Letter, Value: last.Value, Outcome: Absent, Start: math.MaxInt64, End: math.MaxInt64}
@@ -252,13 +257,14 @@ func (k *keyChecker) finalRead() Operation {
 	return read
 }
 
-// checkFinal: in the end all that was acknowledged is there, or something newer (I3, I5, I9).
+// checkFinal verifies that the final state reflects all acknowledged writes (I3, I5, I9).
 func (k *keyChecker) checkFinal() {
 	if k.c.Final == nil || k.c.DiskLost && !k.setting.durable {
 		return
 	}
-	if k.setting.Redis { // there are no versions to compare
-		k.wrong = append(k.wrong, OrderOf(append(slices.Clone(k.past), k.finalRead()), k.setting.Letter, exampleLimit).Wrong...)
+	if k.setting.Redis || k.setting.Mixed { // there are no versions to compare
+		order := OrderOf(append(slices.Clone(k.past), k.finalRead()), k.setting.Letter, exampleLimit)
+		k.wrong = append(k.wrong, order.Violations(k.c.Legacy)...)
 		return
 	}
 	var newest Operation // acknowledged
@@ -271,15 +277,15 @@ func (k *keyChecker) checkFinal() {
 	last, there := k.c.Final[k.key]
 	switch {
 	case there && last.Version.Compare(newest.Version) < 0:
-		k.addFault("%s: in the end there is value %d at %v, which is older than %v", k.key, last.Value, last.Version, newest)
+		k.addFault("%s: the final value is %d at %v, which is older than %v", k.key, last.Value, last.Version, newest)
 	case there && !slices.ContainsFunc(k.past, func(o Operation) bool { return o.Kind == Put && o.mayHaveWritten() && o.Value == last.Value }):
-		k.addFault("%s: in the end there is value %d at %v, which nobody put or which was refused", k.key, last.Value, last.Version)
+		k.addFault("%s: the final value is %d at %v, which no client wrote or whose write was rejected", k.key, last.Value, last.Version)
 	case !there && newest.Value != 0 && !k.mayBeDeleted(newest.Version, time.Duration(1<<62)):
-		k.addFault("%s: in the end there is nothing, after %v", k.key, newest)
+		k.addFault("%s: the key is finally absent, after %v", k.key, newest)
 	}
 }
 
-// Summary returns the first few of what is wrong.
+// Summary formats the first few violations.
 func Summary(wrong []string) string {
 	text := strings.Join(wrong[:min(len(wrong), 8)], "\n  ")
 	if more := len(wrong) - 8; more > 0 {

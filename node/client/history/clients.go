@@ -14,60 +14,57 @@ import (
 )
 
 const (
-	// Patience is how long a client waits for an answer before it goes on without. The manual's
-	// page on guarantees promises one within a second where another node fails; the rest is for
-	// the pauses of a machine that is busy.
+	// Patience is how long a client waits for a response. Nodes respond within a second when another
+	// node fails; the rest allows for a busy machine.
 	Patience = 2 * time.Second
-	// keysEach is how many keys there are of each setting: so few that clients meet.
+	// keysEach is the number of keys per setting. It is small, so that clients contend.
 	keysEach = 6
-	// onceEach is how many keys there are that are written once, before the other clients begin,
-	// and half of which DeleteOnce deletes.
+	// onceEach is the number of keys that PutOnce writes. DeleteOnce deletes half of them.
 	onceEach = 8
-	// plainEach is how many clients with Plain settings each node has; one more has Mixed.
+	// plainEach is the default of Clients.Each.
 	plainEach = 2
-	// broadShare is the share of requests for any of the Broad keys, in quarters.
+	// broadShare is the share of requests that go to the Broad keys, in quarters.
 	broadShare = 3
-	// turn is for how long clients keep to a setting before it is drawn again.
+	// turn is how long clients use one setting before they choose the next.
 	turn = 500 * time.Millisecond
 )
 
-// Clients write, delete and read a few keys through all nodes, and record what comes of it. Each
-// client stays with one node, so that those of others go on when that one hangs.
+// Clients write, delete and read a few keys through all nodes, and record the results. Each client
+// uses one node, so that the other clients continue when that node hangs.
 type Clients struct {
 	History *History
 	Nodes   []Endpoint
-	// Prefix is what the keys begin with.
+	// Prefix is the prefix of all keys.
 	Prefix string
-	// Plain are the letters of the settings of most clients, Mixed those of one client of each
-	// node. A letter that is there twice is drawn twice as often. All clients with the same letters
-	// draw the same one for half a second: wrong orders show where clients meet.
+	// Plain lists the settings of most clients by their letters, and Mixed those of one more client
+	// per node. A repeated letter is chosen more often. Clients with the same list use the same setting
+	// at the same time, because ordering bugs need contention.
 	Plain, Mixed string
-	// Each is how many clients with Plain settings each node has; 0 means plainEach.
+	// Each is the number of clients with Plain settings per node; 0 means 2.
 	Each int
-	// Broad is how many keys each setting has instead of a few. Those few still get a quarter of the
-	// requests, so that clients meet there. Values are of any size then, and three of four requests
-	// are puts.
+	// Broad, unless 0, is the number of keys per setting. A few keys still get a quarter of the
+	// requests. Values then have any size, and three of four requests are puts.
 	Broad int
-	// Misuse has some requests be of a kind that a node must refuse.
+	// Misuse adds invalid requests, which nodes must reject.
 	Misuse bool
-	// Rest returns how long a client waits after an operation before it does the next one.
+	// Rest returns how long a client pauses after an operation.
 	Rest func(*rand.Rand, Operation) time.Duration
 	Seed uint64
 
 	end  context.CancelFunc
 	work sync.WaitGroup
-	// pending is how many requests have no answer yet, those among them that their clients gave up.
+	// pending counts the requests without a response, including those whose client timed out.
 	pending atomic.Int32
-	// seen has, by key, the Operation that showed last what a key has which is written on
-	// conditions. All clients share it, so that several want to replace the same value.
+	// seen maps each key with conditional writes to the last Operation that showed its value. All
+	// clients share it, so that several try to replace the same value.
 	seen sync.Map
 }
 
-// Pending returns how many requests have no answer yet. A write that its client gave up may still
-// happen.
+// Pending returns the number of requests without a response. A write may still take effect after its
+// client has timed out.
 func (c *Clients) Pending() int { return int(c.pending.Load()) }
 
-// Start has the clients work until Stop.
+// Start runs the clients until Stop is called.
 func (c *Clients) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.end = cancel
@@ -85,7 +82,7 @@ func (c *Clients) Start() {
 	}
 }
 
-// Stop waits until all clients have ended. Requests that they gave up may still be pending.
+// Stop stops the clients and waits for them. Requests that timed out may still be pending.
 func (c *Clients) Stop() {
 	c.end()
 	c.work.Wait()
@@ -124,18 +121,20 @@ func (c *Clients) DeleteOnce(nodes []int) {
 
 func (c *Clients) onceKey(i int) string { return fmt.Sprintf("%sonce%d", c.Prefix, i) }
 
-// Send does and records an operation that is not one of the usual ones, with default levels. Its
-// Setting is that of the key, "d" if it is empty.
+// Send performs and records an additional operation over HTTP at the default level. Its Setting must
+// be that of the key; empty means "d".
 func (c *Clients) Send(o Operation) Operation {
 	o.Client, o.Setting = -1, cmp.Or(o.Setting, "d")
-	return c.History.Do(o, func(method, body string) Answer {
-		return c.await(func() Answer { return c.Nodes[o.Node].Ask(method, "/"+o.Key, body, nil) })
-	})
+	return c.record(o, func(method, body string) Answer { return c.Nodes[o.Node].Ask(method, "/"+o.Key, body, nil) })
 }
 
 // doOne sends one request and records it.
 func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operation {
-	o := Operation{Client: client, Node: node, Setting: s.Letter, Key: c.drawKey(s.Letter, random)}
+	o := Operation{Client: client, Node: node, Setting: s.Letter}
+	if s.Mixed {
+		return c.doMixed(o, random)
+	}
+	o.Key = c.drawKey(s.Letter, random)
 	if s.Redis {
 		return c.doRedis(o, s.Counts, random)
 	}
@@ -160,15 +159,10 @@ func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operatio
 		} else if seen, known := c.seen.Load(o.Key); known && n > 23 {
 			last := seen.(Operation)
 			o.Conditional, o.Expected, o.After = true, last.Value, last.Version
-			header = http.Header{"If-None-Match": {"*"}}
-			if last.Value != 0 {
-				header = http.Header{"If-Match": {`"` + last.Version.String() + `"`}}
-			}
+			header = o.precondition()
 		}
 	}
-	o = c.History.Do(o, func(method, body string) Answer {
-		return c.await(func() Answer { return c.Nodes[node].Ask(method, "/"+o.Key+query, body, header) })
-	})
+	o = c.record(o, func(method, body string) Answer { return c.Nodes[node].Ask(method, "/"+o.Key+query, body, header) })
 	if s.Conditional && o.Kind != Remove && o.Answered() {
 		c.seen.Store(o.Key, o)
 	}
@@ -188,9 +182,7 @@ func (c *Clients) doRedis(o Operation, counts bool, random *rand.Rand) Operation
 	default:
 		o.Kind = Put
 	}
-	return c.History.Do(o, func(method, body string) Answer {
-		return c.await(func() Answer { return c.Nodes[o.Node].askRedis(method, o.Key, body, n < 5) })
-	})
+	return c.record(o, func(method, body string) Answer { return c.Nodes[o.Node].askRedis(method, o.Key, body, n < 5) })
 }
 
 // drawKey returns a key of a setting.
@@ -208,7 +200,7 @@ func (c *Clients) drawKey(letter string, random *rand.Rand) string {
 	return fmt.Sprintf("%s%s%d", c.Prefix, letter, number)
 }
 
-// misuseRequest makes something of a PUT that must be refused and never be seen.
+// misuseRequest returns a query and header that make a PUT invalid. Its value must never be seen.
 func misuseRequest(random *rand.Rand, query string) (string, http.Header) {
 	switch random.IntN(4) {
 	case 0:
@@ -221,12 +213,18 @@ func misuseRequest(random *rand.Rand, query string) (string, http.Header) {
 	return query, http.Header{"If-Match": {`"1"`}}
 }
 
-// errPatience is why an operation of a client that gave up has no answer.
-var errPatience = fmt.Errorf("no answer within %v", Patience)
+// record sends the request of o with ask, waits for at most Patience, and records the result.
+func (c *Clients) record(o Operation, ask func(method, body string) Answer) Operation {
+	return c.History.Do(o, func(method, body string) Answer {
+		return c.await(func() Answer { return ask(method, body) })
+	})
+}
 
-// await has ask send a request to a node, and waits for the answer as long as clients do. After
-// that the request goes on: a node that has it whole may still write, whether or not its client has
-// left.
+// errPatience is the error of an operation whose client timed out.
+var errPatience = fmt.Errorf("no response within %v", Patience)
+
+// await calls ask and waits for at most Patience. After a timeout the request stays pending, because
+// a node that has received it may still execute it.
 func (c *Clients) await(ask func() Answer) Answer {
 	answers := make(chan Answer, 1)
 	c.pending.Add(1)

@@ -6,12 +6,11 @@ import (
 	"time"
 )
 
-// checkCounts: the increments of a number have an order in which each happens at one moment between
-// its begin and its end, and answers with one more than the one before. So each that was
-// acknowledged counts once, and one with an unknown outcome once or never.
+// checkCounts verifies that the increments of a counter are linearizable: each acknowledged increment
+// counts exactly once, and each with an unknown outcome at most once.
 //
-// Such an order has the acknowledged ones by their answers. Where numbers are left out, there have
-// to be others with unknown outcomes that had begun by then.
+// The results determine the order of the acknowledged increments. Gaps between the results must be
+// covered by increments with an unknown outcome that had started by then.
 func (k *keyChecker) checkCounts() {
 	var known []Operation
 	var unknown []time.Duration // their beginnings
@@ -34,12 +33,12 @@ func (k *keyChecker) checkCounts() {
 	for _, o := range known {
 		if o.Kind == Add {
 			if acknowledged++; acknowledged > 1 && last.Value == o.Value {
-				k.addFault("%v: got the same number as %v", o, last)
+				k.addFault("%v: returned the same number as %v", o, last)
 			}
 			last = o
 		}
 		if o.End < latest.Start {
-			k.addFault("%v: a count is missing, since this had ended before: %v", latest, o)
+			k.addFault("%v: an increment is missing, because this operation had already finished: %v", latest, o)
 		}
 		if o.Start > latest.Start {
 			latest = o
@@ -51,7 +50,7 @@ func (k *keyChecker) checkCounts() {
 			}
 		}
 		if o.Value > acknowledged+uint64(begun) {
-			k.addFault("%v: %d were acknowledged up to this number, and %d more may have counted: one counted twice", o, acknowledged, begun)
+			k.addFault("%v: an increment was applied twice: %d were acknowledged up to this number, and %d more had an unknown outcome", o, acknowledged, begun)
 			return // so do all that follow
 		}
 	}

@@ -1,11 +1,10 @@
-// Package history records what clients ask of nodes and what they are answered, and finds what no
-// correct cluster could have answered.
+// Package history records the operations of clients, and finds results that no correct cluster could
+// have returned.
 //
-// An Operation is one request of a client. History.Do sends it and records what came of it;
-// Clients are many that send one after the other. Check looks at each operation and at the order
-// of their versions; OrderOf looks for an order in which the operations of each key may have
-// happened at one moment each, as Porcupine does for any register. Clients of some settings use the
-// Redis protocol in place of HTTP. It tells no versions, so the order alone shows what is wrong.
+// An [Operation] is one request. [History.Do] sends it and records the result, and [Clients] generate
+// a concurrent workload. [Check] examines each operation and the order of the versions. [OrderOf]
+// checks each key for linearizability with Porcupine, which also covers the Redis protocol, where
+// replies have no versions.
 //
 //	h := history.New()
 //	h.Do(history.Operation{Kind: history.Put, Key: "foo", Setting: "d"}, func(method, body string) history.Answer {
@@ -13,7 +12,18 @@
 //	})
 //	wrong := history.Check(h.Operations, history.Circumstances{})
 //
-// 'snakes check' uses it for clusters of its users, package test/faults for clusters that are
-// hurt in many ways, package test/power for one node with a disk that loses its power. What must
-// hold stands in the documentation of test/faults.
+// # Mixed keys
+//
+// Most settings use one kind of write per key. The setting "m" combines all of them on its keys, over
+// HTTP and the Redis protocol: plain writes and deletes, increments, GETDEL, SET NX, If-Match,
+// WATCH with EXEC, and commands that follow a rejected SET in a pipeline. Values are numbers that are
+// a million apart, so the result of every update identifies the write that it was applied to.
+//
+// # Earlier releases
+//
+// While a member runs a release before 1.2.0, a plain write may take effect twice. [Order] reports
+// such keys separately, and [Order.Violations] counts them unless the cluster has such a member.
+//
+// 'snakes check' uses this package on its users' clusters, test/faults under injected faults, and
+// test/power on a node whose disk loses power. The documentation of test/faults lists the properties.
 package history

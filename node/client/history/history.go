@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -15,53 +16,61 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// kind is what a client asked for.
+// kind is the type of an operation.
 type kind string
 
+// The kinds of operations.
 const (
 	Put    kind = "put"
 	Remove kind = "delete"
 	Get    kind = "get"
-	// Add adds one to a number. Its Value is the number that it was answered.
+	// Add increments a number. Its Value is the result.
 	Add kind = "add"
+	// Take deletes a value and returns it, like GETDEL.
+	Take kind = "getdel"
 )
 
-// outcome is what a client knows of an operation after it.
+// outcome is what a client knows about an operation after it has finished.
 type outcome string
 
 const (
-	// Done: a write was acknowledged, or a read found a value.
+	// Done means that a write was acknowledged, or that a read found a value.
 	Done outcome = "done"
-	// Absent: a read was told that there is nothing.
+	// Absent means that a Get or Take found no value.
 	Absent outcome = "absent"
-	// Refused: it was answered that nothing was done, 4xx or "written":false.
+	// Refused means that the operation had no effect: the status was 4xx, or "written" was false.
 	Refused outcome = "refused"
-	// Unknown: there was no answer, or one that leaves it open. A write may happen at any time from
-	// then on.
+	// Unknown means that there was no response, or an inconclusive one. A write may then take effect
+	// at any later time.
 	Unknown outcome = "unknown"
 )
 
-// Setting is a pair of levels that one client of a key keeps to. Keys of different settings are
-// never the same.
+// Setting is the workload and the consistency levels that all clients of a key use. Different
+// settings never share a key.
 type Setting struct {
-	Letter string // of the keys
-	R, W   string // the queries, empty for the default
-	// Quorate: any read and any write have a node in common, and reads repair before they answer.
-	// So clients read what was acknowledged, nothing older than what was read, and no two sides of
-	// a split are both answered.
+	Letter string // is part of the keys
+	R, W   string // the query strings, empty for the default level
+	// Quorate is true if every read quorum overlaps every write quorum. Operations must then be
+	// linearizable, and only one side of a network partition may serve them.
 	Quorate bool
-	// durable: an acknowledged write outlives the loss of one disk.
+	// durable is true if an acknowledged write survives the loss of one disk.
 	durable bool
-	// Conditional: most writes ask that the key is as the client has seen it last.
+	// Conditional is true if most writes are conditional on the version that was seen last.
 	Conditional bool
-	// Redis: clients use the Redis protocol, which tells no versions. Counts: they count.
+	// Redis is true if clients use the Redis protocol, which reports no versions. Counts is true if
+	// they only increment.
 	Redis, Counts bool
+	// Mixed is true if plain writes, updates and transactions of both protocols share a key.
+	Mixed bool
 }
 
 // String implements fmt.Stringer.
 func (s Setting) String() string {
-	if s.Redis {
-		return "by Redis commands"
+	switch {
+	case s.Mixed:
+		return "plain writes mixed with updates"
+	case s.Redis:
+		return "Redis commands"
 	}
 	name := func(parameter, query string) string {
 		if query == "" {
@@ -81,9 +90,10 @@ var Settings = map[string]Setting{
 	"o": {Letter: "o", R: "?r=1", W: "?w=1"},
 	"s": {Letter: "s", Quorate: true, durable: true, Redis: true},
 	"n": {Letter: "n", Quorate: true, durable: true, Redis: true, Counts: true},
+	"m": {Letter: "m", Quorate: true, durable: true, Mixed: true},
 }
 
-// Operation is one request of a client and what came of it. Times count from the beginning of the
+// Operation is one request of a client and its result. Times are relative to the start of the
 // history.
 type Operation struct {
 	Client  int
@@ -91,33 +101,48 @@ type Operation struct {
 	Kind    kind
 	Key     string
 	Setting string // its letter
-	Value   uint64 // number of the value that was put or found, 0 if none
-	// Conditional: the put was to replace the value Expected at the version After, both zero for
-	// none.
+	// Via describes how an operation on a mixed key was sent.
+	Via   string `json:",omitempty"`
+	Value uint64 // the number of the value that was written or returned, 0 if none
+	// Conditional is true if the put was to replace the value Expected at the version After. Both are
+	// zero if the key was to be absent.
 	Conditional bool            `json:",omitempty"`
 	Expected    uint64          `json:",omitempty"`
 	After       version.Version `json:",omitzero"`
-	Start       time.Duration
-	End         time.Duration
-	Outcome     outcome
-	Version     version.Version // of what was written or found, zero if the node did not say
-	Status      int             // 0: no answer
-	Note        string          // what is wrong with the answer by itself, empty if nothing
-	Why         string          // what the node says of a request that failed by its own fault
-	Overloaded  bool            `json:",omitempty"` // the node says that it has too much to do
+	// Existing is the value that made the condition fail, 0 if the node did not return it.
+	Existing   uint64 `json:",omitempty"`
+	Start      time.Duration
+	End        time.Duration
+	Outcome    outcome
+	Version    version.Version // of the value that was written or returned, zero if not reported
+	Status     int             // 0 if there was no response
+	Note       string          // why the response is invalid by itself, empty if it is valid
+	Why        string          // the node's explanation of a server error
+	Overloaded bool            `json:",omitempty"` // the node reported that it is overloaded
 }
 
 // String implements fmt.Stringer.
 func (o Operation) String() string {
 	what := fmt.Sprintf("%v-%v client %d at n%d: %s %s", o.Start.Round(time.Microsecond), o.End.Round(time.Microsecond),
 		o.Client, o.Node, o.Kind, o.Key)
+	if o.Start == math.MaxInt64 {
+		what = "final state of " + o.Key + ":"
+	}
 	if o.Value != 0 {
 		what += fmt.Sprintf(" value %d", o.Value)
 	}
-	if o.Conditional {
-		what += fmt.Sprintf(" after value %d", o.Expected)
+	if o.Conditional && o.Expected == 0 {
+		what += " if absent"
+	} else if o.Conditional {
+		what += fmt.Sprintf(" if value is %d", o.Expected)
+	}
+	if o.Via != "" {
+		what += " via " + o.Via
 	}
 	what += fmt.Sprintf(": %s (%d)", o.Outcome, o.Status)
+	if o.Existing != 0 {
+		what += fmt.Sprintf(", found value %d", o.Existing)
+	}
 	if !o.Version.IsZero() {
 		what += fmt.Sprintf(" at %v", o.Version)
 	}
@@ -130,16 +155,24 @@ func (o Operation) String() string {
 // mayHaveWritten reports whether o is a write that may have had an effect.
 func (o Operation) mayHaveWritten() bool { return o.Kind != Get && o.Outcome != Refused }
 
-// Answered reports whether the node did what it was asked.
+// precondition returns the HTTP header of a conditional put.
+func (o Operation) precondition() http.Header {
+	if o.Expected == 0 {
+		return http.Header{"If-None-Match": {"*"}}
+	}
+	return http.Header{"If-Match": {`"` + o.After.String() + `"`}}
+}
+
+// Answered reports whether the node executed the operation.
 func (o Operation) Answered() bool { return o.Outcome == Done || o.Outcome == Absent }
 
-// Found is what a node has of a key.
+// Found is the value that a node stores for a key.
 type Found struct {
 	Version version.Version
 	Value   uint64
 }
 
-// History is what clients did in one round. It is safe for concurrent use.
+// History holds the operations of one round. It is safe for concurrent use.
 type History struct {
 	began time.Time
 
@@ -154,17 +187,20 @@ func New() *History { return &History{began: time.Now()} }
 // Now returns the time since the history began.
 func (h *History) Now() time.Duration { return h.At(time.Now()) }
 
-// At returns what the operations of this history call that time.
+// At converts t to a time relative to the start of the history.
 func (h *History) At(t time.Time) time.Duration { return t.Sub(h.began) }
 
-// Do has ask send the request of an operation, and records what came of it. A put gets a value that
-// no other has.
+// Do sends the request of an operation with ask, and records the result. Each put gets a unique
+// value.
 func (h *History) Do(o Operation, ask func(method, body string) Answer) Operation {
 	if o.Kind == Put {
 		h.mu.Lock()
 		h.values++
 		o.Value = h.values
 		h.mu.Unlock()
+		if Settings[o.Setting].Mixed {
+			o.Value *= valueSpacing
+		}
 	}
 	o = o.Do(h.Now, ask)
 	h.mu.Lock()
@@ -173,16 +209,18 @@ func (h *History) Do(o Operation, ask func(method, body string) Answer) Operatio
 	return o
 }
 
-// Do has ask send the request of o, and returns o with what came of it. now is the time of its
+// Do sends the request of o with ask, and returns o with the result. now returns the time of the
 // history.
 func (o Operation) Do(now func() time.Duration, ask func(method, body string) Answer) Operation {
 	method, body := http.MethodGet, ""
-	switch o.Kind {
-	case Put:
+	switch {
+	case o.Kind == Put && strings.Contains(o.Key, counted):
+		method, body = http.MethodPut, strconv.FormatUint(o.Value, 10)
+	case o.Kind == Put:
 		method, body = http.MethodPut, valueOf(o.Key, o.Value, sizeOf(o.Key, o.Value))
-	case Remove:
+	case o.Kind == Remove:
 		method = http.MethodDelete
-	case Add:
+	case o.Kind == Add:
 		method = http.MethodPost
 	}
 	o.Start = now()
@@ -210,8 +248,8 @@ func (h *History) Keys() map[string]string {
 	return keys
 }
 
-// GoOn begins again with what there is of each key: whatever else was asked for did not happen, and
-// must not happen later.
+// GoOn replaces the operations with one completed put per key in has. All other writes are thereby
+// declared not to have happened, and must not take effect later.
 func (h *History) GoOn(has map[string]Found) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -223,8 +261,8 @@ func (h *History) GoOn(has map[string]Found) {
 	}
 }
 
-// Doubt takes for unsaid what nodes said within a period. A request may have been sent before. That
-// what was read had been put stays to be checked.
+// Doubt marks the outcome of all operations at the given nodes that overlap p as unknown. Check still
+// verifies that the values they returned had been written.
 func (h *History) Doubt(nodes []int, p Period) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -251,8 +289,8 @@ func (h *History) Save(w io.Writer) error {
 // minValue is the length of the shortest value: a number of 16 hexadecimal digits, and a newline.
 const minValue = 17
 
-// valueOf returns the value of a number: no two are the same, and no part of one is where another
-// has the same.
+// valueOf returns the value that a number stands for. Values differ throughout their length, so a
+// mixture of two is detected.
 func valueOf(key string, number uint64, size int) string {
 	value := fmt.Appendf(make([]byte, 0, size+minValue), "%016x\n", number)
 	random := rand.New(rand.NewPCG(number, uint64(len(key))))
@@ -262,20 +300,20 @@ func valueOf(key string, number uint64, size int) string {
 	return string(value[:size])
 }
 
-// counted is in the keys that have numbers which clients count up.
+// counted is part of every key whose values are decimal numbers.
 const counted = "count"
 
-// NumberOf returns the number of a value of key, and an error unless the value is whole.
+// NumberOf returns the number of a value of key, and an error if the value is corrupt.
 func NumberOf(key, value string) (uint64, error) {
 	if strings.Contains(key, counted) {
 		return strconv.ParseUint(value, 10, 64)
 	}
 	if len(value) < minValue {
-		return 0, fmt.Errorf("%d bytes that nobody put: %.40q", len(value), value)
+		return 0, fmt.Errorf("a value of %d bytes that no client wrote: %.40q", len(value), value)
 	}
 	number, err := strconv.ParseUint(value[:minValue-1], 16, 64)
 	if err != nil || value != valueOf(key, number, len(value)) || len(value) != sizeOf(key, number) {
-		return number, fmt.Errorf("%d bytes that nobody put, they begin with %.40q", len(value), value)
+		return number, fmt.Errorf("a value of %d bytes that no client wrote, starting with %.40q", len(value), value)
 	}
 	return number, nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// register is one key as porcupine knows it: its state is the number of the value, 0 for none.
+// register is the sequential specification of a key. Its state is the value's number, 0 if absent.
 var register = (&porcupine.NondeterministicModel{
 	Init: func() []any { return []any{uint64(0)} },
 	Step: func(state, input, _ any) []any {
@@ -37,12 +37,11 @@ var register = (&porcupine.NondeterministicModel{
 	},
 }).ToModel()
 
-// perhaps is the note of a write that did happen or did not.
+// perhaps is the Note of a write that may or may not have taken effect.
 const perhaps = "perhaps"
 
-// isLinearizable says whether there is an order of a key's operations in which each happened at one
-// moment between its start and its end. A write with an unknown outcome may have
-// happened at any time from its start on, or never.
+// isLinearizable reports whether a key's operations have an order in which each takes effect between
+// its start and its end. A write with an unknown outcome may take effect at any later time, or never.
 func isLinearizable(past []Operation, limit time.Duration) porcupine.CheckResult {
 	var all []porcupine.Operation
 	found := seenOf(past)
@@ -81,10 +80,9 @@ func seenOf(past []Operation) map[uint64]bool {
 	return found
 }
 
-// asTwo returns the operations with each write that was seen under two versions as two writes of
-// different values at the same time: one that met something newer and was stamped again may show,
-// be overwritten, and show again. It is unknown under how many versions a delete was seen, so
-// each may be two.
+// asTwo splits each write that was seen under two versions into two concurrent writes of different
+// values. Before release 1.2.0, a superseded write got a new version, so it could be read, be
+// overwritten, and reappear. Deletes do not show their versions, so each may count twice.
 func asTwo(past []Operation) []Operation {
 	if Settings[past[0].Setting].Redis {
 		return asPerhapsTwo(past)
@@ -126,8 +124,7 @@ func asTwo(past []Operation) []Operation {
 	return split
 }
 
-// asPerhapsTwo does the same where nobody knows under how many versions a write was seen: each may
-// be two.
+// asPerhapsTwo is asTwo for operations without versions, where each write may count twice.
 func asPerhapsTwo(past []Operation) []Operation {
 	var split []Operation
 	for _, o := range past {
@@ -216,38 +213,74 @@ func withoutReads(part []Operation) []Operation {
 	return part
 }
 
-// order is what was found out about the order of some keys' operations.
-type order struct {
-	Wrong     []string // counter-examples
-	Twice     []string // those that need a write that showed under two versions
-	Undecided int      // keys that took longer than the limit
+// Order is the result of checking keys for linearizability.
+type Order struct {
+	// Wrong has a counterexample for each key that is not linearizable even if plain writes may take
+	// effect twice.
+	Wrong []string
+	// Twice has one for each other key that is not linearizable. Releases before 1.2.0 allow these.
+	Twice []string
+	// Undecided is the number of keys whose check timed out.
+	Undecided int
 }
 
-// OrderOf looks for an order of the operations of each key of a setting.
-func OrderOf(operations []Operation, letter string, limit time.Duration) (found order) {
-	byKey := map[string][]Operation{}
+// Violations returns the counterexamples that break the cluster's guarantees. legacy is true if a
+// member runs a release before 1.2.0.
+func (o Order) Violations(legacy bool) []string {
+	if legacy {
+		return o.Wrong
+	}
+	return slices.Concat(o.Wrong, o.Twice)
+}
+
+// OrderOf checks each key of a setting for linearizability. limit is the timeout of one search.
+func OrderOf(operations []Operation, letter string, limit time.Duration) (found Order) {
+	setting, byKey := Settings[letter], map[string][]Operation{}
 	for _, o := range operations {
-		if o.Setting == letter && !Settings[letter].Counts { // see checkCounts
+		if o.Setting == letter && !setting.Counts { // see checkCounts
 			byKey[o.Key] = append(byKey[o.Key], o)
 		}
 	}
-	for key, past := range byKey {
-		all, split := isLinearizable(past, limit), porcupine.Ok
-		if all == porcupine.Illegal {
-			split = isLinearizable(asTwo(past), limit)
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		past := byKey[key]
+		strict, twice := setting.search(past, false, limit), porcupine.Ok
+		if strict == porcupine.Illegal {
+			twice = setting.search(past, true, limit)
+		}
+		if strict == porcupine.Unknown || twice == porcupine.Unknown {
+			found.Undecided++
 		}
 		switch {
-		case all == porcupine.Unknown || split == porcupine.Unknown:
-			found.Undecided++
-		case split == porcupine.Illegal:
-			found.Wrong = append(found.Wrong, notLinearizable(key, letter, past))
-		case all == porcupine.Illegal:
-			found.Twice = append(found.Twice, notLinearizable(key, letter, past))
+		case twice == porcupine.Illegal:
+			found.Wrong = append(found.Wrong, setting.explain(past, "is not linearizable"))
+		case strict == porcupine.Illegal:
+			found.Twice = append(found.Twice, setting.explain(past, "is not linearizable; a write may have taken effect twice"))
 		}
 	}
 	return found
 }
 
-func notLinearizable(key, letter string, past []Operation) string {
-	return fmt.Sprintf("%s (%v) is not linearizable:\n%s", key, Settings[letter], counterExample(past))
+// search looks for a linearization of one key's operations. With twice, plain writes may take effect
+// twice.
+func (s Setting) search(past []Operation, twice bool, limit time.Duration) porcupine.CheckResult {
+	switch {
+	case s.Mixed:
+		all := mixedOperations(past, twice)
+		if len(all) == 0 {
+			return porcupine.Ok
+		}
+		return porcupine.CheckOperationsTimeout(mixedModel, all, limit)
+	case twice:
+		return isLinearizable(asTwo(past), limit)
+	}
+	return isLinearizable(past, limit)
+}
+
+// explain returns a message with a counterexample for a key that is not linearizable.
+func (s Setting) explain(past []Operation, verdict string) string {
+	example := counterExample
+	if s.Mixed {
+		example = mixedCounterExample
+	}
+	return fmt.Sprintf("%s (%v) %s:\n%s", past[0].Key, s, verdict, example(past))
 }

@@ -14,28 +14,34 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// answerLimit is longer than a node that runs takes for any answer.
+// answerLimit exceeds the time that a running node takes for any response.
 const answerLimit = 10 * time.Second
 
-// errGateway is why an operation has no answer of a node.
-var errGateway = errors.New("a gateway answered")
+// errGateway reports a response that came from a proxy instead of a node.
+var errGateway = errors.New("the response came from a gateway")
 
 // Endpoint is a node as its clients see it.
 type Endpoint struct {
 	URL   string
 	HTTP  *http.Client
-	Token string // is shown with each request; empty: none
-	Redis *Pool  // for clients that use the Redis protocol; nil: there are none
+	Token string // is sent with each request, unless it is empty
+	// Redis holds the connections for Redis commands. If it is nil, mixed keys are used over HTTP only.
+	Redis *Pool
+	// Legacy is true for a node of release 1.1.0. It gets no updates of mixed keys, because it is known
+	// to apply some of them to a stale value.
+	Legacy bool
 }
 
-// Answer is what came back; Err says why nothing did, or not all.
+// Answer is a response. Err is set if the response is missing or incomplete.
 type Answer struct {
-	Status  int
-	Version version.Version
-	Body    string
-	Err     error
-	strange error // an answer that no node may give
-	// unsent: the node did not get the request. unversioned: its answers have no versions.
+	Status   int
+	Version  version.Version
+	Body     string
+	Err      error
+	strange  error  // why no correct node gives this response
+	existing uint64 // see Operation.Existing
+	// unsent is true if the node did not get the request, and unversioned if the response is not
+	// expected to have a version.
 	unsent, unversioned bool
 }
 
@@ -67,20 +73,20 @@ func (e Endpoint) Ask(method, path, body string, header http.Header) (a Answer) 
 	return a
 }
 
-// fillIn fills in what an answer says of an operation.
+// fillIn records the response in o.
 func (a Answer) fillIn(o *Operation) {
-	o.Status, o.Version, o.Outcome = a.Status, a.Version, Unknown
-	strange := a.strange
+	o.Status, o.Version, o.Existing, o.Outcome = a.Status, a.Version, a.existing, Unknown
+	strange, reads := a.strange, o.Kind == Get || o.Kind == Take
 	switch {
 	case a.unsent:
 		o.Outcome = Refused
-	case a.Err != nil && (o.Kind == Get || a.Status/100 != 2):
-		o.Version = version.Version{} // no answer, or half of one
-	case o.Kind == Get && a.Status == http.StatusOK:
+	case a.Err != nil && (reads || o.Kind == Add || a.Status/100 != 2):
+		o.Version = version.Version{} // the response is missing or incomplete
+	case reads && a.Status == http.StatusOK:
 		number, err := NumberOf(o.Key, a.Body)
 		o.Outcome, o.Value, strange = Done, number, errors.Join(strange, err)
-	case o.Kind == Get && a.Status == http.StatusNotFound:
-		o.Outcome, o.Version = Absent, version.Version{} // that of a delete, if any, is of no value
+	case reads && a.Status == http.StatusNotFound:
+		o.Outcome, o.Version = Absent, version.Version{} // a tombstone's version identifies no value
 	case o.Kind == Add && a.Status == http.StatusOK:
 		number, err := NumberOf(o.Key, a.Body)
 		o.Outcome, o.Value, strange = Done, number, err
@@ -99,10 +105,10 @@ func (a Answer) fillIn(o *Operation) {
 			o.Outcome = Refused
 		}
 	default:
-		strange = errors.Join(strange, fmt.Errorf("answer %d %.200q", a.Status, a.Body))
+		strange = errors.Join(strange, fmt.Errorf("unexpected response %d %.200q", a.Status, a.Body))
 	}
 	if o.Outcome == Done && o.Version.IsZero() && !a.unversioned {
-		strange = errors.Join(strange, errors.New("no version"))
+		strange = errors.Join(strange, errors.New("the response has no ETag"))
 	}
 	if strange != nil {
 		o.Note = strange.Error()

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,15 +16,13 @@ import (
 	"github.com/protocol7/snakes/node/client/redis"
 )
 
-// sessionSeconds is the time to live of sessions, a hundred years: what a node with a wrong clock
-// takes for over is another matter.
+// sessionSeconds is the TTL of sessions. It is a hundred years, so that no wrong clock expires them.
 const sessionSeconds = "3155760000"
 
 // ErrNotSent means that there was no connection, so that the command had no effect.
 var ErrNotSent = errors.New("no connection")
 
-// Pool has the idle connections by which commands of the Redis protocol go to one node. The zero
-// value is ready for use.
+// Pool holds the idle Redis connections to one node. The zero value is ready to use.
 type Pool struct {
 	mu   sync.Mutex
 	idle []*redis.Conn
@@ -56,11 +55,32 @@ func (p *Pool) Close() {
 	p.idle = nil
 }
 
-// Do sends a command of the Redis protocol, once, and returns its reply, nil for no value.
-// Connections are opened as those of e.HTTP are. The error is a redis.Refusal if the node refused
-// the command, and wraps ErrNotSent if the node did not get it. It is safe for concurrent use;
-// e.Redis is needed.
+// Do sends a Redis command once and returns its reply, which is nil if there is no value. It dials
+// like e.HTTP does. The error is a redis.Refusal if the node rejected the command, and wraps
+// ErrNotSent if the node did not get it. Do requires e.Redis, and is safe for concurrent use.
 func (e Endpoint) Do(words ...string) ([]byte, error) {
+	return e.withConn(func(c *redis.Conn) ([]byte, error) { return c.Do(words...) })
+}
+
+// withConn is Do for any exchange that leaves the connection in its initial state.
+func (e Endpoint) withConn(exchange func(*redis.Conn) ([]byte, error)) ([]byte, error) {
+	c, err := e.takeConn()
+	if err != nil {
+		return nil, err
+	}
+	reply, err := exchange(c)
+	if err != nil && !isRefusal(err) {
+		_ = c.Close()
+		e.Redis.Close() // the node has probably exited, which broke the other connections too
+		return nil, err
+	}
+	reply = slices.Clone(reply) // the next command reuses its memory
+	e.Redis.put(c)
+	return reply, err
+}
+
+// takeConn returns an idle or new connection with a fresh deadline. The error wraps ErrNotSent.
+func (e Endpoint) takeConn() (*redis.Conn, error) {
 	c := e.Redis.take()
 	if c == nil {
 		var err error
@@ -68,21 +88,16 @@ func (e Endpoint) Do(words ...string) ([]byte, error) {
 			return nil, errors.Join(ErrNotSent, err)
 		}
 	}
-	_ = c.SetDeadline(time.Now().Add(answerLimit)) // on a closed connection the command fails, too
-	reply, err := c.Do(words...)
-	if _, refused := errors.AsType[redis.Refusal](err); err != nil && !refused {
-		_ = c.Close()
-		e.Redis.Close() // the others have most likely ended with the node
-		return nil, err
-	}
-	if reply != nil {
-		reply = append([]byte{}, reply...) // the next command reuses its memory
-	}
-	e.Redis.put(c)
-	return reply, err
+	_ = c.SetDeadline(time.Now().Add(answerLimit)) // on a closed connection the command fails too
+	return c, nil
 }
 
-// dialRedis opens a connection and shows the token.
+func isRefusal(err error) bool {
+	_, ok := errors.AsType[redis.Refusal](err)
+	return ok
+}
+
+// dialRedis opens a connection and authenticates.
 func (e Endpoint) dialRedis() (*redis.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
 	defer cancel()
@@ -121,8 +136,8 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 	return c, nil
 }
 
-// askRedis sends the command that does what a request by HTTP with this method does. renews has a
-// read give the session its whole time again.
+// askRedis sends the command that is equivalent to an HTTP request with the given method. If renews
+// is true, a read also renews the session's TTL.
 func (e Endpoint) askRedis(method, key, body string, renews bool) Answer {
 	words, done := []string{"GET", key}, http.StatusOK
 	switch {
@@ -136,22 +151,28 @@ func (e Endpoint) askRedis(method, key, body string, renews bool) Answer {
 		words = []string{"GETEX", key, "EX", sessionSeconds}
 	}
 	reply, err := e.Do(words...)
-	refusal, refused := errors.AsType[redis.Refusal](err)
 	switch {
-	case errors.Is(err, ErrNotSent):
-		return Answer{Err: err, unsent: true}
-	case refused:
-		return answerOf(refusal)
 	case err != nil:
-		return Answer{Err: err}
+		return answerOfError(err)
 	case reply == nil:
 		done = http.StatusNotFound
 	}
 	return Answer{Status: done, Body: string(reply), unversioned: true}
 }
 
-// answerOf returns the answer by HTTP that says the same as an error reply. After ERR it is
-// unknown whether anything was written. No other error has to do with what fails.
+// answerOfError translates an error of Do into an Answer.
+func answerOfError(err error) Answer {
+	if errors.Is(err, ErrNotSent) {
+		return Answer{Err: err, unsent: true}
+	}
+	if refusal, ok := errors.AsType[redis.Refusal](err); ok {
+		return answerOf(refusal)
+	}
+	return Answer{Err: err}
+}
+
+// answerOf translates an error reply into the equivalent HTTP response. After ERR it is unknown
+// whether anything was written. Codes other than ERR, TRYAGAIN and LOADING are unexpected.
 func answerOf(refusal redis.Refusal) Answer {
 	code, detail, _ := strings.Cut(string(refusal), " ")
 	problem := struct {
