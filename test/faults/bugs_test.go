@@ -1,6 +1,8 @@
 package faults
 
 import (
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,25 +11,25 @@ import (
 	"time"
 )
 
-// bug is a mistake that is planted into the program: one piece of its text replaced by another.
+// bug is a defect that is planted into the program by replacing one piece of its source.
 type bug struct {
 	name     string
-	file     string        // from the root of the module
-	old, new string        // old must be there exactly once
-	fault    string        // that shows it
-	within   int           // this many rounds
-	plain    string        // settings of the plain clients, if it takes others than the default
-	mount    string        // options of the disks, if the fault has some
-	apart    time.Duration // as that of the fault
-	load     int           // as that of the fault
+	file     string        // relative to the module root
+	old, new string        // old must occur exactly once
+	fault    string        // the fault that exposes the bug
+	within   int           // the number of rounds in which it must be found
+	plain    string        // the settings of most clients, if not the default
+	mount    string        // mount options of the disks, if the fault has disks
+	apart    time.Duration // overrides fault.apart
+	load     int           // overrides fault.load
 }
 
-// excused is how far apart faults must be for bugs that only requests without an answer show:
-// 'snakes check' excuses these if a majority was not there in the seconds around them, and another
-// fault has another victim.
+// excused is the distance between faults for bugs that only cause timeouts. 'snakes check' excuses a
+// timeout if no majority was available within a few seconds of it, and the next fault may hit another
+// node.
 const excused = 12 * time.Second
 
-// bugs are mistakes that look harmless, or like a gain.
+// bugs are changes that look harmless, or like optimizations.
 var bugs = []bug{
 	{
 		name: "acknowledged before the sync", file: "disk/journal/journal.go",
@@ -71,13 +73,33 @@ var bugs = []bug{
 	},
 	{
 		name: "promises let older records pass", file: "disk/apply.go",
-		old: "r.Version.Compare(promised) < 0 && !(exists && newer == 0) {", new: "r.Version.Compare(promised) < 0 && r.Key == \"\" {",
+		old: "< 0 && !(exists && newer == 0) {", new: "< 0 && r.Key == \"\" {",
 		fault: "delay and jitter", within: 40, plain: "c", load: 60,
 	},
 	{
 		name: "a count is made again though it may have taken place", file: "replication/internal/coordinator/proposer.go",
-		old: "len(p.maybeAccepted) > 0 {", new: "len(p.maybeAccepted) > 1<<20 {",
+		old: "; len(p.maybeAccepted) > 0 {", new: "; len(p.maybeAccepted) > 1<<20 {",
 		fault: "delay and jitter", within: 60, plain: "n", load: 60,
+	},
+	{
+		name: "a late update joins a round", file: "replication/internal/coordinator/updatequeue.go",
+		old: "return applyAll(updates, ", new: "updates = c.updates.snapshot(t)\nreturn applyAll(updates, ",
+		fault: "one hears all late", within: 100, plain: "m",
+	},
+	{
+		name: "a superseded write is sent again", file: "replication/internal/coordinator/write.go",
+		old: "w.Quorum().Upgraded && !w.isEarly() {", new: "false {",
+		fault: "short pauses", within: 40, plain: "m",
+	},
+	{
+		name: "a rejected SET counts as a blind write", file: "node/redis/internal/executor/run.go",
+		old: "t.steps[0].Reply.Kind == resp.Error {", new: "t.steps[0].Reply.Kind == resp.Error && !entry.Changed {",
+		fault: "short pauses", within: 10, plain: "m",
+	},
+	{
+		name: "WATCH on a missing key ignores tombstones", file: "node/redis/internal/executor/transaction.go",
+		old: "if current.Version.IsZero() {", new: "if current.Version.IsZero() || current.Deleted {",
+		fault: "short pauses", within: 60, plain: "m",
 	},
 	{
 		name: "members that gossip has forgotten are not dialed", file: "membership/discovery.go",
@@ -120,11 +142,16 @@ func (b bug) spoil(t *testing.T, root string) (source, text string) {
 	return source, strings.Replace(string(content), b.old, b.new, 1)
 }
 
-// TestEachPlantedBugHasAPlace is quick, so that a change of the code
-// that a bug is planted into shows at once.
+// TestEachPlantedBugHasAPlace runs in the default tier, so that a change to the patched code is noticed
+// without the system tests.
 func TestEachPlantedBugHasAPlace(t *testing.T) {
 	root := root(t)
 	for _, b := range bugs {
-		b.spoil(t, root)
+		t.Run(b.name, func(t *testing.T) {
+			source, text := b.spoil(t, root)
+			if _, err := parser.ParseFile(token.NewFileSet(), source, text, parser.SkipObjectResolution); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }

@@ -65,9 +65,6 @@ func runFaults(t *testing.T, faults []fault) {
 				if len(r.failed) > 0 && len(r.wrong) == 0 {
 					t.Logf("not answered well while several nodes were hit, history in %s: %v", keep(t, f, r), r.failed[0])
 				}
-				if len(r.twice) > 0 {
-					t.Logf("a write that showed under two versions:\n%s", r.twice[0])
-				}
 				if len(r.wrong) > 0 {
 					t.Fatalf("seed %d: %s: %d violations, history in %s:\n  %s", r.seed, r.what, len(r.wrong), keep(t, f, r), history.Summary(r.wrong))
 				}

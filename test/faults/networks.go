@@ -52,6 +52,20 @@ var networkFaults = []fault{
 	shapeAllWays("one packet of twenty lost", cluster.Link{Loss: 0.05}, true),
 	shapeAllWays("doubled and overtaken", cluster.Link{Duplicated: 0.1, Reordered: 0.1}, false),
 	cutNetwork("flapping link", flapLink),
+	lateReplies(),
+}
+
+// lateReplies delays the packets to one node, but not those from it. The other two then complete
+// writes while their replies to that node's earlier requests are still in flight.
+func lateReplies() fault {
+	f := cutNetwork("one hears all late", func(s *subject, v int, _ *rand.Rand) injury {
+		for _, o := range s.allBut(v) {
+			s.Shape(o, v, cluster.Link{Delay: 150 * time.Millisecond})
+		}
+		return injury{}
+	})
+	f.plain, f.mixed, f.load, f.hold = "m", "d", 100, between(3*time.Second, 4*time.Second)
+	return f
 }
 
 // split is a cut that is longer than memberlist remembers dead members and than tombstones are

@@ -46,10 +46,10 @@ func eachBug(t *testing.T, find func(t *testing.T, s *subject, f fault, b bug)) 
 		t.Run(strings.ReplaceAll(b.name, " ", "-"), func(t *testing.T) {
 			t.Parallel()
 			f := faultNamed(t, b.fault)
-			f.mount, f.apart, f.load = b.mount, b.apart, b.load
+			f.mount, f.apart, f.load = b.mount, b.apart, cmp.Or(b.load, f.load)
 			s := newSubject(t, f, cluster.Options{Binary: b.plant(t)})
 			s.plain = cmp.Or(b.plain, s.plain)
-			s.redis = history.Settings[b.plain].Redis
+			s.redis = history.Settings[b.plain].Redis || b.plain == "m"
 			find(t, s, f, b)
 		})
 	}

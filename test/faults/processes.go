@@ -20,6 +20,7 @@ var processFaults = []fault{
 	{name: "old copy of a data directory", args: soonForgotten, hold: between(200*time.Millisecond, 600*time.Millisecond), inject: oldCopy},
 	{name: "twins with one id", hold: between(200*time.Millisecond, 600*time.Millisecond), inject: startTwin},
 	{name: "wiped disk", args: soonForgotten, hold: between(300*time.Millisecond, 800*time.Millisecond), inject: wipeDisk},
+	{name: "short pauses", plain: "m", mixed: "d", load: 100, hold: between(0, 100*time.Millisecond), inject: pauseOften},
 }
 
 func between(least, most time.Duration) [2]time.Duration { return [2]time.Duration{least, most} }
@@ -104,6 +105,19 @@ func freezeOne(s *subject, random *rand.Rand) injury {
 		victims: []int{victim}, what: fmt.Sprintf("n%d frozen", victim),
 		heal: s.Node(victim).Thaw,
 	}
+}
+
+// pauseOften freezes one node after another for a few milliseconds, as a busy machine does. The
+// pauses are shorter than any timeout or lease, so each node continues where it was interrupted.
+func pauseOften(s *subject, random *rand.Rand) injury {
+	for range 40 {
+		n := s.Node(random.IntN(len(s.nodes)))
+		n.Freeze()
+		time.Sleep(draw(random, between(10*time.Millisecond, 40*time.Millisecond)))
+		n.Thaw()
+		time.Sleep(20 * time.Millisecond)
+	}
+	return injury{what: "short pauses of all nodes", heal: func() {}}
 }
 
 func restartEach(s *subject, random *rand.Rand) injury {

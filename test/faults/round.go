@@ -37,6 +37,8 @@ type fault struct {
 	network cluster.Network
 	// pause is what clients rest at most between two requests, usualPause by default.
 	pause time.Duration
+	// plain and mixed override the settings of the clients, see history.Clients.
+	plain, mixed string
 	// clocks: the clocks of the nodes can be set.
 	clocks bool
 	// args are added to the command lines of all nodes.
@@ -83,7 +85,7 @@ type report struct {
 	// recovery is the time from the end of the fault until all nodes were ready and had the same.
 	recovery  time.Duration
 	undecided int      // keys with an order that took too long to find
-	twice     []string // counter-examples that need a write that showed under two versions
+	twice     []string // counterexamples in which a write took effect twice
 	history   *history.History
 }
 
@@ -131,7 +133,7 @@ func (s *subject) runRound(f fault, seed uint64) report {
 	if r.recovery > recoveryLimit {
 		r.wrong = append(r.wrong, fmt.Sprintf("recovered %v after the end of the fault, want %v", r.recovery.Round(time.Millisecond), recoveryLimit))
 	}
-	c := history.Circumstances{Victims: wound.victims, Outvoted: map[int]history.Period{}, DiskLost: wound.diskLost}
+	c := history.Circumstances{Victims: wound.victims, Outvoted: map[int]history.Period{}, DiskLost: wound.diskLost, Legacy: s.legacy}
 	for _, node := range wound.outvoted {
 		c.Outvoted[node] = history.Period{From: hurt, To: healing}
 	}
@@ -168,7 +170,8 @@ func (s *subject) judgeRound(r *report, c history.Circumstances, prefix string, 
 	for letter, setting := range history.Settings {
 		if setting.Quorate {
 			found := history.OrderOf(r.history.Operations, letter, linearLimit)
-			r.wrong, r.twice, r.undecided = append(r.wrong, found.Wrong...), append(r.twice, found.Twice...), r.undecided+found.Undecided
+			r.wrong = append(r.wrong, found.Violations(s.legacy)...)
+			r.twice, r.undecided = append(r.twice, found.Twice...), r.undecided+found.Undecided
 		}
 	}
 }

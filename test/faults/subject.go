@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -29,6 +30,7 @@ type subject struct {
 	plain   string           // settings of some clients, see history.Clients
 	mixed   string           // and of the others
 	redis   bool             // 'snakes check' uses Redis commands, too
+	legacy  bool             // a node runs a release before 1.2.0
 	load    *history.Clients // of the round under way
 	volumes []*volume.Volume // the disks of the nodes, if they have their own
 }
@@ -55,7 +57,7 @@ func newSubject(t testing.TB, f fault, o cluster.Options) *subject {
 	o.Args = append(o.Args, "--tombstone-age", tombstoneAge, "--checkpoint-size", "1MiB")
 	o.Args = append(o.Args, f.args...)
 	o.ClusterName = fmt.Sprintf("faults%d-%d", os.Getpid(), time.Now().UnixNano())
-	s := &subject{Cluster: cluster.New(t, o), t: t, name: o.ClusterName, plain: "d", mixed: "qqaooccccsn", redis: true, has: map[string]history.Found{}, loose: map[string]bool{}}
+	s := &subject{Cluster: cluster.New(t, o), t: t, name: o.ClusterName, plain: cmp.Or(f.plain, "d"), mixed: cmp.Or(f.mixed, "qqaooccccsnmm"), redis: true, has: map[string]history.Found{}, loose: map[string]bool{}}
 	if f.prepare != nil {
 		f.prepare(s, f.mount)
 	}
