@@ -201,6 +201,8 @@ func runWithinLimits(t *testing.T, limit time.Duration, entry *command.Entry, so
 	overrun := 25 * time.Millisecond
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		overrun *= 20
+	} else if isFuzzing() { // The code is instrumented for coverage.
+		overrun *= 8
 	}
 	isLate := func(u usage) bool { return u.cpu > limit+overrun || u.unchecked > overrun }
 	before := *entry
