@@ -3,7 +3,7 @@
 //
 // In a round, clients of all nodes write, delete and read a few keys. A fault starts, lasts for a while
 // and is healed. Then the clients stop and the cluster settles. Finally the clients' results are
-// compared with what a correct cluster could have returned, and with what the nodes store. The rounds
+// compared with the results that a correct cluster allows, and with the nodes' stored data. The rounds
 // of one fault share a cluster. Its nodes purge tombstones after 20 s, or after 1 s if the fault cannot
 // delay a write for longer.
 //
@@ -37,7 +37,7 @@
 //   - Redis commands for sessions, or for counters
 //   - mixed: plain writes, updates, pipelines and WATCH of both protocols on one key
 //
-// Victims are the nodes that a fault hits. Outvoted nodes are those that it leaves without a majority.
+// Victims are the nodes that a fault hits. Outvoted nodes are the nodes that it leaves without a majority.
 //
 // # What must hold
 //
