@@ -117,3 +117,20 @@ func TestAWriteInFlightIsNotRepeatedWhenALegacyNodeJoins(t *testing.T) {
 		a.wantRead(t, "set+update")
 	})
 }
+
+func TestAnEarlyWriteThatOvertakesAProbeIsKept(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		a.peers.set("bc", takes(100*time.Millisecond))
+		time.AfterFunc(30*time.Millisecond, func() {
+			if _, err := a.Put(t.Context(), "k", []byte("early"), "", replication.LevelOne); err != nil {
+				t.Error(err)
+			}
+		})
+		a.mustPut(t, "k", "probed", replication.LevelDefault)
+		a.wantRead(t, "probed")
+		if got := cl.losers(t, "a", "k"); len(got) != 1 {
+			t.Errorf("got the conflicting values %q, want the early write", got)
+		}
+	})
+}
