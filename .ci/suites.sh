@@ -28,7 +28,7 @@ e2e     cpu    test/programs           .                        always
 e2e     wait   test                    .                        always
 e2e     wait   *                       .                        always
 system  cpu    test/faults             CheckFindsEachPlanted    all
-system  cpu    test/faults             Planted                  $checker|^replication/.*\.go$
+system  cpu    test/faults             Planted                  all
 system  cpu    test/power              .                        $storage|^test/volume/
 system  cpu    test/deploy/release     .                        ^deploy/release/|^go\.mod$
 system  cpu    test/clock              .                        $core|^test/(machines/|[^/]*\.go$)
