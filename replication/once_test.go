@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 var majorityLevels = []replication.Level{replication.LevelDefault, replication.LevelQuorum, replication.LevelAll}
@@ -307,6 +308,21 @@ func TestAPlainWriteDoesNotShortenTheLeaseOfAnUpdate(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		if _, err := replica.HandlePromise(replication.PromiseRequest{Key: "k", Version: other}); !errors.Is(err, replication.ErrFenced) {
 			t.Errorf("another proposer got %v, want it to be rejected during the lease", err)
+		}
+	})
+}
+
+func TestAStalePrepareDoesNotReleaseTheLeaseOfALaterRound(t *testing.T) {
+	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
+		replica, other := cl["a"].Replica, at(3)
+		other.Origin++
+		if _, err := replica.HandlePromise(replication.PromiseRequest{Key: "k", Version: at(2)}); err != nil {
+			t.Fatal(err)
+		}
+		for _, ballot := range []version.Version{at(1), at(2), other} {
+			if _, err := replica.HandlePromise(replication.PromiseRequest{Key: "k", Version: ballot}); !errors.Is(err, replication.ErrFenced) {
+				t.Errorf("ballot %v: got %v, want it to be rejected during the lease", ballot, err)
+			}
 		}
 	})
 }

@@ -71,6 +71,9 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 	i := slices.IndexFunc(k.queue, func(w waiter) bool { return w.origin == origin })
 	isLeased := !k.promised.IsZero() && now.Sub(k.since) < LeaseTime
 	switch {
+	case isLeased && k.promised.Origin == origin && f.Version.Compare(k.promised) <= 0:
+		// The request was overtaken or duplicated. The store would reject it, which would release the
+		// lease of the current round.
 	case isLeased && k.promised.Origin == origin: // the next round of its proposal, which takes as long
 		k.promised, k.since = f.Version, now
 		return true
