@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"io/fs"
+	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -15,6 +16,10 @@ var sources = []string{"go.mod", "go.sum", "cmd", "deploy", "disk", "membership"
 // The go command records which files a test process opens, and reuses a cached result only if
 // those are unchanged. For a directory, it records the size and modification time of each entry.
 var readSources = sync.OnceValue(func() error {
+	// go test puts itself on the PATH. Without it, as on a copy of the machine, nothing caches the result.
+	if _, err := exec.LookPath("go"); err != nil {
+		return nil
+	}
 	root, err := moduleRoot()
 	if err != nil {
 		return err
