@@ -589,7 +589,10 @@ func TestWatchesAmongWritesAllSeeTheEnd(t *testing.T) {
 		}
 	}
 	for _, w := range watchers {
-		for w.next(50 * time.Millisecond) {
+		for w.marker == nil || a.store.Seen().Missing(w.marker) > 0 {
+			if !w.next(time.Minute) {
+				t.Fatal("the watch did not deliver the remaining writes")
+			}
 		}
 		w.wantState(a, "")
 	}
