@@ -34,13 +34,15 @@ func TestListFoldersFindsEachFolderOnce(t *testing.T) {
 			cl.put(t, rapid.SampledFrom([]string{"a", "b", "c"}).Draw(in, "node"), r)
 		}
 		prefix := rapid.SampledFrom([]string{"", "a", "a/", "b/a", "~/"}).Draw(in, "prefix")
-		delimiter := rapid.SampledFrom([]string{"/", "-", "~/"}).Draw(in, "delimiter")
+		delimiter := rapid.SampledFrom([]string{"/", "-", "~/", "/,-", "-,/", "a~/,~"}).Draw(in, "delimiter")
 		var want []string
 		for key, live := range keys {
 			if rest, found := strings.CutPrefix(key, prefix); found && live {
-				before, _, inFolder := strings.Cut(rest, delimiter)
-				if inFolder {
-					key = "folder " + prefix + before + delimiter
+				for end := range len(rest) + 1 {
+					if slices.ContainsFunc(strings.Split(delimiter, ","), func(d string) bool { return strings.HasSuffix(rest[:end], d) }) {
+						key = "folder " + prefix + rest[:end]
+						break
+					}
 				}
 				want = append(want, key)
 			}
@@ -85,11 +87,11 @@ func TestListFoldersCostsNothingForWhatIsBelow(t *testing.T) {
 			for folder := range 10 {
 				for i := range below {
 					for id := range cl {
-						cl.put(t, id, record(fmt.Sprintf("%d/%04d", folder, i), "v", at(1)))
+						cl.put(t, id, record(fmt.Sprintf("%d%c%04d", folder, "/:"[folder%2], i), "v", at(1)))
 					}
 				}
 			}
-			page, _, err := cl["a"].ListFolders(t.Context(), replication.Span{Limit: 100}, "/", replication.LevelDefault, false)
+			page, _, err := cl["a"].ListFolders(t.Context(), replication.Span{Limit: 100}, "/,:", replication.LevelDefault, false)
 			if err != nil || len(page.Folders) != 10 || page.Next != "" {
 				t.Fatalf("got %+v, %v", page, err)
 			}

@@ -56,7 +56,7 @@ func TestKeysOfAllCharactersAreKeysLikeOthers(t *testing.T) {
 	}
 	put()
 	has(plain)
-	for _, r := range []cluster.Response{plain.Put("my-key", "x"), plain.Delete("my-key"), plain.Get("gone/my-key")} {
+	for _, r := range []cluster.Response{plain.Put("new-key", "x"), plain.Delete("new-key"), plain.Get("gone/my-key")} {
 		_, err := r.ExpectProblem(400, "bad-key")
 		must(t, err)
 	}

@@ -146,8 +146,10 @@ type Config struct {
 	OpenToClients, OpenConfirmed bool
 	// MaxValue is the largest value that clients may put, in bytes.
 	MaxValue int64
-	// AnyKeys: clients may write to keys that are not only letters and digits.
+	// AnyKeys lets clients create keys that contain characters other than letters and digits.
 	AnyKeys bool
+	// PlainKeys forbids changing or deleting such keys even if they exist.
+	PlainKeys bool
 	// MaxBodyBytes is how much memory the bodies of requests may take together, and as much again
 	// those of answers. MaxWriteBytes limits the values that are being written.
 	MaxBodyBytes, MaxWriteBytes int64

@@ -89,7 +89,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 	switch all := args.hasAny("all"); {
 	case all == (d.Prefix != ""):
 		return d, web.Errorf(web.ErrBadParameter, "Specify which keys to delete: either prefix=TEXT for the keys with that prefix, or all=1 for all keys.")
-	case !all:
+	case !all && a.PlainKeys:
 		if err := a.checkAccepted(d.Prefix); err != nil {
 			return d, err
 		}

@@ -63,8 +63,18 @@ func TestDeletePrefixRefusesWhatMakesNoSense(t *testing.T) {
 			t.Errorf("%s: got %d, want 400 bad-parameter", query, a.StatusCode)
 		}
 	}
-	if a := n.Ask("DELETE", "/-/keys?prefix=a/", ""); a.StatusCode != 400 || a.Code(t) != "bad-key" {
-		t.Errorf("without --keys any: got %d", a.StatusCode)
+}
+
+func TestOnlyKeysPlainRestrictsThePrefixOfADeletion(t *testing.T) {
+	for plain, want := range map[bool]int{false: 200, true: 400} {
+		config, coordinator := fakes()
+		config.PlainKeys = plain
+		coordinator.deletePrefix = func(replication.PrefixDeletion) (replication.PrefixDeleted, error) {
+			return replication.PrefixDeleted{Done: true}, nil
+		}
+		if a := start(t, config).Ask("DELETE", "/-/keys?prefix=2/", ""); a.StatusCode != want {
+			t.Errorf("PlainKeys %t: got %d %s, want %d", plain, a.StatusCode, a.Text, want)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -63,14 +64,40 @@ func checkKey(key string) error {
 	return web.Errorf(replication.ErrBadKey, "A key must not have an empty, . or .. segment between slashes, but %q does.", key)
 }
 
-// checkAccepted returns why clients of this node may not write to key, or nil. They may read values
-// that were written at other nodes; if there is none, this error says more than "not found".
+// checkAccepted returns an error if HTTP clients of this node may not create key. They can still
+// read such a key if a Redis client or another node created it. If it does not exist, this error is
+// more helpful than "not found".
 func (a *API) checkAccepted(key string) error {
 	if a.AnyKeys || replication.PlainKey(key) || len(key) > replication.MaxKeyBytes {
 		return nil
 	}
 	return web.Errorf(replication.ErrBadKey, "A key must be 1 to %d ASCII letters and digits, not %q. To allow other characters, start the node with --keys any.",
 		replication.MaxKeyBytes, key)
+}
+
+// checkWritable returns an error if the write r would create a key that checkAccepted rejects.
+// Existing keys can be changed and deleted whatever characters they contain.
+//
+// The check is not atomic with the write. At worst, a write recreates a key that was deleted a
+// moment earlier, which does no harm.
+func (a *API) checkWritable(w *web.Response, r *http.Request, args arguments) error {
+	rejection := a.checkAccepted(args.key)
+	if rejection == nil {
+		return nil
+	}
+	local, _ := a.Store.Lookup(args.key) // without a record the size is 0
+	return w.WithLimit(r.Context(), a.readLimiter, local.Size, func() error {
+		_, receipt, err := a.Coordinator.Get(r.Context(), args.key, args.level)
+		if !errors.Is(err, replication.ErrNotFound) {
+			return err
+		}
+		// The key was deleted recently. A retried DELETE must succeed, and a compare-and-swap must
+		// report that it lost the race.
+		if !receipt.Version.IsZero() && (r.Method == http.MethodDelete || r.Method == http.MethodPut && r.Header["If-Match"] != nil) {
+			return nil
+		}
+		return rejection
+	})
 }
 
 // nameTooLong is the text for a name without a key.
@@ -123,8 +150,16 @@ func spellTyped(text string) string {
 	return text
 }
 
-// isDelimiter reports whether text can stand between two parts of a key.
-func isDelimiter(text string) bool { return text != "" && checkPrefix("0"+text) == nil }
+// areDelimiters reports whether each element of a comma-separated list can stand between two parts
+// of a key.
+func areDelimiters(list string) bool {
+	for text := range strings.SplitSeq(list, ",") {
+		if text == "" || checkPrefix("0"+text) != nil {
+			return false
+		}
+	}
+	return len(list) <= replication.MaxKeyBytes
+}
 
 // ParseKey returns the key that a person has typed.
 func ParseKey(text string) (string, error) {

@@ -111,6 +111,7 @@ func TestAllSpellingsOfAKeyMeanTheOneThatIsStored(t *testing.T) {
 
 func TestAPlainNodeReadsWhatOthersTookAndSaysHowToTakeMore(t *testing.T) {
 	config, coordinator := fakes()
+	config.PlainKeys = true
 	keys := writes(coordinator)
 	there := false
 	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
@@ -140,6 +141,51 @@ func TestAPlainNodeReadsWhatOthersTookAndSaysHowToTakeMore(t *testing.T) {
 	}
 	if len(*keys) > 0 {
 		t.Errorf("%q were written", *keys)
+	}
+}
+
+// With default flags, HTTP clients can change and delete keys that Redis clients created, but cannot
+// create such keys.
+func TestExistingKeysAreWritableWhateverTheirCharacters(t *testing.T) {
+	config, coordinator := fakes()
+	keys := writes(coordinator)
+	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
+		switch key {
+		case "user:live":
+			return replication.Record{Key: key, Version: someVersion(1), Value: []byte("1")}, replication.Receipt{}, nil
+		case "user:deleted":
+			return replication.Record{}, replication.Receipt{Version: someVersion(1)}, replication.ErrNotFound
+		case "user:unknown":
+			return replication.Record{}, replication.Receipt{}, replication.ErrNotReady
+		}
+		return replication.Record{}, replication.Receipt{}, replication.ErrNotFound
+	}
+	n := start(t, config)
+	for _, row := range []struct {
+		method, target string
+		header         []string
+		want           int
+	}{
+		{"PUT", "/user:live", nil, 201},
+		{"PUT", "/-/value?name=user:live&w=1", nil, 201},
+		{"PUT", "/user:live?value=keep&ttl=1h", nil, 201},
+		{"POST", "/user:live?add=1", nil, 200},
+		{"DELETE", "/user:live", nil, 204},
+		{"PUT", "/user:new", nil, 400},
+		{"PUT", "/-/value?name=user:new", nil, 400},
+		{"POST", "/user:new?add=1", nil, 400},
+		{"DELETE", "/user:new", nil, 400},
+		{"PUT", "/user:deleted", nil, 400},
+		{"POST", "/user:deleted?add=1", nil, 400},
+		{"PUT", "/user:deleted", []string{"If-Match", formatETag(someVersion(1))}, 412},
+		{"DELETE", "/user:deleted", nil, 204},
+		{"PUT", "/user:unknown", nil, 503},
+	} {
+		*keys = nil
+		a := n.Ask(row.method, row.target, "", row.header...)
+		if written := len(*keys) > 0; a.StatusCode != row.want || written != (row.want < 300) || row.want == 400 && a.Code(t) != "bad-key" {
+			t.Errorf("%s %s: got %d %s and writes to %q, want %d", row.method, row.target, a.StatusCode, a.Text, *keys, row.want)
+		}
 	}
 }
 

@@ -35,8 +35,8 @@ func parseListQuery(args arguments) (q listQuery, err error) {
 		return q, err
 	}
 	var present bool
-	if q.delimiter, present = args.lookup("delimiter"); present && !isDelimiter(q.delimiter) {
-		return q, web.Errorf(web.ErrBadParameter, "delimiter must be a separator that can occur in keys, such as a slash, not %q.", web.Truncate(q.delimiter))
+	if q.delimiter, present = args.lookup("delimiter"); present && !areDelimiters(q.delimiter) {
+		return q, web.Errorf(web.ErrBadParameter, "delimiter must be a separator that can occur in keys, such as a slash, or several separated by commas, not %q.", web.Truncate(q.delimiter))
 	}
 	return q, nil
 }

@@ -88,7 +88,7 @@ func TestListOfOneLevelHasFolders(t *testing.T) {
 			t.Errorf("?%s: got %d %s, want %s", query, a.StatusCode, a.Text, want)
 		}
 	}
-	for _, delimiter := range []string{"", "//", "%20", "%25", strings.Repeat("a", 256)} {
+	for _, delimiter := range []string{"", "/,", ",", "//", "%20", "%25", strings.Repeat("a", 256)} {
 		if a := n.Ask("GET", "/-/keys?delimiter="+delimiter, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 			t.Errorf("delimiter %q: got %d, want 400 bad-parameter", delimiter, a.StatusCode)
 		}

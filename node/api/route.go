@@ -115,6 +115,11 @@ func (r *Route) serveRequest(a *API, w *web.Response, request *http.Request) err
 	if err != nil {
 		return err
 	}
+	if r.Role >= token.Write && args.key != "" {
+		if err := a.checkWritable(w, request, args); err != nil {
+			return err
+		}
+	}
 	return r.serve(a, w, request, args)
 }
 
@@ -148,7 +153,7 @@ func (r *Route) parseRequest(a *API, request *http.Request) (args arguments, err
 
 // checkKey returns why this request cannot be made for key, or nil.
 func (r *Route) checkKey(a *API, key string) error {
-	if r.Role >= token.Write {
+	if r.Role >= token.Write && a.PlainKeys {
 		if err := a.checkAccepted(key); err != nil {
 			return err
 		}

@@ -211,7 +211,7 @@ var manyKeysRoutes = []Route{
 		Name: "listKeys", Path: "/-/keys", Methods: getMethods, Role: token.Read, Summary: "list keys in order, 100 per page by default",
 		Query: []Parameter{
 			keyPrefix, namePrefix, afterKey, pageLimit, readLevel, seenWrites, withValues,
-			{Name: "delimiter", Description: "a separator such as `/`; lists one level of the hierarchy and groups deeper keys into folders"},
+			{Name: "delimiter", Description: "a separator such as `/`, or several separated by commas; lists one level of the hierarchy and groups deeper keys into folders"},
 		},
 		Answers: okAnswer("one page of keys", jsonOf(KeyPage{}), "Snakes-Acks"), Errors: append([]string{"precondition-failed"}, readErrors...),
 		serve: (*API).listKeys,

@@ -222,7 +222,8 @@ const (
 // ListFolders lists one level of a key hierarchy, like the delimiter parameter of Amazon S3. A key
 // that contains delimiter after the prefix is not listed itself. Instead, the key up to and
 // including that delimiter is returned in Folders. For example, with the prefix user/, the keys
-// user/ann/name and user/ann/age yield the folder user/ann/.
+// user/ann/name and user/ann/age yield the folder user/ann/. delimiter may be a comma-separated
+// list, such as "/,:", in which case a folder ends at the first of them.
 //
 // ListFolders skips the remaining keys of a folder once it has found a live one, so the cost
 // depends on the size of the result. A folder whose keys are all deleted or expired costs as much
@@ -232,8 +233,10 @@ const (
 // folder. If requireLocal is true, this node must respond, as in ListHere. The errors are those of
 // List. A delimiter that cannot occur in a key is an error that wraps ErrBadSpan.
 func (c *Coordinator) ListFolders(ctx context.Context, span kv.Span, delimiter string, level quorum.Level, requireLocal bool) (Listing, kv.Receipt, error) {
-	if delimiter == "" || (kv.Span{Prefix: "0" + delimiter, Limit: 1}).Valid() != nil {
-		return Listing{}, kv.Receipt{}, fmt.Errorf("%s: %w: the delimiter %q cannot occur in a key", request.OpList, kv.ErrBadSpan, delimiter)
+	for d := range strings.SplitSeq(delimiter, ",") {
+		if d == "" || (kv.Span{Prefix: "0" + d, Limit: 1}).Valid() != nil {
+			return Listing{}, kv.Receipt{}, fmt.Errorf("%s: %w: the delimiter %q cannot occur in a key", request.OpList, kv.ErrBadSpan, d)
+		}
 	}
 	found, receipt, err := c.listFolders(ctx, span, delimiter, level, requireLocal)
 	c.stats.lists.count(err)
@@ -296,13 +299,18 @@ func (l *Listing) addNext(e kv.Entry, span *kv.Span, delimiter string) {
 
 // folderOf returns the folder directly below the prefix that contains key, or an empty string if
 // there is none.
-func folderOf(span kv.Span, delimiter, key string) string {
+func folderOf(span kv.Span, delimiter, key string) (folder string) {
 	rest, found := strings.CutPrefix(key, span.Prefix)
-	at := strings.Index(rest, delimiter)
-	if !found || at < 0 {
+	if !found {
 		return ""
 	}
-	return key[:len(span.Prefix)+at+len(delimiter)]
+	for d := range strings.SplitSeq(delimiter, ",") {
+		if at := strings.Index(rest, d); at >= 0 {
+			rest = rest[:at+len(d)] // another delimiter counts only if it ends earlier
+			folder = key[:len(span.Prefix)+len(rest)]
+		}
+	}
+	return folder
 }
 
 // lastKeyIn returns the highest possible key in a folder. "~" is the highest character allowed in
