@@ -257,7 +257,7 @@ func (c Config) addressProblems() (problems []string) {
 			addProblem("advertised address %s is a wildcard address; advertise a specific address or a host name", host)
 		}
 	}
-	seeds, err := c.parseSeeds()
+	seeds, err := c.Seeds()
 	if err != nil {
 		addProblem("%v", err)
 	}
@@ -373,8 +373,8 @@ func (c Config) joinsNearby() bool {
 
 func isMDNS(seed string) bool { return strings.EqualFold(seed, mdns) }
 
-// parseSeeds returns the seeds in Join as HOST:PORT, without mdns.
-func (c Config) parseSeeds() ([]string, error) {
+// Seeds returns the valid seeds in Join as HOST:PORT, without mdns. The error names the invalid ones.
+func (c Config) Seeds() ([]string, error) {
 	var seeds []string
 	var errs []error
 	for _, element := range c.Join {

@@ -195,7 +195,7 @@ func (n *Node) listen(ctx context.Context, id string) (err error) {
 }
 
 func (n *Node) createMembership() (err error) {
-	seeds, err := n.cfg.parseSeeds()
+	seeds, err := n.cfg.Seeds()
 	if err != nil {
 		return err
 	}

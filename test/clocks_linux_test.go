@@ -98,7 +98,7 @@ func TestStatusLeadsOutOfAWrongClock(t *testing.T) {
 			c.Start()
 		},
 		happens: func(t *testing.T, _ *cluster.Cluster) { wrong.Move(t, 7*time.Minute) },
-		first:   `(?s)^DEGRADED  [^\n]*clock.*Reads and writes continue.* 7m0s .*\nDEGRADED  n2: [^\n]*\n  On its machine, correct the clock:`,
+		first:   `(?s)^DEGRADED  n2: [^\n]*clock[^\n]*Reads and writes continue[^\n]*\n  On its machine, correct the clock:.* 7m0s `,
 		// Without systemd, the command is missing or finds no bus. It must not refuse its arguments.
 		offers: `^timedatectl status$`, leads: `System clock synchronized: |timedatectl: (command )?not found|Failed to (connect to|create) .*bus|Failed to query server`,
 		act: func(t *testing.T, _ *cluster.Cluster) { wrong.Move(t, 0) }, then: `^OK  All 3 members`,

@@ -33,7 +33,7 @@ func emergencies() []emergency {
 		{
 			name:  "a forgotten --join",
 			start: func(_ *testing.T, c *cluster.Cluster) { c.Node(2).Start() }, asked: 2,
-			first:  `(?s)^OK  The only member is alive.*\nOK  This is a single-node cluster\.\n[^\n]*--join`,
+			first:  `(?s)^OK  The only member is alive.*\nNOTE  This is a single-node cluster\.\n[^\n]*--join`,
 			offers: `^snakes events `, leads: `bootstrapped a cluster`,
 		},
 		{
@@ -57,7 +57,7 @@ func emergencies() []emergency {
 				_, err := c.Node(1).Exec(cluster.Binary(t), "delete", "--all", "--yes")
 				must(t, err)
 			},
-			first:  `(?s)^OK  All 3 members.*\nOK  All keys have been deleted or have expired\.`,
+			first:  `(?s)^OK  All 3 members.*\nNOTE  All keys have been deleted or have expired\.`,
 			offers: `^snakes events --all `, leads: `many keys deleted.*address=.* keys="20"`,
 		},
 	}

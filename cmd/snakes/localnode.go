@@ -63,7 +63,10 @@ func (p program) findLocalNode(root string) (found localNode) {
 	if len(found.others) > 0 {
 		found.refused = ""
 	}
-	found.others = append(found.others, splitLists([]string{p.setting("SNAKES_JOIN"), options["SNAKES_JOIN"]})...)
+	// The seeds receive the token, so they must be parsed exactly as the node parses them. The node
+	// reports invalid seeds when it starts.
+	seeds, _ := node.Config{Join: splitLists([]string{p.setting("SNAKES_JOIN"), options["SNAKES_JOIN"]})}.Seeds()
+	found.others = append(found.others, seeds...)
 	slices.Sort(found.others)
 	found.others = slices.DeleteFunc(slices.Compact(found.others), func(address string) bool { return address == "" })
 	return found

@@ -42,6 +42,8 @@ the members, and a suggested command for each problem. The verdict is one of:
   SPLIT      network partition: some running members cannot reach each other
   NO WRITES  no responding node accepts writes; the summary states whether reads succeed
 
+Problems that do not affect the verdict are labelled WARNING or NOTE. With -o json, each problem has a stable code.
+
 The exit code is 0 for OK and INSECURE, 1 for DEGRADED and SPLIT, 4 for NO WRITES, and 5 if no server responds.
 
 With --wait, the command polls until a condition holds. "ready" waits until every member is alive and ready, and
@@ -271,7 +273,12 @@ func isPermanent(err error) bool {
 // formatStatus returns a status as text: the verdict, a table of the members, and the problems.
 func formatStatus(report statusReport, now time.Time) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s\n", report.Word, report.Sentence)
+	fmt.Fprintf(&b, "%s  %s%s\n", report.Word, report.Sentence, mentionWarnings(report.Verdict))
+	problems := report.Problems
+	if report.StatesFirstProblem() {
+		writeAdvice(&b, problems[0])
+		problems = problems[1:]
+	}
 	if keys := countConflicts(report.Views); keys > 0 {
 		fmt.Fprintf(&b, "%s conflicting values; list them with 'snakes conflicts'\n", verdict.Count(keys, "key has", "keys have"))
 	}
@@ -281,21 +288,45 @@ func formatStatus(report statusReport, now time.Time) string {
 		return b.String()
 	}
 	fmt.Fprintf(&b, "cluster %s: %s, %d alive, quorum %d", cluster.Cluster, pluralize(cluster.Known, "member"), cluster.Alive, cluster.Quorum)
-	if cluster.Protected {
+	switch {
+	case cluster.OpenToClients:
+		b.WriteString(", open to clients")
+	case cluster.Protected:
 		b.WriteString(", protected")
 	}
 	b.WriteString("\n")
 	writeMemberTable(&b, report.Views, now)
-	for _, p := range report.Problems {
-		fmt.Fprintf(&b, "\n%s  %s\n  %s\n  $ %s\n", p.Word, p.What, p.Do, p.Command)
-		if last := p.LastResort; last != nil {
-			fmt.Fprintf(&b, "  %s\n  $ %s\n", last.Do, last.Command)
-		}
+	for _, p := range problems {
+		fmt.Fprintf(&b, "\n%s  %s\n", p.Label(), p.What)
+		writeAdvice(&b, p)
 	}
 	if report.Word != verdict.OK && report.Word != verdict.Insecure {
 		b.WriteString("\nFor troubleshooting, see node/docs/emergencies.md at https://github.com/protocol7/snakes\n")
 	}
 	return b.String()
+}
+
+// mentionWarnings returns a sentence that points to the warnings of a cluster whose verdict is OK,
+// or "" if there are none.
+func mentionWarnings(v verdict.Verdict) string {
+	if v.Word != verdict.OK || v.Severity == verdict.SeverityOK {
+		return ""
+	}
+	warnings := 0
+	for _, p := range v.Problems {
+		if p.Severity == verdict.SeverityWarning {
+			warnings++
+		}
+	}
+	return " See " + pluralize(warnings, "warning") + " below."
+}
+
+// writeAdvice writes what to do about a problem.
+func writeAdvice(w io.Writer, p verdict.Problem) {
+	fmt.Fprintf(w, "  %s\n  $ %s\n", p.Do, p.Command)
+	if last := p.LastResort; last != nil {
+		fmt.Fprintf(w, "  %s\n  $ %s\n", last.Do, last.Command)
+	}
 }
 
 // countConflicts returns how many keys have conflicting values: the most that a node reports.

@@ -49,6 +49,10 @@ func oneIsGone(now time.Time) []client.View {
 func TestStatusIsOneScreen(t *testing.T) {
 	now := time.Date(2026, 11, 22, 12, 4, 12, 0, time.UTC)
 	const want = `DEGRADED  c failed at 2026-11-22T12:00:00Z (4m12s ago), and 7 tombstones are kept for it. Reads and writes continue. They stop if one more fails.
+  Start it again on its machine, with the same flags. To wait until it is back:
+  $ snakes status --wait alive=3 --timeout 10m --server http://10.0.0.1:9000
+  If it will never return, start a replacement with the same name and --join, or remove it from the cluster permanently:
+  $ snakes forget c --server http://10.0.0.1:9000
 
 cluster snakes: 3 members, 2 alive, quorum 2, protected
 NAME  ADDRESS        STATE   FOR    READY  WRITES  SEES  KEYS  BEHIND  BLOCKS  SKEW   DISK              VERSION
@@ -56,16 +60,34 @@ a     10.0.0.1:9000  alive   4m12s  yes    yes     2/3   17    0       0       1
 b     10.0.0.2:9000  alive   4m12s  yes    yes     2/3   17    2       0       0.0ms  5.0GiB(50%) free  1.0.0
 c     10.0.0.3:9000  failed  4m12s  -      -       -     0     0       7       -      -                 1.0.0
 
-DEGRADED  c failed at 2026-11-22T12:00:00Z (4m12s ago), and 7 tombstones are kept for it.
-  Start it again on its machine, with the same flags. To wait until it is back:
-  $ snakes status --wait alive=3 --timeout 10m --server http://10.0.0.1:9000
-  If it will never return, start a replacement with the same name and --join, or remove it from the cluster permanently:
-  $ snakes forget c --server http://10.0.0.1:9000
-
 For troubleshooting, see node/docs/emergencies.md at https://github.com/protocol7/snakes
 `
 	if diff := cmp.Diff(want, formatStatus(newStatusReport(oneIsGone(now), now), now)); diff != "" {
 		t.Errorf("screen (-want +got):\n%s", diff)
+	}
+}
+
+func TestStatusDoesNotLabelAWarningOK(t *testing.T) {
+	now := time.Now()
+	views := oneIsGone(now)[:1]
+	m := &views[0].Members
+	m.Members, m.Known, m.Alive, m.Quorum, m.OpenToClients = m.Members[:1], 1, 1, 1, true
+	got := formatStatus(newStatusReport(views, now), now)
+	for _, want := range []string{" See 1 warning below.\n", ", open to clients\n", "\nWARNING  Any client ", "\nNOTE  This is a single-node cluster."} {
+		if !strings.Contains(got, want) || strings.Contains(got, "\nOK") {
+			t.Errorf("got\n%s\nwant %q, and OK only in the headline", got, want)
+		}
+	}
+}
+
+func TestLocalSeedsGetTheDefaultPort(t *testing.T) {
+	root := t.TempDir()
+	options := filepath.Join(root, packageOptions)
+	cluster.Must(t, os.MkdirAll(filepath.Dir(options), 0o700))
+	cluster.Must(t, os.WriteFile(options, []byte("SNAKES_JOIN=db1,mdns,http://db2:9001,::1\n"), 0o600))
+	got := program{getenv: func(string) string { return "" }}.findLocalNode(root).others
+	if diff := cmp.Diff([]string{"[::1]:9000", "db1:9000", "db2:9001"}, got); diff != "" {
+		t.Errorf("addresses (-want +got):\n%s", diff)
 	}
 }
 
@@ -77,7 +99,7 @@ func TestStatusInJSONHasVerdictProblemsAndViews(t *testing.T) {
 	got, err := json.Marshal(newStatusReport(views, now))
 	cluster.Must(t, err)
 	want := strings.Join([]string{
-		`{"verdict":"OK","sentence":"The only member is alive and serves reads and writes. Writes stop if one more fails.","serves":"writes","problems":[],"views":[`,
+		`{"verdict":"OK","sentence":"The only member is alive and serves reads and writes. Writes stop if one more fails.","serves":"writes","problems":[],"severity":"ok","views":[`,
 		`{"id":"a0","server":"http://10.0.0.1:9000","members":{"cluster":"snakes","self":"a","known":3,"alive":2,"quorum":2,"writable":true,"self_id":"a0",`,
 		`"protected":true,"exposed":false,"open_to_clients":false,"tls":false,"unready":[],"disk":{"free":5368709120,"size":10737418240,"latched":false,"full":false,"damaged":0,"free_inodes":0,"inodes":0},"tombstones":7,`,
 		`"members":[{"id":"a0","name":"a","address":"10.0.0.1:9000","state":"alive","version":"1.0.0","since":"2026-11-22T12:00:00Z","rtt_ms":0,`,

@@ -114,7 +114,7 @@ func (c *cluster) lacksDisks() bool {
 // all.
 func (c *cluster) noDisksProblem() Problem {
 	disks, v := c.badDisks(), c.bestView()
-	p := Problem{Word: NoWrites, What: fmt.Sprintf("%s: %s.", c.failure(), disks.What()), Do: disks.Do()}
+	p := Problem{Code: CodeTooFewDisks, Word: NoWrites, What: fmt.Sprintf("%s: %s.", c.failure(), disks.What()), Do: disks.Do()}
 	if v.Known > 1 {
 		p.What = fmt.Sprintf("%s: %d of %d members must store each write, but %d can: %s.", c.failure(), v.Quorum, v.Known, c.countWritable(), disks.What())
 	}

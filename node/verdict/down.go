@@ -51,12 +51,13 @@ func startingDetail(n *node) string {
 
 // downProblem returns the problem that these members are down.
 func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
-	p := Problem{Word: Degraded, What: c.describeDown(kind, nodes)}
+	p := Problem{Code: CodeMemberDown, Word: Degraded, What: c.describeDown(kind, nodes)}
 	if len(nodes) == 1 {
 		p.Node = nodes[0].name()
 	}
 	switch {
 	case kind.isStarting:
+		p.Code = CodeMemberStarting
 		p.What += ", but " + plural(len(nodes), "it is responding", "they are responding") + ": " + startingDetail(nodes[0])
 		p.Do, p.Command = waitReady(c.bestNode().url())
 		return p
@@ -141,7 +142,7 @@ func (c *cluster) adviseStart(nodes []*node) (do, command string) {
 func (c *cluster) noMajorityProblem(best *node) Problem {
 	v := best.view
 	p := Problem{
-		Word: NoWrites, What: fmt.Sprintf("Reads and writes fail: %d of %s %s alive, but a quorum is %d.",
+		Code: CodeNoQuorum, Word: NoWrites, What: fmt.Sprintf("Reads and writes fail: %d of %s %s alive, but a quorum is %d.",
 			v.Alive, Count(v.Known, "member", "members"), plural(v.Alive, "is", "are"), v.Quorum),
 		Do:      "Start the missing members. To wait for a quorum:",
 		Command: snakesCommand(fmt.Sprintf("status --wait alive=%d --timeout 10m", v.Quorum), best.url()),

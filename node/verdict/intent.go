@@ -5,15 +5,16 @@ package verdict
 func (c *cluster) intentProblems() (problems []Problem) {
 	v, server := c.bestView(), c.bestNode().url()
 	if len(c.nodes) == 1 && v.Known == 1 && c.bestNode().self.State != "joining" {
-		problems = append(problems, Problem{
-			Word: OK, What: "This is a single-node cluster.",
+		p := Problem{
+			Code: CodeSingleNode, Word: OK, What: "This is a single-node cluster.",
 			Do:      "If it should be part of a larger cluster, restart it with --join and a member's address. It keeps its keys. Its events show any attempts to join:",
 			Command: snakesCommand("events", server),
-		})
+		}
+		problems = append(problems, p)
 	}
 	if v.Tombstones > 0 && !c.hasKeys() {
 		problems = append(problems, Problem{
-			Word: OK, What: "All keys have been deleted or have expired.",
+			Code: CodeAllKeysDeleted, Word: OK, What: "All keys have been deleted or have expired.",
 			Do:      "If this is unexpected, restore a backup with 'snakes restore --as-new'. The events show who ran a bulk delete, and when:",
 			Command: snakesCommand("events --all", server),
 		})

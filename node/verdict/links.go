@@ -235,7 +235,7 @@ func (c *cluster) linkProblems() (problems []Problem) {
 			}
 			continue
 		}
-		problems = append(problems, Problem{Word: Degraded, Node: f.at.Name, What: n.link.what, Do: n.link.do.Do, Command: n.link.do.Command})
+		problems = append(problems, Problem{Code: CodeLinkBroken, Word: Degraded, Node: f.at.Name, What: n.link.what, Do: n.link.do.Do, Command: n.link.do.Command})
 	}
 	return problems
 }
@@ -262,7 +262,7 @@ func (c *cluster) linkLabels(nodes []client.Trouble) (labels []string) {
 
 // splitProblem returns the problem that running nodes are separated. names are those of each side.
 func (c *cluster) splitProblem(sides [][]*node, names [][]string) Problem {
-	p := Problem{Word: Split, What: fmt.Sprintf("Network partition: these groups of nodes are running but cannot reach each other: %s.", joinSides(names))}
+	p := Problem{Code: CodePartition, Word: Split, What: fmt.Sprintf("Network partition: these groups of nodes are running but cannot reach each other: %s.", joinSides(names))}
 	p.Do, p.Command = c.testLink(sides[0][0], sides[1][0])
 	return p
 }
@@ -284,7 +284,7 @@ func (c *cluster) unreachedProblems() (problems []Problem) {
 			continue
 		}
 		p := Problem{
-			Word: Degraded, Node: to.name(),
+			Code: CodeLinkBroken, Word: Degraded, Node: to.name(),
 			What: fmt.Sprintf("%s is running, but %s cannot reach it.", to.name(), joinNames(namesOf(from))),
 		}
 		p.Do, p.Command = c.testLink(from[0], to)

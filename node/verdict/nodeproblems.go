@@ -65,12 +65,12 @@ func (c *cluster) blockingCheck() string {
 // unreadyProblem returns the problem that a responding node is not ready for the reason u.
 func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 	p := Problem{
-		Word: Degraded, Node: n.name(), What: fmt.Sprintf("%s: %s", c.label(n), sentence(u.Why)),
+		Code: CodeNotReady, Word: Degraded, Node: n.name(), What: fmt.Sprintf("%s: %s", c.label(n), sentence(u.Why)),
 		Do: "Check its events:", Command: snakesCommand("events", n.url()),
 	}
 	switch u.Check {
 	case "joined":
-		p.Do = "Check which of the two clusters is the right one:"
+		p.Code, p.Do = CodeNotJoined, "Check which of the two clusters is the right one:"
 		if n.self.State == "joining" {
 			p.Do = "If the address is correct, fix this problem and the node joins automatically. Otherwise restart it with the correct --join. Its events show each attempt:"
 		}
@@ -79,9 +79,10 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 	case "disk writable":
 		c.addDiskAdvice(&p, n)
 	case "clock":
+		p.Code = CodeClockSkew
 		p.Do, p.Command = "On its machine, correct the clock:", "timedatectl status"
 	case "staying":
-		p.What = c.describeDrain(n)
+		p.Code, p.What = CodeDraining, c.describeDrain(n)
 		p.Do, p.Command = "Restart it once its clients have disconnected. To cancel the drain instead:", snakesCommand("undrain", n.url())
 	}
 	return p
@@ -89,6 +90,7 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 
 // addSyncAdvice completes the problem that n has not caught up.
 func (c *cluster) addSyncAdvice(p *Problem, n *node) {
+	p.Code = CodeCatchingUp
 	p.Do, p.Command = waitReady(n.url())
 	if n.self.Learner {
 		p.Word = OK
@@ -114,7 +116,7 @@ func (c *cluster) addDiskAdvice(p *Problem, n *node) {
 	if disk := c.diskOf(n); disk.Count() > 0 {
 		p.What = capitalize(disk.What()) + "."
 	}
-	p.Command = examineDisk(n)
+	p.Code, p.Command = diskCode(n.diskState()), examineDisk(n)
 	switch d := n.view.Disk; {
 	case d.Hangs:
 		p.Do = "On its machine, check the kernel log for disk errors, and check whether the file system is frozen or its storage is unreachable. " +
@@ -135,40 +137,40 @@ func Missing(lost time.Time) string {
 // diskProblems returns the problems of the disk of a responding node that do not make it unready.
 func (c *cluster) diskProblems(n *node) (problems []Problem) {
 	d, events := n.view.Disk, snakesCommand("events", n.url())
-	add := func(word Word, what, do, command string) *Problem {
-		problems = append(problems, Problem{Word: word, Node: n.name(), What: c.label(n) + " " + what, Do: do, Command: command})
+	add := func(code Code, word Word, what, do, command string) *Problem {
+		problems = append(problems, Problem{Code: code, Word: word, Node: n.name(), What: c.label(n) + " " + what, Do: do, Command: command})
 		return &problems[len(problems)-1]
 	}
 	if d.Held > 0 {
-		add(OK, fmt.Sprintf("has %s only in its journal, because it cannot write a file: %s.", Count(d.Held, "record", "records"), d.HeldCause),
+		add(CodeFileUnwritable, OK, fmt.Sprintf("has %s only in its journal, because it cannot write a file: %s.", Count(d.Held, "record", "records"), d.HeldCause),
 			"No data is lost. Check for a file or directory that has the wrong owner or blocks the path. The node's events name the file:", events)
 	}
 	if d.Damaged > 0 {
 		what := fmt.Sprintf("cannot read %d of its records", d.Damaged)
 		if d.DamageCause == "" {
-			add(Degraded, what+".", "The node fetches them from the other members automatically. If this warning persists, no other member has a copy.", events)
+			add(CodeRecordsCorrupt, Degraded, what+".", "The node fetches them from the other members automatically. If this warning persists, no other member has a copy.", events)
 		} else {
-			add(Degraded, what+": "+d.DamageCause+".", "On its machine, check the disk and the ownership of the data files. "+
+			add(CodeRecordsCorrupt, Degraded, what+": "+d.DamageCause+".", "On its machine, check the disk and the ownership of the data files. "+
 				"The node retries every few seconds. Meanwhile, other members serve these records.", events)
 		}
 	}
 	if n.view.Differs {
 		_, command := waitReady(n.url())
-		add(Degraded, "has diverged: its records differ from those of most members, although it has seen the same writes.",
+		add(CodeDiverged, Degraded, "has diverged: its records differ from those of most members, although it has seen the same writes.",
 			"Stop the node, move its data directory aside, and start it with the same name and --join. "+
 				"It then copies all data from the other members. To wait until it has caught up:", command)
 	}
 	if d.Lost != nil {
-		p := add(Degraded, "may be missing writes: "+Missing(*d.Lost)+".", "On its machine, check the kernel log for disk errors:", "dmesg | tail -n 30")
+		p := add(CodeJournalCorrupt, Degraded, "may be missing writes: "+Missing(*d.Lost)+".", "On its machine, check the kernel log for disk errors:", "dmesg | tail -n 30")
 		p.LastResort = &Step{"Once you know whether writes are missing, clear this warning:", snakesCommand("recover --accept-loss", n.url())}
 	}
 	const freeSpace = "On its machine, free disk space before the disk fills up:"
 	switch of, percent := d.Scarce(); {
 	case d.Full || of == "":
 	case of == "inodes":
-		add(OK, fmt.Sprintf("has %d%% of its inodes left, and each key needs one.", percent), freeSpace, showSpace(d, of))
+		add(CodeInodesLow, OK, fmt.Sprintf("has %d%% of its inodes left, and each key needs one.", percent), freeSpace, showSpace(d, of))
 	default:
-		add(OK, fmt.Sprintf("has %d%% of its disk space left.", percent), freeSpace, showSpace(d, of))
+		add(CodeDiskSpaceLow, OK, fmt.Sprintf("has %d%% of its disk space left.", percent), freeSpace, showSpace(d, of))
 	}
 	return problems
 }

@@ -47,7 +47,7 @@ func (c *cluster) noWritesProblem() Problem {
 		return p
 	}
 	return Problem{
-		Word: NoWrites, What: c.failure() + ".", Do: "Fix the other problems in this list. To list the members:",
+		Code: CodeNoWrites, Word: NoWrites, What: c.failure() + ".", Do: "Fix the other problems in this list. To list the members:",
 		Command: snakesCommand("members", best.url()),
 	}
 }
@@ -55,20 +55,21 @@ func (c *cluster) noWritesProblem() Problem {
 // silentProblems returns the problems of a node that did not respond, unless it is down.
 func (c *cluster) silentProblems(n *node) []Problem {
 	m := n.status()
-	p := Problem{Word: Degraded, Node: n.name(), Command: curlCommand(c.urlOf(m.Address), "/-/ready")}
+	p := Problem{Code: CodeMemberNotQueried, Word: Degraded, Node: n.name(), Command: curlCommand(c.urlOf(m.Address), "/-/ready")}
 	disk := c.diskOf(n)
 	switch {
 	case m.State == "joining" || n.link != nil || n.isUnreachable || isDown(m.State):
 		return nil // it is not a member yet, or another problem explains it
 	case m.State == "suspect":
+		p.Code = CodeMemberSuspect
 		p.What = fmt.Sprintf("%s has not responded to the other nodes since %s. It is not yet marked as failed.", c.label(n), c.formatTime(m.Since))
 		p.Do = "Check whether the node is hung or overloaded."
 	case m.State == "draining":
-		p.What = c.describeDrain(n)
+		p.Code, p.What = CodeDraining, c.describeDrain(n)
 		p.Do = "Wait until it has been restarted. To cancel the drain instead:"
 		p.Command = snakesCommand("undrain", c.urlOf(m.Address))
 	case m.State == "syncing":
-		p.What = c.describeProgress(n)
+		p.Code, p.What = CodeCatchingUp, c.describeProgress(n)
 		p.Do, p.Command = waitReady(c.bestNode().url())
 		if m.Learner {
 			p.Word = OK
@@ -76,6 +77,7 @@ func (c *cluster) silentProblems(n *node) []Problem {
 	case disk.Count() > 0 && c.lacksDisks():
 		return nil // noDisksProblem has it
 	case disk.Count() > 0:
+		p.Code = diskCode(n.diskState())
 		p.What, p.Do = fmt.Sprintf("%s, according to other nodes.", capitalize(disk.What())), disk.Do()
 	default:
 		p.Word = OK
@@ -135,7 +137,7 @@ func (c *cluster) rosterProblems() []Problem {
 	}
 	slices.Sort(reports)
 	return []Problem{{
-		Word: Degraded, What: "The nodes disagree about the number of members: " + strings.Join(reports, ", ") + ".",
+		Code: CodeRosterDisagreement, Word: Degraded, What: "The nodes disagree about the number of members: " + strings.Join(reports, ", ") + ".",
 		Do: "Wait a few seconds for gossip to converge, then check again:", Command: snakesCommand("status", c.bestNode().url()),
 	}}
 }
@@ -160,17 +162,17 @@ var settingProblems = []struct {
 	Problem
 }{
 	{func(v *client.Members) bool { return v.Exposed }, Problem{
-		Word: Insecure, What: "Any client that can connect to %s can read and write all keys.",
+		Code: CodeInsecure, Word: Insecure, What: "Any client that can connect to %s can read and write all keys.",
 		Do:      "Generate a cluster secret, copy it to every machine, and start the nodes with --secret-file instead of --insecure:",
 		Command: "snakes secret snakes.secret",
 	}},
 	{func(v *client.Members) bool { return v.Protected && v.OpenToClients && !v.OpenConfirmed }, Problem{
-		Word: OK, What: "Any client that can connect to %s can read, write and delete all keys: the cluster secret only authenticates nodes.",
-		Do:      "If this is intended, pass --open-to-clients to silence this note. Otherwise generate a token and start the nodes with --token-file:",
+		Code: CodeOpenToClients, Word: OK, What: "Any client that can connect to %s can read, write and delete all keys: the cluster secret only authenticates nodes.",
+		Do:      "If this is intended, pass --open-to-clients to silence this warning. Otherwise generate a token and start the nodes with --token-file:",
 		Command: `(umask 077; echo "admin $(snakes secret)" > tokens.txt)`,
 	}},
 	{func(v *client.Members) bool { return v.ClockAlone }, Problem{
-		Word: OK, What: "The clock of %s is not synchronised: " + ClockRisk + ".",
+		Code: CodeClockUnsynchronized, Word: OK, What: "The clock of %s is not synchronised: " + ClockRisk + ".",
 		Do:      "Run an NTP client such as chrony. To check whether the clock is synchronised:",
 		Command: "timedatectl",
 	}},
@@ -197,12 +199,12 @@ func (c *cluster) certificateProblems() (problems []Problem) {
 		}
 		expiry := lifetime.Ends.UTC().Format(time.RFC3339)
 		p := Problem{
-			Word: OK, Node: n.name(), What: fmt.Sprintf("The TLS certificate of %s expires at %s.", c.label(n), expiry),
+			Code: CodeCertificateExpiring, Word: OK, Node: n.name(), What: fmt.Sprintf("The TLS certificate of %s expires at %s.", c.label(n), expiry),
 			Do:      "Replace the certificate file; the node reloads it automatically. To show the current certificate:",
 			Command: "openssl s_client -connect " + Quote(n.self.Address) + " < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
 		}
 		if lifetime.Left(c.now) == 0 {
-			p.Word = Degraded
+			p.Code, p.Word = CodeCertificateExpired, Degraded
 			p.What = fmt.Sprintf("The TLS certificate of %s expired at %s, so clients reject it.", c.label(n), expiry)
 		}
 		problems = append(problems, p)
@@ -215,7 +217,7 @@ func (c *cluster) fileProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		for _, reason := range n.view.FileProblems {
 			problems = append(problems, Problem{
-				Word: Degraded, Node: n.name(), What: fmt.Sprintf("%s will fail to start if it is restarted: %s", c.label(n), sentence(reason)),
+				Code: CodeCredentialsInvalid, Word: Degraded, Node: n.name(), What: fmt.Sprintf("%s will fail to start if it is restarted: %s", c.label(n), sentence(reason)),
 				Do:      "On its machine, fix the file. It must be owned by the user that runs the node. The node's events show when it has been reloaded:",
 				Command: snakesCommand("events", n.url()),
 			})
@@ -240,7 +242,7 @@ func (c *cluster) releaseProblems() []Problem {
 		reports = append(reports, fmt.Sprintf("%s on %s", release, joinNames(names[release])))
 	}
 	return []Problem{{
-		Word: OK, What: "Members run different versions: " + strings.Join(reports, ", ") + ".",
+		Code: CodeMixedVersions, Word: OK, What: "Members run different versions: " + strings.Join(reports, ", ") + ".",
 		Do: "Upgrade all members to the newest version.", Command: snakesCommand("members", c.bestNode().url()),
 	}}
 }

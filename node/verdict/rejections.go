@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// rejectionProblems returns a notice for each node that has recently rejected Redis commands. The
+// rejectionProblems returns a warning for each node that has recently rejected Redis commands. The
 // cluster is healthy, but an application may be ignoring the errors.
 func (c *cluster) rejectionProblems() (problems []Problem) {
 	for _, n := range c.responding {
@@ -18,7 +18,7 @@ func (c *cluster) rejectionProblems() (problems []Problem) {
 			continue
 		}
 		problems = append(problems, Problem{
-			Word: OK, Node: n.name(), What: fmt.Sprintf("%s has rejected Redis commands: %s.", c.label(n), strings.Join(kinds, "; ")),
+			Code: CodeRedisRejected, Word: OK, Node: n.name(), What: fmt.Sprintf("%s has rejected Redis commands: %s.", c.label(n), strings.Join(kinds, "; ")),
 			Do: "Applications often ignore such errors. UNSUPPORTED is a command that snakes lacks, CROSSSLOT needs atomicity across keys, " +
 				"and TOOLARGE exceeds --max-value or another limit. Identify the application among the node's clients:",
 			Command: "redis-cli -u " + Quote(strings.Replace(n.url(), "http", "redis", 1)) + " client list",

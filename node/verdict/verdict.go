@@ -36,8 +36,10 @@ type Verdict struct {
 	Sentence string `json:"sentence"`
 	// Serves says which requests succeed at the default level.
 	Serves Service `json:"serves"`
-	// Problems are sorted from worst to least. Those with the word OK are only remarks.
+	// Problems are sorted from worst to least. Those with the word OK are warnings and notes.
 	Problems []Problem `json:"problems"`
+	// Severity is that of the worst problem. It can be SeverityWarning although Word is OK.
+	Severity Severity `json:"severity"`
 	// Sides has the names of the nodes on each side of a split. Sides that accept writes come
 	// first. It is empty if there is no split.
 	Sides [][]string `json:"sides,omitempty"`
@@ -47,6 +49,9 @@ type Verdict struct {
 type Problem struct {
 	// Word is the verdict if this were the only problem.
 	Word Word `json:"verdict"`
+	// Code identifies the kind of problem. Severity is derived from Word and Code by [Of].
+	Code     Code     `json:"code"`
+	Severity Severity `json:"severity"`
 	// Node is the name of the member with the problem. It is empty if there are several.
 	Node string `json:"node,omitempty"`
 	// What describes the problem, and Do what to do about it. Command is the command line for that,
@@ -72,7 +77,7 @@ func Of(views []client.View, now time.Time) Verdict {
 	if len(c.responding) == 0 {
 		return noResponse(views)
 	}
-	v := Verdict{Word: OK, Serves: c.service(), Problems: []Problem{}}
+	v := Verdict{Word: OK, Severity: SeverityOK, Serves: c.service(), Problems: []Problem{}}
 	if sides := c.findSides(); len(sides) > 1 {
 		for _, side := range sides {
 			v.Sides = append(v.Sides, namesOf(side))
@@ -84,23 +89,35 @@ func Of(views []client.View, now time.Time) Verdict {
 		v.Problems = append(v.Problems, c.unreachedProblems()...)
 	}
 	v.Problems = append(v.Problems, c.memberProblems()...)
-	slices.SortStableFunc(v.Problems, func(a, b Problem) int { return compareWords(b.Word, a.Word) })
-	if len(v.Problems) > 0 {
-		v.Word = v.Problems[0].Word
-	}
+	v.rankProblems()
 	v.Sentence = c.summarize(v)
 	return v
 }
 
+// rankProblems sets the severity of each problem, sorts the problems, and gives v the word and
+// severity of the worst.
+func (v *Verdict) rankProblems() {
+	for i, p := range v.Problems {
+		v.Problems[i].Severity = severityOf(p)
+	}
+	slices.SortStableFunc(v.Problems, func(a, b Problem) int {
+		return cmp.Or(compareWords(b.Word, a.Word), compareSeverities(b.Severity, a.Severity))
+	})
+	if len(v.Problems) > 0 {
+		v.Word, v.Severity = v.Problems[0].Word, v.Problems[0].Severity
+	}
+}
+
 // noResponse returns the verdict if no node has responded.
 func noResponse(views []client.View) Verdict {
-	v := Verdict{Word: NoWrites, Sentence: "No node is responding.", Serves: Nothing, Problems: []Problem{}}
+	v := Verdict{Word: NoWrites, Severity: SeverityFailure, Sentence: "No node is responding.", Serves: Nothing, Problems: []Problem{}}
 	for _, view := range views {
 		v.Problems = append(v.Problems, Problem{
-			Word: NoWrites, What: fmt.Sprintf("%s is not responding: %v.", view.Server, view.Err),
+			Code: CodeNoResponse, Word: NoWrites, What: fmt.Sprintf("%s is not responding: %v.", view.Server, view.Err),
 			Do: "Check that the node is running and reachable from this machine.", Command: curlCommand(view.Server, "/-/healthy"),
 		})
 	}
+	v.rankProblems()
 	return v
 }
 
@@ -110,7 +127,7 @@ func (c *cluster) summarize(v Verdict) string {
 	case OK:
 		return c.describeHealthy() + " " + c.tolerance("of them")
 	case Insecure:
-		return c.describeHealthy() + " " + c.tolerance("of them") + " Any client that can connect to them can read and write all keys."
+		return c.describeHealthy() + " " + c.tolerance("of them") + " " + v.Problems[0].What
 	case Split:
 		return fmt.Sprintf("Some members cannot reach each other: %s. Only %s.", joinSides(v.Sides), c.describeWriters())
 	case NoWrites:

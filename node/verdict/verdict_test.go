@@ -191,7 +191,7 @@ func checkInvariants(t *testing.T, name string, v Verdict) {
 		if compareWords(p.Word, worst) > 0 {
 			worst = p.Word
 		}
-		if p.What == "" || p.Do == "" || p.Command == "" {
+		if p.Code == "" || p.Severity == "" || p.What == "" || p.Do == "" || p.Command == "" {
 			t.Errorf("%s: got %+v, want all said", name, p)
 		}
 		for _, harm := range []string{"forget", "recover", "leave"} {

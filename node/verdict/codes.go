@@ -1,0 +1,67 @@
+package verdict
+
+// Code identifies a kind of [Problem]. Scripts match on codes, so a released code never changes.
+// Each code has a row in the table of problem codes in node/docs/command-line.md.
+type Code string
+
+// Codes for the cluster as a whole.
+const (
+	CodeNoResponse         Code = "no-response"
+	CodeNoQuorum           Code = "no-quorum"
+	CodeTooFewDisks        Code = "too-few-disks"
+	CodeNoWrites           Code = "no-writes"
+	CodePartition          Code = "partition"
+	CodeRosterDisagreement Code = "roster-disagreement"
+	CodeMixedVersions      Code = "mixed-versions"
+	CodeSingleNode         Code = "single-node"
+	CodeAllKeysDeleted     Code = "all-keys-deleted"
+)
+
+// Codes for the state of a member.
+const (
+	CodeMemberDown       Code = "member-down"
+	CodeMemberStarting   Code = "member-starting"
+	CodeMemberSuspect    Code = "member-suspect"
+	CodeMemberNotQueried Code = "member-not-queried"
+	CodeLinkBroken       Code = "link-broken"
+	CodeNotJoined        Code = "not-joined"
+	CodeCatchingUp       Code = "catching-up"
+	CodeDraining         Code = "draining"
+	CodeNotReady         Code = "not-ready"
+	CodeDiverged         Code = "diverged"
+)
+
+// Codes for disks.
+const (
+	CodeDiskFull       Code = "disk-full"
+	CodeDiskFailed     Code = "disk-failed"
+	CodeDiskHung       Code = "disk-hung"
+	CodeDiskSpaceLow   Code = "disk-space-low"
+	CodeInodesLow      Code = "inodes-low"
+	CodeFileUnwritable Code = "file-unwritable"
+	CodeRecordsCorrupt Code = "records-corrupt"
+	CodeJournalCorrupt Code = "journal-corrupt"
+)
+
+// Codes for configuration, clocks and clients.
+const (
+	CodeInsecure            Code = "insecure"
+	CodeOpenToClients       Code = "open-to-clients"
+	CodeCertificateExpiring Code = "certificate-expiring"
+	CodeCertificateExpired  Code = "certificate-expired"
+	CodeCredentialsInvalid  Code = "credentials-invalid"
+	CodeClockSkew           Code = "clock-skew"
+	CodeClockUnsynchronized Code = "clock-unsynchronized"
+	CodeRedisRejected       Code = "redis-commands-rejected"
+)
+
+// diskCode returns the code for a disk that accepts no values. See [Disks.Add] for the states.
+func diskCode(state string) Code {
+	switch state {
+	case "full":
+		return CodeDiskFull
+	case "hangs":
+		return CodeDiskHung
+	}
+	return CodeDiskFailed
+}
