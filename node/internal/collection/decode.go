@@ -1,0 +1,282 @@
+package collection
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"hash/maphash"
+	"math/bits"
+	"slices"
+	"strconv"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Decode parses the JSON of a collection of type t, which must not be String. The members may share memory
+// with data. An empty object or array has no members.
+//
+// Except in a list, the last of several members with the same name counts. The members of a sorted set are
+// returned in the order of [Compare], and all others in the order of the JSON.
+//
+// Decode does not use encoding/json, because it runs for every command and must not allocate per member.
+func Decode(t Type, data []byte) ([]Member, error) {
+	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
+		return nil, fmt.Errorf("invalid JSON for a Redis %s: the text is UTF-16, but must be UTF-8", t)
+	}
+	p := parser{data: data, at: len(data) - len(bytes.TrimPrefix(data, []byte("\ufeff")))}
+	members := p.collection(t)
+	if p.problem != "" {
+		return nil, fmt.Errorf("invalid JSON for a Redis %s at byte %d: %s", t, p.at+1, p.problem)
+	}
+	if t != List {
+		members = Deduplicate(members)
+	}
+	if t == SortedSet && !slices.IsSortedFunc(members, Compare) {
+		slices.SortFunc(members, Compare)
+	}
+	return members, nil
+}
+
+// MaxMembers returns an upper bound for the number of members that Decode allocates for data. The bound is
+// exact for large collections.
+func MaxMembers(data []byte) int {
+	const few = 64
+	if commas := bytes.Count(data, []byte(",")); commas < few {
+		return commas + 1
+	}
+	count, inString := 1, false
+	for i := 0; i < len(data); i++ {
+		switch c := data[i]; {
+		case c == '"':
+			inString = !inString
+		case c == '\\':
+			i++
+		case c == ',' && !inString:
+			count++
+		}
+	}
+	return count
+}
+
+// Deduplicate merges members with the same name, in place. The result has the position of the first and the
+// value and score of the last.
+func Deduplicate(members []Member) []Member {
+	if len(members) < 2 {
+		return members
+	}
+	// An open-addressing table of positions plus one is several times as fast as a map.
+	var small [64]uint32
+	slots := small[:]
+	if 2*len(members) > len(small) {
+		slots = make([]uint32, 1<<bits.Len(uint(2*len(members))))
+	}
+	mask, kept := uint64(len(slots)-1), uint32(0)
+	for i := range members {
+		slot := maphash.Bytes(seed, members[i].Name) & mask
+		for slots[slot] != 0 && !bytes.Equal(members[slots[slot]-1].Name, members[i].Name) {
+			slot = (slot + 1) & mask
+		}
+		if slots[slot] == 0 {
+			kept++
+			slots[slot] = kept
+		}
+		if at := int(slots[slot] - 1); at != i {
+			members[at] = members[i]
+		}
+	}
+	return members[:kept]
+}
+
+var seed = maphash.MakeSeed()
+
+// parser reads a JSON object or array of scalars. After the first problem it no longer advances.
+type parser struct {
+	data    []byte
+	at      int
+	problem string
+}
+
+func (p *parser) fail(problem string) {
+	if p.problem == "" {
+		p.problem = problem
+	}
+}
+
+// peek skips whitespace and returns the next byte. It returns 0 at the end and after a problem.
+func (p *parser) peek() byte {
+	for ; p.problem == "" && p.at < len(p.data); p.at++ {
+		if c := p.data[p.at]; c != ' ' && c != '\n' && c != '\r' && c != '\t' {
+			return c
+		}
+	}
+	return 0
+}
+
+// accept consumes the next byte if it is c.
+func (p *parser) accept(c byte) bool {
+	if p.peek() != c {
+		return false
+	}
+	p.at++
+	return true
+}
+
+func (p *parser) expect(c byte) {
+	if !p.accept(c) {
+		p.fail(fmt.Sprintf("expected %q", c))
+	}
+}
+
+func (p *parser) collection(t Type) []Member {
+	opening, closing := t.brackets()
+	p.expect(opening)
+	members := make([]Member, 0, MaxMembers(p.data))
+	for more := p.peek() != closing; more; more = p.accept(',') {
+		members = append(members, p.member(t))
+	}
+	if !p.accept(closing) {
+		p.fail(fmt.Sprintf("expected ',' or %q", closing))
+	}
+	if p.peek(); p.at < len(p.data) {
+		p.fail("unexpected text after the end")
+	}
+	return members
+}
+
+func (p *parser) member(t Type) (m Member) {
+	if t == Set || t == List {
+		return Member{Name: p.scalar()}
+	}
+	if p.peek() != '"' {
+		p.fail("expected a name in double quotes")
+	}
+	m.Name = p.scalar()
+	p.expect(':')
+	if t == Hash {
+		m.Value = p.scalar()
+		return m
+	}
+	p.peek()
+	start, ok := p.at, false
+	if m.Score, ok = ParseScore(p.scalar()); !ok && p.problem == "" {
+		p.at = start
+		p.fail(`a score must be a 64-bit floating-point number, "inf" or "-inf"`)
+	}
+	return m
+}
+
+// scalar returns the bytes that a string stands for, or the text of a number or boolean.
+func (p *parser) scalar() []byte {
+	switch p.peek() {
+	case '"':
+		return p.quoted()
+	case '{', '[':
+		p.fail("objects and arrays cannot be nested; store them as strings")
+	}
+	if p.problem != "" {
+		return nil
+	}
+	end, isInteger := p.at, true
+	for ; end < len(p.data); end++ {
+		c := p.data[end]
+		if c <= ' ' || c == ',' || c == '}' || c == ']' {
+			break
+		}
+		isInteger = isInteger && '0' <= c && c <= '9'
+	}
+	text := p.data[p.at:end:end]
+	isInteger = isInteger && len(text) > 0 && text[0] != '0' // the common case needs no further check
+	if !isInteger && (string(text) == "null" || !json.Valid(text)) {
+		p.fail("expected a string or a number")
+		return nil
+	}
+	p.at = end
+	return text
+}
+
+// quoted reads a string. The parser is at its opening quote.
+func (p *parser) quoted() []byte {
+	rest := p.data[p.at+1:]
+	length := plainLength(rest)
+	text := rest[:length:length]
+	if length == len(rest) || rest[length] != '"' {
+		text, length = p.unescape(rest, length)
+	}
+	if encoded, isBinary := bytes.CutPrefix(text, []byte(binaryPrefix)); isBinary {
+		var err error
+		if text, err = base64.StdEncoding.AppendDecode([]byte{}, encoded); err != nil {
+			p.fail(`a string that starts with "` + binaryPrefix + `" must continue with padded Base64`)
+		}
+	}
+	if p.problem == "" {
+		p.at += length + len(`""`)
+	}
+	return text
+}
+
+// unescape returns the text of a string and its length in the JSON. rest starts after the opening quote,
+// with at least plain characters that need no decoding.
+func (p *parser) unescape(rest []byte, plain int) (text []byte, length int) {
+	hasEscapes := false
+	for length = plain; length < len(rest) && rest[length] != '"'; length++ {
+		if rest[length] == '\\' {
+			hasEscapes = true
+			length++
+		} else if rest[length] < ' ' {
+			p.fail("the string contains a line break or another control character that is not escaped")
+		}
+	}
+	if length >= len(rest) {
+		p.fail("the string has no closing quote")
+		return nil, 0
+	}
+	if rest = rest[:length:length]; !utf8.Valid(rest) {
+		p.fail("the string is not valid UTF-8")
+	}
+	if !hasEscapes {
+		return rest, length
+	}
+	for text = make([]byte, 0, length); ; {
+		before, after, found := bytes.Cut(rest, []byte(`\`))
+		if text = append(text, before...); !found {
+			return text, length
+		}
+		r, width := parseEscape(after)
+		if width == 0 {
+			p.fail("the string contains an invalid escape sequence")
+			return nil, 0
+		}
+		text, rest = utf8.AppendRune(text, r), after[width:]
+	}
+}
+
+// parseEscape parses the text after a backslash, which is not empty. The width is 0 if it is invalid.
+func parseEscape(text []byte) (r rune, width int) {
+	if i := bytes.IndexByte([]byte(`"\/bfnrt`), text[0]); i >= 0 {
+		return rune("\"\\/\b\f\n\r\t"[i]), 1
+	}
+	const unit = len("u0000")
+	r, ok := parseCodeUnit(text)
+	if !ok {
+		return 0, 0
+	}
+	if !utf16.IsSurrogate(r) {
+		return r, unit
+	}
+	second, isEscape := bytes.CutPrefix(text[unit:], []byte(`\`))
+	low, _ := parseCodeUnit(second) // DecodeRune rejects the zero of an error
+	if r = utf16.DecodeRune(r, low); !isEscape || r == utf8.RuneError {
+		return 0, 0
+	}
+	return r, 2*unit + 1
+}
+
+// parseCodeUnit parses "u" and four hexadecimal digits at the start of text.
+func parseCodeUnit(text []byte) (rune, bool) {
+	if len(text) < len("u0000") || text[0] != 'u' {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(string(text[1:5]), 16, 16)
+	return rune(n), err == nil
+}
