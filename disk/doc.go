@@ -202,8 +202,8 @@
 //
 // # Files
 //
-// In dependency order, with few references to earlier files: oldnames, overview, archives, stats,
-// archive, state, look, open, replay, checkpoint, tombstones, journalonly, drop, apply, headroom,
+// In dependency order, with few references to earlier files: oldnames, overview, usage, archives,
+// stats, archive, state, look, open, replay, checkpoint, tombstones, journalonly, drop, apply, headroom,
 // format, promises, journalfs, loss, scrub, snapshot, ballast, read, readfailures, dirty, store,
 // entries, path, volume, room, cache, coalescer, opening, fs, history, record. Below them are the
 // packages journal and index, which share only the type journal.Position.

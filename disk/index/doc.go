@@ -24,6 +24,9 @@
 // the garbage collector has almost no pointers to follow. DESIGN.md in package disk has the reasons
 // and measurements.
 //
+// Each block of the key order has a subtotal of its cells, so [Index.Usage] adds up blocks instead
+// of keys. A write updates the subtotal only if it changes the usage of its key.
+//
 // # Invariants
 //
 //   - Each key has at most one cell. The cell is in the hash table and in the key order, and its
@@ -39,6 +42,6 @@
 //
 // # Files
 //
-// In dependency order: order, damage, views, snapshot, index, expiries, table, dots, sorted, slabs,
-// cell.
+// In dependency order: order, damage, views, snapshot, index, usage, expiries, table, dots, sorted,
+// slabs, cell.
 package index

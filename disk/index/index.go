@@ -21,7 +21,8 @@ type Index struct {
 	snapshots  map[*Snapshot]struct{}
 	removed    []cellRef // removed cells that open snapshots may still read, in order of removal
 	freed      int       // number of cells that were removed before those and released for reuse
-	live       int       // number of undamaged values of users' keys
+	total      Usage
+	databases  map[int]Usage // Invariant: adds up to total, and has no entry without keys
 	damage     damage
 	digest     uint64 // XOR of replication.DigestOf over all undamaged values
 	// unreadable has the files from which not even a key could be read. The key of such a file has
@@ -43,7 +44,8 @@ func New(n int, fileOf func(key string) string) *Index {
 	cells := new(slabs)
 	x := &Index{
 		fileOf: fileOf, cells: cells, table: newTable(cells), expiries: expiries{cells: cells}, snapshots: make(map[*Snapshot]struct{}),
-		damage: damage{cells: make(map[cellRef]bool)}, unreadable: make(map[string]bool), unsorted: make([]cellRef, 0, n), sorted: make(chan struct{}),
+		databases: make(map[int]Usage), damage: damage{cells: make(map[cellRef]bool)},
+		unreadable: make(map[string]bool), unsorted: make([]cellRef, 0, n), sorted: make(chan struct{}),
 	}
 	x.table.reserve(n)
 	return x
@@ -80,9 +82,11 @@ func (x *Index) Set(e Entry) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	var old cell
+	var oldUsage Usage
 	r := x.table.find(e.Key)
-	if r != 0 {
-		old = x.cells.load(r)
+	isNew := r == 0
+	if !isNew {
+		old, oldUsage = x.cells.load(r), x.usageOf(r)
 		x.saveForSnapshots(r)
 		x.removeRecord(r, e.Key, &old)
 	} else {
@@ -93,24 +97,35 @@ func (x *Index) Set(e Entry) {
 	c := newCell(e)
 	x.cells.store(r, c)
 	x.addRecord(r, e.Key, &c, e.Meta.Ends, digest)
+
+	// Most overwrites change neither the number of blocks nor the kind, and skip the key order.
+	change := x.usageOf(r).Minus(oldUsage)
+	if change != (Usage{}) {
+		x.addToTotals(e.Key, change)
+	}
+	switch {
+	case x.unsorted != nil:
+	case isNew:
+		x.byKey.add(r, x.cells.sortsBefore(e.Key))
+	case change != Usage{}:
+		x.byKey.adjust(r, x.cells.sortsBefore(e.Key), change)
+	}
 }
 
-// addKey returns a new cell for key, which has none. x is locked.
+// addKey returns a new cell for key, which has none. The caller fills the cell and then adds it to
+// the key order. x is locked.
 func (x *Index) addKey(key string) cellRef {
 	x.freeRemoved()
 	end := x.cells.next
 	r := x.cells.allocate(key)
 	x.table.add(r)
-	switch {
-	case x.unsorted == nil:
-		x.byKey.add(r, x.cells.sortsBefore(key))
-	case r >= end || x.isSorting(): // otherwise the cell is reused, and still in unsorted
+	if x.unsorted != nil && (r >= end || x.isSorting()) { // otherwise the cell is reused, and still in unsorted
 		x.unsorted = append(x.unsorted, r)
 	}
 	return r
 }
 
-// addRecord adds the record in cell c, at r, to the orders, the totals and the digest. expires is
+// addRecord adds the record in cell c, at r, to the orders, the counts and the digest. expires is
 // when the record expires, if it does; digest is used for undamaged values only. x is locked.
 func (x *Index) addRecord(r cellRef, key string, c *cell, expires int64, digest uint64) {
 	if x.unsorted == nil {
@@ -128,7 +143,6 @@ func (x *Index) addRecord(r cellRef, key string, c *cell, expires int64, digest 
 	if c.damaged {
 		x.damage.cells[r] = true
 	} else if c.kind != kindTombstone {
-		x.live += liveWeight(key)
 		x.digest ^= digest
 	}
 }
@@ -150,7 +164,6 @@ func (x *Index) removeRecord(r cellRef, key string, c *cell) {
 	if c.damaged {
 		delete(x.damage.cells, r)
 	} else if c.kind != kindTombstone {
-		x.live -= liveWeight(key)
 		x.digest ^= replication.DigestOf(key, c.version)
 	}
 }
@@ -183,6 +196,7 @@ func (x *Index) Remove(key string) {
 		x.saveForSnapshots(r)
 	}
 	x.removeRecord(r, key, &c)
+	x.addToTotals(key, Usage{}.Minus(x.usageOf(r)))
 	x.table.remove(r)
 	if x.unsorted == nil {
 		x.byKey.remove(r, x.cells.sortsBefore(key))
@@ -194,15 +208,6 @@ func (x *Index) Remove(key string) {
 	if !x.isSorting() { // otherwise the sort reads the key, and applyChanges releases the cell
 		x.cells.release(r)
 	}
-}
-
-// liveWeight returns what an undamaged value of key adds to the number of live ones: 0 for the
-// store's own keys.
-func liveWeight(key string) int {
-	if replication.OwnKey(key) {
-		return 0
-	}
-	return 1
 }
 
 // SetUnreadable records that nothing can be read of a file. The key of the file counts as damaged

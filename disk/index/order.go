@@ -83,6 +83,7 @@ func (x *Index) applyChanges(began *Snapshot, byTime *sortedList[expiry]) {
 			byTime.add(expiry{x.expiries.times[r], r}, x.expiries.sortsBefore(x.expiries.times[r], key))
 		}
 	}
+	x.byKey.keepSubtotals(x.usageOf)
 	delete(x.snapshots, began)
 	x.expiries.byTime, x.unsorted = byTime, nil
 	close(x.sorted)

@@ -13,11 +13,14 @@ import (
 type sortedList[E comparable] struct {
 	blocks []block[E] // Invariant: none is empty
 	len    int
+	// usageOf, if set, makes each block keep a subtotal. See keepSubtotals.
+	usageOf func(E) Usage
 }
 
 type block[E comparable] struct {
 	elements []E
-	shared   bool // a caller of shareFrom has the elements, so a change has to copy them first
+	shared   bool  // a caller of shareFrom has the elements, so a change has to copy them first
+	subtotal Usage // Invariant: the sum of usageOf over the elements, if the list has usageOf
 }
 
 // blockLength is the maximal length of a block. Moving half as many elements costs less than
@@ -69,17 +72,20 @@ func (l *sortedList[E]) add(e E, before func(E) bool) {
 	l.len++
 	// Elements added in order fill the blocks.
 	if b == len(l.blocks) || b+1 == len(l.blocks) && i == blockLength {
-		l.blocks = append(l.blocks, block[E]{elements: []E{e}})
+		l.blocks = append(l.blocks, block[E]{elements: []E{e}, subtotal: l.sum(e)})
 		return
 	}
 	if all := l.blocks[b].elements; len(all) == blockLength {
-		l.blocks[b] = block[E]{elements: slices.Clone(all[:blockLength/2])}
-		l.blocks = slices.Insert(l.blocks, b+1, block[E]{elements: slices.Clone(all[blockLength/2:])})
+		left := l.sum(all[:blockLength/2]...)
+		right := l.blocks[b].subtotal.Minus(left)
+		l.blocks[b] = block[E]{elements: slices.Clone(all[:blockLength/2]), subtotal: left}
+		l.blocks = slices.Insert(l.blocks, b+1, block[E]{elements: slices.Clone(all[blockLength/2:]), subtotal: right})
 		if i > blockLength/2 {
 			b, i = b+1, i-blockLength/2
 		}
 	}
 	l.blocks[b].elements = slices.Insert(l.writableBlock(b), i, e)
+	l.blocks[b].subtotal = l.blocks[b].subtotal.Plus(l.sum(e))
 }
 
 // remove removes e, if it is there.
@@ -90,6 +96,7 @@ func (l *sortedList[E]) remove(e E, before func(E) bool) {
 	}
 	l.len--
 	l.blocks[b].elements = slices.Delete(l.writableBlock(b), i, i+1)
+	l.blocks[b].subtotal = l.blocks[b].subtotal.Minus(l.sum(e))
 	if len(l.blocks[b].elements) == 0 {
 		l.blocks = slices.Delete(l.blocks, b, b+1)
 		return
@@ -97,6 +104,7 @@ func (l *sortedList[E]) remove(e E, before func(E) bool) {
 	for left := max(0, b-1); left <= b && left+1 < len(l.blocks); left++ {
 		if next := l.blocks[left+1].elements; len(l.blocks[left].elements)+len(next) <= blockLength/2 {
 			l.blocks[left].elements = append(l.writableBlock(left), next...)
+			l.blocks[left].subtotal = l.blocks[left].subtotal.Plus(l.blocks[left+1].subtotal)
 			l.blocks = slices.Delete(l.blocks, left+1, left+2)
 			return
 		}
@@ -106,7 +114,7 @@ func (l *sortedList[E]) remove(e E, before func(E) bool) {
 // writableBlock returns the elements of a block for changing. It copies them if they are shared.
 func (l *sortedList[E]) writableBlock(b int) []E {
 	if l.blocks[b].shared {
-		l.blocks[b] = block[E]{elements: slices.Clone(l.blocks[b].elements)}
+		l.blocks[b].elements, l.blocks[b].shared = slices.Clone(l.blocks[b].elements), false
 	}
 	return l.blocks[b].elements
 }
@@ -138,4 +146,51 @@ func (l *sortedList[E]) shareFrom(before func(E) bool) [][]E {
 		parts = append(parts, l.blocks[b].elements[i:])
 	}
 	return parts
+}
+
+// keepSubtotals makes each block keep the sum of usageOf over its elements. From then on, the
+// caller must call adjust whenever the usage of an element in the list changes.
+func (l *sortedList[E]) keepSubtotals(usageOf func(E) Usage) {
+	l.usageOf = usageOf
+	for b := range l.blocks {
+		l.blocks[b].subtotal = l.sum(l.blocks[b].elements...)
+	}
+}
+
+// adjust adds a change in the usage of e to the subtotal of its block.
+func (l *sortedList[E]) adjust(e E, before func(E) bool, change Usage) {
+	if b, _, found := l.find(e, before); found {
+		l.blocks[b].subtotal = l.blocks[b].subtotal.Plus(change)
+	}
+}
+
+// sum returns the usage of elements, which is zero if the list keeps no subtotals.
+func (l *sortedList[E]) sum(elements ...E) (total Usage) {
+	if l.usageOf != nil {
+		for _, e := range elements {
+			total = total.Plus(l.usageOf(e))
+		}
+	}
+	return total
+}
+
+// runsBetween yields the elements from one position up to another, in one run per block, each with
+// its usage.
+func (l *sortedList[E]) runsBetween(beforeStart, beforeEnd func(E) bool) iter.Seq2[[]E, Usage] {
+	return func(yield func([]E, Usage) bool) {
+		b, start := l.search(beforeStart)
+		last, end := l.search(beforeEnd)
+		for ; b <= last && b < len(l.blocks); b, start = b+1, 0 {
+			run, usage := l.blocks[b].elements, l.blocks[b].subtotal
+			if b == last {
+				run = run[:end]
+			}
+			if run = run[start:]; len(run) < len(l.blocks[b].elements) {
+				usage = l.sum(run...)
+			}
+			if !yield(run, usage) {
+				return
+			}
+		}
+	}
 }

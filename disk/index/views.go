@@ -14,7 +14,7 @@ import (
 func (x *Index) Totals() (live int, digest uint64) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	return x.live, x.digest
+	return int(x.total.Keys), x.digest
 }
 
 // Len returns the number of entries, including tombstones and damaged records.

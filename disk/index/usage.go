@@ -1,0 +1,151 @@
+package index
+
+import (
+	"iter"
+	"maps"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// fileBlockBytes is the allocation unit of ext4, XFS, btrfs, APFS and NTFS with their default
+	// settings.
+	fileBlockBytes = 4 << 10
+	// headerBytes is the typical length of the header line of a key's file, without the key.
+	headerBytes = 150
+	// maxDatabaseDigits is the length of the highest Redis database number, 9999.
+	maxDatabaseDigits = 4
+)
+
+// Usage is the total of a set of values. It excludes tombstones, damaged records and the store's
+// own keys. An expired value counts until its tombstone is stored.
+type Usage struct {
+	// Keys is the number of values, and Expiring is how many of them have a TTL.
+	Keys, Expiring int64
+	// Bytes is the disk space of their files; see [FileBytes].
+	Bytes int64
+}
+
+// Plus returns the sum of u and v.
+func (u Usage) Plus(v Usage) Usage {
+	return Usage{u.Keys + v.Keys, u.Expiring + v.Expiring, u.Bytes + v.Bytes}
+}
+
+// Minus returns u without v.
+func (u Usage) Minus(v Usage) Usage {
+	return Usage{u.Keys - v.Keys, u.Expiring - v.Expiring, u.Bytes - v.Bytes}
+}
+
+// FileBytes returns the disk space that a value occupies: its file, including the header line,
+// rounded up to whole blocks of 4 KiB.
+func FileBytes(keyBytes int, valueBytes int64) int64 {
+	return (headerBytes + int64(keyBytes) + valueBytes + fileBlockBytes - 1) / fileBlockBytes * fileBlockBytes
+}
+
+// usageOf returns what the record in a cell adds to the totals. The caller holds x.mu.
+func (x *Index) usageOf(r cellRef) Usage {
+	c, key := x.cells.load(r), x.cells.key(r)
+	const own = replication.OwnPrefix
+	if c.damaged || c.kind == kindTombstone || len(key) >= len(own) && string(key[:len(own)]) == own {
+		return Usage{}
+	}
+	u := Usage{Keys: 1, Bytes: FileBytes(len(key), c.size)}
+	if c.kind == kindExpiring {
+		u.Expiring = 1
+	}
+	return u
+}
+
+// databaseOf returns N if key starts with "N/" for an N from 1 to 9999 without leading zeros, and 0
+// otherwise.
+func databaseOf(key string) (number int) {
+	for i := 0; i < len(key) && i <= maxDatabaseDigits && key[0] != '0'; i++ {
+		if key[i] == '/' {
+			return number
+		}
+		if key[i] < '0' || key[i] > '9' {
+			break
+		}
+		number = 10*number + int(key[i]-'0')
+	}
+	return 0
+}
+
+// addToTotals adds a change in the usage of key to the totals. x is locked.
+func (x *Index) addToTotals(key string, change Usage) {
+	x.total = x.total.Plus(change)
+	number := databaseOf(key)
+	if sum := x.databases[number].Plus(change); sum.Keys > 0 {
+		x.databases[number] = sum
+	} else {
+		delete(x.databases, number)
+	}
+}
+
+// Databases returns the usage of each Redis database that has keys. Database N, from 1 to 9999, has
+// the keys that start with "N/", and database 0 has all others. The caller owns the map.
+func (x *Index) Databases() map[int]Usage {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return maps.Clone(x.databases)
+}
+
+// Usage returns the usage of the keys that start with prefix. It takes constant time for the empty
+// prefix and for the prefix of a database. Otherwise it adds one subtotal per block of the key
+// order, and reads the cells of the first and the last block.
+func (x *Index) Usage(prefix string) (sum Usage) {
+	number := databaseOf(prefix)
+	isDatabase := number > 0 && databaseOf(prefix[:len(prefix)-1]) == 0
+	if prefix != "" && !isDatabase {
+		<-x.sorted
+	}
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	switch {
+	case prefix == "":
+		return x.total
+	case isDatabase:
+		return x.databases[number]
+	}
+	return x.sumPrefix(prefix)
+}
+
+// sumPrefix returns the usage of the keys that start with prefix. The caller holds x.mu.
+func (x *Index) sumPrefix(prefix string) (sum Usage) {
+	for _, usage := range x.runsOf(prefix) {
+		sum = sum.Plus(usage)
+	}
+	return sum
+}
+
+// runsOf yields the cells of the keys that start with prefix, in runs of at most one block, each
+// with its usage. The caller holds x.mu.
+func (x *Index) runsOf(prefix string) iter.Seq2[[]cellRef, Usage] {
+	return x.byKey.runsBetween(x.cells.sortsBefore(prefix), x.cells.sortsBefore(prefix+"\xff")) // keys are ASCII
+}
+
+// PickKey returns one of the keys that Usage(prefix) counts, or false if there is none. pick
+// receives their number n and returns the position of the wanted key, from 0 to n-1. It must not
+// call x.
+func (x *Index) PickKey(prefix string, pick func(n int64) int64) (key string, found bool) {
+	<-x.sorted
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	n := x.sumPrefix(prefix).Keys
+	if n == 0 {
+		return "", false
+	}
+	skip := pick(n)
+	for cells, usage := range x.runsOf(prefix) {
+		if skip >= usage.Keys {
+			skip -= usage.Keys
+			continue
+		}
+		for _, r := range cells {
+			if skip -= x.usageOf(r).Keys; skip < 0 {
+				return string(x.cells.key(r)), true
+			}
+		}
+	}
+	return "", false
+}

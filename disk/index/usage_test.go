@@ -1,0 +1,108 @@
+package index
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+var databasePrefix = regexp.MustCompile(`^([1-9][0-9]{0,3})/`)
+
+// TestUsageEqualsTheSumOverAllKeys changes enough keys to split and merge blocks, before, during
+// and after the initial sort, and while snapshots share the blocks.
+func TestUsageEqualsTheSumOverAllKeys(t *testing.T) {
+	folders := []string{"", "1/", "10/", "1/a/", "01/", "9999/", "10000/", "-/", "a"}
+	rapid.Check(t, func(t *rapid.T) {
+		x, entries := New(0, func(key string) string { return key }), map[string]Entry{}
+		random, writes := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)), 0
+		change := func() {
+			folder, removes := folders[random.IntN(len(folders))], random.IntN(4) == 0
+			for range random.IntN(700) {
+				key := fmt.Sprint(folder, random.IntN(400))
+				if removes {
+					delete(entries, key)
+					x.Remove(key)
+					continue
+				}
+				writes++
+				e := Entry{Key: key, Meta: tombstone(writes), Damaged: random.IntN(20) == 0}
+				if random.IntN(4) > 0 {
+					e.Meta = replication.Meta{Version: at(writes), Size: random.Int64N(9000), Ends: random.Int64N(2)}
+				}
+				entries[key] = e
+				x.Set(e)
+			}
+		}
+		change()
+		sort := x.FinishLoading()
+		change()
+		sort()
+		for range rapid.IntRange(1, 8).Draw(t, "rounds") {
+			snapshot, _ := x.Snapshot()
+			change()
+			snapshot.Close()
+		}
+		checkUsage(t, x, entries, append(folders, "1", "1/2", "10/39", "-", "zz"), random)
+	})
+}
+
+func checkUsage(t *rapid.T, x *Index, entries map[string]Entry, prefixes []string, random *rand.Rand) {
+	usage, databases := map[string]Usage{}, map[int]Usage{}
+	for key, e := range entries {
+		if e.isLive() && !replication.OwnKey(key) {
+			usage[key] = Usage{1, e.Meta.Ends, FileBytes(len(key), e.Meta.Size)}
+			number := 0
+			if match := databasePrefix.FindStringSubmatch(key); match != nil {
+				number, _ = strconv.Atoi(match[1])
+			}
+			databases[number] = databases[number].Plus(usage[key])
+		}
+	}
+	if got := x.Databases(); !maps.Equal(got, databases) {
+		t.Fatalf("databases: got %v, want %v", got, databases)
+	}
+	sorted := slices.Sorted(maps.Keys(usage))
+	for _, prefix := range prefixes {
+		var want Usage
+		var keys []string
+		for _, key := range sorted {
+			if strings.HasPrefix(key, prefix) {
+				want, keys = want.Plus(usage[key]), append(keys, key)
+			}
+		}
+		if got := x.Usage(prefix); got != want {
+			t.Fatalf("usage of %q: got %+v, want %+v", prefix, got, want)
+		}
+		var position int64
+		got, found := x.PickKey(prefix, func(n int64) int64 { position = random.Int64N(n); return position })
+		if found != (len(keys) > 0) || found && got != keys[position] {
+			t.Fatalf("key %d of the %d with prefix %q: got %q, %v", position, len(keys), prefix, got, found)
+		}
+	}
+}
+
+func TestUsageReadsOnlyTheCellsOfTwoBlocks(t *testing.T) {
+	x, reads := filled(20_000), 0
+	x.byKey.usageOf = func(r cellRef) Usage { reads++; return x.usageOf(r) }
+	if got := x.Usage("key00"); got.Keys != 10_000 || reads > 2*blockLength {
+		t.Errorf("counted %d keys by reading %d cells, want 10000 and at most %d", got.Keys, reads, 2*blockLength)
+	}
+}
+
+// BenchmarkUsage adds up a million keys.
+func BenchmarkUsage(b *testing.B) {
+	x := filled(1_000_000)
+	b.ReportAllocs()
+	for b.Loop() {
+		x.Usage("key")
+	}
+}
