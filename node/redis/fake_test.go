@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -201,11 +202,28 @@ func (c *cluster) Range(span replication.Span) (s replication.Stretch, err error
 	return s, nil
 }
 
-func (c *cluster) Len() int {
+func (c *cluster) liveKeys(prefix string) []replication.Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	entries, _ := c.keys(replication.Span{Limit: 1 << 30}, false)
-	return len(entries)
+	entries, _ := c.keys(replication.Span{Prefix: prefix, Limit: 1 << 30}, false)
+	return entries
+}
+
+func (c *cluster) Usage(prefix string) (usage disk.Usage) {
+	for _, e := range c.liveKeys(prefix) {
+		usage = usage.Plus(disk.Usage{Keys: 1, Expiring: min(1, e.Ends), Bytes: disk.FileBytes(e.Key, e.Size)})
+	}
+	return usage
+}
+
+func (c *cluster) Len() int { return len(c.liveKeys("")) }
+
+func (c *cluster) RandomKey(prefix string) (string, bool) {
+	entries := c.liveKeys(prefix)
+	if len(entries) == 0 {
+		return "", false
+	}
+	return entries[rand.IntN(len(entries))].Key, true
 }
 
 // toWall simulates wall clocks that were set back by an hour.

@@ -48,6 +48,10 @@ func listKeys(env *Env, args [][]byte) resp.Reply {
 	return reply
 }
 
+// defaultScanCount is the COUNT of a SCAN without that option. Redis uses 10, but here each call needs a
+// round trip to other nodes.
+const defaultScanCount = 250
+
 // scanOptions are the options of SCAN.
 type scanOptions struct {
 	pattern     []byte // nil matches all keys
@@ -80,7 +84,7 @@ func scan(env *Env, args [][]byte) resp.Reply {
 }
 
 func parseScanOptions(args [][]byte) (o scanOptions, problem resp.Reply) {
-	o.count = 10
+	o.count = defaultScanCount
 	for ; len(args) > 1; args = args[2:] {
 		switch option, value := args[0], args[1]; {
 		case isOption(option, "match"):

@@ -3,9 +3,9 @@ package keyspace
 import (
 	"context"
 	"iter"
-	"math/rand/v2"
 	"strings"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/redis/internal/glob"
 	"github.com/protocol7/snakes/replication"
@@ -21,6 +21,8 @@ type Coordinator interface {
 type Store interface {
 	Range(span replication.Span) (replication.Stretch, error)
 	Len() int
+	Usage(prefix string) disk.Usage
+	RandomKey(prefix string) (key string, found bool)
 }
 
 // Keyspace holds the databases of a node. It is safe for concurrent use.
@@ -65,71 +67,46 @@ func (d *Database) Flush(ctx context.Context) (deleted int, err error) {
 }
 
 // Size returns the number of keys that this node has.
-func (d *Database) Size() (size int64, err error) {
-	if d.Number == 0 {
-		return int64(d.Store.Len()), nil
-	}
-	err = d.walk(d.prefix, func(e replication.Entry) bool {
-		if !e.Deleted {
-			size++
-		}
-		return true
-	})
-	return size, err
-}
+func (d *Database) Size() (int64, error) { return d.Store.Usage(d.prefix).Keys, nil }
 
 // RandomKey returns the name of a key that this node has, or nil if there is none.
 func (d *Database) RandomKey() ([]byte, error) {
-	chosen, count := "", 0
-	err := d.walk(d.prefix, func(e replication.Entry) bool {
-		if !e.Deleted {
-			if count++; rand.IntN(count) == 0 { // reservoir sampling
-				chosen = e.Key
-			}
-		}
-		return true
-	})
-	if err != nil || count == 0 {
-		return nil, err
+	key, found := d.Store.RandomKey(d.prefix)
+	if !found {
+		return nil, nil
 	}
-	name, _ := d.match(chosen, nil)
+	name, _ := d.match(key, nil)
 	return name, nil
-}
-
-// walk calls visit for this node's records with a prefix, including tombstones, until it returns false.
-func (k *Keyspace) walk(prefix string, visit func(replication.Entry) bool) error {
-	span := replication.Span{Prefix: prefix, Limit: replication.MaxSpan}
-	for {
-		stretch, err := k.Store.Range(span)
-		if err != nil {
-			return err
-		}
-		for _, e := range stretch.Entries {
-			if span.After = e.Key; !visit(e) {
-				return nil
-			}
-		}
-		if !stretch.More {
-			return nil
-		}
-	}
 }
 
 // Scan returns about count names and the next cursor. Cursor 0 is both the start and the end. A scan
 // returns every key that exists throughout at least once, even if its calls go to different nodes.
+//
+// It lists count keys. If only some of them match, it lists as many more as that share suggests, up to
+// replication.MaxSpan in total. It returns every match, so that no key has to be listed twice.
 func (d *Database) Scan(cursor uint64, pattern []byte, count int) (next uint64, names [][]byte, err error) {
-	span := replication.Span{Prefix: d.keyPrefix(pattern), Limit: replication.MaxSpan}
+	count = min(count, replication.MaxSpan)
+	span := replication.Span{Prefix: d.keyPrefix(pattern), Limit: count}
 	if cursor != 0 {
 		span.After = d.resolveCursor(cursor, span.Prefix)
 	}
-	if pattern == nil {
-		span.Limit = min(count, span.Limit)
+	names, span.After, err = d.list(span, pattern)
+	if pattern != nil && span.After != "" && len(names) < count && count < replication.MaxSpan {
+		span.Limit = replication.MaxSpan - count
+		if len(names) > 0 {
+			span.Limit = min(span.Limit, (count-len(names))*count/len(names))
+		}
+		var more [][]byte
+		more, span.After, err = d.list(span, pattern)
+		names = append(names, more...)
 	}
-	names, last, err := d.list(span, pattern, count)
-	if last != "" {
-		next = d.cursors.add(last)
+	if err != nil {
+		return 0, nil, err
 	}
-	return next, names, err
+	if span.After != "" {
+		next = d.cursors.add(position{span.Prefix, span.After})
+	}
+	return next, names, nil
 }
 
 // Keys yields all matching names, one page at a time. It stops after an error.
@@ -137,7 +114,7 @@ func (d *Database) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 	return func(yield func([][]byte, error) bool) {
 		span := replication.Span{Prefix: d.keyPrefix(pattern), Limit: replication.MaxSpan}
 		for {
-			names, last, err := d.list(span, pattern, span.Limit)
+			names, last, err := d.list(span, pattern)
 			if span.After = last; !yield(names, err) || last == "" {
 				return
 			}
@@ -145,19 +122,16 @@ func (d *Database) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 	}
 }
 
-// list returns up to count matching names from span, and the key to continue after. That key is empty
-// at the end and after an error.
-func (d *Database) list(span replication.Span, pattern []byte, count int) (names [][]byte, last string, err error) {
+// list returns the matching names in span, and the key to continue after. That key is empty at the end
+// and after an error.
+func (d *Database) list(span replication.Span, pattern []byte) (names [][]byte, last string, err error) {
 	listing, _, err := d.Coordinator.List(context.Background(), span, d.Level)
 	if err != nil {
 		return nil, "", err
 	}
-	for i, e := range listing.Keys {
+	for _, e := range listing.Keys {
 		if name, ok := d.match(e.Key, pattern); ok {
 			names = append(names, name)
-		}
-		if len(names) == count && i < len(listing.Keys)-1 {
-			return names, e.Key, nil
 		}
 	}
 	return names, listing.Next, nil
