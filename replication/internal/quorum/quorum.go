@@ -16,7 +16,8 @@ type Level int
 
 const (
 	// LevelDefault is 3 (the majority from six members on), lowered to the number of members
-	// that are live, for reads live and synced, but never below the majority.
+	// that are live, for reads live and synced, but never below the majority. View.DefaultLevel can
+	// replace it.
 	LevelDefault Level = 0
 	// LevelOne is one replica.
 	LevelOne Level = 1
@@ -128,6 +129,15 @@ type Rule struct {
 	Read  bool
 }
 
+// EffectiveLevel returns the level that the request must meet, which is View.DefaultLevel if it names
+// none.
+func (q Rule) EffectiveLevel() Level {
+	if q.Level == LevelDefault {
+		return q.DefaultLevel
+	}
+	return q.Level
+}
+
 // CheckReady returns nil, or an error that wraps ErrBadLevel, or ErrNotReady: a node that has not
 // joined a cluster serves level one alone.
 func (q Rule) CheckReady() error {
@@ -199,7 +209,7 @@ func (q Rule) Tally(roster []int, stateOf func(i int) VoteState) Tally {
 			}
 		}
 	}
-	t.Need = q.Level.needOf(len(roster), available)
+	t.Need = q.EffectiveLevel().needOf(len(roster), available)
 	return t
 }
 

@@ -55,6 +55,8 @@ type View struct {
 	// sides of a split cannot both pass. Empty: this node has not joined a cluster yet and serves
 	// level one alone, from itself.
 	Rosters [][]string
+	// DefaultLevel is the level of requests at LevelDefault: LevelDefault itself or LevelQuorum.
+	DefaultLevel Level
 
 	// NewView sets the fields below. Requests use indexes of Members in place of ids, because they
 	// need them several times per answer.
