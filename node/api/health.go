@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
@@ -26,6 +27,9 @@ func sendHealthy(w *web.Response) error {
 // node that is not ready logs no failure for it.
 func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 	var remarks []string
+	if err := a.Coordinator.Writable(); web.LacksOnlySpace(err) {
+		remarks = append(remarks, fmt.Sprintf("new data is rejected: %v", web.PublicWriteError(err)))
+	}
 	if of, percent := a.diskStatus().Scarce(); of != "" {
 		remarks = append(remarks, fmt.Sprintf("nearly full: the disk has %d%% of its %s left", percent, of))
 	}
@@ -128,14 +132,22 @@ func (a *API) readinessChecks() []check {
 	case self.State == membership.Draining:
 		staying = errors.New("this node is stopping or leaving the cluster")
 	}
-	return []check{
-		{"joined", a.Cluster.Apart()},
-		{"synced", a.checkSynced(s, self)},
-		{"disk writable", a.checkDisk()},
-		{"default write level reachable", web.PublicWriteError(a.Coordinator.Writable())},
-		{"clock", a.Monitor.Skew()},
-		{"staying", staying},
+	return slices.Concat(
+		[]check{{"joined", a.Cluster.Apart()}, {"synced", a.checkSynced(s, self)}},
+		a.writeChecks(),
+		[]check{{"clock", a.Monitor.Skew()}, {"staying", staying}},
+	)
+}
+
+// writeChecks returns the readiness checks for writes. If full disks block writes in the whole
+// cluster, no other node would serve clients better. The node then stays ready, so that load balancers
+// keep routing reads and the deletes that free space.
+func (a *API) writeChecks() []check {
+	err, disk := a.Coordinator.Writable(), replication.DiskOf(a.Store.Writable())
+	if web.LacksOnlySpace(err) && (disk == "" || disk == replication.DiskFull) {
+		return []check{{"reads and deletes available", nil}}
 	}
+	return []check{{"disk writable", a.checkDisk()}, {"default write level reachable", web.PublicWriteError(err)}}
 }
 
 // checkSynced returns what this node lacks of the data that it should have, or nil.

@@ -252,10 +252,13 @@ func TestReadyNamesWhatIsMissing(t *testing.T) {
 		{"other disks refuse", func(_ *testConfig, coordinator *fakeCoordinator) {
 			coordinator.writable = func() error {
 				return &replication.QuorumError{Need: 2, Alive: 3, Known: 3, Written: replication.WrittenNo, Causes: []replication.Cause{
-					{Name: "b", Err: replication.ErrDiskFull}, {Name: "c", Err: replication.ErrReadOnly},
+					{Name: "b", Err: replication.ErrDiskHangs}, {Name: "c", Err: replication.ErrReadOnly},
 				}}
 			}
-		}, []string{"[-] default write level reachable: a plain PUT needs 2 of 3 members, and 1 can store it: the disk of b is full, and that of c failed"}},
+		}, []string{"[-] default write level reachable: a plain PUT needs 2 of 3 members, and 1 can store it: the disk of c failed, and that of b is not responding"}},
+		{"only this disk is full", func(config *testConfig, _ *fakeCoordinator) {
+			config.Store.(*fakeStore).writable = replication.ErrDiskFull
+		}, []string{"[-] disk writable: "}},
 		{"draining", func(config *testConfig, _ *fakeCoordinator) {
 			config.Cluster.(*fakeCluster).snapshot = &membership.Snapshot{
 				Self: idA, Rosters: [][]string{{idA}},
@@ -392,5 +395,35 @@ func TestInspectShowsEveryCopy(t *testing.T) {
 		`{"id":"d","name":"node-d","state":"damaged","version":"","size":0,"checksum":"","error":"record damaged"}]}` + "\n"
 	if diff := cmp.Diff(want, n.Ask("GET", "/-/inspect/foo", "").Text); diff != "" {
 		t.Errorf("inspect (-want +got):\n%s", diff)
+	}
+}
+
+// If every node reported that it is not ready, a load balancer would also block the deletes that free
+// space.
+func TestNodesStayReadyWhileFullDisksBlockAllWrites(t *testing.T) {
+	for _, test := range []struct {
+		own, other error
+		alive      int
+		want       int
+	}{
+		{replication.ErrDiskFull, replication.ErrDiskFull, 3, 200},
+		{nil, replication.ErrDiskFull, 3, 200},
+		{replication.ErrDiskFull, replication.ErrReadOnly, 3, 200},
+		{replication.ErrReadOnly, replication.ErrDiskFull, 3, 503},
+		{replication.ErrDiskFull, replication.ErrReadOnly, 2, 503},
+	} {
+		config, coordinator := fakes()
+		config.Store.(*fakeStore).writable = test.own
+		causes := []replication.Cause{{Name: "a", Err: test.own, Self: true}, {Name: "b", Err: test.other}}
+		if test.alive == 3 {
+			causes = append(causes, replication.Cause{Name: "c", Err: replication.ErrDiskFull})
+		}
+		coordinator.writable = func() error {
+			return &replication.QuorumError{Need: 2, Alive: test.alive, Known: 3, Written: replication.WrittenNo, Causes: causes}
+		}
+		a := start(t, config).Ask("GET", "/-/ready", "")
+		if a.StatusCode != test.want || test.want == 200 && !strings.Contains(a.Text, "[!] new data is rejected: a plain PUT needs 2 of 3") {
+			t.Errorf("%+v: got %d: %s", test, a.StatusCode, a.Text)
+		}
 	}
 }

@@ -41,6 +41,17 @@ func passesElsewhere(e *replication.QuorumError, d verdict.Disks) bool {
 	return e.Alive-d.Count() >= e.Need
 }
 
+// LacksOnlySpace reports whether err is the error of a write that full disks alone keep from its
+// level. A delete at the same level can then succeed.
+func LacksOnlySpace(err error) bool {
+	e, ok := errors.AsType[*replication.QuorumError](err)
+	if !ok {
+		return false
+	}
+	d := failingDisks(e)
+	return len(d.Full) > 0 && e.Alive-len(d.Failed)-len(d.Hanging) >= e.Need
+}
+
 // describeWritableMembers reports how many members can store the write and which disks cannot.
 func describeWritableMembers(e *replication.QuorumError, d verdict.Disks) string {
 	return fmt.Sprintf("%d can store it: %s", max(0, e.Alive-d.Count()), d.What())
