@@ -125,6 +125,7 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 // pendingWrite is a record that is to be appended to the journal.
 type pendingWrite struct {
 	record *replication.Record // nil if there is nothing to write
+	stored replication.Meta    // the durable record of the key; zero if there is none
 	entry  []byte
 	err    error // if set, the record is not written
 }
@@ -173,6 +174,7 @@ func (s *Store) planWrites(p *applyPlan) {
 			current.Meta = w.record.Meta()
 		} else {
 			current, exists = s.index.Find(r.Key)
+			w.stored = current.Meta
 		}
 		newer := r.Version.Compare(current.Meta.Version)
 		bothDeletes := r.Deleted && current.Meta.Deleted // then neither loses anything
@@ -204,7 +206,7 @@ func (s *Store) planWrites(p *applyPlan) {
 }
 
 // rejectWithoutSpace sets the error of values if the disk has no space for them, and of all writes
-// if the index has none.
+// if the index has none. Values that add no data may use a part of the headroom.
 func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 	if s.freeIndexBytes() < minIndexBytes {
 		for _, w := range writes {
@@ -216,11 +218,21 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 	if values < 0 {
 		return
 	}
-	if err := s.checkValueSpace(); err != nil {
-		for _, w := range writes {
-			if !w.record.Deleted {
-				w.err = err
-			}
+	err := s.checkValueSpace()
+	if err == nil {
+		return
+	}
+	left := int64(0)
+	if errors.Is(err, replication.ErrDiskFull) {
+		left = s.renewalSpace()
+	}
+	for _, w := range writes {
+		switch size := 2*int64(len(w.record.Value)) + fileOverhead; { // in the journal and in its file
+		case w.record.Deleted:
+		case !w.record.Meta().AddsData(w.stored) && size <= left:
+			left -= size
+		default:
+			w.err = err
 		}
 	}
 }

@@ -34,6 +34,13 @@ func (v *volume) hasSpace() bool {
 	return v.full == nil && v.hasBallast
 }
 
+// keepsBallast reports whether the ballast exists.
+func (v *volume) keepsBallast() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.hasBallast
+}
+
 // setFull refuses values from now on because of err, which it returns.
 func (v *volume) setFull(err error) error {
 	v.fullCount.Add(1)

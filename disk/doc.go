@@ -164,6 +164,9 @@
 // rejected with ErrDiskFull and changes nothing. All other operations continue, and deleting keys
 // frees space immediately. The store checks the free space every second.
 //
+// A value that adds no data, such as a TTL renewal, may use the headroom. It must leave the
+// ballast, the next journal segment and the space for a checkpoint to deletes.
+//
 // If other programs use up the headroom, acknowledged values whose files do not fit stay in the
 // journal. Deletes and additions to the seen set continue while the journal has space, which is
 // between one and almost two segments of 4 MiB. State, snapshots and overwrites within the journal

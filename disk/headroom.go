@@ -100,14 +100,35 @@ func (s *Store) checkHeadroomOf(divisor uint64, age time.Duration) error {
 // headroom returns how many bytes and files values must leave free now, including the files that
 // are still to be written.
 func (s *Store) headroom() (need, files uint64) {
-	waiting, size := s.dirty.totals()
+	waiting, pending := s.pendingBytes()
 	segments := int64(headroomSegments)
 	files = headroomFiles
 	if s.volume.writable() != nil {
 		segments, files = segments+1, 2*files
 	}
-	need = uint64(segments*s.segmentBytes + s.snapshotBytes.Load() + s.relogBytes() + size + int64(waiting)*fileOverhead + s.unsyncedBytes())
-	return need, files + uint64(waiting)
+	return uint64(segments*s.segmentBytes + pending), files + uint64(waiting)
+}
+
+// pendingBytes returns how many files are still to be written, and how many bytes they and the next
+// checkpoint need.
+func (s *Store) pendingBytes() (files int, bytes int64) {
+	files, size := s.dirty.totals()
+	return files, s.snapshotBytes.Load() + s.relogBytes() + size + int64(files)*fileOverhead + s.unsyncedBytes()
+}
+
+// renewalSpace returns how many bytes a full disk has left for values that add no data, such as TTL
+// renewals. Their space is freed again by the next checkpoint, so they may use the headroom. They must
+// leave the ballast, the next journal segment, and the space for a checkpoint and for pending files.
+func (s *Store) renewalSpace() int64 {
+	room := s.freeSpace.roomNow(maxRoomAge)
+	waiting, pending := s.pendingBytes()
+	if !s.volume.keepsBallast() || room.Files > 0 && room.FreeFiles < headroomFiles/2+uint64(waiting) {
+		return 0
+	}
+	if !s.journal.IsPrepared() {
+		pending += s.segmentBytes
+	}
+	return int64(min(room.Free, ampleBytes)) - pending
 }
 
 // checkValueSpace returns an error if there is no space for values. If the disk is known to be

@@ -240,3 +240,41 @@ func TestTheFreeSpaceIsQueriedLessOftenWhileThereIsPlenty(t *testing.T) {
 		})
 	}
 }
+
+func TestRenewalsUseTheHeadroomAndLeaveSpaceForDeletes(t *testing.T) {
+	const segment = 1 << 20
+	room := Room{}
+	s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: segment, queryRoom: func() (Room, error) { return room, nil }, noGoroutines: true})
+	apply(t, s, put("session", 1, "value"), put("gone", 2, "value"), tombstone("gone", 3))
+	counter := 3
+	write := func(free uint64, key, value string) error {
+		room = Room{Free: free, Size: 1 << 40}
+		s.freeSpace.invalidate()
+		counter++
+		r := put(key, counter, value)
+		r.Ends = 1 << 50
+		return s.Apply([]replication.Record{r})[0].Err
+	}
+	for key, value := range map[string]string{"new": "", "gone": "value", "session": "longer value"} {
+		if err := write(segment, key, value); !errors.Is(err, replication.ErrDiskFull) {
+			t.Errorf("%s adds data: got %v, want ErrDiskFull", key, err)
+		}
+	}
+	if err := write(segment, "session", "value"); err != nil {
+		t.Errorf("renewal within the headroom: %v", err)
+	}
+	if err := s.Writable(); !errors.Is(err, replication.ErrDiskFull) {
+		t.Errorf("after a renewal: got %v, want that the disk is still full", err)
+	}
+	if err := write(1<<10, "session", "value"); !errors.Is(err, replication.ErrDiskFull) {
+		t.Errorf("renewal without space for its file: got %v, want ErrDiskFull", err)
+	}
+	_, err := s.journal.Rotate()
+	must(t, err)
+	room = Room{Free: segment, Size: 1 << 40}
+	s.freeSpace.invalidate()
+	if left := s.renewalSpace(); left > 0 {
+		t.Errorf("got %d bytes for renewals, although the next journal segment needs them", left)
+	}
+	apply(t, s, tombstone("session", 100))
+}

@@ -1,13 +1,16 @@
 package replication_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 // sick makes the disks of nodes refuse, full or failed. Others are told if told is true.
@@ -139,6 +142,122 @@ func TestWhoCannotKnowWhatPassedDoesNotStepBack(t *testing.T) {
 			if got, _, err := cl[id].Get(t.Context(), "foo", replication.LevelDefault); !errors.As(err, new(*replication.QuorumError)) {
 				t.Errorf("%s without c, which has what was acknowledged: got %q, %v, want a QuorumError", id, got.Value, err)
 			}
+		}
+	})
+}
+
+// fillableStore rejects records that add data while isFull is set, as package disk does.
+type fillableStore struct {
+	replication.Store
+	isFull *atomic.Bool
+}
+
+func (s fillableStore) Writable() error {
+	if s.isFull.Load() {
+		return replication.ErrDiskFull
+	}
+	return nil
+}
+
+func (s fillableStore) Apply(records []replication.Record) (outcomes []replication.Outcome) {
+	for _, r := range records {
+		if current, _ := s.Lookup(r.Key); s.isFull.Load() && r.Meta().AddsData(current) {
+			outcomes = append(outcomes, replication.Outcome{Err: replication.ErrDiskFull})
+		} else {
+			outcomes = append(outcomes, s.Store.Apply([]replication.Record{r})...)
+		}
+	}
+	return outcomes
+}
+
+// withFillableDisks runs a test on three nodes. fill makes all of their disks full.
+func withFillableDisks(t *testing.T, with setup, test func(t *testing.T, cl cluster, fill func())) {
+	var isFull atomic.Bool
+	with.store = func(_ string, s replication.Store, _ *version.Clock) replication.Store {
+		return fillableStore{s, &isFull}
+	}
+	inCluster(t, "abc", with, func(t *testing.T, cl cluster) {
+		test(t, cl, func() {
+			isFull.Store(true)
+			for _, n := range cl {
+				n.members.changeMember("abc", func(m *replication.Member) { m.Disk = replication.DiskFull })
+			}
+		})
+	})
+}
+
+func TestFullDisksAcceptUpdatesThatAddNoData(t *testing.T) {
+	withFillableDisks(t, setup{}, func(t *testing.T, cl cluster, fill func()) {
+		cl.put(t, "ab", record("lock", "held", at(-9))) // c was full first
+		fill()
+		always := func(replication.Meta) bool { return true }
+		for id, n := range cl {
+			_, err := n.Update(t.Context(), "lock", replication.LevelDefault, func(current replication.Record) (replication.Record, bool) {
+				current.Ends, _ = n.EndsAfter(time.Hour)
+				return current, true
+			})
+			if err != nil {
+				t.Errorf("renewal through %s: %v", id, err)
+			}
+			for key, value := range map[string]string{"lock": "held by more", "other": ""} {
+				_, err = n.PutIf(t.Context(), key, []byte(value), "", replication.LevelDefault, always)
+				wantWritten(t, err, replication.WrittenNo)
+			}
+		}
+		if _, err := cl["c"].PutIf(t.Context(), "lock", []byte("free"), "", replication.LevelDefault, always); err != nil {
+			t.Errorf("release: %v", err)
+		}
+		cl.wantHeld(t, "lock", "free", "ab")
+	})
+}
+
+// A 1.1.0 node would reject the renewal, and leave it with an unknown outcome.
+func TestRenewalsOnFullDisksNeedAnUpgradedCluster(t *testing.T) {
+	withFillableDisks(t, setup{legacy: true}, func(t *testing.T, cl cluster, fill func()) {
+		cl.put(t, "abc", record("lock", "held", at(-9)))
+		fill()
+		_, err := cl["a"].PutIf(t.Context(), "lock", []byte("free"), "", replication.LevelDefault, func(replication.Meta) bool { return true })
+		wantWritten(t, err, replication.WrittenNo)
+	})
+}
+
+func TestAFullNodeDeletesKeysThatItLacks(t *testing.T) {
+	for name, deleteAll := range map[string]func(*testing.T, *node) (int, error){
+		"prefix": func(t *testing.T, n *node) (int, error) {
+			done, _, err := n.DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "k"})
+			return done.Keys, err
+		},
+		"flush": func(t *testing.T, n *node) (int, error) {
+			return n.Flush(t.Context(), "k", nil, replication.LevelDefault)
+		},
+	} {
+		withFillableDisks(t, setup{}, func(t *testing.T, cl cluster, fill func()) {
+			cl.put(t, "abc", record("k1", "v", at(-9)))
+			cl.put(t, "bc", record("k2", "v", at(-8)))
+			fill()
+			if deleted, err := deleteAll(t, cl["a"]); deleted != 2 || err != nil {
+				t.Errorf("%s: got %d, %v, want 2 keys deleted", name, deleted, err)
+			}
+			synctest.Wait()
+			cl.wantHeld(t, "k1", "gone", "abc")
+			cl.wantHeld(t, "k2", "gone", "abc")
+		})
+	}
+}
+
+// A node that missed the deletes would otherwise stay full permanently.
+func TestAFullNodePullsTombstonesThatFollowValues(t *testing.T) {
+	withFillableDisks(t, setup{pageBytes: 1 << 20, pageRecords: 1}, func(t *testing.T, cl cluster, fill func()) {
+		cl.put(t, "abc", record("z", "large", at(-9)))
+		cl.put(t, "bc", record("a", "does not fit", at(-8)))
+		cl.put(t, "bc", tombstone("z", at(-7)))
+		fill()
+		ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
+		defer stop()
+		cl["a"].Run(ctx)
+		cl.wantHeld(t, "z", "gone", "a")
+		if cl["a"].Replica.Seen().Has(at(-8).Dot) {
+			t.Error("the value that was not stored counts as seen")
 		}
 	})
 }

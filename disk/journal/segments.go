@@ -56,6 +56,13 @@ func (j *Journal) Prepare() error {
 	return j.prepareNext()
 }
 
+// IsPrepared reports whether the segment after the current one exists.
+func (j *Journal) IsPrepared() bool {
+	j.mu.RLock()
+	defer j.mu.RUnlock()
+	return j.next != nil
+}
+
 // prepareNext creates the next segment. A file gets the name of a segment only when its header and
 // its full length are synced.
 func (j *Journal) prepareNext() error {

@@ -66,8 +66,8 @@ type PrefixDeleted struct {
 // other live members. It returns an error only if no key is known to be deleted. A later failure
 // ends the call early, as Limit and Time do.
 //
-// The errors are those of Backup and List, ErrUnknownMarker, and a *QuorumError if the tombstones
-// did not reach a majority. DeletePrefix is safe for concurrent use.
+// The errors are those of List, ErrUnknownMarker, and a *QuorumError if the tombstones did not reach
+// a majority. DeletePrefix is safe for concurrent use.
 func (c *Coordinator) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDeleted, kv.Receipt, error) {
 	done, receipt, err := c.deletePrefix(ctx, d)
 	c.stats.deletes.count(err)
@@ -117,11 +117,21 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 			return kv.Receipt{}, nil
 		}
 	}
-	receipt, err := c.catchUp(ctx)
+	// The deletion needs only to know which writes exist. It does not wait for their values, for which
+	// a full disk has no space.
+	r := c.sender.NewRequest(request.OpBackup, quorum.LevelQuorum)
+	if err := r.CheckStart(); err != nil {
+		return r.Receipt(version.Version{}), err
+	}
+	r.Start()
+	defer r.Stop()
+	existing, err := c.gatherSeen(ctx, &r)
+	receipt := r.Receipt(version.Version{})
 	if err != nil {
 		return receipt, err
 	}
-	if done.Began = c.replica.Seen(); from != nil {
+	existing.Union(c.replica.Seen())
+	if done.Began = existing; from != nil {
 		done.Began = from.Told(done.Began) // this node may have been lagging
 	}
 	if done.Began == nil {
@@ -133,7 +143,7 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 // deletePage deletes the keys on one page of a list that were written before the deletion started.
 // It adds them to done.Keys and advances done.After past the page.
 func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *PrefixDeleted) (kv.Receipt, error) {
-	page, receipt, err := c.list(ctx, span, quorum.LevelQuorum, false)
+	page, receipt, err := c.listEverywhere(ctx, span)
 	if err != nil {
 		return receipt, err
 	}
@@ -151,6 +161,23 @@ func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *Prefix
 	done.After, done.Done = page.Next, page.Next == ""
 	done.Keys += c.countCurrent(tombstones)
 	return receipt, nil
+}
+
+// listEverywhere lists span on all members that can be asked, because a write at a low level may
+// exist on only one of them. If one of them fails, a majority is enough.
+func (c *Coordinator) listEverywhere(ctx context.Context, span kv.Span) (Listing, kv.Receipt, error) {
+	view, available := c.replica.Members.View(), 1
+	for _, m := range view.Others {
+		if m.Live && m.Synced && view.InForce(m.ID) {
+			available++
+		}
+	}
+	if len(view.Rosters) == 1 && available > quorum.Majority(len(view.Rosters[0])) {
+		if page, receipt, err := c.list(ctx, span, quorum.Level(available), false); err == nil {
+			return page, receipt, nil
+		}
+	}
+	return c.list(ctx, span, quorum.LevelQuorum, false)
 }
 
 // countCurrent returns the number of tombstones that are the current records of their keys. The

@@ -98,7 +98,8 @@ func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error)
 	r := c.sender.NewRequest(u.op, u.level)
 	err := r.Quorum().CheckMajority()
 	if err == nil {
-		r, err = c.newWriteRequest(ctx, u.op, u.level)
+		// Whether full disks can store the result is known only once the current record is.
+		r, err = c.newWriteRequest(ctx, request.OpUpdate, u.level)
 	}
 	if err != nil {
 		return r.Receipt(version.Version{}), u.explain(err, kv.WrittenNo)

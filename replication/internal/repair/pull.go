@@ -62,13 +62,16 @@ func (s *Syncer) pullRecords(ctx context.Context, id string, local *seen.Set) (*
 // pullPages applies all pages of a pull, and returns how many records they had.
 func (s *Syncer) pullPages(ctx context.Context, id string, opened kv.Pull) (uint64, error) {
 	var records, incomplete uint64
+	var noSpace error
 	for from := uint64(0); ; {
 		s.cfg.Replica.SyncState.Pulling.Store(&replica.SyncProgress{From: id, Pulled: from, Offered: opened.Keys})
 		if err := s.throttle.awaitPage(ctx, s.Busy); err != nil {
 			return 0, err
 		}
 		page, err := s.pullPage(ctx, id, opened, from)
-		if err != nil {
+		if errors.Is(err, errNoSpace) && s.Synced() {
+			noSpace = err // later pages may have the tombstones that free the space
+		} else if err != nil {
 			return 0, err
 		}
 		records += uint64(len(page.Records))
@@ -82,6 +85,9 @@ func (s *Syncer) pullPages(ctx context.Context, id string, opened kv.Pull) (uint
 			return 0, fmt.Errorf("%w: key %d comes after key %d", kv.ErrNonsense, page.Next, from)
 		}
 		from = page.Next
+	}
+	if noSpace != nil {
+		return 0, noSpace
 	}
 	if incomplete > 0 {
 		// The unreadable record may be the only one that a dot of the peer's set stands for.
@@ -109,7 +115,11 @@ func (s *Syncer) openPull(ctx context.Context, id string, local *seen.Set) (kv.P
 	return opened, s.cfg.Replica.Memory.AddSource(id, opened.Seen)
 }
 
-// pullPage fetches one page and applies it. When it returns nil, all of it is durable.
+// errNoSpace marks a page of which this node has stored only the records that fit on its full disk.
+var errNoSpace = errors.New("cannot store all records")
+
+// pullPage fetches one page and applies it. When it returns nil, all of it is durable. The page is
+// also valid with errNoSpace.
 func (s *Syncer) pullPage(ctx context.Context, id string, pull kv.Pull, from uint64) (kv.Page, error) {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -120,18 +130,23 @@ func (s *Syncer) pullPage(ctx context.Context, id string, pull kv.Pull, from uin
 	}
 	page.Records = s.withoutCollected(id, page.Records)
 	outcomes := s.cfg.Replica.ApplyCopies(page.Records, pull.Seen)
-	bytes := 0
+	bytes, noSpace := 0, error(nil)
 	for i, r := range page.Records {
 		_, err := kv.Accepted(outcomes[i:i+1], r)
 		if errors.Is(err, kv.ErrFenced) {
 			err = s.applyFenced(ctx, r)
 		}
-		if err != nil {
+		if errors.Is(err, kv.ErrDiskFull) {
+			noSpace = err
+		} else if err != nil {
 			return kv.Page{}, fmt.Errorf("apply record: %w", err)
 		}
 		bytes += len(r.Key) + len(r.ContentType) + len(r.Value)
 	}
 	s.throttle.recordPage(start, bytes)
+	if noSpace != nil {
+		return page, fmt.Errorf("%w: %w", errNoSpace, noSpace)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stats.Records += uint64(len(page.Records))

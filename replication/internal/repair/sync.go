@@ -326,6 +326,9 @@ func (s *Syncer) pullFrom(ctx context.Context, id string) {
 		return // a pull of what is missing may be completed without them
 	}
 	p.retry.delay(minBackoff, maxBackoff)
+	if next := time.Now().Add(yieldFactor * time.Since(began)); errors.Is(err, errNoSpace) && next.After(p.retry.nextAt) {
+		p.retry.nextAt = next // each attempt transfers all the values that do not fit
+	}
 	p.retry.isPending = p.pending != nil
 	s.cfg.Logger.Warn("pull failed", "node", id, "error", err, "again_in", time.Until(p.retry.nextAt))
 }

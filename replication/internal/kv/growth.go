@@ -1,0 +1,27 @@
+package kv
+
+// renewalUnit is the granularity, in bytes, with which the sizes of a value before and after a TTL
+// renewal are compared. A lock counts its renewals in its value, which therefore grows by a digit
+// now and then.
+const renewalUnit = 1 << 10
+
+// AddsData reports whether the record described by m needs more space than current, the record that
+// it replaces. current is zero if the key has no record. These writes add no data:
+//
+//   - a delete;
+//   - a value that is no longer than the live value that it replaces;
+//   - a value that extends the TTL of a live value and does not grow into another KiB.
+//
+// They remain possible when space has run out, so that clients can free space and keep their
+// sessions and locks.
+func (m Meta) AddsData(current Meta) bool {
+	switch {
+	case m.Deleted:
+		return false
+	case current.Deleted || current.Version.IsZero():
+		return true
+	case current.Ends != 0 && m.Ends > current.Ends:
+		return (m.Size+renewalUnit-1)/renewalUnit > (current.Size+renewalUnit-1)/renewalUnit
+	}
+	return m.Size > current.Size
+}
