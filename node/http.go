@@ -72,6 +72,17 @@ func (n *Node) countLive() (count int) {
 	return count
 }
 
+// hasMajority reports whether a majority of the members is live, this node included.
+func (n *Node) hasMajority() bool {
+	s, live := n.membership.Snapshot(), 0
+	for _, m := range s.Members {
+		if m.Live && m.Counted {
+			live++
+		}
+	}
+	return 2*live > s.Known()
+}
+
 // refuseRedis returns a function that answers clients of the Redis protocol with the error of reject.
 func refuseRedis(reject func() error) func(*web.Conn) {
 	return func(c *web.Conn) { redis.Refuse(c, reject()) }

@@ -294,6 +294,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if err == nil {
 		running.Go(func() { n.replication.Run(background) })
 		<-n.members.isSyncKnown // a node that is alone is synced from then on, and must reject no request
+		running.Go(func() { n.connections.Interruptions.Watch(background, n.hasMajority) })
 		running.Go(func() { n.mergeArchives(background) })
 		running.Go(func() { n.runLeave(background) })
 		running.Go(func() { n.page.Run(background, metrics.AllRequests{n.mux.Requests, n.redis.Metrics}) })

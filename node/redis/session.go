@@ -62,6 +62,7 @@ func newSession(server *Server, raw *web.Conn, id int64) *session {
 		},
 		selected: server.keyspace.Database(0, replication.LevelDefault),
 	}
+	s.executor.BeforeWrite = raw.CheckAbandoned
 	s.transaction = transaction{session: s, memory: requests.NewReservation()}
 	s.env = command.Env{
 		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scriptEngine{server.scripts},
@@ -170,6 +171,9 @@ func (s *session) AwaitCopies(need int, timeout time.Duration) int {
 
 // Flush implements command.Session. A flush can take minutes, so it stops if the connection drains.
 func (s *session) Flush(all bool) error {
+	if err := s.executor.BeforeWrite(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(s.draining, func() { time.AfterFunc(flushGrace, cancel) })()

@@ -66,7 +66,7 @@ func (w *Response) Body(r *http.Request, limit int64, l *Limiter) ([]byte, error
 		// net/http goes on reading to notice when the client leaves. The deadline would end the
 		// request.
 		w.clearReadDeadline()
-		return body, nil
+		return body, w.checkAbandoned(r) // a disconnect shows only after the end of the body
 	case errors.Is(err, ErrOverloaded):
 		return nil, err
 	case errors.Is(err, ErrTooLarge):

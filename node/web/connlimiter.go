@@ -42,6 +42,8 @@ func connLimitsFor(files int) connLimits {
 // accepted for one request each, which fails unless it is vital. All further ones wait.
 type ConnLimiter struct {
 	connLimits
+	// Interruptions tells the connections when they may carry abandoned writes.
+	Interruptions Interruptions
 
 	mu    sync.Mutex // guards conns and freed
 	conns map[*serverConn]struct{}
@@ -83,8 +85,8 @@ func (l *ConnLimiter) tryAdd(tcp net.Conn) (*serverConn, <-chan struct{}) {
 	if len(l.conns) >= l.Connections+l.Spare {
 		return nil, l.freed
 	}
-	c := &serverConn{Conn: tcp, limiter: l, aboveLimit: len(l.conns) >= l.Connections}
-	c.setWaiting(time.Now())
+	c := &serverConn{Conn: tcp, limiter: l, accepted: time.Now(), aboveLimit: len(l.conns) >= l.Connections}
+	c.setWaiting(c.accepted)
 	l.conns[c] = struct{}{}
 	return c, nil
 }

@@ -50,6 +50,7 @@
 //     read the response, the server discards up to 64 MiB of the remaining body, as long as 64 KiB
 //     arrive every 2 s.
 //   - Disconnects during an upload: nothing is written.
+//   - Disconnects while the node is paused or unreachable: nothing is written, see [Interruptions].
 //   - A false Content-Length: the body uses no more memory than 16 KiB plus four times the bytes
 //     that have arrived.
 //

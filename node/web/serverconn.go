@@ -30,7 +30,10 @@ const (
 // take no lock.
 type serverConn struct {
 	net.Conn
-	limiter *ConnLimiter
+	limiter  *ConnLimiter
+	accepted time.Time
+	// checkedFor is the last interruption after which a write has waited for the client to hang up.
+	checkedFor atomic.Uint64
 	// aboveLimit: it was accepted above the limit, for one vital request.
 	aboveLimit bool
 	// fromPeer: a member of the cluster sent a request on it, so it is never evicted.

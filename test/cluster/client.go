@@ -48,6 +48,11 @@ func (n *Node) dial(ctx context.Context, network, address string) (net.Conn, err
 	return n.namespace.dial(ctx, network, address)
 }
 
+// Dial opens a connection from the node's machine to any address.
+func (n *Node) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return n.namespace.dial(ctx, network, address)
+}
+
 // NewClient returns a client for this node that keeps its connections, to generate load. The caller
 // sets deadlines by contexts and closes idle connections at the end.
 func (n *Node) NewClient() *http.Client { return newLoadClient(n.dial) }

@@ -42,7 +42,7 @@ func For(err error, isWrite bool) resp.Reply {
 
 // Describe returns the message for err, without advice that applies only to HTTP.
 func Describe(err error) string {
-	if errors.Is(err, replication.ErrNotReady) {
+	if errors.Is(err, replication.ErrNotReady) && !errors.Is(err, web.ErrAbandoned) {
 		return "This node has not joined its cluster or is still catching up. Retry, or use another node."
 	}
 	return web.DetailWithoutLevel(err)

@@ -84,6 +84,8 @@ type Executor struct {
 	*Config
 	// ReadLevel is the consistency level of reads. It must not change while a stage is open.
 	ReadLevel replication.Level
+	// BeforeWrite is called immediately before each stage that may write. An error rejects the stage.
+	BeforeWrite func() error
 
 	stage       stage
 	commandKind Kind         // of the command whose steps are being added
@@ -103,7 +105,7 @@ type stage struct {
 
 // New returns the executor for a new connection.
 func New(config *Config) *Executor {
-	e := &Executor{Config: config, ReadLevel: replication.LevelDefault}
+	e := &Executor{Config: config, ReadLevel: replication.LevelDefault, BeforeWrite: func() error { return nil }}
 	e.replies.memory, e.replies.limit = config.Responses.NewReservation(), max(minReplyLimit, 2*config.MaxValue)
 	return e
 }

@@ -61,12 +61,16 @@ func (e *Executor) admitAndRun(tasks []*task) {
 	}
 	defer limit.Release(cost)
 	defer e.failOnPanic(tasks...)
-	if isWrite {
-		defer limit.Observe(cost, time.Now()) // the write limit adapts to the speed of the disks
-		e.writeAll(tasks)
-	} else {
+	if !isWrite {
 		e.readAll(tasks)
+		return
 	}
+	if err := e.BeforeWrite(); err != nil {
+		failAll(tasks, err)
+		return
+	}
+	defer limit.Observe(cost, time.Now()) // the write limit adapts to the speed of the disks
+	e.writeAll(tasks)
 }
 
 // failOnPanic must be deferred. It turns a panic into an error for the tasks.

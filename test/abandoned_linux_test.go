@@ -1,0 +1,108 @@
+//go:build e2e
+
+package test
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// abandonedWrites are requests by the key that they write.
+var abandonedWrites = map[string]string{
+	"redisset":   "SET redisset 7\r\n",
+	"redisincr":  "INCR redisincr\r\n",
+	"redismulti": "MULTI\r\nSET redismulti 7\r\nEXEC\r\n",
+	"redisflush": "FLUSHALL\r\n",
+	"httpput":    "PUT /httpput HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n7",
+	"httpdelete": "DELETE /httpdelete HTTP/1.1\r\nHost: localhost\r\n\r\n",
+}
+
+// A client sends writes to a node that does not respond, disconnects, and writes newer values through
+// another node. The first node receives the old writes when it is back.
+func TestAbandonedWritesAreNotExecuted(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]struct {
+		network    cluster.Network
+		begin, end func(*cluster.Cluster)
+	}{
+		"pause": {cluster.Loopback, func(c *cluster.Cluster) { c.Node(0).Freeze() }, func(c *cluster.Cluster) { c.Node(0).Thaw() }},
+		"outage": {cluster.Namespaces, func(c *cluster.Cluster) {
+			c.Cut([]int{0}, []int{1, 2})
+			c.Await(time.Minute, "the node notices", func() error { return c.Node(0).Put("other", "1").Expect(http.StatusServiceUnavailable) })
+		}, (*cluster.Cluster).Heal},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := cluster.New(t, cluster.Options{Nodes: 3, Network: fault.network})
+			c.Start()
+			connections := make(map[string]*net.TCPConn)
+			for key, request := range abandonedWrites {
+				connections[key] = connectFrom(t, c.Node(1), c.Node(0), request)
+			}
+			patient := connectFrom(t, c.Node(1), c.Node(0), "PING")
+			fault.begin(c)
+			for key, request := range abandonedWrites {
+				sendAndHalfClose(t, connections[key], request)
+				must(t, c.Node(1).Put(key, "1").Expect(http.StatusCreated))
+			}
+			time.Sleep(2 * time.Second) // a shorter pause is not an interruption
+			fault.end(c)
+			for key, conn := range connections {
+				if reply, _ := io.ReadAll(conn); !strings.Contains(string(reply), "paused or unreachable") {
+					t.Errorf("%s: got %q, want a rejection", key, reply)
+				}
+			}
+			c.AwaitMembers(time.Minute)
+			for key := range abandonedWrites {
+				must(t, c.Node(2).Get(key).Expect(http.StatusOK, "1"))
+			}
+
+			_, err := io.WriteString(patient, "SET patient 1\r\nQUIT\r\n")
+			must(t, err)
+			if reply, _ := io.ReadAll(patient); string(reply) != "+OK\r\n+OK\r\n" {
+				t.Errorf("client that stayed connected: got %q, want OK", reply)
+			}
+			for _, key := range []string{"redisset", "httpput"} {
+				c.Await(time.Minute, "a new half-closed connection is served", func() error {
+					conn := connectFrom(t, c.Node(1), c.Node(0), abandonedWrites[key])
+					sendAndHalfClose(t, conn, abandonedWrites[key])
+					_, _ = io.ReadAll(conn)
+					return c.Node(2).Get(key).Expect(http.StatusOK, "7")
+				})
+			}
+		})
+	}
+}
+
+// connectFrom opens a connection from the machine of one node to another node, and completes one round
+// trip in the protocol of request.
+func connectFrom(t *testing.T, from, to *cluster.Node, request string) *net.TCPConn {
+	t.Helper()
+	conn, err := from.Dial(t.Context(), "tcp", to.Addr())
+	must(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	must(t, conn.SetDeadline(time.Now().Add(3*time.Minute)))
+	greeting := "PING\r\n"
+	if strings.Contains(request, "HTTP/") {
+		greeting = "HEAD /-/healthy HTTP/1.1\r\nHost: localhost\r\n\r\n"
+	}
+	_, err = io.WriteString(conn, greeting)
+	must(t, err)
+	_, err = conn.Read(make([]byte, 4096))
+	must(t, err)
+	return conn.(*net.TCPConn)
+}
+
+// sendAndHalfClose looks like a disconnect to the node, but lets the test read the reply.
+func sendAndHalfClose(t *testing.T, conn *net.TCPConn, request string) {
+	t.Helper()
+	_, err := io.WriteString(conn, request)
+	must(t, err)
+	must(t, conn.CloseWrite())
+}
