@@ -113,11 +113,26 @@ func (r *remoteCommands) withClient(ctx context.Context, f func(*client.Client) 
 	if err := r.checkTimeout(); err != nil {
 		return err
 	}
+	if len(servers) > 1 {
+		r.skipFrozenServers(ctx, c)
+	}
 	err = f(c)
 	if err != nil && ctx.Err() != nil && !errors.Is(err, errInterrupted) { // f may say what it has done
 		return errInterrupted
 	}
 	return err
+}
+
+// skipFrozenServers makes c start at a server that responds. A write cannot leave a frozen server once it
+// has been sent there.
+func (r *remoteCommands) skipFrozenServers(ctx context.Context, c *client.Client) {
+	limit := time.Duration(len(c.Servers())) * time.Second
+	if r.timeout > 0 {
+		limit = min(limit, r.timeout/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = c.Connect(ctx) // if no server responds, the command itself reports why
 }
 
 func (r *remoteCommands) checkTimeout() error {

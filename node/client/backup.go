@@ -21,7 +21,7 @@ import (
 // The error is [ErrQuorum] if fewer than a majority of the members responded, and [ErrNotReady] if
 // the node is not synced or lacks data that other members have.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, Receipt, error) {
-	r, err := c.open(ctx, request{method: http.MethodGet, path: "/-/backup", want: http.StatusOK})
+	r, err := c.open(ctx, request{method: http.MethodGet, path: "/-/backup", want: http.StatusOK, isCostly: true})
 	if err != nil {
 		return nil, Receipt{}, fmt.Errorf("backup: %w", err)
 	}

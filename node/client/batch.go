@@ -170,7 +170,9 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 	if len(body) >= largeValue {
 		q.header.Set("Expect", "100-continue")
 	}
+	q.isReadOnly = true
 	for _, o := range operations {
+		q.isReadOnly = q.isReadOnly && o.isRead()
 		q.onlyOnce = q.onlyOnce || !o.isRead() && o.Condition != Condition{}
 	}
 	r, err := c.do(ctx, q)
@@ -209,7 +211,7 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 
 // retryRejected does the rejected operations again, starting at the next server.
 func (c *Client) retryRejected(ctx context.Context, operations []Operation, rejected []int, results []Result) {
-	c.firstServer.Store((c.firstServer.Load() + 1) % int32(len(c.servers)))
+	c.firstServer.Store(c.serverAfter(c.serversInOrder()[0]))
 	again := make([]Operation, len(rejected))
 	for k, i := range rejected {
 		again[k] = operations[i]

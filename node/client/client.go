@@ -39,6 +39,10 @@ type Config struct {
 	// is short for "http://host:port", and the default port is 9000. An empty list means
 	// DefaultServer.
 	Servers []string
+	// Discover makes the client also use the other members of the cluster, so that one server is enough
+	// for failover. The client fetches their addresses immediately and then every 10 s, until Close.
+	// Leave it off if the advertised addresses are unreachable, for example behind NAT or a proxy.
+	Discover bool
 	// HTTPClient sends the requests. The client uses a copy that does not follow redirects. If nil,
 	// the client uses an HTTP client with a connect timeout of 2 s.
 	HTTPClient *http.Client
@@ -46,7 +50,8 @@ type Config struct {
 	// set is used. RootCAs is ignored if HTTPClient is set.
 	RootCAs *x509.CertPool
 	// Token authenticates the client. Surrounding white space is ignored, and an empty token means
-	// none. The client sends the token to all Servers, in clear text unless the URL is https.
+	// none. The client sends the token to all Servers and discovered members, in clear text unless
+	// the URL is https.
 	Token string
 	// MaxValue is the maximum size in bytes of a value that the client reads. Zero means
 	// DefaultMaxValue. Memory is allocated only as the response arrives.
@@ -54,19 +59,20 @@ type Config struct {
 }
 
 // Client is a client of one cluster. It is safe for concurrent use. The only goroutines that
-// outlive a call are those of net/http and one for each [Lock].
+// outlive a call are those of net/http, one for each [Lock], and one for [Config].Discover.
 type Client struct {
-	servers     []*url.URL
-	token       string
-	http        http.Client
-	maxValue    int64
-	firstServer atomic.Int32  // index of the server to try first: the one that responded last
-	session     *session      // what reads must not fall behind, see Session; nil if there is none
-	idleTimeout time.Duration // ends a call that receives nothing for so long; 0 means no limit
+	servers       *serverList
+	token         string
+	http          http.Client
+	maxValue      int64
+	firstServer   atomic.Pointer[url.URL] // the server to try first: the one that responded last; nil if none has
+	session       *session                // what reads must not fall behind, see Session; nil if there is none
+	idleTimeout   time.Duration           // ends a call that receives nothing for so long; 0 means no limit
+	stopDiscovery func()                  // nil unless this client discovers the members
 }
 
-// New returns a client without connecting to any server. The error lists all invalid settings,
-// including every server that is not a base URL.
+// New returns a client without waiting for any server. The error lists all invalid settings, including
+// every server that is not a base URL.
 func New(cfg Config) (*Client, error) {
 	if len(cfg.Servers) == 0 {
 		cfg.Servers = []string{DefaultServer}
@@ -79,11 +85,13 @@ func New(cfg Config) (*Client, error) {
 	if c.maxValue < 0 {
 		errs = append(errs, fmt.Errorf("the maximum value size of %d bytes is negative", c.maxValue))
 	}
+	var servers []*url.URL
 	for _, server := range cfg.Servers {
 		base, err := parseServer(server)
 		errs = append(errs, err)
-		c.servers = append(c.servers, base)
+		servers = append(servers, base)
 	}
+	c.servers = newServerList(servers)
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -93,12 +101,15 @@ func New(cfg Config) (*Client, error) {
 		c.http.Transport = newTransport(cfg)
 	}
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	if cfg.Discover {
+		c.startDiscovery()
+	}
 	return c, nil
 }
 
 func newTransport(cfg Config) *http.Transport {
 	handshakeTimeout := dialTimeout
-	if len(cfg.Servers) == 1 {
+	if len(cfg.Servers) == 1 && !cfg.Discover {
 		handshakeTimeout = loneHandshakeTimeout
 	}
 	return &http.Transport{
@@ -114,17 +125,24 @@ func newTransport(cfg Config) *http.Transport {
 	}
 }
 
-// Servers returns the base URLs of the servers, in the order of [Config].Servers.
+// Servers returns the base URLs of the servers, in the order of [Config].Servers, followed by any
+// discovered members.
 func (c *Client) Servers() []string {
-	urls := make([]string, len(c.servers))
-	for i, server := range c.servers {
+	servers := c.servers.load()
+	urls := make([]string, len(servers))
+	for i, server := range servers {
 		urls[i] = server.String()
 	}
 	return urls
 }
 
-// Close closes idle connections. The client remains usable.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+// Close closes idle connections and stops discovering members. The client remains usable.
+func (c *Client) Close() {
+	if c.stopDiscovery != nil {
+		c.stopDiscovery()
+	}
+	c.http.CloseIdleConnections()
+}
 
 // ServerURL returns the base URL of the node at address, which is HOST:PORT as in [Member].Address.
 // Pass [Members].TLS as byTLS.

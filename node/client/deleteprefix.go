@@ -37,9 +37,8 @@ type PrefixDeleted struct {
 // the count so far and, if any node responded, the Marker. Reads in a [Client.Session] do not wait
 // for these deletes.
 func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDeleted, error) {
-	patient := c.withServers(c.servers) // a copy, to set the timeout of
+	patient := c.clone()
 	patient.idleTimeout = deleteIdleTimeout
-	patient.firstServer.Store(c.firstServer.Load())
 	total := PrefixDeleted{Marker: d.Marker}
 	// The first request deletes only one key, so that the marker arrives soon. Without a marker, a
 	// deletion with a lost response would start again after up to 20 s, and also delete what

@@ -18,8 +18,9 @@
 //   - level: the consistency level, that is, how many members must take part in a request. See
 //     [Level].
 //
-// The client sends requests only to the configured servers. The exceptions are [Client.Survey] and
-// [Client.Others], which contact the members at their own addresses and send them the token too.
+// The client sends requests only to the configured servers. The exceptions are [Config].Discover,
+// [Client.Survey] and [Client.Others], which contact the members at their own addresses and send them the
+// token too.
 //
 // # Failover and retries
 //
@@ -32,11 +33,13 @@
 //   - The node reached too few members and wrote nothing.
 //   - A gateway responds that it cannot reach any node.
 //
-// Any other response is final, even an error, because a ready node speaks for the whole cluster. If
-// a server accepts a request and then hangs, the call waits until its context is done, and the next
-// call starts at another server.
+// Any other response is final, even an error, because a ready node speaks for the whole cluster.
 //
-// Writes fail over too. After a lost connection the client cannot know whether the write was
+// A read that has no response after 500 ms is also sent to the next server, and the first response wins.
+// A write is never in flight at two servers. If a server accepts a write and then hangs, the call waits
+// until its context is done, and the next call starts at another server. See also [Client.Connect].
+//
+// Writes fail over in the four cases above. After a lost connection the client cannot know whether the write was
 // applied, so the next server may apply it a second time. The key then has the same value with a
 // new version, and this overwrites any value that another client wrote in between.
 //

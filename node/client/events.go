@@ -41,21 +41,21 @@ type Happening struct {
 // server.
 func (c *Client) Events(ctx context.Context, follow bool) iter.Seq2[Happening, error] {
 	return func(yield func(Happening, error) bool) {
-		lastIDs := make([]string, len(c.servers)) // the last event of each server, empty before the first
+		lastIDs := make(map[*url.URL]string) // the last event of each server, empty before the first
 		query := make(url.Values)
 		if !follow {
 			query.Set("follow", "0")
 		}
 		s := &eventStream{
 			client: c, isFinite: !follow, patience: DefaultPatience, returnTime: eventsReturnTime, maxLine: maxEventLine,
-			newRequest: func(server int) request {
+			newRequest: func(server *url.URL) request {
 				q := request{method: http.MethodGet, path: "/-/events", query: query, header: make(http.Header)}
 				if id := lastIDs[server]; id != "" {
 					q.header.Set("Last-Event-ID", id)
 				}
 				return q
 			},
-			handle: func(server int, node string, e serverEvent) (more bool, err error) {
+			handle: func(server *url.URL, node string, e serverEvent) (more bool, err error) {
 				if e.name == "" {
 					return true, nil // a heartbeat
 				}

@@ -9,10 +9,8 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -34,6 +32,10 @@ type request struct {
 	// onlyOnce is set if the request must not be done twice. It is not sent to another server if
 	// one may have done it.
 	onlyOnce bool
+	// isReadOnly is set if the request writes nothing although its method is not GET.
+	isReadOnly bool
+	// isCostly is set for a read that must not run at two servers concurrently.
+	isCostly bool
 }
 
 // response is the response of a server, read to its end.
@@ -101,90 +103,6 @@ func setNonEmpty(query url.Values, name, value string) {
 	if value != "" {
 		query.Set(name, value)
 	}
-}
-
-// open is do, but returns the response with its body unread.
-func (c *Client) open(ctx context.Context, q request) (*http.Response, error) {
-	var causes []error
-	var rejection *http.Response // the response to return if no other server does better
-	var isFromGateway bool       // the rejection is from a gateway, not from a node
-	var maybeDone atomic.Bool    // a server got a connection for q, and maybe q
-	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { maybeDone.Store(true) },
-	})
-	first := int(c.firstServer.Load())
-	for i := range c.servers {
-		k := (first + i) % len(c.servers)
-		r, err := c.send(traced, c.servers[k], q)
-		hasResponded := err == nil
-		if hasResponded {
-			if err = failoverReason(r, q); err == nil {
-				c.firstServer.Store(int32(k))
-				return r, nil
-			}
-			if rejection == nil || isFromGateway && !errors.Is(err, errGateway) {
-				rejection, isFromGateway = r, errors.Is(err, errGateway)
-			}
-		}
-		causes = append(causes, fmt.Errorf("%s: %w", c.servers[k].Redacted(), err))
-		if q.onlyOnce {
-			if !hasResponded && maybeDone.Load() {
-				break
-			}
-			maybeDone.Store(false) // a server that rejects q has not done it
-		}
-		if ended := ctx.Err(); ended != nil {
-			if errors.Is(ended, context.DeadlineExceeded) { // this server may be frozen
-				c.firstServer.Store(int32((k + 1) % len(c.servers)))
-			}
-			if !errors.Is(err, ended) { // net/http returns the cause of the context instead
-				causes = append(causes, ended)
-			}
-			break
-		}
-		if q.stream != nil && i < len(c.servers)-1 {
-			if err := q.stream.rewind(ctx); err != nil {
-				causes = append(causes, err)
-				break
-			}
-		}
-	}
-	if rejection != nil && ctx.Err() == nil {
-		return rejection, nil // this says more than that other servers did not respond
-	}
-	if q.method != http.MethodGet && maybeDone.Load() {
-		return nil, fmt.Errorf("%w, but the request may have been executed: %w", ErrUnreachable, errors.Join(causes...))
-	}
-	return nil, fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(causes...))
-}
-
-// failoverReason returns why another server may serve q although this one responded, or nil if the
-// response r is final. The body of r can still be read afterwards.
-//
-// Another server may serve q if the node of this one is not ready; if it reached too few members,
-// for instance because it has just started, and wrote nothing; if it was too busy for every
-// operation of a batch; or if a gateway reached no node. A request that must be done only once
-// stays with a server that may have done it.
-func failoverReason(r *http.Response, q request) error {
-	switch r.StatusCode {
-	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-	default:
-		return nil
-	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxErrorBody))
-	_ = r.Body.Close() // everything of interest has been read
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	e := parseError(r.StatusCode, r.Header.Get("Content-Type"), body)
-	isGateway := e.Code == "" && r.Header.Get(nodeHeader) == ""
-	switch {
-	case q.onlyOnce && (e.Written == WrittenUnknown || isGateway):
-		return nil // gateways also respond with these codes for a node that hung up
-	case isGateway:
-		return fmt.Errorf("%w: status %d", errGateway, e.Status)
-	case err == nil && (e.Code == codeNotReady || e.Code == codeQuorum && e.Written != WrittenUnknown || e.Code == codeOverloaded && q.isBulk):
-		return errRejected
-	}
-	return nil
 }
 
 // send sends q to one server.

@@ -33,7 +33,7 @@ type session struct {
 // node that had it lost its disk or because the write was made in another cluster. A session uses
 // about 100 bytes per key. It shares the connections of c and does not modify c.
 func (c *Client) Session(etags ...string) *Client {
-	s := c.withServers(c.servers)
+	s := c.clone()
 	s.session = &session{shared: strings.Join(etags, ","), latest: make(map[string]string)}
 	return s
 }

@@ -10,7 +10,6 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,11 +40,11 @@ const (
 // eventStream is a stream of server-sent events that continues when servers are lost.
 type eventStream struct {
 	client *Client
-	// newRequest returns the request that continues the stream at a server, given by its index.
-	newRequest func(server int) request
+	// newRequest returns the request that continues the stream at a server.
+	newRequest func(server *url.URL) request
 	// handle receives an event and the name of the node that sent it, and reports whether to
 	// continue.
-	handle func(server int, node string, e serverEvent) (more bool, err error)
+	handle func(server *url.URL, node string, e serverEvent) (more bool, err error)
 	// patience is how long no server may respond after a loss is noticed, and firstPatience how
 	// long before the first response. Negative values mean for ever.
 	firstPatience, patience time.Duration
@@ -62,34 +61,33 @@ type eventStream struct {
 // run reads the stream until handle or onOutage wants no more, and returns nil then. Otherwise it
 // returns the error of ctx, or why it is no use to continue.
 func (s *eventStream) run(ctx context.Context) error {
-	servers := s.client.servers
-	server := int(s.client.firstServer.Load())
+	s.client.servers.awaitDiscovery(ctx)
+	server := s.client.serversInOrder()[0]
 	lost, patience, returnTime := time.Now(), s.firstPatience, time.Duration(0)
-	causes := make([]error, len(servers)) // why each server has failed since the last response
-	hasBegun := false                     // a server has responded
-	isReported := false                   // onOutage was called for the present outage
+	causes := make(map[*url.URL]error) // why each server has failed since the last response
+	hasBegun := false                  // a server has responded
+	isReported := false                // onOutage was called for the present outage
 	for attempt := 1; ; attempt++ {
 		hasResponded, err := s.readFrom(ctx, server)
 		switch {
 		case err == nil:
 			return nil
 		case !hasResponded && !hasBegun && errors.Is(ctx.Err(), context.DeadlineExceeded):
-			return fmt.Errorf("%w: %s: %w", ErrUnreachable, servers[server].Redacted(), context.Cause(ctx))
+			return fmt.Errorf("%w: %s: %w", ErrUnreachable, server.Redacted(), context.Cause(ctx))
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case isPermanent(err) && (hasResponded || !hasBegun || isFromNode(err)):
 			return err
 		case hasResponded:
 			hasBegun, isReported = true, false
-			s.client.firstServer.Store(int32(server))
+			s.client.firstServer.Store(server)
 			lost, patience, returnTime = time.Now(), s.patience, s.returnTime
 			clear(causes)
 		default:
-			causes[server] = fmt.Errorf("%s: %w", servers[server].Redacted(), err)
+			causes[server] = fmt.Errorf("%s: %w", server.Redacted(), err)
 		}
-		outage := time.Since(lost)
-		if !slices.Contains(causes, nil) {
-			reason := fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(causes...))
+		outage, servers := time.Since(lost), s.client.servers.load()
+		if reason := outageReason(servers, causes); reason != nil {
 			if patience >= 0 && outage >= patience {
 				return reason
 			}
@@ -100,7 +98,7 @@ func (s *eventStream) run(ctx context.Context) error {
 			}
 		}
 		if outage >= returnTime {
-			server = (server + 1) % len(servers)
+			server = s.client.serverAfter(server)
 			if attempt%len(servers) != 0 {
 				continue
 			}
@@ -109,6 +107,18 @@ func (s *eventStream) run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// outageReason returns why no server is available, or nil if one of them has not failed.
+func outageReason(servers []*url.URL, causes map[*url.URL]error) error {
+	var all []error
+	for _, server := range servers {
+		if causes[server] == nil {
+			return nil
+		}
+		all = append(all, causes[server])
+	}
+	return fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(all...))
 }
 
 // isPermanent reports whether trying again, later or at another server, would give the same error.
@@ -128,10 +138,10 @@ func isFromNode(err error) bool {
 
 // readFrom reads the stream of one server until it ends. It reports whether the server sent any of
 // it. A nil error means that the stream is complete, or that handle wants no more.
-func (s *eventStream) readFrom(ctx context.Context, server int) (hasResponded bool, err error) {
+func (s *eventStream) readFrom(ctx context.Context, server *url.URL) (hasResponded bool, err error) {
 	ctx, idle := withIdleTimeout(ctx, streamOpenTimeout)
 	defer idle.stop()
-	r, err := s.client.openStream(ctx, s.client.servers[server], s.newRequest(server))
+	r, err := s.client.openStream(ctx, server, s.newRequest(server))
 	if err != nil {
 		return false, orIdleError(ctx, err)
 	}

@@ -39,7 +39,7 @@ type View struct {
 // https. The error is [ErrUnreachable] if no server responds, or the first error if the servers
 // respond only with errors. The views contain the details.
 func (c *Client) Survey(ctx context.Context) ([]View, error) {
-	views := fetchViews(c.servers, func(server *url.URL) View {
+	views := fetchViews(c.servers.load(), func(server *url.URL) View {
 		v := c.fetchView(ctx, server)
 		v.Server = server.Redacted()
 		return v
@@ -93,7 +93,7 @@ func (c *Client) Others(m Members) *Client {
 // mayAskMembers reports whether requests to the members' own addresses keep the token as safe as
 // requests to the servers do.
 func (c *Client) mayAskMembers(byTLS bool) bool {
-	return byTLS || c.token == "" || !slices.ContainsFunc(c.servers, func(s *url.URL) bool { return s.Scheme == "https" })
+	return byTLS || c.token == "" || !slices.ContainsFunc(c.servers.configured, func(s *url.URL) bool { return s.Scheme == "https" })
 }
 
 func memberURL(m Member, byTLS bool) *url.URL {
@@ -105,7 +105,14 @@ func memberURL(m Member, byTLS bool) *url.URL {
 
 // withServers returns a client with other servers and otherwise the configuration of c.
 func (c *Client) withServers(servers []*url.URL) *Client {
-	return &Client{servers: servers, token: c.token, http: c.http, maxValue: c.maxValue}
+	return &Client{servers: newServerList(servers), token: c.token, http: c.http, maxValue: c.maxValue}
+}
+
+// clone returns a client that shares the servers, connections and configuration of c, but not its session.
+func (c *Client) clone() *Client {
+	clone := &Client{servers: c.servers, token: c.token, http: c.http, maxValue: c.maxValue}
+	clone.firstServer.Store(c.firstServer.Load())
+	return clone
 }
 
 // addMissingIDs sets the ids of servers that did not respond but have the address of a member.

@@ -89,7 +89,9 @@ func (c *Client) Watch(ctx context.Context, watch Watch) iter.Seq2[Event, error]
 		w := &watcher{Watch: watch, client: c, yield: yield, fetched: make(map[string]string)}
 		s := &eventStream{
 			client: c, newRequest: w.newRequest, firstPatience: watch.First, patience: watch.Patience, maxLine: maxEventLine,
-			handle: func(server int, _ string, e serverEvent) (more bool, err error) { return w.handleEvent(ctx, server, e) },
+			handle: func(server *url.URL, _ string, e serverEvent) (more bool, err error) {
+				return w.handleEvent(ctx, server, e)
+			},
 		}
 		if watch.Outages {
 			s.onOutage = func(reason error) (more bool) {
@@ -118,7 +120,7 @@ type watcher struct {
 	err                       error // ends the watch although a server continues the stream
 }
 
-func (w *watcher) newRequest(int) request {
+func (w *watcher) newRequest(*url.URL) request {
 	query := make(url.Values)
 	setNonEmpty(query, "prefix", w.Prefix)
 	setNonEmpty(query, "key", w.Key)
@@ -133,7 +135,7 @@ func (w *watcher) newRequest(int) request {
 }
 
 // handleEvent yields an event that a server has sent.
-func (w *watcher) handleEvent(ctx context.Context, server int, sent serverEvent) (more bool, err error) {
+func (w *watcher) handleEvent(ctx context.Context, server *url.URL, sent serverEvent) (more bool, err error) {
 	e := struct {
 		Event
 		Content
@@ -189,10 +191,10 @@ const unreadableTime = 5 * time.Second
 // the node could not read it. If the key has changed since, e becomes the newer value or the
 // delete. It never becomes an older one if the write can still be read, since the stream would not
 // correct that.
-func (w *watcher) fetchValue(ctx context.Context, server int, e *Event) error {
+func (w *watcher) fetchValue(ctx context.Context, server *url.URL, e *Event) error {
 	c := w.client.Session()
-	c.idleTimeout = streamIdleTimeout  // the server may be frozen
-	c.firstServer.Store(int32(server)) // this server has the write
+	c.idleTimeout = streamIdleTimeout // the server may be frozen
+	c.firstServer.Store(server)       // this server has the write
 	value, receipt, err := c.Get(ctx, e.Key, Default)
 	if errors.Is(err, ErrNotFound) || err == nil && isOlder(receipt.ETag, e.ETag) {
 		// The members that took part may not have the write yet, so the second read names it. The

@@ -1,0 +1,216 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// hedgeDelay is how long a read waits for a server before it also tries the next one.
+const hedgeDelay = 500 * time.Millisecond
+
+// Connect finds a server that responds, and makes it the one that the next call tries first. Like a
+// read, it tries the next server after 500 ms.
+//
+// Calling Connect is optional. It helps a short-lived process whose first call is a write, because a
+// write stays with a frozen server that may have received it.
+func (c *Client) Connect(ctx context.Context) error {
+	r, err := c.open(ctx, request{method: http.MethodGet, path: "/-/healthy"})
+	if err != nil {
+		return fmt.Errorf("connect: %w", err)
+	}
+	_, _ = io.CopyN(io.Discard, r.Body, maxErrorBody) // only so that the connection can be reused
+	_ = r.Body.Close()
+	return nil
+}
+
+// serversInOrder returns all servers, starting with the one to try first.
+func (c *Client) serversInOrder() []*url.URL {
+	servers := c.servers.load()
+	first := max(0, slices.Index(servers, c.firstServer.Load()))
+	return slices.Concat(servers[first:], servers[:first])
+}
+
+// serverAfter returns the server that follows the given one, which may have been removed from the list.
+func (c *Client) serverAfter(server *url.URL) *url.URL {
+	servers := c.servers.load()
+	return servers[(slices.Index(servers, server)+1)%len(servers)]
+}
+
+// attempt is the result of sending a request to one server.
+type attempt struct {
+	server   *url.URL
+	response *http.Response // nil if the server did not respond
+	err      error          // nil if the response is final
+	// isAmbiguous is set if the server may have received the request but did not respond.
+	isAmbiguous bool
+}
+
+// failover is one call that tries the servers in turn. Writes have one attempt in flight at a time.
+type failover struct {
+	c       *Client
+	q       request
+	untried []*url.URL
+	running map[*url.URL]context.CancelFunc
+	results chan attempt
+
+	causes        []error
+	rejection     *http.Response // the response to return if no other server does better
+	isFromGateway bool           // the rejection is from a gateway, not from a node
+	maybeDone     bool           // a server may have executed the request
+}
+
+// open sends q to one server after another until a ready one responds, and returns the response with its
+// body unread. The caller closes the body.
+func (c *Client) open(ctx context.Context, q request) (*http.Response, error) {
+	c.servers.awaitDiscovery(ctx)
+	f := &failover{c: c, q: q, untried: c.serversInOrder(), running: make(map[*url.URL]context.CancelFunc), results: make(chan attempt)}
+	defer f.cancelRunning()
+	for f.startNext(ctx); len(f.running) > 0; {
+		var hedge <-chan time.Time
+		if q.isHedged() && len(f.untried) > 0 && ctx.Err() == nil {
+			hedge = time.After(hedgeDelay)
+		}
+		select {
+		case <-hedge:
+			f.startNext(ctx)
+		case a := <-f.results:
+			cancel := f.running[a.server]
+			delete(f.running, a.server)
+			if a.err == nil {
+				c.firstServer.Store(a.server)
+				a.response.Body = cancelOnClose{a.response.Body, cancel}
+				return a.response, nil
+			}
+			cancel()
+			if f.recordFailure(ctx, a) {
+				f.startNext(ctx)
+			}
+		}
+	}
+	return f.result(ctx)
+}
+
+// isHedged reports whether q may be in flight at several servers.
+func (q request) isHedged() bool {
+	return (q.method == http.MethodGet || q.isReadOnly) && !q.isCostly
+}
+
+// startNext sends the request to the next server.
+func (f *failover) startNext(ctx context.Context) {
+	server := f.untried[0]
+	ctx, cancel := context.WithCancel(ctx)
+	f.untried, f.running[server] = f.untried[1:], cancel
+	go func() { f.results <- f.c.try(ctx, server, f.q) }()
+}
+
+// try sends q to one server.
+func (c *Client) try(ctx context.Context, server *url.URL, q request) attempt {
+	var isConnected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isConnected.Store(true) }})
+	r, err := c.send(ctx, server, q)
+	if err != nil {
+		return attempt{server: server, err: err, isAmbiguous: isConnected.Load()}
+	}
+	return attempt{server: server, response: r, err: failoverReason(r, q)}
+}
+
+// recordFailure records a failed attempt, and reports whether to try another server.
+func (f *failover) recordFailure(ctx context.Context, a attempt) (tryNext bool) {
+	isGateway := errors.Is(a.err, errGateway)
+	if a.response != nil && (f.rejection == nil || f.isFromGateway && !isGateway) {
+		f.rejection, f.isFromGateway = a.response, isGateway
+	}
+	f.causes = append(f.causes, fmt.Errorf("%s: %w", a.server.Redacted(), a.err))
+	f.maybeDone = f.maybeDone || a.isAmbiguous || isGateway
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // this server may be frozen
+		f.c.firstServer.Store(f.c.serverAfter(a.server))
+	}
+	if ctx.Err() != nil || len(f.untried) == 0 || f.q.onlyOnce && a.isAmbiguous {
+		return false
+	}
+	if f.q.stream != nil {
+		if err := f.q.stream.rewind(ctx); err != nil {
+			f.causes = append(f.causes, err)
+			return false
+		}
+	}
+	return true
+}
+
+// result returns the outcome of a call in which no server gave a final response.
+func (f *failover) result(ctx context.Context) (*http.Response, error) {
+	ended := ctx.Err()
+	if f.rejection != nil && ended == nil && !(f.q.onlyOnce && f.maybeDone) {
+		return f.rejection, nil // more informative than the servers that did not respond
+	}
+	err := errors.Join(f.causes...)
+	if ended != nil && !errors.Is(err, ended) { // net/http returns the cause of the context instead
+		err = errors.Join(append(f.causes, ended)...)
+	}
+	if f.q.method != http.MethodGet && f.maybeDone {
+		return nil, fmt.Errorf("%w, but the request may have been executed: %w", ErrUnreachable, err)
+	}
+	return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+}
+
+// cancelRunning ends the attempts that have lost the race, and waits for them.
+func (f *failover) cancelRunning() {
+	for _, cancel := range f.running {
+		cancel()
+	}
+	for range len(f.running) {
+		if a := <-f.results; a.response != nil {
+			_ = a.response.Body.Close()
+		}
+	}
+}
+
+// cancelOnClose is a response body that releases the context of its request when it is closed.
+type cancelOnClose struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+// Close implements io.Closer.
+func (b cancelOnClose) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}
+
+// failoverReason returns why another server may serve q although this one responded, or nil if the
+// response r is final. The body of r can still be read afterwards.
+//
+// Another server may serve q if the node of this one is not ready; if it reached too few members,
+// for instance because it has just started, and wrote nothing; if it was too busy for every
+// operation of a batch; or if a gateway reached no node. A request that must be done only once
+// stays with a server that may have done it.
+func failoverReason(r *http.Response, q request) error {
+	switch r.StatusCode {
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+	default:
+		return nil
+	}
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxErrorBody))
+	_ = r.Body.Close() // everything of interest has been read
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	e := parseError(r.StatusCode, r.Header.Get("Content-Type"), body)
+	isGateway := e.Code == "" && r.Header.Get(nodeHeader) == ""
+	switch {
+	case q.onlyOnce && (e.Written == WrittenUnknown || isGateway):
+		return nil // gateways also respond with these codes for a node that hung up
+	case isGateway:
+		return fmt.Errorf("%w: status %d", errGateway, e.Status)
+	case err == nil && (e.Code == codeNotReady || e.Code == codeQuorum && e.Written != WrittenUnknown || e.Code == codeOverloaded && q.isBulk):
+		return errRejected
+	}
+	return nil
+}

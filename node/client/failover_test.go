@@ -1,0 +1,169 @@
+package client_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// frozen returns the URL of a server whose kernel accepts connections that nothing reads.
+func frozen(t *testing.T) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	return "http://" + l.Addr().String()
+}
+
+func TestReadsLeaveFrozenServers(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c := newClient(t, frozen(t), frozen(t), serve(t, accept))
+	for _, name := range []string{"get", "put"} { // the write starts where the read has succeeded
+		if err := calls[name](ctx, c, "foo"); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestAWriteStaysWithAServerThatMayHaveIt(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int32
+	c := newClient(t, frozen(t), serve(t, func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		accept(w, r)
+	}))
+	ctx, cancel := context.WithTimeout(t.Context(), 1200*time.Millisecond)
+	defer cancel()
+	if err := calls["put"](ctx, c, "foo"); !errors.Is(err, context.DeadlineExceeded) || requests.Load() != 0 {
+		t.Errorf("got %v and %d requests at the second server, want a timeout and none", err, requests.Load())
+	}
+	if err := calls["put"](t.Context(), c, "foo"); err != nil {
+		t.Errorf("next write: %v", err)
+	}
+}
+
+func TestConnectKeepsTheFirstWriteFromAFrozenServer(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c := newClient(t, frozen(t), serve(t, accept))
+	if err := errors.Join(c.Connect(ctx), calls["put"](ctx, c, "foo")); err != nil {
+		t.Error(err)
+	}
+}
+
+// A rejection would tell the caller that nothing was written.
+func TestAnAmbiguousIncrementIsNotReportedAsARejection(t *testing.T) {
+	notReady := serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 503, `{"type":"urn:snakes:error:not-ready"}`) })
+	_, _, err := newClient(t, notReady, hangingUp(t)).Add(t.Context(), "foo", 1, 0, client.Default)
+	if !errors.Is(err, client.ErrUnreachable) || !strings.Contains(err.Error(), "may have been executed") {
+		t.Errorf("got %v, want ErrUnreachable with an unknown outcome", err)
+	}
+}
+
+// fakeCluster is a set of servers that list the same members.
+type fakeCluster struct {
+	members atomic.Pointer[client.Members]
+}
+
+func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if w.Header().Set("Snakes-Node", "a"); r.URL.Path != "/-/members" {
+		accept(w, r)
+		return
+	}
+	_ = json.NewEncoder(w).Encode(f.members.Load())
+}
+
+func (f *fakeCluster) start(t *testing.T) *httptest.Server {
+	s := httptest.NewServer(f)
+	t.Cleanup(s.Close)
+	return s
+}
+
+func (f *fakeCluster) list(writable bool, servers ...*httptest.Server) {
+	m := &client.Members{Writable: writable}
+	for _, s := range servers {
+		m.Members = append(m.Members, client.Member{Address: s.Listener.Addr().String(), State: "alive"})
+	}
+	f.members.Store(m)
+}
+
+func TestDiscoveryFailsOverFromOneSeedAndFollowsTheMembers(t *testing.T) {
+	var f fakeCluster
+	seed, second, third := f.start(t), f.start(t), f.start(t)
+	f.list(true, seed, second)
+	plain, c := newClient(t, seed.URL), configured(t, client.Config{Servers: []string{seed.URL}, Discover: true})
+	session := c.Session()
+	if err := errors.Join(calls["put"](t.Context(), c, "foo"), calls["put"](t.Context(), plain, "foo")); err != nil {
+		t.Fatal(err)
+	}
+	seed.Close()
+	if err := errors.Join(calls["put"](t.Context(), c, "foo"), calls["get"](t.Context(), session, "foo")); err != nil {
+		t.Errorf("with discovery: %v", err)
+	}
+	if err := calls["put"](t.Context(), plain, "foo"); !errors.Is(err, client.ErrUnreachable) {
+		t.Errorf("without discovery: got %v, want ErrUnreachable", err)
+	}
+	expect := func(when string, want ...string) {
+		t.Helper()
+		if err := c.Discover(t.Context()); err != nil || !slices.Equal(c.Servers(), want) {
+			t.Errorf("%s: got %v and %v, want %v", when, c.Servers(), err, want)
+		}
+	}
+	f.list(false, third)
+	expect("from a node without a majority", seed.URL, third.URL, second.URL)
+	f.list(true, third)
+	expect("after a member was replaced", seed.URL, third.URL)
+}
+
+func TestDiscoveryRetriesInTheBackground(t *testing.T) {
+	t.Parallel()
+	var f fakeCluster
+	var isUp atomic.Bool
+	other := f.start(t)
+	f.list(true, other)
+	seed := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if !isUp.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		f.ServeHTTP(w, r)
+	})
+	c := configured(t, client.Config{Servers: []string{seed}, Discover: true})
+	if _ = c.Connect(t.Context()); !errors.Is(c.DiscoveryError(), client.ErrUnreachable) {
+		t.Errorf("got %v, want ErrUnreachable", c.DiscoveryError())
+	}
+	isUp.Store(true)
+	for deadline := time.Now().Add(time.Minute); c.DiscoveryError() != nil || len(c.Servers()) != 2; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("got %v and %v, want two servers", c.Servers(), c.DiscoveryError())
+		}
+	}
+}
+
+func TestDiscoveryDoesNotExposeTheToken(t *testing.T) {
+	var f fakeCluster
+	f.list(true, f.start(t))
+	gateway := httptest.NewTLSServer(&f)
+	defer gateway.Close()
+	c := configured(t, client.Config{Servers: []string{gateway.URL}, HTTPClient: gateway.Client(), Token: "secret", Discover: true})
+	if err := c.Connect(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.DiscoveryError(); err == nil || !strings.Contains(err.Error(), "clear text") || len(c.Servers()) != 1 {
+		t.Errorf("got %v and %v, want only the gateway and an error about clear text", c.Servers(), err)
+	}
+}
