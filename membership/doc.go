@@ -27,6 +27,8 @@
 //     with no other sign of life, or has announced its shutdown.
 //   - discovering: the node is in no cluster, or is alone in its own cluster and configured to join
 //     another.
+//   - vacancy: an id in the roster that belongs to no node. It holds the seat of a member whose data
+//     no longer counts, until a learner fills it; see [Membership.Vacate].
 //   - ghost: a node that is permanently gone because another node has replaced it, usually on a
 //     wiped machine. A member is a ghost if a live member has both its name and its address. A
 //     learner is a ghost if a live member has its name, if a live member has its address and the
@@ -36,7 +38,7 @@
 // # Invariants
 //
 //   - N changes only if a majority of the current members agrees; see package roster. Failures,
-//     shutdowns and partitions never change a roster. There are two exceptions: [Membership.Forget]
+//     shutdowns and partitions alone never change it. There are two exceptions: [Membership.Forget]
 //     with force, and machines cloned from one image, whose rosters merge if nodes have joined more
 //     than one of the clones.
 //   - Only enrolled nodes are ever live or served. A node that gossips or sends a request is

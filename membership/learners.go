@@ -108,7 +108,7 @@ func (m *Membership) predecessor(ctx context.Context, s *Snapshot, learner Membe
 			return "", true // dead, but gossip has not noticed yet
 		}
 	}
-	return "", false
+	return anyVacancy(s), false
 }
 
 // isReplaced reports whether a member that gossip still considers alive must have ended: a new node

@@ -52,6 +52,9 @@ type Member struct {
 	Enrolled bool
 	// Counted reports whether the node is in the roster in force and counts for N.
 	Counted bool
+	// Vacant reports whether ID belongs to no node, and only holds the seat of a member that has to
+	// copy all data again. Name and Address are those of that member. See Membership.Vacate.
+	Vacant bool
 	// Live reports whether requests may be sent to the node. It is true for this node itself,
 	// otherwise only for enrolled nodes.
 	Live bool

@@ -116,6 +116,9 @@ func (m *Membership) applyRoster(force roster.Roster, now time.Time) {
 	if m.started.Load() && !force.Equal(m.roster) {
 		m.rosterChanges++
 	}
+	if !force.Equal(m.roster) {
+		m.describeVacancies(force)
+	}
 	m.roster = force
 	m.refreshSelf(force, now)
 }
@@ -252,7 +255,7 @@ func (m *Membership) expireNewcomers() {
 // buildMember returns the public form of a node, and whether snapshots show it. It records changes
 // of its state. The caller holds m.mu.
 func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Time) (Member, bool) {
-	member := Member{ID: id, Counted: known.Roster.Has(id), Enrolled: known.HasEnrolled(id)}
+	member := Member{ID: id, Counted: known.Roster.Has(id), Enrolled: known.HasEnrolled(id), Vacant: roster.IsVacancy(id)}
 	i, shown := m.self, true
 	if id == m.cfg.ID {
 		member.State, member.Live = m.selfState(known.Roster), true

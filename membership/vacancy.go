@@ -1,0 +1,66 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/protocol7/snakes/membership/roster"
+)
+
+// Vacate invalidates the data of a node that is gone, so that the other nodes need not keep
+// tombstones for it. The node's id is removed as by Forget, but a vacancy with its name and address
+// takes its seat, so N and the quorum do not change. When the node returns, it archives its data,
+// joins with a new id and fills the vacancy. A learner has no seat and is simply removed.
+//
+// Unlike Forget, Vacate does not wait for Config.CanSpare. A vacancy never votes, so every majority
+// of the new roster was already a majority of the old one.
+//
+// Errors: ErrMemberAlive, and ErrNoMajority as for Forget.
+func (m *Membership) Vacate(ctx context.Context, id string) error {
+	member, known := m.Snapshot().Member(id)
+	if !known {
+		return nil // another member was faster
+	}
+	err := m.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {
+		change, needed := r.Vacate(id)
+		return change, needed && m.isGone(id)
+	})
+	if err == nil && !m.ledger.Roster().HasRemoved(id) {
+		return fmt.Errorf("%w: %s", ErrMemberAlive, member.Name)
+	}
+	return err
+}
+
+// describeVacancies gives each new vacancy in r the name, address and state of the member whose seat
+// it holds. From then on they are saved and relayed like those of any member. The caller holds m.mu.
+func (m *Membership) describeVacancies(r roster.Roster) {
+	for _, vacancy := range r.Vacancies() {
+		for id, p := range m.peers {
+			if !roster.IsVacancyOf(vacancy, id) || !r.HasRemoved(id) {
+				continue
+			}
+			if m.peers[vacancy] == nil {
+				i := p.info
+				i.Synced, i.Draining, i.Disk = false, false, ""
+				m.mergeInfo(vacancy, i, string(i.encode()))
+			}
+			if entry := m.states[id]; entry.state == Failed || entry.state == Stopped {
+				m.states[vacancy] = entry
+			}
+			if absence := m.absences.times[id]; absence > 0 {
+				m.absences.times[vacancy] = absence
+			}
+		}
+	}
+}
+
+// anyVacancy returns the id of a vacancy in the roster in force, or "". A learner that replaces no
+// member by name or address fills it, because the node may have returned with other ones.
+func anyVacancy(s *Snapshot) string {
+	for _, member := range s.Members {
+		if member.Counted && member.Vacant {
+			return member.ID
+		}
+	}
+	return ""
+}

@@ -1,0 +1,59 @@
+package membership_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/protocol7/snakes/membership"
+)
+
+// vacancies returns the vacancies that a node knows.
+func vacancies(n *node) []membership.Member {
+	return slices.DeleteFunc(slices.Clone(n.Snapshot().Members), func(m membership.Member) bool { return !m.Vacant })
+}
+
+func TestAVacancyHoldsTheSeatUntilANodeFillsIt(t *testing.T) {
+	for _, name := range []string{"c", "renamed"} {
+		simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
+			awaitSynced(t, a)
+			awaitSynced(t, b)
+			c.stop()
+			await(t, "3: a=alive b=alive c=stopped", a, b)
+			before, _ := a.Snapshot().Member(c.id)
+			must(t, a.Vacate(t.Context(), c.id))
+			await(t, "3: a=alive b=alive c=stopped", a, b)
+			if got := vacancies(a); len(got) != 1 || !got[0].Counted || got[0].Live || got[0].Address != c.address || !got[0].Since.Equal(before.Since) {
+				t.Fatalf("got vacancies %+v, want one that looks like %+v", got, before)
+			}
+			for _, n := range []*node{a, b} {
+				if err := n.Admit(t.Context(), c.hello()); !errors.Is(err, membership.ErrRemoved) {
+					t.Errorf("a request of the old node: got %v, want ErrRemoved", err)
+				}
+			}
+			b.kill()
+			b = net.restart(t, b)
+			await(t, "3: a=alive b=alive c=stopped", a, b)
+
+			returned := net.start(t, named(name), seedsOf(a))
+			await(t, "3: a=alive b=alive "+name+"=alive", a, b, returned)
+		})
+	}
+}
+
+func TestOnlyAMajorityVacatesTheSeatOfAMemberThatIsGone(t *testing.T) {
+	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
+		awaitSynced(t, a)
+		if err := a.Vacate(t.Context(), c.id); !errors.Is(err, membership.ErrMemberAlive) {
+			t.Errorf("a live member: got %v, want ErrMemberAlive", err)
+		}
+		net.split(a)
+		await(t, "3: a=alive b=failed c=failed", a)
+		if err := a.Vacate(t.Context(), c.id); !errors.Is(err, membership.ErrNoMajority) {
+			t.Errorf("in a minority: got %v, want ErrNoMajority", err)
+		}
+		if got := vacancies(a); len(got) > 0 {
+			t.Errorf("got vacancies %+v, want none", got)
+		}
+	})
+}
