@@ -21,6 +21,8 @@
 //   - roster, N: the members that should exist, including dead ones, and their number.
 //   - learner: a node outside the rosters, as in Raft. It receives writes, but its replies do not
 //     count toward quorums.
+//   - vacancy: an id in the roster that belongs to no node. It holds the seat of a member for which
+//     tombstones are no longer kept.
 //   - level, R, W: the consistency level, that is, how many replicas must take part. See [Level].
 //   - superseded: the reply of a replica that already has a newer record than the one it was sent.
 //   - probe: a query of a majority for the newest versions of the keys in a batch of plain writes.
@@ -131,7 +133,8 @@
 //     discard its data and restart as a blank node.
 //   - Absent nodes: while a node is away, the other nodes keep the tombstones of all keys deleted
 //     in the meantime, until it returns or is forgotten. [CollectorStats] reports how many
-//     tombstones each node is blocking.
+//     tombstones each node is blocking. Above Config.TombstoneLimit, Config.Vacate is asked to
+//     replace the node by a vacancy, and the node can then return only without its data.
 //   - Wrong clocks: a wrong clock misorders its own node's writes, which then win against later
 //     writes or lose against earlier ones. It moves no other node's clock by more than
 //     version.MaxAhead, and [Monitor.Skew] reports the difference. No key gets stuck in the future,

@@ -357,7 +357,12 @@ func TestAnEndedValueDoesNotSeemToHaveWaitedSinceItWasWritten(t *testing.T) {
 		c.cluster.shows(t, "a", "k", replication.LevelDefault)
 		c.wantHeld(t, "k", "gone", "abc")
 		if got := c.Stats(); got.Blocked["b"] != 1 || got.BlockedFor["b"] != 0 {
-			t.Errorf("%d tombstones wait for b, for %v; want 1 whose age is not known", got.Blocked["b"], got.BlockedFor["b"])
+			t.Errorf("%d tombstones wait for b, for %v; want 1 that is new", got.Blocked["b"], got.BlockedFor["b"])
+		}
+		time.Sleep(time.Hour)
+		c.put(t, "a", c.a.Replica.TombstoneAfter("other", at(1)))
+		if got := c.Stats(); got.Blocked["b"] != 2 || got.BlockedFor["b"] != time.Hour {
+			t.Errorf("%d tombstones wait for b, for %v; want 2, for an hour", got.Blocked["b"], got.BlockedFor["b"])
 		}
 	})
 }

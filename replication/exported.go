@@ -59,6 +59,8 @@ const (
 	MaxSpan = kv.MaxSpan
 	// DiskFull: the disk has no room for values.
 	DiskFull = quorum.DiskFull
+	// MemoryFull: the disk works, but the node has no memory for new keys.
+	MemoryFull = quorum.MemoryFull
 	// DiskFailed: the disk takes nothing until the node is restarted.
 	DiskFailed = quorum.DiskFailed
 	// DiskHangs: the disk has not answered for some seconds, and a write may never end.
@@ -133,6 +135,8 @@ var (
 	ErrReadOnly = kv.ErrReadOnly
 	// ErrDiskFull is returned by writes for which there is not enough disk space.
 	ErrDiskFull = kv.ErrDiskFull
+	// ErrMemoryFull is returned by writes of new keys that Config.Admit rejects.
+	ErrMemoryFull = kv.ErrMemoryFull
 	// ErrDiskHangs is returned by Store.Writable while the disk is unresponsive.
 	ErrDiskHangs = kv.ErrDiskHangs
 	// ErrBadSpan is wrapped by the errors that functions return for an invalid Span.

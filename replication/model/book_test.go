@@ -33,6 +33,8 @@ type book struct {
 	due map[string]time.Time
 	// forgotten are the nodes that somebody asked to forget.
 	forgotten map[string]bool
+	// vacated are the nodes whose seats a member has tried to vacate.
+	vacated map[string]bool
 }
 
 // promise is what an answer to a client says to others: that key is at version or above.
@@ -54,6 +56,7 @@ func newBook() book {
 		due:     make(map[string]time.Time),
 		records: make(map[version.Dot]replication.Record), holders: make(map[version.Dot]map[*disk]bool),
 		dropped: make(map[string]version.Version), rosters: make(map[string]roster.Roster), forgotten: make(map[string]bool),
+		vacated: make(map[string]bool),
 	}
 }
 
@@ -167,13 +170,14 @@ func (w *world) inForce(r roster.Roster) {
 		}
 	}
 	w.rosters[r.Hash()] = r
+	w.checkSeats(r)
 	for _, id := range r.Removed {
 		d := w.disks[id]
 		switch {
 		case d == nil:
 			w.broken = append(w.broken, "I8: a node was removed that never was: "+id)
 			continue
-		case !w.forgotten[id] && !w.replaced(d):
+		case !w.forgotten[id] && !w.vacated[id] && !w.replaced(d):
 			w.broken = append(w.broken, fmt.Sprintf("I8: node %s%s was removed, which nobody asked for", d.name, d.id[30:]))
 		}
 		d.lost = true

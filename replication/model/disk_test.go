@@ -22,6 +22,8 @@ type disk struct {
 	memory *storetest.Memory
 	// aside is what it held before that turned out to be an old copy, nil if it did not.
 	aside *storetest.Memory
+	// removed is what the machine held before its node was removed. It is nil unless seats are vacated.
+	removed *storetest.Memory
 
 	mu    sync.Mutex // guards the fields below
 	state map[string][]byte

@@ -39,6 +39,12 @@
 // runs 1.1.0: plain writes are optimistic instead of probed, and updates store no root. They still
 // run the code of this release.
 //
+// In the mixes of vacancy_test.go, nodes keep no tombstones for a member that has been absent for a
+// minute, and vacate its seat. In their legacy programs, each process runs either this release or
+// 1.1.0, which neither vacates seats nor knows vacancies, so a restart may be an upgrade or a
+// downgrade. The same file has scripted absences, which also check that tombstones are purged and
+// that values which only the absent member had are kept.
+//
 // # Checked properties
 //
 //   - I1: no disk accepts an older version of a key than it had.
@@ -55,7 +61,7 @@
 //     record was forgotten. An old copy of a disk counts as lost once a node detects it; before
 //     that, it is possible that no live node has the record.
 //   - I8: the rosters in force form a single chain, and only forgotten or replaced members are
-//     removed.
+//     removed. Vacating a seat does not change N.
 //   - After every step, a node that has seen a dot has its record or a newer one, or has collected
 //     a tombstone that replaced it.
 //   - Each dot identifies one write.
@@ -92,6 +98,9 @@
 //	tombstone collected once all have it              replication.TestTombstoneGoesOnceItWasPulledFromAllForTheLeastAge
 //	roster to come, learners left out of collection   repair.TestTombstoneIsStableOnceItWasPulledFromAllWhoMayHoldARecord
 //	undurable memory of pulls                         replication.TestNothingIsCollectedOnAnUndurableMemory
+//	tombstones purged while the absent id stays valid here
+//	vacated seat is given up                          here
+//	vacated node rewrites its own records             here
 //	plain writes, repairs ignore promises             here
 //	conditional writes ignore promises                here
 //	promised without telling the current record       here

@@ -34,6 +34,10 @@ type mutant struct {
 	joinsLate bool
 	// watchesExistence: a transaction on a missing key only checks that the key is still missing.
 	watchesExistence bool
+	// vacancy changes the roster change that vacates a seat.
+	vacancy func(roster.Change) roster.Change
+	// rewritesRemoved: a removed node writes the records that only it had, as for an old copy.
+	rewritesRemoved bool
 	// heard is told what a node heard of the roster and has merged.
 	heard func(p *process, k roster.Knowledge)
 

@@ -25,6 +25,7 @@ type process struct {
 	id      string
 	origin  uint64
 	volume  *volume
+	isOld   bool // it runs 1.1.0, which takes a vacancy for a member that is down
 	clock   *version.Clock
 	ballots ballots
 	rounds  lateRounds // only for a mutant
@@ -41,7 +42,7 @@ type process struct {
 // start starts a process on a machine that has none. What its disk holds decides what it is.
 func (w *world) start(m *machine) *process {
 	d := m.disk
-	p := &process{w: w, machine: m, id: d.id, origin: w.origin(), volume: w.mount(d)}
+	p := &process{w: w, machine: m, id: d.id, origin: w.origin(), volume: w.mount(d), isOld: w.runsOldRelease(m)}
 	p.clock = version.NewClock(m.now, d.begin(p.origin))
 	p.membership = newMembership(p)
 	p.replicate()
@@ -53,6 +54,7 @@ func (w *world) start(m *machine) *process {
 	p.loops.Go(func() { p.Run(ctx) })
 	p.loops.Go(func() { p.tend(ctx) })
 	p.loops.Go(func() { p.settleRelics(ctx) })
+	p.loops.Go(func() { p.keepRemoved(ctx, d.removed) })
 	return p
 }
 
@@ -64,6 +66,9 @@ func (p *process) replicate() {
 	}
 	if p.w.legacy {
 		withLegacyMember(p, &cfg)
+	}
+	if p.w.vacates && !p.isOld {
+		limitTombstones(p, &cfg)
 	}
 	if spoil := p.w.mutant.config; spoil != nil {
 		spoil(p, &cfg)
@@ -170,7 +175,7 @@ func (m *membership) update(change func()) {
 		if id == m.p.id {
 			continue
 		}
-		member := replication.Member{ID: id, Name: m.p.w.named(id)} // names spread with gossip
+		member := replication.Member{ID: id, Name: m.p.w.named(id), Vacant: roster.IsVacancy(id) && !m.p.isOld} // names spread with gossip
 		if c := m.peers[id]; c != nil {
 			member.Synced = c.synced && (c.counted || !force.Has(id)) // said as what it is now
 			member.Live = c.alive() && !c.silent && c.cluster == force.Cluster
@@ -419,7 +424,11 @@ func (m *membership) nextPromotion(r roster.Roster) (roster.Change, bool) {
 		}
 		change, hold := roster.Change{Add: learner.ID}, false
 		for _, id := range r.Members() {
-			if id == m.p.id || m.about(id).name != learner.Name {
+			name := m.about(id).name
+			if roster.IsVacancy(id) {
+				name = m.p.w.named(id)
+			}
+			if id == m.p.id || name != learner.Name {
 				continue
 			}
 			// If gossip has not noticed yet that it is gone, the learner waits.

@@ -187,6 +187,11 @@ func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 		r.counts.Written += uint64(len(missing))
 		return nil
 	}
+	for _, record := range missing {
+		if err := r.c.replica.Admit(record.Key, record.Deleted); err != nil {
+			return err
+		}
+	}
 	deleted, err := r.c.writeAllWithRetries(ctx, append(unconfirmed, missing...))
 	if err != nil {
 		return err

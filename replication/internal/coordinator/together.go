@@ -37,7 +37,7 @@ func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, le
 	results, writes := make([]Result, len(records)), make([]write, len(records))
 	for i, record := range records {
 		op, _ := c.writeKind(record)
-		if results[i].Err = c.enterFor(op, kv.ValidKey(record.Key)); results[i].Err != nil {
+		if results[i].Err = c.enterFor(op, c.checkWrite(record)); results[i].Err != nil {
 			continue
 		}
 		defer c.leave()

@@ -25,6 +25,9 @@ var (
 	// did not arrive in time. It is also returned for a watch on a node that was away and still lacks
 	// what was written meanwhile.
 	ErrBehind = errors.New("node is missing writes that another node has")
+	// ErrMemoryFull is wrapped by the error for a write of a new key that a member has no memory for.
+	// Nothing was written.
+	ErrMemoryFull = errors.New("no memory for new keys")
 	// ErrClosed is returned by calls to a Coordinator after its Close.
 	ErrClosed = errors.New("coordinator is closed")
 

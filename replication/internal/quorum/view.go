@@ -200,6 +200,9 @@ type Member struct {
 	Disk Disk
 	// Legacy: the node runs a release before 1.2.0, or is a member whose release is not known yet.
 	Legacy bool
+	// Vacant: the id belongs to no node. It counts for N, but is never live and has no records, so
+	// no tombstone waits for it. See Config.Vacate.
+	Vacant bool
 }
 
 // Disk is the state of a node's disk that keeps it from taking writes; empty if there is none. A
@@ -213,6 +216,9 @@ const (
 	DiskFailed Disk = "failed"
 	// DiskHangs has not answered for some seconds: a write to it may take for ever.
 	DiskHangs Disk = "hangs"
+	// MemoryFull means that the disk works, but the node has no memory for new keys. It still stores
+	// all records, and coordinators reject new keys instead; see Config.Admit.
+	MemoryFull Disk = "memory"
 )
 
 // diskErrors are the errors of stores with such disks.

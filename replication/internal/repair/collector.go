@@ -25,16 +25,24 @@ const (
 // Collector drops tombstones of this node once no older write of their keys can arrive any more.
 // Each node does so by itself. Safe for concurrent use.
 //
-// It works in rounds. A round begins with the tombstones that are stable, see stability. It ends
-// when this process has been running for another Config.TombstoneAge, and drops those of them that
-// still are.
+// It works in rounds. A round begins with the tombstones that are stable, see stability, and are in
+// no earlier round. It ends when this process has been running for another Config.TombstoneAge, and
+// drops those of them that still are. Rounds overlap, so that no tombstone waits for an earlier round
+// to end, which would double the memory that tombstones take.
 type Collector struct {
 	cfg config
 
-	round *collection // under way, nil if there is none; only Run uses it
+	rounds []*collection // in progress, oldest first; only Run uses them
+	// absences is for how long each node has not been live, counted like the age of a round. Only Run
+	// uses it.
+	absences map[string]time.Duration
 	// blockedSince is when tombstones were first found blocked, or when the log last named the nodes
 	// that block them; zero if none are. Only Run uses it.
 	blockedSince time.Time
+	// unlogged is how many tombstones were dropped since loggedAt. While rounds keep ending, only one
+	// line is logged per Config.TombstoneAge. Only Run uses them.
+	unlogged uint64
+	loggedAt time.Time
 
 	collected atomic.Uint64
 	last      atomic.Pointer[survey]
@@ -58,6 +66,15 @@ type survey struct {
 	// of their keys was deleted.
 	blocked map[string]uint64
 	oldest  map[string]time.Time
+	// expired has, for each node, one tombstone of an expired value that waits for it. Their timestamps
+	// say when the values were written, so their age has to be observed.
+	expired map[string]sighting
+}
+
+// sighting is when a survey first found the tombstone with a dot.
+type sighting struct {
+	dot version.Dot
+	at  time.Time // by the wall clock
 }
 
 // CollectorStats is what a Collector has done, and what it cannot do yet.
@@ -71,9 +88,9 @@ type CollectorStats struct {
 	// node itself if it is ahead of its clock. Nodes for which none waits are left out. The numbers
 	// may be a few seconds old. The caller owns the map.
 	Blocked map[string]uint64
-	// BlockedFor is how long ago the first of those keys was deleted, by the wall clock; expired
-	// values are not counted. While clients delete, some tombstones always wait, but none for long.
-	// The caller owns the map.
+	// BlockedFor is how long ago the first of those keys was deleted, by the wall clock. For an
+	// expired value, it counts from when this process first noticed the tombstone. While clients
+	// delete, some tombstones always wait, but none for long. The caller owns the map.
 	BlockedFor map[string]time.Duration
 }
 
@@ -89,31 +106,32 @@ func (c *Collector) Run(ctx context.Context) {
 			passed = 0
 		}
 		last = now
-		c.advanceRound(ctx, passed)
+		c.advanceRounds(ctx, passed)
+		c.vacateAbsent(ctx, passed)
 	}
 }
 
-// advanceRound makes the round under way older by passed, and ends it if it is old enough. Then, or
-// if there is none, the next one begins.
-func (c *Collector) advanceRound(ctx context.Context, passed time.Duration) {
+// advanceRounds makes the rounds older by passed, ends those that are old enough, and begins the
+// next one.
+func (c *Collector) advanceRounds(ctx context.Context, passed time.Duration) {
 	if c.cfg.Store.TombstoneCount() == 0 || c.cfg.Replica.CheckSynced() != nil {
 		// A node that is not synced does not know what it lacks. What others reported to it before may
 		// not hold any more when it is synced again.
-		c.round, c.blockedSince = nil, time.Time{}
+		c.rounds, c.blockedSince = nil, time.Time{}
 		return
 	}
-	if c.round != nil {
-		if c.round.age += passed; c.round.age < c.cfg.TombstoneAge {
-			return
-		}
-		c.dropTombstones(ctx)
+	for _, round := range c.rounds {
+		round.age += passed
+	}
+	for len(c.rounds) > 0 && c.rounds[0].age >= c.cfg.TombstoneAge {
+		c.dropTombstones(ctx, c.rounds[0])
+		c.rounds = slices.Delete(c.rounds, 0, 1)
 	}
 	c.beginRound()
 }
 
-// beginRound begins a round, unless no tombstone is stable.
+// beginRound begins a round, unless all stable tombstones are in one already.
 func (c *Collector) beginRound() {
-	c.round = nil
 	if err := c.cfg.Replica.Memory.Save(); err != nil {
 		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		return
@@ -121,20 +139,24 @@ func (c *Collector) beginRound() {
 	s, last := c.stability(), c.last.Load()
 	if last.fingerprint != c.fingerprint(s) || last.stable > 0 || last.blocked[s.self] > 0 {
 		var dots []version.Dot
-		c.surveyTombstones(s, func(d version.Dot) { dots = append(dots, d) })
+		c.surveyTombstones(s, func(d version.Dot) {
+			if !slices.ContainsFunc(c.rounds, func(round *collection) bool { return round.tombstones.Has(d) }) {
+				dots = append(dots, d)
+			}
+		})
 		if len(dots) > 0 {
-			c.round = &collection{tombstones: seen.Of(dots...), seen: s.local}
+			c.rounds = append(c.rounds, &collection{tombstones: seen.Of(dots...), seen: s.local})
 		}
 	}
 	c.logBlocked()
 }
 
-// dropTombstones ends the round under way.
-func (c *Collector) dropTombstones(ctx context.Context) {
+// dropTombstones ends a round.
+func (c *Collector) dropTombstones(ctx context.Context, round *collection) {
 	store := c.cfg.Store
 	// Save this before anything is dropped, so that a node or client that finds no record can know
 	// that there was one. It is what was seen when the round began: peers that keep up have that much.
-	if err := c.cfg.Replica.Memory.Collect(c.round.seen.Until(c.round.tombstones)); err != nil {
+	if err := c.cfg.Replica.Memory.Collect(round.seen.Until(round.tombstones)); err != nil {
 		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		return
 	}
@@ -145,7 +167,7 @@ func (c *Collector) dropTombstones(ctx context.Context) {
 		if ctx.Err() != nil {
 			break
 		}
-		if !c.round.tombstones.Has(v.Dot) || len(s.blockers(v)) > 0 {
+		if !round.tombstones.Has(v.Dot) || len(s.blockers(v)) > 0 {
 			continue
 		}
 		isDropped, err := store.Drop(key, v)
@@ -158,8 +180,9 @@ func (c *Collector) dropTombstones(ctx context.Context) {
 		}
 	}
 	c.collected.Add(dropped)
-	if dropped > 0 {
-		c.cfg.Logger.Info("tombstones were collected", "number", dropped, "left", store.TombstoneCount())
+	if c.unlogged += dropped; c.unlogged > 0 && (len(c.rounds) == 1 || time.Since(c.loggedAt) >= c.cfg.TombstoneAge) {
+		c.cfg.Logger.Info("tombstones were collected", "number", c.unlogged, "left", store.TombstoneCount())
+		c.unlogged, c.loggedAt = 0, time.Now()
 	}
 }
 
@@ -201,7 +224,16 @@ func (c *Collector) Stats() CollectorStats {
 // surveyTombstones goes through all tombstones, records the result and calls addStable with the
 // dots of those that are stable.
 func (c *Collector) surveyTombstones(s stability, addStable func(version.Dot)) *survey {
-	found := &survey{at: time.Now(), fingerprint: c.fingerprint(s), blocked: make(map[string]uint64), oldest: make(map[string]time.Time)}
+	found := &survey{
+		at: time.Now(), fingerprint: c.fingerprint(s),
+		blocked: make(map[string]uint64), oldest: make(map[string]time.Time), expired: make(map[string]sighting),
+	}
+	before, now := c.last.Load(), c.cfg.Replica.Now()
+	for _, p := range s.others {
+		if first, known := before.expired[p.id]; known && !p.pulled.Has(first.dot) {
+			found.expired[p.id] = first
+		}
+	}
 	for _, v := range c.cfg.Store.Tombstones() {
 		blockers := s.blockers(v)
 		if len(blockers) == 0 {
@@ -209,17 +241,26 @@ func (c *Collector) surveyTombstones(s stability, addStable func(version.Dot)) *
 			addStable(v.Dot)
 		}
 		for _, id := range blockers {
-			found.blocked[id]++
-			if replica.IsExpiry(v) {
-				continue // its timestamp is when the value was written, not when it expired
-			}
-			if first, known := found.oldest[id]; !known || v.Time().Before(first) {
-				found.oldest[id] = v.Time()
-			}
+			found.addBlocked(id, v, now)
 		}
 	}
 	c.last.Store(found)
 	return found
+}
+
+// addBlocked counts the tombstone at v, which waits for node id.
+func (s *survey) addBlocked(id string, v version.Version, now time.Time) {
+	s.blocked[id]++
+	deletedAt := v.Time()
+	if replica.IsExpiry(v) {
+		if _, known := s.expired[id]; !known {
+			s.expired[id] = sighting{v.Dot, now}
+		}
+		deletedAt = s.expired[id].at
+	}
+	if first, known := s.oldest[id]; !known || deletedAt.Before(first) {
+		s.oldest[id] = deletedAt
+	}
 }
 
 // stability returns the rule as of now.

@@ -57,7 +57,8 @@ func (e expirer) deleteExcess(ctx context.Context, conflicts []kv.Entry) {
 	}
 	e.cfg.Replica.Conflicts.Dropped.Add(uint64(len(tombstones)))
 	for batch := range slices.Chunk(tombstones, expiryBatch) {
-		e.writeTombstones(ctx, batch)
+		stored, fenced := e.storeTombstones(batch)
+		e.replicate(ctx, stored, fenced)
 	}
 }
 

@@ -12,10 +12,10 @@ import (
 // nodes, of what was pulled from each, and of what was seen here.
 //
 // A tombstone is stable if this node has pulled its dot from every node that may have a record,
-// live or not: the other members of each roster that may be in force, and learners. It is not
-// enough that those nodes have seen it. With a pull this node also gets every older write of the
-// key that the source knew of, and learns of the nodes to which the source gave records. So no node
-// is left that could bring such a write later, except for writes already under way.
+// live or not: the other members of each roster that may be in force, and learners. A vacancy has
+// no records. It is not enough that those nodes have seen it. With a pull this node also gets every
+// older write of the key that the source knew of, and learns of the nodes to which the source gave
+// records. So no node is left that could bring such a write later, except for writes in flight.
 type stability struct {
 	self   string
 	local  *seen.Set
@@ -43,7 +43,7 @@ func newStability(view *quorum.View, local *seen.Set, pulled func(id string) *se
 	}
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
-		if id != view.Self {
+		if member, _ := view.Member(id); id != view.Self && !member.Vacant {
 			s.others = append(s.others, pulledFrom{id, pulled(id)})
 		}
 	}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -45,6 +46,16 @@ type Config struct {
 	// while this process runs; 10 min by default. Lower, and a write that was delayed for that long
 	// may bring back a key that was deleted after it; higher, and tombstones take up room for longer.
 	TombstoneAge time.Duration
+	// TombstoneLimit returns how many tombstones this node keeps for one absent node. If there are
+	// more, and the node has been absent for TombstoneAge, Vacate is called with its id. Vacate has the
+	// members remove that id permanently, and replace it by a Vacant one if it is in the roster. It
+	// may take seconds, and is retried after an error. If either is nil, there is no limit.
+	TombstoneLimit func() uint64
+	Vacate         func(ctx context.Context, id string) error
+	// Admit is called before a client's write of a key is sent. An error, which wraps ErrMemoryFull,
+	// rejects the write. Records from other nodes are always stored, because the replicas could not
+	// converge otherwise. Admit must not block. nil admits all writes.
+	Admit func(key string, deleted bool) error
 	// LoserAge is for how long a conflicting value is kept; 30 days by default. LoserBytes is how much
 	// room all of them have; 1 GiB by default. The largest are deleted first, and the oldest of those.
 	LoserAge   time.Duration
@@ -104,6 +115,9 @@ func (cfg Config) WithDefaults() Config {
 	cfg.OwnBytes = cmp.Or(cfg.OwnBytes, 64<<20)
 	if cfg.GoneBack == nil {
 		cfg.GoneBack = func(error) {}
+	}
+	if cfg.Admit == nil {
+		cfg.Admit = func(string, bool) error { return nil }
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now

@@ -29,7 +29,8 @@ type Replica struct {
 	Clock        *version.Clock
 	Now          func() time.Time // the wall clock
 	Time         *ClusterTime
-	boot         string // Config.Boot
+	Admit        func(key string, deleted bool) error // Config.Admit
+	boot         string                               // Config.Boot
 	logger       hclog.Logger
 	origin       uint64
 	counter      atomic.Uint64 // of the dot that was allotted last
@@ -74,7 +75,7 @@ func New(cfg Config) (*Replica, error) {
 		PageBytes: DefaultPageBytes, PageRecords: DefaultPageRecords, Store: cfg.Store, Memory: memory, Members: cfg.Members, Clock: cfg.Clock,
 		// Without a monotonic reading, so that it can be compared with the clocks of other nodes.
 		Now:  func() time.Time { return cfg.Now().Round(0) },
-		Time: openClusterTime(cfg, memory.savedTime), boot: cfg.Boot, logger: cfg.Logger,
+		Time: openClusterTime(cfg, memory.savedTime), Admit: cfg.Admit, boot: cfg.Boot, logger: cfg.Logger,
 		origin: cfg.Origin, freeCounters: make(chan uint64, maxFreeCounters), SyncState: state,
 	}
 	r.pulls.byID, r.leases.byKey = make(map[uint64]*openPull), make(map[string]*lease)
