@@ -22,10 +22,15 @@ func (n *Node) checkDisk(ctx context.Context) {
 
 // publishDiskState tells the other members whether the disk accepts writes, until ctx ends. They
 // then do not rely on this node: if too few disks accept a write, it is rejected before any node
-// has it, and nothing waits for a disk that hangs.
+// has it, and nothing waits for a disk that hangs. It also publishes whether there is memory for new
+// keys, because the gossiped metadata has no space for a field of its own.
 func (n *Node) publishDiskState(ctx context.Context) {
 	for {
-		n.membership.SetDisk(string(replication.DiskOf(n.store.Writable())))
+		state := replication.DiskOf(n.store.Writable())
+		if n.index.update(n.members.View()) && state == "" {
+			state = replication.MemoryFull
+		}
+		n.membership.SetDisk(string(state))
 		if sleep.For(ctx, diskStateInterval) != nil {
 			return
 		}

@@ -30,6 +30,7 @@ func (n *Node) createServers(clock *version.Clock) {
 		Syncer: n.replication.Syncer, Collector: n.replication.Collector, Operations: n, Changes: n.replication.Replica,
 		Metrics: n.metrics, Events: n.events, Origin: n.origin, Log: log, EventLog: n.logger.Named("http"),
 		Troubles: n.links.Troubles, Drained: n.isDrained.Load, Merged: n.checkMerged, Stays: n.stayReason, Certificate: n.certificateLifetime, FileProblems: n.fileProblems,
+		Index: n.index.status, ExpiryLag: n.replication.ExpiryLag,
 		ClockAlone: n.reliesOnOwnClock, ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall,
 		RedisRejections: func() []client.RedisRejection { return n.redis.Rejections() }, // n.redis is created next
 	})

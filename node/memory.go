@@ -10,8 +10,8 @@ import (
 	"github.com/protocol7/snakes/node/api"
 )
 
-// memoryBudget limits what a node uses memory for, in bytes. The index, which grows with the keys,
-// and connections, which are limited in number, come on top.
+// memoryBudget limits what a node uses memory for, in bytes. The index, which indexLimit
+// bounds, and connections, which are limited in number, come on top.
 type memoryBudget struct {
 	cacheBytes int64 // values that are in files, too
 	// bodyBytes is for bodies of requests by clients, the same again for responses to clients, and
@@ -47,10 +47,20 @@ func divideMemory(memory int64) memoryBudget {
 	}
 }
 
+// baseBytes is about what a node without keys and clients needs.
+const baseBytes = 16 << 20
+
+// indexLimit returns how much of the memory the index of keys and tombstones may take. The other half
+// is for the budget, for garbage, and for the list of all keys that a joining node pulls.
+func indexLimit(memory int64) int64 { return max((memory-baseBytes)/2, memory/4) }
+
 // processBudget returns the budget for the memory that this process may use.
-func processBudget() memoryBudget {
+func processBudget() memoryBudget { return divideMemory(processMemory()) }
+
+// processMemory returns the memory that this process may use.
+func processMemory() int64 {
 	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
-	return divideMemory(availableMemory(provider, debug.SetMemoryLimit(-1))) // negative: reads the limit
+	return availableMemory(provider, debug.SetMemoryLimit(-1)) // negative: reads the limit
 }
 
 // availableMemory returns the memory of the control group or the machine, or limit, which is

@@ -61,6 +61,7 @@ type Node struct {
 	stoppingServer *web.Server   // for new connections while the node stops, see serveWhileStopping
 
 	budget      memoryBudget
+	index       *indexGuard
 	peerBodies  *web.Limiter // of the memory for bodies between nodes
 	connections *web.ConnLimiter
 
@@ -245,7 +246,9 @@ func copyError(data string, err error) error {
 // createReplication creates the replication, and the servers that need it.
 func (n *Node) createReplication(clock *version.Clock) (err error) {
 	n.members = &members{Membership: n.membership, isSyncKnown: make(chan struct{})}
+	n.index = &indexGuard{limit: indexLimit(processMemory()), store: n.store, logger: n.logger}
 	n.replication, err = replication.New(replication.Config{
+		Admit: n.index.admit, TombstoneLimit: n.index.tombstoneLimit, Vacate: n.membership.Vacate,
 		Store: n.store, State: n.store, Members: n.members, Peers: n.peers, Clock: clock, Origin: n.origin, Now: n.cfg.Now, Uptime: newUptime(), Boot: bootID(),
 		SyncLimit: n.cfg.SyncLimit, TombstoneAge: n.cfg.TombstoneAge, LoserAge: n.cfg.ConflictAge, OwnBytes: n.budget.writeBytes,
 		Loss: n.store.Loss().ID, GoneBack: func(reason error) { n.rollbacks <- reason }, Logger: n.logger,
@@ -254,6 +257,7 @@ func (n *Node) createReplication(clock *version.Clock) (err error) {
 		return err
 	}
 	n.createServers(clock)
+	n.metrics.AddIndex(n.readIndex)
 	n.metrics.AddSources(metrics.Sources{
 		ID: n.id, Cluster: n.cfg.Cluster, Ready: func() bool { return n.api.Ready() == nil },
 		Members: n.membership, Port: n.transport, Coordinator: n.replication, Monitor: n.replication.Monitor,
@@ -394,7 +398,7 @@ func newView(s *membership.Snapshot, before any) any {
 		}
 		view.Members = append(view.Members, replication.Member{
 			ID: member.ID, Name: member.Name, Live: member.Live, Synced: member.Synced,
-			Draining: member.State == membership.Draining, Disk: replication.Disk(member.Disk),
+			Draining: member.State == membership.Draining, Disk: replication.Disk(member.Disk), Vacant: member.Vacant,
 			// The roster can name a new learner a moment before its info arrives.
 			Legacy: member.Protocol == 0 && (member.Counted || member.Address != ""),
 		})

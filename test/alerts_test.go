@@ -131,7 +131,8 @@ type firing struct{ alert, instance string }
 func TestAlertsFireForWhatNodesTell(t *testing.T) {
 	t.Parallel()
 	checkAlerts(t, sickMetrics, true, firing{"SnakesCertificateEnds", "sick"}, firing{"SnakesFileRefused", "sick"}, firing{"SnakesClockOff", "sick"}, firing{"SnakesDigestMismatch", "sick"}, firing{"SnakesDiskFull", "sick"}, firing{"SnakesDiskHangs", "sick"},
-		firing{"SnakesDiskNearlyFull", "sick"}, firing{"SnakesPullsFail", "sick"}, firing{"SnakesSlowDisk", "sick"})
+		firing{"SnakesDiskNearlyFull", "sick"}, firing{"SnakesPullsFail", "sick"}, firing{"SnakesSlowDisk", "sick"},
+		firing{"SnakesMemoryFull", "sick"}, firing{"SnakesMemoryLow", "sick"}, firing{"SnakesExpiryBehind", "sick"})
 }
 
 // Metrics of nodes that do not answer are stale, so that only their absence is left to page for.
@@ -233,6 +234,10 @@ var sickMetrics = map[string]string{
 	`snakes_node_files_refused{instance="sick"}`:                             "1+0x1500",
 	`snakes_clock_agrees{instance="sick"}`:                                   "0+0x1500",
 	`snakes_disk_full{instance="sick"}`:                                      "1+0x1500",
+	`snakes_index_rejecting{instance="sick"}`:                                "1+0x1500",
+	`snakes_index_bytes{instance="sick"}`:                                    "80+0x1500",
+	`snakes_index_limit_bytes{instance="sick"}`:                              "100+0x1500",
+	`snakes_expiry_lag_seconds{instance="sick"}`:                             "61+0x1500",
 	`snakes_disk_hangs{instance="sick"}`:                                     "1+0x1500",
 	`snakes_disk_left_ratio{instance="sick",of="inodes"}`:                    "0.04+0x1500",
 	`snakes_disk_left_ratio{instance="sick",of="room"}`:                      "0.5+0x1500",
@@ -278,7 +283,8 @@ func TestEachAlertFiresForItsCauseAlone(t *testing.T) {
 	day := well.extrapolateAll()
 	// how quick and how full this disk is matters to no one
 	maps.DeleteFunc(day, func(id, _ string) bool {
-		return strings.HasPrefix(id, "snakes_journal_sync_") || strings.HasPrefix(id, "snakes_disk_left_")
+		return strings.HasPrefix(id, "snakes_journal_sync_") || strings.HasPrefix(id, "snakes_disk_left_") ||
+			strings.HasPrefix(id, "snakes_index_bytes") // it grows only until all keys exist
 	})
 	checkAlerts(t, day, true)
 	if up, err := p.query("snakes_node_ready == 1"); err != nil || len(up) != 3 {

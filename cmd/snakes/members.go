@@ -87,6 +87,7 @@ func (r *remoteCommands) fetchTableAndState(ctx context.Context, c *client.Clien
 		return nil, "", err
 	}
 	members.Disk.Free, members.Tombstones = 0, 0
+	members.Index.Used, members.Index.Reusable, members.ExpiryLag = 0, 0, 0
 	for i := range members.Members {
 		m := &members.Members[i]
 		m.RTT, m.ClockSkew, m.Keys, m.Behind, m.Blocks = 0, 0, 0, 0, 0

@@ -72,6 +72,26 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its {{ $labels.of }} left."
           action: "Free disk space before the disk fills up. Each key also uses one inode."
+      - alert: SnakesMemoryFull
+        expr: snakes_index_rejecting == 1
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} rejects new keys, because it or another member has no memory for them."
+          action: "'snakes status' names the node. Restart it with more memory, or reduce the number of keys or the rate of expiring keys."
+      - alert: SnakesMemoryLow
+        expr: snakes_index_bytes / snakes_index_limit_bytes >= 0.8
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Keys and tombstones take {{ $value | humanizePercentage }} of the memory that {{ $labels.instance }} has for them."
+          action: "At 100%, new keys are rejected. Restart the node with more memory, or reduce the number of keys or the rate of expiring keys."
+      - alert: SnakesExpiryBehind
+        expr: snakes_expiry_lag_seconds > 60
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind in removing expired keys."
+          action: "Clients do not see these keys, but they take memory and disk space. Check whether the disks or CPUs are saturated."
       - alert: SnakesSlowDisk
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(snakes_journal_sync_duration_seconds_bucket[5m]))) > 0.25
         for: 10m

@@ -27,6 +27,7 @@ type slabs struct {
 	next cellRef // the end of the last cell
 	// freeLists has the first free cell of each length. The first bytes of each refer to the next.
 	freeLists [(cellHeadSize+replication.MaxKeyBytes)/unit + 2]cellRef
+	freeUnits int64 // the total length of the cells in freeLists
 }
 
 // bytesAt returns the bytes of a cell and all that follow it in its slab.
@@ -63,6 +64,7 @@ func (s *slabs) allocate(key string) cellRef {
 	r := s.freeLists[n]
 	if r != 0 {
 		s.freeLists[n] = cellRef(binary.LittleEndian.Uint32(s.bytesAt(r)))
+		s.freeUnits -= int64(n)
 	} else {
 		r = s.grow(n)
 	}
@@ -103,6 +105,7 @@ func (s *slabs) release(r cellRef) {
 	n := unitsFor(int(b[cellHeadSize-1]))
 	binary.LittleEndian.PutUint32(b, uint32(s.freeLists[n]))
 	s.freeLists[n] = r
+	s.freeUnits += int64(n)
 }
 
 // freeBytes returns how many bytes are left after all cells.

@@ -206,6 +206,10 @@ type Config struct {
 	ToWall, FromWall func(ends int64) int64
 	// ClockAlone reports whether values expire here while no program keeps this machine's clock right.
 	ClockAlone func() bool
+	// Index returns the memory of the index, and ExpiryLag how long ago the oldest value expired that
+	// has not been removed yet. Either may be nil.
+	Index     func() client.Index
+	ExpiryLag func() time.Duration
 	// Heartbeat is how long a stream may be silent before it gets a comment; 0 means 15 s.
 	Heartbeat time.Duration
 }

@@ -45,6 +45,12 @@ func (a *API) View() client.Members {
 		Members:  []client.Member{},
 		Troubles: a.Troubles(), Stays: a.Stays(), Unit: a.Unit, ClockAlone: a.ClockAlone(), Differs: a.Syncer.Differs(),
 	}
+	if a.Index != nil {
+		answer.Index = a.Index()
+	}
+	if a.ExpiryLag != nil {
+		answer.ExpiryLag = a.ExpiryLag().Seconds()
+	}
 	if a.RedisRejections != nil {
 		answer.RedisRejections = a.RedisRejections()
 	}
@@ -89,11 +95,15 @@ func newMember(m membership.Member) client.Member {
 		// lost its data.
 		state = membership.Syncing
 	}
-	return client.Member{
+	member := client.Member{
 		ID: m.ID, Name: m.Name, Address: m.Address, State: string(state), Version: m.Version,
 		Since: m.Since.UTC().Truncate(time.Second), Synced: m.Synced, Learner: m.Enrolled && !m.Counted,
-		Disk: m.Disk, Protocol: int(m.Protocol),
+		Disk: m.Disk, Protocol: int(m.Protocol), Vacant: m.Vacant,
 	}
+	if m.Disk == string(replication.MemoryFull) {
+		member.Disk, member.MemoryFull = "", m.Live
+	}
+	return member
 }
 
 // addMeasurements adds what this node has measured of a member.
@@ -119,6 +129,12 @@ func (a *API) addMeasurements(m *client.Member) {
 func describeState(m client.Member) string {
 	if m.Progress != nil && m.Progress.Offered > 0 {
 		return fmt.Sprintf("%s(%d/%d)", m.State, m.Progress.Pulled, m.Progress.Offered)
+	}
+	if m.Vacant {
+		return m.State + "(needs-resync)"
+	}
+	if m.MemoryFull {
+		return m.State + "(memory-full)"
 	}
 	if m.Disk != "" {
 		return fmt.Sprintf("%s(disk-%s)", m.State, m.Disk)

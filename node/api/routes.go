@@ -79,7 +79,7 @@ var (
 
 	versionHeaders = []string{"ETag", "Last-Modified", "Expires", "Snakes-Acks"}
 	readErrors     = []string{"quorum", "not-ready"}
-	writeErrors    = []string{"quorum", "not-ready", "disk-full", "precondition-failed"}
+	writeErrors    = []string{"quorum", "not-ready", "disk-full", "memory-full", "precondition-failed"}
 )
 
 func flagParameter(name, description string) Parameter {
@@ -167,7 +167,7 @@ var keyRoutes = []Route{
 			writeLevel,
 		},
 		Answers: okAnswer("the new value", textBody, "Expires", "Snakes-Acks", "Snakes-Seen"),
-		Errors:  []string{"method-not-allowed", "conflict", "unsupported", "quorum", "not-ready", "disk-full"}, serve: (*API).addToKey,
+		Errors:  []string{"method-not-allowed", "conflict", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"}, serve: (*API).addToKey,
 	},
 	{
 		Name: "deleteKey", Path: web.KeyPath, Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete a key",
@@ -193,7 +193,7 @@ var stateRoutes = []Route{
 			{Status: http.StatusOK, Description: "the lock was acquired", Body: textBody},
 			{Status: http.StatusLocked, Description: "another client holds the lock; the body is its lock info as JSON", Body: textBody},
 		},
-		Errors: []string{"quorum", "not-ready", "disk-full"}, serve: (*API).lockState,
+		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full"}, serve: (*API).lockState,
 	},
 	{
 		Name: "unlockState", Path: web.KeyPath, Methods: []string{methodUnlock}, Role: token.Write, Summary: "unlock the state; without a body, force-unlock it",
@@ -202,7 +202,7 @@ var stateRoutes = []Route{
 			{Status: http.StatusOK, Description: "the state is unlocked"},
 			{Status: http.StatusLocked, Description: "another client holds the lock; the body is its lock info as JSON", Body: textBody},
 		},
-		Errors: []string{"quorum", "not-ready", "disk-full", "precondition-failed"}, serve: (*API).unlockState,
+		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full", "precondition-failed"}, serve: (*API).unlockState,
 	},
 }
 
@@ -347,7 +347,7 @@ var operatorRoutes = []Route{
 		Query:       []Parameter{flagParameter("dry-run", "`1` counts the records without writing them"), flagParameter("as-new", "`1` writes the values with new versions, so that they replace newer values")},
 		Body:        anyBody,
 		Answers:     okAnswer("a summary of the restore", jsonOf(client.Restored{})),
-		Errors:      []string{"bad-backup", "unsupported", "quorum", "not-ready", "disk-full"}, serve: (*API).restoreBackup,
+		Errors:      []string{"bad-backup", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"}, serve: (*API).restoreBackup,
 	},
 	{
 		Name: "drainNode", Path: "/-/drain", Methods: postMethod, Role: token.Admin, Summary: "drain this node, so that clients and members use other nodes",

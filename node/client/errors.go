@@ -35,6 +35,9 @@ var (
 	ErrNotReady = errors.New("not ready")
 	// ErrDiskFull means that the node is out of disk space. Reads and deletes may still work.
 	ErrDiskFull = errors.New("disk full")
+	// ErrMemoryFull means that a member has no memory for new keys. Existing keys can still be read,
+	// changed and deleted.
+	ErrMemoryFull = errors.New("memory full")
 	// ErrUnreachable means that no server responded. The message states whether a write may have
 	// been executed.
 	ErrUnreachable = errors.New("no server responded")
@@ -67,6 +70,7 @@ var sentinels = map[string]error{
 	codeQuorum:            ErrQuorum,
 	codeNotReady:          ErrNotReady,
 	codeOverloaded:        ErrNotReady,
+	"memory-full":         ErrMemoryFull,
 	"disk-full":           ErrDiskFull,
 }
 

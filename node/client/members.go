@@ -45,6 +45,12 @@ type Members struct {
 	Unready []Unready `json:"unready"`
 	// Disk is the state of the data directory of the responding node.
 	Disk Disk `json:"disk"`
+	// Index is the memory that the responding node uses for keys and tombstones. It is zero for
+	// releases before 1.2.0.
+	Index Index `json:"index,omitzero"`
+	// ExpiryLag is how many seconds ago the oldest key expired that the responding node has not removed
+	// yet. Up to three seconds are normal.
+	ExpiryLag float64 `json:"expiry_lag_seconds,omitempty"`
 	// ClockAlone reports whether the responding node has values with a TTL while its clock is not
 	// synchronized, for example by NTP.
 	ClockAlone bool `json:"clock_alone,omitempty"`
@@ -210,6 +216,11 @@ type Member struct {
 	// "failed" if the node is read-only until it restarts. It is empty otherwise, and always empty
 	// for nodes of the first release. Later releases may add values.
 	Disk string `json:"disk,omitempty"`
+	// MemoryFull is set while the node has no memory for new keys, so that all nodes reject them.
+	MemoryFull bool `json:"memory_full,omitempty"`
+	// Vacant is set if the member has been down for so long that tombstones are no longer kept for it.
+	// It still counts toward Known. When it returns, it copies all data again and gets a new ID.
+	Vacant bool `json:"vacant,omitempty"`
 	// Learner is set if the node is still fetching data and does not count toward Known yet.
 	Learner bool `json:"learner,omitempty"`
 	// Blocks is the number of tombstones that the responding node cannot purge because this member

@@ -31,6 +31,13 @@ const (
 	CodeDiverged         Code = "diverged"
 )
 
+// Codes for memory.
+const (
+	CodeMemoryLow    Code = "memory-low"
+	CodeMemoryFull   Code = "memory-full"
+	CodeExpiryBehind Code = "expiry-behind"
+)
+
 // Codes for disks.
 const (
 	CodeDiskFull       Code = "disk-full"

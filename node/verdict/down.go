@@ -62,10 +62,10 @@ func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 		p.Do, p.Command = waitReady(c.bestNode().url())
 		return p
 	case kind.cause != "":
-		p.What += ". " + nodes[0].link.reason
+		p.What += ". " + nodes[0].link.reason + c.describeVacant(nodes)
 		p.Do, p.Command = nodes[0].link.do.Do, nodes[0].link.do.Command
 	default:
-		p.What += "."
+		p.What += "." + c.describeVacant(nodes)
 		p.Do, p.Command = c.adviseStart(nodes)
 	}
 	if v := c.bestView(); v.Alive < v.Quorum {

@@ -26,6 +26,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		problems = append(problems, c.unreadyProblems(n)...)
 		problems = append(problems, c.diskProblems(n)...)
+		problems = append(problems, c.memoryProblems(n)...)
 	}
 	return slices.Concat(problems, c.rosterProblems(), c.settingProblems(), c.certificateProblems(), c.fileProblems(), c.releaseProblems(), c.intentProblems(), c.rejectionProblems())
 }

@@ -13,7 +13,7 @@ import (
 var rejections = []error{
 	ErrOverloaded, ErrStarting, membership.ErrNotSynced,
 	replication.ErrClosed, replication.ErrNotReady, replication.ErrBehind,
-	replication.ErrTimeless, replication.ErrFenced, replication.ErrReadOnly,
+	replication.ErrTimeless, replication.ErrFenced, replication.ErrReadOnly, replication.ErrMemoryFull,
 }
 
 // MayHaveTakenEffect reports whether a write that failed with err may still have been applied. It is

@@ -68,6 +68,8 @@ var kinds = []errorKind{
 	// If disks kept a write from its quorum, the answer says so rather than that too few took part.
 	newKind(replication.ErrDiskFull, "disk-full", 507, "disk-full", "Disk full",
 		"This node has no disk space for the write. Free some space or delete keys.").withQuorumRule(isFull),
+	newKind(replication.ErrMemoryFull, "memory-full", 507, "memory-full", "Memory full",
+		"A member has no memory for new keys. Add memory or delete keys."),
 	newKind(replication.ErrReadOnly, "read-only", 503, "not-ready", "Node is read-only",
 		"This node had a disk error and rejects writes until it is restarted. Send the request to another member.").withQuorumRule(isReadOnly),
 	{

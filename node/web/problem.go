@@ -89,12 +89,12 @@ func PublicWriteError(err error) error {
 func newProblem(err error, method string) wire.Problem {
 	k := kindOf(err)
 	p := wire.Problem{Type: wire.TypePrefix + k.code, Title: k.title, Status: k.status, Detail: Detail(err)}
-	isWrite := (method == http.MethodPut || method == http.MethodDelete) && errors.Is(err, ErrOverloaded)
+	isWrite := (method == http.MethodPut || method == http.MethodDelete) && (errors.Is(err, ErrOverloaded) || errors.Is(err, replication.ErrMemoryFull))
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		p.QuorumFacts = &wire.QuorumFacts{Need: e.Need, Alive: e.Alive, Known: e.Known, Acks: e.Acks}
 		isWrite = isWrite || e.Written != ""
 	}
-	if isWrite { // only quorum and overload errors have the field
+	if isWrite { // only quorum, overload and memory errors have the field
 		if p.Written = false; MayHaveTakenEffect(err) {
 			p.Written = string(replication.WrittenUnknown)
 		}

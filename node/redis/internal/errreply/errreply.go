@@ -32,6 +32,8 @@ func For(err error, isWrite bool) resp.Reply {
 	}
 	code := "TRYAGAIN"
 	switch {
+	case errors.Is(err, replication.ErrMemoryFull):
+		code = "OOM"
 	case !web.IsRetryable(err, isWrite):
 		code = "ERR"
 	case errors.Is(err, web.ErrStarting), errors.Is(err, replication.ErrClosed):
@@ -63,10 +65,12 @@ func IsRetryable(reply resp.Reply) bool {
 // PartlyWritten is the reason for NotRetryable if a command on several keys failed for some of them.
 const PartlyWritten = "only some of the keys were written"
 
-// NotRetryable replaces the code of a retryable reply by ERR and the reason. It returns other replies
-// unchanged.
+// NotRetryable replaces the code of a retryable reply by ERR and the reason. It does the same for
+// OOM after a partial write, because that code means that nothing was written. It returns other
+// replies unchanged.
 func NotRetryable(reply resp.Reply, reason string) resp.Reply {
-	if !IsRetryable(reply) {
+	isPartialOOM := reason == PartlyWritten && reply.Kind == resp.Error && bytes.HasPrefix(reply.Text, []byte("OOM "))
+	if !IsRetryable(reply) && !isPartialOOM {
 		return reply
 	}
 	_, text, _ := bytes.Cut(reply.Text, []byte(" "))

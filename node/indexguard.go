@@ -1,0 +1,121 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// absentFraction is the part of the index limit, after live keys, that the tombstones for an absent
+	// member may take. The rest is for those that accumulate until the first ones are purged.
+	absentFraction = 4
+	// minAbsentFraction is the smallest part of the whole limit that they may take, so that a few
+	// deletes in a full cluster do not make a member copy all data again.
+	minAbsentFraction = 64
+	// reserveFraction is the part of the limit by which the index may exceed it, for the tombstones of
+	// unknown keys and for the unused space of removed keys.
+	reserveFraction = 4
+)
+
+// indexGuard keeps the index of keys and tombstones within its share of the memory. At the limit,
+// the node rejects clients' writes of new keys. Every node stores all keys and accepts whatever other
+// nodes replicate, so a member that is at its limit makes all nodes reject new keys. It is safe for
+// concurrent use.
+type indexGuard struct {
+	limit int64 // bytes
+	store interface {
+		IndexMemory() index.Memory
+		IndexGrowth(key string) (isNew, allocates bool)
+	}
+	logger   hclog.Logger
+	pressure atomic.Pointer[memoryPressure] // nil while all writes are admitted
+}
+
+// memoryPressure has the errors with which new keys are rejected. Either may be nil.
+type memoryPressure struct {
+	full      error // for values
+	exhausted error // for any record, including a tombstone, that makes the index allocate memory
+}
+
+// update measures the index, and takes the state of the other members from view. It reports whether
+// this node is at its limit.
+func (g *indexGuard) update(view *replication.View) (isFull bool) {
+	const advice = "Existing keys can still be read, changed and deleted. " +
+		"Add memory, or delete keys and wait until their tombstones are purged. For details, run: snakes status"
+	var p memoryPressure
+	m := g.store.IndexMemory()
+	isFull = m.Used >= g.limit
+	for _, member := range view.Others {
+		if member.Live && member.Disk == replication.MemoryFull {
+			p.full = web.Errorf(replication.ErrMemoryFull, "Member %s has no memory for new keys. %s", member.Name, advice)
+		}
+	}
+	if isFull {
+		p.full = web.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys: %d keys and %d tombstones have reached the limit of %s. %s",
+			m.Entries-m.Tombstones, m.Tombstones, mebibytes(g.limit), advice)
+	}
+	if m.Used+m.Reusable >= g.limit+g.limit/reserveFraction {
+		p.exhausted = web.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys or their tombstones: its index takes %s, "+
+			"of which %s can be reused only by keys as long as those that were removed. Add memory, or restart the node to free that part.",
+			mebibytes(m.Used+m.Reusable), mebibytes(m.Reusable))
+	}
+	g.setPressure(p)
+	return isFull
+}
+
+// setPressure publishes p, and logs when new keys begin or cease to be rejected.
+func (g *indexGuard) setPressure(p memoryPressure) {
+	switch {
+	case p == memoryPressure{}:
+		if g.pressure.Swap(nil) != nil {
+			g.logger.Info("there is memory for new keys again")
+		}
+	case g.pressure.Swap(&p) == nil:
+		g.logger.Error("rejecting new keys for lack of memory", "error", cmp.Or(p.full, p.exhausted))
+	}
+}
+
+// admit implements replication.Config.Admit.
+func (g *indexGuard) admit(key string, deleted bool) error {
+	p := g.pressure.Load()
+	if p == nil {
+		return nil
+	}
+	switch isNew, allocates := g.store.IndexGrowth(key); {
+	case isNew && !deleted && p.full != nil:
+		return p.full
+	case allocates:
+		return p.exhausted
+	}
+	return nil
+}
+
+// tombstoneLimit implements replication.Config.TombstoneLimit. It assumes that tombstones and live
+// keys take the same memory on average.
+func (g *indexGuard) tombstoneLimit() uint64 {
+	m := g.store.IndexMemory()
+	capacity := g.limit / max(1, m.Used/int64(max(1, m.Entries)))
+	return uint64(max((capacity-int64(m.Entries-m.Tombstones))/absentFraction, capacity/minAbsentFraction))
+}
+
+// status returns the memory of the index as clients see it.
+func (g *indexGuard) status() client.Index {
+	m := g.store.IndexMemory()
+	return client.Index{Used: uint64(m.Used), Reusable: uint64(m.Reusable), Limit: uint64(g.limit), Rejecting: g.pressure.Load() != nil}
+}
+
+func mebibytes(bytes int64) string { return fmt.Sprintf("%d MiB", bytes>>20) }
+
+// readIndex returns the current values for metrics.Metrics.AddIndex.
+func (n *Node) readIndex() metrics.Index {
+	return metrics.Index{Index: n.index.status(), ExpiryBacklog: n.replication.ExpiryBacklog(), ExpiryLag: n.replication.ExpiryLag()}
+}

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/disk/index"
+	"github.com/protocol7/snakes/replication"
+)
+
+// fakeIndex has the key "known", and a removed key whose cell the key "fits" can reuse.
+type fakeIndex index.Memory
+
+func (f fakeIndex) IndexMemory() index.Memory { return index.Memory(f) }
+
+func (fakeIndex) IndexGrowth(key string) (isNew, allocates bool) {
+	return key != "known", key != "known" && key != "fits"
+}
+
+func TestWhichWritesTheIndexGuardRejects(t *testing.T) {
+	for _, row := range []struct {
+		name     string
+		memory   fakeIndex
+		peer     replication.Member
+		rejected string
+	}{
+		{"below the limit", fakeIndex{Used: 999}, replication.Member{}, ""},
+		{"at the limit", fakeIndex{Used: 1000}, replication.Member{}, "put fits, put new"},
+		{"reserve used up", fakeIndex{Used: 1250}, replication.Member{}, "put fits, put new, delete new"},
+		{"fragmented", fakeIndex{Used: 500, Reusable: 750}, replication.Member{}, "put new, delete new"},
+		{"a peer is full", fakeIndex{}, replication.Member{Live: true, Disk: replication.MemoryFull}, "put fits, put new"},
+		{"a full peer is down", fakeIndex{}, replication.Member{Disk: replication.MemoryFull}, ""},
+	} {
+		g := &indexGuard{limit: 1000, store: row.memory, logger: hclog.NewNullLogger()}
+		if isFull := g.update(&replication.View{Others: []replication.Member{row.peer}}); isFull != (row.memory.Used >= 1000) {
+			t.Errorf("%s: publishes full = %v", row.name, isFull)
+		}
+		var rejected []string
+		for _, op := range []string{"put", "delete"} {
+			for _, key := range []string{"known", "fits", "new"} {
+				if errors.Is(g.admit(key, op == "delete"), replication.ErrMemoryFull) {
+					rejected = append(rejected, op+" "+key)
+				}
+			}
+		}
+		if got := strings.Join(rejected, ", "); got != row.rejected {
+			t.Errorf("%s: rejected %q, want %q", row.name, got, row.rejected)
+		}
+		g.store = fakeIndex{}
+		if g.update(new(replication.View)); g.admit("new", false) != nil || g.status().Rejecting {
+			t.Errorf("%s: still rejects after memory was freed", row.name)
+		}
+	}
+}
+
+func TestTombstonesForAnAbsentMemberGetAShareOfWhatKeysLeave(t *testing.T) {
+	for keys, want := range map[int]uint64{0: 1600, 3200: 800, 6400: 100, 7000: 100} {
+		g := &indexGuard{limit: 640_000, store: fakeIndex{Used: int64(keys+50) * 100, Entries: keys + 50, Tombstones: 50}}
+		if got := g.tombstoneLimit(); got != want {
+			t.Errorf("%d of 6400 keys: got %d tombstones, want %d", keys, got, want)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+const (
+	// lowMemoryPercent is how much of the limit the index of a node takes when a warning is due. The
+	// alert SnakesMemoryLow has the same threshold.
+	lowMemoryPercent = 80
+	// maxExpiryLag is far above the few seconds that are normal, even after a member has failed.
+	maxExpiryLag = time.Minute
+)
+
+// memoryProblems returns the problems with the index of a responding node.
+func (c *cluster) memoryProblems(n *node) (problems []Problem) {
+	x := n.view.Index // zero for releases before 1.2.0
+	usage := fmt.Sprintf("%s and %s take", Count(int(n.self.Keys), "key", "keys"), Count(int(n.view.Tombstones), "tombstone", "tombstones"))
+	do := "Restart the node with more memory, or reduce the number of keys."
+	if n.view.Tombstones > n.self.Keys {
+		do = "Restart the node with more memory, or reduce the rate of deleted and expiring keys. Their tombstones are purged after about ten minutes, " +
+			"or later while a member is down."
+	}
+	switch {
+	case x.Limit == 0:
+	case x.Used >= x.Limit:
+		problems = append(problems, Problem{
+			Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: do,
+			What: fmt.Sprintf("%s is out of memory, so new keys are rejected: %s all of the %d MiB available for them.", c.label(n), usage, x.Limit>>20),
+		})
+	case x.Rejecting && !slices.ContainsFunc(n.view.Members, func(m client.Member) bool { return m.MemoryFull }):
+		problems = append(problems, Problem{
+			Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: "Restart the node to free that memory.",
+			What: fmt.Sprintf("%s rejects some new keys, because %d MiB of its memory can be reused only by keys as long as those that were removed.", c.label(n), x.Reusable>>20),
+		})
+	case x.Used >= x.Limit/100*lowMemoryPercent:
+		problems = append(problems, Problem{
+			Code: CodeMemoryLow, Word: OK, Node: n.name(), Do: do,
+			What: fmt.Sprintf("%s is running out of memory: %s %d%% of the %d MiB available for them. At 100%%, new keys are rejected.",
+				c.label(n), usage, x.Used*100/x.Limit, x.Limit>>20),
+		})
+	}
+	if lag := time.Duration(n.view.ExpiryLag * float64(time.Second)); lag > maxExpiryLag && n.self.Synced {
+		problems = append(problems, Problem{
+			Code: CodeExpiryBehind, Word: OK, Node: n.name(),
+			What: fmt.Sprintf("%s is %v behind in removing expired keys. Clients do not see them, but they take memory and disk space.", c.label(n), lag.Round(time.Second)),
+			Do:   "This is temporary after many keys have expired together. Otherwise the disks or CPUs are too slow for the rate of expiring keys.",
+		})
+	}
+	return problems
+}
+
+// describeVacant returns a sentence, with a leading space, about those of nodes that have to copy all
+// data again. It is empty if there are none.
+func (c *cluster) describeVacant(nodes []*node) string {
+	var names []string
+	for _, n := range nodes {
+		if n.status().Vacant {
+			names = append(names, c.label(n))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" To save memory, tombstones are no longer kept for %s, which will copy all data again on returning.", joinNames(names))
+}

@@ -1,0 +1,44 @@
+package verdict
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+func TestMemoryProblems(t *testing.T) {
+	const limit = 100 << 20
+	for _, row := range []struct {
+		change func(*client.Members)
+		word   Word
+		code   Code
+		text   string
+	}{
+		{func(m *client.Members) { m.Index = client.Index{Used: 79 << 20, Limit: limit} }, OK, "", ""},
+		{func(m *client.Members) { m.Index = client.Index{Used: 80 << 20, Limit: limit} }, OK, CodeMemoryLow, "80% of the 100 MiB"},
+		{func(m *client.Members) { m.Index = client.Index{Used: limit, Limit: limit, Rejecting: true} }, Degraded, CodeMemoryFull, "a is out of memory"},
+		{func(m *client.Members) { m.Index = client.Index{Reusable: 130 << 20, Limit: limit, Rejecting: true} }, Degraded, CodeMemoryFull, "130 MiB"},
+		{func(m *client.Members) { m.ExpiryLag, m.Members[0].Synced = 7, true }, OK, "", ""},
+		{func(m *client.Members) { m.ExpiryLag, m.Members[0].Synced = 90, true }, OK, CodeExpiryBehind, "1m30s behind"},
+	} {
+		all := views("a:+++|w", "b:+++|w", "c:+++|w")
+		row.change(&all[0].Members)
+		v := Of(all, now)
+		var got Problem
+		if len(v.Problems) > 0 {
+			got = v.Problems[0]
+		}
+		if v.Word != row.word || got.Code != row.code || !strings.Contains(got.What, row.text) || len(v.Problems) > 1 {
+			t.Errorf("got %s with %+v, want %s with %q and %q", v.Word, v.Problems, row.word, row.code, row.text)
+		}
+	}
+}
+
+func TestAVacantSeatIsExplained(t *testing.T) {
+	all := views("a:++-|w", "b:++-|w", "c")
+	all[0].Members.Members[2].Vacant, all[1].Members.Members[2].Vacant = true, true
+	if v := Of(all, now); !strings.Contains(v.Problems[0].What, "no longer kept for c, which will copy all data again") {
+		t.Errorf("got %q", v.Problems[0].What)
+	}
+}
