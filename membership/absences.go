@@ -9,7 +9,7 @@ import (
 // absencesState is the name under which Storage keeps absences.
 const absencesState = "missed"
 
-// absences has, for each learner that is gone and each member that failed, for how long this node
+// absences has, for each learner that is gone and each member that is down, for how long this node
 // has missed it. Only time in which this node has run counts, over all its processes. The wall
 // clock does not: if it is corrected, or the machine has slept, a node that is about to return
 // would be forgotten. The fields are guarded by Membership.mu.
@@ -46,6 +46,8 @@ func (m *Membership) trackAbsentNodes() {
 		case !member.Enrolled || !m.isGone(member.ID):
 		case !member.Counted:
 			counts[member.ID] = true
+		case m.cfg.ClusterSize > 0:
+			counts[member.ID] = majority && member.State != Suspect
 		case m.cfg.ForgetAfter > 0 && member.State != Stopped:
 			counts[member.ID] = majority && member.State == Failed
 		}

@@ -152,7 +152,7 @@ func (m *Membership) bootstrap(why string) error {
 	if err := m.ledger.Join(roster.Roster{}, roster.New(m.cfg.ID)); err != nil {
 		return err
 	}
-	m.update(func() { m.bootstrappedAt = time.Now() })
+	m.update(func() { m.bootstrappedAt, m.admittedAt = time.Now(), m.cfg.Now() })
 	m.logger.Info("bootstrapped a cluster", "cluster_id", m.ledger.Roster().Cluster, "why", why)
 	return nil
 }

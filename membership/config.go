@@ -106,6 +106,11 @@ type Config struct {
 	// during which one of them has run with a majority counts. A member that was stopped in good
 	// order is kept, and so are the last three members. 0 means that none is ever forgotten.
 	ForgetAfter time.Duration
+	// ClusterSize is the intended number of members, at least MinMembers. Once the roster has that
+	// size, a synced learner replaces the member that has been down longest. A member that is down
+	// while the roster is larger is removed. If nodes disagree, the largest size among the live
+	// nodes applies. 0 means that this node proposes no such changes and does not object to them.
+	ClusterSize int
 }
 
 // keyBytes is the length of a key for AES-256.
@@ -180,6 +185,9 @@ func (c Config) Validate() error {
 	}
 	if !versionPattern.MatchString(c.Version) {
 		wrong(`version %q must be at most 32 bytes of printable ASCII without "&<>\`, c.Version)
+	}
+	if c.ClusterSize != 0 && c.ClusterSize < MinMembers {
+		wrong("cluster size %d is less than %d", c.ClusterSize, MinMembers)
 	}
 	if c.Transport == nil || c.Storage == nil || c.Link == nil {
 		wrong("transport, storage and link are required")

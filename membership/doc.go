@@ -66,10 +66,11 @@
 //   - runPublisher publishes this node's statements about itself through gossip.
 //   - runDiscovery determines this node's advertised address, and dials nodes that should be
 //     gossiping with it but are not.
-//   - runForgetting removes members that failed long ago, if [Config.ForgetAfter] is set.
+//   - runForgetting removes members that are down, if [Config.ForgetAfter] or [Config.ClusterSize]
+//     is set.
 //
-// The first three wake up on changes and the others on timers. runDiscovery also wakes up when an
-// unresponsive node responds again. memberlist has goroutines of its own. Its metrics go to a
+// runDiscovery wakes up on a timer and when an unresponsive node responds again. The others wake up
+// on changes. memberlist has goroutines of its own. Its metrics go to a
 // single sink per process, which separates them by node for [Membership.Stats].
 //
 // # Failure handling

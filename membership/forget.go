@@ -7,53 +7,59 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// minMembers is how many members automatic removal leaves, because two could not lose another one.
-const minMembers = 3
+// MinMembers is how many members automatic removal leaves, because two could not lose another one.
+const MinMembers = 3
 
-// runForgetting removes members that have been failed for Config.ForgetAfter, one after the other,
-// until ctx ends.
+// removal is a member that is to be removed automatically from a roster.
+type removal struct {
+	member Member
+	roster roster.Roster
+	// message is logged once the member is removed.
+	message string
+}
+
+// runForgetting removes members that Config.ForgetAfter or Config.ClusterSize selects, one at a time,
+// until ctx is done.
 func (m *Membership) runForgetting(ctx context.Context) {
-	for pause(ctx, m.cfg.ProbeInterval) {
-		if failed, found := m.findOverdue(); found {
-			if err := m.forgetOverdue(ctx, failed); err != nil && ctx.Err() == nil {
-				m.logger.Debug("cannot forget failed member yet", "node", failed.Name, "error", err)
+	for m.awaitChange(ctx, m.forgetSignal) {
+		if due, found := m.nextRemoval(ctx, m.ledger.Roster()); found {
+			if err := m.forgetAutomatically(ctx, due); err != nil && ctx.Err() == nil {
+				m.logger.Debug("cannot forget member yet", "node", due.member.Name, "error", err)
 			}
 		}
 	}
 }
 
-// findOverdue returns a member that failed long enough ago to be forgotten. Members with a higher
-// maintenanceRank wait a little longer. So the first one does it alone, if it is configured to.
-func (m *Membership) findOverdue() (failed Member, found bool) {
-	s := m.Snapshot()
+// nextRemoval returns a member that this node should remove from r now. Nodes with a higher
+// maintenanceRank wait a little longer, so that the first one acts alone if it is configured to.
+func (m *Membership) nextRemoval(ctx context.Context, r roster.Roster) (due removal, found bool) {
 	rank, isMember := m.maintenanceRank()
-	if !isMember || s.Known() <= minMembers {
-		return Member{}, false
+	if !isMember || len(r.Members()) <= MinMembers || m.checkCanChange() != nil {
+		return removal{}, false
 	}
-	wait := m.cfg.ForgetAfter + time.Duration(rank)*5*m.cfg.ProbeInterval
-	for _, member := range s.Members {
-		if member.Counted && member.State == Failed && m.absentFor(member.ID) >= wait {
-			return member, true
+	delay := time.Duration(rank) * 5 * m.cfg.ProbeInterval
+	for _, member := range downMembers(m.Snapshot(), r) {
+		if m.cfg.ForgetAfter > 0 && member.State == Failed && m.absentFor(member.ID) >= m.cfg.ForgetAfter+delay {
+			return removal{member, r, "member forgotten, because it failed long ago"}, true
 		}
 	}
-	return Member{}, false
+	member, found := m.findSurplus(ctx, r, delay)
+	return removal{member, r, "member forgotten, because it is down and the cluster is above its size"}, found
 }
 
-// forgetOverdue is Forget without an operator. If others change the roster meanwhile, it checks
-// again whether the member is to be removed.
-func (m *Membership) forgetOverdue(ctx context.Context, failed Member) error {
-	if err := m.checkCanChange(); err != nil {
-		return err
-	}
+// forgetAutomatically is Forget without an operator. It does nothing if the roster changes meanwhile,
+// because both the reason for the removal and the result of Config.CanSpare depend on the roster.
+func (m *Membership) forgetAutomatically(ctx context.Context, due removal) error {
+	id := due.member.ID
 	if err := m.awaitCanSpare(ctx); err != nil {
 		return err
 	}
-	absence := m.absentFor(failed.ID)
+	absence := m.absentFor(id)
 	err := m.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {
-		return roster.Change{Remove: failed.ID}, r.Has(failed.ID) && len(r.Members()) > minMembers && m.isGone(failed.ID)
+		return roster.Change{Remove: id}, r.Equal(due.roster) && m.isGone(id)
 	})
-	if err == nil && m.ledger.Roster().HasRemoved(failed.ID) {
-		m.logger.Warn("member forgotten, because it failed long ago", "node", failed.Name, "id", failed.ID, "missed", absence.Round(time.Second))
+	if err == nil && m.ledger.Roster().HasRemoved(id) {
+		m.logger.Warn(due.message, "node", due.member.Name, "id", id, "missed", absence.Round(time.Second))
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func (m *Membership) nextChange(ctx context.Context, r roster.Roster) (roster.Ch
 
 // nextPromotion returns the change that promotes the next learner to a member. If the learner
 // replaces a member on the same machine, the change removes that member, so that it does not stay
-// as a ghost.
+// as a ghost. Otherwise it may remove a member that is down, see Config.ClusterSize.
 func (m *Membership) nextPromotion(ctx context.Context, r roster.Roster) (roster.Change, bool) {
 	s := m.Snapshot()
 	if !hasSyncedMajority(s, r) {
@@ -75,6 +75,9 @@ func (m *Membership) nextPromotion(ctx context.Context, r roster.Roster) (roster
 			continue
 		}
 		gone, hold := m.predecessor(ctx, s, learner)
+		if gone == "" && !hold {
+			gone, hold = m.displacedMember(ctx, s, r)
+		}
 		if hold || !m.isReachable(ctx, learner) { // gossip may not have noticed that it is dead
 			continue
 		}

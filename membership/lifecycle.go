@@ -35,7 +35,7 @@ func (m *Membership) Start() error {
 	m.loops.Go(func() { m.runMaintenance(ctx) })
 	m.loops.Go(func() { m.runPublisher(ctx, m.broadcastInfo) })
 	m.loops.Go(func() { m.runDiscovery(ctx) })
-	if m.cfg.ForgetAfter > 0 {
+	if m.cfg.ForgetAfter > 0 || m.cfg.ClusterSize > 0 {
 		m.loops.Go(func() { m.runForgetting(ctx) })
 	}
 	return nil

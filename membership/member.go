@@ -81,6 +81,10 @@ type Snapshot struct {
 	// Rosters are the roster in force and those proposed to follow it, each a list of node ids in
 	// ascending order. It is empty while this node is joining.
 	Rosters [][]string
+	// Size is Config.ClusterSize.
+	Size int
+	// Admitted is when this node became a member. It is zero unless that happened in this process.
+	Admitted time.Time
 	// View is what Config.View made of this Snapshot.
 	View any
 }

@@ -55,6 +55,7 @@ type Membership struct {
 	suspicions     suspicions
 	joinable       joinableClusters
 	bootstrappedAt time.Time // when this process bootstrapped a cluster; zero if it did not
+	admittedAt     time.Time // see Snapshot.Admitted
 	// idKeptAt is the address of the process that keeps the id of this node, or "". It is saved as
 	// the address of the node with this id, so that this machine finds the cluster as a new node.
 	idKeptAt string
@@ -76,7 +77,7 @@ type Membership struct {
 	absences    absences
 
 	// Each of these channels wakes one goroutine.
-	maintainSignal, publishSignal, discoverSignal, enrollSignal chan struct{}
+	maintainSignal, publishSignal, discoverSignal, enrollSignal, forgetSignal chan struct{}
 
 	discovered chan struct{} // closed when runDiscovery has dialed every address once
 	rounds     atomic.Uint64 // of runMaintenance
@@ -181,8 +182,8 @@ func New(cfg Config) (*Membership, error) {
 		self:  info{Name: cfg.Name, Version: cfg.Version, Protocol: Protocol},
 		peers: make(map[string]*peer), states: make(map[string]stateEntry),
 		maintainSignal: make(chan struct{}, 1), publishSignal: make(chan struct{}, 1), discoverSignal: make(chan struct{}, 1), fatal: make(chan error, 1),
-		enrollSignal: make(chan struct{}, 1),
-		discovered:   make(chan struct{}), gossipLock: make(chanLock, 1), leaveLock: make(chanLock, 1),
+		enrollSignal: make(chan struct{}, 1), forgetSignal: make(chan struct{}, 1),
+		discovered: make(chan struct{}), gossipLock: make(chanLock, 1), leaveLock: make(chanLock, 1),
 		createdAt: cfg.Now(),
 	}
 	m.stopOnce = sync.OnceFunc(m.shutDown)
@@ -355,7 +356,7 @@ func (m *Membership) update(change func()) {
 		change()
 		m.invalidateSnapshot()
 	}()
-	for _, loop := range []chan struct{}{m.enrollSignal, m.maintainSignal, m.publishSignal} {
+	for _, loop := range []chan struct{}{m.enrollSignal, m.maintainSignal, m.publishSignal, m.forgetSignal} {
 		notify(loop)
 	}
 }

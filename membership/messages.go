@@ -12,7 +12,7 @@ import (
 )
 
 // message is a request from one Membership to another. Exactly one field is set, besides Stamp,
-// Claim, Duplicate, Rival and Fill.
+// Claim, Duplicate, Rival, Sizing and Fill.
 type message struct {
 	// Agree is a request of a proposer of a roster.
 	Agree *roster.Message `json:"agree,omitempty"`
@@ -33,6 +33,8 @@ type message struct {
 	// Rival comes with Ping. It is the address of another process with the id of the receiver. The
 	// sender refuses that process, unless the receiver gives way to it. Older releases ignore it.
 	Rival string `json:"rival,omitempty"`
+	// Sizing comes with Ping and requests answer.Sizing. Older releases ignore it.
+	Sizing bool `json:"sizing,omitempty"`
 	// Claim comes with Update to a process with the node id of the sender. Older releases ignore it.
 	Claim *claim `json:"claim,omitempty"`
 	// Reach is a node id. The answer says whether the receiver reaches that node.
@@ -53,6 +55,8 @@ type answer struct {
 	Origin uint64 `json:"origin"`
 	// Reached answers Reach.
 	Reached bool `json:"reached,omitempty"`
+	// Sizing answers Sizing.
+	Sizing *sizing `json:"sizing,omitempty"`
 	// Fill repeats that of the message.
 	Fill string `json:"fill,omitempty"`
 }
@@ -216,6 +220,9 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	}
 	if ask.Rival != "" && m.givesWayToRival(ctx, ask.Rival) {
 		return nil, errEnding
+	}
+	if ask.Sizing {
+		a.Sizing = m.ownSizing()
 	}
 	a.Reached = ask.Reach != "" && m.canReach(ctx, ask.Reach)
 	return json.Marshal(a)

@@ -60,7 +60,7 @@ func (m *Membership) snapshotLocked() *Snapshot {
 	known := m.ledger.Knowledge()
 	// The ledger may not have called back yet, and decisions are based on this snapshot.
 	m.applyRoster(known.Roster, now)
-	s := &Snapshot{Cluster: m.cfg.Cluster, ClusterID: known.Roster.Cluster, Self: m.cfg.ID}
+	s := &Snapshot{Cluster: m.cfg.Cluster, ClusterID: known.Roster.Cluster, Self: m.cfg.ID, Size: m.cfg.ClusterSize, Admitted: m.admittedAt}
 	for _, r := range m.ledger.Rosters() {
 		s.Rosters = append(s.Rosters, r.Members())
 	}
@@ -115,6 +115,9 @@ func pause(ctx context.Context, d time.Duration) bool {
 func (m *Membership) applyRoster(force roster.Roster, now time.Time) {
 	if m.started.Load() && !force.Equal(m.roster) {
 		m.rosterChanges++
+		if force.Has(m.cfg.ID) && !m.roster.Has(m.cfg.ID) {
+			m.admittedAt = now
+		}
 	}
 	if !force.Equal(m.roster) {
 		m.describeVacancies(force)

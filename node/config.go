@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/replication"
@@ -137,6 +138,13 @@ type Config struct {
 	// ForgetAfter is the time after which the other members automatically forget a failed member
 	// (see membership.Config). It must be at least a minute. Zero means never.
 	ForgetAfter time.Duration
+	// ClusterSize is the intended number of members, at least 3. New nodes then replace members that
+	// are down, and members that are down are removed while there are more than ClusterSize (see
+	// membership.Config). Zero means that every new node increases the number of members.
+	ClusterSize int
+	// DefaultQuorum makes quorum the consistency level of the requests to this node that name none,
+	// over both HTTP and the Redis protocol.
+	DefaultQuorum bool
 	// ConflictAge is the retention time for conflicting values that this node detects. Zero means
 	// 30 days.
 	ConflictAge time.Duration
@@ -227,6 +235,8 @@ func (c Config) Validate() error {
 	addIf(c.ConflictAge < 0, "conflict age %v is negative", c.ConflictAge)
 	addIf(c.ForgetAfter != 0 && c.ForgetAfter < minForgetAfter,
 		"--forget-after %v is too short, because a member may still be restarting; use %v or more, such as 24h", c.ForgetAfter, minForgetAfter)
+	addIf(c.ClusterSize != 0 && c.ClusterSize < membership.MinMembers,
+		"--cluster-size %d is too small, because replacing a member requires a majority without it; use %d or more", c.ClusterSize, membership.MinMembers)
 	addIf(c.TombstoneAge < 0, "tombstone age %v is negative", c.TombstoneAge)
 	addIf(c.CheckpointBytes < disk.MinCheckpointBytes, "checkpoint size of %d bytes is less than 1 MiB", c.CheckpointBytes)
 	addIf(c.Watchdog < 0 || c.Watchdog > 0 && c.Notify == nil, "watchdog interval %v is negative, or there is no supervisor to notify", c.Watchdog)

@@ -213,8 +213,8 @@ func (n *Node) createMembership() (err error) {
 	}
 	n.membership, err = membership.New(membership.Config{
 		ID: n.id, Origin: n.origin, Name: n.name, NameFromHost: n.cfg.Name == "", Cluster: n.cfg.Cluster, Locator: n.finder,
-		Version: n.cfg.Version, Seeds: seeds, Nearby: findNearby, Keys: keys, ForgetAfter: n.cfg.ForgetAfter,
-		Transport: n.transport, Storage: n.store, Link: n.peers, View: newView, Logger: n.logger,
+		Version: n.cfg.Version, Seeds: seeds, Nearby: findNearby, Keys: keys, ForgetAfter: n.cfg.ForgetAfter, ClusterSize: n.cfg.ClusterSize,
+		Transport: n.transport, Storage: n.store, Link: n.peers, View: n.newView, Logger: n.logger,
 		OnSuspicion: func(id string) { n.replication.Monitor.Urge(id) }, // which is created later
 		CanSpare:    func(ctx context.Context) error { return n.replication.Monitor.CanSpare(ctx) },
 		IsNode:      n.peers.IsNode,
@@ -390,8 +390,11 @@ type members struct {
 func (m *members) View() *replication.View { return m.Snapshot().View.(*replication.View) }
 
 // newView implements membership.Config.View.
-func newView(s *membership.Snapshot, before any) any {
+func (n *Node) newView(s *membership.Snapshot, before any) any {
 	view := replication.View{Self: s.Self, Cluster: s.ClusterID, Rosters: s.Rosters}
+	if n.cfg.DefaultQuorum {
+		view.DefaultLevel = replication.LevelQuorum
+	}
 	for _, member := range s.Members {
 		if !member.Enrolled && member.ID != s.Self {
 			continue

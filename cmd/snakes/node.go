@@ -27,6 +27,7 @@ type nodeCommand struct {
 	logLevel  choice
 	logFormat choice
 	keys      choice
+	level     choice         // the default consistency level
 	flags     *pflag.FlagSet // those with an environment variable
 }
 
@@ -34,6 +35,7 @@ func newNodeCommand(p program) *nodeCommand {
 	return &nodeCommand{
 		program: p, cfg: node.Config{MaxValue: node.DefaultMaxValue, CheckpointBytes: node.DefaultCheckpointBytes},
 		logLevel: newLogLevelFlag("info"), logFormat: choice{"text", []string{"text", "json"}}, keys: newKeysFlag(),
+		level: choice{"default", []string{"default", "quorum"}},
 		flags: pflag.NewFlagSet("snakes", pflag.ContinueOnError),
 	}
 }
@@ -72,6 +74,8 @@ func (n *nodeCommand) addNetworkFlags() {
 	f.StringVar(&n.cfg.Advertise, "advertise", "", "`HOST[:PORT]` that other nodes use to reach this node, or an interface such as eth0 (default: the listen address, or the address at which other nodes reach it)")
 	f.StringVar(&n.cfg.Name, "name", "", "human-readable `NAME` of the node: a-z, 0-9, dot and dash (default HOST-PORT)")
 	f.StringVar(&n.cfg.Cluster, "cluster", node.DefaultCluster, "`NAME` of the cluster; nodes with a different cluster name cannot join")
+	f.IntVar(&n.cfg.ClusterSize, "cluster-size", 0, "intended `NUMBER` of members, at least 3: new nodes replace members that are down, and surplus members are removed when they go down")
+	f.Var(&n.level, "default-consistency", "consistency level of HTTP requests without r or w, and of Redis commands; quorum does not wait for a distant node")
 	f.StringVar(&n.cfg.SecretFile, "secret-file", "", "`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; reloaded when it changes")
 	f.StringVar(&n.cfg.TLSCert, "tls-cert", "", "`FILE` with the TLS certificate (PEM), which makes TLS mandatory for clients; reloaded when it changes")
 	f.StringVar(&n.cfg.TLSKey, "tls-key", "", "`FILE` with the private key for --tls-cert")
@@ -222,6 +226,7 @@ func (n *nodeCommand) buildConfig() (node.Config, []string, error) {
 		return node.Config{}, nil, err
 	}
 	cfg := n.cfg
+	cfg.DefaultQuorum = n.level.value == "quorum"
 	setKeys(&cfg, n.flags, used)
 	cfg.TokenFile, _ = n.flags.GetString("token-file")           // it is shared with the commands that ask a node; only tests lack it
 	cfg.DrainTimeout = cmp.Or(cfg.DrainTimeout, time.Nanosecond) // the user wants no wait; zero would mean the default

@@ -51,6 +51,9 @@ func (a *API) View() client.Members {
 	if a.ExpiryLag != nil {
 		answer.ExpiryLag = a.ExpiryLag().Seconds()
 	}
+	if answer.ClusterSize = s.Size; !s.Admitted.IsZero() {
+		answer.Admitted = new(s.Admitted.UTC().Truncate(time.Second))
+	}
 	if a.RedisRejections != nil {
 		answer.RedisRejections = a.RedisRejections()
 	}

@@ -307,6 +307,7 @@ var nodeRoutes = []Route{
 		Name: "getReady", Path: "/-/ready", Methods: getMethods, Summary: "readiness check: 200 if this node is ready, otherwise 503 with the reasons",
 		Description: "A node is ready if it has joined and caught up, its disk is writable, a PUT at the default level can succeed, " +
 			"its clock agrees with the other members, and it is neither drained nor stopping. " +
+			"If full disks block writes in the whole cluster, a node stays ready for reads and deletes. " +
 			"Lines that start with `[!]` are warnings, for example about a nearly full disk.",
 		Answers: readyAnswers, serve: (*API).getReady,
 	},

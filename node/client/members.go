@@ -16,6 +16,11 @@ type Members struct {
 	Known  int `json:"known"`
 	Alive  int `json:"alive"`
 	Quorum int `json:"quorum"`
+	// ClusterSize is the --cluster-size of the responding node, or 0 if it has none.
+	ClusterSize int `json:"cluster_size,omitempty"`
+	// Admitted is when the responding node became a member. It is nil if the node has restarted since
+	// then or runs a release before 1.2.0.
+	Admitted *time.Time `json:"admitted,omitempty"`
 	// Writable reports whether a put at the default consistency level would succeed now.
 	Writable bool `json:"writable"`
 	// SelfID is the id of the responding node.

@@ -28,7 +28,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		problems = append(problems, c.diskProblems(n)...)
 		problems = append(problems, c.memoryProblems(n)...)
 	}
-	return slices.Concat(problems, c.rosterProblems(), c.settingProblems(), c.certificateProblems(), c.fileProblems(), c.releaseProblems(), c.intentProblems(), c.rejectionProblems())
+	return slices.Concat(problems, c.rosterProblems(), c.sizeProblems(), c.settingProblems(), c.certificateProblems(), c.fileProblems(), c.releaseProblems(), c.intentProblems(), c.rejectionProblems())
 }
 
 // noWritesProblem returns the problem that no responding node accepts writes.
