@@ -14,7 +14,7 @@ func (s *Store) openJournal(name string, cfg journal.Config, from uint64, replay
 	if err != nil {
 		return nil, err
 	}
-	cfg.Directory = journalFiles{s.volume, name, dir}
+	cfg.Directory, cfg.OnSync = journalFiles{s.volume, name, dir}, s.onSync
 	cfg.IsTemporary = func(err error) bool { return isFull(err) || isTemporary(err) }
 	cfg.RetryTimeout = s.retryTimeout
 	return journal.Open(cfg, from, replay)

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -86,6 +85,7 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		volume:          &volume{fs: cfg.fs, logger: cfg.Logger, ballastBytes: cmp.Or(cfg.ballastBytes, defaultBallastBytes)},
 		logger:          cfg.Logger,
 		lock:            lock,
+		onSync:          cfg.Synced,
 		index:           index.New(0, keyPath),
 		isConflict:      noConflict,
 		history:         newHistory(),
@@ -117,7 +117,7 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		return nil, err
 	}
 	if err = s.promises.load(s); err == nil {
-		err = s.loadRecords(cfg.Synced, &progressReporter{node: s.node, onProgress: cfg.Opening})
+		err = s.loadRecords(&progressReporter{node: s.node, onProgress: cfg.Opening})
 	}
 	if err == nil {
 		if err = s.volume.restoreBallast(); s.volume.failure() == nil {
@@ -143,7 +143,7 @@ const manyKeys = 100_000
 
 // loadRecords fills the index and the history: from a snapshot, or without one from all files, and
 // then from the journal. synced is Config.Synced.
-func (s *Store) loadRecords(synced func(time.Duration), progress *progressReporter) error {
+func (s *Store) loadRecords(progress *progressReporter) error {
 	hasSnapshot, err := s.loadSnapshot(progress)
 	if err == nil && hasSnapshot && s.snapshotSegment.Load() == 0 {
 		hasSnapshot, err = s.hasFirstSegment()
@@ -169,7 +169,6 @@ func (s *Store) loadRecords(synced func(time.Duration), progress *progressReport
 		SegmentBytes:  s.segmentBytes,
 		ReservedBytes: min(maxReservedBytes, s.segmentBytes/4),
 		Spares:        int(s.checkpointBytes / s.segmentBytes), // as many as are needed until the next checkpoint
-		OnSync:        synced,
 		OnProgress:    func(done, total int) error { return progress.report("journal", done, total) },
 	}, from, replayed.replayEntry)
 	replayed.finish()

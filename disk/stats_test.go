@@ -53,6 +53,12 @@ func TestEachSyncOfTheJournalIsReported(t *testing.T) {
 	if told != before+1 {
 		t.Errorf("got %d syncs of one write, want 1", told-before)
 	}
+	before = told
+	_, err := s.Promise("foo", put("foo", 2, "").Version)
+	must(t, err)
+	if told == before {
+		t.Error("the sync of a promise was not reported")
+	}
 }
 
 func TestStatsCountFoundAndRepairedDamage(t *testing.T) {

@@ -33,8 +33,8 @@ type Config struct {
 	// CacheBytes limits the memory for cached values, including overhead. Zero means
 	// DefaultCacheBytes. Reads of cached values open no files.
 	CacheBytes int64
-	// Synced, if not nil, is called with the duration of each journal sync that writers waited for.
-	// It must not block.
+	// Synced, if not nil, is called with the duration of each sync that writers waited for, in the
+	// journal of records and in the journal of promises. It must not block.
 	Synced func(took time.Duration)
 	// Opening, if not nil, receives the progress of Open once the directory is locked. It is called
 	// several times per second unless the disk hangs, possibly from different goroutines but never
@@ -67,6 +67,7 @@ type Store struct {
 	volume          *volume
 	logger          hclog.Logger
 	lock            io.Closer
+	onSync          func(time.Duration) // Config.Synced
 	node            string
 	index           *index.Index
 	history         *history
