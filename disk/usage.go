@@ -30,3 +30,6 @@ func (s *Store) Databases() map[int]Usage { return s.index.Databases() }
 func (s *Store) RandomKey(prefix string) (key string, found bool) {
 	return s.index.PickKey(prefix, rand.Int64N)
 }
+
+// Expired returns how many expired values were removed or overwritten on this node since Open.
+func (s *Store) Expired() uint64 { return s.index.Expired() }

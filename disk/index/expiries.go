@@ -1,6 +1,11 @@
 package index
 
-import "iter"
+import (
+	"iter"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
 
 // expiries has the times at which records expire. They are not in the cells, because most records
 // never expire.
@@ -81,4 +86,24 @@ func (x *Index) appendExpiring(entries []Entry, last Entry, by int64, limit int)
 		}
 	}
 	return entries
+}
+
+// Expired returns how many values were replaced after their expiry time since the loading phase.
+func (x *Index) Expired() uint64 {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.expired
+}
+
+// countExpiry counts the value in cell c, at r, if it had expired when the record next replaced it.
+// The tombstone of an expired value has the timestamp that directly follows that of the value. x is
+// locked.
+func (x *Index) countExpiry(r cellRef, c *cell, next replication.Meta) {
+	if c.kind != kindExpiring || next.Version == c.version {
+		return
+	}
+	isExpiry := next.Deleted && next.Version.Timestamp == c.version.Timestamp.Next()
+	if isExpiry || next.Version.Wall/int64(time.Millisecond) > x.expiries.times[r] {
+		x.expired++
+	}
 }

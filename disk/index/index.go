@@ -23,6 +23,7 @@ type Index struct {
 	freed      int       // number of cells that were removed before those and released for reuse
 	total      Usage
 	databases  map[int]Usage // Invariant: adds up to total, and has no entry without keys
+	expired    uint64        // see Expired
 	damage     damage
 	digest     uint64 // XOR of replication.DigestOf over all undamaged values
 	// unreadable has the files from which not even a key could be read. The key of such a file has
@@ -88,6 +89,7 @@ func (x *Index) Set(e Entry) {
 	if !isNew {
 		old, oldUsage = x.cells.load(r), x.usageOf(r)
 		x.saveForSnapshots(r)
+		x.countExpiry(r, &old, e.Meta)
 		x.removeRecord(r, e.Key, &old)
 	} else {
 		r = x.addKey(e.Key)

@@ -15,6 +15,7 @@ func (x *Index) FinishLoading() (sort func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.damage.found, x.damage.repaired = uint64(len(x.damage.cells)+len(x.unreadable)), 0
+	x.expired = 0
 	keys, tombstones, expiring := make([]cellRef, 0, x.table.len()), []cellRef(nil), make([]expiry, 0, len(x.expiries.times))
 	dots := make(map[uint64][]dotEntry)
 	for _, r := range x.unsorted {

@@ -98,6 +98,26 @@ func TestUsageReadsOnlyTheCellsOfTwoBlocks(t *testing.T) {
 	}
 }
 
+func TestExpiredCountsOnlyValuesThatReachedTheirExpiryTime(t *testing.T) {
+	const ms = 1_000_000
+	expiring := replication.Meta{Version: at(10 * ms), Ends: 20}
+	expiry := tombstone(1)
+	expiry.Version.Timestamp = expiring.Version.Timestamp.Next()
+	for name, c := range map[string]struct {
+		next replication.Meta
+		want uint64
+	}{
+		"expired": {expiry, 1}, "overwritten late": {value(30 * ms), 1},
+		"overwritten": {value(15 * ms), 0}, "deleted": {tombstone(15 * ms), 0}, "repaired": {expiring, 0},
+	} {
+		x := filled(0)
+		x.Set(Entry{Key: "k", Meta: expiring})
+		if x.Set(Entry{Key: "k", Meta: c.next}); x.Expired() != c.want {
+			t.Errorf("%s: got %d, want %d", name, x.Expired(), c.want)
+		}
+	}
+}
+
 // BenchmarkUsage adds up a million keys.
 func BenchmarkUsage(b *testing.B) {
 	x := filled(1_000_000)
