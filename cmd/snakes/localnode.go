@@ -49,7 +49,11 @@ func (p program) findLocalNode(root string) (found localNode) {
 	options := readOptions(filepath.Join(root, packageOptions))
 	found.bind = cmp.Or(p.setting("SNAKES_BIND"), options["SNAKES_BIND"])
 	found.port = cmp.Or(p.setting("SNAKES_PORT"), options["SNAKES_PORT"])
-	directories := []string{p.setting("SNAKES_DATA"), options["SNAKES_DATA"], "data", filepath.Join(root, packageData)}
+	directories := []string{p.setting("SNAKES_DATA"), options["SNAKES_DATA"], filepath.Join(root, packageData)}
+	// In a shared working directory, another user could otherwise choose who receives the token.
+	if _, err := node.SavedAddresses("data"); err != nil || p.isOwnedByCaller("data") {
+		directories = slices.Insert(directories, 2, "data")
+	}
 	for _, dir := range directories {
 		if dir == "" {
 			continue
@@ -173,12 +177,10 @@ func (r *remoteCommands) askKnownMembers(ctx context.Context, found localNode, s
 		}
 		return nil
 	}
-	others, err := client.New(client.Config{Servers: servers, Token: r.token, RootCAs: r.rootCAs})
-	if err != nil {
+	views, err := r.surveyKnown(ctx, servers)
+	if len(views) == 0 {
 		return fmt.Errorf("member addresses known to the local node: %w", err)
 	}
-	defer others.Close()
-	views, err := others.Survey(ctx)
 	if err != nil {
 		fmt.Fprintln(r.stderr, "None of the addresses known to the local node returned a status:")
 		for _, v := range views {
@@ -190,4 +192,28 @@ func (r *remoteCommands) askKnownMembers(ctx context.Context, found localNode, s
 	fmt.Fprintln(r.stderr, "Status according to the other members:")
 	_, err = r.printStatus(views)
 	return err
+}
+
+// surveyKnown surveys servers that the user did not name. Their addresses may be outdated, or they may
+// expect TLS, so only a server that has asked for a token as a snakes node does receives it.
+func (r *remoteCommands) surveyKnown(ctx context.Context, servers []string) ([]client.View, error) {
+	survey := func(servers []string, token string) ([]client.View, error) {
+		c, err := client.New(client.Config{Servers: servers, Token: token, RootCAs: r.rootCAs})
+		if err != nil {
+			return nil, err
+		}
+		defer c.Close()
+		return c.Survey(ctx)
+	}
+	views, err := survey(servers, "")
+	var nodes []string
+	for _, v := range views {
+		if rejection, ok := errors.AsType[*client.Error](v.Err); ok && rejection.Code == "unauthorized" {
+			nodes = append(nodes, v.Server)
+		}
+	}
+	if r.token == "" || len(nodes) == 0 {
+		return views, err
+	}
+	return survey(nodes, r.token)
 }

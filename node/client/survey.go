@@ -60,7 +60,7 @@ func (c *Client) Survey(ctx context.Context) ([]View, error) {
 		from = len(views)
 		views = append(views, fetchViews(added, func(m Member) View {
 			server := memberURL(m, byTLS)
-			v := c.fetchView(ctx, server)
+			v := c.fetchMemberView(ctx, m, server)
 			if v.Err == nil && v.ID != m.ID {
 				v = View{Err: fmt.Errorf("a different node responds at that address: %s", v.Members.Self)}
 			}
@@ -155,6 +155,20 @@ func surveyError(views []View) error {
 		}
 	}
 	return fmt.Errorf("query the members: %w", first)
+}
+
+// fetchMemberView is fetchView for the address of a member. If the member is not alive, another machine
+// may have its address by now, so the token is sent only after a snakes node has asked for it.
+func (c *Client) fetchMemberView(ctx context.Context, m Member, server *url.URL) View {
+	if m.State != "alive" && c.token != "" && server.Scheme != "https" { // TLS verifies the server
+		anonymous := c.withServers(nil)
+		anonymous.token = ""
+		v := anonymous.fetchView(ctx, server)
+		if rejection, ok := errors.AsType[*Error](v.Err); !ok || rejection.Code != "unauthorized" {
+			return v
+		}
+	}
+	return c.fetchView(ctx, server)
 }
 
 // fetchView asks one server for the members.

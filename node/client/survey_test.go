@@ -117,3 +117,29 @@ func TestSurveyAsksMembersByTLSWhereClientsComeByTLS(t *testing.T) {
 		t.Errorf("others: got %+v and error %v, want what the member says", m, err)
 	}
 }
+
+func TestSurveyDoesNotSendTheTokenToWhateverHasTheAddressOfAFailedMember(t *testing.T) {
+	stranger := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			t.Error("another server at the address of a failed member received the token")
+		}
+		http.Error(w, "log in first", http.StatusUnauthorized)
+	})
+	partitioned := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			fmt.Fprint(w, `{"self_id":"c"}`)
+			return
+		}
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusUnauthorized)
+		fmt.Fprint(w, `{"type":"urn:snakes:error:unauthorized","status":401}`)
+	})
+	server := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"self_id":"a","members":[{"id":"b","name":"b","state":"failed","address":%q},{"id":"c","name":"c","state":"failed","address":%q}]}`,
+			strings.TrimPrefix(stranger, "http://"), strings.TrimPrefix(partitioned, "http://"))
+	})
+	views, err := configured(t, client.Config{Servers: []string{server}, Token: "secret"}).Survey(t.Context())
+	if err != nil || len(views) != 3 || views[1].Err == nil || views[2].Err != nil {
+		t.Errorf("got %+v and error %v, want a response from c but not from b", views, err)
+	}
+}
