@@ -20,7 +20,7 @@ recommends: [curl]
 contents:
   - {src: "${FILES}/snakes", dst: /usr/bin/snakes, expand: true, file_info: {mode: 0755}}
   - {src: deploy/systemd/snakes.service, dst: /usr/lib/systemd/system/snakes.service, file_info: {mode: 0644}}
-  - {src: deploy/debian/default, dst: /etc/default/snakes, type: config, file_info: {mode: 0644}}
+  - {src: deploy/debian/default, dst: /usr/share/snakes/default, file_info: {mode: 0644}} # postinst copies it to /etc/default/snakes
   - {dst: /etc/snakes, type: dir, file_info: {mode: 0755}}
   - {src: "${FILES}/man/", dst: /usr/share/man/man1, expand: true, type: tree}
   - {src: "${FILES}/snakes.bash", dst: /usr/share/bash-completion/completions/snakes, expand: true, file_info: {mode: 0644}}

@@ -76,13 +76,28 @@ func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 	m.Run("snakes put greeting 'hello there'")
 	for _, step := range []struct{ file, version string }{{current, "9.9.9"}, {released, "1.1.0"}} {
 		process := m.Run("cat /var/lib/snakes/data/lock")
-		m.Run("dpkg -i " + step.file)
+		m.Run("dpkg -i " + step.file + " < /dev/null") // as in an unattended upgrade, nobody can answer a prompt
 		if again := m.Run("cat /var/lib/snakes/data/lock"); again == process {
 			t.Errorf("process %s is still there after the change to %s", process, step.version)
 		}
 		equal(t, "the value with "+step.version, m.Run("snakes get greeting"), "hello there")
 		m.Run(`snakes members | grep -E '^ann\*? .* ` + strings.ReplaceAll(step.version, ".", `\.`) + ` '`)
 	}
+
+	// A configuration that was never edited gets the new comments, and a downgrade still needs no answer.
+	m.Run("sed -i /^SNAKES_NAME=/d /etc/default/snakes && dpkg -i " + current + " < /dev/null")
+	m.Run("cmp /etc/default/snakes /usr/share/snakes/default")
+	m.Run("dpkg -i " + released + " < /dev/null")
+}
+
+func TestTheCommentsInTheConfigurationLeadToAClosedCluster(t *testing.T) {
+	t.Parallel()
+	m := install(t)
+	m.Run("sed -n 's/^#   //p' /etc/default/snakes > /root/commands && head -n 1 /root/commands | sh -e")
+	m.Run("sed -i -e 's/^#SNAKES_/SNAKES_/' -e 's/^SNAKES_JOIN=.*/SNAKES_JOIN=127.0.0.1/' /etc/default/snakes && systemctl restart snakes")
+	m.Run(`$(tail -n 1 /root/commands) --wait ready && $(tail -n 1 /root/commands) | grep ', protected$'`)
+	fails(t, m, "snakes put greeting hello")
+	m.Run(`bash -c 'exec 3<> /dev/tcp/127.0.0.1/9000; printf "FLUSHALL\r\n" >&3; head -n 1 <&3' | grep '^-NOAUTH'`)
 }
 
 // In a container, say, nobody starts services: the scripts do their work nevertheless.
