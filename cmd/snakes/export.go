@@ -12,7 +12,6 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
-	"github.com/protocol7/snakes/node/web"
 )
 
 func (r *remoteCommands) newExportCommand() *cobra.Command {
@@ -24,6 +23,7 @@ func (r *remoteCommands) newExportCommand() *cobra.Command {
 
   json     one line per key: {"key":"greeting","type":"text/plain; charset=utf-8","value":"hello"}
            Binary values use "base64" instead of "value", and "ends" is the expiry time.
+           Only this format preserves TTLs, content types and the type of a collection.
   etcd     the output format of 'etcdctl get --prefix PREFIX -w json', which etcdctl cannot import
   etcdctl  a shell script that writes the keys to etcd: snakes export --format etcdctl | sh
   consul   input for 'consul kv import -'
@@ -56,7 +56,7 @@ An export is not a snapshot: keys written while it runs may or may not be includ
 			if flushErr := buffered.Flush(); err == nil && flushErr != nil {
 				err = fmt.Errorf("write to standard output: %w", flushErr)
 			}
-			if err == nil && keyfile.Format(format.value) != keyfile.Lines {
+			if err == nil {
 				e.warnOfLosses()
 			}
 			return err
@@ -75,8 +75,7 @@ type exporter struct {
 	trimPrefix string // removed from the start of each key
 	isConsul   bool
 
-	expiring, typed int      // how many values expire, and how many have a content type other than text
-	large           []string // keys whose values Consul does not take
+	large []string // keys whose values Consul does not take
 }
 
 // exportKeys writes the keys that begin with prefix. It fails if no key arrives for idle.
@@ -113,13 +112,9 @@ func (x *exporter) writeKey(key client.Key) error {
 	if x.isConsul && len(key.Value.Data) > maxConsulValue {
 		x.large = append(x.large, key.Key)
 	}
-	if !key.Ends.IsZero() {
-		x.expiring++
-	}
-	if key.Value.ContentType != web.PlainText {
-		x.typed++
-	}
-	return x.out.Write(keyfile.Entry{Key: x.keyPrefix + name, Value: key.Value.Data, Type: key.Value.ContentType, Ends: key.Ends})
+	return x.out.Write(keyfile.Entry{
+		Key: x.keyPrefix + name, KeepSlash: x.keyPrefix == "", Value: key.Value.Data, Type: key.Value.ContentType, Ends: key.Ends,
+	})
 }
 
 // trimName returns a name without prefix: app/db/host is db/host, by both app/ and app. A name that is
@@ -143,10 +138,19 @@ func (x *exporter) warnOfLosses() {
 	if len(x.large) > 0 {
 		fmt.Fprintf(x.stderr, "Consul rejects values above 512 KiB unless you raise its kv_max_value_size: %s\n", strings.Join(x.large, ", "))
 	}
-	if x.expiring > 0 {
-		fmt.Fprintf(x.stderr, "%d of the values have a TTL, which this format cannot store, so they will not expire\n", x.expiring)
-	}
-	if x.typed > 0 {
-		fmt.Fprintf(x.stderr, "%d of the values have a content type, which this format cannot store\n", x.typed)
+	losses := x.out.Losses()
+	for _, loss := range []struct {
+		count int
+		text  string
+	}{
+		{losses.TTLs, "values have a TTL, which this format cannot store, so they will not expire"},
+		{losses.Collections, "values are hashes, sets, sorted sets or lists, which this format stores as JSON strings; use --format json to preserve their type"},
+		{losses.ContentTypes, "values have a content type, which this format cannot store"},
+		{losses.Names, "keys are renamed, because they are not valid variable names"},
+		{losses.Folders, "keys end with a slash and have an empty value, so an import treats them as folders and skips them"},
+	} {
+		if loss.count > 0 {
+			fmt.Fprintf(x.stderr, "%d of the %s\n", loss.count, loss.text)
+		}
 	}
 }

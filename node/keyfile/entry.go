@@ -35,8 +35,15 @@ type Entry struct {
 	Value []byte
 	// Type is the media type of the value, empty if the file does not say.
 	Type string
-	// Ends is when the value expires; zero if it does not. Only Lines have it.
+	// Ends is the expiry time, and TTL is the time to live from the moment of the import. At most one
+	// of them is set. A Writer ignores TTL.
 	Ends time.Time
+	TTL  time.Duration
+	// KeepSlash means that a leading slash in Key is part of the name.
+	KeepSlash bool
+	// Tag is a custom YAML tag, such as !vault, on the value or on a node that contains it. Such a
+	// value only has its intended meaning after an application has processed it.
+	Tag string
 	// Leased: the value has a lease in etcd. The file does not say when that expires.
 	Leased bool
 	// Folder: it is an empty folder in Consul, which makes them of an empty value under a key that ends
@@ -49,11 +56,21 @@ type Entry struct {
 // ErrBadKey is wrapped by the errors of StoredKey.
 var ErrBadKey = errors.New("invalid key")
 
-// StoredKey returns the key under which an entry is stored, spelled as by [client.SpellName]. It
-// leaves out a single slash at the beginning: the value of /app/name is at
-// http://HOST:PORT/app/name.
+// Name returns the name under which an entry is stored. Unless KeepSlash is set, it omits one leading
+// slash, so that the value of /app/name is at http://HOST:PORT/app/name.
+func (e Entry) Name() string {
+	if e.KeepSlash {
+		return e.Key
+	}
+	return strings.TrimPrefix(e.Key, "/")
+}
+
+// needsSlashMark reports whether a file must mark the entry to preserve its name.
+func (e Entry) needsSlashMark() bool { return e.KeepSlash && strings.HasPrefix(e.Key, "/") }
+
+// StoredKey returns the Name of an entry, encoded by [client.SpellName].
 func (e Entry) StoredKey() (string, error) {
-	key, err := client.SpellName(strings.TrimPrefix(e.Key, "/"))
+	key, err := client.SpellName(e.Name())
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrBadKey, err)
 	}

@@ -12,21 +12,36 @@ import (
 // envName matches the names that shells take for variables.
 var envName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// readEnv reads the variables of a .env file. A $ in a value stays as it is: some programs put other
-// variables there, and others do not.
-func readEnv(text []byte, yield func(Entry) bool) error {
-	rest := string(bytes.ReplaceAll(unifyLineEnds(text), []byte("\r\n"), []byte("\n")))
-	line := 1
-	for rest != "" {
-		before := rest
+// envComment matches the start of a comment after an unquoted value.
+var envComment = regexp.MustCompile(`[\s\p{Zs}]#`)
+
+// readEnv reads the variables of a .env file. It does not expand $, because only some dotenv
+// libraries do. If a variable is set several times, the last value wins, as in a shell.
+func (p *pass) readEnv() error {
+	type assignment struct {
+		name, value string
+		line        int
+	}
+	var all []assignment
+	lastLine := make(map[string]int) // by name
+	rest := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(p.text))
+	for line := 1; rest != ""; {
 		name, value, after, err := nextVariable(rest)
 		if err != nil {
-			return fmt.Errorf("%w: line %d: %w", ErrFormat, line, err)
+			return errorAt(line, "%v", err)
 		}
-		if rest = after; name != "" && !yield(Entry{Key: name, Value: []byte(value)}) {
-			return nil
+		if name != "" {
+			all, lastLine[name] = append(all, assignment{name, value, line}), line
 		}
-		line += strings.Count(before[:len(before)-len(rest)], "\n")
+		line += strings.Count(rest[:len(rest)-len(after)], "\n")
+		rest = after
+	}
+	for _, a := range all {
+		if last := lastLine[a.name]; last != a.line {
+			p.notes.add(a.line, "this value of %.80q is skipped, because line %d sets the variable again", a.name, last)
+		} else if err := p.emit(a.line, Entry{Key: a.name, Value: []byte(a.value)}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -40,13 +55,18 @@ func nextVariable(text string) (name, value, rest string, err error) {
 		return "", "", after, nil
 	}
 	name, value, isSet := strings.Cut(line, "=")
-	name = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(name), "export "))
+	if words := strings.Fields(name); len(words) == 2 && words[0] == "export" {
+		name = words[1]
+	}
+	name = strings.TrimSpace(name)
 	if !isSet || name == "" || strings.ContainsAny(name, " \t\"'") {
 		return "", "", "", fmt.Errorf("%.80q is not NAME=VALUE", trimmed)
 	}
 	start := strings.TrimLeft(value, " \t")
 	if start == "" || start[0] != '"' && start[0] != '\'' {
-		value, _, _ = strings.Cut(value, " #")
+		if comment := envComment.FindStringIndex(value); comment != nil {
+			value = value[:comment[0]]
+		}
 		return name, strings.TrimSpace(value), after, nil
 	}
 	quoted := text[len(line)-len(start)+1:]
@@ -56,7 +76,7 @@ func nextVariable(text string) (name, value, rest string, err error) {
 	}
 	behind, after, _ := strings.Cut(quoted, "\n")
 	if behind = strings.TrimSpace(behind); behind != "" && !strings.HasPrefix(behind, "#") {
-		return "", "", "", fmt.Errorf("unexpected %.80q after the quoted value", behind)
+		return "", "", "", fmt.Errorf("unexpected %.80q after the quoted value; expected a comment or the end of the line", behind)
 	}
 	return name, value, after, nil
 }
@@ -108,7 +128,8 @@ func (w *envWriter) format(e Entry) (string, error) {
 		w.names = make(map[string]string)
 	}
 	w.names[name] = e.Key
-	if !utf8.Valid(e.Value) || bytes.ContainsAny(e.Value, "\x00\r") {
+	// A reader removes a byte-order mark at the start of a line.
+	if !utf8.Valid(e.Value) || bytes.ContainsAny(e.Value, "\x00\r") || bytes.Contains(e.Value, []byte("\n\uFEFF")) {
 		return "", fmt.Errorf("the value of %q contains bytes that a variable cannot store; use --format json", e.Key)
 	}
 	if !bytes.ContainsRune(e.Value, '\'') {

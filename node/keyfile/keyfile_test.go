@@ -98,22 +98,39 @@ func TestPairsOfConsulNeedNoFlagsIfTheFormatIsNamed(t *testing.T) {
 }
 
 func TestOtherFilesAreRefusedWithTheCause(t *testing.T) {
+	const line = `{"key":"k","value":"v"}` + "\n"
 	for text, want := range map[string]string{
-		"key,value\na,b":                      "it is not the JSON output of",
+		"key,value\na,b":                      "pass --format tree, env or csv",
 		"":                                    "it is empty",
-		"{\n// what\n}":                       "line 2: invalid character '/'",
-		`{"name":"a"}`:                        "it is not the JSON output of",
-		`[{"key":"a","value":"b"}]`:           "line 1: the array is not the output of 'consul kv export'",
-		`[{"key":"a","flags":0,"value":"b"}]`: "illegal base64",
+		"PK\x03\x04":                          "the file is a workbook",
+		"{\n// what\n}":                       "line 2: unexpected '/'; expected a field name in double quotes (JSON does not allow comments)",
+		"{\"a\":1,\n}":                        "line 2: unexpected '}'; expected a field name in double quotes (JSON does not allow a trailing comma)",
+		"{\n“a”:1}":                           "line 2: unexpected '“'",
+		`{"a":"C:\Users"}`:                    `line 1: unexpected 'U'; expected an escape such as \n, or \\ for a backslash`,
+		`[{"key":"a","flags":0,"value":"b"}]`: `line 1: expected base64 for the value of key "a"`,
 		"[\n{\"key\":\"a\",\"flags\":0,":      "line 2: unexpected end of file",
-		`{"header":"Hello","port":1}`:         "--format tree",
-		`{"header":{"title":"Hello"}}`:        "--format tree",
-		`[] []`:                               "unexpected data after the array",
-		"{\"key\":\"a\",\"value\":\"b\"}\n{\"key\":1}": "line 2: key has the wrong type (number)",
-		`{"key":"a","value":1}`:                        "line 1: value has the wrong type (number)",
-		`{"key":"a"}`:                                  `key "a" must have exactly one of value and base64`,
-		"{\"key\":\"a\",\"value\":\"\xe4\"}":           "neither UTF-8 nor UTF-16",
-		`{"header":{},"kvs":[{"key":"#"}]}`:            "illegal base64",
+		`[["a",0,1]]`:                         "or [key, flags, value]",
+		`["a"]`:                               "line 1: expected an object such as",
+		`{"name":"a"} {"name":"b"}`:           "line 1: unexpected data after the JSON object",
+		`{"key":"a","port":1}`:                `key "a" must have exactly one of value and base64; if the file contains settings, pass --format tree`,
+		`{"header":{},"kvs":[{"key":"#"}]}`:   "line 1: expected base64 for the key",
+		`{"kvs":[{"value":"Yg=="}]}`:          "line 1: the field key is missing",
+		`{"kvs":[]}}{"kvs":[]}`:               "line 1: unexpected '}'",
+		`{"kvs":[]}{"error":"timeout"}`:       "line 1: expected the output of 'etcdctl get -w json'",
+		"{\"kvs\":[],\n\"more\":true}":        "line 2: the dump is truncated",
+
+		line + `{"key":1}`:                                                   "line 2: expected a string for key, not 1",
+		line + `{"value":"b"}`:                                               "line 2: the field key is missing",
+		line + "{\"key\":\"a\",\"value\":\"\xe4\"}":                          "line 2: the text is neither UTF-8 nor UTF-16",
+		line + "}\n" + line:                                                  "line 2: unexpected '}'; expected a JSON value",
+		line + "]\n" + line:                                                  "line 2: unexpected ']'; expected a JSON value",
+		line + "{\"key\":\"a\"\n" + line:                                     "line 3: unexpected '{'; expected ',' or '}' in the JSON value that starts on line 2",
+		line + `{"key":"a","value":null}`:                                    `line 2: key "a" must have exactly one of value and base64`,
+		line + `{"key":"a","value":1,"Value":2}`:                             `line 2: the field "Value" appears twice`,
+		line + `{"key":"a","value":"\ud83d!"}`:                               `line 2: \ud83d is half of a surrogate pair`,
+		line + `{"key":"a","value":1,"ttl":0}`:                               `line 2: the ttl "0" must be from 1s`,
+		line + `{"key":"a","value":1,"ends":1}`:                              "line 2: expected a time such as",
+		line + `{"key":"a","value":1,"ttl":1,"ends":"2099-01-02T03:04:05Z"}`: "has both ttl and ends",
 	} {
 		if _, err := read(t, []byte(text), ""); !errors.Is(err, keyfile.ErrFormat) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", text, err, want)
@@ -151,6 +168,7 @@ func TestStoredKeyReturnsKeys(t *testing.T) {
 // FuzzEntries reads any text, and reads again what it has written of that.
 func FuzzEntries(f *testing.F) {
 	for _, text := range []string{
+		`[{"key":"a","value":{"b":"\ud83d\ude00"},"ttl":5}]`, "a: &a {b: !x 1}\nc: {<<: [*a], d: 2}", "title\nkey; value; ttl\na; \"b\" ; 1h",
 		`{"key":"a%20","value":"b"}`, `{"kvs":[{"key":"YQ==","value":"Yg=="}]}`, `[{"key":"a","flags":0,"value":"Yg=="}]`,
 		"key,value\n'=1,2\nb,\"3\n4\"", "A=1\nexport B='2\n3' # four\nC=\"\\n\"", "a: {b: [1, 2], c: &x yes, d: *x}", `{"a":{"b":[1.0,null]}}`,
 	} {
@@ -260,20 +278,31 @@ func TestSettingsVariablesAndTablesNameWhatIsWrong(t *testing.T) {
 		{keyfile.Tree, "just text", "expected a mapping"},
 		{keyfile.Tree, "a: 1\n---\nb: 2\n", "several YAML documents"},
 		{keyfile.Tree, "\n", "it is empty"},
-		{keyfile.Table, "key,value\na,1\n  \n```\n", "line 4 has only one cell, \"```\", and no value"},
+		{keyfile.Table, "key,value\na,1\n  \n```\n", "line 4: the row ends before its value"},
+		{keyfile.Table, "key,note,value\na,x\n", "line 2: the row ends before its value; expected 3 cells as in the header, not 2"},
+		{keyfile.Table, "key,value,Value\na,1,2\n", "line 1: the header has the column value twice"},
+		{keyfile.Table, "key,value\na,\"1\n2\"\nb,5\" disk\n", "line 4: the cell"},
+		{keyfile.Table, "key,value\na,\"1\"2\n", "line 2: expected ',' or the end of the line"},
+		{keyfile.Table, "key,value,ttl\na,1,soon\n", `line 2: the ttl "soon"`},
+		{keyfile.Tree, "a: 1\nb: *c\n", "line 2: invalid YAML: unknown anchor"},
+		{keyfile.Tree, "a: 1\nb: \x01\n", "line 2: invalid YAML: control characters"},
+		{keyfile.Tree, "a:\n\tb: 1\n", "line 2: invalid YAML: found character that cannot start any token; indent with spaces"},
+		{keyfile.Tree, "a: 1\nb: {{ host }}\n", "line 2: expected text as a mapping key"},
+		{keyfile.Tree, "a: &a {<<: *a}", "line 1: the mapping merges itself"},
+		{keyfile.Tree, "a:\n  <<: 1", "line 2: expected a mapping or a list of mappings"},
 		{keyfile.Tree, "a: [1", "line 1"},
 		{keyfile.Tree, "{\"a\": 1,\n b}", "line 2"},
 		{keyfile.Tree, bomb, "aliases expand to more than"},
 		{keyfile.Tree, "a: &a {b: *a}", "it is nested more than"},
-		{keyfile.Tree, strings.Repeat(`{"a":`, 1000), "it is nested more than"},
+		{keyfile.Tree, strings.Repeat(`{"a":`, 1000) + "1" + strings.Repeat("}", 1000), "it is nested more than"},
 		{keyfile.Env, "A=1\nnonsense\n", "line 2: \"nonsense\" is not NAME=VALUE"},
 		{keyfile.Env, "A='1\n2\n3' 4\n", "unexpected \"4\" after the quoted value"},
 		{keyfile.Env, "A=1\nB=\"1\n", "line 2: the quoted value has no closing quote"},
 		{keyfile.Table, "a,b\n1,2\n", "no header row with the columns key and value"},
-		{keyfile.Table, "key,value\n,1\n", "line 2 has no key"},
+		{keyfile.Table, "key,value\n,1\n", "line 2: the row has no key"},
 		{keyfile.Table, "key,value\na,\"1\n", "line 2: "},
-		{keyfile.Table, "key,value,base64\na,1,aGk=\n", "line 2 has both"},
-		{keyfile.Table, "key,value\na,1,,\nb,hello, world\n", `line 3 has more cells than the header has columns; put double quotes around values that contain ','`},
+		{keyfile.Table, "key,value,base64\na,1,aGk=\n", "line 2: the row has both"},
+		{keyfile.Table, "key,value\na,1,,\nb,hello, world\n", `line 3: the row has more cells than the header has columns; put double quotes around values that contain ','`},
 	} {
 		if _, err := read(t, []byte(row.text), row.format); !errors.Is(err, keyfile.ErrFormat) || !strings.Contains(err.Error(), row.want) {
 			t.Errorf("%s %.40q: got %v, want %s", row.format, row.text, err, row.want)
@@ -334,7 +363,8 @@ func TestNoCellIsAFormulaWhereverLinesAreSplit(t *testing.T) {
 	for _, text := range []string{"x;=1+1", "x\t=1+1", "x\n=1+1", `x;"=1+1"`, "x; @A1", "\t-1", "\xf8\x00", "a;b-c"} {
 		for _, e := range entriesOf("a", text, text, "a") {
 			var file bytes.Buffer
-			err := keyfile.NewWriter(&file, keyfile.Table).Write(e)
+			w := keyfile.NewWriter(&file, keyfile.Table)
+			err := errors.Join(w.Write(e), w.Close())
 			if err != nil && e.Key == text && text != "a;b-c" { // keys have no column for base64
 				continue
 			}

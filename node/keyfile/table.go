@@ -2,163 +2,165 @@ package keyfile
 
 import (
 	"bytes"
-	"encoding/base64"
-	"encoding/csv"
-	"errors"
-	"fmt"
-	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 )
 
-// The columns of a table. A row has its value in one of the last two: base64 is for what is no text,
-// or has an innerFormula.
-const (
-	columnKey    = "key"
-	columnValue  = "value"
-	columnBase64 = "base64"
-)
+// headerSearchLimit is the number of non-empty lines in which the header must start.
+const headerSearchLimit = 20
 
-// formulaStart are the characters with which spreadsheets begin a formula, see OWASP, CSV Injection.
-// Such a value is written with a ' before it, which makes it text there, and is read without that.
-const formulaStart = "=+-@\t"
+// table is the layout of a CSV file.
+type table struct {
+	header    []string       // the column names, trimmed
+	columns   map[string]int // the indexes of the supported columns, by their names in lower case
+	delimiter byte
+	// isExport is set if the header is that of an export. Exports quote a cell that starts with a
+	// space, but not one that ends with a space, so trailing spaces are part of the value.
+	isExport bool
+}
 
-// innerFormula matches a formula inside a text, such as "x;=1+1". A spreadsheet that splits lines at
-// semicolons or tabs begins a cell there, and quotes around the text do not prevent that.
-var innerFormula = regexp.MustCompile(`[;\t\n][ "]*[=+@-]`)
-
-// readTable reads CSV as spreadsheets save it: with commas, semicolons or tabs, and perhaps rows above the
-// one that names the columns.
-func readTable(text []byte, yield func(Entry) bool) error {
-	in, header, err := findHeader(unifyLineEnds(text))
-	columns := indexColumns(header)
-	for err == nil {
-		var row []string
-		if row, err = in.Read(); err != nil {
-			break
-		}
-		cell := func(name string) string {
-			if i, found := columns[name]; found && i < len(row) {
-				return row[i]
-			}
-			return ""
-		}
-		line, _ := in.FieldPos(0)
-		switch {
-		case !hasText(row), len(row) == 1 && strings.TrimSpace(row[0]) == "":
-			continue
-		case len(row) == 1:
-			return fmt.Errorf("%w: line %d has only one cell, %.80q, and no value", ErrFormat, line, row[0])
-		case len(row) > len(header) && hasText(row[len(header):]):
-			return fmt.Errorf("%w: line %d has more cells than the header has columns; put double quotes around values that contain %q", ErrFormat, line, in.Comma)
-		}
-		e := Entry{Key: unguard(cell(columnKey)), Value: []byte(unguard(cell(columnValue)))}
-		switch encoded := unguard(strings.TrimSpace(cell(columnBase64))); {
-		case e.Key == "":
-			return fmt.Errorf("%w: line %d has no key", ErrFormat, line)
-		case encoded != "" && len(e.Value) > 0:
-			return fmt.Errorf("%w: line %d has both a value and base64", ErrFormat, line)
-		case encoded != "":
-			if e.Value, err = base64.StdEncoding.DecodeString(encoded); err != nil {
-				return fmt.Errorf("%w: line %d: %w", ErrFormat, line, err)
-			}
-		}
-		if !yield(e) {
-			return nil
-		}
-	}
-	if wrong, isWrong := errors.AsType[*csv.ParseError](err); isWrong {
-		return fmt.Errorf("%w: line %d: %w", ErrFormat, wrong.Line, wrong.Err)
-	}
-	if !errors.Is(err, io.EOF) {
+// readTable reads CSV as spreadsheets save it and as people type it: with commas, semicolons or tabs,
+// and perhaps with title rows above the header.
+func (p *pass) readTable() error {
+	t, in, err := p.findHeader()
+	if err != nil {
 		return err
+	}
+	for len(in.rest) > 0 {
+		line := in.line
+		row, err := in.nextRow()
+		switch {
+		case err != nil:
+			return err
+		case !slices.ContainsFunc(row, cell.hasText):
+		case slices.EqualFunc(row, t.header, func(c cell, name string) bool { return strings.TrimSpace(c.text) == name }):
+			p.notes.add(line, "the row repeats the header and is skipped")
+		default:
+			if err := p.readRow(t, line, row); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
 
-func hasText(cells []string) bool {
-	return slices.ContainsFunc(cells, func(cell string) bool { return cell != "" })
-}
+func (c cell) hasText() bool { return c.isQuoted && c.text != "" || strings.TrimSpace(c.text) != "" }
 
-// unifyLineEnds returns text with "\n" in place of "\r", if that alone ends its lines, as in files of
-// spreadsheets on older Macs.
-func unifyLineEnds(text []byte) []byte {
-	if bytes.ContainsRune(text, '\n') {
-		return text
-	}
-	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-}
-
-// findHeader returns a reader that stands behind the row that names the columns, and that row.
-func findHeader(text []byte) (*csv.Reader, []string, error) {
-	const searched = 20 // rows
-	for _, comma := range []rune{',', ';', '\t', '|'} {
-		in := csv.NewReader(bytes.NewReader(text))
-		in.Comma, in.FieldsPerRecord = comma, -1
-		for range searched {
-			row, err := in.Read()
-			if err != nil {
-				break // with another comma it may be right
-			}
-			columns := indexColumns(row)
-			_, hasKey := columns[columnKey]
-			_, hasValue := columns[columnValue]
-			_, hasBase64 := columns[columnBase64]
-			if hasKey && (hasValue || hasBase64) {
-				return in, row, nil
+// findHeader returns the layout of the table, and a scanner that is positioned after its header.
+func (p *pass) findHeader() (*table, *rowScanner, error) {
+	start := rowScanner{rest: p.text, line: 1}
+	for searched := 0; searched < headerSearchLimit && len(start.rest) > 0; {
+		for _, delimiter := range []byte(",;\t|") {
+			in := start
+			in.delimiter = delimiter
+			if row, err := in.nextRow(); err == nil && isHeader(row) {
+				t, err := newTable(start.line, row, delimiter)
+				return t, &in, err
 			}
 		}
+		before := start
+		start.skipLine()
+		// Excel reads a first line such as "sep=;" as the delimiter.
+		if text := bytes.Trim(before.rest[:len(before.rest)-len(start.rest)], ",;|\" \t\r\n"); len(text) > 0 && string(text) != "sep=" {
+			p.notes.add(before.line, "a row above the header is skipped")
+			searched++
+		}
 	}
-	return nil, nil, fmt.Errorf("%w: no header row with the columns key and value", ErrFormat)
+	return nil, nil, errorAt(1, "no header row with the columns key and value; expected a first line such as key,value")
 }
 
-// indexColumns returns the places of the columns, by their names in lower case.
-func indexColumns(header []string) map[string]int {
-	columns := make(map[string]int)
-	for i, name := range header {
-		columns[strings.ToLower(strings.TrimSpace(name))] = i
+func isHeader(row []cell) bool {
+	has := func(name string) bool {
+		return slices.ContainsFunc(row, func(c cell) bool { return strings.EqualFold(strings.TrimSpace(c.text), name) })
 	}
-	return columns
+	return has(fieldKey) && (has(fieldValue) || has(fieldBase64))
 }
 
-// formatRow returns the row of a table for an entry.
-func formatRow(e Entry) ([]string, error) {
-	if !isCell(e.Key) {
-		return nil, fmt.Errorf("key %q contains bytes that CSV cannot store; use --format json", e.Key)
+func newTable(line int, header []cell, delimiter byte) (*table, error) {
+	t := &table{columns: make(map[string]int), delimiter: delimiter}
+	t.isExport = slices.EqualFunc(header[:min(len(header), len(exportHeader))], exportHeader, func(c cell, name string) bool { return c.text == name })
+	for i, c := range header {
+		t.header = append(t.header, strings.TrimSpace(c.text))
+		name := strings.ToLower(t.header[i])
+		if _, isRepeated := t.columns[name]; isRepeated {
+			return nil, errorAt(line, "the header has the column %s twice; expected it once", name)
+		}
+		if slices.Contains(entryFields, name) {
+			t.columns[name] = i
+		}
 	}
-	if innerFormula.MatchString(e.Key) {
-		return nil, fmt.Errorf("a spreadsheet could run part of key %q as a formula; use --format json", e.Key)
-	}
-	if !isCell(string(e.Value)) || innerFormula.Match(e.Value) {
-		return []string{guard(e.Key), "", guard(base64.StdEncoding.EncodeToString(e.Value))}, nil // base64 may begin with +
-	}
-	return []string{guard(e.Key), guard(string(e.Value)), ""}, nil
+	return t, nil
 }
 
-// isCell reports whether spreadsheets and readers of CSV return text as it is. They change line ends with
-// "\r".
-func isCell(text string) bool {
-	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(c rune) bool { return unicode.IsControl(c) && c != '\n' && c != '\t' || c == '\uFEFF' })
-}
-
-func guard(text string) string {
-	if text != "" && strings.ContainsRune(formulaStart, rune(text[0])) || isGuarded(text) {
-		return "'" + text
+// cell returns the cell of a row in the named column, if the table has the column and the row reaches it.
+func (t *table) cell(row []cell, name string) (c cell, found bool) {
+	if i, found := t.columns[name]; found && i < len(row) {
+		return row[i], true
 	}
-	return text
+	return cell{}, false
 }
 
-func unguard(cell string) string {
-	if isGuarded(cell) {
-		return cell[1:]
+// readRow emits the entry in a row.
+func (p *pass) readRow(t *table, line int, row []cell) (err error) {
+	if err := p.checkCells(t, line, row); err != nil {
+		return err
 	}
-	return cell
+	field := func(name string) string {
+		c, _ := t.cell(row, name)
+		return unguard(strings.TrimSpace(c.text))
+	}
+	key, _ := t.cell(row, fieldKey)
+	value, hasValue := t.cell(row, fieldValue)
+	_, hasBase64 := t.cell(row, fieldBase64)
+	_, needsValue := t.columns[fieldValue]
+	e := Entry{Key: p.cellText(t, line, key), Value: []byte(p.cellText(t, line, value))}
+	switch encoded := field(fieldBase64); {
+	case encoded == "" && !hasValue && (needsValue || !hasBase64):
+		return errorAt(line, "the row ends before its value; expected %d cells as in the header, not %d", len(t.header), len(row))
+	case e.Key == "":
+		return errorAt(line, "the row has no key")
+	case encoded != "" && len(e.Value) > 0:
+		return errorAt(line, "the row has both a value and base64; expected only one")
+	case encoded != "":
+		if e.Value, err = decodeBase64(line, "the column base64", encoded); err != nil {
+			return err
+		}
+	}
+	if err := p.readAttributes(line, &e, field); err != nil {
+		return err
+	}
+	return p.emit(line, e)
 }
 
-// isGuarded reports whether unguard removes the first character.
-func isGuarded(cell string) bool {
-	return len(cell) > 1 && cell[0] == '\'' && strings.ContainsRune(formulaStart+"'", rune(cell[1]))
+// checkCells adds a note for each cell in an unsupported column, and returns an error for a cell that
+// has no column. The usual cause is an unquoted delimiter, which would truncate the value.
+func (p *pass) checkCells(t *table, line int, row []cell) error {
+	for i, c := range row {
+		switch {
+		case !c.hasText():
+		case i >= len(t.header):
+			return errorAt(line, "the row has more cells than the header has columns; put double quotes around values that contain %q", t.delimiter)
+		case t.header[i] == "":
+			p.notes.add(line, "column %d has no name and is ignored", i+1)
+		case !slices.Contains(entryFields, strings.ToLower(t.header[i])):
+			p.notes.add(line, "the column %.80q is not supported and is ignored", t.header[i])
+		}
+	}
+	return nil
+}
+
+// cellText returns the key or value in a cell. Spaces around an unquoted cell are padding, as in
+// "host, db1".
+func (p *pass) cellText(t *table, line int, c cell) string {
+	text := c.text
+	if !c.isQuoted {
+		if text = strings.TrimLeftFunc(text, unicode.IsSpace); !t.isExport {
+			text = strings.TrimRightFunc(text, unicode.IsSpace)
+		}
+	}
+	if text != c.text {
+		p.notes.add(line, "spaces around a cell are removed; put the cell in double quotes to keep them")
+	}
+	return unguard(text)
 }

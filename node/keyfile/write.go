@@ -2,17 +2,14 @@ package keyfile
 
 import (
 	"encoding/base64"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/protocol7/snakes/node/client"
 )
 
-// Writer writes entries in one of the formats. It leaves out what the format has no field for.
+// Writer writes entries in one of the formats. [Writer.Losses] counts what the format cannot store.
 type Writer struct {
 	to     io.Writer
 	format Format
@@ -20,6 +17,8 @@ type Writer struct {
 	err    error
 	tree   treeWriter
 	env    envWriter
+	table  tableWriter
+	losses Losses
 }
 
 // NewWriter returns a writer of a file. Call its Close at the end.
@@ -32,6 +31,7 @@ func (w *Writer) Write(e Entry) error {
 		return err
 	}
 	w.count++
+	w.countLosses(e)
 	w.writeText(text)
 	return w.err
 }
@@ -40,25 +40,20 @@ func (w *Writer) Write(e Entry) error {
 func (w *Writer) formatEntry(e Entry) (string, error) {
 	switch w.format {
 	case Lines:
-		key, err := client.SpellName(e.Key)
-		if err != nil {
-			return "", err
-		}
-		line, err := json.Marshal(lineEntry{Key: &key, Ends: e.Ends, Content: client.ContentOf(&client.Value{Data: e.Value, ContentType: e.Type})})
-		return string(line) + "\n", err
+		return formatLine(e)
 	case Etcd:
-		return w.formatItem("{\"kvs\":[\n", etcdPair{Key: []byte(e.Key), Value: e.Value})
+		return w.formatItem("{\"kvs\":[\n", etcdPair{Key: []byte(e.Key), Value: e.Value, KeepSlash: e.needsSlashMark()})
 	case Consul:
 		if !utf8.ValidString(e.Key) {
 			return "", fmt.Errorf("key %q is not valid UTF-8, which the Consul format requires; exclude it or use another format", e.Key)
 		}
-		return w.formatItem("[\n", consulPair{Key: &e.Key, Flags: json.RawMessage("0"), Value: base64.StdEncoding.EncodeToString(e.Value)})
+		return w.formatItem("[\n", consulPair{Key: e.Key, Value: base64.StdEncoding.EncodeToString(e.Value), KeepSlash: e.needsSlashMark()})
 	case Tree:
 		return "", w.tree.add(e)
 	case Env:
 		return w.env.format(e)
 	case Table:
-		return w.formatRow(e)
+		return w.table.add(e)
 	case Etcdctl:
 		return formatPut(e)
 	}
@@ -72,21 +67,6 @@ func (w *Writer) formatItem(start string, item any) (string, error) {
 		start = ",\n"
 	}
 	return start + string(text), err
-}
-
-func (w *Writer) formatRow(e Entry) (string, error) {
-	row, err := formatRow(e)
-	if err != nil {
-		return "", err
-	}
-	var b strings.Builder
-	out := csv.NewWriter(&b)
-	if w.count == 0 {
-		_ = out.Write([]string{columnKey, columnValue, columnBase64}) // errors come from Flush
-	}
-	_ = out.Write(row)
-	out.Flush()
-	return b.String(), out.Error()
 }
 
 // formatPut returns a line of a shell script that puts the entry into etcd. The value goes by standard
@@ -114,8 +94,8 @@ func (w *Writer) Close() error {
 		w.writeText("[]\n")
 	case w.format == Consul:
 		w.writeText("\n]\n")
-	case w.format == Table && w.count == 0:
-		w.writeText(columnKey + "," + columnValue + "," + columnBase64 + "\n")
+	case w.format == Table:
+		w.writeText(w.table.flush())
 	case w.format == Tree:
 		text, err := w.tree.text()
 		if err != nil {

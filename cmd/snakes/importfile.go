@@ -1,0 +1,274 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/keyfile"
+)
+
+// importer imports one file.
+type importer struct {
+	*remoteCommands
+	importOptions
+	file     *keyfile.Reader
+	fileName string // for messages
+
+	keys         uint64 // in the file, without those that are left out
+	special      string // one of them that only nodes with --keys any take; empty if there is none
+	largest      keyfile.Entry
+	put, skipped uint64
+	progress     *progress
+	started      time.Time
+}
+
+// entries yields the entries of the file with their final names. It stops after an error in the file.
+func (i *importer) entries(yield func(stored, error) bool) {
+	for e, err := range i.file.Entries() {
+		if err != nil {
+			yield(stored{}, fmt.Errorf("%s: %w", i.fileName, err))
+			return
+		}
+		e.KeepSlash = e.KeepSlash || i.keepSlash
+		if i.prefix != "" {
+			e.Key, e.KeepSlash = i.prefix+e.Name(), i.keepSlash
+		}
+		s := stored{Entry: e, line: i.file.Line()}
+		switch {
+		case e.Tag != "":
+			s.invalid = fmt.Errorf("the YAML tag %s is not supported; remove the tag to import the text after it", printable(e.Tag))
+		case !e.Folder:
+			s.key, s.invalid = e.StoredKey()
+		}
+		if !yield(s, nil) {
+			return
+		}
+	}
+}
+
+// stored is an entry with the key that it gets.
+type stored struct {
+	keyfile.Entry
+	key     string
+	line    int
+	invalid error // why the entry cannot be imported, or nil
+}
+
+// checkFile reads the whole file. It returns an error if the file cannot be imported as a whole,
+// and prints what will be left out.
+func (i *importer) checkFile() error {
+	type origin struct {
+		spelling string
+		line     int
+	}
+	origins := make(map[string]origin) // by key
+	lost := make([]int, len(importLosses))
+	var invalid []string
+	hasValues := false
+	for e, err := range i.entries {
+		if err != nil {
+			return err
+		}
+		if e.invalid != nil {
+			invalid = append(invalid, fmt.Sprintf("%s: line %d: %.80q: %v", i.fileName, e.line, e.Key, e.invalid))
+			continue
+		}
+		for n, loss := range importLosses {
+			if loss.of(e.Entry) {
+				lost[n]++
+			}
+		}
+		switch other, known := origins[e.key]; {
+		case e.Folder:
+			continue
+		case time.Until(e.Ends) > client.MaxTTL:
+			return i.rejectAt(e.line, "%q expires in more than %d days", e.Key, client.MaxTTL/(24*time.Hour))
+		case known && other.spelling == e.Key:
+			return i.rejectAt(e.line, "%q is already set on line %d; expected each key once", e.Key, other.line)
+		case known:
+			return i.rejectAt(e.line, "%q and %q both map to the key %s; the first is on line %d", other.spelling, e.Key, e.key, other.line)
+		}
+		origins[e.key] = origin{e.Key, e.line}
+		hasValues = hasValues || len(e.Value) > 0
+		i.count(e)
+	}
+	if !hasValues && i.file.Format == keyfile.Etcd && i.keys > 0 {
+		return fmt.Errorf("%s: nothing was written: no key in the file has a value; export it without --keys-only", i.fileName)
+	}
+	i.reportLosses(lost)
+	return i.reportInvalid(invalid)
+}
+
+func (i *importer) rejectAt(line int, format string, args ...any) error {
+	return fmt.Errorf("%s: line %d: nothing was written: %s", i.fileName, line, fmt.Sprintf(format, args...))
+}
+
+// reportLosses prints the notes of the file. lost has the number of entries for each of importLosses.
+func (i *importer) reportLosses(lost []int) {
+	for _, note := range i.file.Notes() {
+		fmt.Fprintf(i.stderr, "%s: %s\n", i.fileName, note)
+	}
+	for n, loss := range importLosses {
+		if lost[n] > 0 {
+			fmt.Fprintf(i.stderr, "%d of the keys %s\n", lost[n], loss.text)
+		}
+	}
+}
+
+// count takes an entry that will be imported into account, unless it has expired.
+func (i *importer) count(e stored) {
+	if hasExpired(e.Entry) {
+		return
+	}
+	i.keys++
+	if strings.ContainsAny(e.key, "-._~:@/%") { // all that a key has besides letters and digits
+		i.special = e.key
+	}
+	if i.largest.Key == "" || len(e.Value) > len(i.largest.Value) {
+		i.largest = keyfile.Entry{Key: e.key, Value: e.Value}
+	}
+}
+
+// reportInvalid names what cannot be a key. It returns an error unless the user has said to leave that
+// out.
+func (i *importer) reportInvalid(invalid []string) error {
+	if len(invalid) == 0 {
+		return nil
+	}
+	text := strings.Join(invalid, "\n")
+	if i.skipInvalid {
+		fmt.Fprintf(i.stderr, "skipped %s:\n%s\n", pluralize(len(invalid), "invalid key"), text)
+		return nil
+	}
+	return fmt.Errorf("nothing was written; pass --skip-invalid to skip these invalid keys:\n%s", text)
+}
+
+// importLosses are what of a file is lost, and of which entries.
+var importLosses = []struct {
+	of   func(keyfile.Entry) bool
+	text string
+}{
+	{func(e keyfile.Entry) bool { return e.Name() != e.Key && !e.Folder }, "start with a slash, which is removed; pass --keep-slash to keep it"},
+	{looksEscaped, "look URL-encoded (like a%20b) or have empty path segments; access them with --name in commands, or name= instead of key= in requests"},
+	{func(e keyfile.Entry) bool { return e.Leased && !e.Folder }, "have a lease in etcd; the file has no expiry time, so they are imported without a TTL"},
+	{func(e keyfile.Entry) bool { return e.Flagged && !e.Folder }, "have flags in Consul, which are not imported"},
+	{func(e keyfile.Entry) bool { return e.Folder }, "are empty folders in Consul, which are skipped"},
+	{hasExpired, "have expired since the export and are skipped"},
+}
+
+// looksEscaped reports whether commands take the name of an entry for that of another key, unless
+// the user gives --name.
+func looksEscaped(e keyfile.Entry) bool {
+	key, err := e.StoredKey()
+	return err == nil && !e.Folder && encodeKey(e.Name()) != key
+}
+
+func hasExpired(e keyfile.Entry) bool { return !e.Ends.IsZero() && time.Until(e.Ends) < client.MinTTL }
+
+// checkNode returns an error if the node refuses keys or values like those of the file. Otherwise it
+// would store the others, and not the rest.
+func (i *importer) checkNode(ctx context.Context, c *client.Client) error {
+	for _, e := range []keyfile.Entry{{Key: unusedKeyLike(i.special)}, i.largest} {
+		if e.Key == "" {
+			continue
+		}
+		limited, cancel := i.withTimeout(ctx)
+		never := client.Condition{ETag: "none"} // no value has this ETag, so nothing is written
+		_, err := c.PutIf(limited, e.Key, client.Value{Data: e.Value}, never, client.Default)
+		cancel()
+		switch {
+		case errors.Is(err, client.ErrTooLarge):
+			return fmt.Errorf("nothing was written: the value of %s has %d bytes; start the nodes with a larger --max-value: %w", e.Key, len(e.Value), err)
+		case !errors.Is(err, client.ErrPrecondition):
+			return fmt.Errorf("nothing was written: %w", err)
+		}
+	}
+	return nil
+}
+
+// unusedKeyLike returns a key that does not exist and starts like key, or "" if key is empty. Nodes with
+// default flags accept any key that already exists, so a key from the file would prove nothing.
+func unusedKeyLike(key string) string {
+	if key == "" {
+		return ""
+	}
+	key = key[:min(len(key), 200)]
+	if escape := strings.LastIndexByte(key, '%'); escape >= 0 && escape > len(key)-3 {
+		key = key[:escape]
+	}
+	return key + "~" + rand.Text()[:10]
+}
+
+// putKeys puts all keys, in batches, and prints how many.
+func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
+	if err := i.checkNode(ctx, c); err != nil {
+		return err
+	}
+	i.started, i.progress = time.Now(), newProgress(i.stderr, "import")
+	defer i.progress.clear()
+	var batch []client.Operation
+	size := 0
+	for e, err := range i.entries {
+		if err != nil {
+			return err
+		}
+		value := client.Value{Data: e.Value, ContentType: e.Type, TTL: e.TTL}
+		if !e.Ends.IsZero() {
+			value.TTL = time.Until(e.Ends).Truncate(time.Millisecond)
+		}
+		if e.invalid != nil || e.Folder || !e.Ends.IsZero() && value.TTL < client.MinTTL {
+			continue
+		}
+		batch, size = append(batch, client.Operation{Method: http.MethodPut, Key: e.key, Value: value, Condition: client.Condition{Absent: i.ifAbsent}}), size+len(e.Value)
+		if len(batch) == client.MaxBatch || size > client.MaxBatchBytes {
+			if err := i.putBatch(ctx, c, batch); err != nil {
+				return err
+			}
+			batch, size = nil, 0
+		}
+	}
+	if err := i.putBatch(ctx, c, batch); err != nil {
+		return err
+	}
+	i.progress.clear()
+	fmt.Fprintf(i.stderr, "imported %s\n", pluralize(i.put, "key"))
+	if i.skipped > 0 {
+		fmt.Fprintf(i.stderr, "skipped %s that already existed\n", pluralize(i.skipped, "key"))
+	}
+	if done := i.put + i.skipped; done < i.keys {
+		fmt.Fprintf(i.stderr, "skipped %s that expired during the import\n", pluralize(i.keys-done, "key"))
+	}
+	return nil
+}
+
+func (i *importer) putBatch(ctx context.Context, c *client.Client, batch []client.Operation) error {
+	limited, cancel := i.withTimeout(ctx)
+	defer cancel()
+	results, _ := c.Batch(limited, batch) // the error is also in the results
+	var failure error
+	for _, result := range results {
+		switch {
+		case result.Err == nil:
+			i.put++
+		case i.ifAbsent && errors.Is(result.Err, client.ErrPrecondition):
+			i.skipped++
+		case failure == nil:
+			failure = result.Err
+		}
+	}
+	done := float64(i.put + i.skipped)
+	i.progress.showShare(done/float64(max(i.keys, 1)), done/max(time.Since(i.started).Seconds(), 0.001))
+	if failure != nil && ctx.Err() != nil {
+		failure = errInterrupted
+	}
+	if failure != nil { // keys of this batch may be written although no answer came
+		return fmt.Errorf("at least %d of %s were imported; repeat the import for the rest: %w", i.put, pluralize(i.keys, "key"), failure)
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package keyfile
+
+import (
+	"bytes"
+	"errors"
+)
+
+// detectFormat returns the format of text, judging by its first JSON value.
+func detectFormat(text []byte) (format Format, err error) {
+	switch start := bytes.TrimSpace(text); {
+	case len(start) == 0:
+		return "", errorAt(0, "it is empty, possibly because an export failed; if that is intended, specify its format with --format")
+	case start[0] != '{' && start[0] != '[' && start[0] != '/':
+		return "", errorAt(0, "it is not the JSON output of 'snakes export', etcdctl or Consul, and its name does not show the format; "+
+			"for YAML, a .env file or a table, pass --format tree, env or csv")
+	}
+	err = (&pass{text: text}).eachDocument(func(first jsonValue) error {
+		format = formatOfDocument(first)
+		return errStopped
+	})
+	if errors.Is(err, errStopped) {
+		err = nil
+	}
+	return format, err
+}
+
+func formatOfDocument(v jsonValue) Format {
+	if v.isArray() {
+		for _, first := range v.children() {
+			if first.isArray() || !first.member("flags").isAbsent() {
+				return Consul
+			}
+			break
+		}
+		return Lines
+	}
+	// A response of etcd without keys has only a header, but settings may have a "header" too.
+	header := v.member("header")
+	switch {
+	case isLine(v):
+		return Lines
+	case v.member("kvs").isArray(), !header.member("cluster_id").isAbsent() && !header.member("member_id").isAbsent():
+		return Etcd
+	}
+	return Tree
+}
+
+// isLine reports whether an object describes one key, rather than settings of which one is named
+// "key". An object that could be a line with a misspelt field counts as a line, so that it is rejected.
+func isLine(v jsonValue) bool {
+	if key := v.member(fieldKey); key.isAbsent() || key.isObject() || key.isArray() {
+		return false
+	}
+	if !v.member(fieldValue).isAbsent() || !v.member(fieldBase64).isAbsent() {
+		return true
+	}
+	for _, child := range v.children() {
+		if child.isObject() || child.isArray() {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,69 @@
+package keyfile
+
+import (
+	"encoding/base64"
+	"errors"
+	"mime"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// The fields of the format Lines, which are also the columns of a table.
+const (
+	fieldKey       = "key"
+	fieldValue     = "value"
+	fieldBase64    = "base64"
+	fieldType      = "type"
+	fieldEnds      = "ends"
+	fieldTTL       = "ttl"
+	fieldKeepSlash = "keep_slash"
+)
+
+var entryFields = []string{fieldKey, fieldValue, fieldBase64, fieldType, fieldEnds, fieldTTL, fieldKeepSlash}
+
+// readAttributes sets the optional attributes of an entry. field returns the text of a field, or "".
+func (p *pass) readAttributes(line int, e *Entry, field func(name string) string) (err error) {
+	if contentType := field(fieldType); isMediaType(contentType) {
+		e.Type = contentType
+	} else if contentType != "" {
+		p.notes.add(line, "the type %.80q is not a content type such as text/plain, and is ignored", contentType)
+	}
+	if text := field(fieldEnds); text != "" {
+		if e.Ends, err = time.Parse(time.RFC3339, text); err != nil {
+			return errorAt(line, "expected a time such as 2030-01-02T15:04:05Z for ends, not %.80q", text)
+		}
+	}
+	// Redis reports the TTL -1 for a key that does not expire.
+	if text := field(fieldTTL); text != "" && text != "-1" && !strings.EqualFold(text, "none") {
+		if e.TTL, err = client.ParseTTL(text); err != nil {
+			return errorAt(line, "the ttl %.80q %v; leave it empty for a key that does not expire", text, err)
+		}
+	}
+	if e.TTL != 0 && !e.Ends.IsZero() {
+		return errorAt(line, "key %.80q has both ttl and ends; expected only one", e.Key)
+	}
+	if text := field(fieldKeepSlash); text != "" {
+		if e.KeepSlash, err = strconv.ParseBool(text); err != nil {
+			return errorAt(line, "expected true or false for keep_slash, not %.80q", text)
+		}
+	}
+	return nil
+}
+
+// isMediaType reports whether text has the form type/subtype. Nodes are lenient about parameters.
+func isMediaType(text string) bool {
+	mediaType, _, err := mime.ParseMediaType(text)
+	return (err == nil || errors.Is(err, mime.ErrInvalidMediaParameter)) && strings.Contains(mediaType, "/")
+}
+
+// decodeBase64 decodes a field. what names the field for the error.
+func decodeBase64(line int, what, text string) ([]byte, error) {
+	data, err := base64.StdEncoding.DecodeString(text)
+	if err != nil {
+		return nil, errorAt(line, "expected base64 for %s: %v", what, err)
+	}
+	return data, nil
+}

@@ -1,0 +1,121 @@
+package keyfile
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+const lineExample = `{"key":"a","value":"b"}`
+
+// lineFields are the fields of a line. Key listings also have a name.
+var lineFields = append(slices.Clone(entryFields), "name")
+
+// readLines reads one object per key, at the top level or in arrays.
+func (p *pass) readLines() error {
+	return p.eachDocument(func(v jsonValue) error {
+		if !v.isArray() {
+			return p.readLine(v)
+		}
+		if !p.isExplicit && hasOnlyBase64Values(v) {
+			p.notes.add(p.lineAt(v.offset), "the values look like base64, but are imported unchanged; pass --format consul to decode them")
+		}
+		for _, item := range v.children() {
+			if err := p.readLine(item); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (p *pass) readLine(v jsonValue) error {
+	line := p.lineAt(v.offset)
+	fields, err := p.readFields(v, lineExample, lineFields...)
+	if err != nil {
+		return err
+	}
+	if err := p.requireStrings(fields, fieldKey, fieldBase64); err != nil {
+		return err
+	}
+	if fields[fieldKey].isNull() {
+		return errorAt(line, "the field key is missing; expected an object such as %s", lineExample)
+	}
+	e := Entry{Key: unescapeKey(fields[fieldKey].String())}
+	switch value, encoded := fields[fieldValue], fields[fieldBase64]; {
+	case value.isNull() == encoded.isNull():
+		return errorAt(line, "key %.80q must have exactly one of value and base64%s", e.Key, p.suggestTree(v))
+	case value.isNull():
+		e.Value, err = decodeBase64(line, "the field base64", encoded.String())
+	case value.isObject() || value.isArray():
+		var compact bytes.Buffer
+		_ = json.Compact(&compact, value.text) // the text is valid
+		e.Value, e.Type = compact.Bytes(), "application/json"
+	default:
+		e.Value = []byte(value.String())
+	}
+	if err == nil {
+		err = p.readAttributes(line, &e, func(name string) string { return fields[name].String() })
+	}
+	if err != nil {
+		return err
+	}
+	if name := fields["name"]; !name.isAbsent() && name.String() != e.Key {
+		p.notes.add(line, `the field "name" differs from the key and is ignored`)
+	}
+	return p.emit(line, e)
+}
+
+// suggestTree returns a hint if the invalid line v is the whole file, which may then be settings.
+func (p *pass) suggestTree(v jsonValue) string {
+	if p.isExplicit || len(v.text) != len(bytes.TrimSpace(p.text)) {
+		return ""
+	}
+	return "; if the file contains settings, pass --format tree"
+}
+
+// hasOnlyBase64Values reports whether all values in an array are text encoded in base64, as in the
+// input for 'consul kv import' that people build with jq.
+func hasOnlyBase64Values(array jsonValue) (found bool) {
+	isBinary := func(c rune) bool { return c == utf8.RuneError || unicode.IsControl(c) && !unicode.IsSpace(c) }
+	for _, item := range array.children() {
+		decoded, err := base64.StdEncoding.DecodeString(item.member(fieldValue).String())
+		if err != nil || strings.ContainsFunc(string(decoded), isBinary) {
+			return false
+		}
+		found = found || len(decoded) > 0
+	}
+	return found
+}
+
+// unescapeKey returns the name of a key that is URL-encoded as in listings. Any other key is
+// returned unchanged.
+func unescapeKey(key string) string {
+	name := client.NameOf(key)
+	if spelled, err := client.SpellName(name); err == nil && spelled == key {
+		return name
+	}
+	return key
+}
+
+// formatLine returns the line for an entry.
+func formatLine(e Entry) (string, error) {
+	key, err := client.SpellName(e.Key)
+	if err != nil {
+		return "", err
+	}
+	line, err := json.Marshal(struct {
+		Key       string    `json:"key"`
+		KeepSlash bool      `json:"keep_slash,omitempty"`
+		Ends      time.Time `json:"ends,omitzero"`
+		client.Content
+	}{key, e.needsSlashMark(), e.Ends, client.ContentOf(&client.Value{Data: e.Value, ContentType: e.Type})})
+	return string(line) + "\n", err
+}

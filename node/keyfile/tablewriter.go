@@ -1,0 +1,117 @@
+package keyfile
+
+import (
+	"encoding/base64"
+	"encoding/csv"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// exportHeader is the header of an exported table. The column base64 has the values that are not
+// text or contain an innerFormula.
+var exportHeader = []string{fieldKey, fieldValue, fieldBase64}
+
+// lookahead is the number of rows that a tableWriter inspects before it writes the header. Listings
+// return names with a leading slash first, so these rows show whether the column keep_slash is needed.
+const lookahead = 1000
+
+// formulaStart are the characters with which spreadsheets begin a formula, see OWASP, CSV Injection.
+// Such a value is written with a ' before it, which makes it text there, and is read without that.
+const formulaStart = "=+-@\t"
+
+// innerFormula matches a formula inside a text, such as "x;=1+1". A spreadsheet that splits lines at
+// semicolons or tabs begins a cell there, and quotes around the text do not prevent that.
+var innerFormula = regexp.MustCompile(`[;\t\n][ "]*[=+@-]`)
+
+// tableWriter formats the rows of a table.
+type tableWriter struct {
+	pending        [][]string // rows that have not been returned yet, without the column keep_slash
+	marked         []bool     // whether each pending row needs keep_slash
+	hasHeader      bool       // the header has been returned
+	hasSlashColumn bool
+}
+
+// add adds the row for an entry, and returns the text that is ready to be written.
+func (t *tableWriter) add(e Entry) (string, error) {
+	row, err := formatRow(e)
+	if err != nil {
+		return "", err
+	}
+	if e.needsSlashMark() && t.hasHeader && !t.hasSlashColumn {
+		return "", fmt.Errorf("key %q starts with a slash, but the header was written without the column keep_slash; use --format json", e.Key)
+	}
+	t.hasSlashColumn = t.hasSlashColumn || e.needsSlashMark()
+	t.pending, t.marked = append(t.pending, row), append(t.marked, e.needsSlashMark())
+	if !t.hasHeader && !t.hasSlashColumn && len(t.pending) < lookahead {
+		return "", nil
+	}
+	return t.flush(), nil
+}
+
+// flush returns the pending rows, after the header if that has not been returned yet.
+func (t *tableWriter) flush() string {
+	var b strings.Builder
+	out := csv.NewWriter(&b)
+	write := func(row []string, slashCell string) {
+		if t.hasSlashColumn {
+			row = append(slices.Clip(row), slashCell)
+		}
+		_ = out.Write(row) // writing to a strings.Builder cannot fail
+	}
+	if !t.hasHeader {
+		write(exportHeader, fieldKeepSlash)
+	}
+	for i, row := range t.pending {
+		if t.marked[i] {
+			write(row, "true")
+		} else {
+			write(row, "")
+		}
+	}
+	out.Flush()
+	t.pending, t.marked, t.hasHeader = nil, nil, true
+	return b.String()
+}
+
+// formatRow returns the row of a table for an entry.
+func formatRow(e Entry) ([]string, error) {
+	if e.Key == "" || !isCell(e.Key) {
+		return nil, fmt.Errorf("key %q is empty or contains bytes that CSV cannot store; use --format json", e.Key)
+	}
+	if innerFormula.MatchString(e.Key) {
+		return nil, fmt.Errorf("a spreadsheet could run part of key %q as a formula; use --format json", e.Key)
+	}
+	if !isCell(string(e.Value)) || innerFormula.Match(e.Value) {
+		return []string{guard(e.Key), "", guard(base64.StdEncoding.EncodeToString(e.Value))}, nil // base64 may begin with +
+	}
+	return []string{guard(e.Key), guard(string(e.Value)), ""}, nil
+}
+
+// isCell reports whether spreadsheets and readers of CSV return text as it is. They change line ends with
+// "\r".
+func isCell(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(c rune) bool { return unicode.IsControl(c) && c != '\n' && c != '\t' || c == '\uFEFF' })
+}
+
+func guard(text string) string {
+	if text != "" && strings.ContainsRune(formulaStart, rune(text[0])) || isGuarded(text) {
+		return "'" + text
+	}
+	return text
+}
+
+func unguard(cell string) string {
+	if isGuarded(cell) {
+		return cell[1:]
+	}
+	return cell
+}
+
+// isGuarded reports whether unguard removes the first character.
+func isGuarded(cell string) bool {
+	return len(cell) > 1 && cell[0] == '\'' && strings.ContainsRune(formulaStart+"'", rune(cell[1]))
+}
