@@ -273,7 +273,7 @@ func isPermanent(err error) bool {
 // formatStatus returns a status as text: the verdict, a table of the members, and the problems.
 func formatStatus(report statusReport, now time.Time) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s%s\n", report.Word, report.Sentence, mentionWarnings(report.Verdict))
+	fmt.Fprintf(&b, "%s  %s\n", report.Word, report.Sentence)
 	problems := report.Problems
 	if report.StatesFirstProblem() {
 		writeAdvice(&b, problems[0])
@@ -304,21 +304,6 @@ func formatStatus(report statusReport, now time.Time) string {
 		b.WriteString("\nFor troubleshooting, see node/docs/emergencies.md at https://github.com/protocol7/snakes\n")
 	}
 	return b.String()
-}
-
-// mentionWarnings returns a sentence that points to the warnings of a cluster whose verdict is OK,
-// or "" if there are none.
-func mentionWarnings(v verdict.Verdict) string {
-	if v.Word != verdict.OK || v.Severity == verdict.SeverityOK {
-		return ""
-	}
-	warnings := 0
-	for _, p := range v.Problems {
-		if p.Severity == verdict.SeverityWarning {
-			warnings++
-		}
-	}
-	return " See " + pluralize(warnings, "warning") + " below."
 }
 
 // writeAdvice writes what to do about a problem.

@@ -73,7 +73,7 @@ func TestStatusDoesNotLabelAWarningOK(t *testing.T) {
 	m := &views[0].Members
 	m.Members, m.Known, m.Alive, m.Quorum, m.OpenToClients = m.Members[:1], 1, 1, 1, true
 	got := formatStatus(newStatusReport(views, now), now)
-	for _, want := range []string{" See 1 warning below.\n", ", open to clients\n", "\nWARNING  Any client ", "\nNOTE  This is a single-node cluster."} {
+	for _, want := range []string{", open to clients\n", "\nWARNING  Any client ", "\nNOTE  This is a single-node cluster."} {
 		if !strings.Contains(got, want) || strings.Contains(got, "\nOK") {
 			t.Errorf("got\n%s\nwant %q, and OK only in the headline", got, want)
 		}
