@@ -89,7 +89,7 @@ func (h *failureHistory) shouldWrite(line string) (omitted uint64, ok bool) {
 // are equal apart from numbers and quoted text. The numbers may be those of connections, which
 // always differ, and the quoted text may be anything that a client has sent.
 var (
-	identityFields = []string{"node", "id", "method", "status", "awaited"}
+	identityFields = []string{"node", "id", "method", "status", "awaited", "max_size", "token"}
 	messageFields  = []string{"error", "file", "line"}
 )
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/page"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/redis"
@@ -23,7 +24,8 @@ func (n *Node) createServers(clock *version.Clock) {
 	log := n.cfg.Logger.Named("http")
 	n.streams = web.NewStreams()
 	n.api = api.New(api.Config{
-		Self: n.id, Name: n.membership.Name, Guard: n.newGuard(), Protected: n.identity != nil, OpenToClients: n.cfg.isOpenToClients(), OpenConfirmed: n.cfg.OpenToClients,
+		Quotas: access.NewQuotas(n.store, n.logger.Named("http")),
+		Self:   n.id, Name: n.membership.Name, Guard: n.newGuard(), Protected: n.identity != nil, OpenToClients: n.cfg.isOpenToClients(), OpenConfirmed: n.cfg.OpenToClients,
 		MaxValue: n.cfg.MaxValue, AnyKeys: n.cfg.AnyKeys, PlainKeys: n.cfg.PlainKeys, MaxBodyBytes: n.budget.bodyBytes, MaxWriteBytes: n.budget.writeBytes, MaxWatches: n.budget.watches,
 		Unit: findUnit(), Directory: n.directory(),
 		Coordinator: n.replication, Cluster: n.membership, Monitor: n.replication.Monitor, Store: n.store,
@@ -58,7 +60,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		Name: n.membership.Name, Version: n.cfg.Version, Port: n.port,
 		Coordinator: n.replication, Store: n.store, Now: n.replication.Replica.ClusterTime,
 		ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall, Ready: n.api.Ready, Members: n.countLive,
-		TLS: n.certificate != nil, TokenRole: n.api.TokenRole, MaxValue: n.cfg.MaxValue, PlainKeys: n.cfg.PlainKeys, Limits: n.api.Limits(), OnOverload: func() { n.mux.CountOverload() }, // which is created later
+		TLS: n.certificate != nil, LookupToken: n.api.TokenRole, Quotas: n.api.Quotas, MaxValue: n.cfg.MaxValue, PlainKeys: n.cfg.PlainKeys, Limits: n.api.Limits(), OnOverload: func() { n.mux.CountOverload() }, // which is created later
 		Metrics: n.metrics.NewCommands(command.Names()), Log: n.cfg.Logger.Named("redis"), EventLog: n.logger.Named("http"),
 	})
 }
@@ -106,7 +108,7 @@ func (n *Node) newGuard() api.Guard {
 		g.Hosts = append(g.Hosts, strings.ToLower(machine))
 	}
 	if n.cfg.TokenFile != "" {
-		g.TokenRole = func(text string) token.Role { return n.tokens.Load().Role(text) } // that were loaded last
+		g.TokenRole = func(text string) token.Grant { return n.tokens.Load().Lookup(text) } // that were loaded last
 	}
 	return g
 }

@@ -55,7 +55,7 @@ func pemPairOf(t *testing.T, template *x509.Certificate) (cert, key string) {
 }
 
 // savedFile returns the path of a file that only its owner can read.
-func savedFile(t *testing.T, text string) string {
+func savedFile(t testing.TB, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -74,7 +74,7 @@ func TestFilesMeanTheSameHoweverTheyWereSaved(t *testing.T) {
 		t.Errorf("secrets: got %v, %v; want the two", got, err)
 	}
 	set, err := token.Load(savedFile(t, savedByPowerShell("# for the dashboard\nread token-of-the-readers\n\nadmin token-of-the-operators\n")))
-	if err != nil || set.Role("token-of-the-readers") != token.Read || set.Role("token-of-the-operators") != token.Admin {
+	if err != nil || set.Lookup("token-of-the-readers").Role != token.Read || set.Lookup("token-of-the-operators").Role != token.Admin {
 		t.Errorf("tokens: got %v, %v; want the two", set, err)
 	}
 	cert, key := pemPair(t)

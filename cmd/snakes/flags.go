@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 // choice is a flag that takes one of a few words.
@@ -116,54 +116,20 @@ func (t *timeOrWord) Set(text string) error {
 // byteSize is a flag that takes a number of bytes, with or without a unit.
 type byteSize int64
 
-// units are in the order in which String prefers them.
-var units = []struct {
-	name  string
-	bytes int64
-}{
-	{"GiB", 1 << 30},
-	{"MiB", 1 << 20},
-	{"KiB", 1 << 10},
-	{"GB", 1e9},
-	{"MB", 1e6},
-	{"kB", 1e3},
-	{"B", 1},
-	{"", 1},
-}
-
-// String implements pflag.Value. It uses the largest unit of which the size is a multiple. Zero,
-// which Set never stores, has no unit: then pflag shows no default in the help.
-func (s *byteSize) String() string {
-	if *s == 0 {
-		return "0"
-	}
-	for _, unit := range units {
-		if n := int64(*s); n%unit.bytes == 0 {
-			return strconv.FormatInt(n/unit.bytes, 10) + unit.name
-		}
-	}
-	panic("unreachable: everything is a multiple of a byte")
-}
+// String implements pflag.Value. Zero, which Set never stores, has no unit, so that pflag shows no
+// default in the help.
+func (s *byteSize) String() string { return textfile.FormatSize(int64(*s)) }
 
 // Type returns what stands for the value in the help.
 func (s *byteSize) Type() string { return "SIZE" }
 
-// Set implements pflag.Value. It accepts whole numbers from 1 on, with any of units in any case.
+// Set implements pflag.Value.
 func (s *byteSize) Set(text string) error {
-	digits := strings.TrimRight(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ ")
-	name := strings.TrimSpace(text[len(digits):])
-	for _, unit := range units {
-		if !strings.EqualFold(name, unit.name) {
-			continue
-		}
-		n, err := strconv.ParseUint(digits, 10, 63)
-		if err != nil || n < 1 || int64(n) > math.MaxInt64/unit.bytes {
-			break
-		}
-		*s = byteSize(int64(n) * unit.bytes)
-		return nil
+	n, err := textfile.ParseSize(text)
+	if err == nil {
+		*s = byteSize(n)
 	}
-	return errors.New("must be a positive size such as 1048576, 512KiB, 1MiB or 10MB")
+	return err
 }
 
 // byteLimit is a flag that takes a number of bytes as byteSize does, or 0 for no limit.

@@ -16,7 +16,7 @@ var commandGroups = []struct{ title, names string }{
 	{"Cluster", "status members events drain undrain leave forget recover"},
 	{"Backup, import and export", "backup verify restore import export"},
 	{"Diagnostics", "healthy inspect conflicts check bench"},
-	{"Other", "demo secret completion man version"},
+	{"Other", "demo secret token completion man version"},
 }
 
 // commonFlags are the flags of a node that most nodes need.

@@ -86,7 +86,7 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 		remote.newImportCommand(), remote.newExportCommand(),
 		remote.newDrainCommand(), remote.newUndrainCommand(), remote.newLeaveCommand(), remote.newForgetCommand(),
 		remote.newRecoverCommand(),
-		newDemo(p).newCommand(), newSecretCommand(p), remote.newCompletionCommand(), remote.newManCommand(), version,
+		newDemo(p).newCommand(), newSecretCommand(p), remote.newTokenCommand(), remote.newCompletionCommand(), remote.newManCommand(), version,
 	)
 	for _, cmd := range root.Commands() {
 		cmd.DisableFlagsInUseLine = true

@@ -179,10 +179,7 @@ func (r *remoteCommands) readToken() (string, error) {
 		if strings.ContainsFunc(text, unicode.IsControl) {
 			return "", &usageError{"SNAKES_TOKEN in the environment contains a line break or another control character", ""}
 		}
-		if words := strings.Fields(text); len(words) > 1 { // a line of a node's file, as --token-file takes it
-			text = words[len(words)-1]
-		}
-		return text, nil
+		return token.Extract(text), nil
 	}
 	text, err := token.ReadOne(file)
 	if err != nil {

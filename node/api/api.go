@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/marker"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/web"
@@ -73,9 +74,9 @@ type coordinator interface {
 	Await(ctx context.Context, key string, level replication.Level, writes []version.Version) error
 	GetHere(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error)
 	ListHere(ctx context.Context, span replication.Span, level replication.Level) (replication.Listing, replication.Receipt, error)
-	// Conflicts lists the keys with conflicting values, Losers the versions of those of one key.
+	// ConflictsWithin lists the keys with conflicting values, Losers the versions of those of one key.
 	// Loser returns one of them, and LargestLoser the size of the largest. Settle discards them.
-	Conflicts(ctx context.Context, after string, limit int, level replication.Level) (replication.Conflicts, replication.Receipt, error)
+	ConflictsWithin(ctx context.Context, prefix, after string, limit int, level replication.Level) (replication.Conflicts, replication.Receipt, error)
 	Losers(ctx context.Context, key string, level replication.Level) ([]version.Version, replication.Receipt, error)
 	Loser(ctx context.Context, key string, v version.Version) (replication.Loser, error)
 	LargestLoser(key string) int64
@@ -131,7 +132,7 @@ type changes interface {
 	Watch(scope replication.Scope, from replication.Marker) (*replication.Watch, error)
 }
 
-// Config configures an API. All fields are needed, except Troubles and those after it.
+// Config configures an API. All fields are needed, except Quotas and those after it.
 type Config struct {
 	// Self is the id of this node.
 	Self string
@@ -185,6 +186,8 @@ type Config struct {
 	// backup and each deletion of many keys.
 	EventLog hclog.Logger
 
+	// Quotas measures the scopes of tokens. It is required if a token has a size limit.
+	Quotas *access.Quotas
 	// Troubles returns what keeps this node and others from reaching each other.
 	Troubles func() []client.Trouble
 	// Drained reports whether clients should choose other nodes.
@@ -217,6 +220,15 @@ type Config struct {
 // API answers the requests of clients. It starts no goroutine. Safe for concurrent use.
 type API struct {
 	Config
+	*shared
+	policy *access.Policy // nil unless this is a view, see For
+}
+
+// shared is the state that an API has in common with its views.
+type shared struct {
+	unrestricted *API
+	views        access.Views[*API]
+
 	watches atomic.Int64 // open ones
 	markers marker.Cache
 	// openDeletion is the last one that was answered with a marker.
@@ -230,13 +242,13 @@ type API struct {
 // New returns the API of a node. Its Routes are for a web.Mux.
 func New(config Config) *API {
 	config.Heartbeat = cmp.Or(config.Heartbeat, defaultHeartbeat)
-	a := &API{
-		Config:         config,
+	a := &API{Config: config, shared: &shared{
 		readLimiter:    web.NewRequestLimiter(maxReads, config.MaxBodyBytes),
 		writeLimiter:   web.NewRequestLimiter(maxWrites, config.MaxWriteBytes).WithSlowStart(),
 		requestMemory:  web.NewLimiter(config.MaxBodyBytes),
 		responseMemory: web.NewLimiter(config.MaxBodyBytes),
-	}
+	}}
+	a.unrestricted, a.views.Quotas, a.views.New = a, config.Quotas, a.newView
 	a.requestMemory.Downstream = a.writeLimiter
 	return a
 }

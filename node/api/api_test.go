@@ -389,7 +389,7 @@ func startAPI(t *testing.T, config testConfig, a *API) *webtest.Node {
 	return webtest.Start(t, web.NewServer(siteOf(config, a), config.Log).Server, nil)
 }
 
-func (f *fakeCoordinator) Conflicts(_ context.Context, after string, limit int, _ replication.Level) (page replication.Conflicts, r replication.Receipt, err error) {
+func (f *fakeCoordinator) ConflictsWithin(_ context.Context, _, after string, limit int, _ replication.Level) (page replication.Conflicts, r replication.Receipt, err error) {
 	return page, r, replication.Span{After: after, Limit: limit}.Valid()
 }
 

@@ -37,7 +37,7 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 	if err != nil {
 		return err
 	}
-	page, receipt, err := a.Coordinator.Conflicts(r.Context(), after, limit, args.level)
+	page, receipt, err := a.Coordinator.ConflictsWithin(r.Context(), "", after, limit, args.level)
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrBadSpan) {
 		return web.Errorf(web.ErrBadParameter, "after must be the next field of the previous page, not %q.", web.Truncate(after))

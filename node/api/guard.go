@@ -16,9 +16,9 @@ import (
 type Guard struct {
 	// TLS: clients must use TLS.
 	TLS bool
-	// TokenRole returns the role of the clients that have a token. nil: every client may do
+	// TokenRole returns what the holder of a token may do. If it is nil, every client may do
 	// everything, but requests that need an admin must come from this machine.
-	TokenRole func(text string) token.Role
+	TokenRole func(text string) token.Grant
 	// Hosts are the names, in lower case, by which programs on this machine reach this node,
 	// besides those of loopback.
 	Hosts []string
@@ -55,14 +55,18 @@ func (g *Guard) Check(w *web.Response, r *http.Request) error {
 	return g.authorize(w, r)
 }
 
-// authorize returns why the client may not send r, or nil.
+// authorize sets w.Grant, and returns why the client may not send r, or nil.
 func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 	need := w.RequiredRole(r.Method, r)
+	w.Grant = g.grantOf(r)
 	switch {
-	case need == token.None, g.TokenRole == nil && need < token.Admin, g.roleOf(r) >= need:
+	case w.Grant.Role >= need:
 		return nil
 	case g.TokenRole != nil:
-		return g.refuseToken(w, r, need)
+		return refuseToken(w, r, need)
+	case g.isLocalOperator(r): // only checked if necessary, because it is slow
+		w.Grant.Role = token.Admin
+		return nil
 	}
 	if g.senderOf(r) == web.SenderHidden {
 		return web.Errorf(web.ErrForbidden, "This node cannot distinguish login users from service accounts, "+
@@ -75,17 +79,22 @@ func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 		"or start the node with --token-file and send an admin token.")
 }
 
+// grantOf returns the grant of the token in r. Without tokens, every client may write.
+func (g *Guard) grantOf(r *http.Request) token.Grant {
+	if g.TokenRole == nil {
+		return token.Grant{Role: token.Write}
+	}
+	text, _ := tokenOf(r)
+	return g.TokenRole(text)
+}
+
 // roleOf returns the role of the client that sent r. Without tokens, a person on this machine is an
 // admin, and every client may write.
 func (g *Guard) roleOf(r *http.Request) token.Role {
-	if g.TokenRole != nil {
-		text, _ := tokenOf(r)
-		return g.TokenRole(text)
-	}
-	if g.isLocalOperator(r) {
+	if g.TokenRole == nil && g.isLocalOperator(r) {
 		return token.Admin
 	}
-	return token.Write
+	return g.grantOf(r).Role
 }
 
 // MayWrite reports whether the client that sent r, which is for the page, may change values.
@@ -143,10 +152,10 @@ func localIP(r *http.Request) netip.Addr {
 }
 
 // refuseToken returns why r may not be served, which needs another role than that of its token.
-func (g *Guard) refuseToken(w *web.Response, r *http.Request, need token.Role) error {
+func refuseToken(w *web.Response, r *http.Request, need token.Role) error {
 	const challenge = `Bearer realm="snakes"`
 	_, present := tokenOf(r)
-	role := g.roleOf(r)
+	role := w.Grant.Role
 	switch {
 	case role == token.None && IsPage(r):
 		// The browser asks for a password then, and sends it with all requests of the page.

@@ -81,7 +81,7 @@ type Answer struct {
 func (a *API) Routes(handle web.HandleFunc) {
 	for i := range routes {
 		route := &routes[i]
-		handle(route.Path, route.Role, func(w *web.Response, r *http.Request) error { return route.serveRequest(a, w, r) }, route.Methods...)
+		handle(route.Path, route.Role, func(w *web.Response, r *http.Request) error { return route.serveRequest(a.For(w.Grant), w, r) }, route.Methods...)
 	}
 }
 
@@ -113,6 +113,9 @@ func (r *Route) splitPath() (prefix string, hasVariable bool) {
 func (r *Route) serveRequest(a *API, w *web.Response, request *http.Request) error {
 	args, err := r.parseRequest(a, request)
 	if err != nil {
+		return err
+	}
+	if err := a.checkScope(args.key); err != nil {
 		return err
 	}
 	if r.Role >= token.Write && args.key != "" {

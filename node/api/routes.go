@@ -156,7 +156,7 @@ var keyRoutes = []Route{
 		},
 		Header: []Parameter{ifMatch, ifNoneMatch, {Name: "Content-Type", Description: "stored with the value"}}, Body: anyBody,
 		Answers: []Answer{{Status: http.StatusCreated, Description: "the value was stored", Header: append([]string{"Location"}, versionHeaders...)}},
-		Errors:  append([]string{"not-found", "unsupported"}, writeErrors...), serve: (*API).putKey,
+		Errors:  append([]string{"not-found", "unsupported", "quota-exceeded"}, writeErrors...), serve: (*API).putKey,
 	},
 	{
 		Name: "addToKey", Path: web.KeyPath, Methods: postMethod, Role: token.Write, Summary: "atomically add to a counter",
@@ -167,7 +167,7 @@ var keyRoutes = []Route{
 			writeLevel,
 		},
 		Answers: okAnswer("the new value", textBody, "Expires", "Snakes-Acks", "Snakes-Seen"),
-		Errors:  []string{"method-not-allowed", "conflict", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"}, serve: (*API).addToKey,
+		Errors:  []string{"method-not-allowed", "conflict", "unsupported", "quorum", "not-ready", "disk-full", "memory-full", "quota-exceeded"}, serve: (*API).addToKey,
 	},
 	{
 		Name: "deleteKey", Path: web.KeyPath, Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete a key",
@@ -193,7 +193,7 @@ var stateRoutes = []Route{
 			{Status: http.StatusOK, Description: "the lock was acquired", Body: textBody},
 			{Status: http.StatusLocked, Description: "another client holds the lock; the body is its lock info as JSON", Body: textBody},
 		},
-		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full"}, serve: (*API).lockState,
+		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full", "quota-exceeded"}, serve: (*API).lockState,
 	},
 	{
 		Name: "unlockState", Path: web.KeyPath, Methods: []string{methodUnlock}, Role: token.Write, Summary: "unlock the state; without a body, force-unlock it",
@@ -262,7 +262,7 @@ var manyKeysRoutes = []Route{
 
 var clusterRoutes = []Route{
 	{
-		Name: "getMembers", Path: "/-/members", Methods: getMethods, Role: token.Read, Summary: "list the cluster members",
+		Name: "getMembers", Path: "/-/members", Methods: getMethods, Role: token.Monitor, Summary: "list the cluster members",
 		Query:   []Parameter{enumParameter("format", "`text` returns a human-readable table", "text")},
 		Answers: append(okAnswer("the cluster as this node sees it", jsonOf(client.Members{})), okAnswer("with `format=text`, the table", textBody)...),
 		serve:   (*API).getMembers,
@@ -277,7 +277,7 @@ var clusterRoutes = []Route{
 		Answers: emptyAnswer("the member was removed"), Errors: []string{"not-found", "conflict", "not-ready"}, serve: (*API).forgetMember,
 	},
 	{
-		Name: "getDigest", Path: "/-/digest", Methods: getMethods, Role: token.Read, Summary: "get a digest for comparing the data of nodes",
+		Name: "getDigest", Path: "/-/digest", Methods: getMethods, Role: token.Monitor, Summary: "get a digest for comparing the data of nodes",
 		Answers: okAnswer("a checksum of all keys and their versions", jsonOf(Digest{})), serve: (*API).getDigest,
 	},
 }
@@ -312,18 +312,18 @@ var nodeRoutes = []Route{
 		Answers: readyAnswers, serve: (*API).getReady,
 	},
 	{
-		Name: "getMetrics", Path: "/-/metrics", Methods: getMethods, Role: token.Read, Summary: "get this node's Prometheus metrics",
+		Name: "getMetrics", Path: "/-/metrics", Methods: getMethods, Role: token.Monitor, Summary: "get this node's Prometheus metrics",
 		Description: "See [Metrics](monitoring.md#metrics).",
 		Answers:     okAnswer("metrics", textBody), serve: (*API).getMetrics,
 	},
 	{
-		Name: "getEvents", Path: "/-/events", Methods: getMethods, Role: token.Read, Summary: "stream this node's events as server-sent events",
+		Name: "getEvents", Path: "/-/events", Methods: getMethods, Role: token.Monitor, Summary: "stream this node's events as server-sent events",
 		Description: "The stream starts with the last 500 events and continues with new events. It can be resumed until the node restarts.",
 		Query:       []Parameter{enumParameter("follow", "`0` closes the stream after the past events", "0", "1")}, Header: []Parameter{lastEventID},
 		Answers: okAnswer("a stream of events with JSON data", eventsOf(client.Happening{})), serve: (*API).getEvents,
 	},
 	{
-		Name: "getLogLevel", Path: "/-/log-level", Methods: getMethods, Role: token.Read, Summary: "get this node's log level",
+		Name: "getLogLevel", Path: "/-/log-level", Methods: getMethods, Role: token.Monitor, Summary: "get this node's log level",
 		Description: "See [Logs](monitoring.md#logs).",
 		Answers:     okAnswer("the log level", textBody), serve: (*API).getLogLevel,
 	},

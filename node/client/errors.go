@@ -38,6 +38,9 @@ var (
 	// ErrMemoryFull means that a member has no memory for new keys. Existing keys can still be read,
 	// changed and deleted.
 	ErrMemoryFull = errors.New("memory full")
+	// ErrQuota means that the token has reached its size limit, so the write was not executed. Reads,
+	// deletes and TTL changes still work.
+	ErrQuota = errors.New("quota exceeded")
 	// ErrUnreachable means that no server responded. The message states whether a write may have
 	// been executed.
 	ErrUnreachable = errors.New("no server responded")
@@ -72,6 +75,7 @@ var sentinels = map[string]error{
 	codeOverloaded:        ErrNotReady,
 	"memory-full":         ErrMemoryFull,
 	"disk-full":           ErrDiskFull,
+	"quota-exceeded":      ErrQuota,
 }
 
 // Written is the outcome of a write that returned an error. It is empty if the error has no

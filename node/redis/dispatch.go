@@ -34,7 +34,7 @@ func (c *call) result() resp.Reply {
 
 // ServeBatch implements transport.Handler.
 func (s *session) ServeBatch() (hasMore bool) {
-	s.updateRole()
+	s.updateGrant()
 	s.batchStart = s.writeCount()
 	for !hasMore {
 		args, err := s.conn.Next()

@@ -219,7 +219,9 @@ func TestConnectionSettings(t *testing.T) {
 
 func TestTokenRoles(t *testing.T) {
 	roles := map[string]token.Role{"r": token.Read, "w": token.Write}
-	n := newCluster().start(t, func(c *Config) { c.TokenRole = func(text string) token.Role { return roles[text] } })
+	n := newCluster().start(t, func(c *Config) {
+		c.LookupToken = func(text string) token.Grant { return token.Grant{Role: roles[text]} }
+	})
 	client := n.dial()
 	client.want("ping", "PONG", "get a", "-NOAUTH...", "hello 3", "-NOAUTH...", "client setinfo lib-name x", "-NOAUTH...", "auth x", "-WRONGPASS...", "auth me r", "OK")
 	client.want("get a", "nil", "set a 1", "-NOPERM this command requires a write token, and the connection has a read token", "flushall", "-NOPERM...", "scan 0", `["0" []]`)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
@@ -65,8 +66,10 @@ type Config struct {
 
 	// TLS makes the server refuse unencrypted connections.
 	TLS bool
-	// TokenRole returns the role of a token. If it is nil, clients need no token.
-	TokenRole func(text string) token.Role
+	// LookupToken returns what the holder of a token may do. If it is nil, clients need no token.
+	LookupToken func(text string) token.Grant
+	// Quotas measures the scopes of tokens. It may be nil if no token has a size limit.
+	Quotas *access.Quotas
 	// MaxValue is the maximum value size in bytes.
 	MaxValue int64
 	// PlainKeys restricts keys to letters and digits.
@@ -86,8 +89,7 @@ type Server struct {
 	Metrics *metrics.Commands
 
 	config     Config
-	execution  executor.Config
-	keyspace   keyspace.Keyspace
+	views      access.Views[*view]
 	scripts    *script.Engine
 	rejections rejectionLog
 	started    time.Time
@@ -104,23 +106,43 @@ func New(config Config) *Server {
 	s := &Server{
 		Metrics:    config.Metrics,
 		config:     config,
-		keyspace:   keyspace.Keyspace{Coordinator: config.Coordinator, Store: config.Store, PlainKeys: config.PlainKeys},
 		scripts:    script.New(script.Config{Log: config.Log}),
 		rejections: rejectionLog{log: config.Log},
 		started:    time.Now(),
 		sessions:   make(map[*session]struct{}),
 	}
-	s.execution = executor.Config{
-		Coordinator: config.Coordinator, Store: config.Store, MaxValue: config.MaxValue,
-		Clock: executor.Clock{Now: config.Now, ToWall: config.ToWall, FromWall: config.FromWall},
-		Reads: s.limit(config.Limits.Reads), Writes: s.limit(config.Limits.Writes), Responses: s.limit(config.Limits.Responses),
-		Metrics: config.Metrics, OnPanic: s.logPanic,
-	}
+	s.views.Quotas, s.views.New = config.Quotas, s.newView
 	return s
+}
+
+// newView returns the view for the connections with a policy.
+func (s *Server) newView(policy *access.Policy) *view {
+	c := &s.config
+	coordinator, store, checkKey := c.Coordinator, c.Store, (func(string) error)(nil)
+	if !access.IsUnrestricted(policy.Grant) {
+		coordinator, store, checkKey = scopedCoordinator{policy, coordinator}, scopedStore{policy, store}, policy.CheckRead
+	}
+	return &view{
+		keyspace: keyspace.Keyspace{Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: checkKey},
+		execution: executor.Config{
+			Coordinator: coordinator, Store: store, MaxValue: c.MaxValue,
+			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall, FromWall: c.FromWall},
+			Reads: s.limit(c.Limits.Reads), Writes: s.limit(c.Limits.Writes), Responses: s.limit(c.Limits.Responses),
+			Metrics: c.Metrics, OnPanic: s.logPanic,
+		},
+	}
 }
 
 func (s *Server) limit(l *web.Limiter) admission.Limit {
 	return admission.Limit{Limiter: l, OnOverload: s.config.OnOverload}
+}
+
+// grantOf returns the grant of a token. Without tokens, every client may write.
+func (s *Server) grantOf(text string) token.Grant {
+	if s.config.LookupToken == nil {
+		return token.Grant{Role: token.Write}
+	}
+	return s.config.LookupToken(text)
 }
 
 func (s *Server) maxCommand() int64 { return max(minCommandLimit, 2*s.config.MaxValue) }
@@ -230,7 +252,7 @@ type nodeView struct{ server *Server }
 // Settings implements command.Node.
 func (n nodeView) Settings() command.NodeSettings {
 	c := &n.server.config
-	return command.NodeSettings{Version: c.Version, Port: c.Port, Started: n.server.started, MaxValue: c.MaxValue, HasTokens: c.TokenRole != nil}
+	return command.NodeSettings{Version: c.Version, Port: c.Port, Started: n.server.started, MaxValue: c.MaxValue, HasTokens: c.LookupToken != nil}
 }
 
 // Status implements command.Node.

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -13,18 +12,12 @@ import (
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
 // flushGrace is how long FLUSHDB and FLUSHALL continue after their connection has started to drain.
 const flushGrace = time.Second
-
-const (
-	errNoAuth    = errreply.Error("NOAUTH Authentication required: send an access token as the password.")
-	errWrongPass = errreply.Error("WRONGPASS invalid username-password pair: the password must be an access token, and the username is ignored.")
-)
 
 var defaultSettings = command.Settings{Protocol: 2}
 
@@ -39,7 +32,7 @@ type session struct {
 	published atomic.Pointer[command.Client] // a copy of client for other connections
 	selected  *keyspace.Database             // cached, see database
 	token     string
-	role      token.Role
+	view      *view // of client.Grant
 
 	transaction transaction
 	calls       []*call // commands whose replies are pending, in order
@@ -54,13 +47,15 @@ type session struct {
 func newSession(server *Server, raw *web.Conn, id int64) *session {
 	requests := server.limit(server.config.Limits.Requests)
 	limits := resp.Limits{Value: max(server.config.MaxValue, keyspace.MaxName), Command: server.maxCommand()}
+	grant := server.grantOf("")
+	view := server.views.For(grant)
 	s := &session{
-		server: server, conn: transport.New(raw, limits, requests), executor: executor.New(&server.execution),
+		server: server, conn: transport.New(raw, limits, requests), executor: executor.New(&view.execution),
 		client: command.Client{
 			ID: id, Addr: raw.RemoteAddr().String(), LocalAddr: raw.LocalAddr().String(), Connected: time.Now(),
 			Settings: defaultSettings,
 		},
-		selected: server.keyspace.Database(0, replication.LevelDefault),
+		selected: view.keyspace.Database(0, replication.LevelDefault),
 	}
 	s.executor.BeforeWrite = raw.CheckAbandoned
 	s.transaction = transaction{session: s, memory: requests.NewReservation()}
@@ -68,6 +63,7 @@ func newSession(server *Server, raw *web.Conn, id int64) *session {
 		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scriptEngine{server.scripts},
 	}
 	s.draining, s.cancel = context.WithCancel(context.Background())
+	s.useGrant(grant)
 	s.publish()
 	return s
 }
@@ -95,8 +91,8 @@ func (s *session) release() {
 
 // database returns the selected database at the connection's consistency level.
 func (s *session) database() *keyspace.Database {
-	if s.selected.Number != s.client.Database || s.selected.Level != s.readLevel() {
-		s.selected = s.server.keyspace.Database(s.client.Database, s.readLevel())
+	if s.selected.Number != s.client.Database || s.selected.Level != s.readLevel() || s.selected.Keyspace != &s.view.keyspace {
+		s.selected = s.view.keyspace.Database(s.client.Database, s.readLevel())
 	}
 	return s.selected
 }
@@ -111,43 +107,11 @@ func (s *session) readLevel() replication.Level {
 // writeCount increases whenever a command of this connection may have written.
 func (s *session) writeCount() uint64 { return s.executor.WriteCount() + s.flushes }
 
-// updateRole looks up the role of the connection's token. The token file can change at any time.
-func (s *session) updateRole() {
-	if s.role = token.Write; s.server.config.TokenRole != nil {
-		s.role = s.server.config.TokenRole(s.token)
-	}
-	s.conn.SetAuthenticated(s.role != token.None)
-}
-
-// authorize returns an error unless the connection has at least the given role.
-func (s *session) authorize(need token.Role) error {
-	switch {
-	case s.role >= need:
-		return nil
-	case s.role == token.None:
-		return errNoAuth
-	}
-	return errreply.Error(fmt.Sprintf("NOPERM this command requires a %s token, and the connection has a %s token", need, s.role))
-}
-
-// Authenticate implements command.Session.
-func (s *session) Authenticate(password []byte) error {
-	if roleOf := s.server.config.TokenRole; roleOf != nil && roleOf(string(password)) == token.None {
-		return errWrongPass
-	}
-	s.token = string(password)
-	s.updateRole()
-	return nil
-}
-
-// CheckAuthenticated implements command.Session.
-func (s *session) CheckAuthenticated() error { return s.authorize(token.Read) }
-
 // Reset implements command.Session.
 func (s *session) Reset() {
 	s.client.Settings, s.token = defaultSettings, ""
 	s.transaction.reset()
-	s.updateRole()
+	s.useGrant(s.server.grantOf(""))
 }
 
 // Quit implements command.Session.
@@ -179,11 +143,11 @@ func (s *session) Flush(all bool) error {
 	defer context.AfterFunc(s.draining, func() { time.AfterFunc(flushGrace, cancel) })()
 	flush := s.database().Flush
 	if all {
-		flush = s.server.keyspace.FlushAll
+		flush = s.view.keyspace.FlushAll
 	}
 	deleted, err := flush(ctx)
 	if deleted > 0 {
-		api.LogDeletion(s.server.config.EventLog, deleted, all, s.role, s.client.Addr)
+		api.LogDeletion(s.server.config.EventLog, deleted, all && s.client.Grant.ReachesAll(), s.client.Grant.Role, s.client.Addr)
 	}
 	if err != nil && deleted == 0 && !errreply.MayHaveTakenEffect(err) {
 		return err

@@ -152,6 +152,8 @@ func (t *transaction) run(commands []queuedCommand) ([]*call, executor.Outcome) 
 		}
 		if q.Barrier && e.HasTransactionFailed() {
 			calls[i] = &call{name: q.Name, reply: executor.ErrSkipped.Reply()}
+		} else if err := t.session.authorize(q.Role); err != nil { // an earlier command may have been AUTH
+			calls[i] = &call{name: q.Name, reply: errreply.ForRead(err)}
 		} else {
 			calls[i] = t.session.start(q.Command, q.args)
 		}

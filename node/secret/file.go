@@ -142,11 +142,38 @@ func rewrite(path string, change func(lines [][]byte) ([][]byte, error)) error {
 	if err != nil {
 		return fmt.Errorf("change the secret file: %w", err)
 	}
-	if _, err = file.Write(text); err == nil { // so that a secret in use is in the file at every moment
-		err = file.Truncate(int64(len(text)))
-	}
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+	if err := errors.Join(overwrite(file, text), file.Close()); err != nil {
 		return fmt.Errorf("change the secret file: %w", err)
 	}
 	return nil
+}
+
+// EditFile replaces the content of a file that [ReadFile] accepts with the result of change, unless
+// that fails. The file keeps its owner and mode. On Unix, concurrent calls take turns.
+func EditFile(path string, change func(text []byte) ([]byte, error)) (err error) {
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	if err := lock(file); err != nil {
+		return err
+	}
+	text, err := ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if text, err = change(text); err != nil {
+		return err
+	}
+	return overwrite(file, text)
+}
+
+// overwrite replaces the content of a file that has just been opened. It truncates the file last, so
+// that a node never finds it empty.
+func overwrite(file *os.File, text []byte) error {
+	if _, err := file.Write(text); err != nil {
+		return err
+	}
+	return errors.Join(file.Truncate(int64(len(text))), file.Sync())
 }

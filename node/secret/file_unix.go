@@ -4,8 +4,14 @@ package secret
 
 import (
 	"io/fs"
+	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
+
+// lock waits for an exclusive lock on file, which lasts until the file is closed.
+func lock(file *os.File) error { return unix.Flock(int(file.Fd()), unix.LOCK_EX) }
 
 // accessProblem says which users other than the owner can access a file, or returns "". The group
 // may read a file of root: container platforms provide secrets in this way to processes of other

@@ -1,7 +1,7 @@
 package token
 
 import (
-	"bytes"
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
@@ -13,43 +13,27 @@ import (
 	"github.com/protocol7/snakes/node/textfile"
 )
 
-// Role is what a client may do. A higher one may do all that a lower one may.
-type Role int
-
-// The roles, from the lowest.
+// Limits of a token file.
 const (
-	None  Role = iota // nothing that needs a token
-	Read              // ask for keys and for what nodes tell of themselves
-	Write             // and change keys
-	Admin             // and change the cluster
-)
-
-// roleNames are the words for the roles in a file, by Role.
-var roleNames = []string{"nothing", "read", "write", "admin"}
-
-// String returns the word for r in a file.
-func (r Role) String() string { return roleNames[r] }
-
-// Limits of a file of tokens.
-const (
-	// MinBytes is the length in bytes of the shortest token, MaxBytes of the longest.
+	// MinBytes and MaxBytes limit the length of a token.
 	MinBytes = 16
 	MaxBytes = 1024
-	// MaxTokens limits the tokens of a file, because each request is compared with all of them.
+	// MaxTokens limits the number of tokens, because each request is compared with all of them.
 	MaxTokens = 100
 )
 
-// Set has the tokens of a file. It is immutable.
+// Set holds the tokens of a file. Except for Replace, its methods are safe for concurrent use.
 type Set struct{ tokens []hashedToken }
 
-// hashedToken is a token with its role. Only its hash is kept.
+// hashedToken is a token with its grant. Only its hash is kept.
 type hashedToken struct {
-	hash [sha256.Size]byte
-	role Role
+	hash  [sha256.Size]byte
+	grant Grant
+	line  int
 }
 
-// Load returns the tokens in the file at path, which only its owner may be able to read. Errors
-// have nothing of its content.
+// Load returns the tokens in the file at path, which other users must not be able to read. Errors
+// contain nothing from the file.
 func Load(path string) (*Set, error) {
 	text, err := secret.ReadFile(path)
 	if err != nil {
@@ -62,33 +46,28 @@ func Load(path string) (*Set, error) {
 	return set, nil
 }
 
-// ErrNone is wrapped by the error for a file without any token: a program may be about to write it.
+// ErrNone is wrapped by the error for a file without any token, which a tool may be about to write.
 var ErrNone = errors.New("it contains no token")
 
-// Parse returns the tokens in text: lines with a role and a token, in any encoding that package
-// textfile knows. Empty lines, and those that begin with #, are ignored.
+// Parse returns the tokens in text, which may be in any encoding that package textfile knows. Empty
+// lines and lines that start with # are ignored.
 func Parse(text []byte) (*Set, error) {
 	set := new(Set)
 	for number, line := range textfile.Lines(text) {
 		if line[0] == '#' {
 			continue
 		}
-		if bytes.IndexByte(line, 0) >= 0 {
-			return nil, fmt.Errorf("line %d contains zero bytes, as UTF-16 text does; save the whole file in one encoding", number)
+		token, grant, err := parseLine(string(line))
+		if err != nil {
+			return nil, fmt.Errorf("line %d %w", number, err)
 		}
-		words := bytes.Fields(line)
-		role := slices.Index(roleNames, strings.ToLower(string(words[0])))
-		if role < int(Read) || len(words) != 2 {
-			return nil, fmt.Errorf("line %d must be a role (read, write or admin) followed by a token", number)
-		}
-		if err := checkToken(words[1]); err != nil {
-			return nil, fmt.Errorf("line %d has a token %w", number, err)
-		}
-		t := hashedToken{hashToken(string(words[1])), Role(role)}
-		if slices.ContainsFunc(set.tokens, func(k hashedToken) bool { return k.hash == t.hash }) {
+		hash := hashToken(token)
+		if set.find(hash) != nil {
 			return nil, fmt.Errorf("line %d has a duplicate token", number)
 		}
-		set.tokens = append(set.tokens, t)
+		grant.validity = new(validity)
+		grant.validity.ctx, grant.validity.revoke = context.WithCancel(context.Background())
+		set.tokens = append(set.tokens, hashedToken{hash, grant, number})
 	}
 	switch {
 	case len(set.tokens) == 0:
@@ -99,54 +78,94 @@ func Parse(text []byte) (*Set, error) {
 	return set, nil
 }
 
-// checkToken returns why token cannot be one. The error is the end of a sentence after "a token".
-func checkToken(token []byte) error {
-	switch {
-	case bytes.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return errors.New("with a byte that is not printable ASCII")
-	case len(token) < MinBytes || len(token) > MaxBytes:
-		return fmt.Errorf("of %d bytes, but tokens must have %d to %d; to generate one, run: snakes secret", len(token), MinBytes, MaxBytes)
-	}
-	return nil
-}
-
-// ReadOne returns the token of a client from a file: the last word of the first line with a token.
-// The line may be copied from the file of a node. A line that begins with # is a comment, unless it
-// is a single word that can be a token.
+// ReadOne returns a client's token from the first line of a file that has one; see [Extract]. A line
+// that starts with # is a comment, unless it is a single word that can be a token.
 func ReadOne(path string) (string, error) {
 	text, err := secret.ReadFile(path)
 	if err != nil {
 		return "", err
 	}
 	for number, line := range textfile.Lines(text) {
-		words := bytes.Fields(line)
-		token := words[len(words)-1]
+		token := Extract(string(line))
 		err := checkToken(token)
-		if line[0] == '#' && (len(words) > 1 || err != nil) {
+		if line[0] == '#' && (token != string(line) || err != nil) {
 			continue
 		}
 		if err != nil {
 			return "", fmt.Errorf("%s: line %d has a token %w", path, number, err)
 		}
-		return string(token), nil
+		return token, nil
 	}
 	return "", fmt.Errorf("%s contains no token", path)
 }
 
-// hashToken returns the hash of a token. It ignores quotes around the token, which some programs
-// keep when they read it from a file of variables.
+// Extract returns the token in a line that a user has supplied. The line is either copied from a node's
+// token file or ends with the token.
+func Extract(line string) string {
+	switch words := strings.Fields(line); {
+	case len(words) == 0:
+		return ""
+	case len(words) > 2 && ParseRole(words[0]) != None && checkToken(words[1]) == nil:
+		return words[1] // attributes follow
+	default:
+		return words[len(words)-1]
+	}
+}
+
+// hashToken returns the hash of a token. It ignores quotes around the token, which some tools keep
+// when they read it from an environment file.
 func hashToken(token string) [sha256.Size]byte { return sha256.Sum256([]byte(textfile.Unquote(token))) }
 
-// Role returns the role of a token, None if it is not in s. The time it takes does not depend on
-// the token.
-func (s *Set) Role(text string) Role {
+// Lookup returns the grant of a token, or the zero Grant if the token is not in s. It compares the
+// token with all tokens in constant time.
+func (s *Set) Lookup(text string) Grant {
 	hash := hashToken(text)
-	role := 0
-	for _, t := range s.tokens {
-		role = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(hash[:], t.hash[:]), int(t.role), role)
+	found := -1
+	for i := range s.tokens {
+		found = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(hash[:], s.tokens[i].hash[:]), i, found)
 	}
-	return Role(role)
+	if found < 0 {
+		return Grant{}
+	}
+	return s.tokens[found].grant
+}
+
+// find returns the grant of the token with the given hash, or nil.
+func (s *Set) find(hash [sha256.Size]byte) *Grant {
+	i := slices.IndexFunc(s.tokens, func(t hashedToken) bool { return t.hash == hash })
+	if i < 0 {
+		return nil
+	}
+	return &s.tokens[i].grant
+}
+
+// Grants returns the grants of all tokens, in the order of the file.
+func (s *Set) Grants() []Grant {
+	grants := make([]Grant, len(s.tokens))
+	for i, t := range s.tokens {
+		grants[i] = t.grant
+	}
+	return grants
+}
+
+// Replace makes s the successor of old, which may be nil. It revokes the grants of old whose token is
+// missing from s or has another role or scope there; see [Grant.OnRevoke]. Replace must be called before
+// s is used.
+func (s *Set) Replace(old *Set) {
+	if old == nil {
+		return
+	}
+	for _, t := range old.tokens {
+		if next := s.find(t.hash); next != nil && next.Role == t.grant.Role && next.Prefix == t.grant.Prefix {
+			next.validity = t.grant.validity
+		} else {
+			t.grant.validity.revoke()
+		}
+	}
 }
 
 // String returns the number of tokens, so that no log has their hashes.
 func (s *Set) String() string { return fmt.Sprintf("%d tokens", len(s.tokens)) }
+
+// Role is the former name of [Set.Lookup].
+func (s *Set) Role(text string) Grant { return s.Lookup(text) }

@@ -25,7 +25,7 @@ func TestATokenHasTheRoleOfItsLine(t *testing.T) {
 		reader: Read, admin: Admin, "sixteen.bytes...": Write,
 		"": None, reader + "x": None, reader[1:]: None, strings.ToUpper(admin): None, "read " + reader: None, " " + reader: None,
 	} {
-		if got := set.Role(shown); got != want {
+		if got := set.Lookup(shown).Role; got != want {
 			t.Errorf("Role(%q) = %v, want %v", shown, got, want)
 		}
 	}
@@ -45,7 +45,7 @@ func TestCaseAndQuotesMeanNothing(t *testing.T) {
 	for shown, want := range map[string]Role{
 		admin: Admin, `"` + admin + `"`: Admin, "'" + reader + "'": Read, reader: Read, `"` + reader: None, `""`: None, "": None,
 	} {
-		if got := set.Role(shown); got != want {
+		if got := set.Lookup(shown).Role; got != want {
 			t.Errorf("Role(%s) = %v, want %v", shown, got, want)
 		}
 	}
@@ -91,7 +91,7 @@ func TestAFileThatOthersCanReadIsRefused(t *testing.T) {
 	if err := os.WriteFile(path, []byte("admin "+admin+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if set, err := Load(path); err != nil || set.Role(admin) != Admin {
+	if set, err := Load(path); err != nil || set.Lookup(admin).Role != Admin {
 		t.Errorf("Load = %v, %v; want the token", set, err)
 	}
 	if err := os.Chmod(path, 0o644); err != nil {
@@ -118,7 +118,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		if role := set.Role(shown); role != None && !bytes.Contains(textfile.Normalize(text), []byte(textfile.Unquote(shown))) {
+		if role := set.Lookup(shown).Role; role != None && !bytes.Contains(textfile.Normalize(text), []byte(textfile.Unquote(shown))) {
 			t.Errorf("%q, which is not in the file, has role %v", shown, role)
 		}
 	})

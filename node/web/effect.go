@@ -11,7 +11,7 @@ import (
 
 // rejections are the errors with which a node turns down a write before any replica receives it.
 var rejections = []error{
-	ErrOverloaded, ErrStarting, membership.ErrNotSynced,
+	ErrOverloaded, ErrStarting, ErrForbidden, ErrQuota, membership.ErrNotSynced,
 	replication.ErrClosed, replication.ErrNotReady, replication.ErrBehind,
 	replication.ErrTimeless, replication.ErrFenced, replication.ErrReadOnly, replication.ErrMemoryFull,
 }

@@ -16,6 +16,7 @@ var (
 	ErrBadMessage     = errors.New("bad message")
 	ErrNoResource     = errors.New("no such resource")
 	ErrForbidden      = errors.New("forbidden")
+	ErrQuota          = errors.New("size limit of the token reached")
 	ErrUnauthorized   = errors.New("unauthorized")
 	ErrHost           = errors.New("host not allowed")
 	ErrMethod         = errors.New("method not allowed")
@@ -137,6 +138,7 @@ var kinds = []errorKind{
 	newKind(ErrUnauthorized, "unauthorized", 401, "unauthorized", "Unauthorized", ""),
 	newKind(ErrHost, "host", 421, "misdirected", "Host not allowed", ""),
 	newKind(ErrForbidden, "forbidden", 403, "forbidden", "Forbidden", ""),
+	newKind(ErrQuota, "quota", 507, "quota-exceeded", "Quota exceeded", ""),
 	newKind(ErrMethod, "method", 405, "method-not-allowed", "Method not allowed", ""),
 	newKind(ErrTimeout, "timeout", 408, "timeout", "Timeout", ""),
 	newKind(errLengthRequired, "length-required", 411, "length-required", "Length required", ""),

@@ -169,8 +169,9 @@ func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	k := kindOf(err)
 	w.Err = err
-	// No failure of the node: the client has left, or the node is starting or stopping.
-	w.Quiet = r.Context().Err() != nil || errors.Is(err, replication.ErrClosed) || errors.Is(err, ErrStarting)
+	// No failure of the node: the client has left or reached its size limit, or the node is starting
+	// or stopping.
+	w.Quiet = r.Context().Err() != nil || errors.Is(err, ErrQuota) || errors.Is(err, replication.ErrClosed) || errors.Is(err, ErrStarting)
 	if errors.Is(err, ErrOverloaded) {
 		w.Quiet = true // a line for each request would add to the load
 		m.CountOverload()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -25,6 +26,9 @@ type Response struct {
 	// Pattern is the path of the request as its route was registered, such as "/{key}"; "" if no route
 	// has the path.
 	Pattern string
+	// Grant is what the client may do. The guard sets it, and subrequests inherit it. It is zero if the
+	// request has no valid token, and has the write role if the node has no tokens.
+	Grant token.Grant
 	// Quiet keeps a 5xx, or a slow answer, from being logged as a warning.
 	Quiet bool
 	// Err is the error that the answer describes, for the log.

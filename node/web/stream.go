@@ -77,14 +77,14 @@ type Stream struct {
 	out *BodyWriter
 }
 
-// Stream begins a stream. ctx ends when the client leaves or the node ends the stream. The caller
-// must call done at the end.
+// Stream begins a stream. ctx ends when the client leaves, its token is revoked or the node ends the
+// stream. The caller must call done at the end.
 func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done func()) {
 	w.conn.limitSendBuffer()
 	w.BeginLong("text/event-stream")
 	ctx, cancel := context.WithCancel(r.Context())
-	stop := w.mux.OnShutdown(cancel)
-	return &Stream{out: w.Writer()}, ctx, func() { stop(); cancel() }
+	stop, stopRevoke := w.mux.OnShutdown(cancel), w.Grant.OnRevoke(cancel)
+	return &Stream{out: w.Writer()}, ctx, func() { stop(); stopRevoke(); cancel() }
 }
 
 // limitSendBuffer makes the kernel keep at most streamBuffer bytes for the client; c may be nil.

@@ -32,6 +32,7 @@ func (w *Response) ServeSubRequest(r *http.Request, body []byte, h Handler) (s *
 		}
 	}()
 	w.mux.Respond(s, r, func(answer *Response, r *http.Request) error {
+		answer.Grant = w.Grant
 		s.Err = h(answer, r)
 		s.memory, answer.memory = answer.memory, reservation{}
 		return s.Err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/token"
 )
 
 // Env is everything that a handler can reach. Each connection has its own.
@@ -26,6 +27,9 @@ type Client struct {
 
 // Settings is the part of [Client] that commands change and RESET restores.
 type Settings struct {
+	// Grant is what the connection's token permits. It is zero without a valid token, and has the write
+	// role if the node has no tokens.
+	Grant token.Grant
 	// Protocol is the RESP version, 2 or 3.
 	Protocol int
 	Database int

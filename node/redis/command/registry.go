@@ -371,7 +371,7 @@ var transactionCommands = []Command{
 var connectionCommands = []Command{
 	{
 		Name: "auth", Arity: -2, Flags: NoScript | NoAuth | Fast, Role: token.None,
-		Handle: auth,
+		Handle: auth, Barrier: true,
 		Since:  "1.0.0", Group: "connection", Summary: "Authenticates with a token",
 	},
 	{
@@ -385,12 +385,12 @@ var connectionCommands = []Command{
 		Since: "1.0.0", Group: "connection", Summary: "Returns PONG",
 	},
 	{
-		Name: "echo", Arity: 2, Flags: Fast, Role: token.Read,
+		Name: "echo", Arity: 2, Flags: Fast, Role: token.Monitor,
 		Keyless: echo,
 		Since:   "1.0.0", Group: "connection", Summary: "Returns its argument",
 	},
 	{
-		Name: "select", Arity: 2, Flags: Fast, Role: token.Read,
+		Name: "select", Arity: 2, Flags: Fast, Role: token.Monitor,
 		Handle: selectDatabase,
 		Since:  "1.0.0", Group: "connection", Summary: "Selects a database",
 	},
@@ -405,7 +405,7 @@ var connectionCommands = []Command{
 		Since: "6.2.0", Group: "connection", Summary: "Resets the connection",
 	},
 	{
-		Name: "client", Arity: -2, Flags: NoScript, Role: token.Read,
+		Name: "client", Arity: -2, Flags: NoScript, Role: token.Monitor,
 		Handle: client, Barrier: true,
 		Since: "2.4.0", Group: "connection", Summary: "Inspects and configures the connection",
 	},
@@ -433,22 +433,22 @@ var connectionCommands = []Command{
 
 var serverCommands = []Command{
 	{
-		Name: "command", Arity: -1, Role: token.Read,
+		Name: "command", Arity: -1, Role: token.Monitor,
 		Handle: describeCommands,
 		Since:  "2.8.13", Group: "server", Summary: "Describes the commands",
 	},
 	{
-		Name: "info", Arity: -1, Role: token.Read,
+		Name: "info", Arity: -1, Role: token.Monitor,
 		Handle: info, Barrier: true,
 		Since: "1.0.0", Group: "server", Summary: "Describes the node",
 	},
 	{
-		Name: "config", Arity: -2, Flags: NoScript, Role: token.Read,
+		Name: "config", Arity: -2, Flags: NoScript, Role: token.Monitor,
 		Handle: config,
 		Since:  "2.0.0", Group: "server", Summary: "Returns configuration parameters",
 	},
 	{
-		Name: "time", Arity: 1, Flags: Fast, Role: token.Read,
+		Name: "time", Arity: 1, Flags: Fast, Role: token.Monitor,
 		Keyless: currentTime,
 		Since:   "2.6.0", Group: "server", Summary: "Returns the time",
 	},

@@ -107,7 +107,13 @@ func currentTime(_ [][]byte, now time.Time) resp.Reply {
 	return resp.List(bulk(strconv.FormatInt(now.Unix(), 10)), bulk(strconv.Itoa(now.Nanosecond()/1000)))
 }
 
-func manageScripts(env *Env, args [][]byte) resp.Reply { return env.Scripts.Script(args) }
+// manageScripts executes SCRIPT.
+func manageScripts(env *Env, args [][]byte) resp.Reply {
+	if isOption(args[1], "flush") && !env.Client.Grant.ReachesAll() {
+		return resp.Errorf("NOPERM a scoped token cannot flush scripts, because all applications share the script cache")
+	}
+	return env.Scripts.Script(args)
+}
 
 // functions executes FUNCTION. snakes has no functions, but test suites flush and list them on startup.
 func functions(_ *Env, args [][]byte) resp.Reply {

@@ -34,7 +34,13 @@ type Conflicts struct {
 // Conflicts lists up to limit keys that have conflicting values, at the given consistency level.
 // after is empty for the first page, and otherwise the Next of the previous page. The errors are
 // those of List.
-func (c *Coordinator) Conflicts(ctx context.Context, after string, limit int, level quorum.Level) (page Conflicts, receipt kv.Receipt, err error) {
+func (c *Coordinator) Conflicts(ctx context.Context, after string, limit int, level quorum.Level) (Conflicts, kv.Receipt, error) {
+	return c.ConflictsWithin(ctx, "", after, limit, level)
+}
+
+// ConflictsWithin is like Conflicts, but lists only the keys that start with prefix. The cursor never
+// refers to another key.
+func (c *Coordinator) ConflictsWithin(ctx context.Context, prefix, after string, limit int, level quorum.Level) (page Conflicts, receipt kv.Receipt, err error) {
 	span := kv.Span{Prefix: kv.LoserPrefix, Limit: kv.MaxSpan}
 	if after != "" {
 		span.After = kv.LoserPrefix + after
@@ -47,13 +53,13 @@ func (c *Coordinator) Conflicts(ctx context.Context, after string, limit int, le
 		}
 		for _, e := range names.Keys {
 			key, err := c.keyOfLoser(ctx, e.Key)
-			if err != nil {
-				continue // the conflict has just been resolved, or its record is unreadable
+			if err != nil || !strings.HasPrefix(key, prefix) {
+				continue // after an error, the conflict has just been resolved or its record is unreadable
 			}
 			i, known := indexes[key]
 			if !known {
 				if i = len(page.Found); i == limit {
-					page.Next = strings.TrimPrefix(span.After, kv.LoserPrefix)
+					page.Next = after
 					return page, receipt, nil
 				}
 				indexes[key] = i
@@ -63,7 +69,7 @@ func (c *Coordinator) Conflicts(ctx context.Context, after string, limit int, le
 			if found.Losers++; e.Version.Time().Before(found.Since) {
 				found.Since = e.Version.Time()
 			}
-			span.After = e.Key
+			after = strings.TrimPrefix(e.Key, kv.LoserPrefix)
 		}
 		if names.Next == "" {
 			return page, receipt, nil

@@ -32,7 +32,9 @@ func For(err error, isWrite bool) resp.Reply {
 	}
 	code := "TRYAGAIN"
 	switch {
-	case errors.Is(err, replication.ErrMemoryFull):
+	case errors.Is(err, web.ErrForbidden):
+		code = "NOPERM"
+	case errors.Is(err, web.ErrQuota), errors.Is(err, replication.ErrMemoryFull):
 		code = "OOM"
 	case !web.IsRetryable(err, isWrite):
 		code = "ERR"

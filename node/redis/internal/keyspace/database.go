@@ -31,6 +31,8 @@ type Keyspace struct {
 	Store       Store
 	// PlainKeys restricts keys to letters and digits.
 	PlainKeys bool
+	// CheckKey returns why the client may not access a key, or nil. It may be nil.
+	CheckKey func(key string) error
 
 	cursors cursors
 }

@@ -11,12 +11,13 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
 
 const (
 	// MaxDatabase is the highest database number.
-	MaxDatabase = 9999
+	MaxDatabase = token.MaxDatabase
 	// MaxName is the length of the longest key name in bytes.
 	MaxName = 64 << 10
 	// hashMarker separates the beginning of a shortened name from its hash.
@@ -40,8 +41,16 @@ func isInNumberedDatabase(key string) bool {
 	return found && err == nil && number > 0 && number <= MaxDatabase && strconv.Itoa(number) == first
 }
 
-// Key returns the key for a name in the database.
+// Key returns the key for a name in the database. It fails if the client may not access that key.
 func (d *Database) Key(name []byte) (string, error) {
+	key, err := d.encode(name)
+	if err == nil && d.CheckKey != nil {
+		err = d.CheckKey(key)
+	}
+	return key, err
+}
+
+func (d *Database) encode(name []byte) (string, error) {
 	if len(name) > MaxName {
 		return "", errreply.Error(fmt.Sprintf("TOOLARGE the key has %d bytes, and the limit is %d", len(name), MaxName))
 	}

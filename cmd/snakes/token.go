@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// tokenFlags maps each flag of 'snakes token' to the action that it applies to.
+var tokenFlags = [][2]string{{"role", "add"}, {"db", "add"}, {"prefix", "add"}, {"max-size", "add"}, {"line", "remove"}}
+
+// tokenCommand edits a token file.
+type tokenCommand struct {
+	*remoteCommands
+	role string
+	line int
+}
+
+func (r *remoteCommands) newTokenCommand() *cobra.Command {
+	t := &tokenCommand{remoteCommands: r}
+	cmd := &cobra.Command{
+		Use: "token add|list|remove [NAME]", Short: "Add, list or remove access tokens",
+		Long: `Edits the token file of the nodes. The file is given by --token-file or SNAKES_TOKEN_FILE, or else is the one that
+/etc/default/snakes names. It keeps its owner, mode and comments. After a change, copy it to all nodes, which reload it
+without a restart.
+
+  add NAME     generates a token for the application NAME, appends it to the file and prints it
+  list         shows the name, role, scope and size limit of each token, but not the token itself
+  remove NAME  revokes a token
+
+--db and --prefix restrict a token to a Redis database or to the keys with a prefix. --max-size limits the disk space that
+those keys may use. A monitor token can read metrics and status, but no keys.
+
+To rotate a token, add another one with the same name, switch the application to it, and remove the old one with --line.`,
+		Example: `  snakes token add shop --db 1 --max-size 2GiB --token-file tokens.txt
+  snakes token add web --role read --prefix config/web/ --token-file tokens.txt
+  snakes token add prometheus --role monitor --token-file tokens.txt
+  snakes token list --token-file tokens.txt
+  snakes token remove shop --token-file tokens.txt`,
+		Annotations: map[string]string{local: "token-file"},
+		ValidArgs:   []string{"add", "list", "remove"},
+		Args:        t.checkArguments,
+		RunE:        t.run,
+	}
+	cmd.Flags().StringVar(&t.role, "role", "write", "the `ROLE` of the new token: monitor, read, write or admin")
+	cmd.Flags().String("db", "", "restrict the new token to the Redis database with this `NUMBER`, from 1 to 9999")
+	cmd.Flags().String("prefix", "", "restrict the new token to keys that start with this `TEXT`")
+	cmd.Flags().String("max-size", "", "reject writes that add data once the token's keys use this `SIZE` on disk, such as 2GiB")
+	cmd.Flags().IntVar(&t.line, "line", 0, "remove the token on the line with this `NUMBER`, as shown by list")
+	return cmd
+}
+
+func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 || !slices.Contains(cmd.ValidArgs, args[0]) {
+		return usageErrorf(cmd, "the first argument must be add, list or remove")
+	}
+	action, names := args[0], len(args)-1
+	for _, flag := range tokenFlags {
+		if cmd.Flags().Changed(flag[0]) && action != flag[1] {
+			return usageErrorf(cmd, "--%s only applies to 'snakes token %s'", flag[0], flag[1])
+		}
+	}
+	switch {
+	case action == "list" && names > 0:
+		return usageErrorf(cmd, "list takes no arguments; pass the file with --token-file")
+	case action == "add" && names != 1:
+		return usageErrorf(cmd, "add takes one argument, the NAME of the application; pass everything else as flags, such as --db 1")
+	case action == "remove" && (names > 1 || names == 0 && !cmd.Flags().Changed("line")):
+		return usageErrorf(cmd, "remove takes the NAME of a token, --line NUMBER, or both")
+	}
+	return nil
+}
+
+func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
+	path := cmp.Or(t.tokenFile, t.setting("SNAKES_TOKEN_FILE"), readOptions(filepath.Join("/", packageOptions))["SNAKES_TOKEN_FILE"])
+	name := strings.Join(args[1:], "")
+	switch {
+	case path == "":
+		return usageErrorf(cmd, "no token file is configured; pass --token-file FILE")
+	case args[0] == "add":
+		return t.add(cmd, path, name)
+	case args[0] == "remove":
+		return t.remove(path, name)
+	}
+	return t.list(path)
+}
+
+func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
+	role := token.ParseRole(t.role)
+	if role == token.None {
+		return usageErrorf(cmd, "--role must be monitor, read, write or admin, not %q", t.role)
+	}
+	attributes := map[string]string{"name": name}
+	for _, attribute := range []string{"db", "prefix", "max-size"} {
+		if flag := cmd.Flag(attribute); flag.Changed {
+			attributes[attribute] = flag.Value.String()
+		}
+	}
+	grant, err := token.NewGrant(role, attributes)
+	if err != nil {
+		return usageErrorf(cmd, "%v", err)
+	}
+	text, created, err := token.Add(path, grant)
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintln(t.stdout, text); err != nil {
+		return err
+	}
+	next := "copy it to all nodes, which reload it without a restart"
+	if created {
+		next = "the file is new, so copy it to all nodes and start each with --token-file " + path
+	}
+	fmt.Fprintf(t.stderr, "added %s (role %s, %s) to %s; %s\n", name, role, describeScope(grant), path, next)
+	return nil
+}
+
+func (t *tokenCommand) remove(path, name string) error {
+	var removed token.Entry
+	err := token.Remove(path, func(entries []token.Entry) (int, error) {
+		var lines []string
+		for _, e := range entries {
+			if (name == "" || e.Name == name) && (t.line == 0 && name != "" || e.Line == t.line) {
+				removed, lines = e, append(lines, strconv.Itoa(e.Line))
+			}
+		}
+		switch len(lines) {
+		case 0: // the name is not repeated, because it may be a token
+			return 0, fmt.Errorf("no token matches; to see the names and lines, run: snakes token list --token-file %s", path)
+		case 1:
+			return removed.Line, nil
+		}
+		return 0, fmt.Errorf("the tokens on lines %s are all named %s; select one with --line", strings.Join(lines, ", "), name)
+	})
+	if err == nil {
+		fmt.Fprintf(t.stderr, "removed %s (line %d) from %s; copy it to all nodes, which reload it without a restart\n", removed.Label(), removed.Line, path)
+	}
+	return err
+}
+
+func (t *tokenCommand) list(path string) error {
+	entries, err := token.List(path)
+	if err != nil {
+		return err
+	}
+	table := tabwriter.NewWriter(t.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "LINE\tNAME\tROLE\tSCOPE\tMAX-SIZE")
+	for _, e := range entries {
+		limit := "-"
+		if e.MaxSize != 0 {
+			limit = textfile.FormatSize(e.MaxSize)
+		}
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", e.Line, cmp.Or(e.Name, "-"), e.Role, describeScope(e.Grant), limit)
+	}
+	return table.Flush()
+}
+
+// describeScope returns which keys a token reaches.
+func describeScope(g token.Grant) string {
+	switch {
+	case g.Role < token.Read:
+		return "no keys"
+	case g.Prefix == "":
+		return "all keys"
+	}
+	return strings.Join(token.Grant{Prefix: g.Prefix}.Attributes(), " ")
+}

@@ -1,0 +1,25 @@
+// Package access decides which keys a token reaches and how much it may store. It is the only place
+// with these rules, for both HTTP and the Redis protocol.
+//
+// Package token parses a token's role, scope and size limit into a grant. The guards in packages api
+// and redis check that the role is sufficient for a route or command. They then give the handler a
+// view of the coordinator and the store that consults a [Policy] on every call. A handler therefore
+// needs no checks of its own, and a new one is confined like all others.
+//
+// # Invariants
+//
+//   - A policy checks stored keys, after all decoding, so no spelling of a key avoids the check.
+//   - An operation on a range of keys is narrowed to the scope. It never examines other keys, so
+//     neither its result nor its cursor can reveal them.
+//   - An error never contains a key.
+//   - A write that needs no additional disk block is never rejected because of the size limit. That
+//     includes deletes and TTL changes.
+//   - A rejected write has no effect.
+//
+// # Size limits
+//
+// Every member stores every key, so a node compares the limit with the usage of the scope in its own
+// store, plus the writes that it is coordinating. It accepts a write as long as that sum is below the
+// limit. Each node can therefore exceed the limit by one value, and by the writes that it has not yet
+// received from other members.
+package access

@@ -1,0 +1,78 @@
+package redis
+
+import (
+	"fmt"
+
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/token"
+)
+
+const (
+	errNoAuth    = errreply.Error("NOAUTH Authentication required: send an access token as the password.")
+	errWrongPass = errreply.Error("WRONGPASS invalid username-password pair: the password must be an access token, and the username is ignored.")
+)
+
+// updateGrant looks up the connection's token again, because the token file can change at any time.
+//
+// If the scope has moved to another database, the connection closes after the current batch. The client
+// then reconnects and starts in the new database, instead of receiving NOPERM forever.
+func (s *session) updateGrant() {
+	old, grant := s.client.Grant, s.server.grantOf(s.token)
+	if grant == old {
+		return
+	}
+	if grant.Role < old.Role || grant.Prefix != old.Prefix {
+		s.transaction.poison() // its commands were authorized with the old grant
+	}
+	if grant.Prefix != "" && grant.Database() != s.client.Database {
+		s.conn.Drain()
+	}
+	s.useGrant(grant)
+}
+
+// useGrant makes all further commands run with the given grant. No stage of the executor may be open.
+func (s *session) useGrant(grant token.Grant) {
+	s.client.Grant, s.view = grant, s.server.views.For(grant)
+	s.executor.Config = &s.view.execution
+	s.conn.SetAuthenticated(grant.Role != token.None)
+}
+
+// authorize returns an error unless the connection has at least the given role.
+func (s *session) authorize(need token.Role) error {
+	switch role := s.client.Grant.Role; {
+	case role >= need:
+		return nil
+	case role == token.None:
+		return errNoAuth
+	default:
+		return errreply.Error(fmt.Sprintf("NOPERM this command requires a %s token, and the connection has a %s token", need, role))
+	}
+}
+
+// Authenticate implements command.Session. A scoped token also selects its database.
+func (s *session) Authenticate(password []byte) error {
+	grant := s.server.grantOf(string(password))
+	if grant.Role == token.None {
+		return errWrongPass
+	}
+	s.token = string(password)
+	s.useGrant(grant)
+	if grant.Prefix != "" {
+		s.client.Database = grant.Database()
+	}
+	return nil
+}
+
+// CheckAuthenticated implements command.Session.
+func (s *session) CheckAuthenticated() error { return s.authorize(token.Monitor) }
+
+// withoutSizeLimit calls move, which moves a value from one key to another, with the scope of the token
+// but without its size limit. A move adds no data, and must not fail after it has taken the source. No
+// stage of the executor may be open before or after move.
+func (s *session) withoutSizeLimit(move func()) {
+	unlimited := s.client.Grant
+	unlimited.MaxSize = 0
+	s.executor.Config = &s.server.views.For(unlimited).execution
+	defer func() { s.executor.Config = &s.view.execution }()
+	move()
+}
