@@ -111,6 +111,9 @@ type monitor interface {
 type localStore interface {
 	Lookup(key string) (replication.Meta, error)
 	Get(key string) (replication.Record, error)
+	// Usage returns the totals of the keys with a prefix, and Databases those of each Redis database.
+	Usage(prefix string) disk.Usage
+	Databases() map[int]disk.Usage
 	Len() int
 	TombstoneCount() int
 	Seen() *seen.Set

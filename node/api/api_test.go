@@ -231,6 +231,9 @@ func (f *fakeStore) Get(string) (replication.Record, error) {
 	return replication.Record{}, replication.ErrNotFound
 }
 
+func (f *fakeStore) Usage(string) disk.Usage       { return disk.Usage{} }
+func (f *fakeStore) Databases() map[int]disk.Usage { return nil }
+
 func (f *fakeStore) Stats() disk.Stats { return f.stats }
 func (f *fakeStore) Space() disk.Room  { return f.room }
 

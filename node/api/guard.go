@@ -97,9 +97,6 @@ func (g *Guard) roleOf(r *http.Request) token.Role {
 	return g.grantOf(r).Role
 }
 
-// MayWrite reports whether the client that sent r, which is for the page, may change values.
-func (g *Guard) MayWrite(r *http.Request) bool { return g.roleOf(r) >= token.Write }
-
 // MayChangeCluster reports whether the client that sent r has the role of an admin.
 func (g *Guard) MayChangeCluster(r *http.Request) bool { return g.roleOf(r) >= token.Admin }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"strconv"
 	"strings"
 	"time"
 
@@ -247,6 +248,25 @@ func (s scopedStore) Get(key string) (replication.Record, error) {
 		return replication.Record{}, err
 	}
 	return s.all.Get(key)
+}
+
+func (s scopedStore) Usage(prefix string) disk.Usage {
+	prefix, err := s.policy.Narrow(prefix)
+	if err != nil {
+		return disk.Usage{}
+	}
+	return s.all.Usage(prefix)
+}
+
+// Databases returns only the databases that are entirely within the scope.
+func (s scopedStore) Databases() map[int]disk.Usage {
+	all := s.all.Databases()
+	if !s.policy.Grant.ReachesAll() {
+		maps.DeleteFunc(all, func(number int, _ disk.Usage) bool {
+			return number == 0 || !s.policy.Grant.Reaches(strconv.Itoa(number)+"/")
+		})
+	}
+	return all
 }
 
 // The remaining methods describe the node and reveal no keys.

@@ -45,7 +45,7 @@ var assets = func() map[string]asset {
 		}
 		add(name, contentType, content)
 	}
-	for _, word := range append([]verdict.Word{""}, verdict.Words...) {
+	for _, word := range append([]verdict.Word{"", warning}, verdict.Words...) {
 		add(iconName(word), "image/svg+xml", drawIcon(word))
 	}
 	return all
@@ -78,6 +78,7 @@ func iconName(word verdict.Word) string { return "icon-" + className(word) + ".s
 func drawIcon(word verdict.Word) []byte {
 	badge := map[verdict.Word]string{
 		verdict.OK:       `<circle cx="23" cy="23" r="8" fill="#2da567"/><path d="M19 23l3 3 5-6" fill="none" stroke="#fff" stroke-width="2.4"/>`,
+		warning:          `<circle cx="23" cy="23" r="8" fill="#e0a100"/><path d="M23 18v6m0 1.500v2" fill="none" stroke="#241a00" stroke-width="2.400"/>`,
 		verdict.Degraded: `<path d="M23 13l9 17H14z" fill="#e0a100"/><path d="M23 19v6m0 1.500v2" fill="none" stroke="#241a00" stroke-width="2.400"/>`,
 		verdict.Insecure: `<circle cx="23" cy="23" r="7" fill="none" stroke="#e0a100" stroke-width="4" stroke-dasharray="33 11"/>`,
 		verdict.Split:    `<path d="M14 15h7v16h-7z" fill="#e5484d"/><path d="M25 15h7v16h-7z" fill="#e5484d"/>`,
@@ -87,9 +88,20 @@ func drawIcon(word verdict.Word) []byte {
 		`<path d="M3 20c4 4 8 1 9-4s5-9 9-7 6 0 6-3" fill="none" stroke="#7b8a83" stroke-width="4.500" stroke-linecap="round"/>` + badge + "</svg>\n")
 }
 
+// warning is the headline of a cluster that works, but has a problem that needs attention.
+const warning verdict.Word = "WARNING"
+
+// headline returns the word that the overview shows for v. It is never OK if there is a warning.
+func headline(v verdict.Verdict) verdict.Word {
+	if v.Word == verdict.OK && v.Severity == verdict.SeverityWarning {
+		return warning
+	}
+	return v.Word
+}
+
 // className returns the CSS class of a verdict, or "none" for other words.
 func className(word verdict.Word) string {
-	if !slices.Contains(verdict.Words, word) {
+	if word != warning && !slices.Contains(verdict.Words, word) {
 		return "none"
 	}
 	return strings.ToLower(strings.ReplaceAll(string(word), " ", ""))

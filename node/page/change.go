@@ -3,13 +3,12 @@ package page
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -18,39 +17,67 @@ import (
 // large is rejected with its text still on the page.
 const maxDraft = 8 << 20
 
-// draft is the text that a user has typed for a key.
-type draft struct {
-	Text, Type string
-	// ETag is that of the value that the draft replaces. It is empty if there was none.
-	ETag string
-	// Ends is when that value expires, in the format of RFC 3339. It is empty if it does not.
-	Ends string
-	// CRLF is set if the lines of the value end with CR LF. Browsers send all texts in this form,
-	// so the draft has to remember it.
-	CRLF bool
-}
-
-// valuePage is the page of one key.
+// valuePage is the page of one key, or the form for a new one.
 type valuePage struct {
 	dialog
+	Now      time.Time
+	Crumbs   []link
 	MayWrite bool   // the user may change and delete the value
 	Error    string // why a change was not made
 	Current  *value // nil if there is none, or if it is unknown
-	Draft    *draft // the content of the text field; nil if there is no text field
-	ShowBoth bool   // the draft is not the current value, so the page shows both
+	Offset   int    // the first row of a collection that is shown
+	Draft    *draft // nil if the user may not write
+	ShowBoth bool   // the draft is not based on the current value, so the page shows both
+
+	IsNew     bool   // the form has a field for the key
+	NewKey    string // the content of that field
+	PlainOnly bool   // new keys must be alphanumeric
 }
 
-// newValuePage returns the page of key for the user who sent r, without a value.
-func (p *Page) newValuePage(r *http.Request, key string) valuePage {
-	v := valuePage{dialog: p.newDialog(key), MayWrite: p.api.MayWrite(r)}
-	v.Key, v.Command = key, keyCommand("get", key, p.commandOptions())
+// newValuePage returns the page of key for the user who receives w, without a value.
+func (p *Page) newValuePage(w *web.Response, key string) valuePage {
+	v := valuePage{
+		dialog: p.newDialog(w, sectionKeys, displayName(key)), Now: time.Now(), Crumbs: breadcrumbs(w.Grant.Prefix, folderOf(key)),
+		MayWrite: mayWrite(w), PlainOnly: !p.api.AnyKeys,
+	}
+	v.Key, v.Command, v.Location = key, keyCommand("get", key, p.commandOptions()), valuePath(key)
+	v.Back = position{Prefix: folderOf(key)}.Path()
 	return v
+}
+
+// newCreatePage returns the form for a new key, with typed in its key field.
+func (p *Page) newCreatePage(w *web.Response, typed string) valuePage {
+	v := valuePage{
+		dialog: p.newDialog(w, sectionKeys, "New key"), Crumbs: breadcrumbs(w.Grant.Prefix, ""),
+		MayWrite: mayWrite(w), IsNew: true, NewKey: typed, PlainOnly: !p.api.AnyKeys,
+	}
+	v.Back, v.Location = keysPath, newPath
+	return v
+}
+
+// show sets the current value, and a draft of it if the user may write.
+func (v *valuePage) show(current *value) {
+	v.Current, v.Draft = current, nil
+	if v.MayWrite {
+		v.Draft = newDraft(current)
+	}
+}
+
+func (v *valuePage) send(w *web.Response, status int) error { return sendPage(w, status, "value", v) }
+
+// parseKeyQuery returns the key in the query of r, and all parameters. others are the parameters
+// allowed besides key.
+func parseKeyQuery(r *http.Request, others ...string) (key string, parameters map[string]string, err error) {
+	if parameters, err = web.ParseQuery(r, append(others, "key")...); err == nil {
+		key, err = parseKey(parameters["key"])
+	}
+	return key, parameters, err
 }
 
 // showValue serves the page of a key. To resolve a conflict, the request has the ETag of all values
 // of the key.
 func (p *Page) showValue(w *web.Response, r *http.Request) error {
-	key, etag, err := parseKeyQuery(r)
+	key, parameters, err := parseKeyQuery(r, "etag", "offset")
 	if err != nil {
 		return err
 	}
@@ -58,180 +85,162 @@ func (p *Page) showValue(w *web.Response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	v := p.newValuePage(r, key)
-	v.Current = current
-	if v.MayWrite {
-		v.Draft = newDraft(current)
-	}
-	if isConflictETag(etag) && v.Draft != nil { // that of a single value may be old
+	v := p.newValuePage(w, key)
+	v.show(current)
+	v.Location = ""
+	v.Offset, _ = strconv.Atoi(parameters["offset"]) // without a number, the table starts at its first row
+	// The ETag of a single value may be older than the value that was just read.
+	if etag := parameters["etag"]; isConflictETag(etag) && v.Draft != nil {
+		if v.Draft.KeepsValue {
+			v.Draft, v.ShowBoth = newDraft(nil), true
+			v.Draft.rebase(current)
+		}
 		v.Draft.ETag = etag
 	}
-	return sendPage(w, http.StatusOK, "value", v)
+	return v.send(w, http.StatusOK)
+}
+
+// showNewKey serves the form for a new key in a folder.
+func (p *Page) showNewKey(w *web.Response, r *http.Request) error {
+	parameters, err := web.ParseQuery(r, "prefix")
+	if err != nil {
+		return err
+	}
+	prefix := parameters["prefix"]
+	v := p.newCreatePage(w, displayName(prefix))
+	v.Crumbs, v.Back, v.Location = breadcrumbs(w.Grant.Prefix, folderOf(prefix)), position{Prefix: prefix}.Path(), ""
+	v.show(nil)
+	return v.send(w, http.StatusOK)
 }
 
 // isConflictETag reports whether etag stands for all values of a key. A write with it resolves a
 // conflict.
 func isConflictETag(etag string) bool { return strings.Contains(etag, "+") }
 
-// newDraft returns a draft of the current value, or an empty one if that is nil. It returns nil if
-// a text field cannot hold the value.
-func newDraft(current *value) *draft {
-	switch {
-	case current == nil:
-		return &draft{Type: web.PlainText}
-	case !current.IsText():
-		return nil
-	}
-	d := &draft{Text: current.Text(), Type: current.ContentType, CRLF: strings.Contains(current.Text(), "\r\n")}
-	d.replace(current)
-	return d
-}
-
-// replace makes d replace the current value, or none if that is nil.
-func (d *draft) replace(current *value) {
-	d.ETag, d.Ends = "", ""
-	if current == nil {
-		return
-	}
-	d.ETag = current.ETag
-	if !current.Ends.IsZero() {
-		d.Ends = current.Ends.Format(time.RFC3339)
-	}
-}
-
-// parseDraft returns the draft in a form.
-func parseDraft(fields url.Values) *draft {
-	d := &draft{
-		Text: strings.ReplaceAll(fields.Get("text"), "\r\n", "\n"), Type: cmp.Or(strings.TrimSpace(fields.Get("type")), web.PlainText),
-		ETag: fields.Get("etag"), Ends: fields.Get("ends"), CRLF: fields.Get("crlf") != "",
-	}
-	if d.CRLF {
-		d.Text = strings.ReplaceAll(d.Text, "\n", "\r\n")
-	}
-	return d
-}
-
-// putPath returns the path of a PUT that keeps the expiry at ends, which is empty for a value that
-// does not expire. If that time has passed, the condition of the PUT fails, since the old value is
-// gone.
-func putPath(key, ends string) string {
-	expiry, err := time.Parse(time.RFC3339, ends)
-	if err != nil {
-		return "/" + key
-	}
-	return "/" + key + "?ttl=" + max(client.MinTTL, time.Until(expiry)).String()
-}
-
-// headers returns the headers of the PUT that stores d.
-func (d *draft) headers() http.Header {
-	h := http.Header{"Content-Type": {d.Type}}
-	if d.ETag == "" {
-		h.Set("If-None-Match", "*")
-	} else {
-		h.Set("If-Match", d.ETag)
-	}
-	return h
-}
-
-// saveValue stores a draft if the value has not changed since the draft was made. Otherwise the
-// user gets the draft back.
-func (p *Page) saveValue(w *web.Response, r *http.Request) error {
-	fields, key, err := p.readKeyForm(w, r, maxDraft)
+// submitValue handles the forms that change a value. Whatever goes wrong, the user gets the draft
+// back.
+func (p *Page) submitValue(w *web.Response, r *http.Request) error {
+	fields, err := p.api.ReadForm(w, r, maxDraft)
 	if err != nil {
 		return err
 	}
-	if fields.Has("pick") {
+	key, keyErr := parseKey(fields.Get("key"))
+	var v valuePage
+	switch {
+	case fields.Has("new"):
+		v = p.newCreatePage(w, fields.Get("key"))
+	case keyErr != nil:
+		return keyErr
+	case fields.Has("pick"):
 		return p.pickValue(w, r, key, fields)
+	default:
+		v = p.newValuePage(w, key)
 	}
-	d, v := parseDraft(fields), p.newValuePage(r, key)
-	put := p.api.SendSubRequest(w, r, http.MethodPut, putPath(key, d.Ends), d.headers(), []byte(d.Text))
+	v.Draft = parseDraft(fields)
+	if fields.Has("format") {
+		return p.formatDraft(w, r, v)
+	}
+	query, err := v.Draft.query()
+	if err := cmp.Or(keyErr, err); err != nil {
+		return p.showUnsaved(w, r, v, http.StatusBadRequest, "Nothing was saved. "+web.Detail(err))
+	}
+	return p.saveDraft(w, r, v, key, query)
+}
+
+// formatDraft shows the draft again with its JSON indented. It stores nothing.
+func (p *Page) formatDraft(w *web.Response, r *http.Request, v valuePage) error {
+	if len(v.Draft.Text) > maxText {
+		return p.showUnsaved(w, r, v, http.StatusRequestEntityTooLarge, "The text is too large to format.")
+	}
+	indented, err := indentJSON(v.Draft.Text)
+	if err != nil {
+		return p.showUnsaved(w, r, v, http.StatusBadRequest, "The text cannot be formatted as JSON: "+err.Error()+".")
+	}
+	v.Draft.setText(indented)
+	v.Text = []string{"The JSON is formatted, but not saved yet."}
+	return p.showUnsaved(w, r, v, http.StatusOK, "")
+}
+
+// showUnsaved shows a draft again, with its original ETag.
+func (p *Page) showUnsaved(w *web.Response, r *http.Request, v valuePage, status int, problem string) error {
+	if !v.IsNew && status < http.StatusInternalServerError {
+		v.Current, _ = p.readValue(w, r, v.Key) // the draft matters more than the details of the value
+	}
+	v.Error = problem
+	return v.send(w, status)
+}
+
+// saveDraft stores the draft of v if the value has not changed since the draft was made.
+func (p *Page) saveDraft(w *web.Response, r *http.Request, v valuePage, key string, query url.Values) error {
+	d := v.Draft
+	put := p.api.SendSubRequest(w, r, http.MethodPut, "/"+key+"?"+query.Encode(), d.headers(), []byte(d.Text))
 	defer put.Close()
 	switch {
-	case put.Err == nil:
-		return v.sendSaved(w, newValue(put, []byte(d.Text), d.Type))
 	case errors.Is(put.Err, web.ErrPrecondition):
-		v.Draft = d
-		return p.showChanged(w, r, v)
+		return p.showChanged(w, r, key, d)
+	case put.Err != nil && put.Status >= http.StatusInternalServerError && !web.IsRetryable(put.Err, true):
+		return p.showUnsaved(w, r, v, put.Status, "Your change may or may not have been saved, and is still in the form below. "+web.Detail(put.Err))
+	case put.Err != nil:
+		return p.showUnsaved(w, r, v, put.Status, "Your change was not saved, but is still in the form below. "+web.Detail(put.Err))
+	case !d.KeepsValue:
+		return p.showSaved(w, key, newValue(put, []byte(d.Text), d.Type))
 	}
-	v.Draft, v.Error = d, "Your text was not saved, but is still in the form below. "+web.Detail(put.Err)
-	return sendPage(w, put.Status, "value", v)
+	current, err := p.readValue(w, r, key)
+	if err != nil {
+		return p.sendResult(w, "Saved", "The TTL was changed.", valuePath(key))
+	}
+	return p.showSaved(w, key, current)
 }
 
-// sendSaved sends the page after its draft was saved as current.
-func (v valuePage) sendSaved(w *web.Response, current *value) error {
-	v.Current, v.Draft, v.Text = current, newDraft(current), []string{"Saved."}
-	return sendPage(w, http.StatusOK, "value", v)
+// showSaved shows the page of key after a draft was saved as current.
+func (p *Page) showSaved(w *web.Response, key string, current *value) error {
+	v := p.newValuePage(w, key)
+	v.show(current)
+	v.Text = []string{"Saved."}
+	return v.send(w, http.StatusOK)
 }
 
-// showChanged shows the current value to a user whose draft came too late, and lets the draft
-// replace it.
-func (p *Page) showChanged(w *web.Response, r *http.Request, v valuePage) error {
-	current, err := p.readValue(w, r, v.Key)
-	d := v.Draft
-	if err != nil { // saving again leads here again
-		v.Error = "This value was changed since you opened it, so your text was not saved. The current value cannot be read: " + web.Detail(err)
-		return sendPage(w, http.StatusPreconditionFailed, "value", v)
+// showChanged shows the current value next to a draft that was based on an older one. Saving the
+// draft again replaces the current value.
+func (p *Page) showChanged(w *web.Response, r *http.Request, key string, d *draft) error {
+	v := p.newValuePage(w, key)
+	current, err := p.readValue(w, r, key)
+	v.Draft, v.Current, v.ShowBoth = d, current, current != nil && !d.KeepsValue
+	if err != nil { // the draft keeps its ETag, so saving again leads here again
+		v.Error = "This value was changed since you opened it, so your change was not saved. The current value cannot be read: " + web.Detail(err)
+		return v.send(w, http.StatusPreconditionFailed)
 	}
 	if isConflictETag(d.ETag) {
-		if all := p.findConflict(w, r, v.Key); all != nil {
-			d.ETag = all.ETag
-			v.Current, v.ShowBoth = current, current != nil
+		if all := p.findConflict(w, r, key); all != nil {
+			d.ETag, d.Expires = all.ETag, current != nil && !current.Ends.IsZero()
 			v.Error = "The values of this key were changed since you opened it, so your text was not saved. Look up the key to see all values, or save again to replace them."
-			return sendPage(w, http.StatusPreconditionFailed, "value", v)
+			return v.send(w, http.StatusPreconditionFailed)
 		}
 	}
-	if current != nil && current.Text() == d.Text && current.ContentType == d.Type { // sent twice
-		return v.sendSaved(w, current)
+	if d.isStoredAs(current) {
+		return p.showSaved(w, key, current)
 	}
-	d.replace(current)
-	v.Current, v.ShowBoth = current, current != nil
-	v.Error = "This value was changed since you opened it, so your text was not saved. Below is the current value, followed by your text. Save again to replace the current value."
-	if current == nil {
-		v.Error = "This value was deleted or has expired since you opened it, so your text was not saved. Save again to store it anyway."
+	v.Error = describeChange(d, current)
+	if d.rebase(current); current == nil && d.KeepsValue {
+		v.Draft = nil
 	}
-	return sendPage(w, http.StatusPreconditionFailed, "value", v)
+	return v.send(w, http.StatusPreconditionFailed)
 }
 
-// showDeleteQuestion serves the question before a value is deleted.
-func (p *Page) showDeleteQuestion(w *web.Response, r *http.Request) error {
-	key, etag, err := parseKeyQuery(r)
-	if err != nil {
-		return err
+// describeChange explains why d did not replace the current value.
+func describeChange(d *draft, current *value) string {
+	const gone = "This value was deleted or has expired since you opened it"
+	switch {
+	case current == nil && d.KeepsValue:
+		return gone + "."
+	case current == nil && d.Expires && d.TTL == "":
+		return gone + ", so your text was not saved. Save again to store it anyway. It will not expire unless you enter a TTL."
+	case current == nil:
+		return gone + ", so your text was not saved. Save again to store it anyway."
+	case d.KeepsValue:
+		return "This value was changed since you opened it, so its TTL was not changed. Save again to set the TTL of the current value."
+	case d.ETag == "":
+		return "This key already exists, so your text was not saved. Compare it with the current value, and save again to replace that."
 	}
-	question := p.newDialog(fmt.Sprintf("Delete %s?", key))
-	question.Text = []string{"This deletes the key on all members. If another client changes the value first, nothing is deleted."}
-	question.Action, question.Key, question.ETag, question.Back = deletePath, key, etag, valuePath(key)
-	question.Command = keyCommand("delete", key, p.commandOptions())
-	if p.api.MayWrite(r) {
-		question.Button, question.Danger = "Delete key", true
-	} else {
-		question.Text = append(question.Text, "Your token does not allow this. Run the command with a write token.")
-	}
-	return question.send(w)
-}
-
-// deleteValue deletes a value if it has not changed since the user saw it.
-func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
-	fields, key, err := p.readKeyForm(w, r, maxForm)
-	if err != nil {
-		return err
-	}
-	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, http.Header{"If-Match": {fields.Get("etag")}}, nil)
-	defer deleted.Close()
-	if errors.Is(deleted.Err, web.ErrPrecondition) {
-		v := p.newValuePage(r, key)
-		if v.Current, err = p.readValue(w, r, key); err != nil {
-			return err
-		}
-		if v.Current != nil {
-			v.Draft, v.Error = newDraft(v.Current), "This value was changed since you opened it, so it was not deleted. Below is the current value."
-			if isConflictETag(fields.Get("etag")) {
-				v.Error = "The values of this key were changed since you opened it, so nothing was deleted. Look up the key to see all values."
-			}
-			return sendPage(w, http.StatusPreconditionFailed, "value", v)
-		}
-	} else if deleted.Err != nil {
-		return deleted.Err
-	}
-	return p.sendResult(w, "Deleted", key+" was deleted.", keysPath)
+	return "This value was changed since you opened it, so your text was not saved. Compare it with the current value, and save again to replace that."
 }

@@ -63,6 +63,5 @@ func (p *Page) listActions(s state) (actions []action) {
 		drain,
 		{Path: "leave", Title: "Leave", Text: "Removes " + p.api.Name() + " from the cluster permanently, once the other members have all its data.", Command: p.command("leave")},
 		{Title: "Status", Text: "Prints the cluster status and the members in a terminal.", Command: p.command("status")},
-		{Title: "Events", Text: "Prints the recent events of this node.", Command: p.command("events")},
 	})
 }

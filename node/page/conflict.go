@@ -25,7 +25,11 @@ func (c *conflict) Excerpt(v client.Existing) string {
 	if v.Deleted {
 		return "(deleted)"
 	}
-	return entry{Content: v.Content}.Excerpt()
+	content := v.Content.Value()
+	if content == nil { // the value is too large for the response
+		return v.Type
+	}
+	return parseValue(content.Data, content.ContentType).Excerpt()
 }
 
 // findConflict returns all values of key, or nil if none conflict or if that is unknown.
@@ -35,7 +39,7 @@ func (p *Page) findConflict(w *web.Response, r *http.Request, key string) *confl
 	}
 	response := p.api.SendSubRequest(w, r, http.MethodGet, api.ConflictsPath+"/"+key, make(http.Header), nil)
 	defer response.Close()
-	found := &conflict{MayWrite: p.api.MayWrite(r)}
+	found := &conflict{MayWrite: mayWrite(w)}
 	if response.Err != nil || json.Unmarshal(response.Body, &found.Values) != nil {
 		return nil
 	}
@@ -60,11 +64,11 @@ func (p *Page) pickValue(w *web.Response, r *http.Request, key string, fields ur
 		return picked.Err
 	}
 	header := http.Header{"Content-Type": {picked.Header().Get("Content-Type")}, "If-Match": {fields.Get("etag")}}
-	ends := ""
+	target := "/" + key
 	if expiry, err := http.ParseTime(picked.Header().Get("Expires")); err == nil {
-		ends = expiry.Format(time.RFC3339)
+		target += "?ttl=" + max(client.MinTTL, time.Until(expiry)).String()
 	}
-	put := p.api.SendSubRequest(w, r, http.MethodPut, putPath(key, ends), header, picked.Body)
+	put := p.api.SendSubRequest(w, r, http.MethodPut, target, header, picked.Body)
 	defer put.Close()
 	if errors.Is(put.Err, web.ErrPrecondition) && p.hasValue(w, r, key, picked) {
 		return p.showResolved(w, key)

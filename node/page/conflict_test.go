@@ -64,7 +64,7 @@ func TestWhatLostAConflictCanBeChosenAtTheLookUp(t *testing.T) {
 	kept.set("foo", "current", "text/plain")
 	kept.loser = &lost
 	page := n.Ask("GET", "/-/ui/?key=foo", "")
-	for _, want := range []string{"conflicting values", "&lt;b&gt;lost", "node-b", "current", "snakes conflicts foo"} {
+	for _, want := range []string{"conflicting values", "3c 62 3e 6c 6f 73 74", "node-b", "current", "snakes conflicts foo"} {
 		if !strings.Contains(page.Text, want) {
 			t.Errorf("the look-up has no %q", want)
 		}

@@ -1,4 +1,4 @@
-// Package page serves the web UI, in which operators inspect the cluster and work with a node.
+// Package page serves the web UI, in which operators inspect the cluster, its keys and its clients.
 //
 // The UI offers the same information and actions as package api, and shows the equivalent command
 // line next to each action. Other packages handle access control (api.Guard), assess the cluster's
@@ -16,7 +16,8 @@
 //   - asset: a static file that pages refer to. Its name includes a hash of its content, so
 //     browsers may cache it forever.
 //   - dialog: a page with a confirmation prompt or a result.
-//   - draft: the text that a user has entered as a key's value.
+//   - draft: the text, content type and TTL that a user has entered for a key.
+//   - folder: a key prefix that ends with a slash or a colon.
 //
 // # Invariants
 //
@@ -24,9 +25,15 @@
 //   - Data never becomes markup, because html/template escapes everything. Pages have no inline
 //     styles or scripts, and their content security policy forbids both.
 //   - The UI conveys nothing by colour alone and works without JavaScript. Its script only updates
-//     parts, copies commands and pauses updates.
-//   - Values are untrusted. A value is shown as text, as an image of a type that cannot run code,
-//     or not at all. It is never served as a page of its own.
+//     parts, copies commands and saves some clicks.
+//   - Values are untrusted. A value is shown as text, in hex, or as an image of a type that cannot
+//     run code. It is never served as a page of its own.
+//   - Saving a draft changes only what the user edited. A value that a text field cannot preserve
+//     byte for byte gets no text field.
+//   - No page walks all keys. A page of the key browser costs one listing, which skips the contents
+//     of folders, and one index lookup or local read per row.
+//   - Keys, counts and events come from sub-requests or from api.API.For, so a token sees only its
+//     scope.
 //   - A draft replaces only the value that it was based on. If it could not be stored, the UI shows
 //     it again.
 //   - Every change starts with a prompt or a form, and passes the guard like any other request.
@@ -43,6 +50,8 @@
 //
 // # Files
 //
-// In dependency order, which about nine in ten references follow: serve, operate, change, conflict,
-// keys, value, commands, live, render, state, plot, history, page, assets, views, format.
+//   - Routes and shared layout: serve, page, layout, render, assets, commands, format.
+//   - Overview: state, views, live, history, plot, operate, conflict.
+//   - Key browser: keys, names, change, draft, delete, file, value, jsontext, collection.
+//   - Other pages: clients, events.
 package page

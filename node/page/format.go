@@ -11,17 +11,27 @@ import (
 	"time"
 )
 
+type integer interface{ int | int64 | uint64 }
+
 // formatCount returns n with its digits in groups of three.
-func formatCount(n uint64) string {
-	digits := strconv.FormatUint(n, 10)
+func formatCount[N integer](n N) string {
+	digits := strconv.FormatUint(uint64(n), 10)
 	for i := len(digits) - 3; i > 0; i -= 3 {
 		digits = digits[:i] + "," + digits[i:]
 	}
 	return digits
 }
 
+// formatQuantity returns n followed by a noun, in the plural unless n is 1.
+func formatQuantity(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return formatCount(n) + " " + noun
+}
+
 // formatSize returns a number of bytes with a unit.
-func formatSize(bytes uint64) string {
+func formatSize[N integer](bytes N) string {
 	value, units := float64(bytes), []string{"B", "kB", "MB", "GB", "TB", "PB"}
 	for len(units) > 1 && value >= 999.5 {
 		value, units = value/1000, units[1:]
@@ -52,6 +62,22 @@ func formatAge(since, now time.Time) string {
 	default:
 		return formatCount(uint64(d/(24*time.Hour))) + " d"
 	}
+}
+
+// formatTTL returns the time from now until ends in at most two units, in a form that the TTL field
+// accepts.
+func formatTTL(ends, now time.Time) string {
+	left := max(0, ends.Sub(now))
+	const day = 24 * time.Hour
+	switch {
+	case left < time.Minute:
+		return fmt.Sprintf("%ds", left/time.Second)
+	case left < time.Hour:
+		return fmt.Sprintf("%dm %ds", left/time.Minute, left%time.Minute/time.Second)
+	case left < day:
+		return fmt.Sprintf("%dh %dm", left/time.Hour, left%time.Hour/time.Minute)
+	}
+	return fmt.Sprintf("%dd %dh", left/day, left%day/time.Hour)
 }
 
 // formatMillis returns a number of milliseconds in few digits.

@@ -1,78 +1,225 @@
 package page
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
+	"time"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 )
 
 const (
 	keysPath   = api.PagePath + "keys"   // lists keys
+	newPath    = api.PagePath + "new"    // shows the form for a new key
 	filePath   = api.PagePath + "file"   // serves a value as a file
 	editPath   = api.PagePath + "value"  // shows and changes a value
 	deletePath = api.PagePath + "delete" // deletes one
 
-	listLimit    = 50 // keys on a page of the list
-	excerptRunes = 80 // of a value in the list
+	// listLimit is the number of keys and folders on one page.
+	listLimit = 50
+	// maxListedValue is the size of the largest value that a list reads to show its type and its
+	// beginning. A page holds one value in memory at a time.
+	maxListedValue = 2 << 20
 )
 
-// keyList is a page of the list of keys.
+// position identifies a page of the key list.
+type position struct {
+	Prefix string
+	After  string // the last key or folder of the previous page
+	Flat   bool   // keys are not grouped into folders
+}
+
+// Query returns the position as a query string.
+func (at position) Query() string {
+	query := make(url.Values)
+	if at.Prefix != "" {
+		query.Set("prefix", at.Prefix)
+	}
+	if at.After != "" {
+		query.Set("after", at.After)
+	}
+	if at.Flat {
+		query.Set("flat", "1")
+	}
+	return query.Encode()
+}
+
+// Path returns the path of the page.
+func (at position) Path() string { return strings.TrimSuffix(keysPath+"?"+at.Query(), "?") }
+
+// FirstPage returns the first page of the same keys, with or without folders.
+func (at position) FirstPage(flat bool) position { return position{Prefix: at.Prefix, Flat: flat} }
+
+// parsePosition returns the position that the parameters describe. If they include a database, the
+// prefix is relative to it.
+func parsePosition(parameters map[string]string) (position, error) {
+	database, err := strconv.Atoi(cmp.Or(parameters["db"], "0"))
+	if err != nil || database < 0 || database > maxDatabase {
+		return position{}, web.Errorf(web.ErrBadParameter, "db must be a number from 0 to %d, not %q.", maxDatabase, web.Truncate(parameters["db"]))
+	}
+	typed := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
+	return position{parsePrefix(databasePrefix(database) + typed), parameters["after"], parameters["flat"] != ""}, nil
+}
+
+// keyList is a page of the key browser.
 type keyList struct {
 	dialog
-	Prefix, After string
-	Keys          []entry
-	Folders       []string
-	Next          string // the After of the next page; empty on the last one
+	position
+	Now       time.Time
+	Error     string // why there is no list
+	MayWrite  bool
+	IsScoped  bool // the token reaches only some keys
+	Databases []databaseOption
+	Search    string // the prefix within the selected database
+	Crumbs    []link
+	Partial   string     // the part of the prefix after its last delimiter
+	Usage     disk.Usage // of all keys with the prefix
+	Folders   []folder
+	Keys      []entry
+	NextPath  string // empty on the last page
 }
 
-// entry is a key in the list.
+// Folder returns the folder that the page shows.
+func (l keyList) Folder() string { return folderOf(l.Prefix) }
+
+// databaseOption is an entry of the database selector.
+type databaseOption struct {
+	Number   int
+	Keys     int64
+	Selected bool
+}
+
+// folder is a row of the list that stands for all keys with a prefix.
+type folder struct {
+	Name, Path string
+	Database   int // the Redis database that the folder is, or 0
+	Keys       int64
+}
+
+// entry is a row of the list that stands for a key.
 type entry struct {
 	client.Key
-	client.Content
+	Name    string
+	Kind    kind // empty if the value was not read
+	Excerpt string
 }
 
-// Excerpt returns the beginning of the value in one line, or its type if it is not text. It is
-// empty for values that are too large for lists.
-func (e entry) Excerpt() string {
-	if e.Text == nil {
-		return e.Type
-	}
-	text := (*e.Text)[:min(len(*e.Text), excerptRunes*utf8.UTFMax)]
-	line := []rune(strings.Join(strings.Fields(text), " "))
-	if len(text) == len(*e.Text) && len(line) <= excerptRunes {
-		return string(line)
-	}
-	return string(line[:min(len(line), excerptRunes)]) + "…"
-}
-
-// showKeys serves a page of the keys and folders with a prefix.
+// showKeys serves a page of the key browser.
 func (p *Page) showKeys(w *web.Response, r *http.Request) error {
-	parameters, err := web.ParseQuery(r, "prefix", "after")
+	parameters, err := web.ParseQuery(r, "db", "prefix", "after", "flat")
 	if err != nil {
 		return err
 	}
-	prefix, after := parameters["prefix"], parameters["after"]
-	query := url.Values{"prefix": {prefix}, "after": {after}, "limit": {strconv.Itoa(listLimit)}, "values": {"1"}, "delimiter": {"/"}}
+	at, err := parsePosition(parameters)
+	if err != nil {
+		return err
+	}
+	list, status := p.listKeys(w, r, at)
+	return sendPage(w, status, "keys", list)
+}
+
+// listKeys returns a page of the key browser and its HTTP status. Its cost does not depend on the
+// number of keys: the listing skips the contents of folders, and the counts come from the index.
+func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list keyList, status int) {
+	root, store := w.Grant.Prefix, p.api.For(w.Grant).Store
+	if strings.HasPrefix(root, at.Prefix) {
+		at.Prefix = root
+	}
+	database := databaseOf(at.Prefix)
+	list = keyList{
+		dialog: p.newDialog(w, sectionKeys, "Keys"), position: at, Now: time.Now(), MayWrite: mayWrite(w), IsScoped: root != "",
+		Databases: p.listDatabases(w.Grant, database), Search: displayName(at.Prefix[len(databasePrefix(database)):]),
+	}
+	page, status, err := p.fetchKeys(w, r, at)
+	if err != nil {
+		list.Error = web.Detail(err)
+		return list, status
+	}
+	list.Command = p.command("keys -l")
+	if at.Prefix != "" {
+		list.Command = keyCommand("keys -l", at.Prefix, p.commandOptions())
+	}
+	parent := list.Folder()
+	list.Crumbs, list.Partial = breadcrumbs(root, parent), displayName(at.Prefix[max(len(parent), len(root)):])
+	list.Usage = store.Usage(at.Prefix)
+	for _, prefix := range page.Folders {
+		f := folder{Name: displayName(prefix[len(parent):]), Path: position{Prefix: prefix}.Path(), Keys: store.Usage(prefix).Keys}
+		if parent == "" {
+			f.Database = databaseOf(prefix)
+		}
+		list.Folders = append(list.Folders, f)
+	}
+	for _, listed := range page.Keys {
+		e := entry{Key: listed.Key, Name: displayName(cmp.Or(listed.Key.Key[len(parent):], listed.Key.Key))}
+		e.Kind, e.Excerpt = p.describeListed(w, r, listed.Key)
+		list.Keys = append(list.Keys, e)
+	}
+	if page.Next != "" {
+		list.NextPath = position{at.Prefix, page.Next, at.Flat}.Path()
+	}
+	return list, http.StatusOK
+}
+
+// fetchKeys lists the keys and folders of a page. It does not request values, because a few large
+// ones would shorten the page.
+func (p *Page) fetchKeys(w *web.Response, r *http.Request, at position) (page api.KeyPage, status int, err error) {
+	query := url.Values{"prefix": {at.Prefix}, "after": {at.After}, "limit": {strconv.Itoa(listLimit)}}
+	if !at.Flat {
+		query.Set("delimiter", strings.Join(strings.Split(delimiters, ""), ","))
+	}
 	response := p.api.SendSubRequest(w, r, http.MethodGet, "/-/keys?"+query.Encode(), make(http.Header), nil)
 	defer response.Close()
 	if response.Err != nil {
-		return response.Err
+		return page, response.Status, response.Err
 	}
-	list := keyList{dialog: p.newDialog("Keys"), Prefix: prefix, After: after}
-	list.Command = p.command("keys -l")
-	if err := json.Unmarshal(response.Body, &list); err != nil {
-		return fmt.Errorf("read list: %w", err)
+	if err := json.Unmarshal(response.Body, &page); err != nil {
+		return page, http.StatusInternalServerError, fmt.Errorf("read list: %w", err)
 	}
-	return sendPage(w, http.StatusOK, "keys", list)
+	return page, http.StatusOK, nil
 }
 
-// valuePath returns the path of the page of key.
-func valuePath(key string) string { return editPath + "?key=" + url.QueryEscape(key) }
+// describeListed returns the type and the beginning of a listed value. It reads only this node's
+// replica, and returns nothing if that is not the listed version or cannot be read. The key's own
+// page then shows the value or the error.
+func (p *Page) describeListed(w *web.Response, r *http.Request, listed client.Key) (k kind, excerpt string) {
+	if listed.Size > maxListedValue {
+		return "", ""
+	}
+	_ = w.WithLimit(r.Context(), p.api.Limits().Reads, listed.Size, func() error {
+		record, err := p.api.For(w.Grant).Store.Get(listed.Key)
+		if err == nil && record.Version.String() == strings.Trim(listed.ETag, `"`) {
+			v := parseValue(record.Value, record.ContentType)
+			k, excerpt = v.Kind, v.Excerpt()
+		}
+		return err
+	})
+	return k, excerpt
+}
+
+// listDatabases returns the entries of the database selector: database 0, which includes all keys,
+// the databases that have keys, and the selected one. A scoped token gets only its own database.
+func (p *Page) listDatabases(grant token.Grant, selected int) (options []databaseOption) {
+	store := p.api.For(grant).Store
+	if grant.Prefix != "" {
+		return []databaseOption{{databaseOf(grant.Prefix), store.Usage(grant.Prefix).Keys, true}}
+	}
+	usage := store.Databases()
+	numbers := append(slices.Collect(maps.Keys(usage)), 0, selected)
+	slices.Sort(numbers)
+	for _, number := range slices.Compact(numbers) {
+		options = append(options, databaseOption{number, usage[number].Keys, number == selected})
+	}
+	options[0].Keys = store.Usage("").Keys
+	return options
+}

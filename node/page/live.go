@@ -1,11 +1,13 @@
 package page
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"net/http"
 	"time"
 
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -24,9 +26,10 @@ func (p *Page) currentFrame(ctx context.Context, maxAge time.Duration) (frame, b
 	}
 	defer func() { <-p.frameLock }()
 	if time.Since(p.lastFrame.at) > maxAge {
-		s := p.loadState(ctx)
+		s := p.loadState(ctx, token.Grant{Role: token.Read})
+		word := headline(s.Verdict)
 		p.lastFrame = frame{
-			at: s.Now, title: windowTitle(s), icon: assetPath(iconName(s.Verdict.Word)), class: className(s.Verdict.Word), parts: renderParts(s),
+			at: s.Now, title: windowTitle(s), icon: assetPath(iconName(word)), class: className(word), parts: renderParts(s),
 		}
 	}
 	return p.lastFrame, true
@@ -60,9 +63,10 @@ func (p *Page) streamUpdates(w *web.Response, r *http.Request) error {
 		if !ok {
 			return nil
 		}
-		changed := maps.Clone(f.parts)
+		parts := p.partsFor(w.Grant, f)
+		changed := maps.Clone(parts)
 		maps.DeleteFunc(changed, func(id, text string) bool { return sent[id] == text })
-		sent = f.parts
+		sent = parts
 		s.AddEvent("page", "", liveUpdate{
 			build(), f.title, f.icon, f.class, f.at.UTC().Format(time.RFC3339), formatClock(f.at), changed,
 		})
@@ -71,6 +75,19 @@ func (p *Page) streamUpdates(w *web.Response, r *http.Request) error {
 		}
 	}
 	return nil
+}
+
+// partsFor returns the parts of f as the holder of grant may see them. Frames are rendered for users
+// who may read all keys, and events can contain key names.
+func (p *Page) partsFor(grant token.Grant, f frame) map[string]string {
+	if grant.ReachesAll() {
+		return f.parts
+	}
+	var b bytes.Buffer
+	render(&b, "events", state{Now: f.at, Events: p.latestEvents(grant, maxEvents)})
+	parts := maps.Clone(f.parts)
+	parts["events"] = b.String()
+	return parts
 }
 
 // awaitUpdate waits until an open page needs an update, and returns how old its frame may be. It

@@ -78,7 +78,7 @@ func (p *Page) showQuestion(w *web.Response, r *http.Request) error {
 	}
 	name, o, m := p.findOperation(r, parameters["member"])
 	question := o.ask(m)
-	question.Self, question.Cluster, question.Action = p.api.Name(), p.api.Cluster.Snapshot().Cluster, api.PagePath+name
+	question.Banner, question.Action = p.newBanner(w, sectionOverview), api.PagePath+name
 	if question.Button != "" && !p.api.MayChangeCluster(r) {
 		question.Button = ""
 		reason := "Without tokens, the cluster can only be changed from the node's own machine. Run the command there."

@@ -48,6 +48,7 @@ func TestThePageIsWholeWithoutAScript(t *testing.T) {
 		`<a href="http://127.0.0.1:9001/-/ui/">node-b</a>`, `<a class="act" href="/-/ui/forget?member=`+idC+`"`, `<i class="s suspect"`,
 		"0.31 ms", "syncing <small>3/17</small>", "no response: failed", "snakes forget node-c --server http://127.0.0.1:9000",
 		"<b>member changed state</b>", `<a class="unscripted" href="/-/ui/">Reload</a>`,
+		`<a href="/-/ui/" aria-current="page">Overview</a><a href="/-/ui/keys">Keys</a><a href="/-/ui/clients">Clients</a><a href="/-/ui/events">Events</a>`,
 	)
 	for name, want := range map[string]string{
 		"Content-Type": "text/html; charset=utf-8", "Content-Security-Policy": policy, "X-Content-Type-Options": "nosniff",
@@ -107,7 +108,7 @@ func TestNothingThatOthersSayIsMarkup(t *testing.T) {
 		return client.Members{SelfID: idB, Members: []client.Member{{ID: idA, Name: evil, State: evil}}}, nil
 	}
 	n := node.start(t)
-	for _, path := range []string{"/-/ui/?key=foo", "/-/ui/forget?member=" + idC, "/-/ui/forget?member=%22%3E%3Cscript%3E", "/-/ui/?key=%22%3E%3Cscript%3E", "/-/ui/%22%3E%3Cscript%3E"} {
+	for _, path := range []string{"/-/ui/?key=foo", "/-/ui/events", "/-/ui/forget?member=" + idC, "/-/ui/forget?member=%22%3E%3Cscript%3E", "/-/ui/?key=%22%3E%3Cscript%3E", "/-/ui/%22%3E%3Cscript%3E"} {
 		a := n.Ask("GET", path, "", "Accept", "text/html")
 		if got := strings.Count(a.Text, "<script"); got != 1 || strings.Contains(a.Text, `href="javascript:`) {
 			t.Errorf("%s: got %d scripts, want the page's own", path, got)
@@ -381,7 +382,7 @@ func TestABrowserShowsATokenAsAPassword(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := threeMembers()
-	node.TokenRole = set.Role
+	node.TokenRole = set.Lookup
 	var left int
 	*node.operations = operations{leave: func() error { left++; return nil }}
 	n := node.start(t)

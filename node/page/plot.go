@@ -3,22 +3,30 @@ package page
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
 // The plots are drawn in a box of this many units, which the page stretches.
 const (
-	plotWidth  = int64(plotTime / sampleInterval) // one unit for each sample
+	plotWidth  = 180
 	plotHeight = 60
 )
 
-// plot is a diagram of the samples of the last plotTime.
+// plotWindows are the periods that a plot can cover. The first one that includes all samples is
+// used, so that the plots of a node that has just started are readable. Each is divisible into three
+// whole minutes.
+var plotWindows = []time.Duration{3 * time.Minute, 6 * time.Minute, plotTime}
+
+// plot is a chart of the samples.
 type plot struct {
 	Title string
-	Top   string // the value at the upper edge
+	Unit  string   // of the vertical axis
+	Y, X  []string // the labels of the axes, from top to bottom and from left to right
 	Lines []line
-	Words string // the content of the diagram as text
+	Words string // the content of the chart as text
 }
 
 // line is a line of a plot.
@@ -27,6 +35,9 @@ type line struct {
 	Name, Now, Class string
 	// Points has the points of each polyline. There are several if the line has gaps.
 	Points []string
+	// Dots is an SVG path with the samples that have no neighbour. Browsers do not draw a polyline
+	// with only one point.
+	Dots string
 }
 
 // series is the source of a line.
@@ -36,78 +47,105 @@ type series struct {
 	hasGaps     bool // a value of 0 means that there is none
 }
 
+// timeline has the samples within a window of time.
+type timeline struct {
+	samples []sample
+	start   int64 // seconds since 1970
+	window  time.Duration
+}
+
+func newTimeline(samples []sample, now time.Time) (t timeline) {
+	for _, t.window = range plotWindows {
+		if t.start = now.Add(-t.window).Unix(); len(samples) == 0 || samples[0].At >= t.start {
+			break
+		}
+	}
+	t.samples = slices.DeleteFunc(slices.Clone(samples), func(s sample) bool { return s.At < t.start })
+	return t
+}
+
 // drawPlots returns all plots of the samples.
 func drawPlots(samples []sample, now time.Time) []plot {
+	t := newTimeline(samples, now)
 	return []plot{
-		drawPlot("Requests", formatRate, samples, now,
+		t.drawPlot("Requests", "per second", formatRate,
 			series{"reads", "a", func(s sample) float32 { return s.Reads }, false},
 			series{"writes", "b", func(s sample) float32 { return s.Writes }, false},
 			series{"failed", "bad", func(s sample) float32 { return s.Failed }, false}),
-		drawPlot("Read latency", formatMillis, samples, now,
-			series{"p99", "a", func(s sample) float32 { return s.ReadP99 }, true},
-			series{"p50", "a thin", func(s sample) float32 { return s.ReadMedian }, true}),
-		drawPlot("Write latency", formatMillis, samples, now,
-			series{"p99", "b", func(s sample) float32 { return s.WriteP99 }, true},
-			series{"p50", "b thin", func(s sample) float32 { return s.WriteMedian }, true}),
+		t.drawPlot("Read latency", "milliseconds", formatMillis,
+			series{"p50", "a", func(s sample) float32 { return s.ReadMedian }, true},
+			series{"p99", "b", func(s sample) float32 { return s.ReadP99 }, true}),
+		t.drawPlot("Write latency", "milliseconds", formatMillis,
+			series{"p50", "a", func(s sample) float32 { return s.WriteMedian }, true},
+			series{"p99", "b", func(s sample) float32 { return s.WriteP99 }, true}),
 	}
 }
 
-func drawPlot(title string, format func(float64) string, samples []sample, now time.Time, all ...series) plot {
-	highest := float32(0)
-	for _, s := range samples {
-		for _, of := range all {
-			highest = max(highest, of.value(s))
-		}
+func (t timeline) drawPlot(title, unit string, format func(float64) string, all ...series) plot {
+	highest := 0.0
+	for _, of := range all {
+		highest = max(highest, t.peak(of))
 	}
-	top := roundUp(float64(highest))
-	p := plot{Title: title, Top: format(top), Words: title + " in the last 15 minutes."}
+	top, minutes := roundUp(highest), int(t.window.Minutes())
+	p := plot{
+		Title: title, Unit: unit, Words: fmt.Sprintf("%s in the last %d minutes.", title, minutes),
+		Y: []string{formatTick(top), formatTick(top / 2), "0"},
+		X: []string{fmt.Sprintf("−%d min", minutes), fmt.Sprintf("−%d min", minutes*2/3), fmt.Sprintf("−%d min", minutes/3), "now"},
+	}
 	for _, of := range all {
 		l := line{Name: of.name, Class: of.class, Now: "–"}
-		var highest float32
-		l.Points, highest = of.draw(samples, now.Unix()-int64(plotTime/time.Second), top)
-		if len(samples) > 0 {
-			if last := of.value(samples[len(samples)-1]); last > 0 || !of.hasGaps {
+		for _, run := range t.runs(of, top) {
+			if len(run) == 1 {
+				l.Dots += "M" + run[0] + "h.01"
+			} else {
+				l.Points = append(l.Points, strings.Join(run, " "))
+			}
+		}
+		if len(t.samples) > 0 {
+			if last := of.value(t.samples[len(t.samples)-1]); last > 0 || !of.hasGaps {
 				l.Now = format(float64(last))
 			}
 		}
-		p.Words += fmt.Sprintf(" %s: now %s, peak %s.", of.name, l.Now, format(float64(highest)))
+		p.Words += fmt.Sprintf(" %s: now %s, peak %s.", of.name, l.Now, format(t.peak(of)))
 		p.Lines = append(p.Lines, l)
 	}
 	return p
 }
 
-// draw returns the points of the samples from start on, and the highest value. A gap of some
-// samples ends a polyline.
-func (of series) draw(samples []sample, start int64, top float64) (polylines []string, highest float32) {
-	var points []byte // of the present polyline
-	endPolyline := func() {
-		if len(points) > 0 {
-			polylines = append(polylines, string(points))
-		}
-		points = nil
+func (t timeline) peak(of series) (highest float64) {
+	for _, s := range t.samples {
+		highest = max(highest, float64(of.value(s)))
 	}
-	last := int64(0)
-	for _, s := range samples {
-		v := of.value(s)
-		isGap := of.hasGaps && v == 0
-		if s.At < start {
+	return highest
+}
+
+// runs returns the points of a series, split wherever samples are missing or have no value.
+func (t timeline) runs(of series, top float64) (runs [][]string) {
+	const maxGap = 3 * int64(sampleInterval/time.Second)
+	round := func(v float64) string { return strconv.FormatFloat(math.Round(v*10)/10, 'f', -1, 64) }
+	last, isBroken := int64(0), true
+	for _, s := range t.samples {
+		v := float64(of.value(s))
+		if of.hasGaps && v == 0 {
+			isBroken = true
 			continue
 		}
-		if isGap || s.At-last > 3*int64(sampleInterval/time.Second) {
-			endPolyline()
+		if isBroken || s.At-last > maxGap {
+			runs = append(runs, nil)
 		}
-		last = s.At
-		if isGap {
-			continue
-		}
-		x := float64(s.At-start) / sampleInterval.Seconds()
-		y := plotHeight * (1 - float64(v)/top)
-		points = append(strconv.AppendFloat(points, math.Round(x), 'f', -1, 64), ',')
-		points = append(strconv.AppendFloat(points, math.Round(y*10)/10, 'f', -1, 64), ' ')
-		highest = max(highest, v)
+		last, isBroken = s.At, false
+		x, y := math.Round(plotWidth*float64(s.At-t.start)/t.window.Seconds()), plotHeight*(1-v/top)
+		runs[len(runs)-1] = append(runs[len(runs)-1], round(x)+","+round(y))
 	}
-	endPolyline()
-	return polylines, highest
+	return runs
+}
+
+// formatTick returns the label of a round number on an axis.
+func formatTick(v float64) string {
+	if v >= 1000 {
+		return strconv.FormatFloat(v/1000, 'f', -1, 64) + "k"
+	}
+	return strconv.FormatFloat(v, 'f', -1, 64)
 }
 
 // roundUp returns a round number that is at least v and at least 1.

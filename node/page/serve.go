@@ -15,21 +15,25 @@ import (
 
 // Routes registers the routes of the page. To change a value needs the same role as a PUT of its key.
 func (p *Page) Routes(route web.HandleFunc) {
-	show := func(path string, h web.Handler) { route(path, token.Read, h, http.MethodGet, http.MethodHead) }
-	show(strings.TrimSuffix(api.PagePath, "/"), p.showPage)
-	show(api.PagePath, p.showPage)
-	show(api.PagePath+"live", p.streamUpdates)
-	show(keysPath, p.showKeys)
-	show(filePath, p.serveFile)
-	show(editPath, p.showValue)
-	route(editPath, token.Write, p.saveValue, http.MethodPost)
-	show(deletePath, p.showDeleteQuestion)
+	get := func(role token.Role, path string, h web.Handler) {
+		route(path, role, h, http.MethodGet, http.MethodHead)
+	}
+	get(token.Monitor, strings.TrimSuffix(api.PagePath, "/"), p.showPage)
+	get(token.Monitor, sectionOverview, p.showPage)
+	get(token.Monitor, api.PagePath+"live", p.streamUpdates)
+	get(token.Monitor, sectionEvents, p.showEvents)
+	get(token.Read, keysPath, p.showKeys)
+	get(token.Read, newPath, p.showNewKey)
+	get(token.Read, filePath, p.serveFile)
+	get(token.Read, editPath, p.showValue)
+	route(editPath, token.Write, p.submitValue, http.MethodPost)
+	get(token.Read, deletePath, p.showDeleteQuestion)
 	route(deletePath, token.Write, p.deleteValue, http.MethodPost)
 	for _, name := range operationNames {
-		show(api.PagePath+name, p.showQuestion)
+		get(token.Monitor, api.PagePath+name, p.showQuestion)
 		route(api.PagePath+name, token.Admin, p.runOperation, http.MethodPost)
 	}
-	show(api.PagePath+"{asset}", serveAsset)
+	get(token.Monitor, api.PagePath+"{asset}", serveAsset)
 }
 
 // showPage serves the main page. If it has to look up a key, everything before the result is sent
@@ -43,7 +47,8 @@ func (p *Page) showPage(w *web.Response, r *http.Request) error {
 	if key, found := parameters["key"]; found {
 		findKey = func() lookup { return p.inspectKey(w, r, key) }
 	}
-	state := p.loadState(r.Context())
+	state := p.loadState(r.Context(), w.Grant)
+	state.Banner = p.newBanner(w, sectionOverview)
 	setPageHeaders(w)
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
@@ -56,7 +61,7 @@ func (p *Page) showPage(w *web.Response, r *http.Request) error {
 
 // inspectKey returns what the members have for key.
 func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
-	found, err := p.api.Inspect(r.Context(), key)
+	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
 	if err != nil {
 		return lookup{Inspection: client.Inspection{Key: web.Truncate(key)}, Error: web.Detail(err)}
 	}
@@ -71,7 +76,9 @@ func (p *Page) Show(w *web.Response, r *http.Request, problem wire.Problem) bool
 		return false
 	}
 	var b bytes.Buffer
-	render(&b, "dialog", dialog{Self: p.api.Name(), Title: problem.Title, Text: []string{problem.Detail}})
+	// The guard may have rejected the request, so the banner omits the name of the cluster.
+	top := banner{Self: p.api.Name(), MayRead: w.Grant.Role != token.Monitor}
+	render(&b, "dialog", dialog{Banner: top, Title: problem.Title, Text: []string{problem.Detail}})
 	setPageHeaders(w)
 	w.SendEarly(r, problem.Status, htmlType, b.Bytes())
 	return true

@@ -5,17 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/node/web"
 )
-
-// maxEvents is how many events the page shows.
-const maxEvents = 30
 
 // errPending is the error of a view that was requested for the first time just now.
 var errPending = errors.New("no response yet")
@@ -23,6 +20,7 @@ var errPending = errors.New("no response yet")
 // state is everything that the page shows. It must not change while it is rendered.
 type state struct {
 	client.Members // the view of this node
+	Banner         banner
 	Now            time.Time
 	Verdict        verdict.Verdict
 	Tokens         bool           // links to the API do not work, since it needs a token
@@ -79,21 +77,20 @@ type lookup struct {
 	Conflict *conflict // nil if the key has no conflicting values
 }
 
-// loadState returns the present state. It waits at most viewWait for other members.
-func (p *Page) loadState(ctx context.Context) state {
+// loadState returns the present state as the holder of grant may see it. It waits at most viewWait
+// for other members.
+func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	own := p.api.View()
 	s := state{Members: own, Now: time.Now(), Tokens: p.api.TokenRole != nil, Traffic: p.history.allSamples(), Options: p.commandOptions()}
-	events, _ := p.api.Events.After(0)
-	slices.Reverse(events)
-	s.Events = events[:min(len(events), maxEvents)]
+	s.Events = p.latestEvents(grant, maxEvents)
 	views := p.fetchViews(ctx, own)
 	for i, m := range own.Members {
 		status, found := p.api.Monitor.Peer(m.ID)
 		s.Rows = append(s.Rows, row{Member: m, IsMeasured: found && m.ID != p.api.Self, IsSkewKnown: status.SkewKnown, View: views[i]})
 	}
 	s.Verdict = verdict.Of(views, s.Now)
-	if problems := s.Verdict.Problems; len(problems) > 0 && strings.HasPrefix(s.Verdict.Sentence, strings.TrimSuffix(problems[0].What, ".")) {
-		problems[0].What = "" // the sentence repeats it
+	if s.Verdict.StatesFirstProblem() {
+		s.Verdict.Problems[0].What = "" // the sentence repeats it
 	}
 	s.Actions = p.listActions(s)
 	return s

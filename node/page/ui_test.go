@@ -38,16 +38,19 @@ func TestPlotsHaveGapsWhereNothingWasMeasured(t *testing.T) {
 	if got := len(all[0].Lines[0].Points); got != 2 {
 		t.Errorf("the rate has %d pieces, want 2: the node was away for a while", got)
 	}
-	if got := len(all[1].Lines[0].Points); got != 3 {
-		t.Errorf("the time that reads take has %d pieces, want 3: once there was none", got)
+	if got := all[1].Lines[1]; fmt.Sprint(got.Points) != "[0,52.5 1,45 160,0 161,0]" || len(got.Points) != 2 || got.Dots != "M3,30h.01" {
+		t.Errorf("the p99 of reads is %+v, want two lines and a dot for the single sample between them", got)
 	}
-	if got, want := all[1].Lines[0].Points[0], "0,52.5 1,45 "; got != want {
-		t.Errorf("the first piece is %q, want %q", got, want)
+	if got, want := fmt.Sprint(all[0].Y, all[0].X), "[20 10 0] [−15 min −10 min −5 min now]"; got != want {
+		t.Errorf("the axes are %s, want %s", got, want)
 	}
-	if got, want := all[1].Words, "Read latency in the last 15 minutes. p99: now 8.00 ms, peak 8.00 ms."; !strings.HasPrefix(got, want) {
+	if got, want := fmt.Sprint(drawPlots(samples[5:], now)[0].X), "[−3 min −2 min −1 min now]"; got != want {
+		t.Errorf("the time axis of a node that has just started is %s, want %s", got, want)
+	}
+	if got, want := all[1].Words, "Read latency in the last 15 minutes. p50: now –, peak 0.00 ms. p99: now 8.00 ms, peak 8.00 ms."; !strings.HasPrefix(got, want) {
 		t.Errorf("in words: %q, want %q", got, want)
 	}
-	if empty := drawPlots(nil, now); len(empty) != 3 || empty[0].Lines[0].Points != nil || empty[0].Top != "1.0/s" {
+	if empty := drawPlots(nil, now); len(empty) != 3 || empty[0].Lines[0].Points != nil || empty[0].Y[0] != "1" {
 		t.Errorf("of no samples: %+v", empty)
 	}
 }
@@ -95,7 +98,7 @@ func TestEachVerdictHasATitleAnIconAndAClassOfItsOwn(t *testing.T) {
 		if err := writePage(&b, s, nil, nil); err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []string{"<title>" + string(word) + " · snakes on n0</title>", `href="` + icon + `"`, `class="verdict ` + className(word) + `"`, "This is wrong. <b>Do that.</b>", ">snakes status<", ">Else do this:<", ">snakes forget n1<"} {
+		for _, want := range []string{"<title>" + string(word) + " · snakes on n0</title>", `href="` + icon + `"`, `class="card verdict ` + className(word) + `"`, "This is wrong. <b>Do that.</b>", ">snakes status<", ">Else do this:<", ">snakes forget n1<"} {
 			if !strings.Contains(b.String(), want) {
 				t.Errorf("%s: the page has no %s", word, want)
 			}
@@ -114,6 +117,20 @@ func TestEachVerdictHasATitleAnIconAndAClassOfItsOwn(t *testing.T) {
 	}
 }
 
+func TestAWarningIsNotLabelledOK(t *testing.T) {
+	for severity, want := range map[verdict.Severity][]string{
+		verdict.SeverityWarning: {"<title>WARNING · ", "</i>WARNING</h3>", `class="card verdict warning"`, ">WARNING</span>", "icon-warning-"},
+		verdict.SeverityOK:      {"<title>OK · ", "</i>OK</h3>", ">NOTE</span>"},
+	} {
+		s := state{Verdict: verdict.Verdict{Word: verdict.OK, Severity: severity, Problems: []verdict.Problem{{Word: verdict.OK, Severity: severity}}}}
+		var b bytes.Buffer
+		if err := writePage(&b, s, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		expectText(t, b.String(), want...)
+	}
+}
+
 // brokenWriter takes nothing.
 type brokenWriter struct{}
 
@@ -122,7 +139,7 @@ func (brokenWriter) Write([]byte) (int, error) { return 0, fmt.Errorf("closed") 
 func TestALookUpBeginsWhenAllBeforeItWasSent(t *testing.T) {
 	var b bytes.Buffer
 	var order []string
-	err := writePage(&b, state{Now: time.Unix(0, 0)}, func() { order = append(order, fmt.Sprint("flush ", strings.Contains(b.String(), "h-members"))) },
+	err := writePage(&b, state{Now: time.Unix(0, 0), Banner: banner{MayRead: true}}, func() { order = append(order, fmt.Sprint("flush ", strings.Contains(b.String(), "h-members"))) },
 		func() lookup {
 			order = append(order, "look up")
 			return lookup{Inspection: client.Inspection{Key: "foo", Why: "none has it"}}

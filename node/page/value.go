@@ -2,40 +2,80 @@ package page
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/hex"
 	"errors"
-	"mime"
+	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
 const (
-	// maxText and maxImage are the sizes in bytes of the largest values that the page shows. Others
-	// can be downloaded.
+	// maxText is the size of the largest text that can be edited, and maxImage that of the largest
+	// image that is shown.
 	maxText  = 64 << 10
 	maxImage = 4 << 20
-	// maxDepth is the largest depth of JSON that is shown with indents. They grow with its square.
-	maxDepth = 64
+	// previewBytes is how much of a binary value or a larger text is shown.
+	previewBytes = 4 << 10
+	// excerptRunes and excerptBytes are how much of a text and of a binary value a list shows.
+	excerptRunes = 80
+	excerptBytes = 12
 )
 
 // imageTypes are the types of images that cannot run code. SVG can, and counts as text.
 var imageTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "image/bmp", "image/x-icon", "image/vnd.microsoft.icon"}
 
+// kind is the type of a value as the UI names it. It is one of the constants below, or the Redis
+// type of a collection.
+type kind string
+
+const (
+	kindString kind = "string"
+	kindJSON   kind = "json"
+	kindImage  kind = "image"
+	kindBinary kind = "binary"
+)
+
 // value is the value of a key. It is untrusted.
 type value struct {
 	client.Value
+	Kind          kind
+	Table         *table // nil unless the value is a collection
+	Problem       string // why the value is not the collection that its content type claims
 	ETag          string
 	Written, Ends time.Time // Ends is zero if the value does not expire
+}
+
+// parseValue determines the kind of a value.
+func parseValue(data []byte, contentType string) *value {
+	v := &value{Value: client.Value{Data: data, ContentType: contentType}}
+	if of := collection.TypeOf(contentType); of != collection.String {
+		members, err := collection.Decode(of, data)
+		if err == nil {
+			v.Kind, v.Table = kind(of.String()), &table{of, members}
+			return v
+		}
+		v.Problem = fmt.Sprintf("Redis commands cannot use this value, because it is not a valid %s: %v", of, err)
+	}
+	switch {
+	case isImageType(contentType):
+		v.Kind = kindImage
+	case !isText(data):
+		v.Kind = kindBinary
+	case isJSON(data):
+		v.Kind = kindJSON
+	default:
+		v.Kind = kindString
+	}
+	return v
 }
 
 // newValue returns the value with this data and the headers of response.
@@ -44,101 +84,17 @@ func newValue(response *web.SubResponse, data []byte, contentType string) *value
 		t, _ := http.ParseTime(response.Header().Get(name)) // zero if there is none
 		return t
 	}
-	return &value{client.Value{Data: data, ContentType: contentType}, response.Header().Get("Etag"), at("Last-Modified"), at("Expires")}
+	v := parseValue(data, contentType)
+	v.ETag, v.Written, v.Ends = response.Header().Get("Etag"), at("Last-Modified"), at("Expires")
+	return v
 }
 
-// IsText reports whether the value can be shown and edited as text. Text fields keep neither
-// control characters nor line ends of different kinds.
-func (v *value) IsText() bool {
-	if len(v.Data) > maxText || !utf8.Valid(v.Data) || v.hasImageType() {
-		return false
-	}
-	returns := bytes.Count(v.Data, []byte("\r"))
-	if returns > 0 && (returns != bytes.Count(v.Data, []byte("\n")) || returns != bytes.Count(v.Data, []byte("\r\n"))) {
-		return false
-	}
-	return !bytes.ContainsFunc(v.Data, func(c rune) bool { return unicode.IsControl(c) && !strings.ContainsRune("\t\r\n", c) })
-}
-
-// IsImage reports whether the value is shown as an image.
-func (v *value) IsImage() bool { return v.hasImageType() && len(v.Data) <= maxImage }
-
-func (v *value) hasImageType() bool { return isImageType(v.ContentType) }
-
-// isImageType reports whether contentType, which may have parameters, is one of imageTypes.
-func isImageType(contentType string) bool {
-	name, _, _ := strings.Cut(contentType, ";")
-	return slices.Contains(imageTypes, strings.ToLower(strings.TrimSpace(name)))
-}
-
-// HiddenReason returns why the value is shown neither as text nor as an image.
-func (v *value) HiddenReason() string {
-	if len(v.Data) > maxText {
-		return "This value is too large to display. Download it instead."
-	}
-	return "This value contains bytes that a text field cannot preserve. Download it instead."
-}
-
-// Text returns the value as text.
-func (v *value) Text() string { return string(v.Data) }
-
-// Size returns the size of the value in bytes.
-func (v *value) Size() int64 { return int64(len(v.Data)) }
-
-// IndentedJSON returns the value with indents, or "" if it is not JSON or has them already.
-func (v *value) IndentedJSON() string {
-	text := bytes.TrimSpace(v.Data)
-	if len(text) == 0 || !bytes.ContainsAny(text[:1], "{[") || !json.Valid(text) || jsonDepth(text) > maxDepth {
-		return ""
-	}
-	var b bytes.Buffer
-	if json.Indent(&b, text, "", "  ") != nil || bytes.Equal(b.Bytes(), text) {
-		return ""
-	}
-	return b.String()
-}
-
-// jsonDepth returns how deeply valid JSON is nested.
-func jsonDepth(text []byte) (deepest int) {
-	depth := 0
-	for decoder := json.NewDecoder(bytes.NewReader(text)); ; {
-		token, err := decoder.Token()
-		if err != nil {
-			return deepest
-		}
-		switch token {
-		case json.Delim('{'), json.Delim('['):
-			depth++
-			deepest = max(deepest, depth)
-		case json.Delim('}'), json.Delim(']'):
-			depth--
-		}
-	}
-}
-
-// parseKeyQuery returns the key in the query of r, and the ETag if it has one.
-func parseKeyQuery(r *http.Request) (key, etag string, err error) {
-	parameters, err := web.ParseQuery(r, "key", "etag")
-	if err == nil {
-		key, err = api.ParseKey(parameters["key"])
-	}
-	return key, parameters["etag"], err
-}
-
-// readKeyForm returns the form in r and the key in it. limit is the size of the largest form in
-// bytes.
-func (p *Page) readKeyForm(w *web.Response, r *http.Request, limit int64) (fields url.Values, key string, err error) {
-	if fields, err = p.api.ReadForm(w, r, limit); err == nil {
-		key, err = api.ParseKey(fields.Get("key"))
-	}
-	return fields, key, err
-}
-
-// readValue returns the value of key, or nil if it has none.
+// readValue returns the value of a valid key, or nil if it has none.
 func (p *Page) readValue(w *web.Response, r *http.Request, key string) (*value, error) {
 	response := p.api.SendSubRequest(w, r, http.MethodGet, "/"+key, make(http.Header), nil)
 	defer response.Close()
-	if errors.Is(response.Err, replication.ErrNotFound) {
+	// The API reports a missing key as a bad key if --keys does not allow creating it.
+	if errors.Is(response.Err, replication.ErrNotFound) || errors.Is(response.Err, replication.ErrBadKey) {
 		return nil, nil
 	}
 	if response.Err != nil {
@@ -147,30 +103,91 @@ func (p *Page) readValue(w *web.Response, r *http.Request, key string) (*value, 
 	return newValue(response, response.Body, response.Header().Get("Content-Type")), nil
 }
 
-// serveFile serves a value for image elements and for downloads. The headers keep browsers from
-// showing it as a page or running it.
-func (p *Page) serveFile(w *web.Response, r *http.Request) error {
-	key, _, err := parseKeyQuery(r)
+// isText reports whether data is UTF-8 without control characters other than tabs and line breaks.
+func isText(data []byte) bool {
+	return utf8.Valid(data) && !bytes.ContainsFunc(data, func(c rune) bool { return unicode.IsControl(c) && c != '\t' && c != '\r' && c != '\n' })
+}
+
+// isImageType reports whether contentType, which may have parameters, is one of imageTypes.
+func isImageType(contentType string) bool {
+	name, _, _ := strings.Cut(contentType, ";")
+	return slices.Contains(imageTypes, strings.ToLower(strings.TrimSpace(name)))
+}
+
+// IsText reports whether the value is shown as text.
+func (v *value) IsText() bool { return v.Kind == kindString || v.Kind == kindJSON }
+
+// IsImage reports whether the value is shown as an image.
+func (v *value) IsImage() bool { return v.Kind == kindImage && len(v.Data) <= maxImage }
+
+// IsEditable reports whether a text field can hold the value without changing it. Browsers convert
+// all line breaks to one form, so a value with several forms is not editable.
+func (v *value) IsEditable() bool {
+	if !v.IsText() || len(v.Data) > maxText {
+		return false
+	}
+	returns := bytes.Count(v.Data, []byte("\r"))
+	return returns == 0 || returns == bytes.Count(v.Data, []byte("\n")) && returns == bytes.Count(v.Data, []byte("\r\n"))
+}
+
+// Note explains why the value is shown only in part or cannot be edited. It is usually empty.
+func (v *value) Note() string {
+	switch {
+	case v.Table != nil, v.IsImage(), v.IsEditable():
+		return ""
+	case v.IsText() && len(v.Data) <= maxText:
+		return "This text mixes different line endings, which a browser cannot preserve, so it cannot be edited here."
+	case v.IsText():
+		return "This text is too large to edit here, and only its beginning is shown. Download it to see the rest."
+	case len(v.Data) > previewBytes:
+		return fmt.Sprintf("Only the first %s bytes are shown. Download the value to see the rest.", formatCount(previewBytes))
+	}
+	return ""
+}
+
+// Text returns the value as text, or its beginning if it is large.
+func (v *value) Text() string {
+	if len(v.Data) > maxText {
+		return strings.ToValidUTF8(string(v.Data[:previewBytes]), "")
+	}
+	return string(v.Data)
+}
+
+// Hex returns a hex dump of the beginning of the value.
+func (v *value) Hex() string { return hex.Dump(v.Data[:min(len(v.Data), previewBytes)]) }
+
+// Size returns the size of the value in bytes.
+func (v *value) Size() int64 { return int64(len(v.Data)) }
+
+// FormattedJSON returns the value indented and highlighted, or nil if it is not JSON or is too large
+// or too deeply nested.
+func (v *value) FormattedJSON() []span {
+	if v.Kind != kindJSON || len(v.Data) > maxText {
+		return nil
+	}
+	indented, err := indentJSON(string(v.Data))
 	if err != nil {
-		return err
+		return nil
 	}
-	response := p.api.SendSubRequest(w, r, http.MethodGet, "/"+key, make(http.Header), nil)
-	defer response.Close()
-	if response.Err != nil {
-		return response.Err
+	return highlightJSON(indented)
+}
+
+// Excerpt describes the value in one short line.
+func (v *value) Excerpt() string {
+	switch {
+	case v.Table != nil:
+		return v.Table.Summary()
+	case v.Kind == kindImage:
+		return v.ContentType
+	case !v.IsText() && len(v.Data) > excerptBytes:
+		return fmt.Sprintf("% x …", v.Data[:excerptBytes])
+	case !v.IsText():
+		return fmt.Sprintf("% x", v.Data)
 	}
-	contentType := response.Header().Get("Content-Type")
-	if !isImageType(contentType) {
-		contentType = "application/octet-stream"
+	text := v.Data[:min(len(v.Data), excerptRunes*utf8.UTFMax)]
+	line := []rune(strings.Join(strings.Fields(strings.ToValidUTF8(string(text), "")), " "))
+	if len(text) == len(v.Data) && len(line) <= excerptRunes {
+		return string(line)
 	}
-	name, err := url.PathUnescape(key[strings.LastIndexByte(key, '/')+1:])
-	if err != nil {
-		return err // impossible: ParseKey has checked the key
-	}
-	h := w.Header()
-	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
-	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Cache-Control", "no-store")
-	return w.Send(http.StatusOK, contentType, response.Body)
+	return string(line[:min(len(line), excerptRunes)]) + "…"
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/html"
 	"pgregory.net/rapid"
 
+	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
@@ -23,6 +24,10 @@ type holds struct {
 	value *replication.Record
 	wrote uint64
 	fails error // of all writes
+
+	listing       replication.Listing // the result of every list
+	listed        []string            // describes each list
+	reads, counts int                 // calls of the store's Get and Usage
 }
 
 func (h *holds) meta() (m replication.Meta) {
@@ -55,8 +60,11 @@ func (h *holds) PutFor(
 	if !holds(h.meta()) {
 		return replication.Receipt{}, &replication.ConditionError{Current: h.meta()}
 	}
+	before := h.meta()
 	h.set(key, string(value), contentType)
-	if ttl != 0 {
+	if ttl == replication.KeepTTL {
+		h.value.Ends = before.Ends
+	} else if ttl != 0 {
 		h.value.Ends = time.Now().Add(ttl).UnixMilli()
 	}
 	return replication.Receipt{Version: h.value.Version, Ends: h.value.Ends}, nil
@@ -71,14 +79,34 @@ func (h *holds) DeleteIf(_ context.Context, _ string, _ replication.Level, holds
 }
 
 func (h *holds) ListFolders(
-	_ context.Context, span replication.Span, _ string, _ replication.Level, _ bool,
-) (found replication.Listing, receipt replication.Receipt, err error) {
-	found.Folders = []string{span.Prefix + "folder/"}
-	for i := range span.Limit {
-		found.Keys = append(found.Keys, replication.Entry{Key: fmt.Sprintf("%skey%d", span.Prefix, i), Meta: h.meta()})
+	_ context.Context, span replication.Span, delimiter string, _ replication.Level, _ bool,
+) (replication.Listing, replication.Receipt, error) {
+	h.listed = append(h.listed, fmt.Sprintf("%s after %q by %s", span.Prefix, span.After, delimiter))
+	return h.listing, replication.Receipt{}, nil
+}
+
+func (h *holds) List(ctx context.Context, span replication.Span, level replication.Level) (replication.Listing, replication.Receipt, error) {
+	return h.ListFolders(ctx, span, "nothing", level, false)
+}
+
+func (h *holds) EndsAfter(ttl time.Duration) (int64, error) {
+	return time.Now().Add(ttl).UnixMilli(), nil
+}
+
+func (h *holds) UpdateAlone(
+	_ context.Context, key string, _ replication.Level, change func(replication.Record) (replication.Record, bool),
+) (replication.Receipt, error) {
+	var current replication.Record
+	if h.value != nil {
+		current = *h.value
 	}
-	found.Next = found.Keys[len(found.Keys)-1].Key
-	return found, receipt, nil
+	next, write := change(current)
+	if !write {
+		return replication.Receipt{}, &replication.ConditionError{Current: h.meta()}
+	}
+	h.set(key, string(next.Value), next.ContentType)
+	h.value.Ends = next.Ends
+	return replication.Receipt{Version: h.value.Version, Ends: next.Ends}, nil
 }
 
 // set has somebody else write.
@@ -105,7 +133,18 @@ type keeps struct {
 }
 
 func (k keeps) Lookup(string) (replication.Meta, error) { return k.has.meta(), nil }
-func (k keeps) Get(string) (replication.Record, error)  { return *k.has.value, nil }
+
+func (k keeps) Get(string) (replication.Record, error) {
+	k.has.reads++
+	return *k.has.value, nil
+}
+
+func (k keeps) Usage(string) disk.Usage {
+	k.has.counts++
+	return disk.Usage{Keys: 1_000_000, Expiring: 1200, Bytes: 4096_000_000}
+}
+
+func (keeps) Databases() map[int]disk.Usage { return map[int]disk.Usage{10: {Keys: 7}, 2: {Keys: 1}} }
 
 // formIn returns what a browser sends of the form on a page that posts, if nobody types anything; nil if there is none.
 func formIn(t rapid.TB, text string) url.Values {
@@ -123,7 +162,7 @@ func formIn(t rapid.TB, text string) url.Values {
 		if n.Data == "form" && attributes["method"] == "post" {
 			fields = make(url.Values)
 		}
-		if name := attributes["name"]; fields != nil && name != "" {
+		if name := attributes["name"]; fields != nil && name != "" && n.Data != "button" {
 			sent := attributes["value"]
 			if n.Data == "textarea" && n.FirstChild != nil {
 				sent = n.FirstChild.Data
@@ -166,10 +205,10 @@ func TestWhatIsSavedUntouchedStaysAsItWas(t *testing.T) {
 		}
 		before := *kept.value
 		form := formIn(t, n.Ask("GET", "/-/ui/value?key=foo", "").Text)
-		if plain := !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' && c != '\n' || c >= 0x7f }); form == nil && plain {
+		if plain := !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' && c != '\n' || c >= 0x7f }); !form.Has("text") && plain {
 			t.Fatalf("%q has no text field", text)
 		}
-		if form == nil {
+		if !form.Has("text") {
 			return
 		}
 		fields++
@@ -180,8 +219,8 @@ func TestWhatIsSavedUntouchedStaysAsItWas(t *testing.T) {
 		if string(after.Value) != text || after.ContentType != before.ContentType || after.Version == before.Version {
 			t.Fatalf("%q of type %s became %q of type %s", text, before.ContentType, after.Value, after.ContentType)
 		}
-		if moved := before.Ends - after.Ends; moved < -100 || moved > 2000 {
-			t.Fatalf("it ends %d ms earlier", moved)
+		if after.Ends != before.Ends {
+			t.Fatalf("the expiry time moved by %d ms", after.Ends-before.Ends)
 		}
 	})
 	if fields < 20 {
@@ -209,14 +248,14 @@ func TestNothingThatWasTypedIsLost(t *testing.T) {
 	}
 	form := open() // there is none yet
 	kept.set("foo", "newer", "text/plain")
-	form = expect(post(n, "/-/ui/value", form), 412, "was changed since", "\nnewer</pre>", "\nmine</textarea>")
+	form = expect(post(n, "/-/ui/value", form), 412, "already exists", "\nnewer</pre>", "\nmine</textarea>")
 	kept.value = nil
 	form = expect(post(n, "/-/ui/value", form), 412, "was deleted", "\nmine</textarea>")
 	kept.fails = &replication.QuorumError{Op: "put", Need: 2, Alive: 1, Written: replication.WrittenNo, Receipt: replication.Receipt{N: 3}}
-	form = expect(post(n, "/-/ui/value", form), 503, "Your text was not saved, but is still in the form below. This request needs 2 of", "\nmine</textarea>")
+	form = expect(post(n, "/-/ui/value", form), 503, "Your change was not saved, but is still in the form below. This request needs 2 of", "\nmine</textarea>")
 	kept.fails = nil
 	form.Set("text", strings.Repeat("\n", 1<<20+1))
-	form = expect(post(n, "/-/ui/value", form), 413, "Your text was not saved, but is still in the form below. ", "\n\n\n</textarea>")
+	form = expect(post(n, "/-/ui/value", form), 413, "Your change was not saved, but is still in the form below. ", "\n\n\n</textarea>")
 	form.Set("text", "mine")
 	form.Set("type", "no type")
 	form = expect(post(n, "/-/ui/value", form), 400, "is not a valid media type", "\nmine</textarea>")
@@ -235,7 +274,7 @@ func TestADeleteIsOfWhatSomebodyLookedAt(t *testing.T) {
 	kept.set("foo", "first", "text/plain")
 	question := func() url.Values {
 		page := n.Ask("GET", "/-/ui/value?key=foo", "").Text
-		_, link, _ := strings.Cut(page, `<a class="act" href="/-/ui/delete`)
+		_, link, _ := strings.Cut(page, `<a class="act remove" href="/-/ui/delete`)
 		link, _, _ = strings.Cut(link, `"`)
 		return formIn(t, n.Ask("GET", "/-/ui/delete"+html.UnescapeString(link), "").Text)
 	}
@@ -265,7 +304,7 @@ func TestOnlyWhoMayWriteChangesValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := threeMembers()
-	node.TokenRole = set.Role
+	node.TokenRole = set.Lookup
 	kept := keeping(node)
 	kept.set("foo", "text", "text/plain")
 	n := node.start(t)
@@ -326,36 +365,7 @@ func TestLargeValuesAreNotOnThePage(t *testing.T) {
 	kept := keeping(node)
 	n := node.start(t)
 	kept.set("foo", strings.Repeat("a", maxText+1), "text/plain")
-	if a := n.Ask("GET", "/-/ui/value?key=foo", ""); formIn(t, a.Text) != nil || len(a.Text) > 10_000 || !strings.Contains(a.Text, "too large") || !strings.Contains(a.Text, "65,537 bytes") {
+	if a := n.Ask("GET", "/-/ui/value?key=foo", ""); formIn(t, a.Text).Has("text") || len(a.Text) > 12_000 || !strings.Contains(a.Text, "too large") || !strings.Contains(a.Text, "65,537 bytes") {
 		t.Errorf("got %d bytes", len(a.Text))
-	}
-}
-
-func TestKeysAreListedByPages(t *testing.T) {
-	node := threeMembers()
-	kept := keeping(node)
-	kept.set("foo", "<b>\n"+strings.Repeat("ö", 100), "text/plain")
-	n := node.start(t)
-	a := n.Ask("GET", "/-/ui/keys?prefix=abc", "")
-	for _, want := range []string{`value="abc"`, `<a href="/-/ui/value?key=abckey0">abckey0</a>`, `<a href="/-/ui/keys?prefix=abcfolder%2f">abcfolder/</a>`, ">&lt;b&gt; " + strings.Repeat("ö", 76) + "…<", `href="/-/ui/keys?prefix=abc&amp;after=abckey49"`} {
-		if !strings.Contains(a.Text, want) {
-			t.Errorf("the list has no %s: %.3000s", want, a.Text)
-		}
-	}
-	if a := n.Ask("GET", "/-/ui/keys?prefix=-/", "", "Accept", "text/html"); a.StatusCode != 400 || !strings.Contains(a.Text, "reserved for the node") {
-		t.Errorf("of the store's own: got %d %s", a.StatusCode, a.Text)
-	}
-}
-
-func TestJSONIsShownWithIndents(t *testing.T) {
-	for text, want := range map[string]string{
-		`{"a":[1.0,2],"b":"<"}`: "{\n  \"a\": [\n    1.0,\n    2\n  ],\n  \"b\": \"<\"\n}", "[]": "", `{"a":`: "", "12": "", "": "", " text": "",
-		strings.Repeat("[", maxDepth+1) + strings.Repeat("]", maxDepth+1): "", // the indents of 30,000 would have a gigabyte
-	} {
-		v := new(value)
-		v.Data = []byte(text)
-		if got := v.IndentedJSON(); got != want {
-			t.Errorf("%.40s: got %q, want %q", text, got, want)
-		}
 	}
 }

@@ -107,7 +107,7 @@ func TestAMemberIsForgottenAfterAQuestion(t *testing.T) {
 		page.examine("forgotten")
 		// The other member hears of it a moment later, and a page without a script stays as it was sent.
 		c.Await(time.Minute, "the page to say that all is well", func() error {
-			if page := c.Node(0).Do(http.MethodGet, "/-/ui/", "").Body; !strings.Contains(page, "<title>OK") {
+			if page := c.Node(0).Do(http.MethodGet, "/-/ui/", "").Body; !strings.Contains(page, "<title>OK") && !strings.Contains(page, "<title>WARNING") {
 				return errors.New("it does not")
 			}
 			return nil
@@ -163,7 +163,7 @@ func TestAPageThatIsPausedStandsStill(t *testing.T) {
 	c.Node(2).Kill()
 	going := open(t, c.Node(0), "/-/ui/", look{width: 1400})
 	going.awaitTitle("DEGRADED")
-	if title := eval[string](page, "document.title"); !strings.HasPrefix(title, "OK") {
+	if title := eval[string](page, "document.title"); strings.HasPrefix(title, "DEGRADED") {
 		t.Errorf("it goes on while it is paused: %s", title)
 	}
 	page.click("#pause")

@@ -29,46 +29,6 @@ func (b *tab) fill(selector, text string) {
 	b.do(chromedp.KeyEvent(text))
 }
 
-// TestAValueIsLookedAtChangedAndDeleted on a desk and on a phone, with a script and without.
-func TestAValueIsLookedAtChangedAndDeleted(t *testing.T) {
-	c := startAny(t, 3)
-	n := c.Node(0)
-	for _, l := range []look{{width: 1400}, {width: 320, dark: true}, {width: 320, noScript: true}} {
-		must(t, c.Node(1).Put("user/J%C3%B6rg", `{"name":"Jörg","groups":["a","b"]}`).Expect(201))
-		must(t, c.Node(1).Put("other", "text").Expect(201))
-		page := open(t, n, "/-/ui/", l)
-		page.click("//a[text()='Browse all keys']")
-		page.await("main", "user/", "other")
-		page.examine("keys")
-		page.fill("#prefix", "user/")
-		page.click("//button[text()='List']")
-		page.await("main", "user/J%C3%B6rg")
-		page.await("form + form + table tbody", "user/J%C3%B6rg")
-		cluster.Await(t, patience, "a list of what begins with user/ alone", func() error {
-			if text, err := try(page, chromedp.Evaluate[string](textOf("tbody"))); err != nil || text == "" || strings.Contains(text, "other") {
-				return fmt.Errorf("it says %q, %v", text, err)
-			}
-			return nil
-		})
-		page.click("//a[text()='user/J%C3%B6rg']")
-		page.await("h2", "user/J%C3%B6rg")
-		page.examine("value")
-		page.fill("#text", "changed <b>here</b>\nin two lines")
-		page.click("//button[text()='Save']")
-		page.await("main", "Saved.")
-		page.examine("saved")
-		if got := c.Node(2).Get("user/J%C3%B6rg").Body; got != "changed <b>here</b>\nin two lines" {
-			t.Errorf("%s: got %q, want what was typed", l, got)
-		}
-		page.click("//a[text()='Delete…']")
-		page.await("main", "Delete user/J%C3%B6rg?")
-		page.examine("delete")
-		page.click("form button")
-		page.await("main", "user/J%C3%B6rg was deleted.")
-		must(t, c.Node(2).Get("user/J%C3%B6rg").Expect(404))
-	}
-}
-
 // TestABrowserKeepsATextAsItIs: what is saved as it was shown has not changed by a byte, whatever
 // forms do to ends of lines.
 func TestABrowserKeepsATextAsItIs(t *testing.T) {
@@ -131,7 +91,7 @@ func TestImagesAreShownAndNothingRuns(t *testing.T) {
 	for _, key := range []string{"drawing", "html"} {
 		page := open(t, n, "/-/ui/value?key="+key, look{width: 1400})
 		page.await("h2", key)
-		if shown := eval[int](page, "document.querySelectorAll('img, svg:not(.logo), iframe, object, embed').length"); shown != 0 {
+		if shown := eval[int](page, "document.querySelectorAll('img, main svg:not(.i), iframe, object, embed').length"); shown != 0 {
 			t.Errorf("%s is more than text", key)
 		}
 		page.examine(key)

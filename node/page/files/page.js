@@ -1,6 +1,5 @@
 "use strict";
-// Keeps the page up to date, copies commands and pauses the updates. Everything else works without this
-// script.
+// Updates the overview, copies commands and saves some clicks. Everything else works without this script.
 (() => {
   const root = document.documentElement;
   const byId = (id) => document.getElementById(id);
@@ -21,6 +20,15 @@
       button.textContent = "selected"; // browsers give pages without TLS no clipboard
     }
     setTimeout(() => { button.textContent = "copy"; }, 1500);
+  });
+
+  // After a form was submitted, reloading the page should not submit it again.
+  const { location: address } = document.body.dataset;
+  if (address) history.replaceState(null, "", address);
+
+  byId("db")?.addEventListener("change", (e) => {
+    byId("prefix").value = "";
+    e.target.form.submit();
   });
 
   const pause = byId("pause");
@@ -69,7 +77,7 @@
     document.title = update.title;
     if (byId("icon").getAttribute("href") !== update.icon) byId("icon").setAttribute("href", update.icon);
     root.className = "js " + update.class;
-    byId("verdict").className = "verdict " + update.class;
+    byId("verdict").className = "card verdict " + update.class;
     const time = document.querySelector(".asof time");
     time.dateTime = update.stamp;
     time.textContent = update.clock;

@@ -1,0 +1,80 @@
+package page
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/protocol7/snakes/node/web"
+)
+
+// parseOrigin returns the page of the list on which the user chose to delete key. from is its query.
+// Without one, the result is the folder of the key.
+func parseOrigin(from, key string) position {
+	query, err := url.ParseQuery(from)
+	if err != nil || from == "" {
+		return position{Prefix: folderOf(key)}
+	}
+	return position{query.Get("prefix"), query.Get("after"), query.Has("flat")}
+}
+
+// showDeleteQuestion serves the confirmation prompt for deleting a key.
+func (p *Page) showDeleteQuestion(w *web.Response, r *http.Request) error {
+	key, parameters, err := parseKeyQuery(r, "etag", "from")
+	if err != nil {
+		return err
+	}
+	question := p.newDialog(w, sectionKeys, fmt.Sprintf("Delete %s?", displayName(key)))
+	question.Text = []string{"This deletes the key on all members. If another client changes the value first, nothing is deleted."}
+	question.Action, question.Key, question.ETag, question.Back = deletePath, key, parameters["etag"], valuePath(key)
+	if from, isFromList := parameters["from"]; isFromList {
+		question.From, question.Back = from, parseOrigin(from, key).Path()
+	}
+	question.Command = keyCommand("delete", key, p.commandOptions())
+	if mayWrite(w) {
+		question.Button, question.Danger = "Delete key", true
+	} else {
+		question.Text = append(question.Text, "Your token does not allow this. Run the command with a write token.")
+	}
+	return question.send(w)
+}
+
+// deleteValue deletes a value if it has not changed since the user saw it, and returns to the list.
+func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
+	fields, err := p.api.ReadForm(w, r, maxForm)
+	if err != nil {
+		return err
+	}
+	key, err := parseKey(fields.Get("key"))
+	if err != nil {
+		return err
+	}
+	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, http.Header{"If-Match": {fields.Get("etag")}}, nil)
+	defer deleted.Close()
+	if errors.Is(deleted.Err, web.ErrPrecondition) {
+		current, err := p.readValue(w, r, key)
+		if err != nil {
+			return err
+		}
+		if current != nil {
+			return p.showNotDeleted(w, key, fields.Get("etag"), current)
+		}
+	} else if deleted.Err != nil {
+		return deleted.Err
+	}
+	list, _ := p.listKeys(w, r, parseOrigin(fields.Get("from"), key)) // the delete succeeded even if the listing fails
+	list.Text, list.Location = []string{displayName(key) + " was deleted."}, list.Path()
+	return sendPage(w, http.StatusOK, "keys", list)
+}
+
+// showNotDeleted shows the current value of a key that no longer has the ETag that the user saw.
+func (p *Page) showNotDeleted(w *web.Response, key, etag string, current *value) error {
+	v := p.newValuePage(w, key)
+	v.show(current)
+	v.Error = "This value was changed since you opened it, so it was not deleted. Below is the current value."
+	if isConflictETag(etag) {
+		v.Error = "The values of this key were changed since you opened it, so nothing was deleted. Look up the key to see all values."
+	}
+	return v.send(w, http.StatusPreconditionFailed)
+}

@@ -1,0 +1,109 @@
+package page
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/web"
+)
+
+// noTTL is what a user enters in the TTL field to remove the TTL, as in 'snakes put --ttl none'.
+const noTTL = "none"
+
+// draft is the content of the form that changes a key.
+type draft struct {
+	Text, Type string
+	// TTL is a duration, noTTL, or empty to keep the current expiry time.
+	TTL string
+	// ETag is that of the value that the draft replaces. It is empty if there was none.
+	ETag string
+	// Expires is set if that value has a TTL.
+	Expires bool
+	// CRLF is set if the lines of the value end with CR LF. Browsers send all texts in this form,
+	// so the draft has to remember it.
+	CRLF bool
+	// KeepsValue is set if the form changes only the TTL, because the value is not editable.
+	KeepsValue bool
+}
+
+// newDraft returns a draft of the current value, or an empty one if that is nil.
+func newDraft(current *value) *draft {
+	d := new(draft)
+	switch {
+	case current == nil:
+		d.Type = web.PlainText
+	case current.IsEditable():
+		d.Text, d.Type, d.CRLF = current.Text(), current.ContentType, strings.Contains(current.Text(), "\r\n")
+	default:
+		d.KeepsValue = true
+	}
+	d.rebase(current)
+	return d
+}
+
+// rebase makes d replace the current value, or create the key if current is nil.
+func (d *draft) rebase(current *value) {
+	d.ETag, d.Expires = "", false
+	if current != nil {
+		d.ETag, d.Expires = current.ETag, !current.Ends.IsZero()
+	}
+}
+
+// parseDraft returns the draft in a form.
+func parseDraft(fields url.Values) *draft {
+	d := &draft{
+		Type: cmp.Or(strings.TrimSpace(fields.Get("type")), web.PlainText), TTL: strings.TrimSpace(fields.Get("ttl")), ETag: fields.Get("etag"),
+		Expires: fields.Get("ends") != "", CRLF: fields.Get("crlf") != "", KeepsValue: !fields.Has("text"),
+	}
+	d.setText(fields.Get("text"))
+	return d
+}
+
+// setText sets the text, with the line endings of the original value.
+func (d *draft) setText(text string) {
+	if d.Text = strings.ReplaceAll(text, "\r\n", "\n"); d.CRLF {
+		d.Text = strings.ReplaceAll(d.Text, "\n", "\r\n")
+	}
+}
+
+// query returns the query of the PUT that stores d.
+func (d *draft) query() (url.Values, error) {
+	query := make(url.Values)
+	if d.KeepsValue {
+		query.Set("value", "keep")
+	}
+	switch ttl := strings.ToLower(strings.Join(strings.Fields(d.TTL), "")); {
+	case ttl == "" && d.KeepsValue:
+		return nil, web.Errorf(web.ErrBadParameter, "Enter a TTL such as 30m, or %s to remove the TTL.", noTTL)
+	case ttl == "" && d.Expires:
+		query.Set("ttl", "keep")
+	case ttl != "" && ttl != noTTL:
+		duration, err := client.ParseTTL(ttl)
+		if err != nil {
+			return nil, web.Errorf(web.ErrBadParameter, "The TTL %v, or %s, not %q.", err, noTTL, web.Truncate(d.TTL))
+		}
+		query.Set("ttl", duration.String())
+	}
+	return query, nil
+}
+
+// headers returns the headers of the PUT that stores d.
+func (d *draft) headers() http.Header {
+	h := http.Header{"Content-Type": {d.Type}}
+	if d.ETag == "" {
+		h.Set("If-None-Match", "*")
+	} else {
+		h.Set("If-Match", d.ETag)
+	}
+	return h
+}
+
+// isStoredAs reports whether saving d would not change the current value, as happens when a form is
+// submitted twice.
+func (d *draft) isStoredAs(current *value) bool {
+	return current != nil && !d.KeepsValue && string(current.Data) == d.Text && current.ContentType == d.Type &&
+		d.TTL == "" && d.Expires == !current.Ends.IsZero()
+}

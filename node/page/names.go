@@ -1,0 +1,91 @@
+package page
+
+import (
+	"net/url"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/replication"
+)
+
+// delimiters are the characters that end a folder name.
+const delimiters = "/:"
+
+// maxDatabase is the highest Redis database number.
+const maxDatabase = 9999
+
+// displayName returns a key, or a part of one, as its application spells it: "Jörg" for
+// "J%C3%B6rg". It keeps the URL-encoded form if the name would be invisible or ambiguous.
+func displayName(key string) string {
+	name := client.NameOf(key)
+	isHidden := func(c rune) bool { return !unicode.IsPrint(c) || c == '%' }
+	if name == "" || name != strings.TrimSpace(name) || !utf8.ValidString(name) || strings.ContainsFunc(name, isHidden) {
+		return key
+	}
+	return name
+}
+
+func isKeyPrefix(text string) bool { return replication.Span{Prefix: text, Limit: 1}.Valid() == nil }
+
+// parseKey returns the key that a user has typed, either URL-encoded or as displayName shows it.
+func parseKey(text string) (string, error) {
+	text = strings.TrimSpace(text)
+	if !isKeyPrefix(text) {
+		if key, err := client.SpellName(text); err == nil {
+			text = key
+		}
+	}
+	return api.ParseKey(text)
+}
+
+// parsePrefix is like parseKey for a key prefix. It returns an invalid prefix unchanged, so that the
+// listing reports the error.
+func parsePrefix(text string) string {
+	if !isKeyPrefix(text) {
+		if prefix, err := client.SpellPrefix(text); err == nil {
+			return prefix
+		}
+	}
+	return text
+}
+
+// folderOf returns key up to and including its last delimiter.
+func folderOf(key string) string { return key[:strings.LastIndexAny(key, delimiters)+1] }
+
+// databaseOf returns the number of the Redis database that contains key, or 0.
+func databaseOf(key string) int {
+	first, _, found := strings.Cut(key, "/")
+	if number, err := strconv.Atoi(first); found && err == nil && number > 0 && number <= maxDatabase && strconv.Itoa(number) == first {
+		return number
+	}
+	return 0
+}
+
+// databasePrefix returns the prefix of the keys in a Redis database.
+func databasePrefix(number int) string {
+	if number == 0 {
+		return ""
+	}
+	return strconv.Itoa(number) + "/"
+}
+
+// breadcrumbs returns links to root and to each folder from there down to folder.
+func breadcrumbs(root, folder string) []link {
+	crumbs := []link{{"All keys", keysPath}}
+	if root != "" {
+		crumbs[0].Name = displayName(root)
+	}
+	for start := len(root); start < len(folder); {
+		end := start + strings.IndexAny(folder[start:], delimiters) + 1
+		crumbs = append(crumbs, link{displayName(folder[start:end]), position{Prefix: folder[:end]}.Path()})
+		start = end
+	}
+	return crumbs
+}
+
+// valuePath returns the path of the page of key.
+func valuePath(key string) string { return editPath + "?key=" + url.QueryEscape(key) }

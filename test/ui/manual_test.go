@@ -1,0 +1,79 @@
+//go:build e2e
+
+package ui
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+var updateManual = flag.Bool("update", false, "retake the screenshots in node/docs")
+
+// TestManualScreenshots retakes the screenshots of the README and the manual. It sends requests for
+// three minutes to fill the charts, so run it on an idle machine:
+//
+//	go test -tags e2e ./test/ui -run ManualScreenshots -update
+func TestManualScreenshots(t *testing.T) {
+	if !*updateManual {
+		t.Skip("pass -update to retake the screenshots")
+	}
+	browser(t)
+	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--keys", "any"}})
+	for i, n := range c.Nodes() {
+		n.Name = fmt.Sprint("snakes-", i+1)
+	}
+	c.Start()
+	began, n := time.Now(), c.Node(0)
+	storeExampleKeys(t, c.Node(1))
+	do := dialRedis(t, n)
+	do("SELECT", "1")
+	for age := time.Since(began); age < 170*time.Second; age = time.Since(began) {
+		session := fmt.Sprintf("session:%04x", rand.IntN(1200))
+		if rand.IntN(4) == 0 {
+			do("EXPIRE", session, "1800")
+		} else {
+			do("GET", session)
+		}
+		time.Sleep(time.Duration((5 + 1.5*math.Sin(age.Seconds()/17)) * float64(time.Millisecond)))
+	}
+	for _, shot := range []struct {
+		file, path string
+		height     int64
+	}{{"web-ui.png", "/-/ui/", 720}, {"web-ui-keys.png", "/-/ui/keys?db=1", 720}} {
+		page := open(t, n, shot.path, look{width: 1200})
+		page.do(chromedp.EmulateViewport(1200, shot.height, chromedp.EmulateScale(1.5)))
+		if shot.path == "/-/ui/" {
+			page.await("#link", "live")
+			page.await("#verdict", "OK")
+		}
+		must(t, os.WriteFile(filepath.Join("..", "..", "node", "docs", shot.file), value(page, chromedp.CaptureScreenshot()), 0o644))
+	}
+}
+
+// storeExampleKeys stores the keys of an imaginary shop in database 1.
+func storeExampleKeys(t *testing.T, n *cluster.Node) {
+	do := dialRedis(t, n)
+	do("SELECT", "1")
+	for folder, keys := range map[string]int{"session": 1200, "cart": 214, "ratelimit": 87} {
+		for i := range keys {
+			do("SET", fmt.Sprintf("%s:%04x", folder, i), `{"user":42}`, "EX", "1800")
+		}
+	}
+	do("SET", "banner", "Free shipping until Sunday", "EX", "280000")
+	do("SET", "checkout", `{"currency":"EUR","providers":["card","invoice"],"retries":3}`)
+	do("SET", "homepage", "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\xed\x5d"+string(make([]byte, 18_000)), "EX", "300")
+	do("SET", "orders", "18342")
+	must(t, n.Do(http.MethodPut, "/1/features", `{"search":"on","wishlist":"off","reviews":"on"}`, "Content-Type: application/json; redis=hash").Expect(201))
+	must(t, n.Do(http.MethodPut, "/1/bestsellers", `{"kettle":311,"teapot":208,"mug":977,"tray":45}`, "Content-Type: application/json; redis=zset").Expect(201))
+}
