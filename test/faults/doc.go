@@ -66,6 +66,8 @@
 //     with a member of release 1.1.0 may a plain write take effect twice; RESULTS.md counts such keys as
 //     "twice". Keys for which Porcupine times out are counted as undecided.
 //
+// TestCollectionsUnderFaults has a workload of its own, whose properties history.CheckCollections lists.
+//
 // # What is measured
 //
 // The error window of a round is the longest time without a successful plain write, or a successful

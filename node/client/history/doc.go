@@ -19,6 +19,11 @@
 // WATCH with EXEC, and commands that follow a rejected SET in a pipeline. Values are numbers that are
 // a million apart, so the result of every update identifies the write that it was applied to.
 //
+// # Collections
+//
+// [Collections] is a separate workload of HSET, SADD, ZINCRBY, RPUSH and LPOP. Every member is added once,
+// so [CheckCollections] can find members that are lost or popped twice.
+//
 // # Earlier releases
 //
 // While a member runs a release before 1.2.0, a plain write may take effect twice. [Order] reports

@@ -203,10 +203,14 @@ func (h *History) Do(o Operation, ask func(method, body string) Answer) Operatio
 		}
 	}
 	o = o.Do(h.Now, ask)
+	h.add(o)
+	return o
+}
+
+func (h *History) add(o Operation) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.Operations = append(h.Operations, o)
-	return o
 }
 
 // Do sends the request of o with ask, and returns o with the result. now returns the time of the
@@ -235,6 +239,18 @@ func (h *History) Len() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.Operations)
+}
+
+// Answered returns how many operations the nodes have executed.
+func (h *History) Answered() (count int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, o := range h.Operations {
+		if o.Answered() {
+			count++
+		}
+	}
+	return count
 }
 
 // Keys returns the keys of all operations with the letters of their settings.
