@@ -60,9 +60,18 @@ func (n *Node) newRedisServer() *redis.Server {
 		Name: n.membership.Name, Version: n.cfg.Version, Port: n.port,
 		Coordinator: n.replication, Store: n.store, Now: n.replication.Replica.ClusterTime,
 		ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall, Ready: n.api.Ready, Members: n.countLive,
-		TLS: n.certificate != nil, LookupToken: n.api.TokenRole, Quotas: n.api.Quotas, MaxValue: n.cfg.MaxValue, PlainKeys: n.cfg.PlainKeys, Limits: n.api.Limits(), OnOverload: func() { n.mux.CountOverload() }, // which is created later
+		CheckSpace: n.checkSpace,
+		TLS:        n.certificate != nil, LookupToken: n.api.TokenRole, Quotas: n.api.Quotas, MaxValue: n.cfg.MaxValue, PlainKeys: n.cfg.PlainKeys, Limits: n.api.Limits(), OnOverload: func() { n.mux.CountOverload() }, // which is created later
 		Metrics: n.metrics.NewCommands(command.Names()), Log: n.cfg.Logger.Named("redis"), EventLog: n.logger.Named("http"),
 	})
+}
+
+// checkSpace returns an error if full disks or a full index would reject a new value of key.
+func (n *Node) checkSpace(key string) error {
+	if err := n.replication.Writable(); web.LacksOnlySpace(err) {
+		return err
+	}
+	return n.index.admit(key, false)
 }
 
 // countLive returns how many members are live, this one included.

@@ -179,18 +179,17 @@ func (s *session) startOnKey(c *call, cmd *command.Command, args [][]byte) {
 		c.reply = errreply.ForRead(err)
 		return
 	}
-	step := executor.Step{Apply: cmd.Apply, Args: args, Reply: &c.reply}
-	if cmd.Grows != nil {
-		step.Grows = cmd.Grows(args)
-	}
 	s.executor.Begin(kindOf(cmd, args), key)
-	s.executor.Add(key, step)
+	s.executor.Add(key, stepOf(cmd, cmd.Apply, args, &c.reply))
 }
 
 // startPlan passes the steps of a multi-key command or a script to the executor.
 func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 	plan := cmd.Plan(&s.env, args)
 	switch {
+	case plan.Move != nil && !s.transaction.isOpen():
+		c.reply = s.move(&plan)
+		return
 	case plan.Apply == nil:
 		c.reply = plan.Reply
 		return
@@ -210,7 +209,9 @@ func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 	c.parts, c.join = make([]resp.Reply, len(keys)), plan.Join
 	s.executor.Begin(kind, keys...)
 	for i, key := range keys {
-		s.executor.Add(key, executor.Step{Apply: plan.Apply, Args: plan.StepArgs(args[0], i), Reply: &c.parts[i], IsScript: plan.IsScript})
+		step := stepOf(cmd, plan.Apply, plan.StepArgs(args[0], i), &c.parts[i])
+		step.IsScript = plan.IsScript
+		s.executor.Add(key, step)
 	}
 }
 

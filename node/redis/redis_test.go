@@ -188,7 +188,7 @@ func TestTransactionOnOneKeyIsAtomic(t *testing.T) {
 func TestAtomicityAcrossKeysIsRejectedWithoutEffect(t *testing.T) {
 	c := newCluster()
 	client := c.start(t, nil).dial()
-	client.want("watch a b", "-CROSSSLOT...", "unwatch", "OK", "rename a b", "-CROSSSLOT...", "rename a a", "-ERR no such key", "msetnx a 1 b 2", "-CROSSSLOT...", "msetnx a 1 a 2", "1", "get a", `"2"`, "rename a a", "OK", "renamenx a a", "0")
+	client.want("watch a b", "-CROSSSLOT...", "unwatch", "OK", "smove a b m", "-CROSSSLOT...", "rename a a", "-ERR no such key", "msetnx a 1 b 2", "-CROSSSLOT...", "msetnx a 1 a 2", "1", "get a", `"2"`, "rename a a", "OK", "renamenx a a", "0")
 	client.want("watch a", "OK", "watch a a", "OK", "watch b", "-CROSSSLOT...", "multi", "OK", "get a", "QUEUED", "exec", "-EXECABORT...")
 	client.want("multi", "OK", "watch a", "-ERR...", "set a 1", "QUEUED", "exec", "-EXECABORT...")
 	client.want("watch a", "OK", "multi", "OK", "set b 1", "QUEUED", "exec", "-CROSSSLOT...", "get b", "nil")

@@ -18,9 +18,9 @@ func TestIncompatibilitiesHaveOwnCodesAndAreReported(t *testing.T) {
 	n := newCluster().start(t, func(c *Config) { c.MaxValue = 100 << 10 })
 	client := n.dial()
 	client.want(
-		"sadd tag a", "-UNSUPPORTED...",
-		"SADD tag b", "-UNSUPPORTED...",
-		`eval "return redis.call('smembers', KEYS[1])" 1 a`, "-UNSUPPORTED...",
+		"xadd tag a", "-UNSUPPORTED...",
+		"XADD tag b", "-UNSUPPORTED...",
+		`eval "return redis.call('xlen', KEYS[1])" 1 a`, "-UNSUPPORTED...",
 		`eval "return redis.call('del', ARGV[1])" 0 a`, "-CROSSSLOT...",
 		"multi", "OK", "setrange a 200000 x", "QUEUED", "exec", "[-TOOLARGE...",
 		"cluster slots", "-ERR unknown command...",
@@ -37,7 +37,7 @@ func TestIncompatibilitiesHaveOwnCodesAndAreReported(t *testing.T) {
 		}
 	}
 	slices.Sort(got)
-	if want := []string{"eval CROSSSLOT 1", "eval UNSUPPORTED 1", "sadd UNSUPPORTED 2", "set TOOLARGE 1", "setrange TOOLARGE 1"}; !slices.Equal(got, want) {
+	if want := []string{"eval CROSSSLOT 1", "eval UNSUPPORTED 1", "set TOOLARGE 1", "setrange TOOLARGE 1", "xadd UNSUPPORTED 2"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -61,6 +61,9 @@ type Config struct {
 	ToWall, FromWall func(ms int64) int64
 	// Ready returns why clients should use another node, or nil.
 	Ready func() error
+	// CheckSpace returns an error if the cluster lacks the disk space or memory for a new value of key. It
+	// may be nil.
+	CheckSpace func(key string) error
 	// Members returns the number of live members.
 	Members func() int
 
@@ -90,6 +93,7 @@ type Server struct {
 
 	config     Config
 	views      access.Views[*view]
+	decoding   *web.Limiter // the memory for decoded collections
 	scripts    *script.Engine
 	rejections rejectionLog
 	started    time.Time
@@ -106,6 +110,7 @@ func New(config Config) *Server {
 	s := &Server{
 		Metrics:    config.Metrics,
 		config:     config,
+		decoding:   web.NewLimiter(config.Limits.Responses.Size() / 2),
 		scripts:    script.New(script.Config{Log: config.Log}),
 		rejections: rejectionLog{log: config.Log},
 		started:    time.Now(),
@@ -128,7 +133,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Coordinator: coordinator, Store: store, MaxValue: c.MaxValue,
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall, FromWall: c.FromWall},
 			Reads: s.limit(c.Limits.Reads), Writes: s.limit(c.Limits.Writes), Responses: s.limit(c.Limits.Responses),
-			Metrics: c.Metrics, OnPanic: s.logPanic,
+			Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: s.limit(s.decoding),
 		},
 	}
 }

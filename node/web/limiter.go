@@ -59,6 +59,9 @@ type Limits struct {
 	Reads, Writes, Requests, Responses *Limiter
 }
 
+// Size returns the size with which l was created.
+func (l *Limiter) Size() int64 { return l.maxLimit }
+
 // Cost returns what a request with a value of so many bytes costs. A caller with several requests
 // acquires, observes and releases the sum.
 func (l *Limiter) Cost(value int64) int64 { return max(value, l.minCost) }

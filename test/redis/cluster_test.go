@@ -4,7 +4,6 @@ package redis
 
 import (
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,30 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/test/cluster"
 )
-
-func connectTo(t *testing.T, n *cluster.Node) *redis.Conn {
-	t.Helper()
-	conn, err := net.Dial("tcp", n.Addr())
-	cluster.Must(t, err)
-	t.Cleanup(func() { _ = conn.Close() })
-	cluster.Must(t, conn.SetDeadline(time.Now().Add(3*time.Minute)))
-	return redis.NewConn(conn)
-}
-
-// doOrRetry sends a command until the node does not reply with TRYAGAIN.
-func doOrRetry(t *testing.T, c *redis.Conn, args ...string) string {
-	t.Helper()
-	for {
-		reply, err := c.Do(args...)
-		if !strings.HasPrefix(fmt.Sprint(err), "TRYAGAIN") {
-			cluster.Must(t, err)
-			return string(reply)
-		}
-	}
-}
 
 // "Log everyone out" must not miss the active users.
 func TestFlushDeletesKeysThatAreRenewedMeanwhile(t *testing.T) {
@@ -85,14 +62,14 @@ func TestOperatorLearnsOfRejectedCommands(t *testing.T) {
 	n := cluster.Start(t, 1).Node(0)
 	application := connectTo(t, n)
 	for range 3 {
-		if _, err := application.Do("sadd", "tag", "a"); !strings.HasPrefix(fmt.Sprint(err), "UNSUPPORTED") {
+		if _, err := application.Do("xadd", "log", "*", "a", "b"); !strings.HasPrefix(fmt.Sprint(err), "UNSUPPORTED") {
 			t.Fatalf("got %v, want UNSUPPORTED", err)
 		}
 	}
 	address := application.LocalAddr().String()
 	status, err := n.Exec(cluster.Binary(t), "status", "--server", n.Addr())
-	if err != nil || !strings.Contains(status, "SADD") || !strings.Contains(status, address) {
-		t.Errorf("want a successful status that names SADD and %s, got %v:\n%s", address, err, status)
+	if err != nil || !strings.Contains(status, "XADD") || !strings.Contains(status, address) {
+		t.Errorf("want a successful status that names XADD and %s, got %v:\n%s", address, err, status)
 	}
 	if log := n.Log(); strings.Count(log, "redis command rejected") != 1 || !strings.Contains(log, address) {
 		t.Errorf("want one warning that names %s, got\n%s", address, log)

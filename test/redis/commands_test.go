@@ -16,6 +16,8 @@ type generator struct {
 	*rand.Rand
 	// expiries counts the expiry times generated so far.
 	expiries int64
+	// syntax holds the templates of the commands to generate.
+	syntax []string
 }
 
 var keys = []string{"a", "b", "user:1", "sp ace/é%20\x01"}
@@ -91,6 +93,8 @@ func (g *generator) expand(template string, keys []string) (r request) {
 			r = append(r, word)
 		case kind == "key":
 			r = append(r, g.pick(keys...))
+		case kind == "same":
+			r = append(r, r[1])
 		case argumentSyntax[kind] != nil:
 			r = append(r, g.expand(g.pick(argumentSyntax[kind]...), keys)...)
 		case argumentValues[kind] != nil:
@@ -152,8 +156,8 @@ func isSameExpiry(r request, got, want reply) bool {
 
 // commandOn returns a command on the given keys. A few commands have a missing or extra argument.
 func (g *generator) commandOn(keys []string) request {
-	r := g.expand(g.pick(commandSyntax...), keys)
-	if g.oneIn(25) {
+	r := g.expand(g.pick(g.syntax...), keys)
+	if g.oneIn(25) && !isUnordered(r) { // without its count, the reply of SPOP is random
 		return r[:max(len(r)-1, 1)]
 	}
 	if g.oneIn(25) {
@@ -167,7 +171,7 @@ func (g *generator) command() request { return g.commandOn(keys) }
 // nestedCommand returns a command whose reply can be compared exactly inside another reply.
 func (g *generator) nestedCommand(keys []string) request {
 	for {
-		if r := g.commandOn(keys); !readsExpiry(r) {
+		if r := g.commandOn(keys); !readsExpiry(r) && !isUnordered(r) && !isRename(r) {
 			return r
 		}
 	}
@@ -224,7 +228,11 @@ func (g *generator) scriptOn(key string) request {
 	source := "local out = {}\n" + g.pick("", "", "redis.setresp(3)\n")
 	for range 1 + g.IntN(4) {
 		var args []string
-		for _, arg := range g.nestedCommand([]string{key}) {
+		r := g.nestedCommand([]string{key})
+		if strings.EqualFold(r[0], "HGETALL") && strings.Contains(source, "setresp") {
+			continue // the reply would be a table, whose order Lua does not specify
+		}
+		for _, arg := range r {
 			n, err := strconv.ParseInt(arg, 10, 48)
 			switch {
 			case arg == key:

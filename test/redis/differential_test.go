@@ -39,12 +39,18 @@ func TestDifferential(t *testing.T) {
 		{"Lua libraries", 200, (*generator).luaLibraryCalls},
 		{"Lua replies", 200, (*generator).luaReply},
 		{"Lua syntax errors", 200, (*generator).luaSyntaxError},
+		{"hashes", 300, using(hashSyntax, keySyntax[:1])},
+		{"sets", 300, using(setSyntax, keySyntax[:1])},
+		{"sorted sets", 600, using(sortedSetSyntax, keySyntax[:1])},
+		{"lexicographical ranges", 150, using(lexSyntax)},
+		{"lists", 300, using(listSyntax, keySyntax[:1])},
+		{"all types", 600, using(allSyntax)},
 	} {
 		for _, protocol := range []int{2, 3} {
 			t.Run(fmt.Sprintf("%s/RESP%d", workload.name, protocol), func(t *testing.T) {
 				t.Parallel()
 				database := 2*i + protocol // Each subtest has its own keys and its own random sequence.
-				g := &generator{Rand: rand.New(rand.NewPCG(cluster.Seed(), uint64(database)))}
+				g := &generator{Rand: rand.New(rand.NewPCG(cluster.Seed(), uint64(database))), syntax: commandSyntax}
 				p := connectPair(t, snakes, valkey, protocol, database)
 				for round := range workload.rounds {
 					if p.compare(workload.generate(g)); round%50 == 0 {
@@ -63,7 +69,7 @@ func startValkey(t *testing.T) string {
 	address := cluster.FreeAddress(t)
 	host, port, err := net.SplitHostPort(address)
 	cluster.Must(t, err)
-	server := exec.CommandContext(t.Context(), "valkey-server", "--bind", host, "--port", port, "--save", "", "--databases", "32")
+	server := exec.CommandContext(t.Context(), "valkey-server", "--bind", host, "--port", port, "--save", "", "--databases", "64")
 	server.Dir = t.TempDir()
 	server.Env = append(os.Environ(), "LC_ALL=C") // Lua compares strings by the locale.
 	cluster.Must(t, server.Start())
@@ -131,14 +137,15 @@ func (p *pair) compareState() {
 	pipeline := []request{{"KEYS", "*"}, {"DBSIZE"}}
 	for _, key := range keys {
 		pipeline = append(pipeline, request{"GET", key}, request{"PEXPIRETIME", key})
+		pipeline = append(pipeline, readCollection(key)...)
 	}
 	p.compare(pipeline)
 }
 
 // findDifference describes the first difference between two replies that is not accepted, or returns "".
 func findDifference(r request, got, want reply) string {
-	if strings.EqualFold(r[0], "KEYS") { // The order is unspecified.
-		byText := func(a, b reply) int { return strings.Compare(a.text, b.text) }
+	if isUnordered(r) {
+		byText := func(a, b reply) int { return strings.Compare(a.String(), b.String()) }
 		slices.SortFunc(got.items, byText)
 		slices.SortFunc(want.items, byText)
 	}

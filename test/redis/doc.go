@@ -10,7 +10,7 @@
 //	RAPID_SEED=7 go test -tags e2e ./test/redis -run Differential
 //
 // testdata/differences.txt lists the accepted differences, each with its reason. To cover a new
-// command, add its syntax to commandSyntax.
+// command, add its syntax to commandSyntax or to the list for its type in collections_test.go.
 //
 // # Third-party suites
 //

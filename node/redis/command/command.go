@@ -24,8 +24,10 @@ type Command struct {
 	Flags Flags
 	// Role is the role that a client needs. It equals the role for the same operation over HTTP.
 	Role token.Role
-	// KeyArgs says which arguments are keys. Scripts have the flag MovableKeys instead.
-	KeyArgs KeyArgs
+	// KeyArgs says which arguments are keys. Commands with the flag MovableKeys have FindKeys instead,
+	// which defaults to [CountedKeys].
+	KeyArgs  KeyArgs
+	FindKeys func(args [][]byte) ([][]byte, resp.Reply)
 	// Since is the Redis or Valkey version that introduced the command, Group its documentation
 	// group, and Summary a one-line description.
 	Since, Group, Summary string
@@ -103,9 +105,12 @@ func (c *Command) Check(args [][]byte) (resp.Reply, bool) {
 	return resp.Reply{}, true
 }
 
-// Keys returns the keys that the command names, or an error reply if a script's key count is invalid.
+// Keys returns the keys that the command names, or an error reply if its key count is invalid.
 func (c *Command) Keys(args [][]byte) ([][]byte, resp.Reply) {
-	if c.Flags&MovableKeys != 0 {
+	switch {
+	case c.FindKeys != nil:
+		return c.FindKeys(args)
+	case c.Flags&MovableKeys != 0:
 		return CountedKeys(args)
 	}
 	last := c.KeyArgs.Last

@@ -152,15 +152,16 @@ func TestDescriptionsComeFromTheRegistry(t *testing.T) {
 		t.Errorf("COMMAND COUNT: %d", n)
 	}
 	for line, want := range map[string]string{
-		"command getkeys mset a 1 b 2":        "a b",
-		"command getkeys eval return 2 x y z": "x y",
-		"command getkeys object encoding k":   "k",
-		"command getkeys del a b c":           "a b c",
-		"command getkeys get k":               "k",
-		"command getkeys ping":                "ERR The command has no key arguments",
-		"command getkeys eval return 4 x":     "ERR Invalid arguments specified for command",
-		"command getkeys get":                 "ERR Invalid number of arguments specified for command",
-		"command getkeys lpush a b":           "ERR Invalid command specified",
+		"command getkeys mset a 1 b 2":            "a b",
+		"command getkeys eval return 2 x y z":     "x y",
+		"command getkeys object encoding k":       "k",
+		"command getkeys del a b c":               "a b c",
+		"command getkeys zunion 2 a b withscores": "a b",
+		"command getkeys get k":                   "k",
+		"command getkeys ping":                    "ERR The command has no key arguments",
+		"command getkeys eval return 4 x":         "ERR Invalid arguments specified for command",
+		"command getkeys get":                     "ERR Invalid number of arguments specified for command",
+		"command getkeys xadd a b":                "ERR Invalid command specified",
 	} {
 		reply := ask(line)
 		got := string(reply.Text)
@@ -183,8 +184,8 @@ func TestUnknownCommandErrors(t *testing.T) {
 		"cluster slots":    "ERR unknown command 'cluster'",
 		"sentinel masters": "ERR unknown command 'sentinel'",
 		"module list":      "ERR unknown command 'module'",
-		"LPUSH a b":        "UNSUPPORTED unknown command 'LPUSH': snakes does not support lists",
-		"sadd tag a":       "UNSUPPORTED unknown command 'sadd': snakes does not support sets",
+		"BLPOP a 0":        "UNSUPPORTED unknown command 'BLPOP': snakes does not support blocking pops, because it is not a job queue",
+		"xadd log * a b":   "UNSUPPORTED unknown command 'xadd': snakes does not support streams",
 		"copy a b":         "UNSUPPORTED unknown command 'copy'",
 	} {
 		if got := string(Unknown(bytes.Fields([]byte(line))).Text); !strings.HasPrefix(got, want) || len(got) > 400 {

@@ -2,11 +2,32 @@ package command
 
 import (
 	"math"
+	"math/big"
 	"strconv"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
+
+var (
+	errOverflow  = resp.Errorf("ERR increment or decrement would overflow")
+	errNotFinite = resp.Errorf("ERR increment would produce NaN or Infinity")
+)
+
+// addIntegers returns a + b, and false if that overflows.
+func addIntegers(a, b int64) (sum int64, ok bool) {
+	sum = a + b
+	return sum, (sum > a) == (b > 0)
+}
+
+// addFloats returns the text of a + b, and false if that is not finite. It modifies a.
+func addFloats(a, b *big.Float) (sum []byte, ok bool) {
+	if a.IsInf() || b.IsInf() || a.Add(a, b).MantExp(nil) > maxExponent {
+		return nil, false
+	}
+	return formatFloat(a), true
+}
 
 func incr(entry *Entry, _ [][]byte, _ time.Time) resp.Reply { return add(entry, 1) }
 
@@ -40,31 +61,31 @@ func add(entry *Entry, n int64) resp.Reply {
 			return errNotInteger
 		}
 	}
-	sum := value + n
-	if (sum > value) != (n > 0) && n != 0 {
-		return resp.Errorf("ERR increment or decrement would overflow")
+	sum, ok := addIntegers(value, n)
+	if !ok {
+		return errOverflow
 	}
 	entry.set(strconv.AppendInt(nil, sum, 10), entry.Ends)
 	return resp.Number(sum)
 }
 
 func incrByFloat(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
+	if entry.Type != collection.String { // unlike INCRBY, it checks the type before its argument
+		return errWrongType
+	}
 	value := []byte("0")
 	if entry.Exists {
 		value = entry.Value
 	}
 	sum, ok := parseFloat(value)
 	n, ok2 := parseFloat(args[2])
-	switch {
-	case !ok || !ok2:
+	if !ok || !ok2 {
 		return errNotFloat
-	case !sum.IsInf() && !n.IsInf():
-		sum.Add(sum, n)
 	}
-	if sum.IsInf() || n.IsInf() || sum.MantExp(nil) > maxExponent {
-		return resp.Errorf("ERR increment would produce NaN or Infinity")
+	text, ok := addFloats(sum, n)
+	if !ok {
+		return errNotFinite
 	}
-	text := formatFloat(sum)
 	if reply, ok := entry.fits(int64(len(text))); !ok {
 		return reply
 	}

@@ -1,8 +1,10 @@
 package command
 
 import (
+	"bytes"
 	"strconv"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -52,59 +54,79 @@ func listKeys(env *Env, args [][]byte) resp.Reply {
 // round trip to other nodes.
 const defaultScanCount = 250
 
-// scanOptions are the options of SCAN.
+// scanOptions are the options of SCAN, HSCAN, SSCAN and ZSCAN.
 type scanOptions struct {
-	pattern     []byte // nil matches all keys
-	count       int
-	isOtherType bool // TYPE names a type other than string
+	pattern   []byte // nil matches all names
+	count     int
+	typeName  []byte // the argument of TYPE, or nil
+	namesOnly bool   // NOVALUES or NOSCORES
 }
+
+var errInvalidCursor = resp.Errorf("ERR invalid cursor")
 
 // scan executes SCAN cursor [MATCH pattern] [COUNT count] [TYPE type].
 func scan(env *Env, args [][]byte) resp.Reply {
 	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
 	if err != nil {
-		return resp.Errorf("ERR invalid cursor")
+		return errInvalidCursor
 	}
-	o, problem := parseScanOptions(args[2:])
-	switch {
-	case problem.Kind == resp.Error:
+	o, problem := parseScanOptions(args[2:], collection.String)
+	if problem.Kind == resp.Error {
 		return problem
-	case o.isOtherType:
+	}
+	if _, isKnown := collection.ParseType(string(o.typeName)); o.typeName != nil && !isKnown {
 		return resp.List(bulk("0"), resp.List())
 	}
 	next, names, err := env.Session.Database().Scan(cursor, o.pattern, o.count)
 	if err != nil {
 		return errreply.ForRead(err)
 	}
+	var types []resp.Reply
+	if o.typeName != nil { // a listing has no content types, so the keys are read
+		types = env.Session.ReadEach(names, typeOf)
+		if failure, _ := firstError(types); failure.Kind == resp.Error {
+			return failure
+		}
+	}
 	page := resp.List()
-	for _, name := range names {
-		page.Items = append(page.Items, resp.Value(name))
+	for i, name := range names {
+		if o.typeName == nil || bytes.EqualFold(types[i].Text, o.typeName) {
+			page.Items = append(page.Items, resp.Value(name))
+		}
 	}
 	return resp.List(bulk(strconv.FormatUint(next, 10)), page)
 }
 
-func parseScanOptions(args [][]byte) (o scanOptions, problem resp.Reply) {
-	o.count = defaultScanCount
-	for ; len(args) > 1; args = args[2:] {
-		switch option, value := args[0], args[1]; {
+// parseScanOptions parses the options for scanning a collection of the given type, or the keys if the type
+// is String.
+func parseScanOptions(args [][]byte, of collection.Type) (o scanOptions, problem resp.Reply) {
+	for o.count = defaultScanCount; len(args) > 0; args = args[1:] {
+		switch option := args[0]; {
+		case isOption(option, "novalues") && of != collection.Hash:
+			return o, resp.Errorf("ERR NOVALUES option can only be used in HSCAN")
+		case isOption(option, "noscores") && of != collection.SortedSet:
+			return o, resp.Errorf("ERR NOSCORES option can only be used in ZSCAN")
+		case isOption(option, "novalues"), isOption(option, "noscores"):
+			o.namesOnly = true
+			continue
+		case len(args) == 1:
+			return o, errSyntax
 		case isOption(option, "match"):
-			o.pattern = value
+			o.pattern = args[1]
 		case isOption(option, "count"):
 			var err error
-			if o.count, err = strconv.Atoi(string(value)); err != nil {
+			if o.count, err = strconv.Atoi(string(args[1])); err != nil {
 				return o, errNotInteger
 			}
 			if o.count < 1 {
 				return o, errSyntax
 			}
-		case isOption(option, "type"):
-			o.isOtherType = !isOption(value, "string")
+		case isOption(option, "type") && of == collection.String:
+			o.typeName = args[1]
 		default:
 			return o, errSyntax
 		}
-	}
-	if len(args) > 0 {
-		return o, errSyntax
+		args = args[1:]
 	}
 	return o, resp.Reply{}
 }

@@ -94,7 +94,7 @@ func (c *Command) describe() resp.Reply {
 			flags = append(flags, resp.StatusText(f.name))
 		}
 	}
-	categories := []resp.Reply{resp.StatusText("@" + c.Group)}
+	categories := []resp.Reply{resp.StatusText("@" + strings.ReplaceAll(c.Group, "-", ""))}
 	switch {
 	case c.Flags&Write != 0:
 		categories = append(categories, resp.StatusText("@write"))

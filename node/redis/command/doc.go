@@ -1,17 +1,25 @@
 // Package command is the registry of Redis commands and defines what each one does.
 //
-// Every command is one [Command] in registry.go. The row declares the command's arity, keys, required
+// Every command is one [Command] in registry.go or registry_collections.go. The row
+// declares the command's arity, keys, required
 // role and handler. No other package selects behaviour by command name.
 //
 // # Handlers
 //
-//   - Apply is for a command on one key. It is a pure function from the key's [Entry] to the next
+//   - Apply is for a command on one key. It is a function from the key's [Entry] to the next
 //     entry and a reply, so the caller may run it again on a newer entry.
 //   - Plan is for a command on several keys and for scripts. It splits the command into one Apply
 //     step per key.
 //   - Keyless is for a command that needs only its arguments and the time.
 //   - Handle is for a command on the connection, the node or a whole database. It reaches these
 //     through the interfaces in [Env].
+//
+// # Collections
+//
+// A hash, set, sorted set or list is one value in the JSON of package collection. Its handlers are wrapped
+// in [on], which checks the type and decodes the value on first use. The decoded [members] stay in the
+// entry, so a sequence of commands decodes and encodes once. A command that fails changes nothing, even if
+// it fails because the collection would become too large.
 //
 // # Adding a command
 //

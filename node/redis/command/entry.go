@@ -3,18 +3,25 @@ package command
 import (
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
 // Entry is the value of one key as commands see it.
 //
 // The caller fills it from the key's record, applies one or more commands, and writes it back if
-// Changed is set. An expired value is passed as one that does not exist.
+// Changed is set. An expired value is passed as one that does not exist. Use Clone to copy an entry to
+// which a command has been applied.
 type Entry struct {
-	// Exists is false if there is no value. Value and Ends are then empty.
+	// Exists is false if there is no value. Type, ContentType, Value and Ends are then empty.
 	Exists bool
+	// Type is the Redis type that ContentType implies.
+	Type collection.Type
+	// ContentType is empty after a command has written a string. The caller then chooses one.
+	ContentType string
 	// Value is never modified in place. A command that changes the value assigns a new slice, so the
-	// caller may pass the bytes of a record and replies may share them.
+	// caller may pass the bytes of a record and replies may share them. After a change to a
+	// collection it is nil until Encode is called.
 	Value []byte
 	// Ends is the expiry time in whole milliseconds. Zero means no TTL.
 	Ends time.Time
@@ -23,16 +30,18 @@ type Entry struct {
 	Changed bool
 	// MaxValue is the maximum value size in bytes. Zero means the protocol limit of 512 MiB.
 	MaxValue int64
+
+	members *members // nil until a command needs them
 }
 
-// set stores a value. A zero expiry means no TTL.
+// set stores a string. A zero expiry means no TTL.
 func (e *Entry) set(value []byte, expiry time.Time) {
-	e.Exists, e.Value, e.Ends, e.Changed = true, value, expiry, true
+	*e = Entry{Exists: true, Value: value, Ends: expiry, Changed: true, MaxValue: e.MaxValue}
 }
 
 // remove deletes the value.
 func (e *Entry) remove() {
-	e.Exists, e.Value, e.Ends, e.Changed = false, nil, time.Time{}, true
+	*e = Entry{Changed: true, MaxValue: e.MaxValue}
 }
 
 // fits returns an error reply and false if a value of the given length is too large. A negative

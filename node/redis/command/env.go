@@ -58,6 +58,8 @@ type Session interface {
 	Database() Database
 	// Flush deletes the keys of the selected database, or of all databases.
 	Flush(all bool) error
+	// ReadEach applies a read to each of the named keys, and returns the replies. Only a barrier may call it.
+	ReadEach(names [][]byte, apply ApplyFunc) []resp.Reply
 	// ReserveReply reserves n more bytes of memory for the reply that is being built.
 	ReserveReply(n int64) error
 	// AwaitCopies waits until need nodes have the connection's last write or the timeout expires, and

@@ -127,13 +127,13 @@ func (e *Entry) setExpiry(expiry, now time.Time) {
 		e.remove()
 		return
 	}
-	e.set(e.Value, expiry)
+	e.Ends, e.Changed = expiry, true
 }
 
 func persist(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	expires := !entry.Ends.IsZero()
 	if expires {
-		entry.set(entry.Value, time.Time{})
+		entry.Ends, entry.Changed = time.Time{}, true
 	}
 	return resp.OneIf(expires)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -29,7 +30,7 @@ func exists(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 
 func typeOf(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	if entry.Exists {
-		return resp.StatusText("string")
+		return resp.StatusText(entry.Type.String())
 	}
 	return resp.StatusText("none")
 }
@@ -52,7 +53,14 @@ func object(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	}
 	switch subcommand {
 	case "encoding":
-		return resp.Value([]byte(encoding(entry.Value)))
+		if entry.Type == collection.String {
+			return bulk(encoding(entry.Value))
+		}
+		c, problem := entry.decode(entry.Type)
+		if c == nil {
+			return problem
+		}
+		return bulk(c.encoding())
 	case "freq":
 		return resp.Errorf("ERR snakes does not track key access frequency")
 	case "idletime":
@@ -92,6 +100,7 @@ func memory(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	case !entry.Exists:
 		return resp.Reply{Kind: resp.Null}
 	}
+	entry.Encode()
 	return resp.Number(recordOverhead + int64(len(args[2])+len(entry.Value)))
 }
 

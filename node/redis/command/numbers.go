@@ -22,7 +22,8 @@ func parseInteger(text []byte) (int64, bool) {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(string(text), 10, 64)
-	return n, err == nil && string(strconv.AppendInt(nil, n, 10)) == string(text)
+	var buffer [longest]byte
+	return n, err == nil && bytes.Equal(strconv.AppendInt(buffer[:0], n, 10), text)
 }
 
 const (

@@ -2,7 +2,6 @@ package command
 
 import (
 	"bytes"
-	"time"
 
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -12,6 +11,10 @@ import (
 type Plan struct {
 	// Reply is the command's reply if Apply is nil.
 	Reply resp.Reply
+
+	// Move executes a command on the keys in Args that needs several updates in sequence. Transactions and
+	// scripts cannot do that, and return Reply.
+	Move func(Mover) resp.Reply
 
 	// Apply executes one step. If Args is empty, it is called once with an empty entry.
 	Apply ApplyFunc
@@ -68,23 +71,6 @@ func planMSetNX(_ *Env, args [][]byte) Plan {
 		}
 	}
 	return Plan{Apply: setNX, Args: args[len(args)-2:], Width: 2, Join: joinOne}
-}
-
-// planRename returns the Plan function of RENAME or RENAMENX. They can only rename a key to itself,
-// and then return reply.
-func planRename(reply resp.Reply) func(*Env, [][]byte) Plan {
-	apply := func(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
-		if !entry.Exists {
-			return resp.Errorf("ERR no such key")
-		}
-		return reply
-	}
-	return func(_ *Env, args [][]byte) Plan {
-		if !bytes.Equal(args[1], args[2]) {
-			return Plan{Reply: ErrCrossSlot.Reply()}
-		}
-		return Plan{Apply: apply, Args: args[1:2], Width: 1, Join: joinOne, ReadOnly: true}
-	}
 }
 
 func joinOne(replies []resp.Reply) resp.Reply { return replies[0] }

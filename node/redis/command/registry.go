@@ -3,7 +3,6 @@ package command
 import (
 	"slices"
 
-	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/token"
 )
 
@@ -18,6 +17,7 @@ var (
 func init() {
 	registry = slices.Concat(
 		stringCommands, bitCommands, expiryCommands, keyCommands,
+		hashCommands, setCommands, sortedSetCommands, listCommands,
 		scriptCommands, transactionCommands, connectionCommands, serverCommands,
 	)
 	for i := range registry {
@@ -38,7 +38,7 @@ func always([][]byte) bool { return true }
 var stringCommands = []Command{
 	{
 		Name: "get", Arity: 2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
-		Apply: get,
+		Apply: onString(get),
 		Since: "1.0.0", Group: "string", Summary: "Returns the value",
 	},
 	{
@@ -63,62 +63,62 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "getset", Arity: 3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: getSet,
+		Apply: onString(getSet),
 		Since: "1.0.0", Group: "string", Summary: "Stores a value and returns the previous one",
 	},
 	{
 		Name: "getdel", Arity: 2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: getDel,
+		Apply: onString(getDel),
 		Since: "6.2.0", Group: "string", Summary: "Deletes the value and returns it",
 	},
 	{
 		Name: "getex", Arity: -2, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: getEx,
+		Apply: onString(getEx),
 		Since: "6.2.0", Group: "string", Summary: "Returns the value and changes its TTL",
 	},
 	{
 		Name: "getrange", Arity: 4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: getRange,
+		Apply: onString(getRange),
 		Since: "2.4.0", Group: "string", Summary: "Returns a substring of the value",
 	},
 	{
 		Name: "substr", Arity: 4, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: getRange,
+		Apply: onString(getRange),
 		Since: "1.0.0", Group: "string", Summary: "Alias of GETRANGE",
 	},
 	{
 		Name: "setrange", Arity: 4, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: oneKey,
-		Apply: setRange, Grows: setRangeLength,
+		Apply: onString(setRange), Grows: setRangeLength,
 		Since: "2.2.0", Group: "string", Summary: "Overwrites part of the value",
 	},
 	{
 		Name: "strlen", Arity: 2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
-		Apply: strlen,
+		Apply: onString(strlen),
 		Since: "2.2.0", Group: "string", Summary: "Returns the length of the value",
 	},
 	{
 		Name: "append", Arity: 3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: appendTo,
+		Apply: onString(appendTo),
 		Since: "2.0.0", Group: "string", Summary: "Appends to the value",
 	},
 	{
 		Name: "incr", Arity: 2, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: incr,
+		Apply: onString(incr),
 		Since: "1.0.0", Group: "string", Summary: "Increments an integer by one",
 	},
 	{
 		Name: "decr", Arity: 2, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: decr,
+		Apply: onString(decr),
 		Since: "1.0.0", Group: "string", Summary: "Decrements an integer by one",
 	},
 	{
 		Name: "incrby", Arity: 3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: incrBy,
+		Apply: onString(incrBy),
 		Since: "1.0.0", Group: "string", Summary: "Increments an integer",
 	},
 	{
 		Name: "decrby", Arity: 3, Flags: Write | DenyOOM | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: decrBy,
+		Apply: onString(decrBy),
 		Since: "1.0.0", Group: "string", Summary: "Decrements an integer",
 	},
 	{
@@ -128,7 +128,7 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "delifeq", Arity: 3, Flags: Write | Fast, Role: token.Write, KeyArgs: oneKey,
-		Apply: delIfEq,
+		Apply: onString(delIfEq),
 		Since: "9.0.0", Group: "string", Summary: "Deletes the key if it has the given value",
 	},
 	{
@@ -151,32 +151,32 @@ var stringCommands = []Command{
 var bitCommands = []Command{
 	{
 		Name: "getbit", Arity: 3, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
-		Apply: getBit,
+		Apply: onString(getBit),
 		Since: "2.2.0", Group: "bitmap", Summary: "Returns a bit",
 	},
 	{
 		Name: "setbit", Arity: 4, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: oneKey,
-		Apply: setBit, Grows: setBitLength,
+		Apply: onString(setBit), Grows: setBitLength,
 		Since: "2.2.0", Group: "bitmap", Summary: "Sets a bit and returns its previous value",
 	},
 	{
 		Name: "bitcount", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: bitCount,
+		Apply: onString(bitCount),
 		Since: "2.6.0", Group: "bitmap", Summary: "Counts the set bits",
 	},
 	{
 		Name: "bitpos", Arity: -3, Flags: ReadOnly, Role: token.Read, KeyArgs: oneKey,
-		Apply: bitPos,
+		Apply: onString(bitPos),
 		Since: "2.8.7", Group: "bitmap", Summary: "Finds the first set or clear bit",
 	},
 	{
 		Name: "bitfield", Arity: -2, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: oneKey,
-		Apply: bitfield, Grows: bitfieldLength,
+		Apply: onString(bitfield), Grows: bitfieldLength,
 		Since: "3.2.0", Group: "bitmap", Summary: "Reads, sets and increments integers at bit offsets",
 	},
 	{
 		Name: "bitfield_ro", Arity: -2, Flags: ReadOnly | Fast, Role: token.Read, KeyArgs: oneKey,
-		Apply: bitfieldReadOnly,
+		Apply: onString(bitfieldReadOnly),
 		Since: "6.0.0", Group: "bitmap", Summary: "Reads integers at bit offsets",
 	},
 }
@@ -287,13 +287,13 @@ var keyCommands = []Command{
 	},
 	{
 		Name: "rename", Arity: 3, Flags: Write, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  planRename(resp.OK),
-		Since: "1.0.0", Group: "generic", Summary: "Renames a key to itself; rejects different keys",
+		Plan:  planRename(false),
+		Since: "1.0.0", Group: "generic", Summary: "Renames a key, in two steps",
 	},
 	{
 		Name: "renamenx", Arity: 3, Flags: Write | Fast, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  planRename(resp.Number(0)),
-		Since: "1.0.0", Group: "generic", Summary: "Renames a key to itself; rejects different keys",
+		Plan:  planRename(true),
+		Since: "1.0.0", Group: "generic", Summary: "Renames a key if the destination does not exist, in two steps",
 	},
 	{
 		Name: "flushdb", Arity: -1, Flags: Write, Role: token.Write,
@@ -372,7 +372,7 @@ var connectionCommands = []Command{
 	{
 		Name: "auth", Arity: -2, Flags: NoScript | NoAuth | Fast, Role: token.None,
 		Handle: auth, Barrier: true,
-		Since:  "1.0.0", Group: "connection", Summary: "Authenticates with a token",
+		Since: "1.0.0", Group: "connection", Summary: "Authenticates with a token",
 	},
 	{
 		Name: "hello", Arity: -1, Flags: NoScript | NoAuth | Fast, Role: token.None,

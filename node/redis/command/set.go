@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -75,6 +76,9 @@ func set(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 	if !ok {
 		return errSyntax
 	}
+	if entry.Type != collection.String && (o.get || o.equal != nil) { // these options read the value
+		return wrongType(set(&Entry{MaxValue: entry.MaxValue}, args, now))
+	}
 	before := get(entry, args, now)
 	written, reply := store(entry, args, args[2], o, now)
 	switch {
@@ -111,7 +115,7 @@ func store(
 	case o.expiry == nil:
 		entry.set(value, time.Time{})
 	case entry.Exists || expiry.After(now):
-		entry.Value = value
+		entry.set(value, expiry)
 		entry.setExpiry(expiry, now)
 	}
 	return true, resp.Reply{}

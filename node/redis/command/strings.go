@@ -3,11 +3,13 @@ package command
 import (
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
+// get returns null for a collection, as MGET does.
 func get(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
-	if !entry.Exists {
+	if !entry.Exists || entry.Type != collection.String {
 		return resp.Reply{Kind: resp.Null}
 	}
 	return resp.Value(entry.Value)

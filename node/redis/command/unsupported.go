@@ -31,17 +31,12 @@ const ErrCrossSlot = errreply.Error(CodeCrossSlot +
 var unsupported = func() map[string]string {
 	features := make(map[string]string)
 	for feature, names := range map[string]string{
-		"hashes": `hdel hexists hexpire hexpireat hexpiretime hget hgetall hgetdel hgetex hincrby hincrbyfloat
-			hkeys hlen hmget hmset hpersist hpexpire hpexpireat hpexpiretime hpttl hrandfield hscan hset hsetex
-			hsetnx hstrlen httl hvals`,
-		"lists": `blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx
-			lrange lrem lset ltrim rpop rpoplpush rpush rpushx`,
-		"sets": `sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember smove
-			spop srandmember srem sscan sunion sunionstore`,
-		"sorted sets": `bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard
-			zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore
-			zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex
-			zrevrangebyscore zrevrank zscan zscore zunion zunionstore`,
+		"TTLs on hash fields": `hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime
+			hpttl hsetex httl`,
+		"blocking pops, because it is not a job queue: each change rewrites the whole collection": `blmove blmpop
+			blpop brpop brpoplpush bzmpop bzpopmax bzpopmin`,
+		"atomicity across keys": `bitop copy lcs move msetex sdiffstore sinterstore sunionstore swapdb zdiffstore
+			zinterstore zrangestore zunionstore`,
 		"streams": `xack xackdel xadd xautoclaim xclaim xdel xdelex xgroup xinfo xlen xpending xrange xread
 			xreadgroup xrevrange xsetid xtrim`,
 		"geospatial indexes": `geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
@@ -49,7 +44,6 @@ var unsupported = func() map[string]string {
 		"HyperLogLogs":             "pfadd pfcount pfmerge",
 		"pub/sub":                  "publish spublish",
 		"functions":                "fcall fcall_ro",
-		"atomicity across keys":    "bitop copy lcs move msetex swapdb",
 		"the serialization format": "dump migrate restore",
 		"this command":             "delex digest sort sort_ro",
 	} {

@@ -35,6 +35,9 @@ const (
 	Verbatim
 	// Push is an out-of-band message with its elements in Reply.Items. RESP2 encodes it as an array.
 	Push
+	// Pairs has alternating names and values in Reply.Items. RESP3 encodes it as an array of two-element
+	// arrays, and RESP2 as a flat array.
+	Pairs
 )
 
 // Reply is the reply to one command, independent of the protocol version.
@@ -81,6 +84,15 @@ func OneIf(condition bool) Reply {
 
 // Value returns a bulk string that shares its bytes with text.
 func Value(text []byte) Reply { return Reply{Kind: Bulk, Text: text} }
+
+// Nested returns the RESP3 form of a reply of the kind Pairs.
+func (r Reply) Nested() Reply {
+	pairs := make([]Reply, len(r.Items)/2)
+	for i := range pairs {
+		pairs[i] = List(r.Items[2*i : 2*i+2]...)
+	}
+	return List(pairs...)
+}
 
 // List returns an array of items.
 func List(items ...Reply) Reply { return Reply{Kind: Array, Items: items} }

@@ -3,7 +3,7 @@ package resp
 import "strconv"
 
 // resp2Substitute maps the kinds that only RESP3 has to their RESP2 equivalents.
-var resp2Substitute = [...]Kind{Map: Array, Set: Array, Double: Bulk, Boolean: Integer, BigNumber: Bulk, Verbatim: Bulk, Push: Array}
+var resp2Substitute = [...]Kind{Map: Array, Set: Array, Double: Bulk, Boolean: Integer, BigNumber: Bulk, Verbatim: Bulk, Push: Array, Pairs: Array}
 
 // Append appends the encoding of r in the given protocol version, 2 or 3.
 func Append(out []byte, r Reply, version int) []byte {
@@ -32,6 +32,8 @@ func Append(out []byte, r Reply, version int) []byte {
 		return appendItems(out, '%', len(r.Items)/2, r.Items, version)
 	case Set:
 		return appendItems(out, '~', len(r.Items), r.Items, version)
+	case Pairs:
+		return Append(out, r.Nested(), version)
 	case Push:
 		return appendItems(out, '>', len(r.Items), r.Items, version)
 	case Boolean:

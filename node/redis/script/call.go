@@ -60,7 +60,7 @@ func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
 // Run runs the script on the entry of its key, and modifies the entry only if the script succeeds.
 // Run may be called again with a newer entry.
 func (c *Call) Run(ctx context.Context, entry *command.Entry, now time.Time) (reply resp.Reply) {
-	s := &session{Call: c, entry: *entry, now: now}
+	s := &session{Call: c, entry: entry.Clone(), now: now}
 	err := c.engine.withMachine(ctx, func(m *lua.Machine) error {
 		m.Host = s
 		m.SetGlobal("KEYS", stringArray(c.keys))

@@ -1,8 +1,10 @@
 package script
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/lua"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -18,6 +20,11 @@ const (
 // error becomes a table with the field err, and a missing value becomes false.
 func (s *session) toLua(c lua.Call, r resp.Reply) lua.Value {
 	c.Alloc(len(r.Text))
+	if s.resp3 {
+		if v := s.toTypedTable(c, r); v != nil {
+			return v
+		}
+	}
 	switch r.Kind {
 	case resp.Status:
 		return fieldTable(c, "ok", string(r.Text))
@@ -30,7 +37,7 @@ func (s *session) toLua(c lua.Call, r resp.Reply) lua.Value {
 			return nil
 		}
 		return false
-	case resp.Array:
+	case resp.Array, resp.Map, resp.Set, resp.Pairs:
 		c.Alloc((1 + len(r.Items)) * itemBytes)
 		values := make([]lua.Value, len(r.Items))
 		for i, item := range r.Items {
@@ -41,10 +48,35 @@ func (s *session) toLua(c lua.Call, r resp.Reply) lua.Value {
 	return string(r.Text)
 }
 
+// toTypedTable converts the replies that have another form after redis.setresp(3). It returns nil for all
+// others.
+func (s *session) toTypedTable(c lua.Call, r resp.Reply) lua.Value {
+	switch r.Kind {
+	case resp.Pairs:
+		return s.toLua(c, r.Nested())
+	case resp.Double:
+		n, _ := collection.ParseScore(r.Text) // the only doubles that commands return are scores
+		return fieldTable(c, "double", n)
+	case resp.Map:
+		t := &lua.Table{}
+		for pair := range slices.Chunk(r.Items, 2) {
+			c.Alloc(itemBytes + t.Set(s.toLua(c, pair[0]), s.toLua(c, pair[1])))
+		}
+		return fieldTable(c, "map", t)
+	case resp.Set:
+		t := &lua.Table{}
+		for _, item := range r.Items {
+			c.Alloc(itemBytes + t.Set(s.toLua(c, item), true))
+		}
+		return fieldTable(c, "set", t)
+	}
+	return nil
+}
+
 // fieldTable returns a table with a single field.
-func fieldTable(c lua.Call, field, text string) *lua.Table {
+func fieldTable(c lua.Call, field string, v lua.Value) *lua.Table {
 	t := &lua.Table{}
-	c.Alloc(itemBytes + t.Set(field, text))
+	c.Alloc(itemBytes + t.Set(field, v))
 	return t
 }
 
@@ -112,7 +144,7 @@ func (b replyBuilder) typedTable(t *lua.Table) (resp.Reply, bool) {
 		return b.line(resp.Status, text), true
 	}
 	if n, ok := t.Get("double").(float64); ok {
-		return resp.Reply{Kind: resp.Double, Text: formatDouble(n)}, true
+		return resp.Reply{Kind: resp.Double, Text: collection.AppendScore(nil, n)}, true
 	}
 	if text, ok := t.Get("big_number").(string); ok {
 		return b.line(resp.BigNumber, text), true

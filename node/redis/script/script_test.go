@@ -73,7 +73,7 @@ func TestUndeclaredKeysAreRejected(t *testing.T) {
 		`eval "return 1" 2 k other`:                               "CROSSSLOT",
 		`eval "return #KEYS" 2 k k`:                               "(integer) 2",
 		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`: "(integer) 0",
-		`eval "return redis.call('lpush', KEYS[1], 1)" 1 k`:       "UNSUPPORTED unknown command 'lpush'",
+		`eval "return redis.call('xadd', KEYS[1], 1)" 1 k`:        "UNSUPPORTED unknown command 'xadd'",
 		`eval "return redis.call('scan', 0)" 1 k`:                 "UNSUPPORTED SCAN cannot be called from a script",
 	} {
 		got := valkeytest.Show(execute(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))

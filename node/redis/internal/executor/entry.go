@@ -5,6 +5,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/web"
@@ -43,6 +44,7 @@ func (c *Config) entryOf(r replication.Record) command.Entry {
 		return entry
 	}
 	entry.Exists, entry.Value = true, r.Value
+	entry.Type, entry.ContentType = collection.TypeOf(r.ContentType), r.ContentType
 	if r.Ends != 0 {
 		entry.Ends = time.UnixMilli(c.Clock.ToWall(r.Ends))
 	}
@@ -54,13 +56,13 @@ func (c *Config) recordOf(entry, before *command.Entry, current replication.Reco
 	if !entry.Exists {
 		return replication.Record{Deleted: true}
 	}
-	next := replication.Record{Value: entry.Value, ContentType: current.ContentType, Ends: current.Ends}
+	next := replication.Record{Value: entry.Value, ContentType: entry.ContentType, Ends: current.Ends}
 	if !entry.Ends.Equal(before.Ends) {
 		if next.Ends = 0; !entry.Ends.IsZero() {
 			next.Ends = c.Clock.FromWall(min(entry.Ends.UnixMilli(), maxExpiry))
 		}
 	}
-	if before.Exists && isSameSlice(entry.Value, before.Value) {
+	if next.ContentType != "" { // no command has written a string
 		return next
 	}
 	if len(next.Value) <= resp.SmallWord {
@@ -70,8 +72,4 @@ func (c *Config) recordOf(entry, before *command.Entry, current replication.Reco
 		next.ContentType = "application/octet-stream"
 	}
 	return next
-}
-
-func isSameSlice(a, b []byte) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }

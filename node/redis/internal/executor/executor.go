@@ -49,7 +49,9 @@ type Config struct {
 	MaxValue int64
 	// Reads and Writes limit the operations in flight, and Responses the memory for replies.
 	Reads, Writes, Responses admission.Limit
-	Metrics                  *metrics.Commands
+	// Decoding limits the memory for decoded collections.
+	Decoding admission.Limit
+	Metrics  *metrics.Commands
 	// OnPanic is called when a command panics. The command fails, and the connection stays open.
 	OnPanic func(value any, stack []byte)
 }
@@ -77,6 +79,9 @@ type Step struct {
 	// Grows is the length to which the step may extend the value, if that exceeds its arguments.
 	Grows    int64
 	IsScript bool
+	// Decodes is set if the step works on the members of a collection, and IsLookup if it only reads some
+	// of them by name.
+	Decodes, IsLookup bool
 }
 
 // Executor executes the key commands of one connection. It is not safe for concurrent use.
@@ -148,10 +153,11 @@ func (e *Executor) Add(key string, step Step) {
 	}
 	t.steps = append(t.steps, step)
 	t.writes = t.writes || e.commandKind != Read
-	t.size, t.cost = max(t.size, size), t.cost+cost
 	if e.commandKind != BlindWrite {
-		e.stage.readBytes += size
+		e.stage.readBytes += e.estimateReply(t, step, size)
 	}
+	t.size, t.cost = max(t.size, size), t.cost+cost
+	t.decodes = t.decodes || step.Decodes || step.IsScript
 }
 
 // estimateSize returns the size of the largest value that a step may handle. t holds the earlier steps

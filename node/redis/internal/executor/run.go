@@ -29,6 +29,7 @@ func (e *Executor) Run() {
 		failAll(tasks, err)
 	} else {
 		e.admitAndRun(tasks)
+		e.coverReplies(tasks)
 	}
 	elapsed := time.Since(started)
 	for _, t := range tasks {

@@ -29,6 +29,8 @@ type task struct {
 	guardFailed, written bool
 	receipt              replication.Receipt
 	err                  error
+
+	decodes bool // a step may decode a collection
 }
 
 // fail sets the reply of every step to err.
@@ -59,6 +61,13 @@ func (e *Executor) apply(t *task, entry *command.Entry, now time.Time) error {
 		t.replyBytes = 0
 	}
 	refund() // the replies of an earlier call are overwritten
+	if t.decodes {
+		held, err := e.admitDecoding(entry)
+		if err != nil {
+			return err
+		}
+		defer e.releaseDecoding(held)
+	}
 	var cpu cputime.Stopwatch
 	if len(t.steps) > 1 { // a single script has its own limit
 		cpu = cputime.Start()
@@ -78,5 +87,6 @@ func (e *Executor) apply(t *task, entry *command.Entry, now time.Time) error {
 		}
 		t.replyBytes += size
 	}
+	entry.Encode()
 	return nil
 }

@@ -1,0 +1,272 @@
+package command
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/redis/internal/glob"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// This file holds the commands and replies that several types of collection share.
+
+var (
+	null      = resp.Reply{Kind: resp.Null}
+	nullArray = resp.Reply{Kind: resp.NullArray}
+)
+
+func number(n int) resp.Reply { return resp.Number(int64(n)) }
+
+func scoreReply(score float64) resp.Reply {
+	return resp.Reply{Kind: resp.Double, Text: collection.AppendScore(nil, score)}
+}
+
+// namesReply returns the names of members as an array or a set.
+func namesReply(kind resp.Kind, list []member) resp.Reply {
+	items := make([]resp.Reply, len(list))
+	for i := range list {
+		items[i].Kind, items[i].Text = resp.Bulk, list[i].Name
+	}
+	return resp.Reply{Kind: kind, Items: items}
+}
+
+// valuesReply returns the fields of a hash, each followed by its value.
+func valuesReply(kind resp.Kind, list []member) resp.Reply {
+	items := make([]resp.Reply, 2*len(list))
+	for i := range list {
+		items[2*i].Kind, items[2*i].Text = resp.Bulk, list[i].Name
+		items[2*i+1].Kind, items[2*i+1].Text = resp.Bulk, list[i].Value
+	}
+	return resp.Reply{Kind: kind, Items: items}
+}
+
+// scoresReply returns the members of a sorted set, each followed by its score.
+func scoresReply(kind resp.Kind, list []member) resp.Reply {
+	items := make([]resp.Reply, 2*len(list))
+	for i := range list {
+		items[2*i], items[2*i+1] = resp.Value(list[i].Name), scoreReply(list[i].Score)
+	}
+	return resp.Reply{Kind: kind, Items: items}
+}
+
+// firstName returns the name of the first member, or null if there is none.
+func firstName(list []member) resp.Reply {
+	if len(list) == 0 {
+		return null
+	}
+	return resp.Value(list[0].Name)
+}
+
+// countMembers executes HLEN, SCARD, ZCARD and LLEN key.
+func countMembers(c *members, _ [][]byte) resp.Reply { return number(len(c.list)) }
+
+// removeMembers executes HDEL, SREM and ZREM key name [name ...].
+func removeMembers(c *members, args [][]byte) resp.Reply {
+	var positions []int
+	for _, name := range args[2:] {
+		if at := c.find(name); at >= 0 {
+			positions = append(positions, at)
+		}
+	}
+	return number(c.removeAt(positions))
+}
+
+// describeFunc returns the reply about one member, which is nil if it does not exist.
+type describeFunc func(m *member) resp.Reply
+
+func isPresent(m *member) resp.Reply { return resp.OneIf(m != nil) }
+
+// get returns the member with the given name, or nil.
+func (c *members) get(name []byte) *member {
+	if at := c.find(name); at >= 0 {
+		return &c.list[at]
+	}
+	return nil
+}
+
+// lookUp returns the handler of a command such as HGET key name.
+func lookUp(describe describeFunc) collectionFunc {
+	return func(c *members, args [][]byte) resp.Reply { return describe(c.get(args[2])) }
+}
+
+// lookUpEach returns the handler of a command such as HMGET key name [name ...].
+func lookUpEach(describe describeFunc) collectionFunc {
+	return func(c *members, args [][]byte) resp.Reply {
+		items := make([]resp.Reply, len(args)-2)
+		for i, name := range args[2:] {
+			items[i] = describe(c.get(name))
+		}
+		return resp.List(items...)
+	}
+}
+
+// maxRepeats limits a negative count of SRANDMEMBER and its variants, because the size of the collection
+// does not bound that reply.
+const maxRepeats = 100_000
+
+// randomMembers executes HRANDFIELD key [count [WITHVALUES]], SRANDMEMBER key [count] and ZRANDMEMBER key
+// [count [WITHSCORES]]. A negative count allows repeats.
+func randomMembers(c *members, args [][]byte) resp.Reply {
+	switch {
+	case len(args) == 2:
+		return firstName(c.at(c.sample(1)))
+	case len(args) > 3 && c.kind == collection.Set:
+		return errSyntax
+	}
+	count, problem := parseNegatable(args[2])
+	option, pairs := "withvalues", valuesReply
+	if c.kind == collection.SortedSet {
+		option, pairs = "withscores", scoresReply
+	}
+	switch {
+	case problem.Kind == resp.Error:
+		return problem
+	case len(args) > 4, len(args) == 4 && !isOption(args[3], option):
+		return errSyntax
+	case len(args) == 4 && max(count, -count) > math.MaxInt64/2:
+		return resp.Errorf("ERR value is out of range")
+	case count < -maxRepeats && len(c.list) > 0:
+		return resp.Errorf("%s value is out of range: a negative count is limited to %d members", CodeTooLarge, maxRepeats)
+	case len(args) == 4:
+		return pairs(resp.Pairs, c.at(c.sample(count)))
+	}
+	return namesReply(resp.Array, c.at(c.sample(count)))
+}
+
+// sample returns up to count distinct random positions, or -count positions that may repeat.
+func (c *members) sample(count int64) (positions []int) {
+	length := len(c.list)
+	if count > 1 {
+		return rand.Perm(length)[:min(count, int64(length))]
+	}
+	for n := max(count, -count); n > 0 && length > 0; n-- {
+		positions = append(positions, rand.IntN(length))
+	}
+	return positions
+}
+
+// at returns a copy of the members at the given positions.
+func (c *members) at(positions []int) []member {
+	list := make([]member, len(positions))
+	for i, at := range positions {
+		list[i] = c.list[at]
+	}
+	return list
+}
+
+// scanMembers executes HSCAN, SSCAN and ZSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES | NOSCORES].
+// Every call reads the whole record, so the first call returns all matches, as Redis does for small
+// collections.
+func scanMembers(c *members, args [][]byte) resp.Reply {
+	if _, err := strconv.ParseUint(string(args[2]), 10, 64); err != nil {
+		return errInvalidCursor
+	}
+	o, problem := parseScanOptions(args[3:], c.kind)
+	if problem.Kind == resp.Error && c.entry.Exists { // Redis ignores the options for a missing key
+		return problem
+	}
+	list := c.list
+	if o.pattern != nil {
+		list = slices.DeleteFunc(slices.Clone(list), func(m member) bool { return !glob.Match(o.pattern, m.Name) })
+	}
+	var page resp.Reply
+	switch {
+	case c.kind == collection.Set:
+		page = namesReply(resp.Array, inSetOrder(list))
+	case o.namesOnly:
+		page = namesReply(resp.Array, list)
+	case c.kind == collection.Hash:
+		page = valuesReply(resp.Array, list)
+	default:
+		page = scoresReply(resp.Array, list)
+		for i := range page.Items {
+			page.Items[i].Kind = resp.Bulk // even in RESP3
+		}
+	}
+	return resp.List(bulk("0"), page)
+}
+
+// The default limits of Redis's compact encodings.
+const (
+	maxIntsetMembers   = 512
+	maxListpackFields  = 512
+	maxListpackMembers = 128
+	maxListpackString  = 64
+	maxListpackBytes   = 8 << 10
+)
+
+// isIntset reports whether Redis would store these members of a set as sorted integers.
+func isIntset(list []member) bool {
+	return len(list) <= maxIntsetMembers && !slices.ContainsFunc(list, func(m member) bool {
+		_, ok := parseInteger(m.Name)
+		return !ok
+	})
+}
+
+// inSetOrder sorts a small set of integers, because applications have come to expect that from Redis.
+func inSetOrder(list []member) []member {
+	if !isIntset(list) {
+		return list
+	}
+	sorted := slices.Clone(list)
+	slices.SortFunc(sorted, func(a, b member) int {
+		x, _ := parseInteger(a.Name)
+		y, _ := parseInteger(b.Name)
+		return cmp.Compare(x, y)
+	})
+	return sorted
+}
+
+// encoding returns the encoding that Redis would choose for these members.
+func (c *members) encoding() string {
+	hasLongString := slices.ContainsFunc(c.list, func(m member) bool { return max(len(m.Name), len(m.Value)) > maxListpackString })
+	switch {
+	case c.kind == collection.List && collection.Size(c.kind, c.list...) > maxListpackBytes:
+		return "quicklist"
+	case c.kind == collection.Set && isIntset(c.list):
+		return "intset"
+	case c.kind == collection.Hash && (hasLongString || len(c.list) > maxListpackFields),
+		c.kind == collection.Set && (hasLongString || len(c.list) > maxListpackMembers):
+		return "hashtable"
+	case c.kind == collection.SortedSet && (hasLongString || len(c.list) > maxListpackMembers):
+		return "skiplist"
+	}
+	return "listpack"
+}
+
+// parseAtLeast parses an integer that must not be below least.
+func parseAtLeast(text []byte, least int64) (int64, bool) {
+	n, ok := parseInteger(text)
+	return n, ok && n >= least
+}
+
+// parseNegatable parses an integer whose sign selects a mode, so that its negation must not overflow.
+func parseNegatable(text []byte) (int64, resp.Reply) {
+	n, ok := parseInteger(text)
+	switch {
+	case !ok:
+		return 0, errNotInteger
+	case n == math.MinInt64:
+		return 0, resp.Errorf("ERR value is out of range, value must between %d and %d", int64(-math.MaxInt64), int64(math.MaxInt64))
+	}
+	return n, resp.Reply{}
+}
+
+// parsePopCount parses the optional count of LPOP, SPOP, ZPOPMIN and their variants. The default is 1.
+func parsePopCount(args [][]byte) (int64, resp.Reply) {
+	switch {
+	case len(args) == 2:
+		return 1, resp.Reply{}
+	case len(args) > 3:
+		return 0, errSyntax
+	}
+	count, ok := parseAtLeast(args[2], 0)
+	if !ok {
+		return 0, resp.Errorf("ERR value is out of range, must be positive")
+	}
+	return count, resp.Reply{}
+}

@@ -1,0 +1,258 @@
+package command
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// side is an end of a list or sorted set.
+type side bool
+
+const (
+	left  side = false // the head of a list, or the lowest score
+	right side = true
+)
+
+// insert inserts elements into a list, and returns its new length or an error reply.
+func (c *members) insert(at int, elements ...member) resp.Reply {
+	if problem, ok := c.grow(collection.Size(c.kind, elements...)); !ok {
+		return problem
+	}
+	c.list = slices.Insert(c.list, at, elements...)
+	c.commit()
+	return number(len(c.list))
+}
+
+// push returns the handler of LPUSH or RPUSH key element [element ...].
+func push(to side) collectionFunc {
+	return func(c *members, args [][]byte) resp.Reply {
+		elements := make([]member, len(args)-2)
+		for i, name := range args[2:] {
+			elements[i].Name = name
+		}
+		if to == right {
+			return c.insert(len(c.list), elements...)
+		}
+		slices.Reverse(elements)
+		return c.insert(0, elements...)
+	}
+}
+
+// pushIfExists returns the handler of LPUSHX or RPUSHX key element [element ...].
+func pushIfExists(to side) collectionFunc {
+	return func(c *members, args [][]byte) resp.Reply {
+		if !c.entry.Exists {
+			return resp.Number(0)
+		}
+		return push(to)(c, args)
+	}
+}
+
+// popElements returns the handler of LPOP or RPOP key [count].
+func popElements(from side) collectionFunc {
+	return func(c *members, args [][]byte) resp.Reply {
+		count, problem := parsePopCount(args)
+		switch {
+		case len(args) > 3:
+			return wrongArityOf(args)
+		case problem.Kind == resp.Error:
+			return problem
+		case len(args) == 2:
+			return firstName(c.pop(1, from))
+		case len(c.list) == 0:
+			return nullArray
+		}
+		return namesReply(resp.Array, c.pop(count, from))
+	}
+}
+
+// parseSpan parses the start and stop positions of a command such as LRANGE key start stop.
+func (c *members) parseSpan(start, stop []byte) (from, to int, ok bool) {
+	first, isFirstValid := parseInteger(start)
+	last, isLastValid := parseInteger(stop)
+	from, to = c.span(first, last)
+	return from, to, isFirstValid && isLastValid
+}
+
+// lrange executes LRANGE key start stop.
+func lrange(c *members, args [][]byte) resp.Reply {
+	from, to, ok := c.parseSpan(args[2], args[3])
+	if !ok {
+		return errNotInteger
+	}
+	return namesReply(resp.Array, c.list[from:to])
+}
+
+// ltrim executes LTRIM key start stop.
+func ltrim(c *members, args [][]byte) resp.Reply {
+	from, to, ok := c.parseSpan(args[2], args[3])
+	if !ok {
+		return errNotInteger
+	}
+	c.removeRange(to, len(c.list))
+	c.removeRange(0, from)
+	return resp.OK
+}
+
+// lindex executes LINDEX key index.
+func lindex(c *members, args [][]byte) resp.Reply {
+	from, to, ok := c.parseSpan(args[2], args[2])
+	if !ok && c.entry.Exists {
+		return errNotInteger
+	}
+	return firstName(c.list[from:to])
+}
+
+// lset executes LSET key index element.
+func lset(c *members, args [][]byte) resp.Reply {
+	at, end, ok := c.parseSpan(args[2], args[2])
+	switch {
+	case !c.entry.Exists:
+		return errNoSuchKey
+	case !ok:
+		return errNotInteger
+	case at == end:
+		return resp.Errorf("ERR index out of range")
+	}
+	element := member{Name: args[3]}
+	if problem, ok := c.grow(collection.Size(c.kind, element) - collection.Size(c.kind, c.list[at])); !ok {
+		return problem
+	}
+	c.list[at] = element
+	c.commit()
+	return resp.OK
+}
+
+// linsert executes LINSERT key BEFORE|AFTER pivot element.
+func linsert(c *members, args [][]byte) resp.Reply {
+	at, isAfter := c.search(args[3]), isOption(args[2], "after")
+	switch {
+	case !isAfter && !isOption(args[2], "before"):
+		return errSyntax
+	case !c.entry.Exists:
+		return resp.Number(0)
+	case at < 0:
+		return resp.Number(-1)
+	case isAfter:
+		at++
+	}
+	return c.insert(at, member{Name: args[4]})
+}
+
+// listSearch selects the elements that equal a value.
+type listSearch struct {
+	// rank is the number of the first match to return, counted from the tail if it is negative.
+	rank int64
+	// count limits the matches, and maxLength the elements that are compared. Zero means no limit.
+	count, maxLength int64
+}
+
+func (s listSearch) positions(list []member, element []byte) (positions []int) {
+	skip := max(s.rank, -s.rank) - 1
+	for i := 0; i < len(list) && (s.maxLength == 0 || int64(i) < s.maxLength); i++ {
+		at := i
+		if s.rank < 0 {
+			at = len(list) - 1 - i
+		}
+		if !bytes.Equal(list[at].Name, element) {
+			continue
+		}
+		if skip > 0 {
+			skip--
+		} else if positions = append(positions, at); int64(len(positions)) == s.count {
+			break
+		}
+	}
+	return positions
+}
+
+// lrem executes LREM key count element.
+func lrem(c *members, args [][]byte) resp.Reply {
+	count, problem := parseNegatable(args[2])
+	if problem.Kind == resp.Error {
+		return problem
+	}
+	search := listSearch{rank: 1, count: count}
+	if count < 0 {
+		search = listSearch{rank: -1, count: -count}
+	}
+	return number(c.removeAt(search.positions(c.list, args[3])))
+}
+
+// lpos executes LPOS key element [RANK rank] [COUNT count] [MAXLEN length].
+func lpos(c *members, args [][]byte) resp.Reply {
+	search, hasCount := listSearch{rank: 1, count: 1}, false
+	for option := range slices.Chunk(args[3:], 2) {
+		var problem resp.Reply
+		var ok bool
+		switch {
+		case len(option) < 2:
+			return errSyntax
+		case isOption(option[0], "rank"):
+			if search.rank, problem = parseNegatable(option[1]); problem.Kind == resp.Error {
+				return problem
+			} else if search.rank == 0 {
+				return resp.Errorf("ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
+					"or use negative to start from the end of the list")
+			}
+		case isOption(option[0], "count"):
+			if search.count, hasCount = parseAtLeast(option[1], 0); !hasCount {
+				return resp.Errorf("ERR COUNT can't be negative")
+			}
+		case isOption(option[0], "maxlen"):
+			if search.maxLength, ok = parseAtLeast(option[1], 0); !ok {
+				return resp.Errorf("ERR MAXLEN can't be negative")
+			}
+		default:
+			return errSyntax
+		}
+	}
+	var items []resp.Reply
+	for _, at := range search.positions(c.list, args[2]) {
+		items = append(items, number(at))
+	}
+	switch {
+	case hasCount:
+		return resp.List(items...)
+	case len(items) == 0:
+		return null
+	}
+	return items[0]
+}
+
+// parseSide parses the name of a side, given the two valid names.
+func parseSide(arg []byte, leftName, rightName string) (s side, ok bool) {
+	return side(isOption(arg, rightName)), isOption(arg, leftName) || isOption(arg, rightName)
+}
+
+// rotate executes LMOVE source destination LEFT|RIGHT LEFT|RIGHT or RPOPLPUSH source destination for a
+// source that is also the destination.
+func rotate(c *members, args [][]byte) resp.Reply {
+	from, to := right, left
+	if len(args) > 3 {
+		var isFromValid, isToValid bool
+		from, isFromValid = parseSide(args[3], "left", "right")
+		if to, isToValid = parseSide(args[4], "left", "right"); !isFromValid || !isToValid {
+			return errSyntax
+		}
+	}
+	if len(c.list) == 0 {
+		return null
+	}
+	last := len(c.list) - 1
+	element := c.list[0]
+	if from == right {
+		element = c.list[last]
+	}
+	switch {
+	case from == left && to == right:
+		c.list = append(c.list[1:], element)
+	case from == right && to == left:
+		c.list = slices.Insert(c.list[:last], 0, element)
+	}
+	c.commit()
+	return resp.Value(element.Name)
+}

@@ -1,0 +1,74 @@
+package command
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// This file plans the commands that may change several collections. They are supported if all their keys
+// are the same.
+
+// planMultiPop returns the Plan function of LMPOP or ZMPOP numkeys key [key ...] side [COUNT count]. The
+// arguments name the sides and build the reply for the popped members. All keys must be equal.
+func planMultiPop(kind collection.Type, leftName, rightName string, reply func([]member) resp.Reply) func(*Env, [][]byte) Plan {
+	return func(_ *Env, args [][]byte) Plan {
+		keys, problem := popKeys(args)
+		if problem.Kind == resp.Error {
+			return Plan{Reply: problem}
+		}
+		options := args[2+len(keys):]
+		from, ok := parseSide(options[0], leftName, rightName)
+		count := int64(1)
+		if ok && len(options) >= 3 && isOption(options[1], "count") {
+			if count, ok = parseAtLeast(options[2], 1); !ok {
+				return Plan{Reply: resp.Errorf("ERR count should be greater than 0")}
+			}
+			options = options[2:]
+		}
+		if !ok || len(options) > 1 {
+			return Plan{Reply: errSyntax}
+		}
+		return planOnOneKey(keys, args, on(kind, func(c *members, _ [][]byte) resp.Reply {
+			if len(c.list) == 0 {
+				return nullArray
+			}
+			return resp.List(resp.Value(keys[0]), reply(c.pop(count, from)))
+		}))
+	}
+}
+
+var errNumKeys = resp.Errorf("ERR numkeys should be greater than 0")
+
+// popKeys returns the keys of LMPOP or ZMPOP, after which there is at least one more argument.
+func popKeys(args [][]byte) ([][]byte, resp.Reply) {
+	n, ok := parseAtLeast(args[1], 1)
+	switch {
+	case !ok:
+		return nil, errNumKeys
+	case n > int64(len(args)-3):
+		return nil, errSyntax
+	}
+	return args[2 : 2+n], resp.Reply{}
+}
+
+func elementsReply(list []member) resp.Reply { return namesReply(resp.Array, list) }
+
+// onSameKey returns the Plan function of a command that moves a member from one key to another. That needs
+// atomicity across keys unless both are the same.
+func onSameKey(apply ApplyFunc) func(*Env, [][]byte) Plan {
+	return func(_ *Env, args [][]byte) Plan { return planOnOneKey(args[1:3], args, apply) }
+}
+
+// planOnOneKey plans a command that must be atomic across its keys, so that they must all be equal. apply
+// receives the whole command.
+func planOnOneKey(keys, args [][]byte, apply ApplyFunc) Plan {
+	if slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(key, keys[0]) }) {
+		return Plan{Reply: ErrCrossSlot.Reply()}
+	}
+	step := func(entry *Entry, _ [][]byte, now time.Time) resp.Reply { return apply(entry, args, now) }
+	return Plan{Apply: step, Args: keys[:1], Width: 1, Join: joinOne}
+}

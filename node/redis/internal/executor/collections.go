@@ -1,0 +1,66 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/web"
+)
+
+const (
+	// smallCollection is the size of the JSON up to which decoding needs no reservation.
+	smallCollection = 2 << 10
+	// lookupShare is the fraction of a collection that a lookup is expected to return at most, on average.
+	lookupShare = 16
+)
+
+// admitDecoding reserves the memory for the members of a collection, which can take twenty times as much as
+// its JSON. The caller passes the result to releaseDecoding.
+//
+// It may wait even inside an update, because the other holders only need the CPU to finish.
+func (e *Executor) admitDecoding(entry *command.Entry) (held int64, err error) {
+	if entry.Type == collection.String || len(entry.Value) <= smallCollection {
+		return 0, nil
+	}
+	held = entry.DecodedSize()
+	return held, e.Decoding.Admit(held)
+}
+
+func (e *Executor) releaseDecoding(held int64) {
+	if held > 0 {
+		e.Decoding.Release(held)
+	}
+}
+
+// estimateReply returns the expected size of a step's reply, before the step is counted in t. size is that
+// of the value.
+//
+// Most commands on a collection return a small part of it. If each counted as the whole, a pipeline on a
+// large collection would be split into batches of one command, which would each decode it.
+func (e *Executor) estimateReply(t *task, step Step, size int64) int64 {
+	switch {
+	case !step.Decodes || !t.decodes:
+		return size
+	case e.commandKind != Read: // all updates together return each member at most once
+		return 0
+	case step.IsLookup:
+		return size / lookupShare
+	}
+	return size
+}
+
+// coverReplies reserves the memory for replies that list the members of collections, which can be much
+// larger than estimated. Reads fail if there is not enough. Writes keep their replies, because they have
+// taken effect.
+func (e *Executor) coverReplies(tasks []*task) {
+	b := &e.replies
+	used := b.used.Load()
+	if used <= max(web.SmallBody, b.memory.Held()) || !slices.ContainsFunc(tasks, func(t *task) bool { return t.decodes }) {
+		return
+	}
+	b.memory.ShrinkTo(0) // the limit admits more than its size only to a connection that holds nothing
+	if err := b.memory.Grow(used); err != nil && !tasks[0].writes && tasks[0].guard == nil {
+		failAll(tasks, err)
+	}
+}

@@ -1,0 +1,90 @@
+//go:build e2e
+
+package redis
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// BenchmarkCollections compares the CPU time that three nodes spend on a command for a hash with that for a
+// string. Each of 16 clients has its own keys. The two commands alternate in short rounds, so that other
+// load on the machine affects both alike.
+//
+//	go test -tags e2e ./test/redis -run '^$' -bench Collections -benchtime 10x
+func BenchmarkCollections(b *testing.B) {
+	nodes := cluster.Start(b, 3)
+	clients := make([]*redis.Conn, 16)
+	for i := range clients {
+		clients[i] = connectTo(b, nodes.Node(i%3))
+	}
+	for _, size := range []struct{ fields, commands int }{{10, 2000}, {1000, 500}, {10_000, 100}} {
+		for i, c := range clients {
+			args := []string{"hset", fmt.Sprint("hash", i)}
+			for field := range size.fields {
+				args = append(args, fmt.Sprint("field", field), "0123456789")
+			}
+			cluster.Must(b, c.SetDeadline(time.Now().Add(time.Hour)))
+			doOrRetry(b, c, args...)
+		}
+		for _, pair := range [][2]string{
+			{"hset hash%d field5 0123456789", "incr count%d"}, {"hgetall hash%d", "get count%d"}, {"hget hash%d field5", "get count%d"},
+		} {
+			b.Run(fmt.Sprintf("%s/%d", strings.Fields(pair[0])[0], size.fields), func(b *testing.B) {
+				var hash, plain time.Duration
+				for b.Loop() {
+					hash += costOf(b, nodes, clients, pair[0], size.commands)
+					plain += costOf(b, nodes, clients, pair[1], 2000)
+				}
+				b.ReportMetric(0, "ns/op")
+				b.ReportMetric(float64(hash.Microseconds())/float64(b.N), "cpu-µs/hash")
+				b.ReportMetric(float64(plain.Microseconds())/float64(b.N), "cpu-µs/string")
+				b.ReportMetric(float64(hash)/float64(plain), "ratio")
+			})
+		}
+	}
+}
+
+// costOf sends a command count times in total, and returns the CPU time of the nodes per command.
+func costOf(b *testing.B, nodes *cluster.Cluster, clients []*redis.Conn, format string, count int) time.Duration {
+	before := cpuTime(b, nodes)
+	var sent atomic.Int64
+	var running sync.WaitGroup
+	for i, c := range clients {
+		running.Go(func() {
+			for args := strings.Fields(fmt.Sprintf(format, i)); sent.Add(1) <= int64(count); {
+				if _, err := c.Do(args...); err != nil {
+					b.Errorf("%s: %v", args[0], err)
+					return
+				}
+			}
+		})
+	}
+	running.Wait()
+	return (cpuTime(b, nodes) - before) / time.Duration(count)
+}
+
+// cpuTime returns the CPU time of all threads of the nodes. Go does not end the threads of a node.
+func cpuTime(b *testing.B, nodes *cluster.Cluster) (total time.Duration) {
+	for _, n := range nodes.Nodes() {
+		threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", n.PID()))
+		cluster.Must(b, err)
+		for _, thread := range threads {
+			text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/schedstat", n.PID(), thread.Name()))
+			cluster.Must(b, err)
+			nanoseconds, err := strconv.ParseInt(strings.Fields(string(text))[0], 10, 64)
+			cluster.Must(b, err)
+			total += time.Duration(nanoseconds)
+		}
+	}
+	return total
+}
