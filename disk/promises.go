@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,36 +66,64 @@ func (s *Store) Fence(key string, b version.Version) (replication.Meta, error) {
 	return s.Promise(key, b)
 }
 
-// Promise implements replication.Store. It waits for one sync, which concurrent calls share.
-//
-// The key stays locked until the promise is durable, just as Apply locks it until the record is
-// durable. A concurrent record is therefore either returned by Promise or subject to the promise.
+// Promise is [Store.PromiseAll] for one key.
 func (s *Store) Promise(key string, b version.Version) (replication.Meta, error) {
-	probe := replication.Record{Key: key, Version: b, Deleted: true}
-	if err := validateRecord(&probe); err != nil {
-		return replication.Meta{}, err
+	o := s.PromiseAll([]replication.PromiseRequest{{Key: key, Version: b}})[0]
+	return o.Current, o.Err
+}
+
+// PromiseAll implements replication.Store. It waits for one sync, which concurrent calls share.
+//
+// The keys stay locked until the promises are durable, just as Apply locks them until the records are
+// durable. A concurrent record is therefore either returned by PromiseAll or subject to the promise.
+func (s *Store) PromiseAll(requests []replication.PromiseRequest) []replication.Outcome {
+	outcomes, keys := make([]replication.Outcome, len(requests)), make([]string, 0, len(requests))
+	for i, f := range requests {
+		if outcomes[i].Err = validateRecord(&replication.Record{Key: f.Key, Version: f.Version, Deleted: true}); outcomes[i].Err == nil {
+			keys = append(keys, f.Key)
+		}
 	}
-	if err := s.beginOperation(); err != nil {
-		return replication.Meta{}, err
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	err := s.beginOperation()
+	if err == nil {
+		defer s.endOperation()
+		s.keyLocks.lockKeys(keys...)
+		defer s.keyLocks.unlockKeys(keys...)
+		err = s.promises.logPromises(s.planPromises(requests, keys, outcomes))
 	}
-	defer s.endOperation()
-	s.keyLocks.lockKeys(key)
-	defer s.keyLocks.unlockKeys(key)
-	current, _ := s.index.Find(key)
-	if current.Damaged {
-		return replication.Meta{}, replication.ErrDamaged
+	for i := range outcomes {
+		if outcomes[i].Err == nil && err != nil {
+			outcomes[i] = replication.Outcome{Err: err}
+		}
 	}
-	promised := s.promises.get(key)
-	if floor := b.Floor(); floor.Compare(promised) <= 0 || floor.Compare(current.Meta.Version) <= 0 {
-		return replication.Meta{}, promiseError(promised, current.Meta.Version)
+	return outcomes
+}
+
+// planPromises fills in the outcomes of the valid requests, and returns those to grant. keys are their
+// keys, sorted and locked.
+func (s *Store) planPromises(requests []replication.PromiseRequest, keys []string, outcomes []replication.Outcome) []replication.PromiseRequest {
+	granted := make([]replication.PromiseRequest, 0, len(requests))
+	planned := make([]version.Version, len(keys)) // the last granted ballot of each key
+	for i, f := range requests {
+		if outcomes[i].Err != nil {
+			continue
+		}
+		k, _ := slices.BinarySearch(keys, f.Key)
+		promised := planned[k]
+		if promised.IsZero() {
+			promised = s.promises.get(f.Key)
+		}
+		switch current, _ := s.index.Find(f.Key); {
+		case current.Damaged:
+			outcomes[i].Err = replication.ErrDamaged
+		case f.Version.Floor().Compare(promised) <= 0 || f.Version.Floor().Compare(current.Meta.Version) <= 0:
+			outcomes[i].Err = promiseError(promised, current.Meta.Version)
+		default:
+			outcomes[i].Current, planned[k], granted = current.Meta, f.Version, append(granted, f)
+		}
 	}
-	if err := s.volume.failure(); err != nil {
-		return replication.Meta{}, err
-	}
-	if err := s.promises.logPromise(key, b); err != nil {
-		return replication.Meta{}, fmt.Errorf("make promise: %w", err)
-	}
-	return current.Meta, nil
+	return granted
 }
 
 // get returns the promise for key, or zero if there is none.
@@ -139,9 +168,22 @@ func (p *promises) startGeneration(segment uint64) {
 	}
 }
 
-// logPromise makes a promise durable and then puts it into force. The key is locked, and its
-// current promise is below b.
-func (p *promises) logPromise(key string, b version.Version) error {
+// logPromises makes promises durable and then puts them into force. Their keys are locked, and have
+// lower promises now.
+func (p *promises) logPromises(granted []replication.PromiseRequest) error {
+	if len(granted) == 0 {
+		return nil
+	}
+	if err := p.store.volume.failure(); err != nil {
+		return err
+	}
+	if err := p.appendPromises(granted); err != nil {
+		return fmt.Errorf("make promise: %w", err)
+	}
+	return nil
+}
+
+func (p *promises) appendPromises(granted []replication.PromiseRequest) error {
 	j, err := p.openOnce()
 	if err != nil {
 		return err
@@ -151,13 +193,18 @@ func (p *promises) logPromise(key string, b version.Version) error {
 	// Before the append, so that no other goroutine removes the segment as unneeded.
 	p.startGeneration(current)
 	p.mu.Unlock()
-	entry := encodeDrop(key, b)[1:] // only version and key, because there is no other kind of entry
-	if _, err := j.Append(make([]journal.Position, 0, 1), entry); err != nil {
+	entries := make([][]byte, len(granted))
+	for i, f := range granted {
+		entries[i] = encodeDrop(f.Key, f.Version)[1:] // only version and key, because there is no other kind of entry
+	}
+	if _, err := j.Append(make([]journal.Position, 0, len(entries)), entries...); err != nil {
 		return p.store.handleJournalError(err)
 	}
 	p.mu.Lock()
 	p.startGeneration(current)
-	p.addPromise(key, b)
+	for _, f := range granted {
+		p.addPromise(f.Key, f.Version)
+	}
 	needed := cmp.Or(p.previous.firstSegment, p.current.firstSegment)
 	p.mu.Unlock()
 	if oldest < needed {

@@ -520,7 +520,7 @@ func testFewTook(t *testing.T, refusing string) {
 					above[id] = true
 					v := records[0].Version
 					v.Wall += 1000
-					if _, err := s.Promise("k", v); err != nil {
+					if err := s.PromiseAll([]replication.PromiseRequest{{Key: "k", Version: v}})[0].Err; err != nil {
 						t.Error(err)
 					}
 				}

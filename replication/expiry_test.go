@@ -418,6 +418,7 @@ func TestAWrongClockEndsNothing(t *testing.T) {
 					cl["a"].Close()
 					cl["a"].start(t)
 					stop = run("a")
+					synctest.Wait() // Run first reports that the node is not synced
 					for began := time.Now(); !cl["a"].Syncer.Synced() && time.Since(began) < time.Minute; {
 						time.Sleep(time.Millisecond) // it is asked for nothing until it knows that it has caught up
 					}

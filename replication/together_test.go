@@ -56,7 +56,7 @@ func TestReadsOfOneCallBeginTogetherAndEndEachByItself(t *testing.T) {
 				t.Errorf("read %d: got %q and %v, want %q and %v", i, got[i].Record.Value, got[i].Err, want.value, want.err)
 			}
 		}
-		if want := 10 * time.Millisecond; took != want { // a look-up for all, and then a fetch
+		if want := 15 * time.Millisecond; took != want { // a round for all, then a lookup and a fetch for the key that differs
 			t.Errorf("took %v, want %v", took, want)
 		}
 	})

@@ -137,18 +137,23 @@ func (v *volume) apply(records []replication.Record, take func(replication.Recor
 	return outcomes
 }
 
-// Promise implements replication.Store.
-func (v *volume) Promise(key string, b version.Version) (replication.Meta, error) {
+// PromiseAll implements replication.Store.
+func (v *volume) PromiseAll(requests []replication.PromiseRequest) []replication.Outcome {
 	time.Sleep(v.w.upTo(40 * time.Millisecond))
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	switch {
-	case v.ended:
-		return replication.Meta{}, replication.ErrReadOnly
-	case v.unreadable[key]:
-		return replication.Meta{}, replication.ErrDamaged
+	outcomes := make([]replication.Outcome, len(requests))
+	for i, f := range requests {
+		switch o := &outcomes[i]; {
+		case v.ended:
+			o.Err = replication.ErrReadOnly
+		case v.unreadable[f.Key]:
+			o.Err = replication.ErrDamaged
+		default:
+			o.Current, o.Err = v.Promise(f.Key, f.Version)
+		}
 	}
-	return v.Memory.Promise(key, b)
+	return outcomes
 }
 
 // durable notes a record that was applied, and whether it is the current one of its key now.

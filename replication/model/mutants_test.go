@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"iter"
 	"maps"
 	"math/rand/v2"
@@ -173,6 +174,20 @@ func (c credulous) OpenPull(ctx context.Context, id string, mine *seen.Set) (rep
 // BeginLookup implements replication.Peers.
 func (c credulous) BeginLookup(id, key string, answer func(replication.Meta, error)) replication.Call {
 	return c.BeginFetch(id, key, func(r replication.Record, err error) { answer(r.Meta(), err) })
+}
+
+// BeginLookupAll implements replication.Peers. The model reads one key at a time.
+func (c credulous) BeginLookupAll(id string, keys []string, answer func([]replication.Outcome, error)) replication.Call {
+	if len(keys) > 1 {
+		return c.Peers.BeginLookupAll(id, keys, answer)
+	}
+	return c.BeginLookup(id, keys[0], func(current replication.Meta, err error) {
+		if err == nil || errors.Is(err, replication.ErrNotFound) {
+			answer([]replication.Outcome{{Current: current, Err: err}}, nil)
+		} else {
+			answer(nil, err)
+		}
+	})
 }
 
 // trusting hears from nobody what the node told before, so that the node takes its data for what it was.

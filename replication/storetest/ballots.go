@@ -5,18 +5,19 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 // testBallotRange checks the promise for a ballot whose record stores its root, see
 // version.Version.AsBallot.
 func testBallotRange(t *testing.T, store kv.Store) {
 	ballot := at(2).AsBallot()
-	if _, err := store.Promise("a", ballot); err != nil {
+	if _, err := promiseOne(store, "a", ballot); err != nil {
 		t.Fatal(err)
 	}
 	rival := ballot
 	rival.Origin++
-	if _, err := store.Promise("a", rival); !errors.Is(err, kv.ErrFenced) {
+	if _, err := promiseOne(store, "a", rival); !errors.Is(err, kv.ErrFenced) {
 		t.Errorf("a higher ballot with the same wall time: got %v, want ErrFenced", err)
 	}
 	if err := store.Apply([]kv.Record{put("a", 2, "older")})[0].Err; !errors.Is(err, kv.ErrFenced) {
@@ -34,7 +35,13 @@ func testBallotRange(t *testing.T, store kv.Store) {
 	if err := store.Apply([]kv.Record{record})[0].Err; err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.Promise("b", rival); !errors.Is(err, kv.ErrFenced) {
+	if _, err := promiseOne(store, "b", rival); !errors.Is(err, kv.ErrFenced) {
 		t.Errorf("a ballot with the wall time of the record: got %v, want ErrFenced", err)
 	}
+}
+
+// promiseOne is Store.PromiseAll for one key.
+func promiseOne(store kv.Store, key string, ballot version.Version) (kv.Meta, error) {
+	o := store.PromiseAll([]kv.PromiseRequest{{Key: key, Version: ballot}})[0]
+	return o.Current, o.Err
 }

@@ -92,7 +92,7 @@ func (r *round) drawChange() func(kv.Store) string {
 	case 0:
 		key, ballot := r.drawKey(), r.drawVersion()
 		return func(s kv.Store) string {
-			current, err := s.Promise(key, ballot)
+			current, err := promiseOne(s, key, ballot)
 			return answerOf(current, err)
 		}
 	case 1:

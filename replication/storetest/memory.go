@@ -157,7 +157,16 @@ func (m *Memory) highestVersion(key string) version.Version {
 	return m.promises[key]
 }
 
-// Promise implements kv.Store.
+// PromiseAll implements kv.Store.
+func (m *Memory) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
+	outcomes := make([]kv.Outcome, len(requests))
+	for i, f := range requests {
+		outcomes[i].Current, outcomes[i].Err = m.Promise(f.Key, f.Version)
+	}
+	return outcomes
+}
+
+// Promise is PromiseAll for one key.
 func (m *Memory) Promise(key string, b version.Version) (kv.Meta, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

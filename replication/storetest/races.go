@@ -140,7 +140,7 @@ func raceWithPromises(t *testing.T, s kv.Store) {
 			var o kv.Outcome
 			var writing sync.WaitGroup
 			writing.Go(func() { o = s.Apply([]kv.Record{r})[0] })
-			current, err := s.Promise(key, ballot)
+			current, err := promiseOne(s, key, ballot)
 			writing.Wait()
 			if err != nil || o.Err != nil && !errors.Is(o.Err, kv.ErrFenced) {
 				t.Errorf("%s at %v: got %v, then %v", key, ballot, err, o.Err)

@@ -136,7 +136,7 @@ func (s Suite) make(t *testing.T, store kv.Store, change string) string {
 		_, err := store.Get(key) // now the store knows
 		return describe(kv.Meta{}, err)
 	case "promise":
-		return describe(store.Promise(key, at(n)))
+		return describe(promiseOne(store, key, at(n)))
 	case "drop":
 		dropped, err := store.Drop(key, at(n))
 		if err != nil {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// deleteBatch is the number of keys that DeletePrefix and Flush delete in one batch. Larger
+	// deleteBatch is the number of keys that DeletePrefix deletes in one batch. Larger
 	// batches delay other writes for longer, and smaller ones cost more per key.
 	deleteBatch = 100
 	// deletePause is the pause after each batch while other clients use this node. It is much

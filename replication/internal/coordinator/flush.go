@@ -4,12 +4,17 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/quorum"
 	"github.com/protocol7/snakes/replication/internal/request"
 	"github.com/protocol7/snakes/replication/internal/wait"
 )
+
+// flushBatch is the number of keys that Flush deletes in one batch. It is larger than deleteBatch, and
+// the pauses are shorter, because a Redis client waits for the whole flush and may time out.
+const flushBatch = 500
 
 // Flush deletes every key that starts with prefix, except those for which skip returns true. skip
 // may be nil. It returns the number of deleted keys, even with an error.
@@ -35,10 +40,11 @@ func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key st
 		if skip != nil {
 			keys = slices.DeleteFunc(keys, skip)
 		}
-		for batch := range slices.Chunk(keys, deleteBatch) {
+		for batch := range slices.Chunk(keys, flushBatch) {
+			began := time.Now()
 			n, err := c.deleteAll(ctx, batch, level)
 			if deleted += n; err == nil && clients.busy() {
-				err = wait.Sleep(ctx, deletePause)
+				err = wait.Sleep(ctx, min(time.Since(began)/2, deletePause)) // leaves a third of the time to other clients
 			}
 			if err != nil {
 				return deleted, fmt.Errorf("flush: %w", err)

@@ -49,10 +49,12 @@ func (o *outcomeCounter) outcomes() Outcomes {
 
 // count records a request that finished with err.
 func (o *outcomeCounter) count(err error) {
+	if err == nil || errors.Is(err, kv.ErrNotFound) {
+		o.ok.Add(1)
+		return
+	}
 	missed, isMissed := errors.AsType[*kv.QuorumError](err)
 	switch {
-	case err == nil, errors.Is(err, kv.ErrNotFound):
-		o.ok.Add(1)
 	case errors.Is(err, kv.ErrNotReady):
 		o.tooFew.Add(1)
 	case !isMissed: // an invalid request or a failed condition

@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -61,22 +63,30 @@ func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, le
 	return results
 }
 
-// GetAll performs a Get for each key, and returns one result per key. It starts all reads before it
-// waits for any.
+// GetAll performs a Get for each key, and returns one result per key. The reads run concurrently.
 func (c *Coordinator) GetAll(ctx context.Context, keys []string, level quorum.Level) []Result {
-	results, reads := make([]Result, len(keys)), make([]*read, len(keys))
+	results, closed := make([]Result, len(keys)), c.enter()
+	if closed == nil {
+		defer c.leave()
+	}
 	for i, key := range keys {
-		if results[i].Err = c.enterFor(request.OpGet, kv.ValidKey(key)); results[i].Err == nil {
-			defer c.leave()
-			reads[i] = c.beginRead(ctx, key, level, false)
+		if err := cmp.Or(kv.ValidKey(key), closed); err != nil {
+			results[i].Err = fmt.Errorf("%s: %w", request.OpGet, err)
 		}
 	}
-	finishAll(len(keys), func(i int) {
-		if results[i].Err == nil {
-			results[i].Record, results[i].Receipt, results[i].Err = reads[i].get(ctx)
+	if unserved := c.readInRound(ctx, keys, level, results); len(unserved) > 0 {
+		reads := make([]*read, len(unserved))
+		for n, i := range unserved {
+			reads[n] = c.beginRead(ctx, keys[i], level, false)
 		}
+		finishAll(len(reads), func(n int) {
+			result := &results[unserved[n]]
+			result.Record, result.Receipt, result.Err = reads[n].get(ctx)
+		})
+	}
+	for i := range results {
 		c.stats.gets.count(results[i].Err)
-	})
+	}
 	return results
 }
 

@@ -202,7 +202,7 @@ func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
 }
 
 // errPanicked is the result of a round that has panicked.
-var errPanicked = errors.New("another update of the same key panicked")
+var errPanicked = errors.New("another request in the same round panicked")
 
 // maxApply is the time after which a round accepts no further updates. Its record must reach the
 // replicas while this node holds the lease on the key. Otherwise other proposers continue without it,

@@ -38,16 +38,17 @@ type Store interface {
 	// once, before the first Apply.
 	RefuseConflicts(isConflict func(loser, winner version.Version) bool)
 
-	// Promise guarantees that Apply accepts no record of key below b, like a Paxos acceptor. It
-	// returns the metadata of the current record, or zero if there is none. If the error is nil,
-	// the promise is durable. It survives applied records and holds for at least FenceTime.
+	// PromiseAll makes a promise for each request, in order, like a Paxos acceptor: Apply accepts no
+	// record of the key below the request's ballot. Each outcome has the metadata of the current record,
+	// or zero if there is none. If its error is nil, the promise is durable. It survives applied records
+	// and holds for at least FenceTime.
 	//
-	// The error is a *FencedError if the current record or another promise is not below b, and
-	// ErrDamaged if the record is corrupt. Other errors are the same as in Outcome. After a disk
-	// error, the promise may still have been made.
+	// The error is a *FencedError if the current record or another promise is not below the ballot, and
+	// ErrDamaged if the record is corrupt. Other errors are the same as for Apply. After a disk error,
+	// the promise may still have been made.
 	//
-	// In all these comparisons, a ballot stands for the range of versions from b.Floor() to b.
-	Promise(key string, b version.Version) (Meta, error)
+	// In all these comparisons, a ballot b stands for the range of versions from b.Floor() to b.
+	PromiseAll(requests []PromiseRequest) []Outcome
 
 	// Lookup returns the metadata of the key's current record, which may be a tombstone. The error
 	// is ErrNotFound if there is no record, and ErrDamaged if the record is known to be corrupt.

@@ -156,6 +156,7 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 		return false
 	}
 	rtt := clock.Up - sent.Up
+	m.cfg.Coordinator.ObserveLatency(id, rtt)
 	m.mu.Lock()
 	p = m.peer(id)
 	p.update(remote, clock.Wall)

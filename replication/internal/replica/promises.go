@@ -38,6 +38,7 @@ type leases struct {
 	areSome atomic.Bool // whether byKey has any, so that plain writes need no lock
 	mu      sync.Mutex  // guards byKey
 	byKey   map[string]*lease
+	swept   time.Time // when expired leases were last removed
 }
 
 type lease struct {
@@ -60,7 +61,8 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 	now, origin := time.Now(), f.Version.Origin
 	k := l.byKey[f.Key]
 	if k == nil {
-		if len(l.byKey) >= 1<<10 { // coordinators that died may have left some
+		if len(l.byKey) >= 1<<10 && now.Sub(l.swept) >= LeaseTime { // coordinators that died may have left some
+			l.swept = now
 			maps.DeleteFunc(l.byKey, func(_ string, k *lease) bool { return now.Sub(k.since) >= LeaseTime })
 		}
 		k = new(lease)
@@ -127,7 +129,7 @@ func (l *leases) update(key string, origin uint64, change func(*lease)) {
 }
 
 // HandlePromise answers the Prepare of Paxos: it promises to accept no record of the key below a
-// version, and returns the current record's metadata, see Store.Promise. A coordinator without the
+// version, and returns the current record's metadata, see Store.PromiseAll. A coordinator without the
 // lease on the key gets a *FencedError, as if there were a higher promise. ErrNotReady: this node
 // is not synced, so it may have forgotten what it accepted or promised. After Freeze it promises
 // nothing either. A request that releases a promise always succeeds.
@@ -136,41 +138,52 @@ func (r *Replica) HandlePromise(f kv.PromiseRequest) (kv.Meta, error) {
 		r.leases.release(f.Key, f.Version)
 		return kv.Meta{}, nil
 	}
-	if err := r.beginWrite(); err != nil {
-		return kv.Meta{}, err
-	}
-	defer r.writing.Done()
-	if err := r.CheckSynced(); err != nil {
-		return kv.Meta{}, err
-	}
-	r.Clock.Observe(f.Version.Timestamp)
-	if !r.leases.acquire(f) {
-		return kv.Meta{}, &kv.FencedError{}
-	}
-	current, err := r.Store.Promise(f.Key, f.Version)
-	if err != nil {
-		r.leases.release(f.Key, f.Version)
-	}
-	return current, err
+	o := r.PromiseAll([]kv.PromiseRequest{f})[0]
+	return o.Current, o.Err
 }
 
-// HandlePromises is HandlePromise for many keys, which share a sync of the disk. The outcome of a
-// key without a record is ErrNotFound, although the promise was made.
+// HandlePromises is PromiseAll for other nodes. The outcome of a key without a record is ErrNotFound,
+// although the promise was made.
 func (r *Replica) HandlePromises(requests []kv.PromiseRequest) []kv.Outcome {
-	outcomes := make([]kv.Outcome, len(requests))
-	promise := func(i int) {
-		o := &outcomes[i]
-		if o.Current, o.Err = r.HandlePromise(requests[i]); o.Err == nil && o.Current.Version.IsZero() {
+	outcomes := r.PromiseAll(requests)
+	for i := range outcomes {
+		if o := &outcomes[i]; o.Err == nil && o.Current.Version.IsZero() {
 			o.Err = kv.ErrNotFound
 		}
 	}
-	var running sync.WaitGroup
-	for i := 1; i < len(requests); i++ {
-		running.Go(func() { promise(i) })
+	return outcomes
+}
+
+// PromiseAll is HandlePromise for several requests, in their order. They share one sync of the disk.
+func (r *Replica) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
+	rejected := r.beginWrite()
+	if rejected == nil {
+		defer r.writing.Done()
+		rejected = r.CheckSynced()
 	}
-	if len(requests) > 0 {
-		promise(0) // most often the only one, which needs no goroutine
+	outcomes := make([]kv.Outcome, len(requests))
+	leased, indexes := make([]kv.PromiseRequest, 0, len(requests)), make([]int, 0, len(requests))
+	for i, f := range requests {
+		if f.Releases {
+			r.leases.release(f.Key, f.Version)
+			continue
+		}
+		if outcomes[i].Err = rejected; rejected != nil {
+			continue
+		}
+		if r.Clock.Observe(f.Version.Timestamp); r.leases.acquire(f) {
+			leased, indexes = append(leased, f), append(indexes, i)
+		} else {
+			outcomes[i].Err = &kv.FencedError{}
+		}
 	}
-	running.Wait()
+	if len(leased) == 0 {
+		return outcomes
+	}
+	for n, o := range r.Store.PromiseAll(leased) {
+		if outcomes[indexes[n]] = o; o.Err != nil {
+			r.leases.release(leased[n].Key, leased[n].Version)
+		}
+	}
 	return outcomes
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// latencies has a moving average of the write latency of each peer. Every batch of writes goes to all
-// live peers, so the averages stay current without extra messages. The zero value is ready to use, and
-// it is safe for concurrent use.
+// latencies has a moving average of the latency of each peer. The samples are writes and status
+// exchanges. Both go to all live peers, so the averages stay comparable and current without extra
+// messages. The zero value is ready to use, and it is safe for concurrent use.
 type latencies struct {
 	byID sync.Map // of *atomic.Int64, in nanoseconds
 }

@@ -3,7 +3,6 @@ package request
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -28,7 +27,6 @@ func (w *Writer) sendProbed(batch []*queuedWrite, t *turn) {
 		Request: w.sender.NewRequest(OpGet, quorum.LevelQuorum),
 		keys:    make([]string, len(batch)), newest: make([]version.Timestamp, len(batch)),
 	}
-	p.prefersNearest = true
 	for i, next := range batch {
 		p.keys[i] = next.record.Key
 	}
@@ -123,19 +121,7 @@ func (p *probe) AskLocal(string) Reply {
 func (p *probe) AskMemory() (got Reply, known bool) { return p.AskLocal(""), true }
 
 // AskPeer implements Query.
-func (p *probe) AskPeer(_ context.Context, vote *Vote) {
-	s, n, call := p.sender, len(p.keys), p.BeginCall(vote)
-	vote.Call = s.Peers.BeginLookupAll(call.ID, p.keys, func(outcomes []kv.Outcome, err error) {
-		if err == nil && len(outcomes) != n {
-			err = fmt.Errorf("%w: %d outcomes for %d keys", kv.ErrNonsense, len(outcomes), n)
-		}
-		if err == nil {
-			err = firstFailure(outcomes)
-		}
-		s.Report(call.ID, call.Sent, err)
-		call.Deliver(Reply{Outcomes: outcomes, Err: err})
-	})
-}
+func (p *probe) AskPeer(_ context.Context, vote *Vote) { p.lookupAll(vote, p.keys, firstFailure) }
 
 // firstFailure returns the first error of a lookup. A key without a record is not an error.
 func firstFailure(outcomes []kv.Outcome) error {

@@ -102,7 +102,8 @@ func (s *Sender) NewRequest(op string, level quorum.Level) Request {
 	view := s.Replica.Members.View()
 	r := Request{
 		sender: s, Op: op, read: op == OpGet || op == OpList || op == OpBackup, hedges: op == OpGet || op == OpList,
-		Level: level, Self: view.Self, view: view, began: view,
+		prefersNearest: op == OpGet && (quorum.Rule{View: view, Level: level}).EffectiveLevel() == quorum.LevelQuorum,
+		Level:          level, Self: view.Self, view: view, began: view,
 		Votes: make([]Vote, len(view.Members)),
 	}
 	for i := range r.Votes {

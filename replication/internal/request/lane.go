@@ -3,6 +3,7 @@ package request
 import (
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -17,7 +18,29 @@ const (
 	peerShare = 3
 )
 
-// schedule says when the queue of a Writer leaves:
+// lane gathers writes into batches. It is safe for concurrent use.
+type lane struct {
+	// send sends a batch without blocking, and counts the answers in the turn.
+	send func(batch []*queuedWrite, t *turn)
+
+	mu       sync.Mutex // guards the fields below
+	schedule schedule
+	queue    []*queuedWrite // oldest first
+}
+
+// enqueue adds a write whose request waits for need replies, and sends the queue if it is due.
+func (l *lane) enqueue(next *queuedWrite, need int) {
+	next.need = min(need, len(next.calls))
+	l.mu.Lock()
+	l.queue = append(l.queue, next)
+	isDue := l.takeDue()
+	l.mu.Unlock()
+	if isDue {
+		l.sendQueue()
+	}
+}
+
+// schedule says when the queue of a lane leaves:
 //
 //	       a write              enough replicas have answered
 //	idle ──────────▶ turn of a batch ──────────▶ pause ──────▶ turn of the next batch
@@ -31,7 +54,7 @@ type schedule struct {
 	busy     bool  // else idle
 	turn     *turn // of the batch under way
 	expected int   // in a pause: so many writes end it
-	held     int   // calls of Gather under way
+	held     int   // calls of gather under way
 	timer    *time.Timer
 }
 
@@ -39,35 +62,35 @@ type schedule struct {
 // have answered as the writes of the batch need. A nil turn is that of writes that keep none from
 // leaving.
 type turn struct {
-	writer  *Writer
+	lane    *lane
 	began   time.Time
 	writes  int
-	missing int // answers until it ends; guarded by Writer.mu
+	missing int // answers until it ends; guarded by lane.mu
 }
 
-// Gather calls begin, and lets the writes that begin starts leave together. begin must not block,
+// gather calls begin, and lets the writes that begin starts leave together. begin must not block,
 // because the writes of others wait for it.
-func (w *Writer) Gather(begin func()) {
-	w.mu.Lock()
-	w.schedule.held++
-	w.mu.Unlock()
+func (l *lane) gather(begin func()) {
+	l.mu.Lock()
+	l.schedule.held++
+	l.mu.Unlock()
 	defer func() { // also if begin panics and the caller recovers: no other write would ever leave
-		w.mu.Lock()
-		w.schedule.held--
-		isDue := w.takeDue()
-		w.mu.Unlock()
+		l.mu.Lock()
+		l.schedule.held--
+		isDue := l.takeDue()
+		l.mu.Unlock()
 		if isDue {
-			w.sendQueue()
+			l.sendQueue()
 		}
 	}()
 	begin()
 }
 
 // takeDue reports whether the queue is to leave at once, which is then up to the caller. The caller
-// holds w.mu.
-func (w *Writer) takeDue() bool {
-	s := &w.schedule
-	isDue := s.held == 0 && len(w.queue) > 0 && (!s.busy || s.expected > 0 && len(w.queue) >= s.expected)
+// holds l.mu.
+func (l *lane) takeDue() bool {
+	s := &l.schedule
+	isDue := s.held == 0 && len(l.queue) > 0 && (!s.busy || s.expected > 0 && len(l.queue) >= s.expected)
 	if isDue {
 		s.busy, s.expected = true, 0
 	}
@@ -75,11 +98,11 @@ func (w *Writer) takeDue() bool {
 }
 
 // sendQueue sends the next batch.
-func (w *Writer) sendQueue() {
+func (l *lane) sendQueue() {
 	runtime.Gosched() // clients that are about to write join
-	w.mu.Lock()
-	batch, size := w.takeBatch()
-	s, t := &w.schedule, &turn{writer: w, began: time.Now(), writes: len(batch), missing: 1}
+	l.mu.Lock()
+	batch, size := l.takeBatch()
+	s, t := &l.schedule, &turn{lane: l, began: time.Now(), writes: len(batch), missing: 1}
 	for _, next := range batch {
 		t.missing = max(t.missing, next.need)
 	}
@@ -87,53 +110,37 @@ func (w *Writer) sendQueue() {
 		t = nil
 	}
 	if s.turn = t; t != nil {
-		s.setTimer(w, maxTurn)
+		s.setTimer(l, maxTurn)
 	}
-	w.mu.Unlock()
-	w.sendBatch(batch, t)
+	l.mu.Unlock()
+	l.send(batch, t)
 	if t == nil {
-		w.sendNext()
+		l.sendNext()
 	}
-}
-
-// sendBatch sends the writes that have a version immediately, and the others after a probe. It does not
-// block.
-func (w *Writer) sendBatch(batch []*queuedWrite, t *turn) {
-	var stamped []*queuedWrite
-	unstamped := slices.DeleteFunc(batch, func(next *queuedWrite) bool {
-		if next.stamp.assign == nil {
-			stamped = append(stamped, next)
-		}
-		return next.stamp.assign == nil
-	})
-	if len(unstamped) > 0 {
-		w.sender.Running.Go(func() { w.sendProbed(unstamped, t) })
-	}
-	w.send(stamped, time.Time{}, t)
 }
 
 // takeBatch removes the next batch from the queue, and returns the size of its values. The caller
-// holds w.mu.
-func (w *Writer) takeBatch() (batch []*queuedWrite, size int) {
+// holds l.mu.
+func (l *lane) takeBatch() (batch []*queuedWrite, size int) {
 	n := 0
-	for ; n < len(w.queue); n++ {
-		more := len(w.queue[n].record.Value)
+	for ; n < len(l.queue); n++ {
+		more := len(l.queue[n].record.Value)
 		if n > 0 && size+more+n*writeOverhead > maxBatch {
 			break
 		}
 		size += more
 	}
-	batch = slices.Clone(w.queue[:n])
-	w.queue = slices.Delete(w.queue, 0, n) // which lets go of the values
+	batch = slices.Clone(l.queue[:n])
+	l.queue = slices.Delete(l.queue, 0, n) // which lets go of the values
 	return batch, size
 }
 
 // sendNext sends the queue without a pause, if there is one.
-func (w *Writer) sendNext() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.schedule.busy = len(w.queue) > 0; w.schedule.busy {
-		go w.sendQueue()
+func (l *lane) sendNext() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.schedule.busy = len(l.queue) > 0; l.schedule.busy {
+		go l.sendQueue()
 	}
 }
 
@@ -142,28 +149,28 @@ func (t *turn) countAnswer() {
 	if t == nil {
 		return
 	}
-	w := t.writer
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s := &w.schedule
+	l := t.lane
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := &l.schedule
 	if t.missing--; t.missing > 0 || s.turn != t {
 		return
 	}
 	s.turn = nil
-	if s.expected = len(w.queue) + t.writes; s.expected == 1 { // any write would end the pause
+	if s.expected = len(l.queue) + t.writes; s.expected == 1 { // any write would end the pause
 		s.busy, s.expected = false, 0
 		s.timer.Stop()
 		return
 	}
-	s.setTimer(w, time.Since(t.began))
+	s.setTimer(l, time.Since(t.began))
 }
 
 // end ends the turn of a batch that was not sent.
 func (t *turn) end() {
 	if t != nil {
-		t.writer.mu.Lock()
+		t.lane.mu.Lock()
 		t.missing = 1
-		t.writer.mu.Unlock()
+		t.lane.mu.Unlock()
 		t.countAnswer()
 	}
 }
@@ -173,18 +180,18 @@ func (t *turn) countStore() {
 	if t.countAnswer(); t == nil {
 		return
 	}
-	t.writer.mu.Lock()
-	defer t.writer.mu.Unlock()
-	if s := &t.writer.schedule; s.turn == t {
+	t.lane.mu.Lock()
+	defer t.lane.mu.Unlock()
+	if s := &t.lane.schedule; s.turn == t {
 		took := time.Since(t.began)
-		s.setTimer(t.writer, min(peerShare*took, maxTurn-took))
+		s.setTimer(t.lane, min(peerShare*took, maxTurn-took))
 	}
 }
 
-// setTimer ends the turn or pause after d. The caller holds w.mu.
-func (s *schedule) setTimer(w *Writer, d time.Duration) {
+// setTimer ends the turn or pause after d. The caller holds l.mu.
+func (s *schedule) setTimer(l *lane, d time.Duration) {
 	if s.timer == nil {
-		s.timer = time.AfterFunc(d, w.expire)
+		s.timer = time.AfterFunc(d, l.expire)
 	} else {
 		s.timer.Reset(d)
 	}
@@ -192,13 +199,13 @@ func (s *schedule) setTimer(w *Writer, d time.Duration) {
 
 // expire ends a turn that takes too long, or a pause. If it comes late and finds the next one, that
 // one is shorter, which does no harm.
-func (w *Writer) expire() {
-	w.mu.Lock()
-	s := &w.schedule
+func (l *lane) expire() {
+	l.mu.Lock()
+	s := &l.schedule
 	isWaiting := s.turn != nil || s.expected > 0
 	s.turn, s.expected = nil, 0
-	w.mu.Unlock()
+	l.mu.Unlock()
 	if isWaiting {
-		w.sendNext()
+		l.sendNext()
 	}
 }

@@ -1,0 +1,57 @@
+package request
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/protocol7/snakes/replication/internal/kv"
+)
+
+const (
+	// maxOwnPromises is how many prepare messages may wait for this node's store, which can hang.
+	maxOwnPromises = 1 << 14
+	// promiseBatch is how many of them the store gets at a time.
+	promiseBatch = 1024
+)
+
+// ownPromises batches the prepare messages for this node's store, as Peers does for other nodes. The zero
+// value is ready to use, and it is safe for concurrent use.
+type ownPromises struct {
+	mu       sync.Mutex // guards the fields below
+	requests []kv.PromiseRequest
+	calls    []PendingCall // one for each request
+	isBusy   bool          // a goroutine runs work
+}
+
+// add queues a request. Its reply is delivered to call.
+func (q *ownPromises) add(f kv.PromiseRequest, call PendingCall) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.calls) >= maxOwnPromises {
+		call.Deliver(Reply{Err: kv.ErrOwnCrowded})
+		return
+	}
+	if q.requests, q.calls = append(q.requests, f), append(q.calls, call); !q.isBusy {
+		q.isBusy = true
+		go q.work(call.sender)
+	}
+}
+
+// work passes batches to the store until the queue is empty.
+func (q *ownPromises) work(s *Sender) {
+	for {
+		runtime.Gosched() // proposers that are about to prepare join
+		q.mu.Lock()
+		n := min(len(q.calls), promiseBatch)
+		requests, calls := slices.Clone(q.requests[:n]), slices.Clone(q.calls[:n])
+		q.requests, q.calls, q.isBusy = slices.Delete(q.requests, 0, n), slices.Delete(q.calls, 0, n), n > 0
+		q.mu.Unlock()
+		if len(calls) == 0 {
+			return
+		}
+		for i, o := range s.Replica.PromiseAll(requests) {
+			calls[i].Deliver(Reply{Current: o.Current, Err: o.Err})
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package replication_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+func (n *node) countCalls(kind string) (count int) {
+	for _, call := range n.peers.calls.all() {
+		if strings.HasPrefix(call, kind+" ") {
+			count++
+		}
+	}
+	return count
+}
+
+func TestConcurrentReadsShareOneRequestToEachPeer(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		cl.spoil("bc", takes(2*time.Millisecond))
+		var reads sync.WaitGroup
+		for i := range 50 {
+			key := fmt.Sprint("k", i)
+			cl.put(t, "abc", record(key, key, at(-9)))
+			reads.Go(func() {
+				if got, receipt, err := a.Get(t.Context(), key, replication.LevelDefault); string(got.Value) != key || receipt.Acks != 3 {
+					t.Errorf("%s: got %q from %d replicas and %v, want its value from 3", key, got.Value, receipt.Acks, err)
+				}
+			})
+			synctest.Wait()
+		}
+		reads.Wait()
+		if got := len(a.peers.calls.all()); got != 4 {
+			t.Errorf("got the calls %v, want two for the first read and two for all others", a.peers.calls.all())
+		}
+	})
+}
+
+// The peers have answered the first round, but their replies are delayed. A write then completes without
+// this node, and a second read starts.
+func TestAReadDoesNotJoinARoundThatWasSent(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		cl.put(t, "abc", record("k", "old", at(-9)))
+		a.peers.lost = func(context.Context, string, string) error {
+			time.Sleep(2 * time.Millisecond)
+			return nil
+		}
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(func() { _, _, _ = a.Get(t.Context(), "k", replication.LevelQuorum) })
+		time.Sleep(time.Millisecond)
+		cl.put(t, "bc", record("k", "new", at(-8)))
+		if got, _, err := a.Get(t.Context(), "k", replication.LevelQuorum); string(got.Value) != "new" {
+			t.Errorf("got %q and %v, want the new value", got.Value, err)
+		}
+	})
+}
+
+func TestQuorumReadsAskTheNearestPeer(t *testing.T) {
+	for near, far := range map[string]string{"b": "c", "c": "b"} {
+		runInCluster(t, near, "abc", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			a.peers.set(near, takes(time.Millisecond))
+			a.peers.set(far, takes(40*time.Millisecond))
+			cl.put(t, "abc", record("k", "v", at(-9)))
+			ctx, stop := context.WithCancel(t.Context())
+			var exchanges sync.WaitGroup
+			exchanges.Go(func() { a.Monitor.Run(ctx) }) // this node coordinates no writes
+			defer exchanges.Wait()
+			defer stop()
+			time.Sleep(5 * time.Second)
+			for range 4 {
+				began := time.Now()
+				if _, _, err := a.Get(t.Context(), "k", replication.LevelQuorum); err != nil {
+					t.Fatal(err)
+				}
+				wantTook(t, began, time.Millisecond)
+			}
+		})
+	}
+}
+
+func TestUpdatesOfDifferentKeysShareTheirBatches(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		cl.spoil("bc", takes(2*time.Millisecond))
+		var updates sync.WaitGroup
+		for i := range 50 {
+			updates.Go(func() {
+				if _, err := a.PutIf(t.Context(), fmt.Sprint("k", i), nil, "", replication.LevelDefault, func(replication.Meta) bool { return true }); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		updates.Wait()
+		if got := a.countCalls("write"); got > 6 {
+			t.Errorf("got %d calls with records, want at most three to each peer", got)
+		}
+	})
+}
