@@ -13,10 +13,6 @@ const (
 	// SmallWord is the size up to which an argument may point into the Reader's buffer and needs no
 	// memory reservation.
 	SmallWord = 16 << 10
-	// minBuffer and maxBuffer bound the size of the input buffer. Idle connections use the minimum.
-	// The maximum limits how much of a pipeline is executed as one batch.
-	minBuffer = 1 << 10
-	maxBuffer = SmallWord
 	// maxLine limits an inline command, as Redis does (PROTO_INLINE_MAX_SIZE).
 	maxLine = 64 << 10
 	// maxHeader limits an array or bulk header: a type byte, 20 digits and CRLF.
@@ -77,6 +73,7 @@ type Reader struct {
 	limits Limits
 	buffer []byte // received bytes, of which buffer[at:] are not parsed yet
 	at     int
+	sizing bufferSizing
 
 	// The command that is being read.
 	missing   int      // arguments still to read, or 0 between commands
@@ -119,6 +116,12 @@ func (r *Reader) Fill() error {
 	r.compact()
 	n, err := r.src.Read(r.buffer[len(r.buffer):cap(r.buffer)])
 	r.buffer = r.buffer[:len(r.buffer)+n]
+	if n > 0 {
+		r.sizing.observe(len(r.buffer), cap(r.buffer))
+	} else if len(r.buffer) == 0 { // the connection is idle
+		releaseBuffer(r.buffer)
+		r.buffer = nil
+	}
 	return deferError(n > 0, err)
 }
 
@@ -130,23 +133,17 @@ func deferError(hasRead bool, err error) error {
 	return err
 }
 
-// compact moves the unparsed bytes to the start of the buffer. The buffer grows if it was full, and
-// shrinks if it was nearly empty.
+// compact moves the unparsed bytes to the start of a buffer of the size that the next read needs.
 func (r *Reader) compact() {
-	rest, size := r.buffer[r.at:], cap(r.buffer)
-	switch {
-	case len(r.buffer) == size:
-		size = min(max(4*size, minBuffer), maxBuffer)
-	case len(r.buffer) < size/8:
-		size = max(size/4, minBuffer)
+	rest, size := r.buffer[r.at:], r.sizing.size()
+	for size < len(rest)+minBuffer/2 { // a long argument or inline command
+		size *= bufferStep
 	}
-	if size < len(rest)+minBuffer/2 { // a long inline command
-		size = 2 * (len(rest) + minBuffer)
-	}
-	if size != cap(r.buffer) {
-		r.buffer = append(make([]byte, 0, size), rest...)
+	if old := r.buffer; size != cap(old) {
+		r.buffer = append(newBuffer(size), rest...)
+		releaseBuffer(old)
 	} else {
-		r.buffer = r.buffer[:copy(r.buffer, rest)]
+		r.buffer = old[:copy(old, rest)]
 	}
 	r.at = 0
 }
@@ -192,7 +189,7 @@ func (r *Reader) readCount() (complete bool, err error) {
 		return false, &ProtocolError{"unauthenticated multibulk length"}
 	}
 	r.missing = max(0, count)
-	r.args = make([][]byte, 0, min(r.missing, 16)) // The declared count is not trusted.
+	r.args = make([][]byte, 0, min(r.missing, 16+(len(r.buffer)-r.at)/8)) // The declared count is not trusted.
 	return true, nil
 }
 
