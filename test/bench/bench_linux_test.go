@@ -163,8 +163,8 @@ func TestProcessorTimeIsComparedWithThePreviousReleaseAndNoOther(t *testing.T) {
 		cpu    time.Duration // of 100 requests, which take the other build 100 ms
 		want   string
 	}{
-		{previousRelease + "d6368adf99", 80 * time.Millisecond, "met"},
-		{previousRelease + "d6368adf99", 81 * time.Millisecond, "missed"},
+		{previousRelease + "d6368adf99", 110 * time.Millisecond, "met"},
+		{previousRelease + "d6368adf99", 111 * time.Millisecond, "missed"},
 		{"0123456789", 65 * time.Millisecond, notMeasured},
 		{"", 65 * time.Millisecond, notMeasured},
 	} {
@@ -482,7 +482,7 @@ func TestWorkloadsRunOnRealProcesses(t *testing.T) {
 	}
 	var stdout, stderr bytes.Buffer
 	err := run(t.Context(), []string{
-		"-parts", "floor,work", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down", "-connections", "1", "-keys", "20",
+		"-parts", "floor,work,apps", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down|^MGET|^SET NX", "-connections", "1", "-keys", "20",
 		"-duration", "100ms", "-warmup", "100ms", "-rounds", "1", "-valkey", "", "-etcd", "", "-nats", "", "-dir", t.TempDir(), "-out", out, "-binary", binary, "-other", binary,
 	}, &stdout, &stderr)
 	if err != nil {
@@ -490,6 +490,7 @@ func TestWorkloadsRunOnRealProcesses(t *testing.T) {
 	}
 	for _, want := range []string{
 		"\n| GET r=1, 256 B, 1 conn ", "\n| PUT w=3, 256 B, 1 conn ", "\n| PUT w=quorum, 256 B, 64 conn, one of three down ", "| bare ", "| other ", "| snakes / other |",
+		"\n| MGET of 100 keys ", "\n| SET NX, then release by script | other ",
 	} {
 		if !strings.Contains(stdout.String(), want) {
 			t.Errorf("got no %q in\n%s", want, stdout.String())

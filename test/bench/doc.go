@@ -38,6 +38,9 @@
 //     stay running and take turns under load, so that changes in the machine's speed affect them
 //     equally. The main workloads and those selected by -work run three rounds and report the median
 //     throughput. The others run one round.
+//   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks and
+//     session renewals. One client drives snakes, Valkey and the other build, in turns. -work selects
+//     among these workloads too.
 //   - faults: one of three nodes is killed, frozen or delayed by 500 ms while clients use the other
 //     two. Then all three are frozen for six seconds and resumed.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,

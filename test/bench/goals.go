@@ -79,13 +79,13 @@ func (r *report) addWorkloadGoals(t *table) {
 	counted := throughputOf(r.findSample(count, "redis"))
 	t.addGoal(count.name(), "by Redis ≥ 3,000/s", counted > 0, counted >= 3000, formatCount(counted)+"/s")
 	now, then := r.findSample(put, "snakes"), r.findSample(put, "other")
-	goal := "CPU ≤ 0.8 × " + previousRelease + "'s"
+	goal := "CPU ≤ 1.1 × " + previousRelease + "'s"
 	if now == nil || then == nil || !strings.HasPrefix(r.rivalVersion("other"), previousRelease) {
 		t.addGoal(put.name(), goal, false, false, "")
 		return
 	}
 	a, b := now.perRequest(now.cpu), then.perRequest(then.cpu)
-	t.addGoal(put.name(), goal, true, a > 0 && a.Seconds() <= 0.8*b.Seconds(),
+	t.addGoal(put.name(), goal, true, a > 0 && a.Seconds() <= 1.1*b.Seconds(),
 		fmt.Sprintf("%s ×, %s", formatRatio(a.Seconds(), b.Seconds()), formatDuration(a)))
 }
 

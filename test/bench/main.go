@@ -83,7 +83,7 @@ type bench struct {
 
 const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 
-var allParts = []string{"floor", "work", "faults", "keys"}
+var allParts = []string{"floor", "work", "apps", "faults", "keys"}
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
@@ -247,7 +247,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	if r.machine, err = machine.This(b.dir); err != nil {
 		return err
 	}
-	if slices.Contains(b.parts, "work") {
+	if slices.Contains(b.parts, "work") || slices.Contains(b.parts, "apps") {
 		if r.rivals, err = b.findRivals(ctx); err != nil {
 			return err
 		}
@@ -269,6 +269,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.floor, err = measureFloor(ctx, b.dir, b.duration)
 		case "work":
 			r.outcomes, err = b.measureWorkloads(ctx, binary, r.rivals)
+		case "apps":
+			r.apps, err = b.measureApps(ctx, binary, r.rivals)
 		case "faults":
 			ops := []load.Op{load.Put, load.Get}
 			if b.quick {
@@ -310,27 +312,40 @@ func (b *bench) measureWorkloads(ctx context.Context, binary string, rivals []ri
 	}
 	for _, r := range rivals {
 		if r.version != "" {
-			constructors = append(constructors, r.newSystem)
+			constructors = append(constructors, func() (*system, error) { return r.newSystem(b.dir) })
 		}
 	}
 	if b.secret {
 		constructors = append(constructors, func() (*system, error) { return newClosed(binary, b.dir) })
 	}
 	constructors = append(constructors, func() (*system, error) { return newBare(self, b.dir) })
-	var running []*system
-	for _, newSystem := range constructors {
-		s, err := newSystem() // after the one before has started, because it looks for free ports
-		if err != nil {
-			return nil, err
-		}
-		defer s.close()
-		if err := s.start(ctx); err != nil {
-			return nil, err
-		}
-		b.logProgress("%-44s %-7s", "start", s.name)
-		running = append(running, s)
+	running, stop, err := b.startSystems(ctx, constructors)
+	defer stop()
+	if err != nil {
+		return nil, err
 	}
 	return b.runWorkloads(ctx, running, workloads)
+}
+
+// startSystems creates and starts systems. The caller calls stop in any case.
+func (b *bench) startSystems(ctx context.Context, constructors []func() (*system, error)) (running []*system, stop func(), err error) {
+	stop = func() {
+		for _, s := range running {
+			s.close()
+		}
+	}
+	for _, newSystem := range constructors {
+		s, err := newSystem() // after the one before has started, because it looks for free ports
+		if err == nil {
+			running = append(running, s)
+			err = s.start(ctx)
+		}
+		if err != nil {
+			return running, stop, err
+		}
+		b.logProgress("%-44s %-7s", "start", s.name)
+	}
+	return running, stop, nil
 }
 
 // logProgress reports what was done, with the time since the beginning of the run.

@@ -24,6 +24,7 @@ type report struct {
 	took      time.Duration
 	floor     floor
 	outcomes  []outcome
+	apps      []appOutcome
 	faults    []faultRun
 	allFrozen *faultRun
 	growth    *growth
@@ -66,6 +67,9 @@ func (r *report) Markdown() string {
 		}
 		section("Ratios", ratios, r.ratioTable())
 		b.WriteString("\n![Requests per second](throughput.svg)\n\n![p99 latency](latency.svg)\n")
+	}
+	if len(r.apps) > 0 {
+		section("Applications", appText, r.appTable())
 	}
 	if len(r.faults) > 0 || r.allFrozen != nil {
 		section("Faults", faultText, r.faultTable())

@@ -19,12 +19,12 @@ import (
 type rival struct {
 	name      string // of its system
 	version   string // empty if this machine does not have it, so that the comparison is left out
-	newSystem func() (*system, error)
+	newSystem func(dir string) (*system, error)
 }
 
 const (
 	// previousRelease is the default of -other.
-	previousRelease = "9b1b01d"
+	previousRelease = "2df6070d"
 	// commitDigits is how many digits of a commit the results show.
 	commitDigits = 12
 )
@@ -37,8 +37,8 @@ func (b *bench) findRivals(ctx context.Context) ([]rival, error) {
 		if err != nil {
 			return nil, fmt.Errorf("-other: %w", err)
 		}
-		rivals = append(rivals, rival{"other", version, func() (*system, error) {
-			return newSnakes("other", program, b.dir, nil)
+		rivals = append(rivals, rival{"other", version, func(dir string) (*system, error) {
+			return newSnakes("other", program, dir, nil)
 		}})
 	}
 	for _, r := range []struct {
@@ -67,7 +67,7 @@ func (b *bench) findRivals(ctx context.Context) ([]rival, error) {
 		if _, after, found := strings.Cut(string(text), r.label); found {
 			version = strings.Fields(after + " ")[0]
 		}
-		rivals = append(rivals, rival{r.name, version, func() (*system, error) { return r.newSystem(program, b.dir) }})
+		rivals = append(rivals, rival{r.name, version, func(dir string) (*system, error) { return r.newSystem(program, dir) }})
 	}
 	return rivals, nil
 }

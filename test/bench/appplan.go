@@ -1,0 +1,137 @@
+//go:build linux
+
+package main
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+)
+
+const (
+	releaseScript = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end return 0`
+	limiterScript = `local n = redis.call("incr", KEYS[1]) if n == 1 then redis.call("pexpire", KEYS[1], ARGV[1]) end return n`
+	// longTTL is a number of seconds that outlasts a run.
+	longTTL = "36000"
+)
+
+// appData is a set of keys that a workload needs. It is stored before the first such workload.
+type appData struct {
+	prefix      string
+	count, size int
+}
+
+func (d appData) randomKey() string { return d.prefix + strconv.Itoa(rand.IntN(d.count)) }
+
+// appWorkload is a pattern of Redis commands that applications send.
+type appWorkload struct {
+	name string
+	// goal is the throughput to reach, relative to Valkey's. Zero means none.
+	goal float64
+	data appData // the zero value means none
+	// connections is the number of clients, or 0 for baseConnections.
+	connections int
+	// operations is how many operations one call of run counts as, or 0 for one.
+	operations int
+	run        func(c *appClient) error
+}
+
+// planAppWorkloads returns the application workloads in the order in which they run.
+func planAppWorkloads() []appWorkload {
+	small, counters := appData{"small:", 2000, baseSize}, appData{"counter:", 2000, 0}
+	sessions, largeSessions, scanned := appData{"session:", 1000, 4 << 10}, appData{"large:", 200, 100 << 10}, appData{"scan:", 20_000, 16}
+	get, set := pipelineGets(small, 1), pipelineSets(small, 1)
+	limiter := scriptID(limiterScript)
+	return []appWorkload{
+		{name: "GET", goal: 0.6, data: small, run: get},
+		{name: "GET, pipeline of 16", goal: 0.4, data: small, operations: 16, run: pipelineGets(small, 16)},
+		{name: "MGET of 100 keys", goal: 0.25, data: small, connections: 4, operations: 100, run: func(c *appClient) error {
+			args := append(make([]string, 0, 101), "MGET")
+			for range 100 {
+				args = append(args, small.randomKey())
+			}
+			return check(c.add(args...).roundTrip())
+		}},
+		{name: "90% GET, 10% SET", goal: 1, data: small, run: func(c *appClient) error {
+			if rand.IntN(10) == 0 {
+				return set(c)
+			}
+			return get(c)
+		}},
+		{name: "SET with EX", goal: 1.3, data: small, run: pipelineSets(small, 1, "EX", longTTL)},
+		{name: "SET, pipeline of 16", goal: 0.6, data: small, operations: 16, run: pipelineSets(small, 16)},
+		{name: "INCR over many keys", goal: 0.7, run: func(c *appClient) error { return check(c.add("INCR", counters.randomKey()).write()) }},
+		{name: "INCR of one key", run: func(c *appClient) error { return check(c.add("INCR", "hot").write()) }},
+		{name: "rate limiter script", goal: 0.7, run: func(c *appClient) error {
+			return check(c.add("EVALSHA", limiter, "1", "rate:"+counters.randomKey(), longTTL+"000").write())
+		}},
+		{name: "SET NX, then release by script", goal: 0.7, run: lockAndRelease()},
+		{name: "GETEX of a 4 KB session", goal: 0.7, data: sessions, run: renew(sessions)},
+		{name: "GETEX of a 100 KB session", goal: 0.4, data: largeSessions, run: renew(largeSessions)},
+		{name: "SCAN MATCH over 20,000 keys", goal: 0.5, data: scanned, connections: 1, operations: scanned.count, run: scanAll(scanned)},
+	}
+}
+
+// check discards the replies of a round trip.
+func check(_ replies, err error) error { return err }
+
+func scriptID(script string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(script))) }
+
+func pipelineGets(d appData, depth int) func(*appClient) error {
+	return func(c *appClient) error {
+		for range depth {
+			c.add("GET", d.randomKey())
+		}
+		return check(c.roundTrip())
+	}
+}
+
+func pipelineSets(d appData, depth int, options ...string) func(*appClient) error {
+	value := strings.Repeat("v", d.size)
+	return func(c *appClient) error {
+		for range depth {
+			c.add(append([]string{"SET", d.randomKey(), value}, options...)...)
+		}
+		return check(c.write())
+	}
+}
+
+func renew(d appData) func(*appClient) error {
+	return func(c *appClient) error { return check(c.add("GETEX", d.randomKey(), "EX", longTTL).write()) }
+}
+
+// lockAndRelease takes and releases locks for which no other client competes.
+func lockAndRelease() func(*appClient) error {
+	release := scriptID(releaseScript)
+	return func(c *appClient) error {
+		key, owner := fmt.Sprintf("lock:%d:%d", c.id, rand.IntN(100)), strconv.Itoa(rand.Int())
+		if _, err := c.add("SET", key, owner, "NX", "PX", "30000").write(); err != nil {
+			return err
+		}
+		r, err := c.add("EVALSHA", release, "1", key, owner).write()
+		if err == nil && r.first != "1" {
+			err = fmt.Errorf("the lock %s was lost", key)
+		}
+		return err
+	}
+}
+
+func scanAll(d appData) func(*appClient) error {
+	return func(c *appClient) error {
+		for cursor, found := "0", 0; ; {
+			r, err := c.add("SCAN", cursor, "MATCH", d.prefix+"*").roundTrip()
+			if err != nil {
+				return err
+			}
+			if cursor, found = r.first, found+r.values-1; cursor != "0" {
+				continue
+			}
+			if found < d.count {
+				return fmt.Errorf("SCAN returned %d of %d keys", found, d.count)
+			}
+			return nil
+		}
+	}
+}
