@@ -67,8 +67,8 @@ var bugs = []bug{
 	},
 	{
 		name: "seen sets united before the records are durable", file: "replication/internal/repair/pull.go",
-		old:   "\tvar records, incomplete uint64\n\tfor from",
-		new:   "\tvar records, incomplete uint64\n\tif err := s.cfg.Replica.Store.Unite(opened.Seen); err != nil {\n\t\treturn 0, err\n\t}\n\tfor from",
+		old:   "\tvar records, incomplete uint64\n",
+		new:   "\tvar records, incomplete uint64\n\tif err := s.cfg.Replica.Store.Unite(opened.Seen); err != nil {\n\t\treturn 0, err\n\t}\n",
 		fault: "kill -9 while it catches up", within: 40,
 	},
 	{
