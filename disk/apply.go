@@ -88,6 +88,7 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 	err := s.beginOperation()
 	if err == nil {
 		defer s.endOperation()
+		s.waitForFlush()
 		err = s.waitForCheckpoint()
 	}
 	if err != nil {

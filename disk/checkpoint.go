@@ -171,9 +171,9 @@ func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Durat
 	return full
 }
 
-// isCheckpointUrgent reports whether writers will soon have to wait for a checkpoint.
+// isCheckpointUrgent reports whether writers will soon have to wait for a checkpoint or a flush.
 func (s *Store) isCheckpointUrgent() bool {
-	return s.journal.Size() >= maxJournalFactor*s.checkpointThreshold()*3/4 || !s.volume.hasSpace()
+	return s.journal.Size() >= maxJournalFactor*s.checkpointThreshold()*3/4 || !s.volume.hasSpace() || s.dirtyReaches(75)
 }
 
 // loadMeter measures how many reads and writes a store serves.

@@ -45,7 +45,7 @@ type dirtySet struct {
 const defaultDirtyContentBytes = 32 << 20
 
 // defaultMaxDirtyRecords is the number of dirty records above which all are flushed, whatever the
-// load. Each takes about 250 bytes besides its content.
+// load. Config.DirtyBytes may lower it.
 const defaultMaxDirtyRecords = 1 << 18
 
 // dirtyRecord says what the file of a key must become. It never changes.

@@ -45,6 +45,7 @@ func (s *Store) Drop(key string, v version.Version) (bool, error) {
 		return false, err
 	}
 	defer s.endOperation()
+	s.waitForFlush()
 	s.keyLocks.lockKeys(key)
 	defer s.keyLocks.unlockKeys(key)
 	if err := s.volume.failure(); err != nil {

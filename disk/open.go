@@ -99,6 +99,7 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		flushSignal:     make(chan struct{}, 1),
 		stop:            make(chan struct{}),
 	}
+	s.limitDirtySet(cfg.DirtyBytes)
 	s.volume.onFull = s.wakeFlusher
 	if s.freeSpace.query = cfg.queryRoom; cfg.queryRoom == nil {
 		s.freeSpace.query = func() (Room, error) { return RoomAt(cfg.Dir) }

@@ -170,7 +170,12 @@ func (s *Store) applyChange(c *change) {
 	if !known {
 		s.dirty.removeReplayed(current)
 	}
+	isClean := !known && (c.dropped || c.record.Deleted) && s.needsNoRemoval(key)
 	switch {
+	case isClean && c.dropped:
+		s.index.Remove(key)
+	case isClean:
+		s.index.Set(index.Entry{Key: key, Meta: c.record.Meta(), At: c.at})
 	case c.dropped:
 		s.index.Remove(key)
 		s.dirty.put(key, &dirtyRecord{Meta: replication.Meta{Version: v}, dropped: true, at: c.at})

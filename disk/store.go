@@ -35,6 +35,12 @@ type Config struct {
 	CacheBytes int64
 	// Synced, if not nil, is called with the duration of each sync that writers waited for, in the
 	// journal of records and in the journal of promises. It must not block.
+	// DirtyBytes limits the memory for keeping track of records whose files are not up to date yet. At
+	// half of it they are flushed whatever the load, and at the limit writers are slowed down to the
+	// pace of flushing. Zero means no limit.
+	DirtyBytes int64
+	// Synced, if not nil, is called with the duration of each journal sync that writers waited for.
+	// It must not block.
 	Synced func(took time.Duration)
 	// Opening, if not nil, receives the progress of Open once the directory is locked. It is called
 	// several times per second unless the disk hangs, possibly from different goroutines but never
@@ -76,6 +82,8 @@ type Store struct {
 	segmentBytes    int64
 	checkpointBytes int64
 	maxDirtyRecords int
+	// throttleRecords is the number of dirty records at which writers wait, or 0; see waitForFlush.
+	throttleRecords int
 	// operations counts look-ups and written records; see loadMeter.
 	operations atomic.Int64
 	isConflict func(loser, winner version.Version) bool // see RefuseConflicts

@@ -153,7 +153,8 @@ type Config struct {
 	// resurrect a deleted key.
 	TombstoneAge time.Duration
 	// CheckpointBytes is the number of journal bytes between checkpoints, at least
-	// disk.MinCheckpointBytes. Zero means DefaultCheckpointBytes. See disk.Config.
+	// disk.MinCheckpointBytes. Zero means DefaultCheckpointBytes, which is lowered to an eighth of the
+	// available memory. See disk.Config.
 	CheckpointBytes int64
 	// DrainTimeout limits the duration of a graceful shutdown. Zero means DefaultDrainTimeout. Two
 	// seconds, or half of the timeout if that is less, are reserved for notifying the other

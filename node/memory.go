@@ -33,6 +33,7 @@ const (
 	bodyFraction  = 16
 	writeFraction = 32
 	watchFraction = 8
+	dirtyFraction = 8 // for disk.Config.DirtyBytes
 	maxBodyBytes  = 128 << 20
 	maxWriteBytes = 64 << 20
 )
@@ -53,6 +54,15 @@ const baseBytes = 16 << 20
 // indexLimit returns how much of the memory the index of keys and tombstones may take. The other half
 // is for the budget, for garbage, and for the list of all keys that a joining node pulls.
 func indexLimit(memory int64) int64 { return max((memory-baseBytes)/2, memory/4) }
+
+// checkpointBytes lowers the default checkpoint size on a small machine, because a restart needs memory for
+// each value that was written since the last checkpoint.
+func checkpointBytes(configured, memory int64) int64 {
+	if configured != DefaultCheckpointBytes {
+		return configured
+	}
+	return min(configured, max(memory/dirtyFraction, disk.MinCheckpointBytes))
+}
 
 // processBudget returns the budget for the memory that this process may use.
 func processBudget() memoryBudget { return divideMemory(processMemory()) }

@@ -35,8 +35,8 @@ type startReporter struct {
 func (n *Node) openStore(ctx context.Context) (err error) {
 	r := &startReporter{node: n, ctx: ctx, next: time.Now().Add(startReportInterval)}
 	n.store, err = disk.Open(disk.Config{
-		Dir: n.cfg.Data, Logger: n.logger.Named("disk"), CheckpointBytes: n.cfg.CheckpointBytes, CacheBytes: n.cfg.CacheBytes,
-		Synced: n.recordSync, Opening: r.report,
+		Dir: n.cfg.Data, Logger: n.logger.Named("disk"), CheckpointBytes: checkpointBytes(n.cfg.CheckpointBytes, processMemory()), CacheBytes: n.cfg.CacheBytes,
+		DirtyBytes: processMemory() / dirtyFraction, Synced: n.recordSync, Opening: r.report,
 	})
 	r.close()
 	if r.err != nil {

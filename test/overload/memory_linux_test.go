@@ -128,6 +128,8 @@ func TestNewKeysAreRejectedBeforeMemoryRunsOut(t *testing.T) {
 	})
 	cluster.Must(t, errors.Join(b.Put("changed", "new").Expect(201), b.Delete("deleted").Expect(204), b.Do(http.MethodGet, "/-/ready", "").Expect(200)))
 
+	b.Kill() // a node must be able to load an index that is at its limit
+	b.Start()
 	absent.Start()
 	c.AwaitMembers(2 * time.Minute)
 	c.AwaitConverged(2 * time.Minute)
