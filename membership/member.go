@@ -83,6 +83,8 @@ type Snapshot struct {
 	Rosters [][]string
 	// Size is Config.ClusterSize.
 	Size int
+	// HasSeeds reports whether this node was configured to join other nodes.
+	HasSeeds bool
 	// Admitted is when this node became a member. It is zero unless that happened in this process.
 	Admitted time.Time
 	// View is what Config.View made of this Snapshot.

@@ -43,7 +43,7 @@ func (a *API) View() client.Members {
 		OpenToClients: a.OpenToClients, OpenConfirmed: a.OpenConfirmed, TLS: a.TLS, Certificate: a.Certificate(), FileProblems: a.FileProblems(),
 		Unready: []client.Unready{}, Disk: a.diskStatus(), Tombstones: uint64(a.Store.TombstoneCount()), Conflicts: a.Coordinator.LoserStats().Keys,
 		Members:  []client.Member{},
-		Troubles: a.Troubles(), Stays: a.Stays(), Unit: a.Unit, ClockAlone: a.ClockAlone(), Differs: a.Syncer.Differs(),
+		Troubles: a.Troubles(), Stays: a.Stays(), Unit: a.Unit, HasSeeds: s.HasSeeds, ClockAlone: a.ClockAlone(), Differs: a.Syncer.Differs(),
 	}
 	if a.Index != nil {
 		answer.Index = a.Index()

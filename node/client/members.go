@@ -34,6 +34,9 @@ type Members struct {
 	// that this is intended.
 	OpenToClients bool `json:"open_to_clients"`
 	OpenConfirmed bool `json:"open_confirmed,omitempty"`
+	// HasSeeds reports whether the responding node was started with --join. It is always false for
+	// releases before 1.2.0.
+	HasSeeds bool `json:"has_seeds,omitempty"`
 	// TLS reports whether clients must use TLS at the responding node.
 	TLS bool `json:"tls"`
 	// Certificate is the validity period of the responding node's TLS certificate, or nil if it has

@@ -134,3 +134,13 @@ func TestSeverityAndLabelOfTheWorstProblem(t *testing.T) {
 		}
 	}
 }
+
+func TestSingleNodeWithSeedsIsNotAdvisedToJoin(t *testing.T) {
+	for _, hasSeeds := range []bool{false, true} {
+		all := views("a:+|w")
+		all[0].Members.HasSeeds = hasSeeds
+		if do := Of(all, now).Problems[0].Do; strings.Contains(do, "restart it with --join") == hasSeeds {
+			t.Errorf("with seeds=%t, got the advice %q", hasSeeds, do)
+		}
+	}
+}

@@ -10,6 +10,9 @@ func (c *cluster) intentProblems() (problems []Problem) {
 			Do:      "If it should be part of a larger cluster, restart it with --join and a member's address. It keeps its keys. Its events show any attempts to join:",
 			Command: snakesCommand("events", server),
 		}
+		if v.HasSeeds {
+			p.Do = "It was started with --join, but has not met another node yet. Start the other nodes, and check that they can reach it. Its events show any attempts to join:"
+		}
 		problems = append(problems, p)
 	}
 	if v.Tombstones > 0 && !c.hasKeys() {
