@@ -34,8 +34,14 @@ func (n *Node) createServers(clock *version.Clock) {
 		Troubles: n.links.Troubles, Drained: n.isDrained.Load, Merged: n.checkMerged, Stays: n.stayReason, Certificate: n.certificateLifetime, FileProblems: n.fileProblems,
 		Index: n.index.status, ExpiryLag: n.replication.ExpiryLag,
 		ClockAlone: n.reliesOnOwnClock, ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall,
-		RedisRejections: func() []client.RedisRejection { return n.redis.Rejections() }, // n.redis is created next
+		RedisRejections:  func() []client.RedisRejection { return n.redis.Rejections() }, // n.redis is created next
+		RedisConnections: func(viewer token.Grant) []command.Connection { return n.redis.Connections(viewer) },
 	})
+	var grants func() []token.Grant
+	if n.cfg.TokenFile != "" {
+		grants = func() []token.Grant { return n.tokens.Load().Grants() }
+	}
+	n.metrics.AddApplications(n.store, grants)
 	n.redis = n.newRedisServer()
 	n.page = page.New(n.api, n.peers.Members)
 	config := peer.ServerConfig{

@@ -110,8 +110,11 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	in.ClearDeadline()
 	header, trailer := from.Header(), from.Trailer()
-	a.EventLog.Info("backup restored", "cluster", header.Cluster, "time", header.Time, "written", counts.Written, "present", counts.Present,
-		"newer", counts.Newer, "forgotten", counts.Forgotten, "skipped", counts.Skipped, "dry_run", options.DryRun, "as_new", options.AsNew)
+	fields := []any{
+		"cluster", header.Cluster, "time", header.Time, "written", counts.Written, "present", counts.Present,
+		"newer", counts.Newer, "forgotten", counts.Forgotten, "skipped", counts.Skipped, "dry_run", options.DryRun, "as_new", options.AsNew,
+	}
+	a.EventLog.Info("backup restored", web.AppendTokenName(fields, w.Grant)...)
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(client.Restored{
 		Cluster: header.Cluster, Node: header.Node, Time: header.Time,
 		Keys: trailer.Keys, Deletions: trailer.Deletions, Bytes: trailer.Bytes,

@@ -43,7 +43,7 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 	if !done.Done {
 		answer.Marker = done.After + "," + a.markers.Text(done.Began)
 	}
-	a.recordDeletion(r, args, answer)
+	a.recordDeletion(w, r, args, answer)
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
 }
 
@@ -56,7 +56,7 @@ type openDeletion struct {
 // recordDeletion makes an event of what a request has deleted, together with the requests that it
 // continues. A first request for a single key, as [client.Client.DeletePrefix] sends it, is only
 // counted.
-func (a *API) recordDeletion(r *http.Request, args arguments, done client.PrefixDeleted) {
+func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, done client.PrefixDeleted) {
 	keys := done.Deleted
 	marker, _ := args.lookup("marker")
 	if before := a.openDeletion.Load(); before != nil && before.marker == marker {
@@ -71,14 +71,17 @@ func (a *API) recordDeletion(r *http.Request, args arguments, done client.Prefix
 		if client := r.Header.Get("X-Forwarded-For"); client != "" { // this is what the proxy says
 			address += " for " + web.Truncate(client)
 		}
-		LogDeletion(a.EventLog, keys, all, a.roleOf(r), address)
+		grant := w.Grant
+		grant.Role = a.roleOf(r) // also recognises a local operator
+		LogDeletion(a.EventLog, keys, all, grant, address)
 	}
 }
 
 // LogDeletion writes a line to log, which makes an event of it, for a deletion of many keys: all
-// keys, or those that begin alike. role is what the client may do, and address where it is.
-func LogDeletion(log hclog.Logger, keys int, all bool, role token.Role, address string) {
-	log.Info("many keys deleted", "keys", keys, "all", all, "role", role.String(), "address", address)
+// keys, or those that begin alike. grant and address describe the client.
+func LogDeletion(log hclog.Logger, keys int, all bool, grant token.Grant, address string) {
+	fields := []any{"keys", keys, "all", all, "role", grant.Role.String(), "address", address}
+	log.Info("many keys deleted", web.AppendTokenName(fields, grant)...)
 }
 
 // parseDeletion returns which keys the client wants to delete.

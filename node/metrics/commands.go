@@ -10,6 +10,10 @@ import (
 // Commands counts and times the commands of clients that speak the Redis protocol. Safe for
 // concurrent use.
 type Commands struct {
+	// Applications is that of the node's Metrics.
+	Applications *Applications
+
+	hits, misses  atomic.Uint64
 	answered      *prometheus.CounterVec
 	cells         map[string]*commandCell // by the name of a command; never changes
 	other         *commandCell
@@ -32,6 +36,7 @@ func (m *Metrics) NewCommands(names []string) *Commands {
 		Buckets: durationBuckets[:],
 	}, []string{"kind"})
 	c := &Commands{
+		Applications: m.Applications,
 		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "snakes_redis_commands_total", Help: "Redis commands processed, by whether the reply was an error.",
 		}, []string{"command", "result"}),
@@ -46,6 +51,12 @@ func (m *Metrics) NewCommands(names []string) *Commands {
 	}
 	c.other = newCell(other)
 	m.registry.MustRegister(c.answered, durations)
+	for result, count := range map[string]*atomic.Uint64{"hit": &c.hits, "miss": &c.misses} {
+		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "snakes_redis_lookups_total", Help: "Keys that Redis commands read, by whether they existed.",
+			ConstLabels: prometheus.Labels{"result": result},
+		}, func() float64 { return float64(count.Load()) }))
+	}
 	return c
 }
 
@@ -61,6 +72,19 @@ func (c *Commands) Count(name string, isError bool) {
 		cell.done.Inc()
 	}
 }
+
+// CountLookups counts the keys that reads have found and not found.
+func (c *Commands) CountLookups(hits, misses uint64) {
+	if hits > 0 {
+		c.hits.Add(hits)
+	}
+	if misses > 0 {
+		c.misses.Add(misses)
+	}
+}
+
+// Lookups returns the totals of CountLookups.
+func (c *Commands) Lookups() (hits, misses uint64) { return c.hits.Load(), c.misses.Load() }
 
 // Observe records how a read or write of one key ended. failed: the node could not do it.
 func (c *Commands) Observe(isWrite, failed bool, took time.Duration) {

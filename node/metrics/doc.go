@@ -10,9 +10,10 @@
 // Metric names start with snakes_. The Go runtime (go_) and process (process_) metrics keep their
 // standard names, which dashboards expect, and are the same for all nodes in one process.
 //
-// Label cardinality is bounded. Labels hold methods, paths without keys, codes, operations, states
-// and member names, but never keys. If two members have the same name, a prefix of the id is
-// appended: NAME/5f0c1d2e. A member's metrics are removed when it leaves.
+// Label cardinality is bounded. Labels hold methods, paths without keys, codes, operations, states,
+// member names, token names and database numbers, but never keys, key prefixes or tokens. If two
+// members have the same name, a prefix of the id is appended: NAME/5f0c1d2e. A member's metrics are
+// removed when it leaves. [Applications] merges token names and databases beyond fixed limits.
 //
 // # Failure handling
 //

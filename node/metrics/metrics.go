@@ -18,6 +18,9 @@ const ContentType = "text/plain; version=0.0.4; charset=utf-8"
 
 // Metrics are the metrics of one node. Safe for concurrent use.
 type Metrics struct {
+	// Applications counts the requests of clients by token and database.
+	Applications *Applications
+
 	registry *prometheus.Registry
 	syncs    prometheus.Histogram
 	peers    peers
@@ -26,9 +29,10 @@ type Metrics struct {
 // New returns metrics of the process, and of a node of the given release.
 func New(version string) *Metrics {
 	m := &Metrics{
-		registry: prometheus.NewRegistry(),
+		Applications: new(Applications),
+		registry:     prometheus.NewRegistry(),
 		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "snakes_journal_sync_duration_seconds", Help: "Latency of journal syncs that writers waited for.",
+			Name: "snakes_journal_sync_duration_seconds", Help: "Latency of the syncs of records and promises that writers waited for.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5},
 		}),
 	}

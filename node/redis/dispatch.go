@@ -22,6 +22,14 @@ type call struct {
 	// A command that was split into steps has one part per step, and join combines them.
 	parts []resp.Reply
 	join  func(parts []resp.Reply) resp.Reply
+
+	// These fields are for accounting. cmd and args are nil unless the command was started.
+	cmd      *command.Command
+	args     [][]byte
+	trace    executor.Trace
+	view     *view
+	database int
+	isQueued bool // the reply is QUEUED
 }
 
 // result returns the reply. All steps of the call must have run.
@@ -35,8 +43,12 @@ func (c *call) result() resp.Reply {
 // ServeBatch implements transport.Handler.
 func (s *session) ServeBatch() (hasMore bool) {
 	s.updateGrant()
+	s.isDebug = s.server.config.Log.IsDebug()
 	s.batchStart = s.writeCount()
 	for !hasMore {
+		if s.presence.isKilled.Load() {
+			s.conn.CloseAfterReplies()
+		}
 		args, err := s.conn.Next()
 		if err != nil {
 			s.rejectInput(err)
@@ -93,7 +105,7 @@ func knownName(name []byte) string {
 // reject replies to a command that is not executed. A transaction that it belongs to will abort.
 func (s *session) reject(name string, reply resp.Reply) {
 	s.transaction.poison()
-	s.calls = append(s.calls, &call{name: name, reply: reply})
+	s.calls = append(s.calls, &call{name: name, reply: reply, database: s.client.Database})
 }
 
 // handle validates a command, and then queues or starts it.
@@ -107,6 +119,7 @@ func (s *session) handle(args [][]byte) {
 		s.reject(name, command.Unknown(args))
 		return
 	}
+	s.presence.noteCommand(cmd)
 	if reply, ok := cmd.Check(args); !ok {
 		s.reject(cmd.Name, reply)
 		return
@@ -119,7 +132,7 @@ func (s *session) handle(args [][]byte) {
 		if err := s.transaction.enqueue(cmd, args); err != nil {
 			s.reject(cmd.Name, errreply.ForRead(err))
 		} else {
-			s.calls = append(s.calls, &call{reply: queued})
+			s.calls = append(s.calls, &call{reply: queued, isQueued: true})
 		}
 		return
 	}
@@ -141,23 +154,28 @@ func (s *session) replyFromCache(cmd *command.Command, args [][]byte) bool {
 	if err != nil {
 		return false
 	}
+	c := &s.cachedCall
+	*c = call{name: cmd.Name, cmd: cmd, args: args, view: s.view, database: s.client.Database}
+	defer func() { *c = call{} }()
+	s.executor.Trace = &c.trace
 	reply, ok := s.executor.ReadCached(key, cmd.Apply, args, s.conn.Buffered())
 	if ok {
-		s.deliver(cmd.Name, reply)
+		s.deliver(c, reply)
 	}
 	return ok
 }
 
 // start starts a command. The reply of a key command is available after the executor has run.
 func (s *session) start(cmd *command.Command, args [][]byte) *call {
-	c := &call{name: cmd.Name}
+	c := &call{name: cmd.Name, cmd: cmd, args: args, view: s.view, database: s.client.Database}
+	s.executor.Trace = &c.trace
 	switch {
 	case cmd.Apply != nil:
 		s.startOnKey(c, cmd, args)
 	case cmd.Plan != nil:
 		s.startPlan(c, cmd, args)
 	case cmd.Handle != nil:
-		c.reply = cmd.Handle(&s.env, args)
+		s.handleTimed(c)
 		s.executor.ReadLevel = s.readLevel() // only barriers change it
 		if !cmd.Immediate {                  // EXEC has charged its replies, and the others are tiny
 			c.reply = s.executor.ChargeReply(c.reply)
@@ -265,15 +283,16 @@ func (s *session) completeCalls(isFollowed bool) {
 		if !isRetrySafe {
 			reply = errreply.NotRetryable(reply, "this command had no effect, but others in its pipeline may have")
 		}
-		s.deliver(c.name, reply)
+		s.deliver(c, reply)
 	}
+	s.flushTally()
 	clear(s.calls)
 	s.calls = s.calls[:0]
 }
 
 // deliver queues a reply unless CLIENT REPLY suppresses it. The zero Reply is never sent.
-func (s *session) deliver(name string, reply resp.Reply) {
-	s.server.observe(name, reply, &s.client)
+func (s *session) deliver(c *call, reply resp.Reply) {
+	s.account(c, reply)
 	switch {
 	case reply.Kind == 0:
 	case s.client.Muted, s.client.SkipNext:

@@ -21,6 +21,10 @@
 // Package command is the registry of commands and holds their handlers. Package resp encodes the
 // protocol, script runs Lua, and internal/keyspace maps databases and key names to stored keys.
 //
+// Every reply passes through session.account, which feeds the metrics, INFO, the slow log
+// (internal/slowlog) and the node's log. For a key command it reads no clock, takes no lock and allocates
+// nothing, unless the command has failed or was slow.
+//
 // # Invariants
 //
 //   - A connection's commands take effect in order. The only exceptions are the keys of one multi-key

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -216,7 +218,17 @@ func (c *cluster) Usage(prefix string) (usage disk.Usage) {
 	return usage
 }
 
-func (c *cluster) Len() int { return len(c.liveKeys("")) }
+func (c *cluster) Databases() map[int]disk.Usage {
+	databases := map[int]disk.Usage{0: c.Usage("")}
+	for number := 1; number <= 10; number++ {
+		databases[number] = c.Usage(fmt.Sprint(number, "/"))
+		databases[0] = databases[0].Minus(databases[number])
+	}
+	maps.DeleteFunc(databases, func(_ int, usage disk.Usage) bool { return usage.Keys == 0 })
+	return databases
+}
+
+func (c *cluster) Expired() uint64 { return 0 }
 
 func (c *cluster) RandomKey(prefix string) (string, bool) {
 	entries := c.liveKeys(prefix)
@@ -239,17 +251,23 @@ func (c *cluster) setFails(fails func(op, key string) error) {
 // start starts a server for the cluster. change may modify its Config.
 func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 	t.Helper()
+	m := metrics.New("")
 	config := Config{
 		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Store: c,
 		Now: func() (time.Time, bool) { return time.Now(), true }, ToWall: toWall, FromWall: func(wall int64) int64 { return 2*wall - toWall(wall) }, Ready: func() error { return nil }, Members: func() int { return 3 }, MaxValue: 1 << 20,
 		Limits: web.Limits{
 			Reads: web.NewRequestLimiter(512, 64<<20), Writes: web.NewRequestLimiter(512, 64<<20), Requests: web.NewLimiter(64 << 20), Responses: web.NewLimiter(64 << 20),
 		},
-		OnOverload: func() {}, Metrics: metrics.New("").NewCommands([]string{"get", "set"}), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
+		OnOverload: func() {}, Metrics: m.NewCommands([]string{"get", "set"}), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
 	}
 	if change != nil {
 		change(&config)
 	}
+	var grants func() []token.Grant
+	if config.LookupToken != nil {
+		grants = func() []token.Grant { return nil }
+	}
+	m.AddApplications(c, grants)
 	n := &node{t: t, Server: New(config)}
 	var err error
 	if n.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {

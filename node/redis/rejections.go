@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/web"
 )
 
 const (
@@ -52,8 +53,11 @@ func (l *rejectionLog) record(name string, reply resp.Reply, from *command.Clien
 	}
 	if count, shouldWarn := l.add(rejectionKind{name, incompatibilities[i]}, from.Addr, now); shouldWarn {
 		// The error text is left out, because it may contain a key.
-		l.log.Warn("redis command rejected", "command", name, "code", incompatibilities[i], "count", count,
-			"client", from.Addr, "client_name", from.Name, "library", from.Library, "db", from.Database)
+		fields := []any{
+			"command", name, "code", incompatibilities[i], "count", count,
+			"client", from.Addr, "client_name", from.Name, "library", from.Library, "db", from.Database,
+		}
+		l.log.Warn("redis command rejected", web.AppendTokenName(fields, from.Grant)...)
 	}
 }
 

@@ -135,8 +135,6 @@ func (s scopedStore) Range(span replication.Span) (_ replication.Stretch, err er
 	return s.all.Range(span)
 }
 
-func (s scopedStore) Len() int { return int(s.Usage("").Keys) }
-
 func (s scopedStore) Usage(prefix string) disk.Usage {
 	prefix, err := s.policy.Narrow(prefix)
 	if err != nil {

@@ -1,11 +1,10 @@
 package redis
 
 import (
-	"cmp"
 	"context"
 	"runtime/debug"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,6 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
+	"github.com/protocol7/snakes/node/redis/internal/slowlog"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/script"
@@ -82,7 +82,7 @@ type Config struct {
 	OnOverload func()
 	Metrics    *metrics.Commands
 	Log        hclog.Logger
-	// EventLog receives a line for each FLUSHDB and FLUSHALL.
+	// EventLog receives a line for each FLUSHDB, FLUSHALL and CLIENT KILL.
 	EventLog hclog.Logger
 }
 
@@ -97,9 +97,14 @@ type Server struct {
 	scripts    *script.Engine
 	rejections rejectionLog
 	started    time.Time
+	slowLog    *slowlog.Log
+	blocked    atomic.Int64 // sessions in WAIT or WAITAOF
+
+	failedLines, slowLines web.LineLimiter
 
 	mu       sync.Mutex // guards the fields below
 	lastID   int64
+	rejected uint64 // connections above the limit
 	sessions map[*session]struct{}
 	stopping bool
 	running  sync.WaitGroup
@@ -114,6 +119,7 @@ func New(config Config) *Server {
 		scripts:    script.New(script.Config{Log: config.Log}),
 		rejections: rejectionLog{log: config.Log},
 		started:    time.Now(),
+		slowLog:    slowlog.New(),
 		sessions:   make(map[*session]struct{}),
 	}
 	s.views.Quotas, s.views.New = config.Quotas, s.newView
@@ -163,6 +169,7 @@ func (s *Server) Serve(c *web.Conn) {
 	case s.stopping:
 		Refuse(c, replication.ErrClosed)
 	case c.IsAboveLimit():
+		s.rejected++
 		Refuse(c, errTooManyClients)
 	case s.config.TLS && !c.HasTLS:
 		Refuse(c, errTLSRequired)
@@ -191,23 +198,6 @@ func (s *Server) run(session *session) {
 
 func (s *Server) logPanic(value any, stack []byte) {
 	s.config.Log.Error("panic in command", "panic", value, "stack", string(stack))
-}
-
-// observe counts a reply in the metrics and logs it at debug level, without the arguments.
-func (s *Server) observe(name string, reply resp.Reply, client *command.Client) {
-	isError := reply.Kind == resp.Error
-	s.Metrics.Count(name, isError)
-	if isError {
-		s.rejections.record(name, reply, client, time.Now())
-	}
-	if !s.config.Log.IsDebug() {
-		return
-	}
-	fields := []any{"command", name}
-	if isError {
-		fields = append(fields, "error", string(reply.Text))
-	}
-	s.config.Log.Debug("command", fields...)
 }
 
 // EndConnections closes each open connection once it has answered the commands in progress. Clients
@@ -263,28 +253,11 @@ func (n nodeView) Settings() command.NodeSettings {
 // Status implements command.Node.
 func (n nodeView) Status() command.NodeStatus {
 	c := &n.server.config
-	return command.NodeStatus{Name: c.Name(), Keys: c.Store.Len(), Clients: n.server.countConnections(), LiveMembers: c.Members()}
+	return command.NodeStatus{Name: c.Name(), LiveMembers: c.Members()}
 }
 
 // Ready implements command.Node.
 func (n nodeView) Ready() error { return n.server.config.Ready() }
-
-// Clients implements command.Node.
-func (n nodeView) Clients() (clients []command.Client) {
-	n.server.mu.Lock()
-	defer n.server.mu.Unlock()
-	for session := range n.server.sessions {
-		clients = append(clients, *session.published.Load())
-	}
-	slices.SortFunc(clients, func(a, b command.Client) int { return cmp.Compare(a.ID, b.ID) })
-	return clients
-}
-
-func (s *Server) countConnections() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.sessions)
-}
 
 // scriptEngine implements command.Scripts.
 type scriptEngine struct{ *script.Engine }

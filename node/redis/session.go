@@ -34,8 +34,13 @@ type session struct {
 	token     string
 	view      *view // of client.Grant
 
+	presence presence
+	tally    tally
+	isDebug  bool // the log level as of the start of the batch
+
 	transaction transaction
 	calls       []*call // commands whose replies are pending, in order
+	cachedCall  call    // reused by replyFromCache, which allocates nothing
 	flushes     uint64  // FLUSHDB and FLUSHALL calls, see writeCount
 	batchStart  uint64  // writeCount at the start of the batch
 
@@ -61,6 +66,7 @@ func newSession(server *Server, raw *web.Conn, id int64) *session {
 	s.transaction = transaction{session: s, memory: requests.NewReservation()}
 	s.env = command.Env{
 		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scriptEngine{server.scripts},
+		Activity: activity{s},
 	}
 	s.draining, s.cancel = context.WithCancel(context.Background())
 	s.useGrant(grant)
@@ -70,6 +76,7 @@ func newSession(server *Server, raw *web.Conn, id int64) *session {
 
 // publish makes the current settings visible to CLIENT LIST on other connections.
 func (s *session) publish() {
+	s.presence.noteTransaction(&s.transaction)
 	if last := s.published.Load(); last == nil || last.Settings != s.client.Settings {
 		current := s.client
 		s.published.Store(&current)
@@ -147,7 +154,7 @@ func (s *session) Flush(all bool) error {
 	}
 	deleted, err := flush(ctx)
 	if deleted > 0 {
-		api.LogDeletion(s.server.config.EventLog, deleted, all && s.client.Grant.ReachesAll(), s.client.Grant.Role, s.client.Addr)
+		api.LogDeletion(s.server.config.EventLog, deleted, all && s.client.Grant.ReachesAll(), s.client.Grant, s.client.Addr)
 	}
 	if err != nil && deleted == 0 && !errreply.MayHaveTakenEffect(err) {
 		return err

@@ -340,7 +340,7 @@ func TestIdleConnectionsAreCounted(t *testing.T) {
 	for range 200 {
 		n.dial().want("ping", "PONG")
 	}
-	if got := n.countConnections(); got != 200 {
+	if got := len(n.listSessions()); got != 200 {
 		t.Errorf("got %d connections, want 200", got)
 	}
 }

@@ -133,7 +133,7 @@ func (t *transaction) Exec() resp.Reply {
 		if mayHaveWritten {
 			reply = errreply.NotRetryable(reply, errreply.PartlyWritten)
 		}
-		t.session.server.observe(c.name, reply, &t.session.client)
+		t.session.account(c, reply)
 		if reply.Kind != 0 {
 			replies = append(replies, reply)
 		}
@@ -151,9 +151,9 @@ func (t *transaction) run(commands []queuedCommand) ([]*call, executor.Outcome) 
 			e.Run()
 		}
 		if q.Barrier && e.HasTransactionFailed() {
-			calls[i] = &call{name: q.Name, reply: executor.ErrSkipped.Reply()}
+			calls[i] = &call{name: q.Name, database: t.session.client.Database, reply: executor.ErrSkipped.Reply()}
 		} else if err := t.session.authorize(q.Role); err != nil { // an earlier command may have been AUTH
-			calls[i] = &call{name: q.Name, reply: errreply.ForRead(err)}
+			calls[i] = &call{name: q.Name, database: t.session.client.Database, reply: errreply.ForRead(err)}
 		} else {
 			calls[i] = t.session.start(q.Command, q.args)
 		}

@@ -58,7 +58,7 @@ type Mux struct {
 	Requests *metrics.HTTP
 	// Refused is how many requests ended with ErrOverloaded.
 	Refused   atomic.Uint64
-	slowLines lineLimiter
+	slowLines LineLimiter
 }
 
 // NewMux returns a Mux with the routes of several packages, each of which registers its own. The
@@ -169,11 +169,8 @@ func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	k := kindOf(err)
 	w.Err = err
-	// No failure of the node: the client has left or reached its size limit, or the node is starting
-	// or stopping.
-	w.Quiet = r.Context().Err() != nil || errors.Is(err, ErrQuota) || errors.Is(err, replication.ErrClosed) || errors.Is(err, ErrStarting)
+	w.Quiet = r.Context().Err() != nil || IsExpected(err) // the client may have left
 	if errors.Is(err, ErrOverloaded) {
-		w.Quiet = true // a line for each request would add to the load
 		m.CountOverload()
 	}
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
@@ -194,6 +191,13 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 		return
 	}
 	w.SendEarly(r, k.status, "application/problem+json", EncodeLine(p))
+}
+
+// IsExpected reports whether err needs no warning in the log, whatever its status: the client has reached
+// its size limit, or the node is starting or stopping. Overload is logged by CountOverload, because a
+// line for each request would add to the load.
+func IsExpected(err error) bool {
+	return errors.Is(err, ErrQuota) || errors.Is(err, replication.ErrClosed) || errors.Is(err, ErrStarting) || errors.Is(err, ErrOverloaded)
 }
 
 // CountOverload counts a request that was refused with ErrOverloaded, in whatever protocol it came.

@@ -132,12 +132,12 @@ func TestHeadersBeyondTheLimitAreRefused(t *testing.T) {
 }
 
 func TestFewLinesASecondSayThatRequestsAreSlow(t *testing.T) {
-	var r lineLimiter
+	var r LineLimiter
 	at := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 	for second := range 3 {
 		admitted := 0
 		for range 1000 {
-			if r.allow(at.Add(time.Duration(second) * time.Second)) {
+			if r.Allow(at.Add(time.Duration(second) * time.Second)) {
 				admitted++
 			}
 		}
@@ -154,7 +154,7 @@ func TestSlowRequestsAreWarnedOf(t *testing.T) {
 		took  time.Duration
 		quiet bool
 		want  int
-	}{{slowRequest + time.Second, false, 1}, {slowRequest + time.Second, true, 0}, {slowRequest / 2, false, 0}} {
+	}{{SlowRequest + time.Second, false, 1}, {SlowRequest + time.Second, true, 0}, {SlowRequest / 2, false, 0}} {
 		site.logRequest(&Response{status: 200, Quiet: row.quiet}, httptest.NewRequest("GET", "/foo", nil), time.Now().Add(-row.took))
 		if got := out.Take(t); len(got) != row.want || row.want == 1 && (got[0]["@level"] != "warn" || got[0]["path"] != nil) {
 			t.Errorf("%v, quiet: %t: got %v, want %d lines without the path", row.took, row.quiet, got, row.want)

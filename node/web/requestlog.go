@@ -9,22 +9,29 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/token"
 )
 
 const (
-	// slowRequest is how long a request may take without a warning.
-	slowRequest = time.Second
+	// SlowRequest is how long a request or a Redis command may take without a warning.
+	SlowRequest = time.Second
 	// maxSlowLines is how many slow requests are logged in a second. Under load all are slow.
 	maxSlowLines = 10
 )
 
 func (m *Mux) logRequest(w *Response, r *http.Request, started time.Time) {
 	took := time.Since(started)
+	if !IsPeer(r) {
+		m.countClient(w)
+	}
 	level := m.countRequest(r.Method, w.Pattern, w.status, took, w.Quiet)
 	if level == hclog.NoLevel {
 		return
 	}
 	facts := []any{"method", r.Method, "status", w.status, "bytes", w.bytes, "duration", took, "request_id", w.ID}
+	facts = AppendTokenName(facts, w.Grant)
 	if m.Log.IsDebug() { // keys may be private
 		facts = append(facts, "path", Path(r))
 	}
@@ -32,6 +39,27 @@ func (m *Mux) logRequest(w *Response, r *http.Request, started time.Time) {
 		facts = append(facts, "error", w.Err)
 	}
 	m.Log.Log(level, "request", facts...)
+}
+
+// AppendTokenName appends the name of a client's token to the fields of a log line, if it has one.
+func AppendTokenName(fields []any, g token.Grant) []any {
+	if g.Name == "" {
+		return fields
+	}
+	return append(fields, "token", g.Name)
+}
+
+// countClient counts a client's request under its token. Requests that need no token, such as health
+// checks, are left out. A missing key and a failed precondition are results, not errors.
+func (m *Mux) countClient(w *Response) {
+	if w.Grant.Role == token.None && w.status != http.StatusUnauthorized {
+		return
+	}
+	traffic := metrics.Traffic{Requests: 1}
+	if w.status >= http.StatusBadRequest && w.status != http.StatusNotFound && w.status != http.StatusPreconditionFailed {
+		traffic.Errors = 1
+	}
+	m.Metrics.Applications.CountToken(w.Grant, metrics.ProtocolHTTP, traffic)
 }
 
 // countRequest counts a request that was answered, and returns the level at which to log it, or
@@ -45,7 +73,7 @@ func (m *Mux) countRequest(method, pattern string, status int, took time.Duratio
 	case status == http.StatusInternalServerError:
 		level = hclog.Error
 	case quiet:
-	case status > http.StatusInternalServerError, took > slowRequest && m.slowLines.allow(time.Now()):
+	case status > http.StatusInternalServerError, took > SlowRequest && m.slowLines.Allow(time.Now()):
 		level = hclog.Warn
 	}
 	// The null logger has NoLevel.
@@ -55,12 +83,12 @@ func (m *Mux) countRequest(method, pattern string, status int, took time.Duratio
 	return level
 }
 
-// lineLimiter allows maxSlowLines in a second. Safe for concurrent use.
-type lineLimiter struct{ second, written atomic.Int64 }
+// LineLimiter allows ten log lines per second. The zero value is ready, and safe for concurrent use.
+type LineLimiter struct{ second, written atomic.Int64 }
 
-// allow reports whether one more line may be written now. At the end of a second, concurrent calls
+// Allow reports whether one more line may be written now. At the end of a second, concurrent calls
 // may be counted in the wrong one.
-func (l *lineLimiter) allow(now time.Time) bool {
+func (l *LineLimiter) Allow(now time.Time) bool {
 	if second := now.Unix(); l.second.Swap(second) != second {
 		l.written.Store(0)
 	}

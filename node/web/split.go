@@ -29,6 +29,15 @@ func (c *Conn) SetWaiting() { c.counted.setWaiting(time.Now()) }
 // send it again elsewhere. Otherwise the connection stays open while the node works.
 func (c *Conn) SetWorking() (isOpen bool) { return c.counted.setWorking() }
 
+// Idle returns how long the node has been waiting for the client, which is 0 while it works. Any goroutine
+// may call it.
+func (c *Conn) Idle() time.Duration {
+	if c.counted == nil {
+		return 0
+	}
+	return time.Duration(max(0, sinceStart(time.Now())-c.counted.waitingSince.Load()))
+}
+
 // IsAboveLimit reports whether there were too many connections when this one was accepted. It is to
 // get that as its answer, and to be closed.
 func (c *Conn) IsAboveLimit() bool { return c.counted.isAboveLimit() }

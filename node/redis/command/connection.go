@@ -1,7 +1,6 @@
 package command
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -157,16 +156,18 @@ func client(env *Env, args [][]byte) resp.Reply {
 	case subcommand == "id" && len(rest) == 0:
 		return resp.Number(c.ID)
 	case subcommand == "info" && len(rest) == 0:
-		return listClients(*c)
+		return clientInfo(env)
 	case subcommand == "list":
-		return listClients(env.Node.Clients()...)
+		return clientList(env, rest)
+	case subcommand == "kill" && len(rest) > 0:
+		return clientKill(env, rest)
 	case subcommand == "reply" && len(rest) == 1:
 		return c.setReplyMode(strings.ToLower(string(rest[0])))
 	case subcommand == "no-evict" && len(rest) == 1, subcommand == "no-touch" && len(rest) == 1: // snakes never evicts
 	case subcommand == "tracking" && len(rest) > 0 && isOption(rest[0], "off"):
 	default:
 		return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'client|%.40s'. "+
-			"Supported subcommands are GETNAME, ID, INFO, LIST, REPLY, SETINFO and SETNAME.", subcommand)
+			"Supported subcommands are GETNAME, ID, INFO, KILL, LIST, REPLY, SETINFO and SETNAME.", subcommand)
 	}
 	return resp.OK
 }
@@ -200,16 +201,6 @@ func (c *Client) setReplyMode(mode string) resp.Reply {
 		return errSyntax
 	}
 	return resp.Reply{}
-}
-
-// listClients formats connections as CLIENT LIST does, one per line.
-func listClients(clients ...Client) resp.Reply {
-	var text []byte
-	for _, c := range clients {
-		text = fmt.Appendf(text, "id=%d addr=%s laddr=%s name=%s age=%d db=%d resp=%d lib-name=%s lib-ver=%s\n",
-			c.ID, c.Addr, c.LocalAddr, c.Name, int(time.Since(c.Connected).Seconds()), c.Database, c.Protocol, c.Library, c.LibraryVersion)
-	}
-	return resp.Reply{Kind: resp.Verbatim, Text: text}
 }
 
 func multi(env *Env, _ [][]byte) resp.Reply    { return env.Transaction.Multi() }

@@ -15,6 +15,7 @@ type Env struct {
 	Transaction Transaction
 	Node        Node
 	Scripts     Scripts
+	Activity    Activity
 }
 
 // Client holds the identity and the settings of a connection.
@@ -96,8 +97,6 @@ type Node interface {
 	Status() NodeStatus
 	// Ready returns why clients should use another node, or nil.
 	Ready() error
-	// Clients returns all Redis connections, ordered by ID.
-	Clients() []Client
 }
 
 // NodeSettings are the constant properties of a node.
@@ -111,8 +110,8 @@ type NodeSettings struct {
 
 // NodeStatus is the current state of a node.
 type NodeStatus struct {
-	Name                       string
-	Keys, Clients, LiveMembers int
+	Name        string
+	LiveMembers int
 }
 
 // Scripts is the script engine. Both methods receive the whole command.

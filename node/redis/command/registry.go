@@ -448,6 +448,11 @@ var serverCommands = []Command{
 		Since:  "2.0.0", Group: "server", Summary: "Returns configuration parameters",
 	},
 	{
+		Name: "slowlog", Arity: -2, Flags: NoScript, Role: token.Monitor,
+		Handle: slowLog, Barrier: true,
+		Since: "2.2.12", Group: "server", Summary: "Returns the slow commands of the node",
+	},
+	{
 		Name: "time", Arity: 1, Flags: Fast, Role: token.Monitor,
 		Keyless: currentTime,
 		Since:   "2.6.0", Group: "server", Summary: "Returns the time",

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"runtime"
@@ -9,8 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/protocol7/snakes/node/redis/internal/glob"
-	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -28,7 +25,7 @@ type infoField struct {
 // info executes INFO [section ...]. Client libraries read the version and the loading state from it.
 func info(env *Env, args [][]byte) resp.Reply {
 	var text []byte
-	for _, s := range infoSections(env.Node.Settings(), env.Node.Status()) {
+	for _, s := range infoSections(env) {
 		selects := func(name []byte) bool {
 			return isOption(name, s.name) || isOption(name, "all") || isOption(name, "default") || isOption(name, "everything")
 		}
@@ -46,14 +43,10 @@ func info(env *Env, args [][]byte) resp.Reply {
 	return resp.Reply{Kind: resp.Verbatim, Text: text}
 }
 
-func infoSections(settings NodeSettings, status NodeStatus) []infoSection {
+func infoSections(env *Env) []infoSection {
+	settings, status := env.Node.Settings(), env.Node.Status()
 	uptime := int64(time.Since(settings.Started).Seconds())
-	var memory runtime.MemStats
-	runtime.ReadMemStats(&memory)
-	var databases []infoField
-	if status.Keys > 0 {
-		databases = []infoField{{"db0", fmt.Sprintf("keys=%d,expires=0,avg_ttl=0", status.Keys)}}
-	}
+	stats := env.Activity.Stats()
 	return []infoSection{
 		{"Server", []infoField{
 			{"redis_version", RedisVersion},
@@ -68,38 +61,14 @@ func infoSections(settings NodeSettings, status NodeStatus) []infoSection {
 			{"uptime_in_seconds", uptime},
 			{"uptime_in_days", uptime / 86400},
 		}},
-		{"Clients", []infoField{{"connected_clients", status.Clients}, {"blocked_clients", 0}}},
-		{"Memory", []infoField{{"used_memory", memory.HeapAlloc}, {"maxmemory", 0}, {"maxmemory_policy", "noeviction"}}},
+		{"Clients", clientFields(stats)},
+		{"Memory", memoryFields()},
 		{"Persistence", []infoField{{"loading", 0}, {"aof_enabled", 1}}},
+		{"Stats", statsFields(stats)},
 		{"Replication", []infoField{{"role", "master"}, {"connected_slaves", max(0, status.LiveMembers-1)}}},
 		{"Cluster", []infoField{{"cluster_enabled", 0}}},
-		{"Keyspace", databases},
+		{"Keyspace", keyspaceFields(env.Activity.Keyspace())},
 	}
-}
-
-// config executes CONFIG GET pattern [pattern ...], which benchmark and migration tools send first.
-func config(env *Env, args [][]byte) resp.Reply {
-	if !isOption(args[1], "get") || len(args) < 3 {
-		return resp.Errorf("ERR only CONFIG GET is supported; snakes is configured with command-line flags")
-	}
-	reply := resp.Reply{Kind: resp.Map}
-	for _, setting := range [][2]string{
-		{"appendfsync", "always"},
-		{"appendonly", "yes"},
-		{"databases", strconv.Itoa(keyspace.MaxDatabase + 1)},
-		{"maxmemory", "0"},
-		{"maxmemory-policy", "noeviction"},
-		{"notify-keyspace-events", ""},
-		{"proto-max-bulk-len", strconv.FormatInt(env.Node.Settings().MaxValue, 10)},
-		{"save", ""},
-		{"timeout", "0"},
-	} {
-		selects := func(pattern []byte) bool { return glob.Match(bytes.ToLower(pattern), []byte(setting[0])) }
-		if slices.ContainsFunc(args[2:], selects) {
-			reply.Items = append(reply.Items, bulk(setting[0]), bulk(setting[1]))
-		}
-	}
-	return reply
 }
 
 // currentTime executes TIME, which returns Unix seconds and microseconds.

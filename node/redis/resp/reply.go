@@ -44,10 +44,12 @@ const (
 //
 // Text and Items may be shared and must not be modified.
 type Reply struct {
-	Kind    Kind
-	Integer int64
-	Text    []byte
-	Items   []Reply
+	Kind Kind
+	// IsFailure marks an error that the node or the cluster has caused, not the client. It is not sent.
+	IsFailure bool
+	Integer   int64
+	Text      []byte
+	Items     []Reply
 }
 
 // OK is the reply of commands that have no result.

@@ -3,6 +3,7 @@ package errreply
 import (
 	"bytes"
 	"errors"
+	"net/http"
 
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/web"
@@ -41,7 +42,9 @@ func For(err error, isWrite bool) resp.Reply {
 	case errors.Is(err, web.ErrStarting), errors.Is(err, replication.ErrClosed):
 		code = "LOADING" // another node can serve the command
 	}
-	return resp.Errorf("%s %s", code, Describe(err))
+	reply := resp.Errorf("%s %s", code, Describe(err))
+	reply.IsFailure = web.Status(err) >= http.StatusInternalServerError && !web.IsExpected(err)
+	return reply
 }
 
 // Describe returns the message for err, without advice that applies only to HTTP.
@@ -76,5 +79,6 @@ func NotRetryable(reply resp.Reply, reason string) resp.Reply {
 		return reply
 	}
 	_, text, _ := bytes.Cut(reply.Text, []byte(" "))
-	return resp.Errorf("ERR %s: %s", reason, text)
+	reply.Text = resp.Errorf("ERR %s: %s", reason, text).Text
+	return reply
 }

@@ -82,6 +82,9 @@ type Step struct {
 	// Decodes is set if the step works on the members of a collection, and IsLookup if it only reads some
 	// of them by name.
 	Decodes, IsLookup bool
+
+	trace *Trace
+	found bool // the key existed when the step was last applied
 }
 
 // Executor executes the key commands of one connection. It is not safe for concurrent use.
@@ -91,12 +94,15 @@ type Executor struct {
 	ReadLevel replication.Level
 	// BeforeWrite is called immediately before each stage that may write. An error rejects the stage.
 	BeforeWrite func() error
+	// Trace, if not nil, receives the results of the steps that are added next, and of ReadCached.
+	Trace *Trace
 
 	stage       stage
 	commandKind Kind         // of the command whose steps are being added
 	transaction *transaction // nil outside EXEC
 	replies     replyBudget
 	writeCount  uint64
+	stageCount  uint64
 	lastWrite   lastWrite
 }
 
@@ -151,6 +157,7 @@ func (e *Executor) Add(key string, step Step) {
 		t = e.stage.addTask(key)
 		t.startsBlind = e.commandKind == BlindWrite
 	}
+	step.trace = e.Trace
 	t.steps = append(t.steps, step)
 	t.writes = t.writes || e.commandKind != Read
 	if e.commandKind != BlindWrite {
@@ -221,6 +228,10 @@ func (e *Executor) ReadCached(key string, apply command.ApplyFunc, args [][]byte
 	}
 	entry := e.entryOf(record)
 	reply = apply(&entry, args, e.Clock.Wall())
-	e.Metrics.Observe(false, false, time.Since(started))
+	elapsed := time.Since(started)
+	e.Metrics.Observe(false, false, elapsed)
+	e.stageCount++
+	e.Trace.addStage(e.stageCount, elapsed)
+	e.Trace.addLookup(entry.Exists)
 	return reply, true
 }

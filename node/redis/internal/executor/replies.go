@@ -86,4 +86,5 @@ func (e *Executor) EndBatch() {
 	e.replies.memory.ShrinkTo(0)
 	e.replies.used.Store(0)
 	e.lastWrite.isInBatch = false
+	e.Trace = nil // it would keep its command in memory
 }

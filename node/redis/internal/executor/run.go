@@ -32,11 +32,13 @@ func (e *Executor) Run() {
 		e.coverReplies(tasks)
 	}
 	elapsed := time.Since(started)
+	e.stageCount++
 	for _, t := range tasks {
 		failed := t.err != nil && web.Status(t.err) >= http.StatusInternalServerError
 		for range t.steps {
 			e.Metrics.Observe(t.writes, failed, elapsed)
 		}
+		t.fillTraces(e.stageCount, elapsed)
 		if t.mayHaveWritten() {
 			e.writeCount++
 		}

@@ -79,6 +79,7 @@ func (e *Executor) apply(t *task, entry *command.Entry, now time.Time) error {
 			refund()
 			return errTooSlow
 		}
+		t.steps[i].found = entry.Exists
 		*s.Reply = s.Apply(entry, s.Args, now)
 		size := replySize(*s.Reply)
 		if err := e.replies.charge(size); err != nil {

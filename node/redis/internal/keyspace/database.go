@@ -20,7 +20,6 @@ type Coordinator interface {
 // Store holds the records of this node.
 type Store interface {
 	Range(span replication.Span) (replication.Stretch, error)
-	Len() int
 	Usage(prefix string) disk.Usage
 	RandomKey(prefix string) (key string, found bool)
 }

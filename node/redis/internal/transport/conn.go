@@ -32,7 +32,7 @@ type Handler interface {
 	Protocol() int
 }
 
-// Conn is a Redis connection. Only Push, Drain and Abort are safe for concurrent use.
+// Conn is a Redis connection. Only Push, Idle, Drain and Abort are safe for concurrent use.
 type Conn struct {
 	raw     *web.Conn
 	socket  *web.Socket // set while serveSocket runs
@@ -189,6 +189,9 @@ func (c *Conn) restoreDeadline() {
 func (c *Conn) wake() {
 	_ = c.raw.SetReadDeadline(time.Now()) // fails only on a closed connection
 }
+
+// Idle returns how long the connection has been waiting for the client.
+func (c *Conn) Idle() time.Duration { return c.raw.Idle() }
 
 // CloseAfterReplies closes the connection once the replies of the current batch have been sent.
 func (c *Conn) CloseAfterReplies() { c.closing = true }

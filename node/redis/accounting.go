@@ -1,0 +1,149 @@
+package redis
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/slowlog"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
+)
+
+// maxSlowPerBatch limits the slow log entries of one pipeline. Its commands run concurrently, so they
+// are all slow if one is, and would otherwise displace all other entries.
+const maxSlowPerBatch = 8
+
+// tally holds the counts of a connection that have not been added to the shared counters yet. Adding
+// them once per pipeline keeps contended writes off the path of each command.
+type tally struct {
+	all, database metrics.Traffic
+	number        int // of the database
+	hits, misses  uint64
+	slowEntries   int
+}
+
+// account counts the reply to a call, and logs it if it is slow or the node has failed.
+func (s *session) account(c *call, reply resp.Reply) {
+	if c.isQueued {
+		return // EXEC accounts for it
+	}
+	isError := reply.Kind == resp.Error
+	one := metrics.Traffic{Requests: 1}
+	if s.server.Metrics.Count(c.name, isError); isError {
+		one.Errors = 1
+		s.server.rejections.record(c.name, reply, &s.client, time.Now())
+	}
+	s.tally.all = s.tally.all.Plus(one)
+	if c.cmd != nil && accessesKeys(c.cmd) || isError && s.CheckAuthenticated() == nil {
+		if c.database != s.tally.number {
+			s.flushDatabaseTally()
+			s.tally.number = c.database
+		}
+		s.tally.database = s.tally.database.Plus(one)
+	}
+	if c.cmd != nil {
+		if readsKeys(c.cmd) {
+			s.tally.hits += uint64(c.trace.Found)
+			s.tally.misses += uint64(c.trace.Missing)
+		}
+		if s.server.slowLog.IsSlow(c.trace.Took) && isTimed(c.cmd) {
+			s.addToSlowLog(c)
+		}
+	}
+	if reply.IsFailure || c.trace.Took > web.SlowRequest || s.isDebug {
+		s.logCommand(c, reply)
+	}
+}
+
+// accessesKeys reports whether a command reads, lists or changes keys.
+func accessesKeys(cmd *command.Command) bool {
+	return cmd.Flags&(command.ReadOnly|command.Write|command.MovableKeys) != 0
+}
+
+// readsKeys reports whether the keys of a command count as keyspace hits or misses.
+func readsKeys(cmd *command.Command) bool {
+	return cmd.Flags&command.ReadOnly != 0 || cmd.Name == "getex" || cmd.Name == "getdel" || cmd.Name == "getset"
+}
+
+// handleTimed runs the Handle function of a command. Key commands need no clock here, because the
+// executor times their stages.
+func (s *session) handleTimed(c *call) {
+	if isBlocking(c.cmd) {
+		s.server.blocked.Add(1)
+		defer s.server.blocked.Add(-1)
+	}
+	started := time.Now()
+	c.reply = c.cmd.Handle(&s.env, c.args)
+	c.trace.Took = time.Since(started)
+}
+
+// isTimed reports whether the duration of a command can make it slow. WAIT takes as long as the client
+// chooses, and the commands of a transaction are timed separately.
+func isTimed(cmd *command.Command) bool { return !isBlocking(cmd) && cmd.Name != "exec" }
+
+func isBlocking(cmd *command.Command) bool { return cmd.Name == "wait" || cmd.Name == "waitaof" }
+
+// flushTally adds the tally to the shared counters. It must be called before the connection changes its
+// token.
+func (s *session) flushTally() {
+	if s.tally.all.Requests == 0 {
+		return
+	}
+	s.flushDatabaseTally()
+	s.server.Metrics.Applications.CountToken(s.client.Grant, metrics.ProtocolRedis, s.tally.all)
+	s.server.Metrics.CountLookups(s.tally.hits, s.tally.misses)
+	s.tally = tally{}
+}
+
+func (s *session) flushDatabaseTally() {
+	if s.tally.database.Requests > 0 {
+		s.server.Metrics.Applications.CountDatabase(s.tally.number, s.tally.database)
+		s.tally.database = metrics.Traffic{}
+	}
+}
+
+// addToSlowLog adds a call to the slow log. It skips a call that ran in another scope, before an AUTH in
+// the same transaction, because the entry would reveal its arguments to the present scope.
+func (s *session) addToSlowLog(c *call) {
+	if s.tally.slowEntries++; s.tally.slowEntries > maxSlowPerBatch || c.view != s.view {
+		return
+	}
+	s.server.slowLog.Add(slowlog.Entry{
+		Finished: time.Now(), Took: c.trace.Took, Args: c.args, Addr: s.client.Addr, ClientName: s.client.Name, Grant: s.client.Grant,
+	})
+}
+
+// logCommand logs a command as package web logs a request: as a warning if the node has failed or was
+// slow, and otherwise at debug level. Only the debug level shows the key, and no level shows a value.
+func (s *session) logCommand(c *call, reply resp.Reply) {
+	level := hclog.Debug
+	switch {
+	case reply.IsFailure && s.server.failedLines.Allow(time.Now()),
+		c.trace.Took > web.SlowRequest && isTimed(c.cmd) && s.server.slowLines.Allow(time.Now()):
+		level = hclog.Warn
+	case !s.isDebug:
+		return
+	}
+	fields := []any{"command", c.name, "duration", c.trace.Took, "db", c.database, "client", s.client.Addr}
+	fields = web.AppendTokenName(fields, s.client.Grant)
+	if s.client.Name != "" {
+		fields = append(fields, "client_name", s.client.Name)
+	}
+	if s.isDebug && c.cmd != nil {
+		if keys, _ := c.cmd.Keys(c.args); len(keys) > 0 {
+			fields = append(fields, "key", hclog.Quote(keys[0][:min(len(keys[0]), replication.MaxKeyBytes)]))
+		}
+	}
+	if reply.IsFailure {
+		fields = append(fields, "error", string(reply.Text))
+	} else if reply.Kind == resp.Error {
+		code, _, _ := bytes.Cut(reply.Text, []byte(" ")) // the rest may quote a value
+		fields = append(fields, "error", string(code))
+	}
+	s.server.config.Log.Log(level, "command", fields...)
+}

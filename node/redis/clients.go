@@ -1,0 +1,133 @@
+package redis
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/slowlog"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/web"
+)
+
+// presence is the part of a session's state that changes often and that other goroutines read.
+type presence struct {
+	lastCommand atomic.Pointer[command.Command]
+	// queued is one more than the number of commands after MULTI, or 0 outside a transaction.
+	queued atomic.Int64
+	// isKilled is set by CLIENT KILL. The session then executes no further command.
+	isKilled atomic.Bool
+}
+
+// noteCommand records the latest command. It avoids the store if the command repeats.
+func (p *presence) noteCommand(cmd *command.Command) {
+	if p.lastCommand.Load() != cmd {
+		p.lastCommand.Store(cmd)
+	}
+}
+
+// noteTransaction records the state of a transaction.
+func (p *presence) noteTransaction(t *transaction) {
+	var queued int64
+	if t.isOpen() {
+		queued = int64(len(t.queue.commands)) + 1
+	}
+	if p.queued.Load() != queued {
+		p.queued.Store(queued)
+	}
+}
+
+// describe returns the published state of the session. Any goroutine may call it.
+func (s *session) describe() command.Connection {
+	c := command.Connection{Client: *s.published.Load(), Idle: s.conn.Idle(), Queued: int(s.presence.queued.Load()) - 1}
+	c.User = s.server.Metrics.Applications.NameOf(c.Grant)
+	if last := s.presence.lastCommand.Load(); last != nil {
+		c.LastCommand = last.Name
+	}
+	return c
+}
+
+// Connections returns the Redis connections that a viewer may see, ordered by ID. A monitor token sees
+// all of them, and other tokens see the connections whose keys they may read.
+func (s *Server) Connections(viewer token.Grant) (connections []command.Connection) {
+	for _, session := range s.listSessions() {
+		if c := session.describe(); viewer.Role == token.Monitor || viewer.Covers(c.Grant) {
+			connections = append(connections, c)
+		}
+	}
+	slices.SortFunc(connections, func(a, b command.Connection) int { return cmp.Compare(a.ID, b.ID) })
+	return connections
+}
+
+// listSessions returns the sessions that have not been killed.
+func (s *Server) listSessions() []*session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sessions := make([]*session, 0, len(s.sessions))
+	for session := range s.sessions {
+		if !session.presence.isKilled.Load() {
+			sessions = append(sessions, session)
+		}
+	}
+	return sessions
+}
+
+// activity implements command.Activity for one session.
+type activity struct{ session *session }
+
+// Connection implements command.Activity.
+func (a activity) Connection() command.Connection {
+	a.session.publish()
+	return a.session.describe()
+}
+
+// Connections implements command.Activity.
+func (a activity) Connections() []command.Connection {
+	a.session.publish()
+	return a.session.server.Connections(a.session.client.Grant)
+}
+
+// Kill implements command.Activity. A connection that kills itself still receives the reply.
+func (a activity) Kill(ids []int64) (killed int) {
+	self, server := a.session, a.session.server
+	for _, victim := range server.listSessions() {
+		_, isWanted := slices.BinarySearch(ids, victim.published.Load().ID)
+		if !isWanted || victim.presence.isKilled.Swap(true) {
+			continue
+		}
+		if killed++; victim == self {
+			self.Quit()
+			continue
+		}
+		victim.cancel()
+		server.running.Go(victim.conn.Abort) // may block until the victim's batch has finished
+	}
+	if killed > 0 {
+		fields := []any{"clients", killed, "address", self.client.Addr}
+		server.config.EventLog.Info("redis clients killed", web.AppendTokenName(fields, self.client.Grant)...)
+	}
+	return killed
+}
+
+// SlowLog implements command.Activity.
+func (a activity) SlowLog() *slowlog.Log { return a.session.server.slowLog }
+
+// Keyspace implements command.Activity.
+func (a activity) Keyspace() map[int]disk.Usage {
+	return a.session.server.Metrics.Applications.Keyspace(a.session.client.Grant)
+}
+
+// Stats implements command.Activity.
+func (a activity) Stats() command.Stats {
+	s := a.session.server
+	traffic := s.Metrics.Applications.Total(metrics.ProtocolRedis)
+	stats := command.Stats{Commands: traffic.Requests, Errors: traffic.Errors, Blocked: s.blocked.Load(), Expired: s.Metrics.Applications.Expired()}
+	stats.Hits, stats.Misses = s.Metrics.Lookups()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stats.Clients, stats.Accepted, stats.Rejected = int64(len(s.sessions)), uint64(s.lastID), s.rejected
+	return stats
+}

@@ -1,0 +1,94 @@
+package command
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/internal/glob"
+	"github.com/protocol7/snakes/node/redis/internal/slowlog"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// advertisedDatabases is the number of databases that CONFIG GET reports, although SELECT accepts more.
+// redis_exporter creates two series for each one, even if it is empty. The number is not as low as the
+// 16 of Redis, because some clients reject databases beyond it, and valkey-cli --stat ignores their keys.
+const advertisedDatabases = 100
+
+const (
+	slowThresholdSetting = "slowlog-log-slower-than"
+	slowLengthSetting    = "slowlog-max-len"
+)
+
+var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG SET for %s and %s; "+
+	"snakes is configured with command-line flags", slowThresholdSetting, slowLengthSetting)
+
+// config executes CONFIG GET and CONFIG SET.
+func config(env *Env, args [][]byte) resp.Reply {
+	switch {
+	case isOption(args[1], "get") && len(args) > 2:
+		return getConfig(env, args[2:])
+	case isOption(args[1], "set") && len(args) > 2 && len(args)%2 == 0:
+		return setConfig(env, args[2:])
+	}
+	return errFixedConfig
+}
+
+// getConfig executes CONFIG GET pattern [pattern ...], which benchmark and migration tools send first.
+func getConfig(env *Env, patterns [][]byte) resp.Reply {
+	reply, log := resp.Reply{Kind: resp.Map}, env.Activity.SlowLog()
+	for _, setting := range [][2]string{
+		{"appendfsync", "always"},
+		{"appendonly", "yes"},
+		{"databases", strconv.Itoa(max(advertisedDatabases, env.Client.Database+1))},
+		{"maxmemory", "0"},
+		{"maxmemory-policy", "noeviction"},
+		{"notify-keyspace-events", ""},
+		{"proto-max-bulk-len", strconv.FormatInt(env.Node.Settings().MaxValue, 10)},
+		{"save", ""},
+		{slowThresholdSetting, strconv.FormatInt(log.Threshold().Microseconds(), 10)},
+		{slowLengthSetting, strconv.Itoa(log.Length())},
+		{"timeout", "0"},
+	} {
+		selects := func(pattern []byte) bool { return glob.Match(bytes.ToLower(pattern), []byte(setting[0])) }
+		if slices.ContainsFunc(patterns, selects) {
+			reply.Items = append(reply.Items, bulk(setting[0]), bulk(setting[1]))
+		}
+	}
+	return reply
+}
+
+// setConfig executes CONFIG SET name value [name value ...] for the settings of the slow log. They apply
+// to all clients of the node until it restarts. If any pair is invalid, nothing changes.
+func setConfig(env *Env, pairs [][]byte) resp.Reply {
+	log := env.Activity.SlowLog()
+	var changes []func()
+	for pair := range slices.Chunk(pairs, 2) {
+		n, isInteger := parseInteger(pair[1])
+		var lowest, highest int64
+		switch {
+		case isOption(pair[0], slowThresholdSetting):
+			lowest, highest = -1, math.MaxInt64/int64(time.Microsecond)
+			changes = append(changes, func() { log.SetThreshold(time.Duration(n) * time.Microsecond) })
+		case isOption(pair[0], slowLengthSetting):
+			highest = slowlog.MaxLength
+			changes = append(changes, func() { log.SetLength(int(n)) })
+		default:
+			return errFixedConfig
+		}
+		if !isInteger || n < lowest || n > highest {
+			return resp.Errorf("ERR CONFIG SET failed (possibly related to argument '%s') - argument must be between %d and %d inclusive",
+				pair[0], lowest, highest)
+		}
+	}
+	if role := env.Client.Grant.Role; env.Node.Settings().HasTokens && role < token.Admin {
+		return errRole("CONFIG SET", token.Admin, role)
+	}
+	for _, change := range changes {
+		change()
+	}
+	return resp.OK
+}

@@ -1,0 +1,102 @@
+package command
+
+import (
+	"fmt"
+	"maps"
+	"runtime/metrics"
+	"slices"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/redis/internal/slowlog"
+)
+
+// Activity reports what the clients of a node are doing, as far as one connection may see it.
+type Activity interface {
+	// Connection describes the connection itself.
+	Connection() Connection
+	// Connections returns the connections that it may see, including itself, ordered by ID.
+	Connections() []Connection
+	// Kill closes the connections with the given IDs, which are sorted, and returns how many were open.
+	Kill(ids []int64) int
+	// SlowLog returns the slow log of the node.
+	SlowLog() *slowlog.Log
+	// Stats returns the totals of the node.
+	Stats() Stats
+	// Keyspace returns the usage of each database that has keys within the connection's scope.
+	Keyspace() map[int]disk.Usage
+}
+
+// Stats are the totals of a node over all its Redis connections. Counters start with the node.
+type Stats struct {
+	// Clients is the number of open connections, and Blocked is how many of them are in WAIT or WAITAOF.
+	Clients, Blocked int64
+	// Accepted counts the connections that were served, and Rejected those above the connection limit.
+	Accepted, Rejected uint64
+	Commands, Errors   uint64
+	// Hits and Misses count the keys that reads found and did not find.
+	Hits, Misses uint64
+	// Expired counts the expired values that were removed from this node.
+	Expired uint64
+}
+
+func clientFields(s Stats) []infoField {
+	return []infoField{{"connected_clients", s.Clients}, {"blocked_clients", s.Blocked}}
+}
+
+func statsFields(s Stats) []infoField {
+	return []infoField{
+		{"total_connections_received", s.Accepted},
+		{"total_commands_processed", s.Commands},
+		{"rejected_connections", s.Rejected},
+		{"expired_keys", s.Expired},
+		{"evicted_keys", 0}, // snakes never evicts
+		{"keyspace_hits", s.Hits},
+		{"keyspace_misses", s.Misses},
+		{"total_error_replies", s.Errors},
+	}
+}
+
+// keyspaceFields omits avg_ttl, which the index does not track.
+func keyspaceFields(databases map[int]disk.Usage) (fields []infoField) {
+	for _, number := range slices.Sorted(maps.Keys(databases)) {
+		usage := databases[number]
+		fields = append(fields, infoField{fmt.Sprint("db", number), fmt.Sprintf("keys=%d,expires=%d", usage.Keys, usage.Expiring)})
+	}
+	return fields
+}
+
+// memoryFields reads the heap size from runtime/metrics, because runtime.ReadMemStats pauses all
+// goroutines. It omits the resident set size on systems without /proc.
+func memoryFields() []infoField {
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(heap)
+	used := heap[0].Value.Uint64()
+	fields := []infoField{{"used_memory", used}, {"used_memory_human", humanBytes(used)}}
+	if resident, err := residentBytes(); err == nil {
+		fields = append(fields, infoField{"used_memory_rss", resident}, infoField{"used_memory_rss_human", humanBytes(resident)})
+	}
+	return append(fields, infoField{"maxmemory", 0}, infoField{"maxmemory_human", "0B"}, infoField{"maxmemory_policy", "noeviction"})
+}
+
+func residentBytes() (uint64, error) {
+	process, err := procfs.Self()
+	if err != nil {
+		return 0, err
+	}
+	stat, err := process.Stat()
+	return uint64(stat.ResidentMemory()), err
+}
+
+// humanBytes formats a size as Redis does, for example as "1.50M".
+func humanBytes(n uint64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%dB", n)
+	}
+	size, units := float64(n)/1024, "KMGTP"
+	for size >= 1024 && len(units) > 1 {
+		size, units = size/1024, units[1:]
+	}
+	return fmt.Sprintf("%.2f%c", size, units[0])
+}
