@@ -33,6 +33,7 @@
 //   - One that samples request counters for the web UI's charts, and one that responds to mDNS
 //     queries.
 //   - The LinkProber of package peer, with one goroutine per link being tested.
+//   - The Elector of package sentinel, which tracks how long this node has been healthy.
 //   - notifyStatus and feedWatchdog, if there is a supervisor.
 //
 // All except the server exit when their context is done. More goroutines start while the node runs:
@@ -130,5 +131,5 @@
 // # Files
 //
 // In dependency order: serve, node, opening, archives, http, leave, credentials, files, drain,
-// disk, supervise, shutdown, banner, config, await, deduplog, memory.
+// sentinel, disk, supervise, shutdown, banner, config, await, deduplog, memory.
 package node

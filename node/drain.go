@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -9,12 +11,14 @@ import (
 func (n *Node) Drain() error {
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()
-	if !n.isDrained.Swap(true) {
-		n.logger.Info("drained: clients and members use other nodes, until a restart or undrain")
-	}
-	n.membership.SetDraining(true)
-	n.streams.End() // their clients continue at other nodes
-	n.redis.EndConnections()
+	n.stepDown(context.Background(), func() {
+		if !n.isDrained.Swap(true) {
+			n.logger.Info("drained: clients and members use other nodes, until a restart or undrain")
+		}
+		n.membership.SetDraining(true)
+		n.streams.End() // their clients continue at other nodes
+		n.redis.EndConnections()
+	})
 	return nil
 }
 

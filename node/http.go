@@ -42,11 +42,12 @@ func (n *Node) createServers(clock *version.Clock) {
 		grants = func() []token.Grant { return n.tokens.Load().Grants() }
 	}
 	n.metrics.AddApplications(n.store, grants)
+	n.elector = n.newElector()
 	n.redis = n.newRedisServer()
 	n.page = page.New(n.api, n.peers.Members)
 	config := peer.ServerConfig{
 		Self: n.id, Replica: n.replication.Replica, Roster: n.membership, Exchange: n.replication.Monitor.Answer, Clock: clock,
-		View: n.api.View, Between: n.peerBodies, Ways: n.links, Log: log,
+		Sentinel: n.handleSentinelMessage, View: n.api.View, Between: n.peerBodies, Ways: n.links, Log: log,
 	}
 	if n.identity != nil {
 		config.PeerOf = n.identity.Peer
@@ -68,6 +69,8 @@ func (n *Node) newRedisServer() *redis.Server {
 		ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall, Ready: n.api.Ready, Members: n.countLive,
 		CheckSpace: n.checkSpace,
 		TLS:        n.certificate != nil, LookupToken: n.api.TokenRole, Quotas: n.api.Quotas, MaxValue: n.cfg.MaxValue, PlainKeys: n.cfg.PlainKeys, Limits: n.api.Limits(), OnOverload: func() { n.mux.CountOverload() }, // which is created later
+		Sentinel: redis.SentinelConfig{MasterName: n.cfg.Cluster, Self: n.id, Master: n.elector.Master, Members: n.sentinelMembers},
+
 		Metrics: n.metrics.NewCommands(command.Names()), Log: n.cfg.Logger.Named("redis"), EventLog: n.logger.Named("http"),
 	})
 }
@@ -102,8 +105,9 @@ func (n *Node) hasMajority() bool {
 }
 
 // refuseRedis returns a function that answers clients of the Redis protocol with the error of reject.
-func refuseRedis(reject func() error) func(*web.Conn) {
-	return func(c *web.Conn) { redis.Refuse(c, reject()) }
+func (n *Node) refuseRedis(reject func() error) func(*web.Conn) {
+	lookupToken := n.newGuard().TokenRole
+	return func(c *web.Conn) { redis.ServeOutside(c, reject(), lookupToken) }
 }
 
 // checkRequest returns an error if r must not reach its handler.

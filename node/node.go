@@ -20,6 +20,7 @@ import (
 	"github.com/protocol7/snakes/membership/transport"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/internal/sentinel"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/page"
 	"github.com/protocol7/snakes/node/peer"
@@ -51,6 +52,7 @@ type Node struct {
 	peers       *peer.Client
 	members     *members
 	replication *replication.Node
+	elector     *sentinel.Elector
 
 	api            *api.API     // for clients
 	page           *page.Page   // for operators
@@ -83,6 +85,8 @@ type Node struct {
 	drainMu   sync.Mutex // held to change isDrained or what the members know of it
 	isDrained atomic.Bool
 	streams   *web.Streams // to clients
+
+	isStopping atomic.Bool // the shutdown has started
 
 	isServed   bool                 // by Serve, which archives invalid data
 	archive    *disk.ArchiveOptions // how to archive the data; nil if it is valid as far as is known
@@ -304,6 +308,7 @@ func (n *Node) Run(ctx context.Context) error {
 		running.Go(func() { n.page.Run(background, metrics.AllRequests{n.mux.Requests, n.redis.Metrics}) })
 		running.Go(func() { n.logAdvice(background) })
 		running.Go(func() { n.links.Run(background) })
+		running.Go(func() { n.elector.Run(background) })
 		if n.beacon != nil {
 			running.Go(func() { n.beacon.Answer(background) })
 		}

@@ -58,7 +58,7 @@ func (r *startReporter) report(p disk.Opening) error {
 			return r.err
 		}
 		r.server = web.NewServer(r.newHandler(), r.node.cfg.Logger.Named("http"))
-		r.server.Start(r.node.newListener(refuseRedis(r.reject)))
+		r.server.Start(r.node.newListener(r.node.refuseRedis(r.reject)))
 	}
 	r.node.logger.Info("loading data", "read", progress)
 	r.node.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Starting at %s: read %s", startExtension.Microseconds(), r.node.address, progress))

@@ -146,7 +146,7 @@ func (n *Node) serveOutside(ctx context.Context, check, activity string) (err er
 	rejection := web.Errorf(replication.ErrClosed, "This node %s. Use another member.", activity)
 	reject := func() error { return rejection }
 	server := web.NewServer(outside.newOutsideHandler(check, reject, func() error { return fmt.Errorf("this node %s", activity) }), cfg.Logger.Named("http"))
-	served := server.Start(outside.newListener(refuseRedis(reject)))
+	served := server.Start(outside.newListener(outside.refuseRedis(reject)))
 	select {
 	case err := <-served:
 		return err

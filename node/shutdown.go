@@ -55,7 +55,11 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 	}
 	return []step{
 		{awaited: "requests", deadline: requestsEnd, run: func(ctx context.Context) error {
-			n.membership.SetDraining(true)
+			n.stepDown(ctx, func() {
+				n.isStopping.Store(true)
+				n.membership.SetDraining(true)
+				n.redis.Stop()
+			})
 			n.stoppingServer.Start(n.newListener(n.redis.Serve))
 			n.streams.Close()
 			n.peerServer.End()

@@ -72,5 +72,5 @@
 // # Files
 //
 // In dependency order: linkprober, server_pipeline, server, link, client_pipeline, client, batcher,
-// messages, codec, hello, connections, segments.
+// sentinel, messages, codec, hello, connections, segments.
 package peer

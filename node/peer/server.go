@@ -53,6 +53,8 @@ type ServerConfig struct {
 	Clock   *version.Clock
 	// Exchange gets the status of another node and returns that of this one.
 	Exchange func(from string, theirs replication.Status) replication.Status
+	// Sentinel responds to a message that another node has sent with Client.SendSentinel.
+	Sentinel func(ctx context.Context, message []byte) ([]byte, error)
 	// View returns the cluster as this node sees it.
 	View func() client.Members
 	// Between limits the memory for bodies between nodes.
@@ -98,6 +100,9 @@ func NewServer(config ServerConfig) *Server {
 	handle(a, opRange, r.Range)
 	handle(a, opMembers, func(nothing) (client.Members, error) { return a.View(), nil })
 	handleFrom(a, opConsent, a.handleConsent)
+	handleFrom(a, opSentinel, func(ctx context.Context, _ membership.Hello, message []byte) ([]byte, error) {
+		return a.Sentinel(ctx, message)
+	})
 	return a
 }
 

@@ -47,6 +47,7 @@ func (s *session) describe() command.Connection {
 	if last := s.presence.lastCommand.Load(); last != nil {
 		c.LastCommand = last.Name
 	}
+	c.Channels, c.Patterns = s.server.watcher.count(s)
 	return c
 }
 

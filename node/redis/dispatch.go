@@ -42,6 +42,7 @@ func (c *call) result() resp.Reply {
 
 // ServeBatch implements transport.Handler.
 func (s *session) ServeBatch() (hasMore bool) {
+	s.isBusy.Store(true)
 	s.updateGrant()
 	s.isDebug = s.server.config.Log.IsDebug()
 	s.batchStart = s.writeCount()
@@ -65,7 +66,10 @@ func (s *session) ServeBatch() (hasMore bool) {
 }
 
 // RepliesSent implements transport.Handler.
-func (s *session) RepliesSent() { s.executor.EndBatch() }
+func (s *session) RepliesSent() {
+	s.executor.EndBatch()
+	s.isBusy.Store(false)
+}
 
 // HoldsMemory implements transport.Handler.
 func (s *session) HoldsMemory() bool { return s.transaction.memory.Held() > 0 }
@@ -111,6 +115,10 @@ func (s *session) reject(name string, reply resp.Reply) {
 // handle validates a command, and then queues or starts it.
 func (s *session) handle(args [][]byte) {
 	cmd, found := command.Find(args[0])
+	if s.isLate && !(found && cmd.AllowedWhileStopping()) {
+		s.refuseLate()
+		return
+	}
 	if !found {
 		name := ""
 		if s.CheckAuthenticated() == nil { // anonymous clients must not fill the log
@@ -125,6 +133,10 @@ func (s *session) handle(args [][]byte) {
 		return
 	}
 	if err := s.authorize(cmd.Role); err != nil {
+		s.reject(cmd.Name, errreply.ForRead(err))
+		return
+	}
+	if err := s.checkContext(cmd); err != nil {
 		s.reject(cmd.Name, errreply.ForRead(err))
 		return
 	}
@@ -280,6 +292,7 @@ func (s *session) completeCalls(isFollowed bool) {
 	isRetrySafe = isRetrySafe && !s.conn.HasPendingInput()
 	for _, c := range s.calls {
 		reply := c.result()
+		s.closeIfNotReady(reply)
 		if !isRetrySafe {
 			reply = errreply.NotRetryable(reply, "this command had no effect, but others in its pipeline may have")
 		}

@@ -25,6 +25,9 @@
 // (internal/slowlog) and the node's log. For a key command it reads no clock, takes no lock and allocates
 // nothing, unless the command has failed or was slow.
 //
+// Every node also acts as a Redis Sentinel. Package node/internal/sentinel elects the master. While a
+// node has subscribers, one goroutine checks the master and publishes its changes.
+//
 // # Invariants
 //
 //   - A connection's commands take effect in order. The only exceptions are the keys of one multi-key
@@ -32,7 +35,8 @@
 //   - Consecutive commands on one key in a transaction are atomic, and so is a script.
 //   - TRYAGAIN and LOADING mean that nothing was written, either by the command or by the rest of its
 //     batch, because client libraries retry the command or the whole pipeline. An unknown outcome is ERR.
-//     The connection stays open, because libraries also retry after a disconnect.
+//     The connection stays open, because libraries also retry after a disconnect. Only a node that is
+//     not ready closes it after TRYAGAIN, once the whole pipeline has been answered.
 //   - Connections, memory and operations in flight count against the same limits as HTTP requests.
 //   - A command needs the same role as the equivalent HTTP request.
 //   - A scan returns every key that exists throughout, even if its calls go to different nodes.

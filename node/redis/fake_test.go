@@ -372,7 +372,7 @@ func (c *testClient) next() (string, error) {
 		value := make([]byte, length+2)
 		_, err := io.ReadFull(c.in, value)
 		return strconv.Quote(string(value[:length])), err
-	case '*', '%', '~':
+	case '*', '%', '~', '>':
 		if length < 0 {
 			return "nil", nil
 		}

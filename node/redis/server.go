@@ -22,7 +22,6 @@ import (
 	"github.com/protocol7/snakes/node/redis/script"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
-	"github.com/protocol7/snakes/replication"
 )
 
 // minCommandLimit limits the size of a command or transaction, unless values may be larger. It is enough
@@ -66,6 +65,8 @@ type Config struct {
 	CheckSpace func(key string) error
 	// Members returns the number of live members.
 	Members func() int
+	// Sentinel directs clients to one of the members.
+	Sentinel SentinelConfig
 
 	// TLS makes the server refuse unencrypted connections.
 	TLS bool
@@ -96,6 +97,7 @@ type Server struct {
 	decoding   *web.Limiter // the memory for decoded collections
 	scripts    *script.Engine
 	rejections rejectionLog
+	watcher    masterWatcher
 	started    time.Time
 	slowLog    *slowlog.Log
 	blocked    atomic.Int64 // sessions in WAIT or WAITAOF
@@ -118,6 +120,7 @@ func New(config Config) *Server {
 		decoding:   web.NewLimiter(config.Limits.Responses.Size() / 2),
 		scripts:    script.New(script.Config{Log: config.Log}),
 		rejections: rejectionLog{log: config.Log},
+		watcher:    masterWatcher{config: &config.Sentinel, subscribers: make(map[*session]*subscriber)},
 		started:    time.Now(),
 		slowLog:    slowlog.New(),
 		sessions:   make(map[*session]struct{}),
@@ -166,13 +169,14 @@ func (s *Server) Serve(c *web.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.stopping:
-		Refuse(c, replication.ErrClosed)
 	case c.IsAboveLimit():
 		s.rejected++
 		Refuse(c, errTooManyClients)
 	case s.config.TLS && !c.HasTLS:
 		Refuse(c, errTLSRequired)
+	case s.stopping:
+		s.lastID++
+		go s.serveLate(newSession(s, c, s.lastID)) // ends after lateLifetime
 	default:
 		s.lastID++
 		session := newSession(s, c, s.lastID)
@@ -201,22 +205,33 @@ func (s *Server) logPanic(value any, stack []byte) {
 }
 
 // EndConnections closes each open connection once it has answered the commands in progress. Clients
-// send further commands on a new connection, which may reach another node.
+// send further commands on a new connection, which may reach another node. Connections that have
+// subscribed to Sentinel events stay open.
 func (s *Server) EndConnections() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for session := range s.sessions {
+		if channels, patterns := s.watcher.count(session); channels+patterns == 0 {
+			session.drain()
+		}
+	}
+}
+
+// Stop ends all connections without waiting for them. New connections can only ask for the Sentinel
+// master.
+func (s *Server) Stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopping = true
 	for session := range s.sessions {
 		session.drain()
 	}
 }
 
-// Drain ends all connections and refuses new ones. It returns when the last one has closed, or with
-// the error of ctx. Close then aborts the remaining connections.
+// Drain calls Stop. It returns when the last connection has closed, or with the error of ctx. Close then
+// aborts the remaining connections.
 func (s *Server) Drain(ctx context.Context) error {
-	s.mu.Lock()
-	s.stopping = true
-	s.mu.Unlock()
-	s.EndConnections()
+	s.Stop()
 	drained := make(chan struct{})
 	go func() { // ends with the last connection, at the latest after Close
 		s.running.Wait()

@@ -38,6 +38,11 @@ type session struct {
 	tally    tally
 	isDebug  bool // the log level as of the start of the batch
 
+	sentinel sentinelSession
+	isLate   bool // opened while the node shuts down
+	// isBusy is set from the start of a batch until its replies have been sent. Any goroutine may read it.
+	isBusy atomic.Bool
+
 	transaction transaction
 	calls       []*call // commands whose replies are pending, in order
 	cachedCall  call    // reused by replyFromCache, which allocates nothing
@@ -64,8 +69,10 @@ func newSession(server *Server, raw *web.Conn, id int64) *session {
 	}
 	s.executor.BeforeWrite = raw.CheckAbandoned
 	s.transaction = transaction{session: s, memory: requests.NewReservation()}
+	s.sentinel = sentinelSession{session: s}
 	s.env = command.Env{
 		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scriptEngine{server.scripts},
+		Sentinel: &s.sentinel,
 		Activity: activity{s},
 	}
 	s.draining, s.cancel = context.WithCancel(context.Background())
@@ -92,6 +99,7 @@ func (s *session) drain() {
 // release frees what the session holds after its connection has closed.
 func (s *session) release() {
 	s.cancel()
+	s.server.watcher.remove(s)
 	s.transaction.reset()
 	s.executor.EndBatch()
 }
@@ -116,6 +124,7 @@ func (s *session) writeCount() uint64 { return s.executor.WriteCount() + s.flush
 
 // Reset implements command.Session.
 func (s *session) Reset() {
+	s.sentinel.reset()
 	s.client.Settings, s.token = defaultSettings, ""
 	s.transaction.reset()
 	s.useGrant(s.server.grantOf(""))

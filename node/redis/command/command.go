@@ -79,6 +79,8 @@ const (
 	MovableKeys
 	// NoAuth marks commands that a client may send before it authenticates.
 	NoAuth
+	// NoMulti marks commands that are rejected inside MULTI.
+	NoMulti
 )
 
 // Find returns the command with the given name, ignoring case.

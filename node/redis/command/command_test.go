@@ -181,12 +181,11 @@ func TestDescriptionsComeFromTheRegistry(t *testing.T) {
 func TestUnknownCommandErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"nosuch a b\x01 " + strings.Repeat("x", 1000) + " y": "ERR unknown command 'nosuch', with args beginning with: 'a' 'b",
-		"cluster slots":    "ERR unknown command 'cluster'",
-		"sentinel masters": "ERR unknown command 'sentinel'",
-		"module list":      "ERR unknown command 'module'",
-		"BLPOP a 0":        "UNSUPPORTED unknown command 'BLPOP': snakes does not support blocking pops, because it is not a job queue",
-		"xadd log * a b":   "UNSUPPORTED unknown command 'xadd': snakes does not support streams",
-		"copy a b":         "UNSUPPORTED unknown command 'copy'",
+		"cluster slots":  "ERR unknown command 'cluster'",
+		"module list":    "ERR unknown command 'module'",
+		"BLPOP a 0":      "UNSUPPORTED unknown command 'BLPOP': snakes does not support blocking pops, because it is not a job queue",
+		"xadd log * a b": "UNSUPPORTED unknown command 'xadd': snakes does not support streams",
+		"copy a b":       "UNSUPPORTED unknown command 'copy'",
 	} {
 		if got := string(Unknown(bytes.Fields([]byte(line))).Text); !strings.HasPrefix(got, want) || len(got) > 400 {
 			t.Errorf("%.20s: got %q, want %q", line, got, want)

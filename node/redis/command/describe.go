@@ -18,6 +18,7 @@ var flagNames = []struct {
 	{NoScript, "noscript"},
 	{MovableKeys, "movablekeys"},
 	{NoAuth, "no_auth"},
+	{NoMulti, "no_multi"},
 }
 
 // Names returns the names of all commands.

@@ -15,6 +15,7 @@ type Env struct {
 	Transaction Transaction
 	Node        Node
 	Scripts     Scripts
+	Sentinel    Sentinel
 	Activity    Activity
 }
 

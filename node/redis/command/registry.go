@@ -18,7 +18,7 @@ func init() {
 	registry = slices.Concat(
 		stringCommands, bitCommands, expiryCommands, keyCommands,
 		hashCommands, setCommands, sortedSetCommands, listCommands,
-		scriptCommands, transactionCommands, connectionCommands, serverCommands,
+		scriptCommands, transactionCommands, connectionCommands, serverCommands, sentinelCommands,
 	)
 	for i := range registry {
 		byName[registry[i].Name] = &registry[i]

@@ -26,8 +26,8 @@ const ErrCrossSlot = errreply.Error(CodeCrossSlot +
 
 // unsupported maps the Redis data commands that snakes lacks to the missing feature.
 //
-// Commands that clients send to detect features or topology, such as CLUSTER, SENTINEL, MODULE and
-// SUBSCRIBE, are left out on purpose. Clients expect "ERR unknown command" for those.
+// Commands that clients send to detect features or topology, such as CLUSTER, MODULE and
+// SSUBSCRIBE, are left out on purpose. Clients expect "ERR unknown command" for those.
 var unsupported = func() map[string]string {
 	features := make(map[string]string)
 	for feature, names := range map[string]string{

@@ -97,9 +97,7 @@ func (c *Conn) Serve(h Handler) {
 
 func (c *Conn) serveBatch() {
 	c.hasMore = c.handler.ServeBatch()
-	for _, message := range c.pushes.take() {
-		c.Reply(message)
-	}
+	c.FlushPushes()
 }
 
 // serveSocket is the fast path of Serve, which needs fewer system calls per batch. It returns as soon

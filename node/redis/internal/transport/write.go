@@ -35,6 +35,13 @@ func (c *Conn) Push(message resp.Reply) {
 	}
 }
 
+// FlushPushes queues the pushed messages now, ahead of further replies.
+func (c *Conn) FlushPushes() {
+	for _, message := range c.pushes.take() {
+		c.Reply(message)
+	}
+}
+
 // send writes the queued replies. While the write is blocked, it reads ahead.
 func (c *Conn) send() error {
 	defer c.releaseReplies()

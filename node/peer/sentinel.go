@@ -1,0 +1,12 @@
+package peer
+
+import "context"
+
+// opSentinel carries the messages of package sentinel. Releases before 1.2.0 do not know it.
+var opSentinel = newMessage("sentinel", codeBytes, maxQuestion, codeBytes, maxQuestion)
+
+// SendSentinel sends a message to ServerConfig.Sentinel on node id and returns the response. The
+// message may arrive twice.
+func (p *Client) SendSentinel(ctx context.Context, id string, message []byte) ([]byte, error) {
+	return ask(ctx, p, opSentinel, id, message)
+}

@@ -1,0 +1,220 @@
+package command
+
+import (
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/protocol7/snakes/node/redis/internal/glob"
+	"github.com/protocol7/snakes/node/redis/resp"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// The channels on which a node publishes a change of the master.
+const (
+	ChannelDown   = "+sdown"
+	ChannelSwitch = "+switch-master"
+)
+
+// Sentinel is what a connection needs to serve a client that treats the node as a Redis Sentinel.
+type Sentinel interface {
+	// MasterName returns the name of the only master, which is the name of the cluster.
+	MasterName() string
+	// Master returns the member that clients should use. If this node cannot name one, Master closes the
+	// connection and returns false, and the command must return the zero Reply.
+	Master() (Peer, bool)
+	// Sentinels returns the other members that support SENTINEL, and the size of a majority.
+	Sentinels() (others []Peer, quorum int)
+	// Subscribe adds channels or patterns, and Unsubscribe removes them. Both send one reply per name
+	// and return the last one. Without names, Unsubscribe removes all of the kind.
+	Subscribe(kind SubscriptionKind, names [][]byte) resp.Reply
+	Unsubscribe(kind SubscriptionKind, names [][]byte) resp.Reply
+	// IsSubscribed reports whether the connection has any subscription.
+	IsSubscribed() bool
+}
+
+// Peer is a member of the cluster.
+type Peer struct {
+	// ID is the node id, and Address the HOST:PORT for clients.
+	ID, Address string
+	IsDown      bool
+}
+
+// HostPort returns the two parts of the address. An IPv6 address has no brackets.
+func (p Peer) HostPort() (host, port string) {
+	host, port, _ = net.SplitHostPort(p.Address) // membership has validated it
+	return host, port
+}
+
+// runID returns the node id, padded to the 40 digits of a Redis run id.
+func (p Peer) runID() string { return p.ID + "00000000" }
+
+// SubscriptionKind distinguishes channels from patterns. Its value is the prefix of the words
+// "subscribe", "unsubscribe" and "message" in replies.
+type SubscriptionKind string
+
+// The kinds of subscription.
+const (
+	Channels SubscriptionKind = ""
+	Patterns SubscriptionKind = "p"
+)
+
+var sentinelCommands = []Command{
+	{
+		Name: "sentinel", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
+		Handle: sentinel, Barrier: true,
+		Since: "2.8.4", Group: "sentinel", Summary: "Returns the node that clients should use",
+	},
+	{
+		Name: "role", Arity: 1, Flags: NoScript | Fast, Role: token.Monitor,
+		Handle: role,
+		Since:  "2.8.12", Group: "server", Summary: "Reports that this node accepts writes",
+	},
+	{
+		Name: "subscribe", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
+		Handle: subscribe, Barrier: true,
+		Since: "2.0.0", Group: "pubsub", Summary: "Subscribes to Sentinel events",
+	},
+	{
+		Name: "psubscribe", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
+		Handle: subscribePatterns, Barrier: true,
+		Since: "2.0.0", Group: "pubsub", Summary: "Subscribes to the Sentinel events that match patterns",
+	},
+	{
+		Name: "unsubscribe", Arity: -1, Flags: NoScript | NoMulti, Role: token.Monitor,
+		Handle: unsubscribe(Channels), Barrier: true,
+		Since: "2.0.0", Group: "pubsub", Summary: "Cancels SUBSCRIBE",
+	},
+	{
+		Name: "punsubscribe", Arity: -1, Flags: NoScript | NoMulti, Role: token.Monitor,
+		Handle: unsubscribe(Patterns), Barrier: true,
+		Since: "2.0.0", Group: "pubsub", Summary: "Cancels PSUBSCRIBE",
+	},
+}
+
+// AllowedWhileSubscribed reports whether a RESP2 connection with subscriptions may send the command.
+// Such a client cannot distinguish other replies from messages.
+func (c *Command) AllowedWhileSubscribed() bool {
+	return c.Group == "pubsub" || c.Name == "ping" || c.Name == "quit" || c.Name == "reset"
+}
+
+// AllowedWhileStopping reports whether a node that is shutting down executes the command on a new
+// connection. These are the commands that a client needs to find another node.
+func (c *Command) AllowedWhileStopping() bool {
+	return c.Group == "pubsub" || slices.Contains([]string{"sentinel", "auth", "hello", "client", "quit"}, c.Name)
+}
+
+// IsSentinel reports whether args, which may be empty, is a SENTINEL command.
+func IsSentinel(args [][]byte) bool { return len(args) > 0 && isOption(args[0], "sentinel") }
+
+// AuthPassword returns the password and true if args, which may be empty, is a valid AUTH command.
+func AuthPassword(args [][]byte) ([]byte, bool) {
+	if len(args) < 2 || len(args) > 3 || !isOption(args[0], "auth") {
+		return nil, false
+	}
+	return args[len(args)-1], true
+}
+
+// sentinel executes the subcommands of SENTINEL that client libraries use for discovery.
+func sentinel(env *Env, args [][]byte) resp.Reply {
+	s, subcommand := env.Sentinel, strings.ToLower(string(args[1]))
+	takesName := slices.Contains([]string{"get-master-addr-by-name", "master", "sentinels", "replicas", "slaves"}, subcommand)
+	switch {
+	case !(takesName && len(args) == 3 || subcommand == "masters" && len(args) == 2):
+		return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'sentinel|%.40s'. "+
+			"Supported subcommands are GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, REPLICAS and SENTINELS.", subcommand)
+	case takesName && string(args[2]) != s.MasterName():
+		// Redis replies to GET-MASTER-ADDR-BY-NAME with nil, which would not reveal the cause.
+		return resp.Errorf("ERR No such master with that name: the master name is the cluster name, '%s'", s.MasterName())
+	}
+	master, ok := s.Master()
+	if !ok {
+		return resp.Reply{}
+	}
+	switch subcommand {
+	case "get-master-addr-by-name":
+		host, port := master.HostPort()
+		return resp.List(bulk(host), bulk(port))
+	case "master":
+		return describeMaster(s, master)
+	case "masters":
+		return resp.List(describeMaster(s, master))
+	case "sentinels":
+		return describeSentinels(s)
+	}
+	// Every node replies to ROLE with "master", and libraries reject a replica that does.
+	return resp.List()
+}
+
+func describeMaster(s Sentinel, master Peer) resp.Reply {
+	others, quorum := s.Sentinels()
+	return describePeer(master, s.MasterName(), "master", "role-reported", "master",
+		"num-slaves", "0", "num-other-sentinels", strconv.Itoa(len(others)), "quorum", strconv.Itoa(quorum))
+}
+
+func describeSentinels(s Sentinel) resp.Reply {
+	others, _ := s.Sentinels()
+	reply := resp.List()
+	for _, p := range others {
+		flags := "sentinel"
+		if p.IsDown {
+			flags = "s_down,sentinel"
+		}
+		reply.Items = append(reply.Items, describePeer(p, p.runID(), flags))
+	}
+	return reply
+}
+
+// describePeer returns the fields that all instances have, followed by more names and values.
+func describePeer(p Peer, name, flags string, more ...string) resp.Reply {
+	host, port := p.HostPort()
+	reply := resp.Reply{Kind: resp.Map}
+	for _, text := range append([]string{"name", name, "ip", host, "port", port, "runid", p.runID(), "flags", flags}, more...) {
+		reply.Items = append(reply.Items, bulk(text))
+	}
+	return reply
+}
+
+// role executes ROLE. Every node accepts writes, so each one is a master without replicas.
+func role(*Env, [][]byte) resp.Reply { return resp.List(bulk("master"), resp.Number(0), resp.List()) }
+
+// errNoPubSub starts like the error for an unknown command, which clients expect when they probe for
+// pub/sub.
+func errNoPubSub(name []byte) resp.Reply {
+	return resp.Errorf("ERR unknown command '%s' for this channel: snakes does not support pub/sub, "+
+		"except for Sentinel events such as %s", name, ChannelSwitch)
+}
+
+// isEventChannel reports whether name has the form of a Sentinel event.
+func isEventChannel(name []byte) bool { return len(name) > 0 && (name[0] == '+' || name[0] == '-') }
+
+// subscribe executes SUBSCRIBE channel [channel ...].
+func subscribe(env *Env, args [][]byte) resp.Reply {
+	if slices.ContainsFunc(args[1:], func(name []byte) bool { return !isEventChannel(name) }) {
+		return errNoPubSub(args[0])
+	}
+	return env.Sentinel.Subscribe(Channels, args[1:])
+}
+
+// subscribePatterns executes PSUBSCRIBE pattern [pattern ...]. One pattern for Sentinel events is
+// enough, because node-redis also sends "switch-master", which matches no event.
+func subscribePatterns(env *Env, args [][]byte) resp.Reply {
+	matchesEvent := func(pattern []byte) bool {
+		return isEventChannel(pattern) || glob.Match(pattern, []byte(ChannelSwitch)) || glob.Match(pattern, []byte(ChannelDown))
+	}
+	if !slices.ContainsFunc(args[1:], matchesEvent) {
+		return errNoPubSub(args[0])
+	}
+	return env.Sentinel.Subscribe(Patterns, args[1:])
+}
+
+// unsubscribe returns the handler of UNSUBSCRIBE [channel ...] or PUNSUBSCRIBE [pattern ...].
+func unsubscribe(kind SubscriptionKind) func(*Env, [][]byte) resp.Reply {
+	return func(env *Env, args [][]byte) resp.Reply { return env.Sentinel.Unsubscribe(kind, args[1:]) }
+}
+
+// subscribedPong is the reply to PING on a RESP2 connection with subscriptions.
+func subscribedPong(args [][]byte) resp.Reply {
+	return resp.List(bulk("pong"), resp.Value(slices.Concat(args[1:]...)))
+}

@@ -1,0 +1,267 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/internal/sentinel"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
+)
+
+var (
+	memberA      = sentinel.Member{ID: "a", Address: "10.0.0.1:9000", Live: true}
+	memberB      = sentinel.Member{ID: "b", Address: "[fd00::2]:9001", Live: true}
+	memberDown   = sentinel.Member{ID: "c", Address: "10.0.0.3:9000"}
+	memberLegacy = sentinel.Member{ID: "d", Address: "10.0.0.4:9000", Live: true, Legacy: true}
+)
+
+const (
+	askMaster = "sentinel get-master-addr-by-name snakes"
+	addressA  = `["10.0.0.1" "9000"]`
+	addressB  = `["fd00::2" "9001"]`
+	switchAB  = `"snakes 10.0.0.1 9000 fd00::2 9001"`
+)
+
+// startSentinel starts a server on member A. It names the member in master, and has no majority while
+// that is nil.
+func startSentinel(t *testing.T, c *cluster, change func(*Config)) (n *node, master *atomic.Pointer[sentinel.Member]) {
+	master = new(atomic.Pointer[sentinel.Member])
+	master.Store(&memberA)
+	return c.start(t, func(config *Config) {
+		config.Sentinel = SentinelConfig{
+			MasterName: "snakes", Self: memberA.ID,
+			Members: func() []sentinel.Member { return []sentinel.Member{memberA, memberB, memberDown, memberLegacy} },
+			Master: func() (sentinel.Member, error) {
+				if m := master.Load(); m != nil {
+					return *m, nil
+				}
+				return sentinel.Member{}, sentinel.ErrNoMajority
+			},
+		}
+		if change != nil {
+			change(config)
+		}
+	}), master
+}
+
+// wantReplies fails unless these are the next replies or messages.
+func (c *testClient) wantReplies(replies ...string) {
+	c.t.Helper()
+	for _, want := range replies {
+		if got := c.reply(); got != want {
+			c.t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestSentinelDescribesTheCluster(t *testing.T) {
+	n, master := startSentinel(t, newCluster(), nil)
+	const described = `["name" "snakes" "ip" "10.0.0.1" "port" "9000" "runid" "a00000000" "flags" "master" "role-reported" "master" ` +
+		`"num-slaves" "0" "num-other-sentinels" "2" "quorum" "3"]`
+	client := n.dial()
+	client.want(
+		askMaster, addressA,
+		"SENTINEL MASTER snakes", described,
+		"sentinel masters", "["+described+"]",
+		"sentinel replicas snakes", "[]",
+		"sentinel slaves snakes", "[]",
+		"sentinel sentinels snakes", `[["name" "b00000000" "ip" "fd00::2" "port" "9001" "runid" "b00000000" "flags" "sentinel"] `+
+			`["name" "c00000000" "ip" "10.0.0.3" "port" "9000" "runid" "c00000000" "flags" "s_down,sentinel"]]`,
+		"sentinel get-master-addr-by-name mymaster", "-ERR No such master with that name: the master name is the cluster name, 'snakes'",
+		"sentinel master", "-ERR unknown subcommand or wrong number of arguments...",
+		"sentinel failover snakes", "-ERR unknown subcommand...",
+	)
+	master.Store(&memberB)
+	client.want(askMaster, addressB, "role", `["master" 0 []]`, "set a 1", "OK")
+}
+
+func TestSentinelWithoutMajorityDisconnectsAfterADelay(t *testing.T) {
+	n, master := startSentinel(t, newCluster(), nil)
+	master.Store(nil)
+	for _, line := range []string{askMaster, "sentinel masters", "sentinel sentinels snakes", "subscribe +switch-master"} {
+		client, started := n.dial(), time.Now()
+		client.send("echo before", line, "echo after")
+		client.wantReplies(`"before"`)
+		client.wantEnd()
+		if took := time.Since(started); took < hangUpDelay {
+			t.Errorf("%s: disconnected after %v, want at least %v", line, took, hangUpDelay)
+		}
+	}
+}
+
+func TestSentinelAcceptsAnyValidToken(t *testing.T) {
+	n, _ := startSentinel(t, newCluster(), func(config *Config) {
+		config.LookupToken = func(text string) token.Grant {
+			return map[string]token.Grant{"monitor": {Role: token.Monitor}, "scoped": {Role: token.Read, Prefix: "3/"}}[text]
+		}
+	})
+	for _, password := range []string{"monitor", "scoped"} {
+		n.dial().want(
+			askMaster, "-NOAUTH...", "role", "-NOAUTH...", "subscribe +sdown", "-NOAUTH...", "psubscribe *", "-NOAUTH...",
+			"auth "+password, "OK",
+			askMaster, addressA, "role", `["master" 0 []]`, "subscribe +sdown", `["subscribe" "+sdown" 1]`,
+		)
+	}
+}
+
+func TestStoppingNodeStillNamesTheMaster(t *testing.T) {
+	c := newCluster()
+	n, master := startSentinel(t, c, nil)
+	master.Store(&memberB)
+	if err := n.Drain(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	n.Close()
+	client := n.dial()
+	client.want("hello 3", "[...", "client setname app", "OK", askMaster, addressB, "incr a", "-LOADING...")
+	client.wantEnd()
+	if _, err := c.Lookup("a"); err == nil {
+		t.Error("a stopping node executed a write")
+	}
+	silent := n.dial()
+	silent.want(askMaster, addressB)
+	silent.wantEnd()
+}
+
+func TestStartingNodeSendsSentinelClientsElsewhere(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	lookupToken := func(text string) token.Grant { return map[string]token.Grant{"valid": {Role: token.Read}}[text] }
+	for lines, replies := range map[string][]string{
+		askMaster:                    nil,
+		"auth valid\r\n" + askMaster: {"OK"},
+		"auth wrong\r\n" + askMaster: {"-LOADING"},
+		"auth valid\r\nget a":        {"OK", "-LOADING"},
+		"ping":                       {"-LOADING"},
+		"*x":                         {"-LOADING"},
+	} {
+		client := (&node{t: t, listener: listener}).dial()
+		accepted, err := listener.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		ServeOutside(&web.Conn{Conn: accepted}, web.ErrStarting, lookupToken)
+		client.send(lines)
+		for _, want := range replies {
+			if got := client.reply(); !strings.HasPrefix(got, want) {
+				t.Errorf("%q: got %s, want %s", lines, got, want)
+			}
+		}
+		client.wantEnd()
+	}
+}
+
+func TestTryAgainDisconnectsOnlyIfTheNodeIsNotReady(t *testing.T) {
+	c := newCluster()
+	var isReady atomic.Bool
+	n, _ := startSentinel(t, c, func(config *Config) {
+		config.Ready = func() error {
+			if isReady.Load() {
+				return nil
+			}
+			return errors.New("no quorum")
+		}
+	})
+	client := n.dial()
+	client.want("ping", "-LOADING...")
+	client.want("set a x", "OK", "incr a", "-ERR value is not an integer...")
+	c.setFails(func(string, string) error { return replication.ErrNotReady })
+	isReady.Store(true)
+	client.want("get a", "-TRYAGAIN...")
+	client.want("get a", "-TRYAGAIN...")
+	isReady.Store(false)
+	client.want("get a", "-TRYAGAIN...", "echo rest", `"rest"`)
+	client.wantEnd()
+}
+
+func TestSubscribersLearnOfEachFailoverOnce(t *testing.T) {
+	t.Parallel()
+	n, master := startSentinel(t, newCluster(), nil)
+	channels, patterns := n.dial(), n.dial()
+	channels.send("subscribe +switch-master -odown +switch-master")
+	channels.wantReplies(`["subscribe" "+switch-master" 1]`, `["subscribe" "-odown" 2]`, `["subscribe" "+switch-master" 2]`)
+	patterns.want("hello 3", "[...")
+	patterns.send("psubscribe switch-master [-+]sdown")
+	patterns.wantReplies(`["psubscribe" "switch-master" 1]`, `["psubscribe" "[-+]sdown" 2]`)
+	if listed := n.Connections(token.Grant{Role: token.Monitor}); listed[0].Channels != 2 || listed[1].Patterns != 2 {
+		t.Errorf("CLIENT LIST shows %+v, want two subscriptions each", listed)
+	}
+	n.EndConnections() // a drained node remains a Sentinel
+
+	master.Store(&memberB)
+	channels.wantReplies(`["message" "+switch-master" ` + switchAB + `]`)
+	if kind, _ := patterns.in.Peek(1); string(kind) != ">" {
+		t.Errorf("a RESP3 message starts with %q, want a push", kind)
+	}
+	patterns.wantReplies(`["pmessage" "[-+]sdown" "+sdown" "master snakes 10.0.0.1 9000"]`)
+	patterns.want("ping", "PONG", askMaster, addressB)
+
+	master.Store(&memberA)
+	channels.wantReplies(`["message" "+switch-master" "snakes fd00::2 9001 10.0.0.1 9000"]`)
+	master.Store(nil)
+	channels.wantEnd()
+}
+
+func TestSubscribedModeOfRESP2(t *testing.T) {
+	n, _ := startSentinel(t, newCluster(), nil)
+	client := n.dial()
+	client.want(
+		"unsubscribe", `["unsubscribe" nil 0]`,
+		"subscribe +sdown", `["subscribe" "+sdown" 1]`,
+		"psubscribe *", `["psubscribe" "*" 2]`,
+		"ping", `["pong" ""]`, "ping x", `["pong" "x"]`,
+		"get a", "-ERR Can't execute 'get'...",
+		"unsubscribe +other", `["unsubscribe" "+other" 2]`,
+		"unsubscribe", `["unsubscribe" "+sdown" 1]`,
+		"punsubscribe", `["punsubscribe" "*" 0]`,
+		"get a", "nil",
+		"subscribe +sdown", `["subscribe" "+sdown" 1]`, "reset", "RESET", "ping", "PONG",
+	)
+	if subscribers := n.watcher.next(); len(subscribers) != 0 {
+		t.Errorf("%d subscribers remain", len(subscribers))
+	}
+}
+
+func TestOtherSubscriptionsAreRejected(t *testing.T) {
+	n, _ := startSentinel(t, newCluster(), nil)
+	n.dial().want(
+		"subscribe news", "-ERR unknown command 'subscribe'...",
+		"subscribe +sdown news", "-ERR unknown command 'subscribe'...",
+		"subscribe *", "-ERR unknown command 'subscribe'...",
+		"psubscribe __keyevent@0__:*", "-ERR unknown command 'psubscribe'...",
+		"publish +sdown x", "-UNSUPPORTED...",
+		"subscribe +"+strings.Repeat("x", maxChannel), "-TOOLARGE...",
+		"subscribe"+strings.Join(slices.Repeat([]string{" +x"}, maxSubscriptions+1), ""), "-TOOLARGE...",
+		"multi", "OK", "subscribe +sdown", "-ERR Command not allowed inside a transaction", "exec", "-EXECABORT...",
+		"ping", "PONG",
+	)
+}
+
+func TestAwaitRepliesWaitsForCommandsInProgress(t *testing.T) {
+	t.Parallel()
+	c := newCluster()
+	n, _ := startSentinel(t, c, nil)
+	client, began := n.dial(), make(chan struct{})
+	const commandTime = 4 * replyGrace
+	c.setFails(func(string, string) error { close(began); time.Sleep(commandTime); return nil })
+	started := time.Now()
+	client.send("incr a")
+	<-began
+	n.EndConnections()
+	n.AwaitReplies(context.Background())
+	if took := time.Since(started); took < commandTime {
+		t.Errorf("returned after %v, while the command ran for %v", took, commandTime)
+	}
+	client.wantReplies("1")
+}

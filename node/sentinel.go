@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/protocol7/snakes/node/internal/sentinel"
+	"github.com/protocol7/snakes/node/web"
+)
+
+// newElector returns this node's part in choosing the master for Sentinel clients.
+func (n *Node) newElector() *sentinel.Elector {
+	return sentinel.New(sentinel.Config{
+		Self: n.id, Members: n.sentinelMembers, Health: n.sentinelHealth, Send: n.peers.SendSentinel, Log: n.logger.Named("sentinel"),
+	})
+}
+
+// sentinelMembers implements sentinel.Config.Members.
+func (n *Node) sentinelMembers() (members []sentinel.Member) {
+	for _, m := range n.membership.Snapshot().Members {
+		if m.Counted {
+			members = append(members, sentinel.Member{ID: m.ID, Address: m.Address, Live: m.Live, Legacy: m.Protocol == 0})
+		}
+	}
+	return members
+}
+
+// sentinelHealth implements sentinel.Config.Health.
+func (n *Node) sentinelHealth() sentinel.Health {
+	self, _ := n.membership.Snapshot().Member(n.id)
+	switch {
+	case n.isStopping.Load(), n.isLeaving.Load(), !self.Counted, !self.Synced, n.membership.Apart() != nil:
+		return sentinel.Unavailable
+	case n.api.Ready() != nil:
+		return sentinel.Degraded
+	}
+	return sentinel.Ready
+}
+
+// handleSentinelMessage implements peer.ServerConfig.Sentinel.
+func (n *Node) handleSentinelMessage(ctx context.Context, message []byte) ([]byte, error) {
+	response, err := n.elector.HandleMessage(ctx, message)
+	if errors.Is(err, sentinel.ErrBadMessage) {
+		err = fmt.Errorf("%w: %w", web.ErrBadMessage, err)
+	}
+	return response, err
+}
+
+// stepDown calls withdraw, which makes this node unready and ends its Redis connections. If this node
+// is the Sentinel master, clients are directed to another one only after their commands in progress
+// have been answered. go-redis would otherwise abandon those commands and resend them.
+func (n *Node) stepDown(ctx context.Context, withdraw func()) {
+	n.elector.StepDown(func(isMaster bool) {
+		withdraw()
+		if isMaster {
+			n.redis.AwaitReplies(ctx)
+		}
+	})
+}
