@@ -1,14 +1,14 @@
-// Package token maps a client's access token to its role.
+// Package token reads and edits token files, and maps a client's access token to its [Grant].
 //
-// The caller extracts the token from a request and decides which role the request requires. A token
-// file has one line per token:
+// The caller extracts the token from a request and decides which role the request requires. Package
+// node/internal/access enforces scopes and size limits. A token file has one line per token:
 //
-//	read  2Wc5yDpYxSbcX8eA9rXcw3q1GZbYV0kq
 //	admin M8hJ0iQ1vS7n4uFz6LkTtRxPp3aGdWeB
+//	write 2Wc5yDpYxSbcX8eA9rXcw3q1GZbYV0kq name=shop db=1 max-size=2GiB
 //
-// The roles are read, write and admin, and each includes the permissions of the roles before it.
-// Several tokens may have the same role, so that a token can be rotated, or revoked for a single
-// client.
+// The roles are monitor, read, write and admin, and each includes the permissions of the roles before
+// it. Several tokens may have the same role and name, so that a token can be rotated, or revoked for a
+// single client.
 //
 // # Invariants
 //
@@ -25,5 +25,5 @@
 //
 //	tokens, err := token.Load("tokens.txt")
 //	...
-//	if tokens.Role(text) >= token.Write {
+//	if grant := tokens.Lookup(text); grant.Role >= token.Write && grant.Reaches(key) {
 package token

@@ -57,6 +57,9 @@ func parseLine(line string) (token string, grant Grant, err error) {
 	if grant, err = NewGrant(role, attributes); err != nil {
 		return "", Grant{}, fmt.Errorf("is invalid: %w", err)
 	}
+	if strings.Contains(grant.Name, textfile.Unquote(token)) {
+		return "", Grant{}, errors.New("is invalid: name must not contain the token, because names appear in logs and metrics")
+	}
 	return token, grant, nil
 }
 

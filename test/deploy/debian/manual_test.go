@@ -115,11 +115,21 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 		got := f.machines[2].Run("curl -s -o /dev/null -w '%{http_code}' " + request)
 		equal(t, "a stranger's "+request, got, want)
 	}
+	deployment.run("workstation", f.checkout)
+	f.checkApplicationToken(t, "shop.token", "1/a", "2/a")
+	f.checkApplicationToken(t, "cache.token", "2/a", "1/a")
 
 	before := f.secret(t)
 	readPage(t, "secret.md").run("checkout", f.checkout)
 	if after := f.secret(t); after == before || strings.Count(after, "\n") != 1 {
 		t.Errorf("the secret is not another one alone: %d lines", strings.Count(after, "\n"))
+	}
+	for _, home := range append([]string{f.checkout.Work}, f.homes...) {
+		for _, name := range []string{"secret.txt", "tokens.txt"} {
+			if _, err := os.Stat(filepath.Join(home, name)); err == nil {
+				t.Errorf("%s was left in %s", name, home)
+			}
+		}
 	}
 	began := f.processes()
 	readPage(t, "operations.md").run("checkout", f.checkout)
@@ -129,14 +139,29 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 		}
 	}
 	f.startAsStatusSays(t)
-	equal(t, "the value in the end", f.machines[0].Run("snakes get app/greeting --token-file "+f.homes[0]+"/tokens.txt"), "hello there")
+	equal(t, "the value in the end", f.machines[0].Run("snakes get app/greeting --token-file /etc/snakes/tokens.txt"), "hello there")
+}
+
+// checkApplicationToken checks that the token in a file of the operator can write only its own key.
+func (f *fleet) checkApplicationToken(t *testing.T, file, own, foreign string) {
+	t.Helper()
+	token, err := os.ReadFile(filepath.Join(f.checkout.Work, file))
+	cluster.Must(t, err)
+	put := "curl -s -o /dev/null -w '%{http_code}' -X PUT -d x -H 'Authorization: Bearer " + strings.TrimSpace(string(token)) + "' http://10.0.0.3:9000/"
+	cluster.Await(t, time.Minute, "the node to accept "+file, func() error {
+		if got := f.machines[2].Run(put + own); got != "201" {
+			return errors.New(got)
+		}
+		return nil
+	})
+	equal(t, "a foreign key with "+file, f.machines[2].Run(put+foreign), "403")
 }
 
 // startAsStatusSays stops the node of the last machine, and runs the first command there that status
 // offers on the first machine.
 func (f *fleet) startAsStatusSays(t *testing.T) {
 	t.Helper()
-	status := "snakes status --token-file " + f.homes[0] + "/tokens.txt"
+	status := "snakes status --token-file /etc/snakes/tokens.txt"
 	f.machines[2].Run("systemctl stop snakes")
 	const want = "sudo systemctl start snakes.service"
 	cluster.Await(t, time.Minute, "status to offer "+want, func() error {
