@@ -1,0 +1,94 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+const cacheToken = "token-of-the-page-cache"
+
+func TestAnApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
+	t.Parallel()
+	const limit, pageOnDisk = 1 << 20, 8 << 10
+	page := strings.Repeat("p", 8000)
+	n := runShared(t, sharedTokens+"write "+cacheToken+" name=cache db=2 max-size=1MiB\n")
+	cache, shop := n.dialAs(t, cacheToken), n.dialAs(t, shopToken)
+	cache.want("set hits 9", "+OK", "set lock me ex 100", "+OK")
+
+	var writers sync.WaitGroup
+	for writer := range 4 {
+		c := n.dialAs(t, cacheToken)
+		writers.Go(func() {
+			for round := range 10 {
+				var pipeline strings.Builder
+				for i := range 20 {
+					fmt.Fprintf(&pipeline, "set page:%d:%d:%d %s %s\r\n", writer, round, i, page, []string{"", "nx"}[writer%2])
+				}
+				_, _ = io.WriteString(c, pipeline.String()) // the read below fails too
+				for range 20 {
+					if reply, err := c.in.ReadString('\n'); reply != "+OK\r\n" && !strings.HasPrefix(reply, "-OOM ") {
+						t.Errorf("got %q, %v; want OK or OOM", reply, err)
+						return
+					}
+				}
+			}
+		})
+	}
+	for i := range 50 {
+		shop.want(fmt.Sprint("set session:", i, " ", page), "+OK")
+	}
+	writers.Wait()
+	for i := 0; i < limit/pageOnDisk && cache.do("set", fmt.Sprint("last:", i), page) == "+OK"; i++ { // writes in flight count twice for a moment
+	}
+	if used := n.store.Usage("2/").Bytes; used < limit || used >= limit+pageOnDisk {
+		t.Errorf("the cache uses %d bytes, want its limit of %d plus less than one value", used, limit)
+	}
+	shop.want("set session:new x", "+OK")
+
+	const oom = "-OOM The token cache has reached its limit of max-size=1MiB..."
+	cache.want("set new x", oom, "set new x nx", oom, "incr new", oom, "append hits "+page, oom, "mset a 1 b 2", oom,
+		"eval return(redis.call('set',KEYS[1],1)) 1 new", oom, "hset new f v", oom, "exists new a b", ":0",
+		"get hits", "9", "incr hits", ":10", "set hits 0", "+OK", "expire hits 100", ":1", "getex lock ex 200", "me", "persist lock", ":1")
+	cache.want("rename hits moved", "+OK", "rename moved hits", "+OK")
+	for request, want := range map[string]string{
+		"PUT /2/new x": "507", "PUT /2/new?ttl=1h x": "507", "POST /2/new?add=1": "507", `LOCK /2/new {"ID":"a"}`: "507",
+		`POST /-/batch [{"put":"2/new","value":"x"}]`: `"status":507`, "PUT /2/hits " + page: "max-size=1MiB",
+		"GET /2/lock": "200 me", "PUT /2/lock?ttl=1h&value=keep": "201", "POST /2/hits?add=1": "200",
+	} {
+		method, rest, _ := strings.Cut(request, " ")
+		target, body, _ := strings.Cut(rest, " ")
+		if got := n.askAs(t, cacheToken, method, target, body); !strings.Contains(got, want) {
+			t.Errorf("%.50s: got %s, want %s", request, got, want)
+		}
+	}
+	c, err := client.New(client.Config{Servers: []string{n.Address()}, Token: cacheToken})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Put(t.Context(), "2/new", client.Value{}, client.Default); !errors.Is(err, client.ErrQuota) {
+		t.Errorf("Go client: got %v, want ErrQuota", err)
+	}
+	if got := n.askAs(t, monitorToken, "GET", "/-/events?follow=0", ""); strings.Count(got, `"token":"cache"`) != 1 {
+		t.Errorf("got these events, want one that names the token:\n%s", got)
+	}
+
+	cache.want("del lock hits", ":2", "set new x", "+OK", "flushdb", "+OK", "set page "+page, "+OK")
+}
+
+func TestRaisingTheSizeLimitAppliesToOpenConnections(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, "write "+cacheToken+" prefix=cache: max-size=8KiB")
+	n.put(t, "other", "does not count")
+	c := n.dialAs(t, cacheToken)
+	c.want("set cache:large "+strings.Repeat("x", 9000), "-OOM This token is limited to max-size=8KiB, and this value alone...",
+		"set cache:a 1", "+OK", "set cache:b 1", "+OK", "set cache:c 1", "-OOM...")
+	n.reload(t, "write "+cacheToken+" prefix=cache: max-size=12KiB")
+	c.want("set cache:c 1", "+OK", "set cache:d 1", "-OOM...")
+}

@@ -1,0 +1,257 @@
+package node
+
+import (
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/node/redis/command"
+)
+
+// do sends a command and returns its reply. The elements of an array are joined by spaces.
+func (c *redisClient) do(args ...string) string {
+	c.t.Helper()
+	if _, err := c.Write(redis.AppendCommand(nil, args...)); err != nil {
+		c.t.Fatal(err)
+	}
+	return c.readReply()
+}
+
+func (c *redisClient) readReply() string {
+	c.t.Helper()
+	line, err := c.in.ReadString('\n')
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	line = strings.TrimSpace(line)
+	n, _ := strconv.Atoi(line[1:]) // only used for lengths
+	switch {
+	case line[0] == '*' && n >= 0:
+		items := make([]string, n)
+		for i := range items {
+			items[i] = c.readReply()
+		}
+		return strings.Join(items, " ")
+	case line[0] == '$' && n >= 0:
+		text := make([]byte, n+2)
+		if _, err := io.ReadFull(c.in, text); err != nil {
+			c.t.Fatal(err)
+		}
+		return string(text[:n])
+	}
+	return line
+}
+
+// want sends commands and checks their replies. steps alternates between a command and its reply, in
+// which a trailing "..." matches anything.
+func (c *redisClient) want(steps ...string) {
+	c.t.Helper()
+	for step := range slices.Chunk(steps, 2) {
+		got := c.do(strings.Fields(step[0])...)
+		if start, isOpen := strings.CutSuffix(step[1], "..."); got != step[1] && !(isOpen && strings.HasPrefix(got, start)) {
+			c.t.Errorf("%.100s: got %.200q, want %q", step[0], got, step[1])
+		}
+	}
+}
+
+func (n *sharedNode) dialAs(t testing.TB, text string) *redisClient {
+	t.Helper()
+	c := n.dialRedis(t)
+	c.want("auth "+text, "+OK")
+	return c
+}
+
+// commandExamples exercises the commands that cannot be derived from the registry. An example is a
+// sequence of commands separated by semicolons, which run on a new connection. $KEY is replaced by each
+// foreign name, $PREFIX by each foreign prefix, $OWN by a key in the scope, and $REPLY by the previous
+// reply. A single command with $KEY, other than a script, must fail with NOPERM.
+var commandExamples = map[string][]string{
+	"eval":       {"eval return(redis.call('get',KEYS[1])) 1 $KEY", "eval redis.call('del',KEYS[1]) 1 $KEY", "eval return(redis.call('get',ARGV[1])) 1 $OWN $KEY", "eval return(redis.call('keys','*')) 0", "eval redis.call('select',0)return(redis.call('get',KEYS[1])) 1 $KEY"},
+	"eval_ro":    {"eval_ro return(redis.call('get',KEYS[1])) 1 $KEY", "eval_ro return(redis.call('get',ARGV[1])) 0 $KEY"},
+	"evalsha":    {"script load return(redis.call('get',KEYS[1])); evalsha $REPLY 1 $KEY"},
+	"evalsha_ro": {"script load return(redis.call('get',KEYS[1])); evalsha_ro $REPLY 1 $KEY"},
+	"script":     {"script flush"},
+	"function":   {"function flush", "function list"},
+
+	"lmpop":      {"lmpop 1 $KEY left", "lmpop 2 $OWN $KEY left"},
+	"zmpop":      {"zmpop 1 $KEY min", "zmpop 2 $OWN $KEY min"},
+	"sintercard": {"sintercard 1 $KEY", "sintercard 2 $OWN $KEY"},
+	"zintercard": {"zintercard 1 $KEY", "zintercard 2 $OWN $KEY"},
+	"zunion":     {"zunion 1 $KEY", "zunion 2 $OWN $KEY"},
+	"zinter":     {"zinter 1 $KEY", "zinter 2 $OWN $KEY"},
+	"zdiff":      {"zdiff 1 $KEY", "zdiff 2 $OWN $KEY"},
+
+	"keys":      {"keys $PREFIX*", "keys *k*"},
+	"scan":      {"scan 0 count 1000", "scan 0 match $PREFIX* count 1000"},
+	"randomkey": {strings.Repeat("randomkey;", 20) + "randomkey"},
+	"dbsize":    {"dbsize"},
+	"flushdb":   {"flushdb", "select 0; flushdb", "select 10; flushdb"},
+	"flushall":  {"flushall"},
+
+	"select":   {"select 0; get $KEY; keys *", "select 2; get k; del k; keys *", "select 10; get k; del k; keys *"},
+	"reset":    {"reset; get $KEY; keys *"},
+	"auth":     {"auth wrong; get $KEY"},
+	"hello":    {"hello 2 auth default wrong; get $KEY"},
+	"readonly": {"readonly; get $KEY; keys *"},
+	"multi":    {"multi; get $KEY; exec", "multi; select 0; get $KEY; del $KEY; keys *; exec"},
+	"exec":     {"watch $KEY; multi; set $KEY x; exec"},
+	"wait":     {"set $KEY x; wait 0 1"},
+	"waitaof":  {"set $KEY x; waitaof 0 0 1"},
+
+	"client":  {"client list", "client info"},
+	"command": {"command count"},
+	"config":  {"config get *"},
+	"info":    {"info everything"},
+	"echo":    {"echo x"},
+}
+
+// commandsWithoutInput take no arguments, so they are sent as they are.
+var commandsWithoutInput = strings.Fields("discard unwatch ping quit readwrite time")
+
+// keyExamples derives examples from the positions of a command's keys. Each has a foreign key in one
+// position and a key of the scope in the others.
+func keyExamples(cmd *command.Command) (examples []string) {
+	count := max(cmd.Arity, -cmd.Arity, cmd.KeyArgs.First+1)
+	if cmd.KeyArgs.Last < 0 {
+		count += cmd.KeyArgs.Step // a second key
+	}
+	numbers := make([][]byte, count)
+	for i := range numbers {
+		numbers[i] = []byte(strconv.Itoa(i))
+	}
+	positions, _ := cmd.Keys(numbers)
+	for _, foreign := range positions {
+		args := slices.Repeat([]string{"1"}, count)
+		args[0] = cmd.Name
+		for _, position := range positions {
+			i, _ := strconv.Atoi(string(position))
+			if args[i] = "$OWN"; string(position) == string(foreign) {
+				args[i] = "$KEY"
+			}
+		}
+		examples = append(examples, strings.Join(args, " "))
+	}
+	return examples
+}
+
+// runExample sends the commands of an example, and returns their replies.
+func runExample(c *redisClient, example string, replacements ...string) (replies []string) {
+	last := ""
+	for line := range strings.SplitSeq(example, ";") {
+		args := strings.Fields(line)
+		for i := range args {
+			args[i] = strings.NewReplacer(append(replacements, "$REPLY", last)...).Replace(args[i])
+		}
+		last = c.do(args...)
+		replies = append(replies, last)
+	}
+	return replies
+}
+
+func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
+	t.Parallel()
+	names := []string{"config/web/../k", "../10/k", "/../2/k"}
+	for _, key := range foreignKeys {
+		names = append(names, client.NameOf(key))
+	}
+	forEachRestrictedToken(t, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
+		for _, name := range command.Names() {
+			cmd, _ := command.Find([]byte(name))
+			examples, isDerived := commandExamples[name], false
+			switch {
+			case slices.Contains(commandsWithoutInput, name):
+				examples = []string{name}
+			case examples == nil && cmd.KeyArgs.First > 0 && cmd.Flags&command.MovableKeys == 0:
+				examples, isDerived = keyExamples(cmd), true
+			}
+			if len(examples) == 0 {
+				t.Errorf("add %s to commandExamples, or to commandsWithoutInput", name)
+			}
+			for _, example := range examples {
+				inputs := []string{""}
+				switch {
+				case strings.Contains(example, "$PREFIX"):
+					inputs = foreignPrefixes
+				case isDerived && name != "get" && name != "set": // all commands encode names in the same way
+					inputs = []string{"10/k", "config/webx/k"}
+				case strings.Contains(example, "$KEY"):
+					inputs = names
+				}
+				c := n.dialAs(t, text)
+				for _, input := range inputs {
+					replies := runExample(c, example, "$KEY", input, "$PREFIX", input, "$OWN", "config/web/own")
+					check(example+" with "+input, strings.Join(replies, "\n"))
+					isForeign := text != shopToken && !strings.HasPrefix(input, "config/web/")
+					mustFail := isForeign && strings.Contains(example, "$KEY") && !strings.ContainsAny(example, ";(")
+					if mustFail && !strings.HasPrefix(replies[0], "-NOPERM") && !strings.HasPrefix(replies[0], "-CROSSSLOT") {
+						t.Errorf("%s with %s: got %s, want NOPERM; if the arguments are invalid, add the command to commandExamples", example, input, replies[0])
+					}
+				}
+				_ = c.Close()
+			}
+		}
+	})
+}
+
+func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	n.plantCanaries(t)
+	n.dialAs(t, shopToken).want("set k mine", "+OK", "keys *", "k", "dbsize", ":1", "randomkey", "k", "select 1", "+OK",
+		"select 0", "-NOPERM this token can access only database 1...", "script flush", "-NOPERM...", "reset", "+RESET", "get k", "-NOAUTH...")
+	n.dialRedis(t).want("hello 2 auth default "+shopToken, "server...", "get k", "mine")
+	n.dialRedis(t).want("auth "+adminToken, "+OK", "get 1/k", "mine")
+
+	site := n.dialAs(t, webToken)
+	site.want("mset config/web/a 1 config/k 2", "-NOPERM The token web can access only keys that start with config/web/", "dbsize", ":0", "randomkey", "$-1",
+		"mset config/web/a 1 config/web/b 2", "+OK", "keys *", "config/web/a config/web/b", "keys 2/*", "", "dbsize", ":2", "select 1", "-NOPERM...")
+	cursor, first, _ := strings.Cut(site.do("scan", "0", "count", "1"), " ")
+	if rest := site.do("scan", cursor); first != "config/web/a" || rest != "0 config/web/b" {
+		t.Errorf("SCAN: got %s and %s", first, rest)
+	}
+	site.want("rename config/web/a config/k", "-NOPERM...", "rename config/k config/web/a", "-NOPERM...", "get config/web/a", "1")
+	site.want("flushall", "+OK", "dbsize", ":0")
+	n.dialAs(t, shopToken).want("dbsize", ":1")
+
+	n.dialAs(t, monitorToken).want("info server", "# Server...", "config get appendonly", "appendonly yes", "client setname exporter", "+OK", "dbsize", "-NOPERM...")
+}
+
+func TestAConnectionNeverMixesThePermissionsOfTwoTokens(t *testing.T) {
+	t.Parallel()
+	const reader = "token-that-only-reads"
+	n := runShared(t, sharedTokens+"read "+reader+" db=2\n")
+	n.put(t, "2/k", "kept")
+	n.dialAs(t, shopToken).want("multi", "+OK", "auth "+reader, "+QUEUED", "set k x", "+QUEUED", "flushdb", "+QUEUED", "get k", "+QUEUED",
+		"exec", "+OK -NOPERM...", "get k", "kept")
+
+	pipeline := n.dialAs(t, shopToken)
+	if _, err := io.WriteString(pipeline, "set k mine\r\nauth "+reader+"\r\nget k\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if got := pipeline.readReply() + pipeline.readReply() + pipeline.readReply(); got != "+OK+OKkept" {
+		t.Errorf("AUTH in a pipeline: got %s", got)
+	}
+}
+
+func TestOpenConnectionsFollowTheTokenFile(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	n.put(t, "config/web/secret", "x")
+	n.put(t, "2/k", "two")
+	shop, site, admin := n.dialAs(t, shopToken), n.dialAs(t, webToken), n.dialAs(t, adminToken)
+	site.want("multi", "+OK", "get config/web/secret", "+QUEUED")
+	admin.want("multi", "+OK", "flushall", "+QUEUED")
+
+	n.reload(t, "write "+shopToken+" db=2\nwrite "+webToken+" prefix=config/web/public/\n")
+	site.want("exec", "-EXECABORT...", "get config/web/secret", "-NOPERM...", "set config/web/public/a 1", "+OK")
+	admin.want("exec", "-NOAUTH...")
+	shop.want("set k x", "-NOPERM...")
+	if _, err := shop.in.ReadByte(); err != io.EOF {
+		t.Errorf("after the database of a token has changed: got %v, want the connection to close", err)
+	}
+	n.dialAs(t, shopToken).want("get k", "two")
+}

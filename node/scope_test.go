@@ -1,0 +1,401 @@
+package node
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// The tokens of a sharedNode.
+const (
+	adminToken   = "token-of-the-operators"
+	shopToken    = "token-of-the-shop-app"
+	webToken     = "token-of-the-web-app"
+	monitorToken = "token-of-the-monitoring"
+
+	sharedTokens = "admin " + adminToken + "\n" +
+		"write " + shopToken + " name=shop db=1\n" +
+		"write " + webToken + " name=web prefix=config/web/\n" +
+		"monitor " + monitorToken + " name=prometheus\n"
+)
+
+// canary is in the value of every foreign key, and in the names of those that no request mentions. It
+// must never appear in a response to a restricted token.
+const canary = "CANARY"
+
+var (
+	// foreignKeys are outside all scopes. They include neighbours of the scopes and escaped keys.
+	foreignKeys = []string{"10/k", "2/k", "1", "1k", "config/web", "config/webx/k", "config/k", "2/a%20%C3%B6", "1%252Fk"}
+	// foreignPrefixes select foreign keys. Some of them also select a scope.
+	foreignPrefixes = []string{"", "1", "10/", "2/", "c", "config/", "config/web", "config/webx/"}
+)
+
+// sharedNode is a node that several applications share.
+type sharedNode struct {
+	*running
+	tokenFile string
+}
+
+func runShared(t testing.TB, tokens string) *sharedNode {
+	t.Helper()
+	file := savedFile(t, tokens)
+	return &sharedNode{run(t, Config{TokenFile: file, SecretFile: savedFile(t, oldSecret), Bind: loopback, AnyKeys: true}), file}
+}
+
+// put stores a value without a token.
+func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
+	t.Helper()
+	receipt, err := n.replication.Put(t.Context(), key, []byte(value), web.PlainText, replication.LevelDefault)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return receipt
+}
+
+// putConflicting stores a value together with a conflicting one.
+func (n *sharedNode) putConflicting(t testing.TB, key, value string) {
+	t.Helper()
+	loser := replication.Loser{Record: replication.Record{Key: key, Value: []byte(value), ContentType: web.PlainText, Version: n.put(t, key, value).Version}}
+	n.put(t, key, value)
+	if err := n.replication.WriteAll(t.Context(), []replication.Record{loser.AsRecord()}, replication.LevelDefault)[0].Err; err != nil {
+		t.Fatal(err)
+	}
+}
+
+// plantCanaries stores the foreign keys, and mentions one in conflicts and events.
+func (n *sharedNode) plantCanaries(t testing.TB) {
+	t.Helper()
+	for _, key := range foreignKeys {
+		n.putConflicting(t, key, canary)
+		n.putConflicting(t, key+canary, canary)
+	}
+	n.events.Add("replication", hclog.Warn, "replica refused a write", []any{"key", "2/k" + canary, "error", errors.New("put 2/k" + canary)})
+}
+
+// foreignState returns the version of each record outside a scope, including conflicting values.
+func (n *sharedNode) foreignState(t testing.TB, grant token.Grant) map[string]version.Version {
+	t.Helper()
+	state := make(map[string]version.Version)
+	for _, prefix := range []string{"", replication.OwnPrefix + "lost/"} {
+		stretch, err := n.store.Range(replication.Span{Prefix: prefix, Limit: replication.MaxSpan})
+		if err != nil || stretch.More {
+			t.Fatalf("got %d records, %v", len(stretch.Entries), err)
+		}
+		for _, e := range stretch.Entries {
+			if !grant.Reaches(strings.TrimPrefix(e.Key, replication.OwnPrefix+"lost/")) {
+				state[e.Key] = e.Version
+			}
+		}
+	}
+	return state
+}
+
+// forEachRestrictedToken calls walk with each restricted token, on a node with canaries. walk calls
+// check with every response, which fails the test if it has a canary or a foreign record has changed.
+func forEachRestrictedToken(t *testing.T, walk func(t *testing.T, n *sharedNode, text string, check func(request, response string))) {
+	for _, text := range []string{shopToken, webToken, monitorToken} {
+		t.Run(text, func(t *testing.T) {
+			t.Parallel()
+			n := runShared(t, sharedTokens)
+			n.plantCanaries(t)
+			grant := n.tokens.Load().Lookup(text)
+			before := n.foreignState(t, grant)
+			walk(t, n, text, func(request, response string) {
+				t.Helper()
+				if at := strings.Index(response, canary); at >= 0 {
+					t.Errorf("%s reveals a foreign key or value: %s", request, response[max(0, at-200):min(len(response), at+50)])
+				}
+				if after := n.foreignState(t, grant); !maps.Equal(before, after) {
+					t.Errorf("%s changed a foreign key", request)
+					before = after
+				}
+			})
+		})
+	}
+}
+
+// request sends an HTTP request with a token. The caller closes the body.
+func (n *sharedNode) request(t testing.TB, text, method, target, body string, header ...string) *http.Response {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.Address(), strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.URL.Opaque = target // sent as it is
+	r.Header.Set("Authorization", "Bearer "+text)
+	for pair := range slices.Chunk(header, 2) {
+		r.Header.Set(pair[0], pair[1])
+	}
+	response, err := http.DefaultTransport.RoundTrip(r)
+	if err != nil {
+		t.Fatalf("%s %s: %v", method, target, err)
+	}
+	return response
+}
+
+// askAs returns the status and the body of a response. It reads a watch up to the end of the current
+// state, and the web UI's stream up to its first update.
+func (n *sharedNode) askAs(t testing.TB, text, method, target, body string) string {
+	t.Helper()
+	response := n.request(t, text, method, target, body, "Last-Event-ID", "0")
+	defer response.Body.Close()
+	answer := fmt.Sprint(response.StatusCode, " ")
+	for in := bufio.NewReader(response.Body); ; {
+		line, err := in.ReadString('\n')
+		answer += line
+		if err != nil && err != io.EOF {
+			t.Fatalf("%s %s: %v", method, target, err)
+		}
+		if err != nil || strings.HasPrefix(line, "data: ") && (strings.Contains(line, `"complete"`) || strings.Contains(line, `"build"`)) {
+			return answer
+		}
+	}
+}
+
+// An example is a request target, optionally followed by a space and a body. These words in it are
+// replaced by each foreign key or prefix:
+//
+//	$PATH    the key in each spelling that a path can have
+//	$KEY     the key, escaped for a query or form
+//	$NAME    the key's name, escaped for a query
+//	$RAW     the key
+//	$PREFIX  a prefix, escaped for a query
+//
+// A request with $PATH, $KEY or $NAME must be rejected with 403, except by the web UI.
+var routeExamples = map[string][]string{
+	"GET /{key}":    {"/$PATH", "/$PATH?r=one"},
+	"PUT /{key}":    {"/$PATH x", "/$PATH?ttl=1h x", "/$PATH?ttl=1h&value=keep", "/$PATH?ID=a x", "/new$PATH x"},
+	"POST /{key}":   {"/$PATH?add=1", "/new$PATH?add=1"},
+	"DELETE /{key}": {"/$PATH"},
+	"LOCK /{key}":   {`/$PATH {"ID":"a"}`},
+	"UNLOCK /{key}": {"/$PATH"},
+
+	"GET /-/value":    {"/-/value?key=$KEY", "/-/value?name=$NAME"},
+	"PUT /-/value":    {"/-/value?key=$KEY x", "/-/value?name=$NAME x"},
+	"POST /-/value":   {"/-/value?add=1&key=new$KEY", "/-/value?add=1&name=new$NAME"},
+	"DELETE /-/value": {"/-/value?key=$KEY", "/-/value?name=$NAME"},
+
+	"GET /-/keys": {
+		"/-/keys?values=1&prefix=$PREFIX", "/-/keys?name-prefix=$PREFIX", "/-/keys?limit=1&after=$PREFIX",
+		"/-/keys?values=1&delimiter=/&prefix=$PREFIX", "/-/keys?delimiter=Y&prefix=$PREFIX",
+	},
+	"DELETE /-/keys": {"/-/keys?prefix=$PREFIX", "/-/keys?name-prefix=$PREFIX", "/-/keys?all=1", "/-/keys?all=1&limit=1"},
+	"POST /-/batch": {
+		`/-/batch [{"get":"$RAW"},{"get":"","name":"$RAW"}]`, `/-/batch [{"put":"$RAW","value":"x"},{"put":"$RAW","ttl":"1h"}]`,
+		`/-/batch [{"delete":"$RAW"},{"delete":"","name":"$RAW"}]`,
+	},
+	"GET /-/watch":           {"/-/watch?values=1&prefix=$PREFIX", "/-/watch?name-prefix=$PREFIX", "/-/watch?values=1&key=$KEY", "/-/watch?values=1&name=$NAME"},
+	"GET /-/conflicts":       {"/-/conflicts", "/-/conflicts?limit=1", "/-/conflicts?limit=1&after=$PREFIX"},
+	"GET /-/conflicts/{key}": {"/-/conflicts/$PATH"},
+	"GET /-/inspect/{key}":   {"/-/inspect/$PATH"},
+
+	"GET /-/members": {"/-/members", "/-/members?format=text"},
+	"GET /-/events":  {"/-/events?follow=0"},
+
+	"GET /-/ui":         {"/-/ui?key=$KEY"},
+	"GET /-/ui/":        {"/-/ui/", "/-/ui/?key=$KEY"},
+	"GET /-/ui/keys":    {"/-/ui/keys?prefix=$PREFIX", "/-/ui/keys?flat=1&after=$PREFIX", "/-/ui/keys?db=10&prefix=$PREFIX"},
+	"GET /-/ui/file":    {"/-/ui/file?key=$KEY"},
+	"GET /-/ui/value":   {"/-/ui/value?key=$KEY"},
+	"POST /-/ui/value":  {"/-/ui/value key=$KEY&text=x&etag=*", "/-/ui/value key=new$KEY&text=x&new=1"},
+	"GET /-/ui/delete":  {"/-/ui/delete?key=$KEY"},
+	"POST /-/ui/delete": {"/-/ui/delete key=$KEY&etag=*"},
+	"GET /-/ui/new":     {"/-/ui/new?prefix=2/"},
+	"GET /-/ui/{asset}": {"/-/ui/page.css"},
+}
+
+// routesWithoutInput take no key or prefix, so they are requested as they are.
+var routesWithoutInput = strings.Fields(`/ /-/ /-/openapi.json /-/healthy /-/ready /-/metrics /-/digest /-/log-level
+	/-/ui/live /-/ui/events /-/ui/clients /-/ui/drain /-/ui/undrain /-/ui/leave /-/ui/forget /-/ui/recover`)
+
+// examplesFor returns the requests that exercise a route, or nil if the route is unknown.
+func examplesFor(method, path string, role token.Role) []string {
+	switch {
+	case role == token.Admin, slices.Contains(routesWithoutInput, path):
+		return []string{path}
+	case method == http.MethodHead:
+		method = http.MethodGet
+	case path == "/-/value" && strings.HasSuffix(method, "LOCK"):
+		return []string{`/-/value?key=$KEY {"ID":"a"}`}
+	}
+	return routeExamples[method+" "+path]
+}
+
+// expand returns the requests for an example, and whether each of them names a foreign key.
+func expand(example string) (requests []string, namesKey bool) {
+	keys := foreignKeys
+	if strings.HasPrefix(example, "/-/ui") {
+		keys = keys[:2] // pages are slow to render, and use the routes above
+	}
+	for _, key := range keys {
+		name := client.NameOf(key)
+		overescaped := fmt.Sprintf("%%%02x%s", key[0], strings.ReplaceAll(key[1:], "%C3", "%c3"))
+		for _, path := range []string{key, overescaped} {
+			replacer := strings.NewReplacer("$PATH", path, "$KEY", url.QueryEscape(key), "$NAME", url.QueryEscape(name), "$RAW", key)
+			requests = append(requests, replacer.Replace(example))
+		}
+	}
+	if strings.Contains(example, "$PREFIX") {
+		requests = nil
+		for _, prefix := range foreignPrefixes {
+			requests = append(requests, strings.ReplaceAll(example, "$PREFIX", url.QueryEscape(prefix)))
+		}
+	}
+	return slices.Compact(requests), strings.Contains(example, "$PATH") || strings.Contains(example, "$KEY") || strings.Contains(example, "$NAME")
+}
+
+func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
+	t.Parallel()
+	forEachRestrictedToken(t, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
+		walk := func(path string, role token.Role, _ web.Handler, methods ...string) {
+			for _, method := range methods {
+				examples := examplesFor(method, path, role)
+				if examples == nil {
+					t.Errorf("add %s %s to routeExamples, or to routesWithoutInput", method, path)
+				}
+				for _, example := range examples {
+					requests, namesKey := expand(example)
+					for _, request := range requests {
+						target, body, _ := strings.Cut(request, " ")
+						answer := n.askAs(t, text, method, target, body)
+						check(method+" "+request, answer)
+						mustFail := role == token.Admin || namesKey && !strings.HasPrefix(path, "/-/ui")
+						if mustFail && !strings.HasPrefix(answer, "403") {
+							t.Errorf("%s %s: got %.200s, want 403", method, request, answer)
+						}
+					}
+				}
+			}
+		}
+		n.api.Routes(walk)
+		n.page.Routes(walk)
+	})
+}
+
+// The walk above proves nothing if its examples are invalid. With an admin token, each example that
+// names keys must therefore reveal a canary or change a key.
+func TestTheRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	n.plantCanaries(t)
+	for route, examples := range routeExamples {
+		method, _, _ := strings.Cut(route, " ")
+		for _, example := range examples {
+			if !strings.Contains(example, "$") && !strings.Contains(example, "all=1") && route != "GET /-/events" {
+				continue
+			}
+			requests, _ := expand(example)
+			reaches := func(request string) bool {
+				n.putConflicting(t, foreignKeys[0], canary)
+				n.put(t, foreignKeys[0]+canary, canary)
+				n.put(t, foreignKeys[0]+".lock", `{"ID":"b"}`+canary)
+				_, _ = n.replication.Delete(t.Context(), "new"+foreignKeys[0], replication.LevelDefault)
+				before := n.foreignState(t, token.Grant{})
+				target, body, _ := strings.Cut(request, " ")
+				answer := n.askAs(t, adminToken, method, target, body)
+				describesKey := strings.HasPrefix(answer, "200") && strings.Contains(answer, foreignKeys[0]) || strings.HasPrefix(answer, "409")
+				return strings.Contains(answer, canary) || describesKey || !maps.Equal(before, n.foreignState(t, token.Grant{}))
+			}
+			if !slices.ContainsFunc(requests[:min(len(requests), 3)], reaches) {
+				t.Errorf("%s %s reaches no key", method, example)
+			}
+		}
+	}
+}
+
+func TestAScopedTokenUsesItsOwnKeysOverHTTP(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens+"read token-that-only-reads prefix=config/web/\n")
+	n.plantCanaries(t)
+	n.putConflicting(t, "config/web/x", "1")
+	n.putConflicting(t, "config/web/y", "2")
+	for _, step := range []struct{ token, request, want string }{
+		{webToken, "PUT /config/web/a/b blue", "201"},
+		{"token-that-only-reads", "GET /config/web/a/b", "200 blue"},
+		{"token-that-only-reads", "PUT /config/web/a/b red", "403"},
+		{webToken, "POST /config/web/n?add=2", "200 2"},
+		{webToken, "GET /config/k", "The token web can access only keys that start with config/web/"},
+		{webToken, "GET /-/keys?limit=1", `{"keys":[{"key":"config/web/a/b"`},
+		{webToken, "GET /-/keys?prefix=2/", "403"},
+		{webToken, "GET /-/keys?delimiter=/", `{"keys":[],"folders":["config/"],"next":""}`},
+		{webToken, "GET /-/keys?delimiter=/&after=config/", `{"keys":[],"next":""}`},
+		{webToken, "GET /-/keys?delimiter=/&prefix=config/", `{"keys":[],"folders":["config/web/"],"next":""}`},
+		{webToken, "GET /-/keys?delimiter=/&prefix=config/web/", `"folders":["config/web/a/"]`},
+		{webToken, "GET /-/watch", `"key":"config/web/n"`},
+		{webToken, "GET /-/conflicts?limit=1", `"next":"config/web/x`},
+		{webToken, "GET /-/conflicts/config/web/y", `"value":"2"`},
+		{webToken, "GET /-/inspect/config/web/n", "200"},
+		{webToken, `POST /-/batch [{"get":"2/k"},{"get":"config/web/n"}]`, `"value":"2"`},
+		{webToken, "DELETE /-/keys?all=1", `"deleted":4`},
+		{monitorToken, "GET /-/metrics", "snakes_keys"},
+		{monitorToken, "GET /-/members", "200"},
+		{monitorToken, "GET /-/events?follow=0", "replica refused a write"},
+	} {
+		method, rest, _ := strings.Cut(step.request, " ")
+		target, body, _ := strings.Cut(rest, " ")
+		if got := n.askAs(t, step.token, method, target, body); !strings.Contains(got, step.want) {
+			t.Errorf("%s: got %.300s, want %s", step.request, got, step.want)
+		}
+	}
+}
+
+// reload replaces the node's token file.
+func (n *sharedNode) reload(t *testing.T, tokens string) {
+	t.Helper()
+	writeSecrets(t, n.tokenFile, tokens)
+	if err := n.loadTokens(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAWatchStaysInItsScopeAndEndsWithItsToken(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	watch := func(text string) *bufio.Scanner {
+		response := n.request(t, text, "GET", "/-/watch", "")
+		t.Cleanup(func() { _ = response.Body.Close() })
+		return bufio.NewScanner(response.Body)
+	}
+	nextKey := func(stream *bufio.Scanner) string {
+		for stream.Scan() {
+			if _, rest, found := strings.Cut(stream.Text(), `"key":"`); found {
+				key, _, _ := strings.Cut(rest, `"`)
+				return key
+			}
+		}
+		return cmp.Or(stream.Err(), io.EOF).Error()
+	}
+	shop, site, admin := watch(shopToken), watch(webToken), watch(adminToken)
+	for _, key := range []string{"10/a", "1/a", "config/weba", "config/web/a"} {
+		n.put(t, key, "x")
+		nextKey(admin)
+	}
+	if got := nextKey(shop) + " " + nextKey(site); got != "1/a config/web/a" {
+		t.Errorf("got changes of %s, want only those in the scopes", got)
+	}
+
+	n.reload(t, "write "+shopToken+" name=renamed db=1 max-size=1GiB\nwrite "+webToken+" prefix=config/web/public/\n")
+	if got := nextKey(site) + " " + nextKey(admin); got != "EOF EOF" {
+		t.Errorf("after a scope has changed and a token was removed: got %s, want both watches to end", got)
+	}
+	n.put(t, "1/b", "x")
+	if got := nextKey(shop); got != "1/b" {
+		t.Errorf("with the same scope: got %s, want the watch to continue", got)
+	}
+}
