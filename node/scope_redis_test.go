@@ -103,6 +103,7 @@ var commandExamples = map[string][]string{
 	"waitaof":  {"set $KEY x; waitaof 0 0 1"},
 
 	"client":  {"client list", "client info"},
+	"slowlog": {"slowlog get -1"},
 	"command": {"command count"},
 	"config":  {"config get *"},
 	"info":    {"info everything"},
@@ -159,6 +160,7 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 		names = append(names, client.NameOf(key))
 	}
 	forEachRestrictedToken(t, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
+		n.dialAs(t, adminToken).want("config set slowlog-log-slower-than 0", "+OK", "get 2/k"+canary, canary, "config set slowlog-log-slower-than -1", "+OK")
 		for _, name := range command.Names() {
 			cmd, _ := command.Find([]byte(name))
 			examples, isDerived := commandExamples[name], false
@@ -203,6 +205,9 @@ func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
 	n.plantCanaries(t)
 	n.dialAs(t, shopToken).want("set k mine", "+OK", "keys *", "k", "dbsize", ":1", "randomkey", "k", "select 1", "+OK",
 		"select 0", "-NOPERM this token can access only database 1...", "script flush", "-NOPERM...", "reset", "+RESET", "get k", "-NOAUTH...")
+	if got := n.dialAs(t, shopToken).do("info", "keyspace"); strings.Count(got, "keys=") != 1 || !strings.Contains(got, "db1:keys=1,") {
+		t.Errorf("INFO: got %s, want only database 1", got)
+	}
 	n.dialRedis(t).want("hello 2 auth default "+shopToken, "server...", "get k", "mine")
 	n.dialRedis(t).want("auth "+adminToken, "+OK", "get 1/k", "mine")
 
@@ -218,6 +223,27 @@ func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
 	n.dialAs(t, shopToken).want("dbsize", ":1")
 
 	n.dialAs(t, monitorToken).want("info server", "# Server...", "config get appendonly", "appendonly yes", "client setname exporter", "+OK", "dbsize", "-NOPERM...")
+}
+
+func TestAScopedTokenSeesAndClosesOnlyClientsInItsScope(t *testing.T) {
+	t.Parallel()
+	const neighbourToken = "token-of-database-ten"
+	n := runShared(t, sharedTokens+"write "+neighbourToken+" db=10\n")
+	admin, neighbour, shop := n.dialAs(t, adminToken), n.dialAs(t, neighbourToken), n.dialAs(t, shopToken)
+	n.dialAs(t, shopToken)
+	admin.want("config set slowlog-log-slower-than 0", "+OK")
+	neighbour.want("get "+canary, "$-1")
+	if got := shop.do("client", "list"); strings.Count(got, "\n") != 2 || strings.Count(got, "user=shop") != 2 {
+		t.Errorf("CLIENT LIST: got %s, want the two connections of the shop", got)
+	}
+	if got := shop.do("slowlog", "get", "-1"); strings.Contains(got, canary) {
+		t.Errorf("SLOWLOG GET shows a command of another database: %s", got)
+	}
+	shop.want("client kill type normal", ":1", "client kill "+neighbour.LocalAddr().String(), "-ERR No such client", "slowlog reset", "+OK")
+	neighbour.want("ping", "+PONG")
+	if got := admin.do("slowlog", "get", "-1"); !strings.Contains(got, canary) || strings.Contains(got, shopToken) {
+		t.Errorf("SLOWLOG GET as admin: got %s, want the neighbour's command and no token", got)
+	}
 }
 
 func TestAConnectionNeverMixesThePermissionsOfTwoTokens(t *testing.T) {

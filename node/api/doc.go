@@ -30,6 +30,9 @@
 //     path without a route requires the highest role. Without tokens, requests that change the
 //     cluster or copy all of its data must come from this machine.
 //
+// The handler then runs on a view of the API that reaches only the keys in the token's scope and
+// enforces its size limit. See [API.For].
+//
 // Requests between nodes pass a second guard, in package peer.
 //
 // # Batches
