@@ -204,8 +204,8 @@ func New(cfg Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.ledger.Roster().HasRemoved(cfg.ID) {
-		return nil, ErrRemoved
+	if r := m.ledger.Roster(); r.HasRemoved(cfg.ID) {
+		return nil, removalError(r, cfg.ID)
 	}
 	if err := m.loadMembers(); err != nil {
 		return nil, err

@@ -3,9 +3,22 @@ package membership
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/protocol7/snakes/membership/roster"
 )
+
+// ErrVacated is returned by New instead of ErrRemoved, which it wraps, if the members have vacated this
+// node's seat. No operator asked for that, so the node is expected to rejoin.
+var ErrVacated = fmt.Errorf("%w because it was away for too long", ErrRemoved)
+
+// removalError returns the error for a node whose id r has removed.
+func removalError(r roster.Roster, id string) error {
+	if slices.ContainsFunc(r.Added, func(added string) bool { return roster.IsVacancyOf(added, id) }) {
+		return ErrVacated
+	}
+	return ErrRemoved
+}
 
 // Vacate invalidates the data of a node that is gone, so that the other nodes need not keep
 // tombstones for it. The node's id is removed as by Forget, but a vacancy with its name and address
@@ -42,7 +55,7 @@ func (m *Membership) describeVacancies(r roster.Roster) {
 			if m.peers[vacancy] == nil {
 				i := p.info
 				i.Synced, i.Draining, i.Disk = false, false, ""
-				m.mergeInfo(vacancy, i, string(i.encode()))
+				m.mergeInfo(vacancy, i, "")
 			}
 			if entry := m.states[id]; entry.state == Failed || entry.state == Stopped {
 				m.states[vacancy] = entry

@@ -225,6 +225,8 @@ func (n *Node) createMembership() (err error) {
 		Writes:      func() uint64 { return n.store.Seen().Missing(new(seen.Set)) },
 	})
 	switch {
+	case errors.Is(err, membership.ErrVacated):
+		return fmt.Errorf("%w, and its data in %s is no longer valid; to rejoin, start with an empty data directory", err, n.cfg.Data)
 	case errors.Is(err, membership.ErrRemoved):
 		return removedError(n.cfg.Data)
 	case errors.Is(err, membership.ErrOtherName):

@@ -37,9 +37,10 @@ const archivePatience = 2 * time.Second
 //   - Another process runs on a copy of the data, and the data lists no other member. This happens
 //     with machines created from one image. One process keeps the node id, and the other joins as
 //     a new node, as in the previous case.
-//   - The node was removed from its cluster: it left, was forgotten or was replaced. It joins as a
-//     new node through the members that it knew and those in [Config].Join. Records that exist
-//     only in the old data become conflicting values. If the node left and [Config].NoRejoin is
+//   - The node was removed from its cluster: it left, was forgotten, was replaced, or was away for so
+//     long that the members stopped keeping tombstones for it. It joins as a new node through the
+//     members that it knew and those in [Config].Join. Records that exist only in the old data
+//     become conflicting values. If the node left and [Config].NoRejoin is
 //     set, Serve instead logs instructions for rejoining and returns nil.
 func Serve(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
@@ -59,7 +60,7 @@ func Serve(ctx context.Context, cfg Config) error {
 			_ = os.Remove(rejoinFile(cfg)) // used, or not needed; usually there is none
 			n.printBanner()
 			err = n.Run(ctx)
-		case cfg.NoRejoin && errors.Is(err, membership.ErrRemoved) && !fileExists(rejoinFile(cfg)):
+		case cfg.NoRejoin && errors.Is(err, membership.ErrRemoved) && !errors.Is(err, membership.ErrVacated) && !fileExists(rejoinFile(cfg)):
 			if err := n.close(); err != nil {
 				return err
 			}
@@ -176,7 +177,7 @@ func (n *Node) planArchive(cause error) {
 			"archiving the local data, joining as a new node and writing the records that the cluster has never had")
 		n.archive = &disk.ArchiveOptions{Reason: reasonJoined, Keep: append(replication.HeldStates(), "members", "cluster"), NewID: true}
 	case errors.Is(cause, membership.ErrRemoved):
-		n.logger.Warn("this node was removed from its cluster (it left, was forgotten or was replaced); archiving its data and joining as a new node")
+		n.logger.Warn("this node was removed from its cluster (it left, was forgotten, was replaced or was away for too long); archiving its data and joining as a new node")
 		n.archive = &disk.ArchiveOptions{Reason: reasonRemoved, Keep: append(replication.HeldStates(), "members", "cluster"), NewID: true}
 	}
 }

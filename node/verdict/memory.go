@@ -2,10 +2,7 @@ package verdict
 
 import (
 	"fmt"
-	"slices"
 	"time"
-
-	"github.com/protocol7/snakes/node/client"
 )
 
 const (
@@ -16,8 +13,24 @@ const (
 	maxExpiryLag = time.Minute
 )
 
-// memoryProblems returns the problems with the index of a responding node.
-func (c *cluster) memoryProblems(n *node) (problems []Problem) {
+// memoryProblems returns the problems with the memory of all nodes, and with their expiry backlog.
+func (c *cluster) memoryProblems() (problems []Problem) {
+	for _, n := range c.silent() {
+		if n.status().MemoryFull {
+			problems = append(problems, Problem{
+				Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: "Restart the node with more memory, or reduce the number of keys.",
+				What: fmt.Sprintf("%s is out of memory according to other nodes, so new keys are rejected.", c.label(n)),
+			})
+		}
+	}
+	for _, n := range c.responding {
+		problems = append(problems, c.indexProblems(n)...)
+	}
+	return problems
+}
+
+// indexProblems returns the problems with the index of a responding node.
+func (c *cluster) indexProblems(n *node) (problems []Problem) {
 	x := n.view.Index // zero for releases before 1.2.0
 	usage := fmt.Sprintf("%s and %s take", Count(int(n.self.Keys), "key", "keys"), Count(int(n.view.Tombstones), "tombstone", "tombstones"))
 	do := "Restart the node with more memory, or reduce the number of keys."
@@ -32,7 +45,7 @@ func (c *cluster) memoryProblems(n *node) (problems []Problem) {
 			Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: do,
 			What: fmt.Sprintf("%s is out of memory, so new keys are rejected: %s all of the %d MiB available for them.", c.label(n), usage, x.Limit>>20),
 		})
-	case x.Rejecting && !slices.ContainsFunc(n.view.Members, func(m client.Member) bool { return m.MemoryFull }):
+	case x.Rejecting && x.Used+x.Reusable >= x.Limit+x.Limit/4: // otherwise another node is the cause
 		problems = append(problems, Problem{
 			Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: "Restart the node to free that memory.",
 			What: fmt.Sprintf("%s rejects some new keys, because %d MiB of its memory can be reused only by keys as long as those that were removed.", c.label(n), x.Reusable>>20),

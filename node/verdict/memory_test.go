@@ -35,6 +35,16 @@ func TestMemoryProblems(t *testing.T) {
 	}
 }
 
+func TestAFullMemberIsNamedEvenIfItWasNotQueried(t *testing.T) {
+	all := views("a:+++|w", "b:+++|w", "c")
+	for i := range 2 {
+		all[i].Members.Members[2].MemoryFull, all[i].Members.Index = true, client.Index{Used: 1, Limit: 100, Rejecting: true}
+	}
+	if v := Of(all, now); v.Word != Degraded || v.Problems[0].Code != CodeMemoryFull || v.Problems[0].Node != "c" {
+		t.Errorf("got %s with %+v, want that c is out of memory", v.Word, v.Problems)
+	}
+}
+
 func TestAVacantSeatIsExplained(t *testing.T) {
 	all := views("a:++-|w", "b:++-|w", "c")
 	all[0].Members.Members[2].Vacant, all[1].Members.Members[2].Vacant = true, true

@@ -26,9 +26,8 @@ func (c *cluster) memberProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		problems = append(problems, c.unreadyProblems(n)...)
 		problems = append(problems, c.diskProblems(n)...)
-		problems = append(problems, c.memoryProblems(n)...)
 	}
-	return slices.Concat(problems, c.rosterProblems(), c.sizeProblems(), c.settingProblems(), c.certificateProblems(), c.fileProblems(), c.releaseProblems(), c.intentProblems(), c.rejectionProblems())
+	return slices.Concat(problems, c.memoryProblems(), c.rosterProblems(), c.sizeProblems(), c.settingProblems(), c.certificateProblems(), c.fileProblems(), c.releaseProblems(), c.intentProblems(), c.rejectionProblems())
 }
 
 // noWritesProblem returns the problem that no responding node accepts writes.
