@@ -11,8 +11,9 @@ func detectFormat(text []byte) (format Format, err error) {
 	case len(start) == 0:
 		return "", errorAt(0, "it is empty, possibly because an export failed; if that is intended, specify its format with --format")
 	case start[0] != '{' && start[0] != '[' && start[0] != '/':
-		return "", errorAt(0, "it is not the JSON output of 'snakes export', etcdctl or Consul, and its name does not show the format; "+
-			"for YAML, a .env file or a table, pass --format tree, env or csv")
+		first, _, _ := bytes.Cut(start, []byte("\n"))
+		return "", errorAt((&pass{text: text}).lineAt(bytes.Index(text, first)),
+			"expected JSON, not %.40q; for YAML, a .env file or a table, pass --format tree, env or csv", bytes.TrimSpace(first))
 	}
 	err = (&pass{text: text}).eachDocument(func(first jsonValue) error {
 		format = formatOfDocument(first)

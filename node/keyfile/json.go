@@ -201,7 +201,7 @@ func (p *pass) explainSyntax(start int, err error) error {
 	case (found == '}' || found == ']') && bytes.HasSuffix(bytes.TrimRight(p.text[:at], jsonSpace), []byte(",")):
 		problem += " (JSON does not allow a trailing comma)"
 	case line != startLine:
-		problem += " in the JSON value that starts on line " + strconv.Itoa(startLine)
+		problem += " (the top-level value starts on line " + strconv.Itoa(startLine) + ")"
 	}
 	return errorAt(line, "%s", problem)
 }

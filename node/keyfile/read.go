@@ -72,7 +72,10 @@ func NewReader(text []byte, format Format) (*Reader, error) {
 func checkEncoding(text []byte) error {
 	number := 0
 	for line := range bytes.Lines(text) {
-		if number++; !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+		if number++; bytes.IndexByte(line, 0) >= 0 {
+			return errorAt(number, "unexpected NUL byte; expected text in UTF-8 or UTF-16, with base64 for binary values")
+		}
+		if !utf8.Valid(line) {
 			return errorAt(number, `the text is neither UTF-8 nor UTF-16; save the file as UTF-8 (in Excel, "CSV UTF-8")`)
 		}
 	}

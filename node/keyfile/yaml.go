@@ -6,6 +6,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -46,30 +47,52 @@ func (p *pass) readYAML() error {
 	}
 }
 
-var (
-	yamlErrorLine = regexp.MustCompile(`^line (\d+): (.*)`)
-	unknownAnchor = regexp.MustCompile(`^unknown anchor '(.*)' referenced`)
-	// yamlForbidden matches the characters that YAML does not allow in a file.
-	yamlForbidden = regexp.MustCompile(`[^\t\n\r -~\x{85}\x{A0}-\x{FFFD}\x{10000}-\x{10FFFF}]`)
-)
+var yamlError = regexp.MustCompile(`^(?:yaml: )?(?:line (\d+): )?(.*)`)
 
-// explainYAML converts an error of the YAML parser, which omits the line if it is the first one, for
-// an unknown anchor and for a control character.
+// yamlHints has advice for errors of the YAML parser, by the start of their text.
+var yamlHints = map[string]string{
+	"found character that cannot start": "indent with spaces instead of tabs, and put quotes around a value that starts with @, % or `",
+	"unknown anchor":                    "put quotes around a value that starts with *",
+	"did not find expected key":         "check the indentation and the quotes",
+	"mapping values are not allowed":    "check the indentation and that a normal space follows each key, and put quotes around a value that contains ': '",
+}
+
+// splitYAMLError returns the line in an error of the YAML parser, or 0, and the rest of its text.
+func splitYAMLError(err error) (line int, problem string) {
+	match := yamlError.FindStringSubmatch(err.Error())
+	line, _ = strconv.Atoi(match[1]) // 0 if there is none
+	return line, match[2]
+}
+
+// explainYAML converts an error of the YAML parser. The parser often reports the start of the enclosing
+// block, or no line at all, so this looks for the first line at which the error appears.
 func (p *pass) explainYAML(err error) error {
-	problem, line := strings.TrimPrefix(err.Error(), "yaml: "), 1
-	if match := yamlErrorLine.FindStringSubmatch(problem); match != nil {
-		line, _ = strconv.Atoi(match[1]) // it consists of digits
-		problem = match[2]
-	} else if match := unknownAnchor.FindStringSubmatch(problem); match != nil {
-		line = p.lineAt(max(0, bytes.Index(p.text, []byte("*"+match[1]))))
-		problem += "; put quotes around a value that starts with *"
-	} else if at := yamlForbidden.FindIndex(p.text); at != nil {
-		line = p.lineAt(at[0])
+	reported, problem := splitYAMLError(err)
+	var lineEnds []int
+	end := 0
+	for line := range bytes.Lines(p.text) {
+		end += len(line)
+		lineEnds = append(lineEnds, end)
 	}
-	if strings.Contains(problem, "cannot start any token") {
-		problem += "; indent with spaces instead of tabs, and put quotes around a value that starts with @, % or `"
+	// Earlier lines may fail in the same way just because they end inside brackets or quotes.
+	first := max(0, min(reported, len(lineEnds))-1)
+	line := first + 1 + sort.Search(len(lineEnds)-first-1, func(i int) bool { return firstYAMLProblem(p.text[:lineEnds[first+i]]) == problem })
+	for start, hint := range yamlHints {
+		if strings.HasPrefix(problem, start) {
+			return errorAt(line, "invalid YAML: %s; %s", problem, hint)
+		}
 	}
 	return errorAt(line, "invalid YAML: %s", problem)
+}
+
+// firstYAMLProblem returns the first error in text, without its line. It is "EOF" for valid YAML.
+func firstYAMLProblem(text []byte) string {
+	for in := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		if err := in.Decode(new(yaml.Node)); err != nil {
+			_, problem := splitYAMLError(err)
+			return problem
+		}
+	}
 }
 
 // yamlWalk emits the values in a tree of nodes.
@@ -161,6 +184,8 @@ func (w *yamlWalk) walkMapping(n *yaml.Node, at yamlPlace, taken map[string]bool
 			return err
 		case name.Kind != yaml.ScalarNode:
 			return errorAt(pair[0].Line, "expected text as a mapping key; put quotes around a value that starts with {")
+		case name.Style == 0 && strings.HasPrefix(name.Value, "\u00A0"): // as in text copied from a web page
+			return errorAt(pair[0].Line, "the line is indented with non-breaking spaces; expected normal spaces")
 		case name.Tag == "!!merge" && pair[1].Kind == yaml.SequenceNode:
 			merged = append(merged, pair[1].Content...)
 		case name.Tag == "!!merge":
