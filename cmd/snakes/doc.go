@@ -11,7 +11,7 @@
 //	snakes watch [PREFIX] [--from MARKER]               print a line for each change
 //	snakes watch --key KEY -- COMMAND                   run a command with the value whenever it changes
 //	snakes lock NAME [-- COMMAND]                       run a command while holding a lock
-//	snakes import FILE|-                                import keys from a file, including etcd and Consul exports
+//	snakes import FILE|URL|-                            import keys from a file, or from Redis
 //	snakes export [PREFIX]                              export keys and values as text
 //	snakes events [-f]                                  print a node's recent events
 //	snakes members [--watch]                            list the members as one node sees them

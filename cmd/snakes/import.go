@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/cmd/snakes/internal/redisimport"
 	"github.com/protocol7/snakes/node"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/keyfile"
@@ -23,12 +26,13 @@ type importOptions struct {
 	skipInvalid bool
 	keepSlash   bool
 	dryRun      bool
+	redis       redisOptions
 }
 
 func (r *remoteCommands) newImportCommand() *cobra.Command {
 	options := importOptions{format: choice{"auto", append([]string{"auto"}, keyfile.Formats...)}}
 	cmd := &cobra.Command{
-		Use: "import FILE|-", Short: "Import keys from JSON, YAML, CSV, .env, etcd or Consul",
+		Use: "import FILE|URL|-", Short: "Import keys from Redis, JSON, YAML, CSV, .env, etcd or Consul",
 		Long: `Stores all keys and values from FILE, or from standard input with "-". The supported formats are:
 
   json    the output of 'snakes export', one line per key: {"key":"greeting","value":"hello"}, or an array of such objects
@@ -45,10 +49,19 @@ interrupted import. A leading slash is removed from each key, unless 'snakes exp
 /app/name in etcd becomes app/name, at http://HOST:PORT/app/name. Keys with characters other than letters and digits
 require nodes that run with --keys any.
 
+With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the command copies the
+strings, hashes, sets, sorted sets and lists of a Redis or Valkey database, with their TTLs. The password can also be in
+REDISCLI_AUTH. This does not require --keys any. Each key that is skipped is listed, and the exit code is 1 if a key of a
+supported type could not be copied.
+
 --timeout is an idle timeout for the transfer (default 30s).`,
-		Example: "  snakes import settings.yaml --prefix app/\n  etcdctl get --prefix \"\" -w json > keys.json\n  snakes import keys.json\n  consul kv export | snakes import - --if-absent",
+		Example: "  snakes import settings.yaml --prefix app/\n  etcdctl get --prefix \"\" -w json > keys.json\n  snakes import keys.json\n  consul kv export | snakes import - --if-absent\n  snakes import redis://redis.example.com:6379/1",
+		Args:    checkImportArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.timeout = r.idleTimeout(cmd) // for each batch
+			if isRedisSource(args[0]) {
+				return r.importRedis(cmd, args[0], options)
+			}
 			return r.importFile(cmd.Context(), args[0], options)
 		},
 	}
@@ -58,7 +71,33 @@ require nodes that run with --keys any.
 	cmd.Flags().BoolVar(&options.skipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
 	cmd.Flags().BoolVar(&options.keepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
 	cmd.Flags().BoolVar(&options.dryRun, "dry-run", false, "validate the input without writing anything")
+	options.redis.addFlags(cmd.Flags())
 	return cmd
+}
+
+// checkImportArguments checks the argument, and that the flags apply to it. Its errors do not quote a URL,
+// which may contain a password.
+func checkImportArguments(cmd *cobra.Command, args []string) error {
+	if len(args) > 1 && slices.ContainsFunc(args, redisimport.LooksLikeURL) {
+		return usageErrorf(cmd, "import takes one FILE or URL; put quotes around a URL that contains spaces")
+	}
+	if err := checkArguments("FILE|URL|-")(cmd, args); err != nil {
+		return err
+	}
+	unused, appliesTo := redisFlags, "a Redis URL"
+	if isRedisSource(args[0]) {
+		unused, appliesTo = []string{"format", "keep-slash"}, "a file"
+	}
+	if i := slices.IndexFunc(unused, cmd.Flags().Changed); i >= 0 {
+		return usageErrorf(cmd, "--%s only applies to an import from %s", unused[i], appliesTo)
+	}
+	return nil
+}
+
+// isRedisSource reports whether the argument of import is a URL rather than the name of a file.
+func isRedisSource(arg string) bool {
+	_, err := os.Stat(arg)
+	return err != nil && redisimport.LooksLikeURL(arg)
 }
 
 // importFile imports a file, or standard input if path is "-".

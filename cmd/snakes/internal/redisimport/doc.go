@@ -1,0 +1,23 @@
+// Package redisimport copies a database from a Redis or Valkey server into a snakes cluster.
+//
+// One connection scans the source and reads the values in pipelines. Many connections write them to
+// the cluster concurrently, so that the nodes can sync them in groups. The writes use the Redis
+// protocol too, because it accepts any key name with the default node flags.
+//
+// # Invariants
+//
+//   - Every key that the scan returns is counted in [Counts]. A key that is neither copied, expired nor
+//     kept because it exists is also passed to [Config].OnSkip.
+//   - A key is written atomically, with its TTL, and replaces the previous value. A copy can therefore
+//     be interrupted and repeated, and a write with an unknown outcome can be retried.
+//   - The source only receives commands that read. Each value is read with a single command, so it
+//     is consistent. The copy as a whole is not a snapshot.
+//   - Memory usage depends on the cluster's value size limit, not on the size of the source's keys.
+//     Redis client libraries cannot limit the size of a reply, so the package has its own reader.
+//   - No error or note contains the password.
+//
+// # Failures
+//
+// A write that fails because a node is unreachable or has no quorum is retried on the next node, for up
+// to [Config].Timeout. Losing the connection to the source ends the copy.
+package redisimport

@@ -1,0 +1,66 @@
+package redisimport
+
+import (
+	"fmt"
+	"sync"
+)
+
+// Counts is the number of keys for each result. SCAN can return a key twice, which then counts twice.
+type Counts struct {
+	Copied      uint64
+	Existing    uint64 // kept because of Config.IfAbsent
+	Expired     uint64 // expired or were deleted during the copy
+	Unsupported uint64 // have a type that snakes lacks
+	Failed      uint64 // are too large or unreadable, or were rejected
+}
+
+// Total returns the number of keys that have been processed.
+func (c Counts) Total() uint64 { return c.Copied + c.Existing + c.Expired + c.Unsupported + c.Failed }
+
+// result selects a field of Counts.
+type result int
+
+const (
+	resultCopied result = iota
+	resultExisting
+	resultExpired
+	resultUnsupported
+	resultFailed
+)
+
+// outcome is what finally happened to a key. It is an error so that a step can return it.
+type outcome struct {
+	result result
+	reason string // set if the key is reported individually
+}
+
+// Error implements error.
+func (o outcome) Error() string { return o.reason }
+
+func failed(format string, args ...any) outcome {
+	return outcome{resultFailed, fmt.Sprintf(format, args...)}
+}
+
+// tally counts outcomes. It is safe for concurrent use.
+type tally struct {
+	onSkip func(name, reason string)
+
+	mu     sync.Mutex // guards counts
+	counts [resultFailed + 1]uint64
+}
+
+func (t *tally) add(r *record, o outcome) {
+	t.mu.Lock()
+	t.counts[o.result]++
+	t.mu.Unlock()
+	if o.reason != "" {
+		t.onSkip(r.name, o.reason)
+	}
+}
+
+func (t *tally) snapshot() Counts {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.counts
+	return Counts{n[resultCopied], n[resultExisting], n[resultExpired], n[resultUnsupported], n[resultFailed]}
+}

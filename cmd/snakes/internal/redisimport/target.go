@@ -1,0 +1,247 @@
+package redisimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// retryPause is the time between two attempts to write a batch.
+const retryPause = 100 * time.Millisecond
+
+// errChanged means that EXEC was aborted, because the key may have changed since WATCH.
+var errChanged = errors.New("the key keeps changing")
+
+// writer writes to the cluster through one connection, and fails over between the nodes. It is not safe
+// for concurrent use.
+type writer struct {
+	*Config
+	tally *tally
+	node  int   // the index of the current target
+	conn  *conn // nil while there is no connection
+}
+
+// connect connects to the first node that responds, starting with the current one.
+func (w *writer) connect(ctx context.Context) (err error) {
+	for range w.Targets {
+		target := w.Targets[w.node]
+		if w.conn, err = dial(ctx, target, w.Timeout); err == nil {
+			_, err = w.conn.do("SELECT", strconv.Itoa(target.Database))
+		}
+		if err == nil {
+			return nil
+		}
+		if w.failOver(); !isTransient(err) {
+			return fmt.Errorf("%s: %w", target, err)
+		}
+		err = fmt.Errorf("%s: %w", target, err)
+	}
+	return err
+}
+
+// failOver closes the connection and selects the next node.
+func (w *writer) failOver() {
+	w.close()
+	w.node = (w.node + 1) % len(w.Targets)
+}
+
+func (w *writer) close() {
+	if w.conn != nil {
+		w.conn.close()
+		w.conn = nil
+	}
+}
+
+// readMaxValue returns the --max-value of the connected node.
+func (w *writer) readMaxValue() (int64, error) {
+	reply, err := w.conn.do("CONFIG", "GET", "proto-max-bulk-len")
+	if err != nil {
+		return 0, err
+	}
+	if len(reply) != 2 {
+		return 0, errProtocol
+	}
+	return strconv.ParseInt(reply[1], 10, 64)
+}
+
+// store writes a batch, which has either strings or one collection. It retries until each key has an
+// outcome, or until the cluster has been failing for the timeout.
+func (w *writer) store(ctx context.Context, batch []*record) error {
+	for started := time.Now(); ; {
+		var retry []*record
+		var cause error
+		for i, err := range w.attempt(ctx, batch) {
+			switch o, isOutcome := outcomeOf(err); {
+			case isOutcome:
+				w.tally.add(batch[i], o)
+			case !isTransient(err):
+				return explainTarget(err)
+			default:
+				retry, cause = append(retry, batch[i]), err
+			}
+		}
+		if batch = retry; len(batch) == 0 {
+			return nil
+		}
+		if w.Timeout > 0 && time.Since(started) > w.Timeout {
+			return explainTarget(cause)
+		}
+		w.failOver()
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(retryPause):
+		}
+	}
+}
+
+// attempt writes a batch once, and returns the error for each record.
+func (w *writer) attempt(ctx context.Context, batch []*record) []error {
+	if w.conn == nil {
+		if err := w.connect(ctx); err != nil {
+			return slices.Repeat([]error{err}, len(batch))
+		}
+	}
+	if batch[0].isString() {
+		return w.writeStrings(batch)
+	}
+	return []error{w.writeCollection(batch[0])}
+}
+
+// remainingTTL returns the TTL of r in milliseconds, or "" if it has none. The error is an outcome if r
+// has expired.
+func remainingTTL(r *record) (string, error) {
+	if r.expires.IsZero() {
+		return "", nil
+	}
+	left := time.Until(r.expires).Milliseconds()
+	if left <= 0 {
+		return "", outcome{result: resultExpired}
+	}
+	return strconv.FormatInt(left, 10), nil
+}
+
+// writeStrings writes strings in one pipeline.
+func (w *writer) writeStrings(batch []*record) []error {
+	errs := make([]error, len(batch))
+	for i, r := range batch {
+		var ttl string
+		if ttl, errs[i] = remainingTTL(r); errs[i] != nil {
+			continue
+		}
+		args := []string{"SET", w.Prefix + r.name, r.items[0]}
+		if ttl != "" {
+			args = append(args, "PX", ttl)
+		}
+		if w.IfAbsent {
+			args = append(args, "NX")
+		}
+		w.conn.send(args...)
+	}
+	var broken error
+	for i := range batch {
+		if errs[i] = cmp.Or(errs[i], broken); errs[i] != nil {
+			continue
+		}
+		reply, err := w.conn.receive(smallReply)
+		if errs[i] = err; isBroken(err) {
+			broken = err
+		} else if err == nil && len(reply) == 0 {
+			errs[i] = outcome{result: resultExisting}
+		}
+	}
+	return errs
+}
+
+// writeCollection replaces a key with a collection. A transaction on one key is atomic.
+func (w *writer) writeCollection(r *record) error {
+	name := w.Prefix + r.name
+	ttl, err := remainingTTL(r)
+	if err == nil && w.IfAbsent {
+		err = w.watchAbsent(name)
+	}
+	if err != nil {
+		return err
+	}
+	commands := [][]string{{"MULTI"}, {"DEL", name}, append([]string{dataTypes[r.kind].write, name}, r.items...)}
+	if ttl != "" {
+		commands = append(commands, []string{"PEXPIRE", name, ttl})
+	}
+	reply, err := w.doAll(append(commands, []string{"EXEC"})...)
+	if err == nil && len(reply) == 0 {
+		return errChanged
+	}
+	return err
+}
+
+// watchAbsent watches a key that does not exist, and returns an outcome for one that does.
+func (w *writer) watchAbsent(name string) error {
+	reply, err := w.doAll([]string{"UNWATCH"}, []string{"WATCH", name}, []string{"EXISTS", name})
+	if err == nil && !slices.Equal(reply, []string{"0"}) {
+		return outcome{result: resultExisting}
+	}
+	return err
+}
+
+// doAll sends commands in one pipeline, and returns the last reply and the first error.
+func (w *writer) doAll(commands ...[]string) (reply []string, first error) {
+	for _, args := range commands {
+		w.conn.send(args...)
+	}
+	for range commands {
+		var err error
+		if reply, err = w.conn.receive(smallReply); isBroken(err) {
+			return nil, err
+		}
+		first = cmp.Or(first, err)
+	}
+	return reply, first
+}
+
+// isBroken reports whether err leaves a connection unusable.
+func isBroken(err error) bool {
+	_, isReply := errors.AsType[serverError](err)
+	return err != nil && !isReply
+}
+
+// outcomeOf returns the outcome of a write, unless err is a problem of the cluster rather than the key.
+func outcomeOf(err error) (outcome, bool) {
+	if err == nil {
+		return outcome{result: resultCopied}, true
+	}
+	if rejection, ok := errors.AsType[serverError](err); ok && (rejection.code() == "TOOLARGE" || rejection.mentions("--keys plain")) {
+		return failed("the node replied: %v", rejection), true
+	}
+	return errors.AsType[outcome](err)
+}
+
+// isTransient reports whether another attempt may succeed. Nodes reply with ERR if the outcome of a write
+// is unknown.
+func isTransient(err error) bool {
+	rejection, isReply := errors.AsType[serverError](err)
+	return !isReply || slices.Contains([]string{"TRYAGAIN", "LOADING", "ERR"}, rejection.code())
+}
+
+// explainTarget describes an error of the cluster, and wraps the matching error of package client.
+func explainTarget(err error) error {
+	rejection, isReply := errors.AsType[serverError](err)
+	switch code := rejection.code(); {
+	case errors.Is(err, errProtocol):
+		return fmt.Errorf("%w; --server must be a node or a TCP load balancer, not an HTTP proxy", err)
+	case !isReply && !errors.Is(err, errChanged):
+		return fmt.Errorf("%w: %w", client.ErrUnreachable, err)
+	case code == "TRYAGAIN" || code == "LOADING":
+		return fmt.Errorf("%w: %w", client.ErrQuorum, err)
+	case code == "NOAUTH" || code == "WRONGPASS":
+		return fmt.Errorf("the node requires a valid token; pass it with --token-file FILE or in SNAKES_TOKEN: %w", err)
+	case code == "NOPERM":
+		return fmt.Errorf("the token does not allow the import; use a write token, and --database or --prefix to stay in its scope: %w", err)
+	}
+	return fmt.Errorf("write to the cluster: %w", err)
+}
