@@ -102,6 +102,10 @@ var commandExamples = map[string][]string{
 	"wait":     {"set $KEY x; wait 0 1"},
 	"waitaof":  {"set $KEY x; waitaof 0 0 1"},
 
+	"sentinel":   {"sentinel masters", "sentinel sentinels $PREFIX"},
+	"subscribe":  {"subscribe __keyevent@2__:set"},
+	"psubscribe": {"psubscribe *"},
+
 	"client":  {"client list", "client info"},
 	"slowlog": {"slowlog get -1"},
 	"command": {"command count"},
@@ -111,7 +115,7 @@ var commandExamples = map[string][]string{
 }
 
 // commandsWithoutInput take no arguments, so they are sent as they are.
-var commandsWithoutInput = strings.Fields("discard unwatch ping quit readwrite time")
+var commandsWithoutInput = strings.Fields("discard unwatch ping quit readwrite time role unsubscribe punsubscribe")
 
 // keyExamples derives examples from the positions of a command's keys. Each has a foreign key in one
 // position and a key of the scope in the others.

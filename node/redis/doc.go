@@ -38,6 +38,7 @@
 //     The connection stays open, because libraries also retry after a disconnect. Only a node that is
 //     not ready closes it after TRYAGAIN, once the whole pipeline has been answered.
 //   - Connections, memory and operations in flight count against the same limits as HTTP requests.
-//   - A command needs the same role as the equivalent HTTP request.
+//   - A command needs the same role as the equivalent HTTP request. It reaches keys only through
+//     the view of its token, which applies the same scope and size limit.
 //   - A scan returns every key that exists throughout, even if its calls go to different nodes.
 package redis
