@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
 )
 
 // parseOrigin returns the page of the list on which the user chose to delete key. from is its query.
@@ -52,13 +53,15 @@ func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
 	}
 	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, http.Header{"If-Match": {fields.Get("etag")}}, nil)
 	defer deleted.Close()
-	if errors.Is(deleted.Err, web.ErrPrecondition) {
-		current, err := p.readValue(w, r, key)
-		if err != nil {
+	// A key that is already gone fails the condition, or is a bad key if --keys does not allow creating it.
+	if isChanged := errors.Is(deleted.Err, web.ErrPrecondition); isChanged || errors.Is(deleted.Err, replication.ErrBadKey) {
+		switch current, err := p.readValue(w, r, key); {
+		case err != nil:
 			return err
-		}
-		if current != nil {
+		case current != nil && isChanged:
 			return p.showNotDeleted(w, key, fields.Get("etag"), current)
+		case current != nil:
+			return deleted.Err
 		}
 	} else if deleted.Err != nil {
 		return deleted.Err

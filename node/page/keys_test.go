@@ -45,7 +45,7 @@ func TestTheKeyListShowsFoldersTypesAndTTLs(t *testing.T) {
 	kept.listing.Next = "2/user:42:"
 	expectText(t, node.start(t).Ask("GET", "/-/ui/keys?prefix=2/user:", "").Text,
 		`<option value="0">Database 0 (all 1,000,000 keys)</option><option value="2" selected>Database 2 (1 key)</option><option value="10">`, `value="user:"`,
-		`href="/-/ui/keys">All keys</a>`, `href="/-/ui/keys?prefix=2%2F">2/</a>`, `href="/-/ui/keys?prefix=2%2Fuser%3A">user:</a>`,
+		`href="/-/ui/keys">All keys</a>`, `href="/-/ui/keys?prefix=2%2F">Database 2</a>`, `href="/-/ui/keys?prefix=2%2Fuser%3A">user:</a>`,
 		"<b>1,000,000 keys</b> · 1,200 with a TTL · 4.1 GB on disk",
 		`href="/-/ui/keys?prefix=2%2Fuser%3A42%3A"`, `>42:</span>`, `colspan="4">1,000,000 keys<`,
 		`<span class="name">2/user:</span>`, `<span class="name">&lt;i&gt;Jörg</span>`, `>string</span>`, ">&lt;b&gt; "+strings.Repeat("ö", 76)+"…<", ">204 B<", ">1d 2h<",
@@ -127,6 +127,7 @@ func TestADeleteReturnsToThePageOfTheList(t *testing.T) {
 	if kept.value != nil || kept.listed[0] != kept.listed[1] {
 		t.Errorf("the value is %v after the lists %q", kept.value, kept.listed)
 	}
+	expectText(t, post(n, "/-/ui/delete", form).Text, "user:1 was deleted.") // submitted twice
 }
 
 // Whatever the UI shows as the name of a key can be typed or pasted to open that key.
@@ -174,7 +175,7 @@ func TestATokenSeesOnlyItsScope(t *testing.T) {
 	shop, monitor := password("the-token-of-the-shop"), password("the-token-of-prometheus")
 
 	a := n.Ask("GET", "/-/ui/keys", "", shop...)
-	expectText(t, a.Text, "token <b>shop</b>", `href="/-/ui/keys">2/</a>`, `href="/-/ui/new?prefix=2%2f"`)
+	expectText(t, a.Text, "token <b>shop</b>", `href="/-/ui/keys">Database 2</a>`, `href="/-/ui/new?prefix=2%2f"`)
 	if strings.Count(a.Text, "<option") != 1 || !slices.Equal(kept.listed, []string{`2/ after "" by /,:`}) {
 		t.Errorf("the key browser listed %q, or offers other databases: %s", kept.listed, a.Text)
 	}

@@ -77,14 +77,22 @@ func databasePrefix(number int) string {
 func breadcrumbs(root, folder string) []link {
 	crumbs := []link{{"All keys", keysPath}}
 	if root != "" {
-		crumbs[0].Name = displayName(root)
+		crumbs[0].Name = crumbName("", root)
 	}
 	for start := len(root); start < len(folder); {
 		end := start + strings.IndexAny(folder[start:], delimiters) + 1
-		crumbs = append(crumbs, link{displayName(folder[start:end]), position{Prefix: folder[:end]}.Path()})
+		crumbs = append(crumbs, link{crumbName(folder[:start], folder[:end]), position{Prefix: folder[:end]}.Path()})
 		start = end
 	}
 	return crumbs
+}
+
+// crumbName returns the name of a folder within its parent.
+func crumbName(parent, folder string) string {
+	if number := databaseOf(folder); number > 0 && folder == databasePrefix(number) {
+		return "Database " + strconv.Itoa(number)
+	}
+	return displayName(folder[len(parent):])
 }
 
 // valuePath returns the path of the page of key.

@@ -35,37 +35,38 @@ func TestManualScreenshots(t *testing.T) {
 	}
 	c.Start()
 	began, n := time.Now(), c.Node(0)
-	storeExampleKeys(t, c.Node(1))
 	do := dialRedis(t, n)
 	do("SELECT", "1")
 	for age := time.Since(began); age < 170*time.Second; age = time.Since(began) {
-		session := fmt.Sprintf("session:%04x", rand.IntN(1200))
-		if rand.IntN(4) == 0 {
-			do("EXPIRE", session, "1800")
+		if session := fmt.Sprintf("session:%04x", rand.IntN(1200)); rand.IntN(4) == 0 {
+			do("SET", session, `{"user":42}`)
 		} else {
 			do("GET", session)
 		}
-		time.Sleep(time.Duration((5 + 1.5*math.Sin(age.Seconds()/17)) * float64(time.Millisecond)))
+		time.Sleep(time.Duration((4 + math.Sin(age.Seconds()/17)) * float64(time.Millisecond)))
 	}
-	for _, shot := range []struct {
-		file, path string
-		height     int64
-	}{{"web-ui.png", "/-/ui/", 720}, {"web-ui-keys.png", "/-/ui/keys?db=1", 720}} {
-		page := open(t, n, shot.path, look{width: 1200})
-		page.do(chromedp.EmulateViewport(1200, shot.height, chromedp.EmulateScale(1.5)))
-		if shot.path == "/-/ui/" {
-			page.await("#link", "live")
-			page.await("#verdict", "OK")
-		}
-		must(t, os.WriteFile(filepath.Join("..", "..", "node", "docs", shot.file), value(page, chromedp.CaptureScreenshot()), 0o644))
-	}
+	page := open(t, n, "/-/ui/", look{width: 1200})
+	page.await("#link", "live")
+	page.await("#verdict h3", "OK")
+	page.saveForManual("web-ui.png")
+
+	// These keys come second because some have a TTL, which causes a warning on a machine without NTP.
+	storeExampleKeys(t, n)
+	page.visit(n, "/-/ui/keys?db=1")
+	page.saveForManual("web-ui-keys.png")
+}
+
+// saveForManual saves the top of the page in node/docs.
+func (b *tab) saveForManual(file string) {
+	b.do(chromedp.EmulateViewport(b.look.width, 690, chromedp.EmulateScale(1.5)))
+	must(b.t, os.WriteFile(filepath.Join("..", "..", "node", "docs", file), value(b, chromedp.CaptureScreenshot()), 0o644))
 }
 
 // storeExampleKeys stores the keys of an imaginary shop in database 1.
 func storeExampleKeys(t *testing.T, n *cluster.Node) {
 	do := dialRedis(t, n)
 	do("SELECT", "1")
-	for folder, keys := range map[string]int{"session": 1200, "cart": 214, "ratelimit": 87} {
+	for folder, keys := range map[string]int{"cart": 214, "ratelimit": 87} {
 		for i := range keys {
 			do("SET", fmt.Sprintf("%s:%04x", folder, i), `{"user":42}`, "EX", "1800")
 		}

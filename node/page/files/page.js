@@ -31,6 +31,10 @@
     e.target.form.submit();
   });
 
+  // The field for a new key starts with the current folder, so typing continues after it.
+  const key = document.querySelector("#key[autofocus]");
+  key?.setSelectionRange(key.value.length, key.value.length);
+
   const pause = byId("pause");
   if (!pause) return;
 
