@@ -122,7 +122,7 @@ func TestAWarningIsNotLabelledOK(t *testing.T) {
 		verdict.SeverityWarning: {"<title>WARNING · ", "</i>WARNING</h3>", `class="card verdict warning"`, ">WARNING</span>", "icon-warning-"},
 		verdict.SeverityOK:      {"<title>OK · ", "</i>OK</h3>", ">NOTE</span>"},
 	} {
-		s := state{Verdict: verdict.Verdict{Word: verdict.OK, Severity: severity, Problems: []verdict.Problem{{Word: verdict.OK, Severity: severity}}}}
+		s := state{Verdict: verdict.Verdict{Word: verdict.OK, Severity: severity, Problems: []verdict.Problem{{Word: verdict.OK, Severity: severity, What: "A problem."}}}}
 		var b bytes.Buffer
 		if err := writePage(&b, s, nil, nil); err != nil {
 			t.Fatal(err)

@@ -132,6 +132,7 @@ func TestEveryKindOfValueIsShownAsText(t *testing.T) {
 	const markup = `<img src=x>"'&amp;`
 	n := startAny(t, 1).Node(0)
 	do := dialRedis(t, n)
+	do("CLIENT", "SETNAME", "<b>worker</b>")
 	do("SET", markup+":"+markup, markup)
 	do("SET", "pickle", "\x80\x04\x95"+strings.Repeat(markup, 3), "EX", "600")
 	do("SET", "json", fmt.Sprintf(`{%q:[%[1]q,1.5,null]}`, markup))
@@ -166,6 +167,8 @@ func TestEveryKindOfValueIsShownAsText(t *testing.T) {
 		check("binary", "#view", "80 04 95 3c 69", "|...<img src=x>")
 		page.visit(n, "/-/ui/value?key="+strings.Repeat("long", 63))
 		check("long", "h2", "longlong")
+		page.follow("Clients")
+		check("clients", "main", "default", "Database 0", "<b>worker</b>")
 		page.follow("Events")
 		check("events", "h2", "Events")
 	}

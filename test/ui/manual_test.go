@@ -29,7 +29,7 @@ func TestManualScreenshots(t *testing.T) {
 		t.Skip("pass -update to retake the screenshots")
 	}
 	browser(t)
-	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--keys", "any"}})
+	c := cluster.New(t, cluster.Options{Nodes: 3, ClusterName: "shop", Args: []string{"--keys", "any"}})
 	for i, n := range c.Nodes() {
 		n.Name = fmt.Sprint("snakes-", i+1)
 	}
@@ -58,7 +58,7 @@ func TestManualScreenshots(t *testing.T) {
 
 // saveForManual saves the top of the page in node/docs.
 func (b *tab) saveForManual(file string) {
-	b.do(chromedp.EmulateViewport(b.look.width, 690, chromedp.EmulateScale(1.5)))
+	b.do(chromedp.EmulateViewport(b.look.width, 680, chromedp.EmulateScale(1.5)))
 	must(b.t, os.WriteFile(filepath.Join("..", "..", "node", "docs", file), value(b, chromedp.CaptureScreenshot()), 0o644))
 }
 

@@ -1,0 +1,62 @@
+package page
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/web"
+)
+
+// maxConnections is how many Redis connections the page lists.
+const maxConnections = 200
+
+// clientList is the page that shows what each application does on this node.
+type clientList struct {
+	dialog
+	Now         time.Time
+	HasTokens   bool
+	Tokens      []metrics.TokenReport
+	Databases   []databaseRow
+	Connected   int64                // all Redis connections that the user may see
+	Connections []command.Connection // the oldest maxConnections of them
+	ByToken     map[string]int       // the number of connections by token name
+}
+
+// databaseRow is a Redis database on the page.
+type databaseRow struct {
+	metrics.DatabaseReport
+	Path string // of its keys; empty if the user may not browse them
+}
+
+// IsOther reports whether the row stands for all databases that have no row of their own.
+func (d databaseRow) IsOther() bool { return d.Number == metrics.OtherDatabases }
+
+// showClients serves the usage per token and database, and the Redis connections. All sources filter
+// by the user's grant.
+func (p *Page) showClients(w *web.Response, r *http.Request) error {
+	if _, err := web.ParseQuery(r); err != nil {
+		return err
+	}
+	applications := p.api.Metrics.Applications
+	list := clientList{
+		dialog: p.newDialog(w, sectionClients, "Clients"), Now: time.Now(), HasTokens: p.api.TokenRole != nil,
+		Tokens: applications.Tokens(w.Grant), ByToken: make(map[string]int),
+	}
+	for _, report := range applications.Databases(w.Grant) {
+		row := databaseRow{DatabaseReport: report}
+		if list.Banner.MayRead && !row.IsOther() {
+			row.Path = position{Prefix: databasePrefix(report.Number)}.Path()
+		}
+		list.Databases = append(list.Databases, row)
+	}
+	if p.api.RedisConnections != nil {
+		all := p.api.RedisConnections(w.Grant)
+		for _, c := range all {
+			list.ByToken[c.User]++
+		}
+		list.Connected, list.Connections = int64(len(all)), all[:min(len(all), maxConnections)]
+	}
+	return sendPage(w, http.StatusOK, "clients", list)
+}
