@@ -72,10 +72,15 @@ func (r *remoteCommands) importRedis(cmd *cobra.Command, rawURL string, options 
 		for _, note := range copier.Notes {
 			fmt.Fprintln(r.stderr, note)
 		}
-		if err := out.runWithProgress(cmd.Context(), copier); err != nil {
-			return fmt.Errorf("at least %s imported; it is safe to repeat the import: %w", verdict.Count(int(copier.Counts().Copied), "key was", "keys were"), err)
+		err = out.runWithProgress(cmd.Context(), copier)
+		counts := copier.Counts()
+		switch {
+		case err == nil:
+			return out.printSummary(counts, options)
+		case counts.Copied == 0 || options.dryRun:
+			return err
 		}
-		return out.printSummary(copier.Counts(), options)
+		return fmt.Errorf("at least %s imported; it is safe to repeat the import: %w", verdict.Count(int(counts.Copied), "key was", "keys were"), err)
 	})
 }
 

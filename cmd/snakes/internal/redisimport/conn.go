@@ -34,7 +34,7 @@ func (c idleConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// Write implements io.Writer. It may write only a part of p before the deadline.
+// Write implements io.Writer.
 func (c idleConn) Write(p []byte) (int, error) {
 	c.extendDeadline()
 	return c.Conn.Write(p)
@@ -83,6 +83,10 @@ func (c *conn) authenticate(e Endpoint) (err error) {
 		return serverError("ERR the server requires no password; remove it")
 	case rejection.mentions("max number of clients"):
 		return serverError("ERR max number of clients reached")
+	case rejection.mentions("TLS"):
+		return serverError("DENIED the server requires TLS")
+	case rejection.code() == "DENIED":
+		return serverError("DENIED the server runs in protected mode, and accepts only local connections")
 	case rejection.code() == "LOADING":
 		return serverError("LOADING the server is starting or shutting down")
 	}

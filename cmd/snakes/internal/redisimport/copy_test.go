@@ -121,6 +121,19 @@ func TestWritesAreRetriedAndEveryKeyIsCounted(t *testing.T) {
 	}
 }
 
+func TestAHungNodeIsReplacedByTheNext(t *testing.T) {
+	t.Parallel()
+	hung := startTarget(t, func(string) string {
+		<-t.Context().Done()
+		return ""
+	})
+	working := startTarget(t, func(string) string { return "+OK\r\n" })
+	got, err := runCopy(t, Config{Source: startSource(t, "a"), Targets: []Endpoint{hung, working}, Timeout: 3 * time.Second})
+	if got != (Counts{Copied: 1}) || err != nil {
+		t.Errorf("got %+v, %v, want one key", got, err)
+	}
+}
+
 func TestAFailingClusterEndsTheCopy(t *testing.T) {
 	for reply, isExpected := range map[string]func(error) bool{
 		"-TRYAGAIN no quorum\r\n": func(err error) bool { return errors.Is(err, client.ErrQuorum) },

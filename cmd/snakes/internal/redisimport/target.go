@@ -37,10 +37,10 @@ func (w *writer) connect(ctx context.Context) (err error) {
 		if err == nil {
 			return nil
 		}
-		if w.failOver(); !isTransient(err) {
-			return fmt.Errorf("%s: %w", target, err)
+		w.failOver()
+		if err = fmt.Errorf("%s: %w", target.Address, err); !isTransient(err) {
+			break
 		}
-		err = fmt.Errorf("%s: %w", target, err)
 	}
 	return err
 }
@@ -73,7 +73,8 @@ func (w *writer) readMaxValue() (int64, error) {
 // store writes a batch, which has either strings or one collection. It retries until each key has an
 // outcome, or until the cluster has been failing for the timeout.
 func (w *writer) store(ctx context.Context, batch []*record) error {
-	for started := time.Now(); ; {
+	var failingSince time.Time
+	for {
 		var retry []*record
 		var cause error
 		for i, err := range w.attempt(ctx, batch) {
@@ -89,7 +90,10 @@ func (w *writer) store(ctx context.Context, batch []*record) error {
 		if batch = retry; len(batch) == 0 {
 			return nil
 		}
-		if w.Timeout > 0 && time.Since(started) > w.Timeout {
+		// The first attempt does not count, because a hung node makes it use up the whole timeout.
+		if failingSince.IsZero() {
+			failingSince = time.Now()
+		} else if w.Timeout > 0 && time.Since(failingSince) > w.Timeout {
 			return explainTarget(cause)
 		}
 		w.failOver()
@@ -225,7 +229,8 @@ func outcomeOf(err error) (outcome, bool) {
 // is unknown.
 func isTransient(err error) bool {
 	rejection, isReply := errors.AsType[serverError](err)
-	return !isReply || slices.Contains([]string{"TRYAGAIN", "LOADING", "ERR"}, rejection.code())
+	return !isReply || slices.Contains([]string{"TRYAGAIN", "LOADING", "ERR"}, rejection.code()) &&
+		!rejection.mentions("unknown command") && !rejection.mentions("TLS")
 }
 
 // explainTarget describes an error of the cluster, and wraps the matching error of package client.
@@ -238,6 +243,8 @@ func explainTarget(err error) error {
 		return fmt.Errorf("%w: %w", client.ErrUnreachable, err)
 	case code == "TRYAGAIN" || code == "LOADING":
 		return fmt.Errorf("%w: %w", client.ErrQuorum, err)
+	case rejection.mentions("TLS"):
+		return fmt.Errorf("%w; use https:// in --server", err)
 	case code == "NOAUTH" || code == "WRONGPASS":
 		return fmt.Errorf("the node requires a valid token; pass it with --token-file FILE or in SNAKES_TOKEN: %w", err)
 	case code == "NOPERM":

@@ -29,7 +29,7 @@ func (e Endpoint) String() string {
 	return fmt.Sprintf("%s://%s/%d", scheme, e.Address, e.Database)
 }
 
-var urlStart = regexp.MustCompile(`(?i)^[\s"']*([a-z][a-z0-9+-]+://|(redis|valkey)s?:)`)
+var urlStart = regexp.MustCompile(`(?i)^[\s"']*([a-z][a-z0-9+-]+://|(redis|valkey)s?:|[^/\\]*:[^\\]*@)`)
 
 // LooksLikeURL reports whether text is meant as a URL, even a mistyped one. Such text may contain a
 // password, and must not be printed.

@@ -28,6 +28,7 @@ func TestParseURL(t *testing.T) {
 func TestInvalidURLsAreNotQuoted(t *testing.T) {
 	for text, want := range map[string]string{
 		"reds://:secret@host":               "must start with redis://",
+		"ann:secret@host:6379":              "must start with redis://",
 		"redis:/:secret@host":               "must start with redis://",
 		`"redis://:secret@host"`:            "must start with redis://",
 		"redis://ann:secret":                "invalid host or port",
