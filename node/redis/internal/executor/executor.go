@@ -106,17 +106,9 @@ type Executor struct {
 	lastWrite   lastWrite
 }
 
-// stage holds the tasks that will run concurrently.
-type stage struct {
-	kind      Kind
-	tasks     []*task
-	byKey     map[string]*task
-	readBytes int64 // estimated size of the values in the replies
-}
-
 // New returns the executor for a new connection.
 func New(config *Config) *Executor {
-	e := &Executor{Config: config, ReadLevel: replication.LevelDefault, BeforeWrite: func() error { return nil }}
+	e := &Executor{Config: config, ReadLevel: replication.LevelQuorum, BeforeWrite: func() error { return nil }}
 	e.replies.memory, e.replies.limit = config.Responses.NewReservation(), max(minReplyLimit, 2*config.MaxValue)
 	return e
 }
@@ -141,7 +133,7 @@ func (e *Executor) Begin(kind Kind, keys ...string) {
 
 // Add adds a step of the current command.
 func (e *Executor) Add(key string, step Step) {
-	t := e.stage.byKey[key]
+	t := e.stage.find(key)
 	size := e.estimateSize(key, step, t)
 	cost := size
 	if step.IsScript {
@@ -186,23 +178,6 @@ func (e *Executor) estimateSize(key string, step Step, t *task) int64 {
 		size = max(size, t.size)
 	}
 	return size
-}
-
-func (s *stage) addTask(key string) *task {
-	t := &task{key: key}
-	if s.byKey == nil {
-		s.byKey = make(map[string]*task)
-	}
-	s.tasks, s.byKey[key] = append(s.tasks, t), t
-	return t
-}
-
-// take empties the stage and returns its tasks.
-func (s *stage) take() (tasks []*task, readBytes int64) {
-	tasks, readBytes = s.tasks, s.readBytes
-	clear(s.byKey)
-	*s = stage{byKey: s.byKey}
-	return tasks, readBytes
 }
 
 // WriteCount returns how many tasks may have written so far. If it has not changed since a command

@@ -19,7 +19,8 @@ func (e *Executor) Run() {
 	if len(e.stage.tasks) == 0 {
 		return
 	}
-	tasks, readBytes := e.stage.take()
+	tasks, readBytes := e.stage.tasks, e.stage.readBytes
+	defer e.stage.reset()
 	if err := e.transaction.skipReason(); err != nil {
 		failAll(tasks, err)
 		return

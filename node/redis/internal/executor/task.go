@@ -19,12 +19,13 @@ const errTooSlow = errreply.Error("ERR the commands on this key took too long to
 type task struct {
 	key         string
 	steps       []Step
-	writes      bool   // a step may write
-	startsBlind bool   // the first step is a blind write
-	guard       *Watch // the state that the key must still have, or nil
-	size        int64  // of the largest value that is read or written
-	cost        int64  // see maxTaskCost
-	replyBytes  int64  // this task's share of the reply budget
+	firstStep   [1]Step // backs steps, because most tasks have only one
+	writes      bool    // a step may write
+	startsBlind bool    // the first step is a blind write
+	guard       *Watch  // the state that the key must still have, or nil
+	size        int64   // of the largest value that is read or written
+	cost        int64   // see maxTaskCost
+	replyBytes  int64   // this task's share of the reply budget
 
 	guardFailed, written bool
 	receipt              replication.Receipt

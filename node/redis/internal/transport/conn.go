@@ -41,7 +41,8 @@ type Conn struct {
 	in        *resp.Reader
 	requests  admission.Reservation // for the arguments of the current batch
 	readAhead readAhead
-	out       []byte // encoded replies
+	out       []byte  // encoded replies
+	pooled    *[]byte // where out came from, see replyBuffers
 	pushes    pushQueue
 
 	deadline time.Time // the read deadline, apart from wake-ups; zero means none

@@ -10,16 +10,26 @@ import (
 )
 
 const (
-	// maxIdleBuffer is the largest reply buffer that a connection keeps between batches.
-	maxIdleBuffer = 16 << 10
+	// maxPooledBuffer is the largest reply buffer that is reused.
+	maxPooledBuffer = 256 << 10
 	// stallTime is how long a write may block before the node starts to read ahead.
 	stallTime = 50 * time.Millisecond
 	// maxPushes is how many pushed messages may wait for a client.
 	maxPushes = 1024
 )
 
+// replyBuffers holds the reply buffers that no connection uses. A connection has one only from its first
+// reply until the batch has been sent.
+var replyBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // Reply queues the reply to the next command.
-func (c *Conn) Reply(reply resp.Reply) { c.out = resp.Append(c.out, reply, c.handler.Protocol()) }
+func (c *Conn) Reply(reply resp.Reply) {
+	if c.pooled == nil {
+		c.pooled = replyBuffers.Get().(*[]byte)
+		c.out = *c.pooled
+	}
+	c.out = resp.Append(c.out, reply, c.handler.Protocol())
+}
 
 // Buffered returns the size of the queued replies in bytes.
 func (c *Conn) Buffered() int { return len(c.out) }
@@ -68,9 +78,11 @@ func (c *Conn) send() error {
 
 func (c *Conn) releaseReplies() {
 	c.handler.RepliesSent()
-	if c.out = c.out[:0]; cap(c.out) > maxIdleBuffer {
-		c.out = nil
+	if c.pooled != nil && cap(c.out) <= maxPooledBuffer {
+		*c.pooled = c.out[:0]
+		replyBuffers.Put(c.pooled)
 	}
+	c.out, c.pooled = nil, nil
 }
 
 // pushQueue holds pushed messages until the serving goroutine sends them.
