@@ -65,7 +65,7 @@ func newSession(server *Server, raw *web.Conn, id int64) *session {
 			ID: id, Addr: raw.RemoteAddr().String(), LocalAddr: raw.LocalAddr().String(), Connected: time.Now(),
 			Settings: defaultSettings,
 		},
-		selected: view.keyspace.Database(0, replication.LevelDefault),
+		selected: view.keyspace.Database(0, replication.LevelQuorum),
 	}
 	s.executor.BeforeWrite = raw.CheckAbandoned
 	s.transaction = transaction{session: s, memory: requests.NewReservation()}
@@ -116,7 +116,7 @@ func (s *session) readLevel() replication.Level {
 	if s.client.LocalReads {
 		return replication.LevelOne
 	}
-	return replication.LevelDefault
+	return replication.LevelQuorum
 }
 
 // writeCount increases whenever a command of this connection may have written.
