@@ -17,6 +17,7 @@ install_e2e_tools() {
     openssl:openssl mkfs.ext4:e2fsprogs chromium:chromium npm:npm groff:groff-base zsh:zsh fish:fish || status=1
   unpack_debian nginx usr/sbin/nginx || status=1
   unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
+  unpack_debian prometheus-redis-exporter usr/bin/prometheus-redis-exporter || status=1
   install_conda tofu opentofu || status=1
   install_conda valkey-server valkey-server=9.1 || status=1
   return $status

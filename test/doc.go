@@ -23,6 +23,7 @@
 //	bash, curl, python3, redis-cli    the examples in the manual
 //	chromium, npm                     the web UI; screenshots are saved in test/ui/screenshots
 //	nginx, prometheus, tofu           the proxy configuration, the alerts, the OpenTofu backend
+//	prometheus-redis-exporter         INFO as monitoring tools read it
 //	valkey-server                     differential tests (redis)
 //	tclsh, the source of Valkey       Valkey's own test suite (redis)
 //	root, e2fsprogs, strace, bindfs   power cuts and failing disks (power, disks, faults)

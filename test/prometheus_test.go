@@ -65,6 +65,7 @@ func TestDashboardAndAlertsAskForMetricsThatThereAre(t *testing.T) {
 	if status, text, err := overTLS(client, n, http.MethodPut, "/foo", "x"); err != nil || status != http.StatusCreated {
 		t.Fatalf("PUT: got %d %s, %v; want 201", status, text, err)
 	}
+	applications := scrapeAsMonitor(t, startApplications(t)) // these metrics need tokens and Redis clients
 	asked := allExpressions(t)
 	if len(asked) < 40 {
 		t.Fatalf("got %d expressions: they are not found", len(asked))
@@ -74,7 +75,7 @@ func TestDashboardAndAlertsAskForMetricsThatThereAre(t *testing.T) {
 		_, text, err := overTLS(client, n, http.MethodGet, "/-/metrics", "")
 		untold := []error{err}
 		for where, expression := range asked {
-			if err := checkExpression(text, expression); err != nil {
+			if err := checkExpression(text+applications, expression); err != nil {
 				untold = append(untold, fmt.Errorf("%s: %w", where, err))
 			}
 		}

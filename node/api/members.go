@@ -160,7 +160,7 @@ func summarize(m client.Members) string {
 	}
 	add(m.Writable, "writable")
 	add(!m.Writable, "not writable")
-	add(m.Protected, "protected")
+	add(m.Protected && !m.OpenToClients, "protected")
 	add(m.Protected && m.OpenToClients, "open to clients")
 	add(!m.Protected && m.Exposed, "INSECURE")
 	add(m.Tombstones > 0, verdict.Count(int(m.Tombstones), "tombstone", "tombstones"))
