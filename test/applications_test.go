@@ -36,7 +36,7 @@ func startApplications(t *testing.T) *cluster.Node {
 	c := cluster.New(t, cluster.Options{Nodes: 1})
 	n := c.Node(0)
 	giveSecret(t, n, oldSecret)
-	n.Start("--token-file", tokens)
+	n.Start("--token-file", tokens, "--keys", "any")
 	c.Await(time.Minute, "the node is ready", func() error { return n.Get("-/ready").Expect(http.StatusOK) })
 	for token, commands := range map[string][]string{
 		shopToken: {"set secret-a 1 ex 600", "set secret-b 1 ex 600", "set secret-c 1", "get secret-a", "get secret-b", "get missing"},

@@ -49,8 +49,9 @@ func AppendTokenName(fields []any, g token.Grant) []any {
 	return append(fields, "token", g.Name)
 }
 
-// countClient counts a client's request under its token. Requests that need no token, such as health
-// checks, are left out. A missing key and a failed precondition are results, not errors.
+// countClient counts a client's request under its token. Requests that succeed without a token, such as
+// health checks, are left out if the node has tokens. A missing key and a failed precondition are
+// results, not errors.
 func (m *Mux) countClient(w *Response) {
 	if w.Grant.Role == token.None && w.status != http.StatusUnauthorized {
 		return
