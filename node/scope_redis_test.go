@@ -108,6 +108,7 @@ var commandExamples = map[string][]string{
 
 	"client":  {"client list", "client info"},
 	"slowlog": {"slowlog get -1"},
+	"latency": {"latency latest"},
 	"command": {"command count"},
 	"config":  {"config get *"},
 	"info":    {"info everything"},

@@ -132,7 +132,7 @@ func TestAlertsFireForWhatNodesTell(t *testing.T) {
 	t.Parallel()
 	checkAlerts(t, sickMetrics, true, firing{"SnakesCertificateEnds", "sick"}, firing{"SnakesFileRefused", "sick"}, firing{"SnakesClockOff", "sick"}, firing{"SnakesDigestMismatch", "sick"}, firing{"SnakesDiskFull", "sick"}, firing{"SnakesDiskHangs", "sick"},
 		firing{"SnakesDiskNearlyFull", "sick"}, firing{"SnakesPullsFail", "sick"}, firing{"SnakesSlowDisk", "sick"},
-		firing{"SnakesMemoryFull", "sick"}, firing{"SnakesMemoryLow", "sick"}, firing{"SnakesExpiryBehind", "sick"})
+		firing{"SnakesMemoryFull", "sick"}, firing{"SnakesMemoryLow", "sick"}, firing{"SnakesExpiryBehind", "sick"}, firing{"SnakesTokenNearSizeLimit", "sick"})
 }
 
 // Metrics of nodes that do not answer are stale, so that only their absence is left to page for.
@@ -229,6 +229,8 @@ func (r *recording) extrapolateAll() map[string]string {
 // slow, full or hanging disk, data that cannot be fetched, and records that differ from those of
 // others.
 var sickMetrics = map[string]string{
+	`snakes_token_bytes{instance="sick",token="shop"}`:                       "95+0x1800",
+	`snakes_token_max_bytes{instance="sick",token="shop"}`:                   "100+0x1800",
 	`snakes_certificate_left_ratio{instance="sick"}`:                         "0.29+0x1500",
 	`snakes_certificate_left_ratio{instance="renewed"}`:                      "0.32+0x1500",
 	`snakes_node_files_refused{instance="sick"}`:                             "1+0x1500",

@@ -128,6 +128,7 @@ func TestRedisExporterReportsCorrectFiguresInFewSeries(t *testing.T) {
 	})
 	wantSeries(t, string(text), "redis_up 1", `redis_db_keys{db="db0"} 0`, `redis_db_keys{db="db1"} 3`, `redis_db_keys_expiring{db="db1"} 2`,
 		`redis_db_keys{db="db10"} 1`, "redis_keyspace_hits_total 2", "redis_keyspace_misses_total 1", "redis_connected_clients 3")
+	wantSeries(t, scrapeAsMonitor(t, n), `snakes_token_errors_total{protocol="redis",token="prometheus"} 0`)
 	if series := len(regexp.MustCompile(`(?m)^[a-z]`).FindAll(text, -1)); series >= 500 {
 		t.Errorf("got %d series, want fewer than 500", series)
 	}

@@ -125,6 +125,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been unable to purge tombstones because of {{ $labels.peer }} for {{ $value | humanizeDuration }}."
           action: "Bring {{ $labels.peer }} back, or remove it with 'snakes forget'."
+      - alert: SnakesTokenNearSizeLimit
+        expr: snakes_token_bytes / snakes_token_max_bytes >= 0.9
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The keys of token {{ $labels.token }} use {{ $value | humanizePercentage }} of its max-size on {{ $labels.instance }}."
+          action: "At the limit, the application cannot add data. Delete keys, give them a TTL, or raise max-size in the token file."
       # Most tools renew a certificate within hours of reaching the last third of its lifetime.
       - alert: SnakesCertificateEnds
         expr: snakes_certificate_left_ratio < 0.3

@@ -182,7 +182,8 @@ func TestSlowLogLimitsItsEntries(t *testing.T) {
 	client := newCluster().start(t, nil).dial()
 	client.want("config set slowlog-log-slower-than 0 slowlog-max-len 20", "OK", "config get slowlog*", `["slowlog-log-slower-than" "0" "slowlog-max-len" "20"]`)
 	client.want("config set slowlog-max-len 5 slowlog-log-slower-than x", "-ERR CONFIG SET failed...", "config set slowlog-max-len 99999", "-ERR CONFIG SET failed...",
-		"config set maxmemory 1", "-ERR only CONFIG GET...", "slowlog get -2", "-ERR count...", "slowlog x", "-ERR unknown subcommand...")
+		"config set maxmemory 1", "-ERR only CONFIG GET...", "slowlog get -2", "-ERR count...", "slowlog x", "-ERR unknown subcommand...",
+		"latency latest", "[]", "latency histogram get", "[]", "latency x", "-ERR unknown subcommand...")
 	client.want("set a "+strings.Repeat("v", 130), "OK")
 	client.wantText("slowlog get 1", strings.Repeat("v", 128)+`... (2 more bytes)"`)
 	client.want("exists"+strings.Repeat(" k", 40), "0")

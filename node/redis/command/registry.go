@@ -453,6 +453,11 @@ var serverCommands = []Command{
 		Since: "2.2.12", Group: "server", Summary: "Returns the slow commands of the node",
 	},
 	{
+		Name: "latency", Arity: -2, Flags: NoScript, Role: token.Monitor,
+		Handle: latency,
+		Since:  "2.8.13", Group: "server", Summary: "Reports no latency events",
+	},
+	{
 		Name: "time", Arity: 1, Flags: Fast, Role: token.Monitor,
 		Keyless: currentTime,
 		Since:   "2.6.0", Group: "server", Summary: "Returns the time",

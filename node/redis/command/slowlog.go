@@ -56,3 +56,18 @@ func getSlowEntries(entries []slowlog.Entry, args [][]byte) resp.Reply {
 	}
 	return reply
 }
+
+// latency executes LATENCY, which redis_exporter sends on every scrape. snakes has no latency monitor, so
+// it replies as Redis does while its monitor is disabled.
+func latency(_ *Env, args [][]byte) resp.Reply {
+	switch subcommand := args[1]; {
+	case isOption(subcommand, "latest") && len(args) == 2, isOption(subcommand, "history") && len(args) == 3:
+		return resp.List()
+	case isOption(subcommand, "histogram"):
+		return resp.Reply{Kind: resp.Map}
+	case isOption(subcommand, "reset"):
+		return resp.Number(0)
+	}
+	return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'latency|%.40s'. "+
+		"Supported subcommands are HISTOGRAM, HISTORY, LATEST and RESET.", args[1])
+}
