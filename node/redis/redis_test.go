@@ -46,7 +46,7 @@ func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
 
 func TestCommandsOnOneKeyUseTheCheapestSingleOperation(t *testing.T) {
 	for sent, want := range map[string]string{
-		"get a|get a|strlen a":         "get a default",
+		"get a|get a|strlen a":         "get a quorum",
 		"set a 1|set a 2|get a|incr a": "put a",
 		"set a 1|del a":                "put a",
 		"setex a 100 1":                "put a",
@@ -204,7 +204,7 @@ func TestConnectionSettings(t *testing.T) {
 	client.want("client getname", `"me"`, "client setname x", "OK", "client id", "1", "client setinfo lib-name redis-py", "OK", "client info", `"txt:id=1...`, "hello 4", "-NOPROTO...")
 	client.want("select 3", "OK", "set a 3", "OK", "keys *", `["a"]`, "select 0", "OK", "keys *", `["3/a"]`, "get 3/a", `"3"`, "select 10000", "-ERR DB index...", "select x", "-ERR value...")
 	client.want("readonly", "OK", "get a", "nil", "readwrite", "OK", "get a", "nil")
-	if got := strings.Join(c.ops[len(c.ops)-2:], ", "); got != "get a 1, get a default" {
+	if got := strings.Join(c.ops[len(c.ops)-2:], ", "); got != "get a 1, get a quorum" {
 		t.Errorf("got %s", got)
 	}
 	client.send("client reply off", "set a 1", "nonsense", "client reply on", "client reply skip", "get a", "get a")
