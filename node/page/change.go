@@ -240,7 +240,7 @@ func describeChange(d *draft, current *value) string {
 	case d.KeepsValue:
 		return "This value was changed since you opened it, so its TTL was not changed. Save again to set the TTL of the current value."
 	case d.ETag == "":
-		return "This key already exists, so your text was not saved. Compare it with the current value, and save again to replace that."
+		return "This key already exists, so your text was not saved. To overwrite the current value, save again."
 	}
-	return "This value was changed since you opened it, so your text was not saved. Compare it with the current value, and save again to replace that."
+	return "This value was changed since you opened it, so your text was not saved. To overwrite the current value, save again."
 }
