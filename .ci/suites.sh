@@ -43,7 +43,7 @@ system  wait   test/deploy/debian      .                        $packaging|^test
 system  wait   test/room               .                        $storage|^test/volume/
 system  wait   test/disks              .                        $storage|^test/volume/
 system  wait   test/deploy/upgrade     .                        $releases
-system  wait   test/redis              .                        ^node/redis/.*\.go$
+system  wait   test/redis              .                        ^node/redis/.*\.go$|^node/internal/sentinel/|^node/docs/failover\.md$|^test/redis/testdata/
 system  wait   test/machines           .                        $core|^test/clock/
 system  wait   test/deploy/join        .                        $packaging|^membership/.*\.go$
 system  wait   test/deploy/systemd     .                        $packaging

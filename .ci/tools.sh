@@ -16,6 +16,7 @@ install_e2e_tools() {
   install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
     openssl:openssl mkfs.ext4:e2fsprogs chromium:chromium npm:npm groff:groff-base zsh:zsh fish:fish || status=1
   unpack_debian nginx usr/sbin/nginx || status=1
+  command -v haproxy >/dev/null || install_haproxy || status=1
   unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
   unpack_debian prometheus-redis-exporter usr/bin/prometheus-redis-exporter || status=1
   install_conda tofu opentofu || status=1
@@ -28,6 +29,8 @@ install_system_tools() {
   install_debian ip:iproute2 nft:nftables curl:curl strace:strace python3:python3 redis-cli:redis-tools \
     openssl:openssl mkfs.ext4:e2fsprogs mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs npm:npm tclsh:tcl \
     lintian:lintian buildah:buildah adduser:adduser systemd-analyze:systemd dbus-daemon:dbus || status=1
+  install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
+    php-illuminate-cache || status=1
   fetch_valkey_source || status=1
   return $status
 }
@@ -50,6 +53,22 @@ install_debian() {
   [ ${#packages[@]} -gt 0 ] || return 0
   echo "installing ${packages[*]}"
   update_package_lists && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y "${packages[@]}" >/dev/null
+}
+
+# install_libraries PACKAGE... installs the missing ones of packages that have no command to look for.
+install_libraries() {
+  local package pairs=()
+  for package; do
+    dpkg -s "$package" 2>/dev/null | grep -q 'ok installed' || pairs+=(":$package")
+  done
+  install_debian "${pairs[@]}"
+}
+
+# install_haproxy unpacks HAProxy, and installs the libraries that it links to.
+install_haproxy() {
+  local libraries
+  update_package_lists && mapfile -t libraries < <(apt-cache depends haproxy | sed -n 's/^ *Depends: \(lib.*\)/\1/p') &&
+    install_libraries "${libraries[@]}" && unpack_debian haproxy usr/sbin/haproxy
 }
 
 # unpack_debian PACKAGE PATH... extracts programs from a package whose installation would start a server.

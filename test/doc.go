@@ -24,6 +24,8 @@
 //	chromium, npm                     the web UI; screenshots are saved in test/ui/screenshots
 //	nginx, prometheus, tofu           the proxy configuration, the alerts, the OpenTofu backend
 //	prometheus-redis-exporter         INFO as monitoring tools read it
+//	haproxy                           the load balancer configuration
+//	Django, Rails, Laravel, npm       the Sentinel settings in the manual (redis)
 //	valkey-server                     differential tests (redis)
 //	tclsh, the source of Valkey       Valkey's own test suite (redis)
 //	root, e2fsprogs, strace, bindfs   power cuts and failing disks (power, disks, faults)
