@@ -235,8 +235,8 @@ func TestAScopedTokenSeesAndClosesOnlyClientsInItsScope(t *testing.T) {
 	const neighbourToken = "token-of-database-ten"
 	n := runShared(t, sharedTokens+"write "+neighbourToken+" db=10\n")
 	admin, neighbour, shop := n.dialAs(t, adminToken), n.dialAs(t, neighbourToken), n.dialAs(t, shopToken)
-	n.dialAs(t, shopToken)
 	admin.want("config set slowlog-log-slower-than 0", "+OK")
+	n.dialAs(t, shopToken)
 	neighbour.want("get "+canary, "$-1")
 	if got := shop.do("client", "list"); strings.Count(got, "\n") != 2 || strings.Count(got, "user=shop") != 2 {
 		t.Errorf("CLIENT LIST: got %s, want the two connections of the shop", got)
