@@ -68,7 +68,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		Coordinator: n.replication, Store: n.store, Now: n.replication.Replica.ClusterTime,
 		ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall, Ready: n.api.Ready, Members: n.countLive,
 		CheckSpace: n.checkSpace,
-		TLS:        n.certificate != nil, LookupToken: n.api.TokenRole, Quotas: n.api.Quotas, MaxValue: n.cfg.MaxValue, PlainKeys: n.cfg.PlainKeys, Limits: n.api.Limits(), OnOverload: func() { n.mux.CountOverload() }, // which is created later
+		TLS:        n.certificate != nil, LookupToken: n.api.LookupToken, Quotas: n.api.Quotas, MaxValue: n.cfg.MaxValue, PlainKeys: n.cfg.PlainKeys, Limits: n.api.Limits(), OnOverload: func() { n.mux.CountOverload() }, // which is created later
 		Sentinel: redis.SentinelConfig{MasterName: n.cfg.Cluster, Self: n.id, Master: n.elector.Master, Members: n.sentinelMembers},
 
 		Metrics: n.metrics.NewCommands(command.Names()), Log: n.cfg.Logger.Named("redis"), EventLog: n.logger.Named("http"),
@@ -106,7 +106,7 @@ func (n *Node) hasMajority() bool {
 
 // refuseRedis returns a function that answers clients of the Redis protocol with the error of reject.
 func (n *Node) refuseRedis(reject func() error) func(*web.Conn) {
-	lookupToken := n.newGuard().TokenRole
+	lookupToken := n.newGuard().LookupToken
 	return func(c *web.Conn) { redis.ServeOutside(c, reject(), lookupToken) }
 }
 
@@ -127,7 +127,7 @@ func (n *Node) newGuard() api.Guard {
 		g.Hosts = append(g.Hosts, strings.ToLower(machine))
 	}
 	if n.cfg.TokenFile != "" {
-		g.TokenRole = func(text string) token.Grant { return n.tokens.Load().Lookup(text) } // that were loaded last
+		g.LookupToken = func(text string) token.Grant { return n.tokens.Load().Lookup(text) } // that were loaded last
 	}
 	return g
 }

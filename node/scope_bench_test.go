@@ -47,14 +47,15 @@ func BenchmarkScopedToken(b *testing.B) {
 				var ratios []float64
 				for b.Loop() {
 					var took [2]time.Duration
-					first := len(ratios) % 2
-					took[first] = measure(b, clients[first])
-					took[1-first] = measure(b, clients[1-first])
+					for _, turn := range []int{0, 1, 1, 0} { // cancels out the effect of going first
+						i := (turn + len(ratios)) % 2
+						took[i] += measure(b, clients[i])
+					}
 					ratios = append(ratios, float64(took[1])/float64(took[0]))
 				}
 				slices.Sort(ratios)
 				b.ReportMetric(ratios[len(ratios)/2], "scoped/unscoped")
-				b.ReportMetric(float64(b.Elapsed())/float64(2*depth*len(ratios)), "ns/op")
+				b.ReportMetric(float64(b.Elapsed())/float64(4*depth*len(ratios)), "ns/op")
 			})
 		}
 	}

@@ -187,7 +187,7 @@ func TestEachOperationOfABatchNeedsItsRole(t *testing.T) {
 		t.Fatal(err)
 	}
 	config, _ := fakes()
-	config.TokenRole = set.Lookup
+	config.LookupToken = set.Lookup
 	n := start(t, config)
 	const batch = `[{"get":"foo"},{"put":"foo","value":"x"},{"delete":"foo"}]`
 	for shown, want := range map[string]string{

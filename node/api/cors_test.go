@@ -52,7 +52,7 @@ func TestPagesOfSitesThatAreAllowedUseKeysAndNothingElse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		config.TokenRole = set.Lookup
+		config.LookupToken = set.Lookup
 		n := start(t, config)
 		for _, route := range routes {
 			path := strings.NewReplacer("{key}", "foo", "{member}", idB).Replace(route.Path)

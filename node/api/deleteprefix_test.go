@@ -84,7 +84,7 @@ func TestEachDeletionOfManyKeysIsInTheLog(t *testing.T) {
 	config, coordinator := fakes()
 	lines, log := webtest.Log(hclog.Info)
 	config.Log, config.EventLog = log, log
-	config.TokenRole = func(string) token.Grant { return token.Grant{Role: token.Write} }
+	config.LookupToken = func(string) token.Grant { return token.Grant{Role: token.Write} }
 	var keys int
 	var done bool
 	coordinator.deletePrefix = func(replication.PrefixDeletion) (replication.PrefixDeleted, error) {

@@ -16,9 +16,9 @@ import (
 type Guard struct {
 	// TLS: clients must use TLS.
 	TLS bool
-	// TokenRole returns what the holder of a token may do. If it is nil, every client may do
+	// LookupToken returns what the holder of a token may do. If it is nil, every client may do
 	// everything, but requests that need an admin must come from this machine.
-	TokenRole func(text string) token.Grant
+	LookupToken func(text string) token.Grant
 	// Hosts are the names, in lower case, by which programs on this machine reach this node,
 	// besides those of loopback.
 	Hosts []string
@@ -62,7 +62,7 @@ func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 	switch {
 	case w.Grant.Role >= need:
 		return nil
-	case g.TokenRole != nil:
+	case g.LookupToken != nil:
 		return refuseToken(w, r, need)
 	case g.isLocalOperator(r): // only checked if necessary, because it is slow
 		w.Grant.Role = token.Admin
@@ -81,17 +81,17 @@ func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 
 // grantOf returns the grant of the token in r. Without tokens, every client may write.
 func (g *Guard) grantOf(r *http.Request) token.Grant {
-	if g.TokenRole == nil {
+	if g.LookupToken == nil {
 		return token.Grant{Role: token.Write}
 	}
 	text, _ := tokenOf(r)
-	return g.TokenRole(text)
+	return g.LookupToken(text)
 }
 
 // roleOf returns the role of the client that sent r. Without tokens, a person on this machine is an
 // admin, and every client may write.
 func (g *Guard) roleOf(r *http.Request) token.Role {
-	if g.TokenRole == nil && g.isLocalOperator(r) {
+	if g.LookupToken == nil && g.isLocalOperator(r) {
 		return token.Admin
 	}
 	return g.grantOf(r).Role

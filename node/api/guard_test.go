@@ -111,7 +111,7 @@ func TestTokensAllowWhatTheirRolesDo(t *testing.T) {
 		t.Fatal(err)
 	}
 	config, _ := fakes()
-	config.TokenRole = set.Lookup
+	config.LookupToken = set.Lookup
 	n := start(t, config)
 	const none, unknown, read, write, admin = "", "no-token-of-this-node", "the-token-that-reads", "the-token-that-writes", "the-token-for-admins"
 	allowed := map[string][]string{ // the tokens that get through

@@ -41,7 +41,7 @@ func (p *Page) showClients(w *web.Response, r *http.Request) error {
 	}
 	applications := p.api.Metrics.Applications
 	list := clientList{
-		dialog: p.newDialog(w, sectionClients, "Clients"), Now: time.Now(), HasTokens: p.api.TokenRole != nil,
+		dialog: p.newDialog(w, sectionClients, "Clients"), Now: time.Now(), HasTokens: p.api.LookupToken != nil,
 		Tokens: applications.Tokens(w.Grant), ByToken: make(map[string]int),
 	}
 	for _, report := range applications.Databases(w.Grant) {

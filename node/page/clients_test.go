@@ -28,7 +28,7 @@ func TestTheClientsPageShowsEachApplication(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := threeMembers()
-	node.TokenRole = set.Lookup
+	node.LookupToken = set.Lookup
 	node.Metrics.AddApplications(twoDatabases{}, set.Grants)
 	node.Metrics.Applications.CountToken(set.Lookup("the-token-of-the-shop"), metrics.ProtocolRedis, metrics.Traffic{Requests: 54321, Errors: 17})
 	node.Metrics.Applications.CountDatabase(1, metrics.Traffic{Requests: 43210, Errors: 16})

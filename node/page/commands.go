@@ -13,7 +13,7 @@ func (p *Page) command(command string) string { return "snakes " + command + p.c
 func (p *Page) commandOptions() string {
 	self, _ := p.api.Cluster.Snapshot().Member(p.api.Self)
 	options := " --server " + client.ServerURL(self.Address, p.api.TLS)
-	if p.api.TokenRole != nil {
+	if p.api.LookupToken != nil {
 		options += " --token-file FILE"
 	}
 	return options

@@ -167,7 +167,7 @@ func TestATokenSeesOnlyItsScope(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := threeMembers()
-	node.TokenRole = set.Lookup
+	node.LookupToken = set.Lookup
 	node.events.Add("node", hclog.Warn, "request failed", []any{"key", "10/private"})
 	kept := keeping(node)
 	kept.set("10/private", "private", "text/plain")

@@ -82,7 +82,7 @@ func (p *Page) showQuestion(w *web.Response, r *http.Request) error {
 	if question.Button != "" && !p.api.MayChangeCluster(r) {
 		question.Button = ""
 		reason := "Without tokens, the cluster can only be changed from the node's own machine. Run the command there."
-		if p.api.TokenRole != nil {
+		if p.api.LookupToken != nil {
 			reason = "Your token does not allow this. Run the command with an admin token."
 		}
 		question.Text = append(question.Text, reason)

@@ -382,7 +382,7 @@ func TestABrowserShowsATokenAsAPassword(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := threeMembers()
-	node.TokenRole = set.Lookup
+	node.LookupToken = set.Lookup
 	var left int
 	*node.operations = operations{leave: func() error { left++; return nil }}
 	n := node.start(t)

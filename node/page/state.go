@@ -81,7 +81,7 @@ type lookup struct {
 // for other members.
 func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	own := p.api.View()
-	s := state{Members: own, Now: time.Now(), Tokens: p.api.TokenRole != nil, Traffic: p.history.allSamples(), Options: p.commandOptions()}
+	s := state{Members: own, Now: time.Now(), Tokens: p.api.LookupToken != nil, Traffic: p.history.allSamples(), Options: p.commandOptions()}
 	s.Events = p.latestEvents(grant, maxEvents)
 	views := p.fetchViews(ctx, own)
 	for i, m := range own.Members {

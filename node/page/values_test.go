@@ -304,7 +304,7 @@ func TestOnlyWhoMayWriteChangesValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := threeMembers()
-	node.TokenRole = set.Lookup
+	node.LookupToken = set.Lookup
 	kept := keeping(node)
 	kept.set("foo", "text", "text/plain")
 	n := node.start(t)

@@ -166,6 +166,3 @@ func (s *Set) Replace(old *Set) {
 
 // String returns the number of tokens, so that no log has their hashes.
 func (s *Set) String() string { return fmt.Sprintf("%d tokens", len(s.tokens)) }
-
-// Role is the former name of [Set.Lookup].
-func (s *Set) Role(text string) Grant { return s.Lookup(text) }
