@@ -87,6 +87,9 @@ type Snapshot struct {
 	HasSeeds bool
 	// Admitted is when this node became a member. It is zero unless that happened in this process.
 	Admitted time.Time
+	// Announcing reports that this node has just become synced and is still informing the other
+	// members. It is set only with Config.ClusterSize.
+	Announcing bool
 	// View is what Config.View made of this Snapshot.
 	View any
 }

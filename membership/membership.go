@@ -56,6 +56,7 @@ type Membership struct {
 	joinable       joinableClusters
 	bootstrappedAt time.Time // when this process bootstrapped a cluster; zero if it did not
 	admittedAt     time.Time // see Snapshot.Admitted
+	isAnnouncing   bool      // see Snapshot.Announcing
 	// idKeptAt is the address of the process that keeps the id of this node, or "". It is saved as
 	// the address of the node with this id, so that this machine finds the cluster as a new node.
 	idKeptAt string
@@ -313,9 +314,15 @@ func (m *Membership) SetSynced(synced bool) {
 		// Before this node may replace another one with its name.
 		m.avoidDuplicateName(context.Background())
 	}
-	m.update(func() { m.self.Synced = synced })
-	if synced && m.isNeededForMajority() {
+	// An autoscaler terminates the old machine as soon as this node is ready. By then the other members
+	// must know that this node counts for reads.
+	announces := synced && m.cfg.ClusterSize > 0
+	m.update(func() { m.self.Synced, m.isAnnouncing = synced, announces })
+	if announces || synced && m.isNeededForMajority() {
 		m.sendOwnInfo()
+	}
+	if announces {
+		m.update(func() { m.isAnnouncing = false })
 	}
 }
 

@@ -186,6 +186,25 @@ func TestAnUnsyncedLearnerReplacesNoMember(t *testing.T) {
 	})
 }
 
+func TestMembersKnowThatANewMemberIsSyncedBeforeItIsReady(t *testing.T) {
+	simulateFleet(t, []int{3, 3, 3}, func(t *testing.T, f *fleet) {
+		d := f.add(3, unsynced())
+		await(t, "3: a=alive b=alive c=alive d=syncing", f.running...)
+		d.SetSynced(true)
+		await(t, "4: a=alive b=alive c=alive d=alive", f.running...)
+		go d.SetSynced(true) // as a member
+		isReady := func() bool { s := d.Snapshot(); self, _ := s.Member(d.id); return self.Synced && !s.Announcing }
+		for !isReady() {
+			time.Sleep(10 * time.Microsecond)
+		}
+		for _, n := range f.running {
+			if m, _ := n.Snapshot().Member(d.id); !m.Synced {
+				t.Errorf("%s does not know that d is synced", n.config.Name)
+			}
+		}
+	})
+}
+
 // Each side of a partition sees the other as down and gets new nodes, as it would from an autoscaler.
 // At most one side may replace members, whatever the sizes of the roster and of the sides.
 func TestRandomPartitionsWithNewNodesOnBothSidesCauseNoSplitBrain(t *testing.T) {

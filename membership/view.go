@@ -60,7 +60,10 @@ func (m *Membership) snapshotLocked() *Snapshot {
 	known := m.ledger.Knowledge()
 	// The ledger may not have called back yet, and decisions are based on this snapshot.
 	m.applyRoster(known.Roster, now)
-	s := &Snapshot{Cluster: m.cfg.Cluster, ClusterID: known.Roster.Cluster, Self: m.cfg.ID, Size: m.cfg.ClusterSize, HasSeeds: m.cfg.hasSeeds(), Admitted: m.admittedAt}
+	s := &Snapshot{
+		Cluster: m.cfg.Cluster, ClusterID: known.Roster.Cluster, Self: m.cfg.ID,
+		Size: m.cfg.ClusterSize, HasSeeds: m.cfg.hasSeeds(), Admitted: m.admittedAt, Announcing: m.isAnnouncing,
+	}
 	for _, r := range m.ledger.Rosters() {
 		s.Rosters = append(s.Rosters, r.Members())
 	}

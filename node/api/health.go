@@ -153,6 +153,8 @@ func (a *API) writeChecks() []check {
 // checkSynced returns what this node lacks of the data that it should have, or nil.
 func (a *API) checkSynced(s *membership.Snapshot, self membership.Member) error {
 	switch {
+	case self.Synced && self.Counted && s.Announcing:
+		return errors.New("this node has caught up and is informing the other members")
 	case self.Synced && self.Counted:
 		return a.Merged()
 	case self.Synced && s.Joined():
