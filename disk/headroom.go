@@ -117,18 +117,21 @@ func (s *Store) pendingBytes() (files int, bytes int64) {
 }
 
 // renewalSpace returns how many bytes a full disk has left for values that add no data, such as TTL
-// renewals. Their space is freed again by the next checkpoint, so they may use the headroom. They must
-// leave the ballast, the next journal segment, and the space for a checkpoint and for pending files.
+// renewals. Checkpoints free their space again, so they may use the headroom. They must leave the
+// ballast, the space for pending files and a snapshot, and one journal segment. Without that segment
+// no checkpoint could start, and deletes would have no journal space.
 func (s *Store) renewalSpace() int64 {
 	room := s.freeSpace.roomNow(maxRoomAge)
 	waiting, pending := s.pendingBytes()
 	if !s.volume.keepsBallast() || room.Files > 0 && room.FreeFiles < headroomFiles/2+uint64(waiting) {
 		return 0
 	}
-	if !s.journal.IsPrepared() {
-		pending += s.segmentBytes
-	}
-	return int64(min(room.Free, ampleBytes)) - pending
+	free := int64(min(room.Free, ampleBytes)) - pending
+	used, further := s.journal.Capacity()
+	// withSegments returns the space that is left once n further segments exist.
+	withSegments := func(n int) int64 { return free - int64(max(0, n-further))*s.segmentBytes }
+	// Renewals either fit well into the current segment, or may use up the next one.
+	return max(min(withSegments(1), s.segmentBytes*3/4-used), withSegments(2))
 }
 
 // checkValueSpace returns an error if there is no space for values. If the disk is known to be

@@ -113,6 +113,43 @@ func TestAFullDiskRefusesAtOnceAndRecoversByItself(t *testing.T) {
 	apply(t, s, put("foo", 3, "bar"))
 }
 
+// On a disk with space for only four segments, renewals continue indefinitely, because they never take
+// the segment that the next checkpoint needs.
+func TestCheckpointsFreeTheSpaceOfRenewals(t *testing.T) {
+	const segment = 256 << 10
+	files, isFull := newMemFS(), false
+	var s *Store
+	free := func() int64 {
+		_, further := s.journal.Capacity()
+		return segment/2 + int64(4-s.journal.Count()-further)*segment
+	}
+	s = mustOpen(t, Config{fs: files, segmentBytes: segment, noGoroutines: true, queryRoom: func() (Room, error) {
+		if !isFull {
+			return Room{}, nil
+		}
+		return Room{Free: uint64(max(0, free())), Size: 1 << 40}, nil
+	}})
+	value, counter := strings.Repeat("v", 10<<10), 1
+	apply(t, s, put("session", counter, value))
+	must(t, s.checkpoints.run(s.checkpoint)) // the first one frees no segment
+	isFull = true
+	s.hasGoroutines = true // so that writers leave the search for space to flushRound
+	defer func() { s.hasGoroutines = false }()
+	_ = s.volume.setFull(replication.ErrDiskFull)
+	for round := range 10 {
+		before := counter
+		for s.freeSpace.invalidate(); s.Apply([]replication.Record{put("session", counter+1, value)})[0].Err == nil; s.freeSpace.invalidate() {
+			counter++
+		}
+		if counter == before || s.journal.Count() > 3 {
+			t.Fatalf("round %d: got %d renewals and %d segments, want some renewals and an unused segment", round, counter-before, s.journal.Count())
+		}
+		if err := s.flushRound(); !errors.Is(err, replication.ErrDiskFull) {
+			t.Fatalf("round %d: got %v, want that the disk stays full", round, err)
+		}
+	}
+}
+
 // TestAFullDiskGetsAShortJournal, which frees the space of earlier writes there.
 func TestAFullDiskGetsAShortJournal(t *testing.T) {
 	room := Room{}

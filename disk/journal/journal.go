@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -105,6 +106,8 @@ type Journal struct {
 	leader      chan struct{}
 	end         int64 // where the next frame goes in current
 	previousEnd int64 // where the segment before current ended
+
+	used atomic.Int64 // a copy of end for other goroutines
 
 	prepareMu sync.Mutex // guards spares, and is held while next is created or taken
 	// spares has the names of the spares. They are reused in the order of their removal: a power cut
@@ -268,6 +271,7 @@ func (j *Journal) writeBatch(b *batch, useReserved bool) error {
 	j.onSync(time.Since(began))
 	b.buffer, b.segment, b.offset = frame, s.number, j.end
 	j.end += length
+	j.used.Store(j.end)
 	if j.end > s.length {
 		j.mu.Lock()
 		s.length = j.end

@@ -77,6 +77,7 @@ func Open(cfg Config, from uint64, replay Replay) (*Journal, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open journal: %w", err), j.closeFiles())
 	}
+	j.used.Store(j.end)
 	return j, nil
 }
 

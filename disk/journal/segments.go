@@ -31,6 +31,7 @@ func (j *Journal) startNext() error {
 	j.current, j.next = j.next, nil
 	j.segments[j.current.number] = j.current
 	j.previousEnd, j.end = j.end, headerSize
+	j.used.Store(j.end)
 	return nil
 }
 
@@ -56,11 +57,18 @@ func (j *Journal) Prepare() error {
 	return j.prepareNext()
 }
 
-// IsPrepared reports whether the segment after the current one exists.
-func (j *Journal) IsPrepared() bool {
-	j.mu.RLock()
-	defer j.mu.RUnlock()
-	return j.next != nil
+// Capacity returns how many bytes of the current segment are in use, and how many further segments
+// need no new disk space. It does not wait for the disk. While segments are being created or removed,
+// it assumes that one is available.
+func (j *Journal) Capacity() (used int64, further int) {
+	if !j.prepareMu.TryLock() {
+		return j.used.Load(), 1
+	}
+	defer j.prepareMu.Unlock()
+	if further = len(j.spares); j.next != nil {
+		further++
+	}
+	return j.used.Load(), further
 }
 
 // prepareNext creates the next segment. A file gets the name of a segment only when its header and
