@@ -21,6 +21,9 @@
 //   - TAIR_SUITE: a checkout of github.com/tair-opensource/compatibility-test-suite-for-redis. It is
 //     not packaged, so .ci/run only runs it if the variable is set.
 //
+// Valkey's tests of collections run with testdata/encodings.tcl. Its files list-2.tcl and list-3.tcl are left
+// out, because they only stress the internals of its list encodings.
+//
 // The skipped-*.txt files in testdata list the excluded tests, each with its reason. To run the rest:
 //
 //	VALKEY_SOURCE=/tmp/valkey TAIR_SUITE=/tmp/tair go test -tags system ./test/redis -v

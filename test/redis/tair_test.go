@@ -21,13 +21,19 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// tairCommands are the commands on keys, strings, transactions and scripts for which tair's suite has
+// tairCommands are the commands on keys, strings, collections, transactions and scripts for which tair's suite has
 // cases. The name of a case begins with its command.
 var tairCommands = strings.Fields(`
 	copy del dump exists expire expireat expiretime keys move persist pexpire pexpireat pexpiretime pttl
 	randomkey rename renamenx restore scan sort touch ttl type unlink
 	append decr decrby get getdel getex getrange getset incr incrby incrbyfloat lcs mget mset msetnx
 	psetex set setex setnx setrange strlen substr bitcount bitpos getbit setbit
+	hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx hstrlen hvals
+	lindex linsert llen lmpop lpop lpos lpush lpushx lrange lrem lset ltrim rpop rpush rpushx
+	sadd scard sdiff sinter sintercard sismember smembers smismember spop srandmember srem sscan sunion
+	zadd zcard zcount zdiff zincrby zinter zintercard zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange
+	zrangebylex zrangebyscore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex
+	zrevrangebyscore zrevrank zscan zscore zunion
 	dbsize flushall flushdb discard exec multi unwatch watch eval eval_ro evalsha evalsha_ro script`)
 
 // tairCase is an element of the suite's cts.json. Result has the reply to each command.
@@ -58,8 +64,8 @@ func TestTairsCompatibilitySuite(t *testing.T) {
 		ran++
 		t.Run(c.Name, func(t *testing.T) { c.run(t, nodes.Node(ran%3).Port) })
 	}
-	if t.Logf("%d cases ran", ran); ran < 78 {
-		t.Error("want 78 at least")
+	if t.Logf("%d cases ran", ran); ran < 200 {
+		t.Error("want 200 at least")
 	}
 }
 

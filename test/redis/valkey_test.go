@@ -24,6 +24,9 @@ var units = map[string]int{
 	"scripting": 60, "bitfield": 14,
 }
 
+// collectionUnits are the same for the test files of hashes, sets, sorted sets, lists and scans.
+var collectionUnits = map[string]int{"type/hash": 60, "type/set": 80, "type/zset": 160, "type/list": 95, "scan": 15}
+
 // failure matches a test that failed, with the line that says why. Errors outside of tests are
 // those of CONFIG SET, which comes before tests that need another configuration.
 var failure = regexp.MustCompile(`(?m)^\[(err\]: .* in tests/unit|exception|TIMEOUT).*\n.*`)
@@ -40,13 +43,22 @@ func TestValkeysOwnTests(t *testing.T) {
 	skipped := writeSkipFile(t, dir)
 	nodes := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--max-value", "64MiB"}})
 	nodes.Start()
+	runUnits(t, dir, skipped, units, nodes.Node(0))
+	for unit := range collectionUnits {
+		ignoreEncodingSettings(t, dir, unit)
+	}
+	runUnits(t, dir, skipped, collectionUnits, cluster.Start(t, 1).Node(0)) // one node, because they write a lot
+}
+
+func runUnits(t *testing.T, dir, skipped string, units map[string]int, n *cluster.Node) {
 	for unit, least := range units {
 		t.Run(unit, func(t *testing.T) {
-			output := runUnit(t, dir, skipped, unit, nodes.Node(0).Port)
+			output := runUnit(t, dir, skipped, unit, n.Port)
 			if failed := failure.FindAll(output, -1); failed != nil {
 				t.Errorf("%s", bytes.Join(failed, []byte("\n")))
 			}
-			if passed := bytes.Count(output, []byte("[ok]: ")); passed < least {
+			passed := bytes.Count(output, []byte("[ok]: "))
+			if t.Logf("%d tests passed", passed); passed < least {
 				t.Errorf("%d tests passed, want %d:\n%.2000s", passed, least, output)
 			}
 		})
@@ -65,6 +77,16 @@ func runScriptsByEvalOnly(t *testing.T, dir string) {
 	cluster.Must(t, os.WriteFile(path, changed, 0o600))
 }
 
+// ignoreEncodingSettings prepends testdata/encodings.tcl to a test file.
+func ignoreEncodingSettings(t *testing.T, dir, unit string) {
+	prelude, err := os.ReadFile("testdata/encodings.tcl")
+	cluster.Must(t, err)
+	path := filepath.Join(dir, "tests", "unit", unit+".tcl")
+	text, err := os.ReadFile(path)
+	cluster.Must(t, err)
+	cluster.Must(t, os.WriteFile(path, append(prelude, text...), 0o600))
+}
+
 // writeSkipFile writes the names of the tests to leave out as Valkey reads them, one a line, and
 // returns the path.
 func writeSkipFile(t *testing.T, dir string) string {
@@ -73,7 +95,8 @@ func writeSkipFile(t *testing.T, dir string) string {
 	return path
 }
 
-// readSkipped returns the names of the tests in a file whose lines are of the form REASON: TEST.
+// readSkipped returns the names of the tests in a file whose lines are of the form REASON: TEST. For
+// Valkey, a name that starts with a slash is a regular expression.
 func readSkipped(t *testing.T, path string) (names []string) {
 	text, err := os.ReadFile(path)
 	cluster.Must(t, err)
