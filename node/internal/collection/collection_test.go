@@ -165,3 +165,36 @@ func FuzzDecode(f *testing.F) {
 		checkRoundTrip(t, typ, members)
 	})
 }
+
+func TestPlainLengthStopsAtEverySpecialByte(t *testing.T) {
+	for c := range 256 {
+		for at := range 17 {
+			text, want := bytes.Repeat([]byte("a"), 17), at
+			if text[at] = byte(c); isPlain[c] {
+				want = len(text)
+			}
+			if got := plainLength(text); got != want {
+				t.Fatalf("%q: got %d, want %d", text, got, want)
+			}
+		}
+	}
+}
+
+func BenchmarkHash(b *testing.B) {
+	members := make([]Member, 10_000)
+	for i := range members {
+		members[i] = Member{Name: fmt.Append(nil, "field", i), Value: []byte("0123456789")}
+	}
+	data := Encode(Hash, members)
+	for name, run := range map[string]func(){
+		"decode": func() { _, _ = Decode(Hash, data) }, // the data is valid
+		"size":   func() { Size(Hash, members...) },
+		"encode": func() { Encode(Hash, members) },
+	} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				run()
+			}
+		})
+	}
+}

@@ -38,11 +38,11 @@ func Decode(t Type, data []byte) ([]Member, error) {
 	return members, nil
 }
 
-// MaxMembers returns an upper bound for the number of members that Decode allocates for data. The bound is
-// exact for large collections.
+// MaxMembers returns an upper bound for the number of members that Decode allocates for data.
 func MaxMembers(data []byte) int {
-	const few = 64
-	if commas := bytes.Count(data, []byte(",")); commas < few {
+	// Counting all commas is much faster, and too high only for strings that contain some.
+	const few, bytesPerComma = 64, 12
+	if commas := bytes.Count(data, []byte(",")); commas < max(few, len(data)/bytesPerComma) {
 		return commas + 1
 	}
 	count, inString := 1, false

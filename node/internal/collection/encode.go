@@ -3,7 +3,9 @@ package collection
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"math"
+	"math/bits"
 	"unicode/utf8"
 )
 
@@ -29,13 +31,20 @@ var isPlain = func() (table [256]bool) {
 }()
 
 // plainLength returns the length of the longest prefix of text that consists of plain characters.
-func plainLength(text []byte) int {
-	for i, c := range text {
-		if !isPlain[c] {
-			return i
+func plainLength(text []byte) (n int) {
+	// Test eight bytes at a time. Subtracting sets the high bit of the first byte that is a control character
+	// or that the XOR has made zero.
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	for ; n+8 <= len(text); n += 8 {
+		w := binary.LittleEndian.Uint64(text[n:])
+		if special := (w | (w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) & highBits; special != 0 {
+			return n + bits.TrailingZeros64(special)/8
 		}
 	}
-	return len(text)
+	for n < len(text) && isPlain[text[n]] {
+		n++
+	}
+	return n
 }
 
 // Encode returns the JSON of a collection of type t, which must not be String. The members are written in
