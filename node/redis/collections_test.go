@@ -147,3 +147,12 @@ func TestDecodedMembersCountAgainstTheMemoryLimit(t *testing.T) {
 		t.Errorf("not fully released: %v", err)
 	}
 }
+
+func TestSmallCommandsCannotCauseUnboundedWork(t *testing.T) {
+	client := newCluster().start(t, nil).dial()
+	client.want("select 1", "OK", "sadd small "+strings.Repeat("a", 1000), "1")
+	client.do("sadd", "large", strings.Repeat("a", 500<<10))
+	client.want("sscan large 0 match *"+strings.Repeat("a", 1000)+"b", "-TOOLARGE...", "sscan large 0 match *b", `["0" []]`)
+	client.want("srandmember small -100001", "-TOOLARGE...", "readonly", "OK")
+	client.want("srandmember small -100000", "-ERR the reply would exceed...") // the cache must not bypass the limit
+}

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -125,4 +126,24 @@ func TestRenameAfterAFailure(t *testing.T) {
 			client.want("mget a b", test.after)
 		})
 	}
+}
+
+func TestAbandonedRenamePutsTheValueBack(t *testing.T) {
+	c := newCluster()
+	n := c.start(t, nil)
+	client := n.dial()
+	client.want("set a 1", "OK")
+	var abandon sync.Once
+	c.setFails(func(string, string) error { // runs on the goroutine of the session, while it takes the source
+		abandon.Do(func() {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			for s := range n.sessions {
+				s.executor.BeforeWrite = func() error { return replication.ErrClosed }
+			}
+		})
+		return nil
+	})
+	client.want("rename a b", "-ERR this command had no effect...")
+	client.want("mget a b", `["1" nil]`)
 }

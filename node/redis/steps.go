@@ -48,6 +48,15 @@ func (m mover) Update(name []byte, size int, apply command.ApplyFunc) (reply res
 	return reply, m.writeCount() != before
 }
 
+// Restore implements command.Mover.
+func (m mover) Restore(name []byte, size int, apply command.ApplyFunc) resp.Reply {
+	checkAbandoned := m.executor.BeforeWrite
+	defer func() { m.executor.BeforeWrite = checkAbandoned }()
+	m.executor.BeforeWrite = func() error { return nil }
+	reply, _ := m.Update(name, size, apply)
+	return reply
+}
+
 // ReadEach implements command.Session.
 func (s *session) ReadEach(names [][]byte, apply command.ApplyFunc) []resp.Reply {
 	replies := make([]resp.Reply, len(names))

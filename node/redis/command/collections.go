@@ -158,6 +158,13 @@ func (c *members) at(positions []int) []member {
 	return list
 }
 
+// Matching can take as many steps as the product of the two lengths, and cannot be interrupted. A pattern that
+// is longer than maxShortPattern is therefore accepted only within maxMatchSteps.
+const (
+	maxShortPattern = 256
+	maxMatchSteps   = 1 << 26
+)
+
 // scanMembers executes HSCAN, SSCAN and ZSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES | NOSCORES].
 // Every call reads the whole record, so the first call returns all matches, as Redis does for small
 // collections.
@@ -168,6 +175,9 @@ func scanMembers(c *members, args [][]byte) resp.Reply {
 	o, problem := parseScanOptions(args[3:], c.kind)
 	if problem.Kind == resp.Error && c.entry.Exists { // Redis ignores the options for a missing key
 		return problem
+	}
+	if len(o.pattern) > maxShortPattern && int64(len(o.pattern))*collection.Size(c.kind, c.list...) > maxMatchSteps {
+		return resp.Errorf("%s the pattern is too long for a %s of this size; use at most %d bytes", CodeTooLarge, c.kind, maxShortPattern)
 	}
 	list := c.list
 	if o.pattern != nil {

@@ -22,6 +22,8 @@ type Mover interface {
 	// Update atomically applies a step to the key with the given name, and waits for its reply. size is
 	// that of the value that the step writes.
 	Update(name []byte, size int, apply ApplyFunc) (reply resp.Reply, mayHaveWritten bool)
+	// Restore is like Update, but also writes if the client has abandoned the command.
+	Restore(name []byte, size int, apply ApplyFunc) resp.Reply
 }
 
 // planRename returns the Plan function of RENAME or, if ifAbsent is set, RENAMENX.
@@ -120,7 +122,7 @@ func (r *renaming) write(ifAbsent bool) ApplyFunc {
 // restore puts the taken value back, and returns outcome if that succeeds.
 func (r *renaming) restore(m Mover, outcome resp.Reply) resp.Reply {
 	for start := time.Now(); ; time.Sleep(restorePause) {
-		switch reply, _ := m.Update(r.source, len(r.taken.Value), r.write(true)); {
+		switch reply := m.Restore(r.source, len(r.taken.Value), r.write(true)); {
 		case errreply.IsRetryable(reply) && time.Since(start) < restoreTimeout:
 		case reply.Kind == resp.Error:
 			return resp.Errorf("ERR the destination was not written, and the value of the source key may be lost: %s", detail(reply))

@@ -203,6 +203,9 @@ func (e *Executor) ReadCached(key string, apply command.ApplyFunc, args [][]byte
 	}
 	entry := e.entryOf(record)
 	reply = apply(&entry, args, e.Clock.Wall())
+	if reply.Items != nil && replySize(reply) > web.SmallBody { // it can repeat the members of a collection
+		return resp.Reply{}, false
+	}
 	elapsed := time.Since(started)
 	e.Metrics.Observe(false, false, elapsed)
 	e.stageCount++
