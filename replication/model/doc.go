@@ -100,7 +100,7 @@
 //	undurable memory of pulls                         replication.TestNothingIsCollectedOnAnUndurableMemory
 //	tombstones purged while the absent id stays valid here
 //	vacated seat is given up                          here
-//	vacated node rewrites its own records             here
+//	vacated node rewrites its own records             TestAbsenceDetectsBrokenMechanisms
 //	plain writes, repairs ignore promises             here
 //	conditional writes ignore promises                here
 //	promised without telling the current record       here

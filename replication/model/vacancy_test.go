@@ -132,8 +132,7 @@ var vacancyMutants = map[string]mutant{
 			}
 		}}
 	}},
-	"vacated seat is given up":              {mix: &abandoning, vacancy: func(c roster.Change) roster.Change { return roster.Change{Remove: c.Remove} }},
-	"vacated node rewrites its own records": {mix: &abandoning, rewritesRemoved: true},
+	"vacated seat is given up": {mix: &abandoning, vacancy: func(c roster.Change) roster.Change { return roster.Change{Remove: c.Remove} }},
 }
 
 func init() { maps.Copy(mutants, vacancyMutants) }
@@ -173,6 +172,7 @@ func TestTombstonesAreBoundedWhileMembersAreAway(t *testing.T) {
 func TestAbsenceDetectsBrokenMechanisms(t *testing.T) {
 	inBubble := bubble(t, absence.run)
 	broken := maps.Clone(vacancyMutants)
+	broken["vacated node rewrites its own records"] = mutant{rewritesRemoved: true}
 	broken["no limit"] = mutant{config: func(_ *process, cfg *replication.Config) { cfg.TombstoneLimit = nil }}
 	for name, m := range broken {
 		err := inBubble(absence{members: 3, away: "c", partitioned: true, mutant: m})

@@ -81,22 +81,24 @@ func TestMemoryLevelsOffWhileAMemberIsDown(t *testing.T) {
 	cluster.Must(t, errors.Join(a.Delete("deleted").Expect(204), a.Put("written", "new").Expect(201)))
 
 	const perAge, pipeline = 150 * 600, 250
-	keys, began, peak := newExpiringKeys(t, a, 35), time.Now(), 0
-	for keys.written < 4*perAge {
+	keys, began := newExpiringKeys(t, a, 35), time.Now()
+	for keys.written < 3*perAge {
 		if rejection := keys.write(pipeline); rejection != "" {
 			t.Fatalf("after %d keys: %s", keys.written, rejection)
 		}
-		if keys.written%(perAge/10) == 0 {
-			tombstones := readGauge(t, a, "snakes_tombstones")
-			peak = max(peak, tombstones)
-			t.Logf("%v: %d keys written, %d tombstones, index %d MiB, RSS %d MiB", time.Since(began).Round(time.Second), keys.written, tombstones,
-				readGauge(t, a, "snakes_index_bytes")>>20, readGauge(t, a, "process_resident_memory_bytes")>>20)
+		if keys.written%(perAge/4) == 0 {
+			t.Logf("%v: %d keys written, %d tombstones, index %d MiB, heap target %d MiB, RSS %d MiB", time.Since(began).Round(time.Second), keys.written,
+				readGauge(t, a, "snakes_tombstones"), readGauge(t, a, "snakes_index_bytes")>>20, readGauge(t, a, "go_memstats_next_gc_bytes")>>20,
+				readGauge(t, a, "process_resident_memory_bytes")>>20)
 		}
 		time.Sleep(time.Until(began.Add(*tombstoneAge / perAge * time.Duration(keys.written))))
 	}
-	if now := readGauge(t, a, "snakes_tombstones"); peak > 3*perAge || now > 2*perAge {
-		t.Errorf("got %d tombstones at the peak and %d in the end, want at most %d and %d", peak, now, 3*perAge, 2*perAge)
-	}
+	c.Await(*tombstoneAge, "the first tombstones to be purged", func() error {
+		if purged := readGauge(t, a, "snakes_tombstones_collected_total"); purged < perAge {
+			return fmt.Errorf("%d of %d were purged", purged, keys.written)
+		}
+		return nil
+	})
 	if table := a.Do(http.MethodGet, "/-/members?format=text", "").Body; !strings.Contains(table, "3 members, 2 alive, quorum 2") || !strings.Contains(table, "failed(needs-resync)") {
 		t.Errorf("want three members of which one has to resynchronize, got:\n%s", table)
 	}

@@ -3,11 +3,15 @@
 package upgrade
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/protocol7/snakes/test/cluster"
 )
@@ -28,9 +32,7 @@ func TestAMemberOfThePreviousReleaseResynchronizes(t *testing.T) {
 			absent.Freeze()
 			c.AwaitState(patience, "failed", absent, a, b)
 			cluster.Must(t, errors.Join(a.Delete("deleted").Expect(204), a.Put("written", "new").Expect(201)))
-			for i := range 8000 { // a quarter of the 8 MiB for the index holds 7,300 of these
-				cluster.Must(t, a.Delete(fmt.Sprintf("%0200d?w=1", i)).Expect(204))
-			}
+			writeExpiringKeys(t, a, 8000) // a quarter of the 8 MiB for the index holds 7,300 of these
 			c.Await(patience, "the tombstones to be purged", func() error { return errors.Join(checkVacated(a, absent), checkVacated(b, absent)) })
 			for _, n := range []*cluster.Node{a, b} {
 				n.Stop()
@@ -51,6 +53,32 @@ func TestAMemberOfThePreviousReleaseResynchronizes(t *testing.T) {
 				cluster.Must(t, n.Get("deleted?r=one").Expect(404))
 			}
 		})
+	}
+}
+
+// writeExpiringKeys writes long keys that expire after a second, in Redis pipelines.
+func writeExpiringKeys(t *testing.T, n *cluster.Node, count int) {
+	conn, err := net.Dial("tcp", n.Addr())
+	cluster.Must(t, err)
+	defer conn.Close()
+	const pipeline = 250
+	replies := bufio.NewScanner(conn)
+	for sent, stored := 0, 0; stored < count; {
+		var commands strings.Builder
+		for range pipeline {
+			sent++
+			fmt.Fprintf(&commands, "SET %0200d 1 EX 1\r\n", sent)
+		}
+		_, err := io.WriteString(conn, commands.String())
+		cluster.Must(t, errors.Join(err, conn.SetReadDeadline(time.Now().Add(patience))))
+		for range pipeline {
+			if !replies.Scan() || sent > 2*count {
+				t.Fatalf("stored %d of %d keys: %q, %v", stored, sent, replies.Text(), replies.Err())
+			}
+			if replies.Text() == "+OK" {
+				stored++
+			}
+		}
 	}
 }
 
