@@ -74,6 +74,11 @@ func (e Endpoint) withConn(exchange func(*redis.Conn) ([]byte, error)) ([]byte, 
 		e.Redis.Close() // the node has probably exited, which broke the other connections too
 		return nil, err
 	}
+	if refusal, ok := errors.AsType[redis.Refusal](err); ok && refusal.IsForNow() {
+		// A node that is not ready closes the connection, which would make the next outcome unknown.
+		_ = c.Close()
+		return nil, err
+	}
 	reply = slices.Clone(reply) // the next command reuses its memory
 	e.Redis.put(c)
 	return reply, err

@@ -122,6 +122,15 @@ func TestWhatARedisReplySaysOfACommand(t *testing.T) {
 	}
 }
 
+func TestConnectionIsNotReusedAfterTryAgain(t *testing.T) {
+	e := answer(t, "-TRYAGAIN nothing was written\r\n")
+	for range 2 {
+		if _, err := e.Do("INCR", "foo"); !isRefusal(err) {
+			t.Errorf("got %v, want TRYAGAIN", err)
+		}
+	}
+}
+
 func TestACommandThatWasNotSentHadNoEffect(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
