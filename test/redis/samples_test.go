@@ -16,7 +16,12 @@ import (
 
 func connectTo(t testing.TB, n *cluster.Node) *redis.Conn {
 	t.Helper()
-	conn, err := net.Dial("tcp", n.Addr())
+	return connectToAddress(t, n.Addr())
+}
+
+func connectToAddress(t testing.TB, address string) *redis.Conn {
+	t.Helper()
+	conn, err := net.Dial("tcp", address)
 	cluster.Must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	cluster.Must(t, conn.SetDeadline(time.Now().Add(3*time.Minute)))
@@ -31,6 +36,9 @@ func doOrRetry(t testing.TB, c *redis.Conn, args ...string) string {
 		if !strings.HasPrefix(fmt.Sprint(err), "TRYAGAIN") {
 			cluster.Must(t, err)
 			return string(reply)
+		}
+		if _, err := c.Do("ping"); err != nil { // a node that is not ready has closed the connection
+			*c = *connectToAddress(t, c.RemoteAddr().String())
 		}
 	}
 }

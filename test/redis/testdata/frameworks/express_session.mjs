@@ -1,0 +1,12 @@
+import { createInterface } from "node:readline";
+
+// SETTINGS
+
+for await (const line of createInterface({ input: process.stdin })) {
+  try {
+    await store.set("express", { cookie: {}, line });
+    console.log((await store.get("express")).line);
+  } catch (e) {
+    console.log(JSON.stringify(String(e)));
+  }
+}
