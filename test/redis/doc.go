@@ -12,6 +12,11 @@
 // testdata/differences.txt lists the accepted differences, each with its reason. To cover a new
 // command, add its syntax to commandSyntax or to the list for its type in collections_test.go.
 //
+// # Frameworks
+//
+// TestSentinelSettingsOfTheManualSurviveAKill runs the examples of node/docs/failover.md with the real
+// frameworks, from the Debian packages that .ci/tools.sh lists and from npm.
+//
 // # Third-party suites
 //
 // The suites are not part of this repository. An environment variable names the directory of each:
