@@ -20,7 +20,7 @@ type importer struct {
 	file     *keyfile.Reader
 	fileName string // for messages
 
-	keys         uint64 // in the file, without those that are left out
+	keys         uint64 // in the file, without the skipped keys
 	special      string // one of them that only nodes with --keys any take; empty if there is none
 	largest      keyfile.Entry
 	put, skipped uint64
@@ -43,6 +43,8 @@ func (i *importer) entries(yield func(stored, error) bool) {
 		switch {
 		case e.Tag != "":
 			s.invalid = fmt.Errorf("the YAML tag %s is not supported; remove the tag to import the text after it", printable(e.Tag))
+		case i.skipInvalid && time.Until(e.Ends) > client.MaxTTL: // checkFile rejects it otherwise
+			s.invalid = fmt.Errorf("it expires in more than %d days", client.MaxTTL/(24*time.Hour))
 		case !e.Folder:
 			s.key, s.invalid = e.StoredKey()
 		}
@@ -127,7 +129,7 @@ func (i *importer) count(e stored) {
 		return
 	}
 	i.keys++
-	if strings.ContainsAny(e.key, "-._~:@/%") { // all that a key has besides letters and digits
+	if strings.ContainsAny(e.key, "-._~:@/%") { // the characters of a key other than letters and digits
 		i.special = e.key
 	}
 	if i.largest.Key == "" || len(e.Value) > len(i.largest.Value) {
@@ -267,7 +269,7 @@ func (i *importer) putBatch(ctx context.Context, c *client.Client, batch []clien
 	if failure != nil && ctx.Err() != nil {
 		failure = errInterrupted
 	}
-	if failure != nil { // keys of this batch may be written although no answer came
+	if failure != nil { // keys of this batch may have been written despite the error
 		return fmt.Errorf("at least %d of %s were imported; repeat the import for the rest: %w", i.put, pluralize(i.keys, "key"), failure)
 	}
 	return nil

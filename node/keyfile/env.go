@@ -106,7 +106,7 @@ func cutQuoted(text string, quote byte) (value, rest string, err error) {
 // envWriter formats variables that shells and programs for .env files read alike.
 type envWriter struct{ names map[string]string } // the keys, by their variables
 
-// format returns the line for an entry. A key that is no name of a variable becomes one: db/host is
+// format returns the line for an entry. A key that is not a variable name is converted: db/host is
 // DB_HOST.
 func (w *envWriter) format(e Entry) (string, error) {
 	name := e.Key

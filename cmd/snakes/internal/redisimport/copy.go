@@ -12,8 +12,9 @@ import (
 
 const (
 	// writers is the number of connections to the cluster. A connection has one transaction in flight at a
-	// time, so throughput for collections is this number divided by the write latency.
-	writers = 64
+	// time, so throughput for collections is this number divided by the write latency. More writes in
+	// flight also make the nodes' batches larger, which saves CPU time.
+	writers = 256
 	// batchKeys and batchBytes limit a pipeline of strings.
 	batchKeys  = 64
 	batchBytes = 256 << 10
