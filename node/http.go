@@ -35,7 +35,7 @@ func (n *Node) createServers(clock *version.Clock) {
 		Index: n.index.status, ExpiryLag: n.replication.ExpiryLag,
 		ClockAlone: n.reliesOnOwnClock, ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall,
 		RedisRejections:  func() []client.RedisRejection { return n.redis.Rejections() }, // n.redis is created next
-		RedisConnections: func(viewer token.Grant) []command.Connection { return n.redis.Connections(viewer) },
+		RedisConnections: func(viewer token.Grant) []api.RedisConnection { return n.redis.Clients(viewer) },
 	})
 	var grants func() []token.Grant
 	if n.cfg.TokenFile != "" {

@@ -15,7 +15,6 @@ import (
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/marker"
 	"github.com/protocol7/snakes/node/metrics"
-	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -210,7 +209,7 @@ type Config struct {
 	// RedisRejections returns the recently rejected Redis commands. It may be nil.
 	RedisRejections func() []client.RedisRejection
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may be nil.
-	RedisConnections func(viewer token.Grant) []command.Connection
+	RedisConnections func(viewer token.Grant) []RedisConnection
 	// ToWall returns what wall clocks show when a value expires, and FromWall is its inverse, see
 	// replication.ClusterTime.
 	ToWall, FromWall func(ends int64) int64

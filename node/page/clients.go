@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/metrics"
-	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -19,9 +19,9 @@ type clientList struct {
 	HasTokens   bool
 	Tokens      []metrics.TokenReport
 	Databases   []databaseRow
-	Connected   int64                // all Redis connections that the user may see
-	Connections []command.Connection // the oldest maxConnections of them
-	ByToken     map[string]int       // the number of connections by token name
+	Connected   int64                 // all Redis connections that the user may see
+	Connections []api.RedisConnection // the oldest maxConnections of them
+	ByToken     map[string]int        // the number of connections by token name
 }
 
 // databaseRow is a Redis database on the page.

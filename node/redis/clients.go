@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/slowlog"
@@ -61,6 +62,17 @@ func (s *Server) Connections(viewer token.Grant) (connections []command.Connecti
 	}
 	slices.SortFunc(connections, func(a, b command.Connection) int { return cmp.Compare(a.ID, b.ID) })
 	return connections
+}
+
+// Clients is [Server.Connections] in the form that the web UI uses.
+func (s *Server) Clients(viewer token.Grant) (clients []api.RedisConnection) {
+	for _, c := range s.Connections(viewer) {
+		clients = append(clients, api.RedisConnection{
+			ID: c.ID, Addr: c.Addr, Connected: c.Connected, User: c.User, Name: c.Name, Library: c.Library, LibraryVersion: c.LibraryVersion,
+			Database: c.Database, Idle: c.Idle, LastCommand: c.LastCommand,
+		})
+	}
+	return clients
 }
 
 // listSessions returns the sessions that have not been killed.
