@@ -65,7 +65,7 @@ func (g *indexGuard) update(view *replication.View) (isFull bool) {
 	}
 	if m.Used+m.Reusable >= g.limit+g.limit/reserveFraction {
 		p.exhausted = web.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys or their tombstones: its index takes %s, "+
-			"of which %s can be reused only by keys as long as those that were removed. Add memory, or restart the node to free that part.",
+			"of which %s can be reused only by keys of about the same length as the removed keys. Add memory, or restart the node to free that part.",
 			mebibytes(m.Used+m.Reusable), mebibytes(m.Reusable))
 	}
 	g.setPressure(p)

@@ -48,7 +48,7 @@ func (c *cluster) indexProblems(n *node) (problems []Problem) {
 	case x.Rejecting && x.Used+x.Reusable >= x.Limit+x.Limit/4: // otherwise another node is the cause
 		problems = append(problems, Problem{
 			Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: "Restart the node to free that memory.",
-			What: fmt.Sprintf("%s rejects some new keys, because %d MiB of its memory can be reused only by keys as long as those that were removed.", c.label(n), x.Reusable>>20),
+			What: fmt.Sprintf("%s rejects some new keys, because %d MiB of its memory can be reused only by keys of about the same length as the removed keys.", c.label(n), x.Reusable>>20),
 		})
 	case x.Used >= x.Limit/100*lowMemoryPercent:
 		problems = append(problems, Problem{
