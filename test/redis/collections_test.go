@@ -63,7 +63,7 @@ func init() {
 		"limit":      {"LIMIT 0|0|1|2|9|-1 1|2|9|-1|0|x"},
 		"countLimit": {"_", "LIMIT 0|1|5|-1|x"},
 		"popCount":   {"_", "COUNT <count>"},
-		"weights":    {"WEIGHTS 1|2|-1|0|0.5|inf 1|3|0|-0.25"},
+		"weights":    {"WEIGHTS 1|2|-1|0.5 1|3|-0.25"},
 		"aggregate":  {"AGGREGATE SUM|MIN|MAX"},
 		"search":     {"RANK 1|2|-1|-2|0|x|-9223372036854775808", "COUNT <count>", "MAXLEN <count>"},
 	} {

@@ -189,6 +189,9 @@ func planSortedSetOperation(preset combination) func(*Env, [][]byte) Plan {
 		o.aggregate = aggregates["sum"]
 		o.invalid = o.parse(args[2+len(keys):], len(keys))
 		return o.plan(keys, readScored, func(result []member) resp.Reply {
+			for i := range result {
+				result[i].Score = withoutNegativeZero(result[i].Score)
+			}
 			if slices.SortFunc(result, collection.Compare); o.withScores {
 				return scoresReply(resp.Pairs, result)
 			}
