@@ -232,6 +232,7 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 		case w.record.Deleted:
 		case !w.record.Meta().AddsData(w.stored) && size <= left:
 			left -= size
+			s.hasRenewals.Store(true)
 		default:
 			w.err = err
 		}

@@ -186,13 +186,20 @@ func (s *Store) trimSpares() error {
 func (s *Store) reclaimSpace() error {
 	err := s.findSpace()
 	minimum := 2*(s.segmentBytes+s.relogBytes()) + s.snapshotBytes.Load()
-	if err == nil || s.volume.failure() != nil || s.journal.Size() <= minimum {
+	if err == nil || s.volume.failure() != nil || s.journal.Size() <= minimum && !s.needsFirstCheckpoint() {
 		return err
 	}
 	if err := s.checkpoints.run(s.checkpoint); err != nil {
 		return err
 	}
 	return s.findSpace()
+}
+
+// needsFirstCheckpoint reports whether renewals are filling a journal that has never had a checkpoint.
+// The first checkpoint takes a segment and frees none, so it must run while there is space for the
+// segment that the second one needs.
+func (s *Store) needsFirstCheckpoint() bool {
+	return s.hasRenewals.Load() && s.snapshotSegment.Load() == 0 && s.freeSpace.roomNow(maxRoomAge).Free >= uint64(s.segmentBytes)
 }
 
 // checkCheckpointSpace returns an error if there is no space for what a checkpoint relogs and for

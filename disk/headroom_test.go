@@ -131,11 +131,14 @@ func TestCheckpointsFreeTheSpaceOfRenewals(t *testing.T) {
 	}})
 	value, counter := strings.Repeat("v", 10<<10), 1
 	apply(t, s, put("session", counter, value))
-	must(t, s.checkpoints.run(s.checkpoint)) // the first one frees no segment
 	isFull = true
 	s.hasGoroutines = true // so that writers leave the search for space to flushRound
 	defer func() { s.hasGoroutines = false }()
 	_ = s.volume.setFull(replication.ErrDiskFull)
+	s.freeSpace.invalidate()
+	counter++
+	apply(t, s, put("session", counter, value))
+	_ = s.flushRound() // the first checkpoint; the disk stays full
 	for round := range 10 {
 		before := counter
 		for s.freeSpace.invalidate(); s.Apply([]replication.Record{put("session", counter+1, value)})[0].Err == nil; s.freeSpace.invalidate() {

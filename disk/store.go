@@ -93,6 +93,8 @@ type Store struct {
 	// the old segments and published, or in the new segment.
 	applying       sync.RWMutex
 	uncheckpointed atomic.Bool // something was appended since the last rotateJournal
+	// hasRenewals is set once a value that adds no data has used the headroom.
+	hasRenewals atomic.Bool
 
 	room           atomic.Pointer[Room]      // as of the last Look; nil before
 	freeIndexBytes func() int64              // space left in the index
