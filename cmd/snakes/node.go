@@ -75,7 +75,7 @@ func (n *nodeCommand) addNetworkFlags() {
 	f.StringVar(&n.cfg.Name, "name", "", "human-readable `NAME` of the node: a-z, 0-9, dot and dash (default HOST-PORT)")
 	f.StringVar(&n.cfg.Cluster, "cluster", node.DefaultCluster, "`NAME` of the cluster; nodes with a different cluster name cannot join")
 	f.IntVar(&n.cfg.ClusterSize, "cluster-size", 0, "intended `NUMBER` of members, at least 3: new nodes replace members that are down, and surplus members are removed when they go down")
-	f.Var(&n.level, "default-consistency", "consistency level of HTTP requests without r or w, and of Redis commands; quorum does not wait for a distant node")
+	f.Var(&n.level, "default-consistency", "consistency level of HTTP requests without r or w, and of Redis writes; quorum does not wait for a distant node")
 	f.StringVar(&n.cfg.SecretFile, "secret-file", "", "`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; reloaded when it changes")
 	f.StringVar(&n.cfg.TLSCert, "tls-cert", "", "`FILE` with the TLS certificate (PEM), which makes TLS mandatory for clients; reloaded when it changes")
 	f.StringVar(&n.cfg.TLSKey, "tls-key", "", "`FILE` with the private key for --tls-cert")
