@@ -141,7 +141,7 @@ func (p *Page) submitValue(w *web.Response, r *http.Request) error {
 		return p.formatDraft(w, r, v)
 	}
 	query, err := v.Draft.query()
-	if err := cmp.Or(keyErr, err); err != nil {
+	if err := cmp.Or(keyErr, err, v.Draft.checkCollection()); err != nil {
 		return p.showUnsaved(w, r, v, http.StatusBadRequest, "Nothing was saved. "+web.Detail(err))
 	}
 	return p.saveDraft(w, r, v, key, query)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -67,6 +68,19 @@ func (d *draft) setText(text string) {
 	if d.Text = strings.ReplaceAll(text, "\r\n", "\n"); d.CRLF {
 		d.Text = strings.ReplaceAll(d.Text, "\n", "\r\n")
 	}
+}
+
+// checkCollection returns an error if the content type of d is that of a collection, but Redis commands
+// could not decode its text.
+func (d *draft) checkCollection() error {
+	of := collection.TypeOf(d.Type)
+	if d.KeepsValue || of == collection.String {
+		return nil
+	}
+	if _, err := collection.Decode(of, []byte(d.Text)); err != nil {
+		return web.Errorf(web.ErrBadParameter, "The text is %v.", err)
+	}
+	return nil
 }
 
 // query returns the query of the PUT that stores d.

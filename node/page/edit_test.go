@@ -115,6 +115,24 @@ func TestFormattingChangesOnlyWhiteSpaceAndStoresNothing(t *testing.T) {
 	}
 }
 
+func TestACollectionIsEditedAsJSONAndMustStayValid(t *testing.T) {
+	node := threeMembers()
+	kept := keeping(node)
+	n := node.start(t)
+	kept.set("foo", `{"a":"1"}`, collection.Hash.ContentType())
+	form := formIn(t, n.Ask("GET", "/-/ui/value?key=foo", "").Text)
+	form.Set("text", `{"a":["1"]}`)
+	a := post(n, "/-/ui/value", form)
+	if expectText(t, a.Text, "invalid JSON for a Redis hash"); a.StatusCode != 400 || kept.wrote != 1 || formIn(t, a.Text).Encode() != form.Encode() {
+		t.Errorf("an invalid hash: got %d after %d writes, want 400 with the same form", a.StatusCode, kept.wrote)
+	}
+	form.Set("text", `{"a":"2"}`)
+	a = post(n, "/-/ui/value", form)
+	if expectText(t, a.Text, "<tr><td>a</td><td>2</td></tr>"); string(kept.value.Value) != `{"a":"2"}` || kept.value.ContentType != collection.Hash.ContentType() {
+		t.Errorf("got %d and %+v", a.StatusCode, kept.value)
+	}
+}
+
 func FuzzJSONFormatting(f *testing.F) {
 	for _, seed := range []string{`{"a":[1.0,true,{}],"b\"":"\\","c":"[:"}`, `12`, `"a"`, `{"a":`, " [\r\n] ", ""} {
 		f.Add(seed)
@@ -151,13 +169,14 @@ func TestEachKindOfValueHasItsView(t *testing.T) {
 		{"\x80\x04<b>", "application/octet-stream", "", false, []string{">binary<", "00000000  80 04 3c 62 3e", "|..&lt;b&gt;|", `href="/-/ui/file?key=foo"`}},
 		{strings.Repeat("\x00", 5000), "text/plain", "", false, []string{"00000ff0", "Only the first 4,096 bytes"}},
 		{"a\r\nb\n", "text/plain", "", false, []string{"different line endings"}},
-		{string(hash), collection.Hash.ContentType(), "", false, []string{">hash<", "2 fields", `<td>&lt;i&gt;</td><td class="bytes">ff 00</td>`, "a… (5.0 kB in total)"}},
-		{`["a"]`, collection.Set.ContentType(), "", false, []string{">set<", "1 member<", "<tr><td>a</td></tr>"}},
-		{`{"b":"inf","a":1.5}`, collection.SortedSet.ContentType(), "", false, []string{">zset<", "<tr><td>a</td><td>1.5</td></tr>\n<tr><td>b</td><td>inf</td></tr>"}},
-		{string(collection.Encode(collection.List, long)), collection.List.ContentType(), "&offset=100", false, []string{
+		{string(hash), collection.Hash.ContentType(), "", true, []string{">hash<", "2 fields", `<td>&lt;i&gt;</td><td class="bytes">ff 00</td>`, "a… (5.0 kB in total)"}},
+		{`["a"]`, collection.Set.ContentType(), "", true, []string{">set<", "1 member<", "<tr><td>a</td></tr>"}},
+		{`{"b":"inf","a":1.5}`, collection.SortedSet.ContentType(), "", true, []string{">zset<", "<tr><td>a</td><td>1.5</td></tr>\n<tr><td>b</td><td>inf</td></tr>"}},
+		{string(collection.Encode(collection.List, long)), collection.List.ContentType(), "&offset=100", true, []string{
 			"<td>100</td><td>element100</td>", "101 to 200 of 201", `offset=0" rel="prev"`, `offset=200" rel="next"`,
 		}},
-		{`["a"]`, collection.List.ContentType(), "&offset=-5", false, []string{"<td>0</td><td>a</td>"}},
+		{`["a"]`, collection.List.ContentType(), "&offset=-5", true, []string{"<td>0</td><td>a</td>"}},
+		{`["` + strings.Repeat("a", maxText) + `"]`, collection.List.ContentType(), "", false, []string{">list<"}},
 		{`{"a":`, collection.Hash.ContentType(), "", true, []string{"not a valid hash"}},
 	} {
 		kept.set("foo", row.data, row.contentType)

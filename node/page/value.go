@@ -120,10 +120,11 @@ func (v *value) IsText() bool { return v.Kind == kindString || v.Kind == kindJSO
 // IsImage reports whether the value is shown as an image.
 func (v *value) IsImage() bool { return v.Kind == kindImage && len(v.Data) <= maxImage }
 
-// IsEditable reports whether a text field can hold the value without changing it. Browsers convert
-// all line breaks to one form, so a value with several forms is not editable.
+// IsEditable reports whether a text field can hold the value without changing it. A collection is
+// edited as JSON. Browsers convert all line breaks to one form, so a value with several forms is not
+// editable.
 func (v *value) IsEditable() bool {
-	if !v.IsText() || len(v.Data) > maxText {
+	if len(v.Data) > maxText || !v.IsText() && (v.Table == nil || !isText(v.Data)) {
 		return false
 	}
 	returns := bytes.Count(v.Data, []byte("\r"))
