@@ -188,6 +188,9 @@ func TestSlowLogLimitsItsEntries(t *testing.T) {
 	client.wantText("slowlog get 1", strings.Repeat("v", 128)+`... (2 more bytes)"`)
 	client.want("exists"+strings.Repeat(" k", 40), "0")
 	client.wantText("slowlog get 1", `"k" "... (10 more arguments)"]`)
+	client.want("client setname "+strings.Repeat("n", 1000), "OK", "ping", "PONG")
+	client.wantText("slowlog get 1", `"`+strings.Repeat("n", 128)+`"]`)
+	client.want("client setname app", "OK")
 	for range 20 {
 		client.want("ping", "PONG")
 	}
@@ -207,6 +210,7 @@ func TestSlowLogRespectsScopesAndHidesTokens(t *testing.T) {
 	blog.want("set blog-key blog-value", "OK")
 	n.dialAs("blog").want("multi", "OK", "set blog-queued 1", "QUEUED", "auth token-shop", "QUEUED", "exec", "[OK OK]")
 	n.dialAs("root").want("get root-pipelined", "nil", "auth token-shop", "OK")
+	root.want("config set requirepass token-root", "-ERR...", "sentinel set snakes auth-pass token-root", "-ERR...")
 
 	root.wantText("slowlog get -1", "root-value", "shop-value", "blog-value", "!token-")
 	shop.wantText("slowlog get -1", "shop-value", "!blog-", "!root-", "!token-")

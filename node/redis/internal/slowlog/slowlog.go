@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,9 +87,10 @@ func (l *Log) IsSlow(took time.Duration) bool {
 	return threshold >= 0 && took >= threshold
 }
 
-// Add assigns an ID to e and adds it. It keeps a shortened copy of e.Args.
+// Add assigns an ID to e and adds it. It keeps shortened copies of e.Args and e.ClientName.
 func (l *Log) Add(e Entry) {
 	e.Args = shorten(e.Args)
+	e.ClientName = strings.Clone(e.ClientName[:min(len(e.ClientName), maxArgBytes)])
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.ID = l.nextID
@@ -99,7 +101,7 @@ func (l *Log) Add(e Entry) {
 
 // shorten returns a copy of args that is limited in the same way as in Redis.
 func shorten(args [][]byte) [][]byte {
-	if bytes.EqualFold(args[0], []byte("auth")) || bytes.EqualFold(args[0], []byte("hello")) {
+	if mayContainToken(args) {
 		args = redact(args)
 	}
 	kept := make([][]byte, min(len(args), maxArgs))
@@ -114,6 +116,18 @@ func shorten(args [][]byte) [][]byte {
 		}
 	}
 	return kept
+}
+
+// mayContainToken reports whether a command is AUTH, HELLO or an attempt to configure a password as in
+// Redis. snakes rejects the latter, but its argument is likely to be a valid token.
+func mayContainToken(args [][]byte) bool {
+	is := func(arg []byte, names ...string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return bytes.EqualFold(arg, []byte(name)) })
+	}
+	isPasswordSetting := func(arg []byte) bool {
+		return is(arg, "requirepass", "masterauth", "primaryauth", "auth-pass", "sentinel-pass")
+	}
+	return is(args[0], "auth", "hello") || is(args[0], "config", "sentinel") && slices.ContainsFunc(args, isPasswordSetting)
 }
 
 // redact returns the name of a command and a placeholder for its arguments.
