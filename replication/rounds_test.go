@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 func (n *node) countCalls(kind string) (count int) {
@@ -103,6 +104,40 @@ func TestUpdatesOfDifferentKeysShareTheirBatches(t *testing.T) {
 		updates.Wait()
 		if got := a.countCalls("write"); got > 6 {
 			t.Errorf("got %d calls with records, want at most three to each peer", got)
+		}
+	})
+}
+
+// slowPromises is a store whose promises take 10 ms.
+type slowPromises struct{ replication.Store }
+
+func (s slowPromises) PromiseAll(requests []replication.PromiseRequest) []replication.Outcome {
+	time.Sleep(10 * time.Millisecond)
+	return s.Store.PromiseAll(requests)
+}
+
+// The peers complete an update while its prepare message still waits for the coordinator's own store.
+func TestAQueuedPrepareLeavesNoLeaseBehind(t *testing.T) {
+	with := setup{store: func(id string, s replication.Store, _ *version.Clock) replication.Store {
+		if id == "a" {
+			return slowPromises{s}
+		}
+		return s
+	}}
+	inCluster(t, "abc", with, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		for _, key := range []string{"other", "k"} { // the first one keeps the store busy
+			cl.put(t, "bc", record(key, "v", at(-9)))
+			isAbsent := func(current replication.Meta) bool { return current.Version.IsZero() }
+			if _, err := a.PutIf(t.Context(), key, nil, "", replication.LevelQuorum, isAbsent); err == nil {
+				t.Fatal("the condition held")
+			}
+		}
+		time.Sleep(50 * time.Millisecond)
+		rival := at(60)
+		rival.Origin = a.origin + 1
+		if _, err := a.Replica.HandlePromise(replication.PromiseRequest{Key: "k", Version: rival}); err != nil {
+			t.Errorf("got %v, want a promise for another coordinator", err)
 		}
 	})
 }

@@ -20,7 +20,7 @@ const (
 type ownPromises struct {
 	mu       sync.Mutex // guards the fields below
 	requests []kv.PromiseRequest
-	calls    []PendingCall // one for each request
+	calls    []PendingCall // one for each request; zero for a release
 	isBusy   bool          // a goroutine runs work
 }
 
@@ -38,6 +38,18 @@ func (q *ownPromises) add(f kv.PromiseRequest, call PendingCall) {
 	}
 }
 
+// release ends a lease. If the prepare message that takes the lease is still queued, the release
+// follows it.
+func (q *ownPromises) release(s *Sender, f kv.PromiseRequest) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if slices.ContainsFunc(q.requests, func(queued kv.PromiseRequest) bool { return queued.Version.Dot == f.Version.Dot }) {
+		q.requests, q.calls = append(q.requests, f), append(q.calls, PendingCall{})
+	} else {
+		_, _ = s.Replica.HandlePromise(f) // it always succeeds
+	}
+}
+
 // work passes batches to the store until the queue is empty.
 func (q *ownPromises) work(s *Sender) {
 	for {
@@ -51,7 +63,9 @@ func (q *ownPromises) work(s *Sender) {
 			return
 		}
 		for i, o := range s.Replica.PromiseAll(requests) {
-			calls[i].Deliver(Reply{Current: o.Current, Err: o.Err})
+			if !requests[i].Releases {
+				calls[i].Deliver(Reply{Current: o.Current, Err: o.Err})
+			}
 		}
 	}
 }
