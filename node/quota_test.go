@@ -55,6 +55,12 @@ func TestAnApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
 	cache.want("set new x", oom, "set new x nx", oom, "incr new", oom, "append hits "+page, oom, "mset a 1 b 2", oom,
 		"eval return(redis.call('set',KEYS[1],1)) 1 new", oom, "hset new f v", oom, "exists new a b", ":0",
 		"get hits", "9", "incr hits", ":10", "set hits 0", "+OK", "expire hits 100", ":1", "getex lock ex 200", "me", "persist lock", ":1")
+	_, _ = io.WriteString(cache, "strlen hits\r\nappend hits "+page+"\r\nexpire hits 100\r\n") // the reads below fail too
+	for _, want := range []string{":1\r\n", "-OOM ", ":1\r\n"} {
+		if reply, err := cache.in.ReadString('\n'); !strings.HasPrefix(reply, want) {
+			t.Errorf("pipeline on one key: got %q, %v; want %q", reply, err, want)
+		}
+	}
 	cache.want("rename hits moved", "+OK", "rename moved hits", "+OK")
 	for request, want := range map[string]string{
 		"PUT /2/new x": "507", "PUT /2/new?ttl=1h x": "507", "POST /2/new?add=1": "507", `LOCK /2/new {"ID":"a"}`: "507",

@@ -30,6 +30,9 @@ func (e *Executor) Run() {
 		failAll(tasks, err)
 	} else {
 		e.admitAndRun(tasks)
+		for _, t := range tasks {
+			e.separateIfFull(t)
+		}
 		e.coverReplies(tasks)
 	}
 	elapsed := time.Since(started)
@@ -75,6 +78,23 @@ func (e *Executor) admitAndRun(tasks []*task) {
 	}
 	defer limit.Observe(cost, time.Now()) // the write limit adapts to the speed of the disks
 	e.writeAll(tasks)
+}
+
+// separateIfFull runs the steps of t one at a time if their combined result was rejected for lack of
+// space. Reads, deletes and renewals then succeed even if they are pipelined with a write that adds data.
+func (e *Executor) separateIfFull(t *task) {
+	if t.err == nil || len(t.steps) == 1 || e.transaction != nil || web.Status(t.err) != http.StatusInsufficientStorage || t.mayHaveWritten() {
+		return
+	}
+	for i := range t.steps {
+		single := &task{key: t.key, steps: t.steps[i : i+1], writes: true, size: t.size, decodes: t.decodes}
+		e.admitAndRun([]*task{single})
+		if single.written {
+			t.written, t.receipt = true, single.receipt
+		} else if single.mayHaveWritten() {
+			t.err = single.err
+		}
+	}
 }
 
 // failOnPanic must be deferred. It turns a panic into an error for the tasks.
