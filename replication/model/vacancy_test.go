@@ -249,7 +249,12 @@ func (s absence) purge(w *world) error {
 	if err := a.mustPut("written", "new", replication.LevelQuorum); err != nil {
 		return err
 	}
-	time.Sleep(4 * minAge)
+	// One age passes before a seat is vacated and one after. Each roster change may take several attempts,
+	// because the network loses messages.
+	time.Sleep(2 * minAge)
+	for began := time.Now(); a.volume.TombstoneCount() > 0 && time.Since(began) < 20*minAge; {
+		time.Sleep(time.Second)
+	}
 	if n := a.volume.TombstoneCount(); n > 0 {
 		return fmt.Errorf("%d tombstones are still kept", n)
 	}
