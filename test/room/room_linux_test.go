@@ -87,6 +87,9 @@ func TestDeletingMakesRoomWhereAllDisksAreFull(t *testing.T) {
 				}
 				return nil
 			}
+			// A node syncs its file system before it reports a full disk. If that takes over a second, the
+			// others suspect it meanwhile, and a value that another full disk lacks has no majority.
+			c.AwaitMembers(time.Minute)
 			must(t, reads())
 			for i, v := range volumes {
 				c.Await(time.Minute, "the ballast, which a start on a full btrfs needs", func() error {
