@@ -51,9 +51,10 @@ func divideMemory(memory int64) memoryBudget {
 // baseBytes is about what a node without keys and clients needs.
 const baseBytes = 16 << 20
 
-// indexLimit returns how much of the memory the index of keys and tombstones may take. The other half
-// is for the budget, for garbage, and for the list of all keys that a joining node pulls.
-func indexLimit(memory int64) int64 { return max((memory-baseBytes)/2, memory/4) }
+// indexLimit returns how much of the memory the index of keys and tombstones may take. The rest is for
+// the budget, for garbage, and for the list of all keys that a joining node pulls. With long keys, that
+// list is nearly as large as the index.
+func indexLimit(memory int64) int64 { return max((memory-baseBytes)/5*2, memory/4) }
 
 // checkpointBytes lowers the default checkpoint size on a small machine, because a restart needs memory for
 // each value that was written since the last checkpoint.

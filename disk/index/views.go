@@ -98,6 +98,7 @@ func (x *Index) MissingFrom(theirs *seen.Set) (keys []string, complete bool) {
 	defer s.Close()
 	// Without the lock, because theirs may have very many gaps.
 	s.cells = [][]cellRef{dots.missingFrom(theirs)}
+	keys = slices.Grow(keys, len(s.cells[0]))
 	for e := range s.All() {
 		if e.Damaged {
 			complete = false

@@ -61,6 +61,7 @@ func (r *Replica) OpenPull(from string, remote *seen.Set) (kv.Pull, error) {
 	if err := r.Members.Enroll(from); err != nil {
 		return kv.Pull{}, fmt.Errorf("enroll the requesting node: %w", err)
 	}
+	r.pulls.closeFor(from) // first, so that there are never two lists of keys for one node
 	// Read the seen set first and then the keys. A dot in the set stands for a record that is here, or
 	// for a newer one. When the keys are listed, the dot of the current record is in remote, or its
 	// key is offered. So a node that takes all that is offered lacks nothing of the set. A write
@@ -100,6 +101,17 @@ func (o *openPulls) add(id uint64, p *openPull) {
 		o.remove(id)
 	})
 	o.byID[id] = p
+}
+
+// closeFor closes the pulls of a node.
+func (o *openPulls) closeFor(node string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for id, p := range o.byID {
+		if p.to == node {
+			o.remove(id)
+		}
+	}
 }
 
 // remove closes a pull if it is open. The caller holds o.mu.
