@@ -1,0 +1,36 @@
+package node
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// A client that copies the values of a watch to other keys gets collections of the same types.
+func TestAWatchPreservesTheTypeOfACollection(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	redis := n.dialAs(t, adminToken)
+	redis.want("hset from:hash f v", ":1", "sadd from:set m", ":1", "zadd from:zset 1.5 m", ":1", "rpush from:list e", ":1")
+	c, err := client.New(client.Config{Servers: []string{n.Address()}, Token: adminToken})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for e, err := range c.Watch(ctx, client.Watch{Prefix: "from:", Values: true, Complete: true, Marker: client.Beginning}) {
+		if err == nil && e.Type == client.Put {
+			_, err = c.Put(ctx, "copy:"+e.Key, *e.Value, client.Default)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e.Type == client.Complete {
+			break
+		}
+	}
+	redis.want("hget copy:from:hash f", "v", "sismember copy:from:set m", ":1", "zscore copy:from:zset m", "1.5", "lindex copy:from:list 0", "e")
+}
