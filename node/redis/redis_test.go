@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -219,8 +220,13 @@ func TestConnectionSettings(t *testing.T) {
 
 func TestTokenRoles(t *testing.T) {
 	roles := map[string]token.Role{"r": token.Read, "w": token.Write}
+	var mu sync.Mutex // guards roles
 	n := newCluster().start(t, func(c *Config) {
-		c.LookupToken = func(text string) token.Grant { return token.Grant{Role: roles[text]} }
+		c.LookupToken = func(text string) token.Grant {
+			mu.Lock()
+			defer mu.Unlock()
+			return token.Grant{Role: roles[text]}
+		}
 	})
 	client := n.dial()
 	client.want("ping", "PONG", "get a", "-NOAUTH...", "hello 3", "-NOAUTH...", "client setinfo lib-name x", "-NOAUTH...", "auth x", "-WRONGPASS...", "auth me r", "OK")
@@ -228,7 +234,9 @@ func TestTokenRoles(t *testing.T) {
 	client.want("multi", "OK", "set a 1", "-NOPERM...", "exec", "-EXECABORT...", "auth w", "OK", "set a 1", "OK")
 	n.dial().want("hello 3 auth default w", `["server"...`, "flushdb", "OK")
 
+	mu.Lock()
 	delete(roles, "w") // the token file has changed
+	mu.Unlock()
 	client.want("get a", "-NOAUTH...")
 	long := n.dial()
 	long.send("*1\r\n$20000")
