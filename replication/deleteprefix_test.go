@@ -130,7 +130,10 @@ func TestDeletePrefixCountsAndEndsWhereItIsTold(t *testing.T) {
 		cl.putFor(t, "a", "k", "v", time.Hour)
 		cl.spoil("bc", refuses)
 		_, _, err = cl["a"].DeletePrefix(t.Context(), replication.PrefixDeletion{Began: exactly{new(seen.Set)}})
-		wantMissed(t, err, "need 2, alive 1, known 3, acks 1, written ")
+		// The number of replies depends on whether both peers have failed before the list is retried.
+		if missed, ok := errors.AsType[*replication.QuorumError](err); !ok || missed.Need != 2 || missed.Alive != 1 || missed.Written != "" {
+			t.Errorf("without a majority: got %v, want a quorum error before any write", err)
+		}
 		cl.wantHeld(t, "k", "v", "abc")
 	})
 }
