@@ -12,8 +12,15 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// limitMemory sets Go's memory limit to nine tenths of what the control group or the machine has,
-// or of MemoryHigh= of the systemd unit, above which the kernel slows the process down. Near the
+// minReserve is what Go's memory limit leaves for the kernel's share of the process, such as inodes and
+// socket buffers, and for the heap exceeding the limit during a collection.
+const minReserve = 32_000_000
+
+// goMemoryLimit returns nine tenths of memory, or as little as three quarters to leave minReserve.
+func goMemoryLimit(memory uint64) uint64 { return memory - max(memory/10, min(minReserve, memory/4)) }
+
+// limitMemory derives Go's memory limit from what the control group or the machine has, or from
+// MemoryHigh= of the systemd unit, above which the kernel slows the process down. Near the
 // limit, garbage is collected more often, before the kernel would kill the process. GOMEMLIMIT
 // overrides it. root has proc and sys below it: it is "/", except in tests.
 func limitMemory(root string, logger hclog.Logger) {
@@ -22,11 +29,11 @@ func limitMemory(root string, logger hclog.Logger) {
 		memory, err := most()
 		high, found := findMemoryHigh(filepath.Join(root, "proc/self/cgroup"), filepath.Join(root, "sys/fs/cgroup"))
 		if found && (err != nil || high < memory) {
-			return high, nil
+			return goMemoryLimit(high), nil
 		}
-		return memory, err
+		return goMemoryLimit(memory), err
 	}
-	if _, err := memlimit.Set(memlimit.WithProvider(available)); err != nil {
+	if _, err := memlimit.Set(memlimit.WithProvider(available), memlimit.WithRatio(1)); err != nil {
 		logger.Debug("cannot determine the available memory", "error", err)
 	}
 }

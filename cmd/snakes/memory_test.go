@@ -21,7 +21,7 @@ func TestMemoryHighLimitsTheMemory(t *testing.T) {
 		cluster.Must(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o644))
 	}
 	limitMemory(root, hclog.NewNullLogger())
-	if got, want := debug.SetMemoryLimit(-1), int64(180_000_000); got != want {
+	if got, want := debug.SetMemoryLimit(-1), int64(168_000_000); got != want {
 		t.Errorf("got a limit of %d bytes, want %d", got, want)
 	}
 }
