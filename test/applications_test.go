@@ -143,6 +143,7 @@ func TestRedisCLIStatShowsCorrectFigures(t *testing.T) {
 	for range 4 { // two headings, and a row without a rate
 		lines.Scan()
 	}
+	must(t, lines.Err())
 	// The columns are keys, memory, clients, blocked clients, requests with their increase, and connections.
 	if row := lines.Text(); !regexp.MustCompile(`^4 +[\d.]+M +3 +0 +1\d \(\+1\) +3 *$`).MatchString(row) {
 		t.Errorf("got %q", row)
