@@ -3,8 +3,8 @@
 // succeed and how quickly the others are rejected.
 //
 // The nodes are real processes, each in a cgroup with a low memory limit. By default the test sends
-// one kind of load for three seconds. To regenerate the table in node/docs/benchmarks.md, run every
+// one kind of load for three seconds. To regenerate the table in RESULTS.md, run every
 // kind for twenty seconds on an idle machine:
 //
-//	go test -tags system ./test/overload -run Crowds -crowds all -time 20s -write ../../node/docs/benchmarks.md -v
+//	go test -tags system ./test/overload -run Crowds -crowds all -time 20s -write RESULTS.md -v
 package overload
