@@ -72,26 +72,32 @@ func (c scopedCoordinator) put(key string, value []byte, write func() (receipt, 
 	return write()
 }
 
+// Put applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Put(ctx context.Context, key string, value []byte, contentType string, l level) (receipt, error) {
 	return c.put(key, value, func() (receipt, error) { return c.all.Put(ctx, key, value, contentType, l) })
 }
 
+// PutIf applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) PutIf(ctx context.Context, key string, value []byte, contentType string, l level, h holds) (receipt, error) {
 	return c.put(key, value, func() (receipt, error) { return c.all.PutIf(ctx, key, value, contentType, l, h) })
 }
 
+// PutFor applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) PutFor(ctx context.Context, ttl time.Duration, key string, value []byte, contentType string, l level, h holds) (receipt, error) {
 	return c.put(key, value, func() (receipt, error) { return c.all.PutFor(ctx, ttl, key, value, contentType, l, h) })
 }
 
+// Update applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Update(ctx context.Context, key string, l level, change access.Change) (receipt, error) {
 	return c.policy.Update(key, change, func(checked access.Change) (receipt, error) { return c.all.Update(ctx, key, l, checked) })
 }
 
+// UpdateAlone applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) UpdateAlone(ctx context.Context, key string, l level, change access.Change) (receipt, error) {
 	return c.policy.Update(key, change, func(checked access.Change) (receipt, error) { return c.all.UpdateAlone(ctx, key, l, checked) })
 }
 
+// Delete applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Delete(ctx context.Context, key string, l level) (receipt, error) {
 	if err := c.policy.CheckWrite(key); err != nil {
 		return receipt{}, err
@@ -99,6 +105,7 @@ func (c scopedCoordinator) Delete(ctx context.Context, key string, l level) (rec
 	return c.all.Delete(ctx, key, l)
 }
 
+// DeleteIf applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) DeleteIf(ctx context.Context, key string, l level, h holds) (receipt, error) {
 	if err := c.policy.CheckWrite(key); err != nil {
 		return receipt{}, err
@@ -106,6 +113,7 @@ func (c scopedCoordinator) DeleteIf(ctx context.Context, key string, l level, h 
 	return c.all.DeleteIf(ctx, key, l, h)
 }
 
+// DeletePrefix applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) DeletePrefix(ctx context.Context, d replication.PrefixDeletion) (done replication.PrefixDeleted, r receipt, err error) {
 	if d.Prefix, err = c.policy.NarrowWrite(d.Prefix); err != nil {
 		return done, r, err
@@ -113,6 +121,7 @@ func (c scopedCoordinator) DeletePrefix(ctx context.Context, d replication.Prefi
 	return c.all.DeletePrefix(ctx, d)
 }
 
+// Get applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Get(ctx context.Context, key string, l level) (replication.Record, receipt, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return replication.Record{}, receipt{}, err
@@ -120,6 +129,7 @@ func (c scopedCoordinator) Get(ctx context.Context, key string, l level) (replic
 	return c.all.Get(ctx, key, l)
 }
 
+// GetHere applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) GetHere(ctx context.Context, key string, l level) (replication.Record, receipt, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return replication.Record{}, receipt{}, err
@@ -127,6 +137,7 @@ func (c scopedCoordinator) GetHere(ctx context.Context, key string, l level) (re
 	return c.all.GetHere(ctx, key, l)
 }
 
+// Inspect applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Inspect(ctx context.Context, key string) (replication.Inspection, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return replication.Inspection{}, err
@@ -142,6 +153,7 @@ func (c scopedCoordinator) Await(ctx context.Context, key string, l level, write
 	return c.all.Await(ctx, key, l, writes)
 }
 
+// List applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) List(ctx context.Context, span replication.Span, l level) (found replication.Listing, r receipt, err error) {
 	if span.Prefix, err = c.policy.Narrow(span.Prefix); err != nil {
 		return found, r, err
@@ -149,6 +161,7 @@ func (c scopedCoordinator) List(ctx context.Context, span replication.Span, l le
 	return c.all.List(ctx, span, l)
 }
 
+// ListHere applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) ListHere(ctx context.Context, span replication.Span, l level) (found replication.Listing, r receipt, err error) {
 	if span.Prefix, err = c.policy.Narrow(span.Prefix); err != nil {
 		return found, r, err
@@ -178,6 +191,7 @@ func (c scopedCoordinator) ListFolders(ctx context.Context, span replication.Spa
 	return found, r, nil
 }
 
+// ConflictsWithin applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) ConflictsWithin(ctx context.Context, prefix, after string, limit int, l level) (page replication.Conflicts, r receipt, err error) {
 	if prefix, err = c.policy.Narrow(prefix); err != nil {
 		return page, r, err
@@ -185,6 +199,7 @@ func (c scopedCoordinator) ConflictsWithin(ctx context.Context, prefix, after st
 	return c.all.ConflictsWithin(ctx, prefix, after, limit, l)
 }
 
+// Losers applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Losers(ctx context.Context, key string, l level) ([]version.Version, receipt, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return nil, receipt{}, err
@@ -192,6 +207,7 @@ func (c scopedCoordinator) Losers(ctx context.Context, key string, l level) ([]v
 	return c.all.Losers(ctx, key, l)
 }
 
+// Loser applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Loser(ctx context.Context, key string, v version.Version) (replication.Loser, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return replication.Loser{}, err
@@ -199,6 +215,7 @@ func (c scopedCoordinator) Loser(ctx context.Context, key string, v version.Vers
 	return c.all.Loser(ctx, key, v)
 }
 
+// LargestLoser applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) LargestLoser(key string) int64 {
 	if c.policy.CheckRead(key) != nil {
 		return 0
@@ -206,6 +223,7 @@ func (c scopedCoordinator) LargestLoser(key string) int64 {
 	return c.all.LargestLoser(key)
 }
 
+// Settle applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Settle(ctx context.Context, key string, losers []version.Version) error {
 	if err := c.policy.CheckWrite(key); err != nil {
 		return err
@@ -215,20 +233,29 @@ func (c scopedCoordinator) Settle(ctx context.Context, key string, losers []vers
 
 // Backups need the admin role, which is never restricted.
 
+// Backup applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Backup(context.Context) (*replication.Backup, receipt, error) {
 	return nil, receipt{}, c.policy.Forbidden()
 }
 
+// Restore applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) Restore(context.Context, replication.RestoreOptions) (*replication.Restore, error) {
 	return nil, c.policy.Forbidden()
 }
 
 // The remaining methods reveal no keys.
 
+// EndsAfter applies the access rules of the token to the method of the same name.
 func (c scopedCoordinator) EndsAfter(ttl time.Duration) (int64, error) { return c.all.EndsAfter(ttl) }
-func (c scopedCoordinator) LoserStats() replication.LoserStats         { return c.all.LoserStats() }
-func (c scopedCoordinator) Writer(v version.Version) string            { return c.all.Writer(v) }
-func (c scopedCoordinator) Writable() error                            { return c.all.Writable() }
+
+// LoserStats applies the access rules of the token to the method of the same name.
+func (c scopedCoordinator) LoserStats() replication.LoserStats { return c.all.LoserStats() }
+
+// Writer applies the access rules of the token to the method of the same name.
+func (c scopedCoordinator) Writer(v version.Version) string { return c.all.Writer(v) }
+
+// Writable applies the access rules of the token to the method of the same name.
+func (c scopedCoordinator) Writable() error { return c.all.Writable() }
 
 // scopedStore is a localStore that applies a policy.
 type scopedStore struct {
@@ -236,6 +263,7 @@ type scopedStore struct {
 	all    localStore
 }
 
+// Lookup applies the access rules of the token to the method of the same name.
 func (s scopedStore) Lookup(key string) (replication.Meta, error) {
 	if err := s.policy.CheckRead(key); err != nil {
 		return replication.Meta{}, err
@@ -243,6 +271,7 @@ func (s scopedStore) Lookup(key string) (replication.Meta, error) {
 	return s.all.Lookup(key)
 }
 
+// Get applies the access rules of the token to the method of the same name.
 func (s scopedStore) Get(key string) (replication.Record, error) {
 	if err := s.policy.CheckRead(key); err != nil {
 		return replication.Record{}, err
@@ -250,6 +279,7 @@ func (s scopedStore) Get(key string) (replication.Record, error) {
 	return s.all.Get(key)
 }
 
+// Usage applies the access rules of the token to the method of the same name.
 func (s scopedStore) Usage(prefix string) disk.Usage {
 	prefix, err := s.policy.Narrow(prefix)
 	if err != nil {
@@ -271,13 +301,26 @@ func (s scopedStore) Databases() map[int]disk.Usage {
 
 // The remaining methods describe the node and reveal no keys.
 
-func (s scopedStore) Len() int            { return s.all.Len() }
+// Len applies the access rules of the token to the method of the same name.
+func (s scopedStore) Len() int { return s.all.Len() }
+
+// TombstoneCount applies the access rules of the token to the method of the same name.
 func (s scopedStore) TombstoneCount() int { return s.all.TombstoneCount() }
-func (s scopedStore) Seen() *seen.Set     { return s.all.Seen() }
-func (s scopedStore) Digest() uint64      { return s.all.Digest() }
-func (s scopedStore) Writable() error     { return s.all.Writable() }
-func (s scopedStore) Stats() disk.Stats   { return s.all.Stats() }
-func (s scopedStore) Space() disk.Room    { return s.all.Space() }
+
+// Seen applies the access rules of the token to the method of the same name.
+func (s scopedStore) Seen() *seen.Set { return s.all.Seen() }
+
+// Digest applies the access rules of the token to the method of the same name.
+func (s scopedStore) Digest() uint64 { return s.all.Digest() }
+
+// Writable applies the access rules of the token to the method of the same name.
+func (s scopedStore) Writable() error { return s.all.Writable() }
+
+// Stats applies the access rules of the token to the method of the same name.
+func (s scopedStore) Stats() disk.Stats { return s.all.Stats() }
+
+// Space applies the access rules of the token to the method of the same name.
+func (s scopedStore) Space() disk.Room { return s.all.Space() }
 
 // scopedChanges confines watches to the scope of a policy.
 type scopedChanges struct {
@@ -285,6 +328,7 @@ type scopedChanges struct {
 	all    changes
 }
 
+// Watch applies the access rules of the token to the method of the same name.
 func (c scopedChanges) Watch(scope replication.Scope, from replication.Marker) (_ *replication.Watch, err error) {
 	if scope.Exact {
 		err = c.policy.CheckRead(scope.Prefix)
@@ -304,6 +348,7 @@ type scopedEvents struct {
 	all    eventLog
 }
 
+// After applies the access rules of the token to the method of the same name.
 func (e scopedEvents) After(number uint64) ([]events.Event, <-chan struct{}) {
 	kept, changed := e.all.After(number)
 	if e.policy.Grant.ReachesAll() {
