@@ -93,9 +93,9 @@ func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 func TestTheCommentsInTheConfigurationLeadToAClosedCluster(t *testing.T) {
 	t.Parallel()
 	m := install(t)
-	m.Run("sed -n 's/^#   //p' /etc/default/snakes > /root/commands && head -n 1 /root/commands | sh -e")
+	m.Run("sed -n 's/^#   //p' /etc/default/snakes > /srv/commands && head -n 1 /srv/commands | sh -e")
 	m.Run("sed -i -e 's/^#SNAKES_/SNAKES_/' -e 's/^SNAKES_JOIN=.*/SNAKES_JOIN=127.0.0.1/' /etc/default/snakes && systemctl restart snakes")
-	m.Run(`$(tail -n 1 /root/commands) --wait ready && $(tail -n 1 /root/commands) | grep ', protected$'`)
+	m.Run(`$(tail -n 1 /srv/commands) --wait ready && $(tail -n 1 /srv/commands) | grep ', protected$'`)
 	fails(t, m, "snakes put greeting hello")
 	m.Run(`bash -c 'exec 3<> /dev/tcp/127.0.0.1/9000; printf "FLUSHALL\r\n" >&3; head -n 1 <&3' | grep '^-NOAUTH'`)
 }
