@@ -52,7 +52,7 @@
 //   - archive: all of the node's data, moved aside so that the node can restart empty. Archives are
 //     never deleted; see [Store.Archive].
 //   - promise: as in Paxos, a commitment not to accept a record of a key below a given version,
-//     unless a majority has that record; see [Store.Promise] and [Store.Adopt].
+//     unless a majority has that record; see [Store.PromiseAll] and [Store.Adopt].
 //   - headroom: the disk space that values may not use, reserved for deletes and the next
 //     checkpoint.
 //   - ballast: a file that is removed when other programs fill the disk, so that small writes still

@@ -4,7 +4,8 @@
 //
 // A [Request] belongs to the goroutine that serves the client. A [Sender] carries its calls to
 // other nodes and to the local store, and reports unresponsive nodes to the membership. A [Writer]
-// batches the writes of many requests and sends each batch to all replicas.
+// batches the writes of many requests and sends each batch to all replicas. Plain writes and the
+// records of proposers wait in separate lanes.
 //
 // Invariants:
 //
