@@ -83,7 +83,7 @@ func (w *witness) clone() *witness {
 
 // run uses a store as a node would, until an error, and records the results.
 func (w *witness) run(s *Store, rounds int) {
-	w.clock += 1000
+	w.clock += 1000 + int(promiseAhead) // above the horizon that a crash may have left
 	origin := uint64(w.clock)
 	_, err := s.Begin(origin)
 	begun := err == nil
@@ -128,7 +128,8 @@ func (w *witness) run(s *Store, rounds int) {
 		w.unite(s)
 		w.save(s, fmt.Sprint("state ", w.clock))
 		w.promise(s, "a", next("a", "promised").Version)
-		w.promise(s, "new", next("new", "promised").Version)
+		w.promise(s, "new", next("new", "promised").Version)     // this one logs a horizon
+		w.promise(s, "covered", next("new", "promised").Version) // and this one is only in memory
 	}
 }
 

@@ -53,6 +53,8 @@
 //     never deleted; see [Store.Archive].
 //   - promise: as in Paxos, a commitment not to accept a record of a key below a given version,
 //     unless a majority has that record; see [Store.PromiseAll] and [Store.Adopt].
+//   - horizon: a durable promise for all keys, slightly in the future. Promises below it need no sync.
+//     It is enforced only after a crash.
 //   - headroom: the disk space that values may not use, reserved for deletes and the next
 //     checkpoint.
 //   - ballast: a file that is removed when other programs fill the disk, so that small writes still
@@ -113,8 +115,9 @@
 //     the newest record was dropped.
 //   - Digest always matches the live records that Scan yields.
 //   - Neither dropping nor archiving lowers the clock floor.
-//   - A promise holds for replication.FenceTime, even across crashes. Replay accepts records
-//     regardless of promises, because those records were accepted before the promises were made.
+//   - A promise holds for replication.FenceTime, even across crashes, which may widen it to a horizon.
+//     Replay accepts records regardless of promises, because those records were accepted before the
+//     promises were made.
 //
 // # Damaged files
 //
@@ -207,7 +210,7 @@
 //
 // In dependency order, with few references to earlier files: oldnames, overview, usage, archives,
 // stats, archive, state, look, open, replay, checkpoint, tombstones, journalonly, drop, apply, headroom,
-// format, promises, journalfs, loss, scrub, snapshot, ballast, read, readfailures, dirty, store,
+// format, promises, promisejournal, journalfs, loss, scrub, snapshot, ballast, read, readfailures, dirty, store,
 // entries, path, volume, room, cache, coalescer, opening, fs, history, record. Below them are the
 // packages journal and index, which share only the type journal.Position.
 package disk

@@ -1,10 +1,6 @@
 package disk
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"sync"
@@ -16,22 +12,16 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-const (
-	// promisesDir has the segments of the journal of promises. It is created for the first promise.
-	promisesDir = "fences"
-	// promiseSegmentBytes is the maximal length of such a segment.
-	promiseSegmentBytes = 1 << 20
-	// maxPromises is how many promises for single keys a generation has, besides those of the last
-	// second. They take some 20 MB.
-	maxPromises = 1 << 17
-)
+// maxPromises is how many promises for single keys a generation has, besides those of the last
+// second. They take some 20 MB.
+const maxPromises = 1 << 17
 
 // promises has the promises of this node, as acceptors make them in Paxos: for each key the version
 // below which Apply accepts no record. [Store.Promise] makes them.
 //
 // There are two generations. New promises join the current one. After replication.FenceTime it
-// becomes the previous one, and the promises of the previous one are forgotten. Promises that Open
-// finds are in the current generation.
+// becomes the previous one, and the promises of the previous one are forgotten. promisejournal.go
+// makes them durable.
 type promises struct {
 	any atomic.Bool // there may be promises; if not, readers need no lock
 
@@ -42,6 +32,8 @@ type promises struct {
 	mu                sync.Mutex // guards the fields below
 	current, previous promiseGeneration
 	rotated           time.Time // when the current generation began
+	lastPromise       time.Time // when the last promise was made
+	hasHorizon        bool      // the journal may contain a horizon
 }
 
 // promiseGeneration has promises that are forgotten together.
@@ -50,6 +42,8 @@ type promiseGeneration struct {
 	// The first segment of the journal that has some of them; 0 if there are none.
 	firstSegment uint64
 	floor        version.Version // a promise for all keys, if some were lost, or there were too many
+	// horizon is the highest durable horizon that was logged for this generation, or 0.
+	horizon int64
 }
 
 // promiseError returns the error for a version that is not above the promise and the current
@@ -72,7 +66,8 @@ func (s *Store) Promise(key string, b version.Version) (replication.Meta, error)
 	return o.Current, o.Err
 }
 
-// PromiseAll implements replication.Store. It waits for one sync, which concurrent calls share.
+// PromiseAll implements replication.Store. It waits for at most one sync, which concurrent calls share.
+// If promises are frequent, most calls need no sync; see promiseAhead.
 //
 // The keys stay locked until the promises are durable, just as Apply locks them until the records are
 // durable. A concurrent record is therefore either returned by PromiseAll or subject to the promise.
@@ -159,121 +154,14 @@ func (p *promises) rotate() {
 	}
 }
 
-// startGeneration starts a new current generation, whose promises go into the given segment, unless
-// there is one. p.mu is held.
+// startGeneration starts a new current generation unless there is one, and notes that the given segment
+// has some of its promises. p.mu is held.
 func (p *promises) startGeneration(segment uint64) {
 	if p.rotate(); p.current.firstSegment == 0 {
 		p.current = promiseGeneration{versions: make(map[string]version.Version), firstSegment: segment}
 		p.any.Store(true)
 	}
-}
-
-// logPromises makes promises durable and then puts them into force. Their keys are locked, and have
-// lower promises now.
-func (p *promises) logPromises(granted []replication.PromiseRequest) error {
-	if len(granted) == 0 {
-		return nil
-	}
-	if err := p.store.volume.failure(); err != nil {
-		return err
-	}
-	if err := p.appendPromises(granted); err != nil {
-		return fmt.Errorf("make promise: %w", err)
-	}
-	return nil
-}
-
-func (p *promises) appendPromises(granted []replication.PromiseRequest) error {
-	j, err := p.openOnce()
-	if err != nil {
-		return err
-	}
-	oldest, current := j.Segments()
-	p.mu.Lock()
-	// Before the append, so that no other goroutine removes the segment as unneeded.
-	p.startGeneration(current)
-	p.mu.Unlock()
-	entries := make([][]byte, len(granted))
-	for i, f := range granted {
-		entries[i] = encodeDrop(f.Key, f.Version)[1:] // only version and key, because there is no other kind of entry
-	}
-	if _, err := j.Append(make([]journal.Position, 0, len(entries)), entries...); err != nil {
-		return p.store.handleJournalError(err)
-	}
-	p.mu.Lock()
-	p.startGeneration(current)
-	for _, f := range granted {
-		p.addPromise(f.Key, f.Version)
-	}
-	needed := cmp.Or(p.previous.firstSegment, p.current.firstSegment)
-	p.mu.Unlock()
-	if oldest < needed {
-		return p.store.volume.handleError(j.Remove(needed - 1))
-	}
-	return nil
-}
-
-// openOnce returns the journal, which it creates for the first promise.
-func (p *promises) openOnce() (*journal.Journal, error) {
-	p.journalMu.Lock()
-	defer p.journalMu.Unlock()
-	if p.journal != nil {
-		return p.journal, nil
-	}
-	if err := p.store.volume.createDir(promisesDir); err != nil {
-		return nil, err
-	}
-	err := p.openJournal()
-	return p.journal, err
-}
-
-// load reads the promises that the previous process left. There are no other users of the store
-// yet.
-func (p *promises) load(s *Store) error {
-	p.store = s
-	if _, err := s.volume.fs.List(promisesDir); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	err := p.openJournal()
-	if errors.Is(err, replication.ErrDiskFull) {
-		return nil // the promises that were read are in force; the next one finds space or is refused
-	}
-	return err
-}
-
-// openJournal opens the journal and puts the promises in it into force.
-func (p *promises) openJournal() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	cfg := journal.Config{SegmentBytes: min(promiseSegmentBytes, p.store.segmentBytes)}
-	j, err := p.store.openJournal(promisesDir, cfg, 0, p.replayEntry)
-	if isTemporary(err) {
-		return err // no promise was made, and the next call tries again
-	}
-	if err != nil {
-		return p.store.handleJournalError(err)
-	}
-	p.journal = j
-	return nil
-}
-
-// replayEntry implements journal.Replay. p.mu is held.
-//
-// If an entry is lost, its key is unknown. But the promised version was stamped before now, by
-// clocks that agree. So a promise for all keys at the current time covers it.
-func (p *promises) replayEntry(at journal.Position, payload []byte, damage error) error {
-	key, b, err := "", version.Version{}, damage
-	if err == nil {
-		key, b, err = decodeDrop(payload)
-	}
-	p.startGeneration(max(1, at.Segment))
-	if err != nil {
-		p.store.logger.Error("promise journal is corrupt; writes with an older version temporarily need a second round", "error", err)
-		p.current.floor.Timestamp = version.Timestamp{Wall: time.Now().UnixNano()}
-		return nil
-	}
-	p.addPromise(key, b)
-	return nil
+	p.current.firstSegment = min(p.current.firstSegment, segment)
 }
 
 // addPromise puts a promise into force, unless there is a higher one. If there are too many, one
@@ -289,14 +177,4 @@ func (p *promises) addPromise(key string, b version.Version) {
 	}
 	p.current.floor.Timestamp = version.Timestamp{Wall: now}
 	maps.DeleteFunc(p.current.versions, func(_ string, b version.Version) bool { return b.Compare(p.current.floor) <= 0 })
-}
-
-// Close closes the journal, if there is one.
-func (p *promises) Close() error {
-	p.journalMu.Lock()
-	defer p.journalMu.Unlock()
-	if p.journal == nil {
-		return nil
-	}
-	return p.journal.Close()
 }

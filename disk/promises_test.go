@@ -65,6 +65,7 @@ func TestDamagedPromisesHoldForAllKeys(t *testing.T) {
 		files, s := openTiny(t)
 		for n := range 3 {
 			mustPromise(t, s, "k", n+1)
+			time.Sleep(promiseAhead) // so that each gets an entry
 		}
 		must(t, s.Close())
 		segment := files.root.names[promisesDir].names["0000000000000001"]

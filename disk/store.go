@@ -224,7 +224,7 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	s.stopGoroutines()
-	if err := errors.Join(s.checkpointAtClose(), s.closeJournals(), s.lock.Close()); err != nil {
+	if err := errors.Join(s.checkpointAtClose(), s.promises.replaceHorizons(), s.closeJournals(), s.lock.Close()); err != nil {
 		return fmt.Errorf("close store: %w", err)
 	}
 	return nil

@@ -358,6 +358,37 @@ func TestWhatAMajorityHasKeepsItsVersion(t *testing.T) {
 	})
 }
 
+// slowAdopt is a store whose Adopt takes as long as a sync.
+type slowAdopt struct{ replication.Store }
+
+func (s slowAdopt) Adopt(r replication.Record) replication.Outcome {
+	time.Sleep(20 * time.Millisecond)
+	return s.Store.Adopt(r)
+}
+
+// After a crash, a horizon rejects every record that the node has missed. One at a time, these records
+// would take 20 seconds.
+func TestRecordsBelowAHorizonArePulledConcurrently(t *testing.T) {
+	slow := func(_ string, s replication.Store, _ *version.Clock) replication.Store { return slowAdopt{s} }
+	inCluster(t, "abc", setup{store: slow}, func(t *testing.T, cl cluster) {
+		const records = 1000
+		for n := range records {
+			cl.put(t, "ac", record(fmt.Sprint("k", n), "v", at(n+1)))
+		}
+		if _, err := cl["b"].store.Promise("other", at(records+1)); err != nil {
+			t.Fatal(err)
+		}
+		cl["b"].store.LosePromises(time.Millisecond)
+		cl["b"].syncer(t)
+		time.Sleep(5 * time.Second)
+		for n := range records {
+			if held, err := cl["b"].store.Lookup(fmt.Sprint("k", n)); err != nil || held.Version != at(n+1) {
+				t.Fatalf("record %d: got %v, %v, want %v", n, held.Version, err, at(n+1))
+			}
+		}
+	})
+}
+
 // TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays: only what it has counts at level one.
 func TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {

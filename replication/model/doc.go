@@ -108,6 +108,7 @@
 //	catch-up ignores promises                         replication.TestWhatIsPulledGetsPastFences
 //	newer is reported before rejected                 here
 //	refused without agreement                         here
+//	promises lost in a power cut                      here
 //	promises forgotten with a disk                    replication.TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain
 //	answered 404 before the delete is stored          here
 //	expired by a clock that is ahead                  here

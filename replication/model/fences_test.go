@@ -181,6 +181,7 @@ var fenceMutants = map[string]mutant{
 		cfg.Peers = silent{cfg.Peers}
 	}},
 	"unknown outcome taken for none": {mix: &adding, repeats: true},
+	"promises lost in a power cut":   {mix: &rebooting, losesPromises: true},
 	"newer is told before fenced": {mix: &crowding, config: func(p *process, cfg *replication.Config) {
 		cfg.Store = newerFirst{cfg.Store, p}
 	}},

@@ -31,6 +31,8 @@ type mutant struct {
 	change func(l *roster.Ledger, want func(roster.Roster) (roster.Change, bool))
 	// repeats: clients take an unknown outcome of a change for a failure, and change the key again.
 	repeats bool
+	// losesPromises: a crash loses the promises without leaving a horizon.
+	losesPromises bool
 	// joinsLate: an update joins another one that has already asked for its promises.
 	joinsLate bool
 	// watchesExistence: a transaction on a missing key only checks that the key is still missing.

@@ -81,6 +81,11 @@ func (p *process) crash() {
 	p.ended.Store(true)
 	p.volume.end()
 	p.volume.disk.undrop(p.w.draw(4))
+	if p.w.mutant.losesPromises {
+		p.volume.LosePromises(-time.Hour)
+	} else if p.w.draw(2) == 0 { // like a real disk, on which frequent promises are covered by a horizon
+		p.volume.LosePromises(1 + p.w.upTo(250*time.Millisecond))
+	}
 	p.end()
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/seen"
@@ -25,6 +26,7 @@ type Memory struct {
 	records    map[string]kv.Record
 	damaged    map[string]bool
 	promises   map[string]version.Version // which never expire
+	horizon    version.Version            // a promise for all keys; see LosePromises
 	seen       seen.Set
 	fault      error
 	isConflict func(loser, winner version.Version) bool // see RefuseConflicts; may be nil
@@ -86,7 +88,7 @@ func (m *Memory) Apply(records []kv.Record) []kv.Outcome {
 	defer m.mu.Unlock()
 	outcomes := make([]kv.Outcome, len(records))
 	for i, r := range records {
-		outcomes[i] = m.applyRecord(r, m.promises[r.Key].Floor())
+		outcomes[i] = m.applyRecord(r, m.promiseFor(r.Key).Floor())
 	}
 	return outcomes
 }
@@ -151,10 +153,29 @@ func (m *Memory) findLoss(r, old kv.Record) version.Version {
 
 // highestVersion returns the higher version of a key's record and promise.
 func (m *Memory) highestVersion(key string) version.Version {
-	if v := m.records[key].Version; v.Compare(m.promises[key]) > 0 {
+	if v := m.records[key].Version; v.Compare(m.promiseFor(key)) > 0 {
 		return v
 	}
+	return m.promiseFor(key)
+}
+
+func (m *Memory) promiseFor(key string) version.Version {
+	if m.horizon.Compare(m.promises[key]) > 0 {
+		return m.horizon
+	}
 	return m.promises[key]
+}
+
+// LosePromises simulates the crash of a store that does not sync each promise. The promises are replaced
+// by one for all keys, which lies ahead of the highest by the given time and never expires. If ahead is
+// not positive, the store breaks its promises.
+func (m *Memory) LosePromises(ahead time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, b := range m.promises {
+		m.horizon.Wall = max(m.horizon.Wall, b.Wall+int64(ahead))
+	}
+	clear(m.promises)
 }
 
 // PromiseAll implements kv.Store.

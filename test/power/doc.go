@@ -26,6 +26,7 @@
 //   - Data that is present after a restart survives every later cut, even if the next cut comes
 //     before any write or during startup.
 //   - No request that is sent while the power is off is acknowledged.
+//   - Every promise for a conditional write still holds after the cut. This is checked on the store alone.
 //   - The node becomes ready, keeps its id, logs no error, and has a digest that matches the data
 //     it serves.
 //

@@ -41,7 +41,8 @@ type Store interface {
 	// PromiseAll makes a promise for each request, in order, like a Paxos acceptor: Apply accepts no
 	// record of the key below the request's ballot. Each outcome has the metadata of the current record,
 	// or zero if there is none. If its error is nil, the promise is durable. It survives applied records
-	// and holds for at least FenceTime.
+	// and holds for at least FenceTime. A store may promise more than it was asked for: after a crash, it
+	// may reject all records and ballots up to slightly above its highest promise, whatever their keys.
 	//
 	// The error is a *FencedError if the current record or another promise is not below the ballot, and
 	// ErrDamaged if the record is corrupt. Other errors are the same as for Apply. After a disk error,

@@ -167,10 +167,15 @@ func (e expirer) replicate(ctx context.Context, stored, fenced []kv.Record) {
 		}
 	}
 	others.Wait()
+	var agreeing errgroup.Group
+	agreeing.SetLimit(fencedWorkers)
 	for _, r := range fenced {
-		if e.cfg.Coordinator.BringPast(ctx, r) == nil {
-			// A newer record is here. After an error, the seen set has a gap, which does no harm.
-			_ = e.cfg.Store.Unite(seen.Of(r.Version.Dot))
-		}
+		agreeing.Go(func() error {
+			if err := e.cfg.Coordinator.BringPast(ctx, r); err != nil {
+				return err
+			}
+			return e.cfg.Store.Unite(seen.Of(r.Version.Dot)) // a newer record is here
+		})
 	}
+	_ = agreeing.Wait() // the next sweep retries, and a gap in the seen set is harmless
 }

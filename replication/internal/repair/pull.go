@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/replica"
 	"github.com/protocol7/snakes/replication/internal/wait"
@@ -23,6 +25,9 @@ const (
 	// below replica.maxPullIdle, after which the source closes the pull. Only a record that takes
 	// longer than this by itself exceeds the limit.
 	maxLimitWait = 30 * time.Second
+	// fencedWorkers is how many records below a promise are handled concurrently, so that they share
+	// round trips and syncs. After a crash, a promise for all keys can reject a whole page.
+	fencedWorkers = 64
 )
 
 // pullRecords pulls from a peer all that is not in local, this node's seen set. It returns the
@@ -130,13 +135,21 @@ func (s *Syncer) pullPage(ctx context.Context, id string, pull kv.Pull, from uin
 	}
 	page.Records = s.withoutCollected(id, page.Records)
 	outcomes := s.cfg.Replica.ApplyCopies(page.Records, pull.Seen)
+	errs := make([]error, len(page.Records))
+	var fenced errgroup.Group
+	fenced.SetLimit(fencedWorkers)
+	for i, r := range page.Records {
+		if _, errs[i] = kv.Accepted(outcomes[i:i+1], r); errors.Is(errs[i], kv.ErrFenced) {
+			fenced.Go(func() error {
+				errs[i] = s.applyFenced(ctx, r)
+				return nil
+			})
+		}
+	}
+	_ = fenced.Wait() // errs has the errors
 	bytes, noSpace := 0, error(nil)
 	for i, r := range page.Records {
-		_, err := kv.Accepted(outcomes[i:i+1], r)
-		if errors.Is(err, kv.ErrFenced) {
-			err = s.applyFenced(ctx, r)
-		}
-		if errors.Is(err, kv.ErrDiskFull) {
+		if err := errs[i]; errors.Is(err, kv.ErrDiskFull) {
 			noSpace = err
 		} else if err != nil {
 			return kv.Page{}, fmt.Errorf("apply record: %w", err)

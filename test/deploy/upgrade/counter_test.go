@@ -41,6 +41,34 @@ func TestConcurrentIncrementsCountOnceInMixedClusters(t *testing.T) {
 	c.AwaitConverged(patience)
 }
 
+// Frequent promises are durable only as a horizon, which release 1.1.0 cannot decode. After a crash it
+// must fall back to a promise for all keys, and after a graceful stop it must find ordinary promises.
+func TestADowngradeKeepsThePromisesOfUpdates(t *testing.T) {
+	t.Parallel()
+	old := buildFourth(t)
+	for name, isCrash := range map[string]bool{"after a crash": true, "after a graceful stop": false} {
+		t.Run(name, func(t *testing.T) {
+			c := cluster.New(t, cluster.Options{Nodes: 1})
+			c.Start()
+			n, tally := c.Node(0), counter{returned: make(map[int]bool)}
+			tally.increment(t, n, 100)
+			if isCrash {
+				n.Kill()
+			} else {
+				n.Stop()
+			}
+			n.Binary = old
+			n.Start()
+			c.AwaitMembers(patience)
+			tally.increment(t, n, 10)
+			tally.check(t, c)
+			if promisesAll := strings.Contains(n.Log(), "journal of promises is damaged"); promisesAll != isCrash {
+				t.Errorf("1.1.0 made a promise for all keys: %t, want %t", promisesAll, isCrash)
+			}
+		})
+	}
+}
+
 // counter records the replies to INCR commands for one key.
 type counter struct {
 	mu       sync.Mutex   // guards the fields below
