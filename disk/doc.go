@@ -54,7 +54,7 @@
 //   - promise: as in Paxos, a commitment not to accept a record of a key below a given version,
 //     unless a majority has that record; see [Store.PromiseAll] and [Store.Adopt].
 //   - horizon: a durable promise for all keys, slightly in the future. Promises below it need no sync.
-//     It is enforced only after a crash.
+//     It is enforced only by the process that finds it in the journal, normally after a crash.
 //   - headroom: the disk space that values may not use, reserved for deletes and the next
 //     checkpoint.
 //   - ballast: a file that is removed when other programs fill the disk, so that small writes still

@@ -193,10 +193,10 @@ func (p *promises) replayEntry(at journal.Position, payload []byte, damage error
 }
 
 // replaceHorizons rewrites the journal with the exact promises, so that a graceful restart rejects no more
-// records than before. The store has no other users any more. If the disk is full or has failed, the
+// records than before. The store has no other users any more. If the journal cannot be written, the
 // horizons stay in the journal, where they still cover all promises.
 func (p *promises) replaceHorizons() error {
-	if !p.hasHorizon || p.journal == nil || p.store.volume.failure() != nil {
+	if !p.hasHorizon || p.journal == nil || p.store.volume.writable() != nil {
 		return nil
 	}
 	last, err := p.journal.Rotate()
@@ -206,7 +206,7 @@ func (p *promises) replaceHorizons() error {
 	if err == nil {
 		err = p.journal.Remove(last)
 	}
-	if err = p.store.handleJournalError(err); err != nil && !errors.Is(err, replication.ErrDiskFull) {
+	if err = p.store.handleJournalError(err); err != nil && !errors.Is(err, replication.ErrDiskFull) && !isTemporary(err) {
 		return fmt.Errorf("rewrite promise journal: %w", err)
 	}
 	return nil

@@ -46,6 +46,9 @@ func TestFrequentPromisesShareASyncAndSurviveAPowerCut(t *testing.T) {
 			t.Error("the running store enforces the horizon for a key without a promise")
 		}
 		s = cutPower(t, files)
+		if floor, err := s.Begin(7); err != nil || floor.Wall <= int64(walls[999]) {
+			t.Errorf("the clock would start at %v, below the horizon: %v", floor, err)
+		}
 		time.Sleep(replication.FenceTime - 1)
 		for i, wall := range walls {
 			if !isRefused(s, fmt.Sprint("k", i), wall-1) {

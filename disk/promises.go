@@ -41,7 +41,7 @@ type promiseGeneration struct {
 	versions map[string]version.Version
 	// The first segment of the journal that has some of them; 0 if there are none.
 	firstSegment uint64
-	floor        version.Version // a promise for all keys, if some were lost, or there were too many
+	floor        version.Version // a promise for all keys: a replayed horizon, or for lost or too many promises
 	// horizon is the highest durable horizon that was logged for this generation, or 0.
 	horizon int64
 }
@@ -137,6 +137,9 @@ func (p *promises) get(key string) version.Version {
 	}
 	return promised
 }
+
+// forAllKeys returns the promise that covers every key, or zero if there is none.
+func (p *promises) forAllKeys() version.Version { return p.get("") } // no promise has the empty key
 
 // rotate forgets old promises. p.mu is held.
 func (p *promises) rotate() {

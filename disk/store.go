@@ -190,7 +190,8 @@ func (s *Store) writeProbe() error {
 // Begin durably records that this process stamps versions with origin, which must not be 0. It
 // returns the clock floor, above which the caller must start its clock. The floor is the highest
 // timestamp that this node is known to have issued or that belonged to a tombstone it has dropped,
-// because other nodes may still have that tombstone. Other timestamps from other nodes are ignored.
+// because other nodes may still have that tombstone. After a crash it is at least the horizon of the
+// promises, below which the store rejects records. Other timestamps from other nodes are ignored.
 //
 // A process may call Begin again with another origin. Begin returns the same errors as Apply, but
 // returns ErrDiskFull only after very many starts on a disk that has stayed full.
@@ -206,7 +207,11 @@ func (s *Store) Begin(origin uint64) (floor version.Timestamp, err error) {
 	if err := s.logHistory(begun, true); err != nil {
 		return version.Timestamp{}, err
 	}
-	return s.history.floor(), nil
+	floor = s.history.floor()
+	if promised := s.promises.forAllKeys().Timestamp; promised.Compare(floor) > 0 {
+		floor = promised
+	}
+	return floor, nil
 }
 
 // Close waits for operations in progress, takes a final checkpoint to speed up the next Open, and

@@ -284,7 +284,10 @@ func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 	rejected := error(nil)
 	for i := 0; err == nil && rejected == nil && i < len(records); i++ {
 		_, rejected = kv.Accepted(outcomes[i:i+1], records[i])
-		if errors.Is(rejected, kv.ErrFenced) { // the key was recently updated
+		if fenced, ok := errors.AsType[*kv.FencedError](rejected); ok && fenced.IsForAllKeys() {
+			// Proposing the records would give them new versions, which a later backup could not replace.
+			rejected = fmt.Errorf("%w: the node rejects old records for up to two minutes after a crash or a burst of updates", kv.ErrFenced)
+		} else if ok { // the key was recently updated
 			var done decision
 			done, rejected = c.commit(context.Background(), records[i], quorum.LevelQuorum)
 			outcomes[i] = kv.Outcome{Current: done.current}

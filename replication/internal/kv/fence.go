@@ -14,7 +14,7 @@ import (
 const FenceTime = time.Minute
 
 // ErrFenced is wrapped by Store errors for a record or promise whose version is below an existing
-// promise for the same key.
+// promise that covers its key.
 var ErrFenced = errors.New("below a fence")
 
 // FencedError is a Paxos acceptor's rejection. A record or promise must have a version above
@@ -24,6 +24,12 @@ type FencedError struct{ Highest version.Version }
 // Error implements error. The text is part of the wire protocol and must not change; see
 // ParseFenced.
 func (e *FencedError) Error() string { return fmt.Sprintf("%v: %v", ErrFenced, e.Highest) }
+
+// IsForAllKeys reports whether the rejection comes from a promise for all keys, which a store makes in
+// place of promises that it no longer has individually. Such a promise has a time but no dot.
+func (e *FencedError) IsForAllKeys() bool {
+	return e.Highest.Wall != 0 && e.Highest.Dot == version.Dot{}
+}
 
 // ParseFenced parses the text returned by FencedError.Error. For any other text, Highest is zero.
 func ParseFenced(text string) *FencedError {
