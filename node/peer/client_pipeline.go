@@ -224,20 +224,24 @@ func (l *pipeline) retire() {
 	}
 }
 
+// frameBuffers has buffers for questions, which are needed only while the frame is written.
+var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // ask sends a request and waits for the answer. The deadline of ctx also limits the time for
 // sending.
 func (l *pipeline) ask(ctx context.Context, op, stamp string, body []byte) ([]byte, int, error) {
-	frame := make([]byte, 4+8, 4+8+2+len(op)+2+len(stamp)+len(body))
-	frame = appendText(appendText(frame, op), stamp)
-	frame = append(frame, body...)
 	q := pendingQuestion{time.Now(), make(chan pipeReply, 1)}
 	tag, err := l.addQuestion(q)
 	if err != nil {
 		return nil, 0, err
 	}
+	buffer := frameBuffers.Get().(*[]byte)
+	frame := binary.BigEndian.AppendUint64(append((*buffer)[:0], 0, 0, 0, 0), tag)
+	frame = append(appendText(appendText(frame, op), stamp), body...)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
-	binary.BigEndian.PutUint64(frame[4:], tag)
 	l.writeFrame(ctx, frame)
+	*buffer = frame
+	frameBuffers.Put(buffer)
 	select {
 	case a := <-q.answer:
 		if a.err == nil && a.status == statusAgain {

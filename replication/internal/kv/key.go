@@ -39,26 +39,26 @@ func PlainKey(key string) bool {
 // for every other byte. No part between slashes is empty, . or .. , because proxies may remove such
 // parts from a URL.
 func ValidKey(key string) error {
-	if PlainKey(key) {
-		return nil
-	}
 	if len(key) == 0 || len(key) > MaxKeyBytes {
 		return fmt.Errorf("%w: %d characters, want 1 to %d", ErrBadKey, len(key), MaxKeyBytes)
 	}
-	if key+"/" == OwnPrefix {
+	if key == OwnPrefix[:len(OwnPrefix)-1] {
 		return fmt.Errorf("%w: %s is reserved for the node", ErrBadKey, key)
 	}
-	for part := range strings.SplitSeq(key, "/") {
-		if part == "" || part == "." || part == ".." {
+	isCanonical, start := true, 0
+	for i := 0; i <= len(key); i++ {
+		switch {
+		case i < len(key) && standsForItself(key[i]):
+		case i < len(key) && key[i] != '/':
+			isCanonical = isCanonical && key[i] == '%' && isEscape(key[i:])
+		case key[start:i] == "" || key[start:i] == "." || key[start:i] == "..":
 			return fmt.Errorf("%w: empty, . or .. segment between the slashes of %q", ErrBadKey, key)
+		default:
+			start = i + 1
 		}
 	}
-	for i := 0; i < len(key); i++ {
-		if key[i] == '%' && isEscape(key[i:]) {
-			i += 2
-		} else if key[i] != '/' && !standsForItself(key[i]) {
-			return fmt.Errorf("%w: %q is not in canonical URL encoding", ErrBadKey, key)
-		}
+	if !isCanonical {
+		return fmt.Errorf("%w: %q is not in canonical URL encoding", ErrBadKey, key)
 	}
 	return nil
 }
@@ -77,7 +77,15 @@ func isPlain(c byte) bool {
 }
 
 // standsForItself reports whether c needs no escape in a part of a key.
-func standsForItself(c byte) bool { return isPlain(c) || strings.IndexByte("-._~:@", c) >= 0 }
+func standsForItself(c byte) bool { return unescaped[c] }
+
+// unescaped is a table because every key is validated several times per request.
+var unescaped = func() (table [256]bool) {
+	for c := range table {
+		table[c] = isPlain(byte(c)) || strings.IndexByte("-._~:@", byte(c)) >= 0
+	}
+	return table
+}()
 
 // isEscape reports whether s begins with %XX for a byte that cannot stand for itself.
 func isEscape(s string) bool {

@@ -112,10 +112,11 @@ func (e *Executor) readAll(tasks []*task) {
 	}
 	results := e.Coordinator.GetAll(context.Background(), keys, e.ReadLevel)
 	now := e.Clock.Wall()
-	for i, result := range results {
-		err := result.Err
+	var entry command.Entry // it escapes, so the keys share one
+	for i := range results {
+		err := results[i].Err
 		if err == nil || errors.Is(err, replication.ErrNotFound) {
-			entry := e.entryOf(result.Record)
+			entry = e.entryOf(results[i].Record)
 			err = e.apply(tasks[i], &entry, now)
 		}
 		if err != nil {
