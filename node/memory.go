@@ -18,8 +18,7 @@ type memoryBudget struct {
 	// the same again for bodies between nodes.
 	bodyBytes int64
 	// writeBytes is for values that wait for the store of this node, and the same again for each
-	// other node. As much is accepted from clients at a time, so that accepted writes never wait
-	// for memory.
+	// other node.
 	writeBytes int64
 	watches    int64 // their number
 }
@@ -36,7 +35,14 @@ const (
 	dirtyFraction = 8 // for disk.Config.DirtyBytes
 	maxBodyBytes  = 128 << 20
 	maxWriteBytes = 64 << 20
+	// maxAdmittedBytes keeps the disks and links busy, which take 4 MiB at a time. Further writes would
+	// only queue, with several copies of their values.
+	maxAdmittedBytes = 16 << 20
 )
+
+// admittedBytes returns how many bytes of writes are accepted from clients at a time. It does not exceed
+// writeBytes, so that accepted writes never wait for memory.
+func (b memoryBudget) admittedBytes() int64 { return min(b.writeBytes, maxAdmittedBytes) }
 
 // divideMemory returns the budget for an amount of memory.
 func divideMemory(memory int64) memoryBudget {

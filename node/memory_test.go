@@ -24,6 +24,14 @@ func TestMemoryIsSharedByWhatThereIs(t *testing.T) {
 	}
 }
 
+func TestMoreMemoryDoesNotLengthenTheWriteQueue(t *testing.T) {
+	for memory, want := range map[int64]int64{256 << 20: 8 << 20, 512 << 20: 16 << 20, 64 << 30: 16 << 20} {
+		if got := divideMemory(memory).admittedBytes(); got != want {
+			t.Errorf("with %d bytes of memory, %d bytes of writes are admitted, want %d", memory, got, want)
+		}
+	}
+}
+
 func TestMemoryIsTheLeastThatSomebodySays(t *testing.T) {
 	has := func(bytes uint64, err error) func() (uint64, error) {
 		return func() (uint64, error) { return bytes, err }

@@ -20,7 +20,8 @@ type Limiter struct {
 	maxLimit int64
 	minCost  int64 // each request costs at least this
 	// Downstream is the limiter that requests need next, nil if there is none. At most twice its
-	// limit is admitted here: what is above would only wait there. Set it before the first Acquire.
+	// limit is admitted here, because more would only wait there, but always an eighth of this limiter's
+	// size. Set it before the first Acquire.
 	Downstream *Limiter
 	limit      atomic.Int64 // maxLimit at most, see Observe; changed with mu held
 
@@ -99,7 +100,7 @@ func (l *Limiter) tryAcquire(n int64) bool {
 func (l *Limiter) hasRoom(n int64) bool {
 	limit := l.limit.Load()
 	if l.Downstream != nil {
-		limit = min(limit, 2*l.Downstream.limit.Load())
+		limit = min(limit, max(2*l.Downstream.limit.Load(), l.maxLimit/slowStartDivisor))
 	}
 	return l.used == 0 || l.used+n <= limit
 }

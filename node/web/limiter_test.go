@@ -157,6 +157,11 @@ func TestBodiesAreTakenInNoFasterThanTheyAreWritten(t *testing.T) {
 		t.Error("with a downstream limit of 20, the limit is not 40")
 	}
 	bodies.Release(40)
+	writes.limit.Store(1)
+	if !bodies.tryAcquire(6) || !bodies.tryAcquire(6) || bodies.tryAcquire(1) {
+		t.Error("with a very low downstream limit, the limit is not an eighth of the size")
+	}
+	bodies.Release(12)
 	if !bodies.tryAcquire(90) {
 		t.Error("a lone body was refused")
 	}
