@@ -52,7 +52,8 @@ var mixedRequests = []mixedRequest{
 	{weight: 2, redis: true, update: true, send: overRedis(Put, true)},
 	{weight: 1, redis: true, update: true, send: afterRejectedSet(Add, false)},
 	{weight: 1, redis: true, update: true, send: afterRejectedSet(Put, true)},
-	{weight: 3, redis: true, update: true, send: (*Clients).watchAndExec},
+	{weight: 2, redis: true, update: true, send: (*Clients).watchAndExec},
+	{weight: 1, redis: true, update: true, send: (*Clients).watchAcrossWrites},
 }
 
 // doMixed sends a random request that the client's node supports, and records it.
@@ -169,15 +170,34 @@ func afterRejectedSet(k kind, ifAbsent bool) func(*Clients, Operation) Operation
 
 // watchAndExec runs WATCH, GET, MULTI, SET and EXEC on one connection. It records the GET, and the
 // rest as a put on the condition that the key still has the value that the GET returned.
-func (c *Clients) watchAndExec(o Operation) Operation {
+func (c *Clients) watchAndExec(o Operation) Operation { return c.transact(o, nil) }
+
+// watchAcrossWrites watches a deleted key, and creates, reads and deletes it before the EXEC. The
+// transaction must abort, although the key is missing at both ends.
+func (c *Clients) watchAcrossWrites(o Operation) Operation {
+	overHTTP(Remove, atQuorum)(c, o)
+	return c.transact(o, func() Operation {
+		overHTTP(Put, atQuorum)(c, o)
+		defer overHTTP(Remove, atQuorum)(c, o)
+		return overRedis(Get, false)(c, o)
+	})
+}
+
+// transact is watchAndExec with further requests before the MULTI, unless between is nil. between returns
+// a read of the key, whose value the condition then refers to.
+func (c *Clients) transact(o Operation, between func() Operation) Operation {
 	e := c.Nodes[o.Node]
 	watching := make(chan *redis.Conn, 1) // gets the connection, or nil, when the GET has finished
-	o.Kind, o.Via = Get, "GET after WATCH"
-	read := c.record(o, func(string, string) Answer {
+	get := o
+	get.Kind, get.Via = Get, "GET after WATCH"
+	read := c.record(get, func(string, string) Answer {
 		conn, reply, err := e.watch(o.Key)
 		watching <- conn
-		return o.answerOfReply(reply, err)
+		return get.answerOfReply(reply, err)
 	})
+	if read.Answered() && between != nil {
+		read = between()
+	}
 	if !read.Answered() {
 		go func() { // the request may still be pending
 			if conn := <-watching; conn != nil {
