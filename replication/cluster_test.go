@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -22,7 +23,10 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(1000) // most tests allocate much and keep little
+	goleak.VerifyTestMain(m)
+}
 
 // bubble returns f as a function that runs it in a synctest bubble, each time in the same one: a
 // process that uses the race detector has room for a few thousand bubbles only. What f is given

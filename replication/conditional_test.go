@@ -389,6 +389,30 @@ func TestRecordsBelowAHorizonArePulledConcurrently(t *testing.T) {
 	})
 }
 
+func TestExpiryBelowAHorizonLeavesNoGapsInTheSeenSet(t *testing.T) {
+	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		for n := range 20 {
+			if _, err := a.PutFor(t.Context(), time.Second, fmt.Sprint("k", n), nil, "", replication.LevelDefault, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cl.appendTo(t, "a", "promised")
+		a.store.LosePromises(time.Millisecond)
+		a.syncer(t)
+		time.Sleep(10 * time.Second)
+		last, seen := a.mustPut(t, "last", "v", replication.LevelDefault).Version.Dot, a.store.Seen()
+		if keys := a.store.Len(); keys != 2 {
+			t.Errorf("%d keys are left, want 2", keys)
+		}
+		for dot := last; dot.Counter > 0; dot.Counter-- {
+			if !seen.Has(dot) {
+				t.Fatalf("dot %d is missing in %v", dot.Counter, seen)
+			}
+		}
+	})
+}
+
 // TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays: only what it has counts at level one.
 func TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
@@ -589,8 +613,8 @@ func TestAConditionalWriteOverAnEarlyOneTakesOneRound(t *testing.T) {
 					asked++
 				}
 			}
-			if asked != 4 { // each promises, and is told when it is over
-				t.Errorf("node %s asked others %d times for a promise, want 4", id, asked)
+			if asked != 2 { // one peer promises, and is told when it is over
+				t.Errorf("node %s asked others %d times for a promise, want 2", id, asked)
 			}
 		}
 	})

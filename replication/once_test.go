@@ -36,12 +36,14 @@ func (cl cluster) delayedPut(t *testing.T, value string, level replication.Level
 // hearsPromiseLate delays the promises of one peer, so that n's updates read from the other replicas.
 func (n *node) hearsPromiseLate(peer string) {
 	setHook(n.peers, &n.peers.lost, func(ctx context.Context, what, id string) error {
-		if what == "fence" && id == peer {
-			return takes(time.Millisecond)(ctx)
+		switch {
+		case what != "fence":
+			return nil
+		case id == peer:
+			return takes(150 * time.Millisecond)(ctx)
 		}
-		return nil
+		return takes(51 * time.Millisecond)(ctx) // after the hedged request, so that both peers promise
 	})
-	n.peers.set("abc", takes(time.Microsecond)) // every peer is asked before the first one answers
 }
 
 // appendTo appends text to the value of k through a node, and returns the value that it found.

@@ -2,7 +2,9 @@ package replication_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -87,6 +89,44 @@ func TestQuorumReadsAskTheNearestPeer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnUpdatePreparesAtTheNearestMajority(t *testing.T) {
+	for near, far := range map[string]string{"b": "c", "c": "b"} {
+		runInCluster(t, near, "abc", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			a.peers.set(near, takes(time.Millisecond))
+			a.peers.set(far, takes(40*time.Millisecond))
+			a.mustPut(t, "k", "", replication.LevelAll) // measures both peers
+			cl.appendTo(t, "a", "1")
+			if slices.Contains(a.peers.calls.all(), "fence "+far) {
+				t.Error("the distant peer was asked for a promise")
+			}
+
+			a.peers.set(near, takes(time.Second))
+			began := time.Now()
+			if _, err := a.PutIf(t.Context(), "other", nil, "", replication.LevelQuorum, absent); err != nil {
+				t.Fatal(err)
+			}
+			wantTook(t, began, (50+2*40)*time.Millisecond) // a hedged request, and two round trips
+		})
+	}
+}
+
+// The update finds the record on a and c, and learns from b's promise that b lacks it.
+func TestAFailedConditionCountsOnlyTheReplicasWithTheRecord(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl.put(t, "ac", record("k", "v", at(-9)))
+		cl.spoil("c", takes(time.Millisecond))
+		isFirst := true
+		receipt, err := cl["a"].PutIf(t.Context(), "k", nil, "", replication.LevelDefault, func(replication.Meta) (holds bool) {
+			holds, isFirst = isFirst, false // the first call decides whether a round is needed
+			return holds
+		})
+		if !errors.As(err, new(*replication.ConditionError)) || receipt.Acks != 2 {
+			t.Errorf("got %d acknowledgements and %v, want 2 and a failed condition", receipt.Acks, err)
+		}
+	})
 }
 
 func TestUpdatesOfDifferentKeysShareTheirBatches(t *testing.T) {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -189,9 +190,28 @@ func (w *world) nonlinear() {
 		op := o.Input.(operation)
 		return op.unknown && op.what != remove && op.what != take && !seen[fmt.Sprint(op.step)]
 	})
+	// Failed deletes are interchangeable, so only the order of their calls is tried, not all subsets.
+	slices.SortFunc(operations, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
+	turns := make(map[int]int) // by step
+	for _, o := range operations {
+		if op := o.Input.(operation); op.unknown && (op.what == remove || op.what == take) {
+			turns[op.step] = len(turns)
+		}
+	}
+	type state struct {
+		register
+		failedDeletes int
+	}
 	specification := porcupine.Model{
-		Init: func() any { return register{} },
-		Step: func(state, input, _ any) (bool, any) { return state.(register).apply(input.(operation)) },
+		Init: func() any { return state{} },
+		Step: func(before, input, _ any) (legal bool, after any) {
+			s, op := before.(state), input.(operation)
+			legal, s.register = s.apply(op)
+			if turn, isFailedDelete := turns[op.step]; isFailedDelete {
+				legal, s.failedDeletes = turn == s.failedDeletes, turn+1
+			}
+			return legal, s
+		},
 	}
 	if porcupine.CheckOperations(specification, operations) {
 		return

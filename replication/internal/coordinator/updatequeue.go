@@ -95,12 +95,12 @@ func (q *updateQueue) gather(t target, limit time.Duration) (more bool) {
 
 // update executes an update. The error is that of Update.
 func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error) {
-	r := c.sender.NewRequest(u.op, u.level)
-	err := r.Quorum().CheckMajority()
-	if err == nil {
-		// Whether full disks can store the result is known only once the current record is.
-		r, err = c.newWriteRequest(ctx, request.OpUpdate, u.level)
+	if err := (quorum.Rule{View: c.replica.Members.View(), Level: u.level}).CheckMajority(); err != nil {
+		r := c.sender.NewRequest(u.op, u.level)
+		return r.Receipt(version.Version{}), err
 	}
+	// Whether full disks can store the result is known only once the current record is.
+	r, err := c.newWriteRequest(ctx, request.OpUpdate, u.level)
 	if err != nil {
 		return r.Receipt(version.Version{}), u.explain(err, kv.WrittenNo)
 	}

@@ -108,14 +108,23 @@ func (r *Request) askMemory(q Query) bool {
 }
 
 // askAnother asks one more replica and reports whether there was one. This node comes first, because
-// it is the cheapest. Peers follow in round-robin order, or by latency if the request prefers the
-// nearest. Peers that are draining or were recently late come last.
+// it is the cheapest.
 func (r *Request) askAnother(ctx context.Context, q Query) bool {
 	rule := r.Quorum()
 	if r.CanAsk(rule, rule.SelfIndex) {
 		r.Go(r.VoteOf(rule.SelfIndex), q.AskLocal)
 		return true
 	}
+	peer := r.nextPeer(rule)
+	if peer != nil {
+		q.AskPeer(ctx, peer)
+	}
+	return peer != nil
+}
+
+// nextPeer returns the peer to ask next, or nil if none is left. Peers are taken in round-robin order, or
+// by latency if the request prefers the nearest. Peers that are draining or were recently late come last.
+func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 	first, members := 0, rule.Members
 	if !r.prefersNearest {
 		first = int(r.sender.roundRobin.Add(1))
@@ -130,16 +139,12 @@ func (r *Request) askAnother(ctx context.Context, q Query) bool {
 		case members[i].Draining || r.sender.wasLate(vote.ID):
 			last = vote
 		case !r.prefersNearest:
-			q.AskPeer(ctx, vote)
-			return true
+			return vote
 		case best == nil || r.sender.latencies.of(vote.ID) < r.sender.latencies.of(best.ID):
 			best = vote
 		}
 	}
-	if best = cmp.Or(best, last); best != nil {
-		q.AskPeer(ctx, best)
-	}
-	return best != nil
+	return cmp.Or(best, last)
 }
 
 // CanAsk reports whether a member can be asked, was not asked yet, and its answer counts.

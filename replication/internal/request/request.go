@@ -285,6 +285,17 @@ func (r *Request) Receipt(v version.Version) kv.Receipt {
 	return receipt
 }
 
+// HoldersReceipt is Receipt, but counts only the replicas that have reported the record at v.
+func (r *Request) HoldersReceipt(v version.Version) kv.Receipt {
+	receipt := r.Receipt(v)
+	for _, member := range r.Quorum().Indexes[0] {
+		if member != quorum.NotFound && r.StateOf(member) == quorum.Acked && r.VoteOf(member).Current.Version != v {
+			receipt.Acks--
+		}
+	}
+	return receipt
+}
+
 // QuorumError returns the error for a level that was not met. written is empty for reads. err is
 // nil, or an error of AwaitReply.
 func (r *Request) QuorumError(written kv.Written, err error) *kv.QuorumError {

@@ -29,7 +29,7 @@ type Vote struct {
 	sent         time.Time     // when it started
 	TransferTime time.Duration // see Request.TransferTime; the larger one counts
 	suspected    time.Time     // when it was first found to be nearly silent, see Request.checkOverdue
-	isLate       bool          // it has been under way for HedgeAfter; only set for reads
+	isLate       bool          // it has been under way for HedgeAfter; only set if the request hedges
 	promoted     bool          // the replica has begun to count since, see promote
 }
 
