@@ -89,3 +89,24 @@ func eachAtOnce(count int, do func(i int) error) error {
 	}
 	return calls.Wait()
 }
+
+// A machine that lost its disk is back at its address before gossip has noticed that it was gone.
+func TestAWipedNodeIsReadySoon(t *testing.T) {
+	c := cluster.Start(t, 3)
+	wiped := c.Node(2)
+	must(t, c.Node(0).Put("foo", "bar").Expect(201))
+	id := idOf(t, wiped)
+	wiped.Kill()
+	wiped.Wipe()
+	wiped.Start("--join", c.Node(0).Addr())
+	// It takes 2 s on an idle machine. Until gossip has noticed, and then until promises of the lost
+	// disk are over, would take 10 s on any.
+	if took := awaitReady(t, wiped, time.Minute); took > 8*time.Second {
+		t.Errorf("ready after %v, want 8s at most", took)
+	}
+	must(t, wiped.Get("foo").Expect(200, "bar"))
+	c.AwaitMembers(time.Minute)
+	if idOf(t, wiped) == id {
+		t.Errorf("it has the id of the node whose data is lost")
+	}
+}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -12,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,7 +21,6 @@ import (
 
 	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/test/bench/machine"
-	"github.com/protocol7/snakes/test/cluster"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
@@ -468,36 +465,6 @@ func TestReportsDoNotNamePlacesOfThisMachine(t *testing.T) {
 	args := []string{"-quick", "-dir", "/home/me/data", "-out=/home/me/out", "-work", "GET r=1", "--etcd", "/home/me/etcd", "-valkey", "/home/me/valkey", "-other=/home/me/before", "-nats", "/home/me/nats"}
 	if got, want := formatArgs(args), " -quick -work 'GET r=1'"; got != want {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-// TestWorkloadsRunOnRealProcesses does a very short run with snakes, as two builds, and with
-// net/http.
-func TestWorkloadsRunOnRealProcesses(t *testing.T) {
-	cluster.TrackSources(t)
-	out, binary := t.TempDir(), filepath.Join(t.TempDir(), "snakes")
-	// linked already for other packages, see cluster.Binary
-	if output, err := exec.Command("go", "run", "-exec", "cp", snakesPackage, binary).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, output)
-	}
-	var stdout, stderr bytes.Buffer
-	err := run(t.Context(), []string{
-		"-parts", "floor,work,apps", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down|^MGET|^SET NX", "-connections", "1", "-keys", "20",
-		"-duration", "100ms", "-warmup", "100ms", "-rounds", "1", "-valkey", "", "-etcd", "", "-nats", "", "-dir", t.TempDir(), "-out", out, "-binary", binary, "-other", binary,
-	}, &stdout, &stderr)
-	if err != nil {
-		t.Fatalf("%v\n%s", err, stderr.String())
-	}
-	for _, want := range []string{
-		"\n| GET r=1, 256 B, 1 conn ", "\n| PUT w=3, 256 B, 1 conn ", "\n| PUT w=quorum, 256 B, 64 conn, one of three down ", "| bare ", "| other ", "| snakes / other |",
-		"\n| MGET of 100 keys ", "\n| SET NX, then release by script | other ",
-	} {
-		if !strings.Contains(stdout.String(), want) {
-			t.Errorf("got no %q in\n%s", want, stdout.String())
-		}
-	}
-	if _, err := os.Stat(filepath.Join(out, "throughput.svg")); err != nil {
-		t.Error(err)
 	}
 }
 

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"flag"
 	"io"
 	"log"
 	"math/rand/v2"
@@ -9,12 +10,18 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/protocol7/snakes/node"
 )
+
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // the runs wait most of the time; the command line is read later, and wins
+	os.Exit(m.Run())
+}
 
 // startNode runs a node on a free port until the end of the test, and returns its URL.
 func startNode(t *testing.T) *url.URL {

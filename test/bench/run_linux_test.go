@@ -1,0 +1,44 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// TestWorkloadsRunOnRealProcesses does a very short run with snakes, as two builds, and with
+// net/http.
+func TestWorkloadsRunOnRealProcesses(t *testing.T) {
+	cluster.TrackSources(t)
+	out, binary := t.TempDir(), filepath.Join(t.TempDir(), "snakes")
+	// linked already for other packages, see cluster.Binary
+	if output, err := exec.Command("go", "run", "-exec", "cp", snakesPackage, binary).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	var stdout, stderr bytes.Buffer
+	err := run(t.Context(), []string{
+		"-parts", "floor,work,apps", "-work", "(GET r=1|PUT w=3), 256 B, 1 conn$|PUT.*down|^MGET|^SET NX", "-connections", "1", "-keys", "20",
+		"-duration", "100ms", "-warmup", "100ms", "-rounds", "1", "-valkey", "", "-etcd", "", "-nats", "", "-dir", t.TempDir(), "-out", out, "-binary", binary, "-other", binary,
+	}, &stdout, &stderr)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, stderr.String())
+	}
+	for _, want := range []string{
+		"\n| GET r=1, 256 B, 1 conn ", "\n| PUT w=3, 256 B, 1 conn ", "\n| PUT w=quorum, 256 B, 64 conn, one of three down ", "| bare ", "| other ", "| snakes / other |",
+		"\n| MGET of 100 keys ", "\n| SET NX, then release by script | other ",
+	} {
+		if !strings.Contains(stdout.String(), want) {
+			t.Errorf("got no %q in\n%s", want, stdout.String())
+		}
+	}
+	if _, err := os.Stat(filepath.Join(out, "throughput.svg")); err != nil {
+		t.Error(err)
+	}
+}
