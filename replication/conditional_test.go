@@ -613,8 +613,8 @@ func TestAConditionalWriteOverAnEarlyOneTakesOneRound(t *testing.T) {
 					asked++
 				}
 			}
-			if asked != 2 { // one peer promises, and is told when it is over
-				t.Errorf("node %s asked others %d times for a promise, want 2", id, asked)
+			if want := map[string]int{"a": 2, "b": 4}[id]; asked != want { // a prepare and a release; b asks both peers
+				t.Errorf("node %s asked others %d times for a promise, want %d", id, asked, want)
 			}
 		}
 	})

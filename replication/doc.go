@@ -108,8 +108,8 @@
 //     acknowledgement. It is reported to Members, and the default level counts it as down for the
 //     rest of the request: immediately if it rejected the call, and after DefaultSilence if it
 //     hangs. A request whose level depends on unresponsive peers waits for them until
-//     DefaultTimeout. A request whose level cannot be met at all fails immediately. A read that has
-//     no reply after 50 ms contacts another replica, if there is one.
+//     DefaultTimeout. A request whose level cannot be met at all fails immediately. A read or a
+//     prepare that has no reply after 50 ms contacts further replicas, if there are any.
 //   - Lost writes: after a network partition, the next exchange reveals the missing writes and the
 //     node catches up immediately. A single lost write is pulled after half a second. An
 //     interrupted pull keeps the records that it has applied. Pulls from peers that fail, or that

@@ -113,6 +113,28 @@ func TestAnUpdatePreparesAtTheNearestMajority(t *testing.T) {
 	}
 }
 
+func TestAnUpdateAsksAllPeersOnceTheNearestAreLate(t *testing.T) {
+	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
+		cl["a"].peers.set("bc", takes(2*time.Second))
+		began := time.Now()
+		if _, err := cl["a"].PutIf(t.Context(), "k", nil, "", replication.LevelQuorum, absent); err != nil {
+			t.Fatal(err)
+		}
+		wantTook(t, began, 50*time.Millisecond)
+	})
+}
+
+func TestAnUpdateLeasesASharedKeyOnAllMembers(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl["b"].mustPut(t, "k", "", replication.LevelAll)
+		cl.appendTo(t, "a", "1")
+		synctest.Wait()
+		if calls := cl["a"].peers.calls.all(); !slices.Contains(calls, "fence b") || !slices.Contains(calls, "fence c") {
+			t.Errorf("got calls %v, want promises of both peers", calls)
+		}
+	})
+}
+
 // The update finds the record on a and c, and learns from b's promise that b lacks it.
 func TestAFailedConditionCountsOnlyTheReplicasWithTheRecord(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {

@@ -1,7 +1,6 @@
 package request
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -9,7 +8,7 @@ import (
 )
 
 const (
-	// HedgeAfter is how long a read waits for a replica before it sends a hedged request to another
+	// HedgeAfter is how long a read or a prepare waits for a replica before it sends a hedged request to another
 	// one, if there is one that it did not need (Dean and Barroso, "The Tail at Scale", 2013). That
 	// is more than look-ups take under load, and less than a person notices.
 	HedgeAfter = 50 * time.Millisecond
@@ -123,28 +122,32 @@ func (r *Request) askAnother(ctx context.Context, q Query) bool {
 }
 
 // nextPeer returns the peer to ask next, or nil if none is left. Peers are taken in round-robin order, or
-// by latency if the request prefers the nearest. Peers that are draining or were recently late come last.
+// by latency if the request prefers the nearest. Peers that were recently late follow, and those that are
+// draining or not synced come last.
 func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 	first, members := 0, rule.Members
 	if !r.prefersNearest {
 		first = int(r.sender.roundRobin.Add(1))
 	}
-	var best, last *Vote
+	var best *Vote
+	var bestRank int
 	for i := range members {
 		i = (first + i) % len(members)
 		if !r.CanAsk(rule, i) {
 			continue
 		}
-		switch vote := r.VoteOf(i); {
-		case members[i].Draining || r.sender.wasLate(vote.ID):
-			last = vote
-		case !r.prefersNearest:
-			return vote
-		case best == nil || r.sender.latencies.of(vote.ID) < r.sender.latencies.of(best.ID):
-			best = vote
+		vote, rank := r.VoteOf(i), 0
+		if members[i].Draining || !members[i].Synced {
+			rank = 2
+		} else if r.sender.wasLate(vote.ID) {
+			rank = 1
+		}
+		if best == nil || rank < bestRank ||
+			rank == bestRank && r.prefersNearest && r.sender.latencies.of(vote.ID) < r.sender.latencies.of(best.ID) {
+			best, bestRank = vote, rank
 		}
 	}
-	return cmp.Or(best, last)
+	return best
 }
 
 // CanAsk reports whether a member can be asked, was not asked yet, and its answer counts.
