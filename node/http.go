@@ -26,7 +26,7 @@ func (n *Node) createServers(clock *version.Clock) {
 	n.api = api.New(api.Config{
 		Quotas: access.NewQuotas(n.store, n.logger.Named("http")),
 		Self:   n.id, Name: n.membership.Name, Guard: n.newGuard(), Protected: n.identity != nil, OpenToClients: n.cfg.isOpenToClients(), OpenConfirmed: n.cfg.OpenToClients,
-		MaxValue: n.cfg.MaxValue, AnyKeys: n.cfg.AnyKeys, PlainKeys: n.cfg.PlainKeys, MaxBodyBytes: n.budget.bodyBytes, MaxWriteBytes: n.budget.admittedBytes(), MaxWatches: n.budget.watches,
+		MaxValue: n.cfg.MaxValue, AnyKeys: n.cfg.AnyKeys, PlainKeys: n.cfg.PlainKeys, MaxBodyBytes: n.budget.bodyBytes, MaxWriteBytes: n.budget.admittedBytes(n.cfg.MaxValue), MaxWatches: n.budget.watches,
 		Unit: findUnit(), Directory: n.directory(),
 		Coordinator: n.replication, Cluster: n.membership, Monitor: n.replication.Monitor, Store: n.store,
 		Syncer: n.replication.Syncer, Collector: n.replication.Collector, Operations: n, Changes: n.replication.Replica,

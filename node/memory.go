@@ -41,8 +41,11 @@ const (
 )
 
 // admittedBytes returns how many bytes of writes are accepted from clients at a time. It does not exceed
-// writeBytes, so that accepted writes never wait for memory.
-func (b memoryBudget) admittedBytes() int64 { return min(b.writeBytes, maxAdmittedBytes) }
+// writeBytes, so that accepted writes never wait for memory. Within that, it leaves space for other writes
+// next to one of the largest size.
+func (b memoryBudget) admittedBytes(maxValue int64) int64 {
+	return min(b.writeBytes, max(maxAdmittedBytes, 2*maxValue))
+}
 
 // divideMemory returns the budget for an amount of memory.
 func divideMemory(memory int64) memoryBudget {

@@ -26,9 +26,12 @@ func TestMemoryIsSharedByWhatThereIs(t *testing.T) {
 
 func TestMoreMemoryDoesNotLengthenTheWriteQueue(t *testing.T) {
 	for memory, want := range map[int64]int64{256 << 20: 8 << 20, 512 << 20: 16 << 20, 64 << 30: 16 << 20} {
-		if got := divideMemory(memory).admittedBytes(); got != want {
+		if got := divideMemory(memory).admittedBytes(1 << 20); got != want {
 			t.Errorf("with %d bytes of memory, %d bytes of writes are admitted, want %d", memory, got, want)
 		}
+	}
+	if got := divideMemory(64 << 30).admittedBytes(64 << 20); got != maxWriteBytes {
+		t.Errorf("with the largest values, %d bytes of writes are admitted, want %d", got, maxWriteBytes)
 	}
 }
 

@@ -67,6 +67,18 @@ func TestSharedLimitsApply(t *testing.T) {
 	client.want("strlen a", "60000", "get b", "nil")
 }
 
+// The write limit restricts which commands may start, not how far a started one may grow.
+func TestALargeCommandDoesNotWaitForItsOwnMemory(t *testing.T) {
+	t.Parallel()
+	client := newCluster().start(t, func(c *Config) {
+		c.Limits.Requests = web.NewLimiter(512 << 10)
+		c.Limits.Requests.Downstream = web.NewLimiter(1)
+	}).dial()
+	value := strings.Repeat("x", 60_000)
+	client.want("set a "+value+" ex 60", "OK")
+	client.want("multi", "OK", "set a "+value, "QUEUED", "set a "+value, "QUEUED", "exec", "[OK OK]")
+}
+
 // Bulk loaders turn replies off.
 func TestMutedRepliesTakeNoMemory(t *testing.T) {
 	t.Parallel()

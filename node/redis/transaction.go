@@ -73,7 +73,7 @@ func (t *transaction) enqueue(cmd *command.Command, args [][]byte) error {
 		return errreply.Error(fmt.Sprintf("%s the commands of a transaction must not exceed %d bytes in total", command.CodeTooLarge, limit))
 	}
 	if t.queue.bytes > resp.SmallWord+t.memory.Held() {
-		if err := t.memory.Grow(t.queue.bytes); err != nil { // more than needed, to reserve rarely
+		if err := t.memory.Extend(t.queue.bytes); err != nil { // more than needed, to reserve rarely
 			return err
 		}
 	}

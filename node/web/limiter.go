@@ -84,6 +84,21 @@ func (l *Limiter) Acquire(ctx context.Context, n int64) error {
 	return l.acquireWithin(ctx, n, maxWait)
 }
 
+// Extend is Acquire for a request that already holds memory and needs more to be read completely. It is
+// not subject to the limit of Downstream, for which the request could otherwise wait for itself.
+func (l *Limiter) Extend(ctx context.Context, n int64) error {
+	l.mu.Lock()
+	fits := l.used+max(n, l.minCost) <= l.limit.Load()
+	if fits {
+		l.used += max(n, l.minCost)
+	}
+	l.mu.Unlock()
+	if fits {
+		return nil
+	}
+	return l.Acquire(ctx, n)
+}
+
 // tryAcquire reports whether n was admitted at once. It overtakes no request that waits.
 func (l *Limiter) tryAcquire(n int64) bool {
 	n = max(n, l.minCost)

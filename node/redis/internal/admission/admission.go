@@ -36,11 +36,24 @@ func (r *Reservation) Held() int64 { return r.held }
 
 // Grow reserves n more bytes.
 func (r *Reservation) Grow(n int64) error {
+	if r.held > 0 {
+		return r.Extend(n)
+	}
 	err := r.limit.Admit(n)
 	if err == nil {
 		r.held += n
 	}
 	return err
+}
+
+// Extend is Grow for a connection that holds memory of the same Limit, here or in another Reservation.
+func (r *Reservation) Extend(n int64) error {
+	if err := r.limit.Extend(context.Background(), n); err != nil {
+		r.limit.OnOverload()
+		return err
+	}
+	r.held += n
+	return nil
 }
 
 // TryGrow is Grow for optional memory. A failure does not count as an overload.
