@@ -183,8 +183,11 @@ func TestNodeThatIsStoppedWhileItLeavesStaysAMember(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces})
 	c.Start()
 	n := c.Node(2)
-	// Nobody hears of this write, and nobody has noticed the split yet.
+	// No other node gets this write. The node is frozen while the links are cut, which can take seconds on a
+	// busy machine, so that it has not noticed the partition when it is asked to leave.
+	n.Freeze()
 	c.Cut([]int{0, 1}, []int{2})
+	n.Thaw()
 	must(t, n.Put("only?w=1", "here").Expect(201))
 	for range 2 {
 		must(t, n.Do("POST", "/-/leave", "").Expect(202))
