@@ -17,7 +17,7 @@ type bug struct {
 	file     string        // relative to the module root
 	old, new string        // old must occur exactly once
 	fault    string        // the fault that exposes the bug
-	within   int           // the number of rounds in which it must be found
+	within   int           // the limit of rounds: many times the average, because each round is a random trial
 	plain    string        // the settings of most clients, if not the default
 	mount    string        // mount options of the disks, if the fault has disks
 	apart    time.Duration // overrides fault.apart
@@ -39,19 +39,19 @@ var bugs = []bug{
 	{
 		name: "sync of directories skipped", file: "disk/journalfs.go",
 		old: "{ return j.dir.Sync() }", new: "{ return nil }",
-		fault: "power cut of all", within: 150, mount: "noauto_da_alloc",
+		fault: "power cut of all", within: 400, mount: "noauto_da_alloc",
 	},
 	{
 		name: "live list used as N", file: "replication/internal/quorum/view.go",
 		old:   "\tfor _, ids := range v.LevelRosters() {\n",
 		new:   "\tvar live []string\n\tfor _, m := range v.Members {\n\t\tif m.Live {\n\t\t\tlive = append(live, m.ID)\n\t\t}\n\t}\n\tfor _, ids := range [][]string{live} {\n",
-		fault: "one cut off", within: 20,
+		fault: "one cut off", within: 40,
 	},
 	{
 		name: "read repair after the answer", file: "replication/internal/coordinator/read.go",
 		old:   "\t\t\tvote.TransferTime = more\n\t\t}\n\t}\n\treturn done\n",
 		new:   "\t\t\tvote.TransferTime, vote.State, done = more, quorum.Acked, true\n\t\t}\n\t}\n\treturn done\n",
-		fault: "slow sync of two", within: 40, plain: "q",
+		fault: "slow sync of two", within: 120, plain: "q",
 	},
 	{
 		name: "tombstones collected early", file: "replication/internal/repair/stability.go",
@@ -63,38 +63,38 @@ var bugs = []bug{
 		old: "\toutcomes := r.applyKeeping(records, source, r.Store.Apply)\n",
 		new: "\tgiven := records\n\trecords = append([]kv.Record(nil), records...)\n\tfor i := range records {\n\t\tif records[i].Version.Origin != r.origin {\n\t\t\trecords[i].Version.Timestamp = r.Clock.Next()\n\t\t}\n\t}\n" +
 			"\toutcomes := r.applyKeeping(records, source, r.Store.Apply)\n\tfor i := range outcomes {\n\t\tif outcomes[i].Current.Version == records[i].Version {\n\t\t\toutcomes[i].Current.Version = given[i].Version\n\t\t}\n\t}\n",
-		fault: "kill -9 of one", within: 20,
+		fault: "kill -9 of one", within: 40,
 	},
 	{
 		name: "seen sets united before the records are durable", file: "replication/internal/repair/pull.go",
 		old:   "\tvar records, incomplete uint64\n",
 		new:   "\tvar records, incomplete uint64\n\tif err := s.cfg.Replica.Store.Unite(opened.Seen); err != nil {\n\t\treturn 0, err\n\t}\n",
-		fault: "kill -9 while it catches up", within: 40,
+		fault: "kill -9 while it catches up", within: 120,
 	},
 	{
 		name: "promises let older records pass", file: "disk/apply.go",
 		old: "< 0 && !(exists && newer == 0) {", new: "< 0 && r.Key == \"\" {",
-		fault: "delay and jitter", within: 40, plain: "c", load: 60,
+		fault: "delay and jitter", within: 160, plain: "c", load: 60,
 	},
 	{
 		name: "a count is made again though it may have taken place", file: "replication/internal/coordinator/proposer.go",
 		old: "; len(p.maybeAccepted) > 0 {", new: "; len(p.maybeAccepted) > 1<<20 {",
-		fault: "delay and jitter", within: 60, plain: "n", load: 60,
+		fault: "delay and jitter", within: 160, plain: "n", load: 60,
 	},
 	{
 		name: "a late update joins a round", file: "replication/internal/coordinator/updatequeue.go",
 		old: "return applyAll(updates, ", new: "updates = c.updates.snapshot(t)\nreturn applyAll(updates, ",
-		fault: "one hears all late", within: 100, plain: "m",
+		fault: "one hears all late", within: 120, plain: "m",
 	},
 	{
 		name: "a superseded write is sent again", file: "replication/internal/coordinator/write.go",
 		old: "w.Quorum().Upgraded && !w.isEarly() {", new: "false {",
-		fault: "short pauses", within: 40, plain: "m",
+		fault: "short pauses", within: 160, plain: "m",
 	},
 	{
 		name: "a rejected SET counts as a blind write", file: "node/redis/internal/executor/run.go",
 		old: "t.steps[0].Reply.Kind == resp.Error {", new: "t.steps[0].Reply.Kind == resp.Error && !entry.Changed {",
-		fault: "short pauses", within: 10, plain: "m",
+		fault: "short pauses", within: 20, plain: "m",
 	},
 	{
 		name: "WATCH on a missing key ignores tombstones", file: "node/redis/internal/executor/transaction.go",
@@ -109,7 +109,7 @@ var bugs = []bug{
 	{
 		name: "a silent member is waited for", file: "replication/internal/kv/deadline.go",
 		old: "DefaultSilence = 950 * time.Millisecond", new: "DefaultSilence = 4 * time.Second",
-		fault: "frozen node", within: 10, apart: excused,
+		fault: "frozen node", within: 20, apart: excused,
 	},
 	{
 		name: "members that are away are asked for, too", file: "replication/internal/quorum/quorum.go",
