@@ -1,7 +1,7 @@
 // Bench compares a three-node snakes cluster on this machine with other stores, with the previous
 // release of snakes, and with a bare net/http server.
 //
-//	go run ./test/bench            all parts, under 20 minutes
+//	go run ./test/bench            all parts, 15 to 30 minutes
 //	go run ./test/bench -quick     rough figures for the main workloads, under 2 minutes
 //	go run ./test/bench -parts work -work 'GET r=1' -duration 10s -rounds 5
 //	go run ./test/bench -parts work -work 'PUT w=3' -valkey '' -etcd '' -nats '' -other PROGRAM
@@ -80,8 +80,10 @@
 // and traffic between nodes takes a sixth. Syncs take a tenth, and also leave cores idle: with data on
 // tmpfs, write throughput with 64 connections is 1.5 times as high.
 //
-// A GET r=1 over the Redis protocol takes 14 µs of server CPU time, two thirds of it in socket system
-// calls. Valkey takes 11 µs.
+// A GET r=1 over the Redis protocol spends two thirds of its server CPU time in socket system calls.
+//
+// An increment has no hot spot. On its coordinator, system calls take a quarter of the CPU time, the two
+// phases of its round another quarter, and allocation a tenth.
 //
 // # Rejected optimizations
 //
@@ -99,6 +101,8 @@
 //   - O_DIRECT cuts the CPU time of a journal write from 60 to 45 µs, which is only 4% of a node's
 //     total.
 //   - Profile-guided optimization gains 2% and adds two minutes of CPU time to each build.
+//   - Yielding before a batch of prepare messages is sent saves only a tenth of those batches.
+//   - Reusing the per-command state of Redis pipelines saves less than 3% of CPU time.
 //   - Raising GOMAXPROCS by one gains 2% at most.
 //   - These have no measurable effect: delaying syncs by 0.3 to 2 ms, sending more concurrent batches
 //     between nodes, and deferring the check for client disconnects. For Redis SET, neither does
