@@ -34,6 +34,8 @@ system  cpu    test/deploy/release     .                        ^deploy/release/
 system  cpu    test/clock              .                        $core|^test/(machines/|[^/]*\.go$)
 system  cpu    test/release            .                        $releases|$packaging
 system  cpu    replication/model       .                        ^replication/.*\.go$
+system  cpu    disk                    .                        $storage|^replication/(internal/kv|seen|version)/
+system  cpu    replication             .                        ^replication/.*\.go$
 system  cpu    test/programs           .                        ^node/api/|^node/docs/api\.md$
 system  cpu    test/deploy/manifests   .                        $packaging
 system  cpu    test/deploy/container   .                        $packaging

@@ -132,29 +132,6 @@ func TestADiskThatIsFullFromAnyStepOnOpensClosesAndForgetsNothing(t *testing.T) 
 	}
 }
 
-// TestACrashOnAFullDiskLosesNothing at any step of runs on disks that are full from some steps on.
-func TestACrashOnAFullDiskLosesNothing(t *testing.T) {
-	_, all := stepsThatNeedRoom(t)
-	for full := 30; full < all; full += 211 {
-		m := newRoomyMachine()
-		m.fullFrom = full
-		m.before = func(n int) error {
-			for seed := range uint64(3) {
-				if n < full || t.Failed() {
-					return nil
-				}
-				if err := m.clone().checkFullDisk(seed); err != nil {
-					t.Errorf("full from step %d on, killed at %d, seed %d: %v", full, n, seed, err)
-				}
-			}
-			return nil
-		}
-		if err := m.liveOnFullDisk(); err != nil {
-			t.Errorf("full from step %d on: %v", full, err)
-		}
-	}
-}
-
 // TestAFullJournalOnAFullDiskRefusesWritesAndIsKept uses up all space, with dots that need space
 // only in the journal, and with some restarts.
 func TestAFullJournalOnAFullDiskRefusesWritesAndIsKept(t *testing.T) {

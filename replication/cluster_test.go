@@ -24,7 +24,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(1000) // most tests allocate much and keep little
+	debug.SetGCPercent(400) // most tests allocate much and keep little
 	goleak.VerifyTestMain(m)
 }
 

@@ -1,0 +1,115 @@
+//go:build system
+
+package disk
+
+import (
+	"syscall"
+	"testing"
+)
+
+func TestACrashOrErrorAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
+	for name, row := range map[string]struct {
+		fault
+		seeds uint64
+	}{
+		"error":                      {fault{err: syscall.EIO}, 2},
+		"late error":                 {fault{err: syscall.EIO, after: true}, 2},
+		"full disk":                  {fault{err: syscall.ENOSPC}, 2},
+		"odd files, crash":           {fault{unwritable: true}, 1},
+		"odd files, error":           {fault{unwritable: true, err: syscall.EIO}, 1},
+		"odd files, full disk":       {fault{unwritable: true, err: syscall.ENOSPC}, 1},
+		"odd files, archived, crash": {fault{unwritable: true, aside: asides[0]}, 1},
+		"archived, crash":            {fault{aside: asides[0]}, 4},
+		"archived, error":            {fault{aside: asides[0], err: syscall.EIO}, 1},
+		"archived, late error":       {fault{aside: asides[0], err: syscall.EIO, after: true}, 1},
+		"archived, full disk":        {fault{aside: asides[0], err: syscall.ENOSPC}, 1},
+		"new id, crash":              {fault{aside: asides[1]}, 4},
+		"new id, error":              {fault{aside: asides[1], err: syscall.EIO}, 1},
+		"new id, late error":         {fault{aside: asides[1], err: syscall.EIO, after: true}, 1},
+		"new id, full disk":          {fault{aside: asides[1], err: syscall.ENOSPC}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if steps, err := sweep(row.fault, row.seeds, nil); err != nil || steps < 100 {
+				t.Errorf("got %v after %d steps, want a run of 100 at least", err, steps)
+			}
+		})
+	}
+}
+
+// TestEachSyncIsNeeded leaves out the syncs one at a time. The sweep that finds nothing wrong with
+// all of them must find something then. Syncs of single steps that matter only in rarer cases have
+// their own tests; DESIGN.md lists all.
+func TestEachSyncIsNeeded(t *testing.T) {
+	mutants := map[string]struct {
+		is    func(step) bool
+		phase phase
+	}{
+		"header of a segment":                {is: isStep("sync", "journal/spare*")},
+		"entry of the journal":               {is: isStep("sync", "journal/0*")},
+		"name of a segment":                  {is: isStep("syncdir", "journal")},
+		"fence":                              {is: isStep("sync", "fences/0*")},
+		"header of a segment of fences":      {is: isStep("sync", "fences/spare*")},
+		"name of a segment of fences":        {is: isStep("syncdir", "fences")},
+		"files of a checkpoint":              {is: isStep("syncall", "keys")},
+		"content of a save":                  {is: isStep("sync", "index-?")},
+		"name of a save":                     {is: isStep("syncdir", ".")},
+		"content of a state file":            {is: isStep("sync", "tmp/*-state")},
+		"name of a state file":               {is: isStep("syncdir", "state")},
+		"content of the format at open":      {is: isStep("sync", "format.new"), phase: opening},
+		"content of the node id at open":     {is: isStep("sync", "tmp/*-node"), phase: opening},
+		"names at the top at open":           {is: isStep("syncdir", "."), phase: opening},
+		"names of segments at open":          {is: isStep("syncdir", "journal"), phase: opening},
+		"last entry of the journal at open":  {is: isStep("sync", "journal/0*"), phase: opening},
+		"names of state files at open":       {is: isStep("syncdir", "state"), phase: opening},
+		"content of the intent to archive":   {is: isStep("sync", "tmp/*-intent"), phase: leaving},
+		"content of the floor of an archive": {is: isStep("sync", "tmp/*-begin"), phase: leaving},
+		"names when archiving":               {is: func(s step) bool { return s.op == "syncdir" }, phase: leaving},
+		"names at the top when archiving":    {is: isStep("syncdir", topDir), phase: leaving},
+	}
+	for name, m := range mutants {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			skipped, f := false, fault{}
+			if m.phase == leaving {
+				f.aside = asides[0]
+			}
+			_, err := sweep(f, 12, func(s step, now phase) bool {
+				lie := now == m.phase && m.is(s)
+				skipped = skipped || lie
+				return lie
+			})
+			if !skipped {
+				t.Fatal("there is no such sync")
+			}
+			if err == nil {
+				t.Error("nothing went wrong without this sync")
+			} else {
+				t.Log(err)
+			}
+		})
+	}
+}
+
+// TestACrashOnAFullDiskLosesNothing at any step of runs on disks that are full from some steps on.
+func TestACrashOnAFullDiskLosesNothing(t *testing.T) {
+	_, all := stepsThatNeedRoom(t)
+	for full := 30; full < all; full += 211 {
+		m := newRoomyMachine()
+		m.fullFrom = full
+		m.before = func(n int) error {
+			for seed := range uint64(3) {
+				if n < full || t.Failed() {
+					return nil
+				}
+				if err := m.clone().checkFullDisk(seed); err != nil {
+					t.Errorf("full from step %d on, killed at %d, seed %d: %v", full, n, seed, err)
+				}
+			}
+			return nil
+		}
+		if err := m.liveOnFullDisk(); err != nil {
+			t.Errorf("full from step %d on: %v", full, err)
+		}
+	}
+}
