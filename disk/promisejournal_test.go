@@ -61,7 +61,7 @@ func TestFrequentPromisesShareASyncAndSurviveAPowerCut(t *testing.T) {
 		if isRefused(s, "later", walls[999]+int(promiseAhead)+1) {
 			t.Error("the horizon is too far ahead")
 		}
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		if isRefused(s, "old", 5) {
 			t.Error("the horizon outlasts FenceTime")
 		}

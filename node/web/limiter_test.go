@@ -158,7 +158,7 @@ func TestBodiesAreTakenInNoFasterThanTheyAreWritten(t *testing.T) {
 	}
 	bodies.Release(40)
 	writes.limit.Store(1)
-	if !bodies.tryAcquire(6) || !bodies.tryAcquire(6) || bodies.tryAcquire(1) {
+	if !bodies.tryAcquire(5) || !bodies.tryAcquire(7) || bodies.tryAcquire(1) {
 		t.Error("with a very low downstream limit, the limit is not an eighth of the size")
 	}
 	bodies.Release(12)
