@@ -53,9 +53,11 @@ func (m *merged) write(p *process, i int, key string) error {
 	if i%3 == 0 {
 		m.agreeing <- struct{}{}
 		defer func() { <-m.agreeing }()
-		time.Sleep(time.Nanosecond) // the one before may have left something of just now
 		level = replication.LevelDefault
 	}
+	// Each write gets an instant of its own. Otherwise two clients could build their values in one order and
+	// get their versions in the other.
+	time.Sleep(time.Duration(i+1) * time.Nanosecond)
 	// From here to the look of the coordinator no time passes.
 	current, _ := p.volume.Memory.Get(key)
 	found := numbersIn(current.Value)
@@ -156,5 +158,19 @@ func newMerged() *merged {
 	return &merged{
 		agreeing: make(chan struct{}, 1), agreed: make(numbers), acked: make(numbers), begun: make(map[*process]numbers),
 		had: make(numbers), raced: make(numbers), agrees: make(map[string]time.Time),
+	}
+}
+
+// The checker must not blame the product for the order of two clients that start at the same instant.
+func TestSimultaneousWritesThroughOneNodeLoseNothing(t *testing.T) {
+	inBubble := bubble(t, func(p program) outcome { return run(p, mutant{}) })
+	for seed := range uint64(10) {
+		p := program{members: 3, seed: seed, merges: true}
+		for i := range 60 {
+			p.steps = append(p.steps, step{what: put, key: fmt.Sprint("k", i/2), after: time.Duration(1-i%2) * time.Second})
+		}
+		if out := inBubble(p); out.err != nil {
+			t.Fatalf("seed %d: %v", seed, out.err)
+		}
 	}
 }
