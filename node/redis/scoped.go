@@ -26,6 +26,7 @@ type scopedCoordinator struct {
 	all    coordinator
 }
 
+// Recall is the coordinator's Recall, restricted to the scope.
 func (c scopedCoordinator) Recall(key string) (replication.Record, bool) {
 	if c.policy.CheckRead(key) != nil {
 		return replication.Record{}, false
@@ -33,6 +34,7 @@ func (c scopedCoordinator) Recall(key string) (replication.Record, bool) {
 	return c.all.Recall(key)
 }
 
+// Get is the coordinator's Get, restricted to the scope.
 func (c scopedCoordinator) Get(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return replication.Record{}, replication.Receipt{}, err
@@ -40,10 +42,12 @@ func (c scopedCoordinator) Get(ctx context.Context, key string, level replicatio
 	return c.all.Get(ctx, key, level)
 }
 
+// GetAll is the coordinator's GetAll, restricted to the scope.
 func (c scopedCoordinator) GetAll(ctx context.Context, keys []string, level replication.Level) []replication.Result {
 	return runPermitted(keys, c.policy.CheckRead, func(keys []string) []replication.Result { return c.all.GetAll(ctx, keys, level) })
 }
 
+// WriteAll is the coordinator's WriteAll, restricted to the scope.
 func (c scopedCoordinator) WriteAll(ctx context.Context, records []replication.Record, level replication.Level) []replication.Result {
 	var reserved access.Reservation
 	defer func() { reserved.Release() }()
@@ -87,12 +91,14 @@ func runPermitted[T any](items []T, check func(T) error, run func([]T) []replica
 	return results
 }
 
+// Update is the coordinator's Update, restricted to the scope.
 func (c scopedCoordinator) Update(ctx context.Context, key string, level replication.Level, change access.Change) (replication.Receipt, error) {
 	return c.policy.Update(key, change, func(checked access.Change) (replication.Receipt, error) {
 		return c.all.Update(ctx, key, level, checked)
 	})
 }
 
+// Inspect is the coordinator's Inspect, restricted to the scope.
 func (c scopedCoordinator) Inspect(ctx context.Context, key string) (replication.Inspection, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return replication.Inspection{}, err
@@ -108,6 +114,7 @@ func (c scopedCoordinator) List(ctx context.Context, span replication.Span, leve
 	return c.all.List(ctx, span, level)
 }
 
+// Flush is the coordinator's Flush, restricted to the scope.
 func (c scopedCoordinator) Flush(ctx context.Context, prefix string, skip func(key string) bool, level replication.Level) (deleted int, err error) {
 	if prefix, err = c.policy.NarrowWrite(prefix); err != nil {
 		return 0, err
@@ -121,6 +128,7 @@ type scopedStore struct {
 	all    localStore
 }
 
+// Lookup is the store's Lookup, restricted to the scope.
 func (s scopedStore) Lookup(key string) (replication.Meta, error) {
 	if err := s.policy.CheckRead(key); err != nil {
 		return replication.Meta{}, err
@@ -128,6 +136,7 @@ func (s scopedStore) Lookup(key string) (replication.Meta, error) {
 	return s.all.Lookup(key)
 }
 
+// Range is the store's Range, restricted to the scope.
 func (s scopedStore) Range(span replication.Span) (_ replication.Stretch, err error) {
 	if span.Prefix, err = s.policy.Narrow(span.Prefix); err != nil {
 		return replication.Stretch{}, err
@@ -135,6 +144,7 @@ func (s scopedStore) Range(span replication.Span) (_ replication.Stretch, err er
 	return s.all.Range(span)
 }
 
+// Usage is the store's Usage, restricted to the scope.
 func (s scopedStore) Usage(prefix string) disk.Usage {
 	prefix, err := s.policy.Narrow(prefix)
 	if err != nil {
@@ -143,6 +153,7 @@ func (s scopedStore) Usage(prefix string) disk.Usage {
 	return s.all.Usage(prefix)
 }
 
+// RandomKey is the store's RandomKey, restricted to the scope.
 func (s scopedStore) RandomKey(prefix string) (key string, found bool) {
 	prefix, err := s.policy.Narrow(prefix)
 	if err != nil {

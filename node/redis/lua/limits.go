@@ -130,6 +130,7 @@ func (b *buffer) write(s string) {
 	b.text.WriteString(s)
 }
 
+// String returns the text written so far.
 func (b *buffer) String() string { return b.text.String() }
 
 // byteString returns the string that consists of the byte c.
