@@ -4,7 +4,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"runtime/debug"
 	"strconv"
 	"strings"
 
@@ -36,15 +35,6 @@ func limitMemory(root string, logger hclog.Logger) {
 	if _, err := memlimit.Set(memlimit.WithProvider(available), memlimit.WithRatio(1)); err != nil {
 		logger.Debug("cannot determine the available memory", "error", err)
 	}
-}
-
-// allocateHeapBallast returns memory that is never touched, so that the machine provides none for
-// it. The garbage collector counts it, though, and runs each time as much was allocated as is in
-// use (https://go.dev/doc/gc-guide, GOGC). Without it, a busy node with few keys collects a dozen
-// times a second, which takes a fifth of its processor time.
-func allocateHeapBallast() []byte {
-	limit := debug.SetMemoryLimit(-1) // a negative limit changes nothing
-	return make([]byte, min(8<<20, limit/64))
 }
 
 // findMemoryHigh returns the least memory.high of the control group of this process and those above

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -178,8 +177,7 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 		cfg.Reload = hangups
 	}
 	limitMemory("/", cfg.Logger)
-	defer runtime.KeepAlive(allocateHeapBallast())
-	useLargePages()
+	tuneCollector()
 	err = explainStartError(node.Serve(cmd.Context(), cfg), cfg.Data, used)
 	if hint := n.explainSandbox(err, cfg); hint != "" {
 		return fmt.Errorf("%w\n%s", err, hint)

@@ -23,43 +23,23 @@ const (
 	largePageSize = 2 << 20
 )
 
-// useLargePages makes Linux use large pages for the heap where it grows from now on. Linux does
-// that for all programs where /sys/kernel/mm/transparent_hugepage/enabled is "always". A node with
-// many keys reads memory at random addresses, and with small pages the processor often has to read
-// page tables from memory, too. With a million keys a node serves a fifth to a quarter more with
-// large pages.
-//
-// Go's runtime requests none for the heap. But after each garbage collection it publishes how large
-// the heap may get until the next one.
-func useLargePages() {
-	if !canOvercommit() {
-		return
-	}
-	var afterCollection func()
-	afterCollection = func() {
-		// The object is a pointer, because one without pointers may share its memory with others, see
-		// runtime.AddCleanup.
-		runtime.AddCleanup(new(*byte), func(struct{}) {
-			go func() {
-				growHeapInLargePages()
-				afterCollection()
-			}()
-		}, struct{}{})
-	}
-	afterCollection()
-}
-
-// canOvercommit reports whether no limit counts memory that is allocated but not used yet, see
+// canUseLargePages reports whether no limit counts memory that is allocated but not used yet, see
 // proc_sys_vm(5) and getrlimit(2). growHeapInLargePages allocates more of it than Go would.
-func canOvercommit() bool {
+func canUseLargePages() bool {
 	overcommit, _ := os.ReadFile("/proc/sys/vm/overcommit_memory") // exists wherever large pages do
 	var space unix.Rlimit
 	err := unix.Getrlimit(unix.RLIMIT_AS, &space)
 	return err == nil && space.Cur == unix.RLIM_INFINITY && !strings.HasPrefix(string(overcommit), "2")
 }
 
-// growHeapInLargePages makes the heap grow to its goal at once, if there is not enough free space
-// in it. It allocates all that is missing as one object, which is garbage afterwards.
+// growHeapInLargePages makes Linux use large pages for the heap where it grows. Linux does that for
+// all programs where /sys/kernel/mm/transparent_hugepage/enabled is "always". A node with many keys
+// reads memory at random addresses, and with small pages the processor often has to read page tables
+// from memory, too. With a million keys a node serves a fifth to a quarter more with large pages.
+//
+// Go's runtime requests none for the heap, but each garbage collection sets a goal for its size. If
+// the heap lacks the free space to reach that goal, this function allocates all that is missing as one
+// object, which is garbage afterwards.
 func growHeapInLargePages() {
 	missing := missingHeap()
 	if missing == 0 {

@@ -49,7 +49,7 @@ func growsInLargePages(t *testing.T) {
 	garbage = bytes.Repeat([]byte{1}, minLargeHeap/2)
 	garbage = nil
 	runtime.GC() // its room becomes part of what the heap grows by
-	useLargePages()
+	tuneCollector()
 	cluster.Await(t, patience, "large pages for half as much as is in use", func() error {
 		runtime.GC()
 		asked, inUse := largePagesNear(t, &live[0])

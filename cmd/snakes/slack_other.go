@@ -5,5 +5,7 @@ package main
 // raiseTimerSlack does nothing: only on Linux can a process say how late its timers may be.
 func raiseTimerSlack() {}
 
-// useLargePages does nothing: only Linux is known to provide them to processes without privileges.
-func useLargePages() {}
+// canUseLargePages returns false: only Linux is known to provide them to processes without privileges.
+func canUseLargePages() bool { return false }
+
+func growHeapInLargePages() {}

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+)
+
+const (
+	// maxBallast is the size of the heap ballast, unless the memory limit is low.
+	maxBallast = 8 << 20
+	// minHeadroom is how much a node with a small heap allocates between two garbage collections.
+	minHeadroom = 12 << 20
+	// percentStep is the granularity of the GC percentage, because each change briefly stops the process.
+	percentStep = 5
+)
+
+// tuneCollector makes garbage collection less frequent while the heap is small, and requests large
+// pages once it is large. It must be called once, after limitMemory.
+//
+// Go collects each time as much has been allocated as is in use (https://go.dev/doc/gc-guide). A busy
+// node with few keys would collect a dozen times a second, which takes a fifth of its CPU time. The
+// ballast prevents that: the collector counts it, but it is never touched, so it takes no physical
+// memory. As the heap grows, a lower GC percentage cancels the ballast, unless GOGC is set.
+//
+// A high percentage without a ballast would also work while the heap is stable. But the percentage is
+// adjusted only some time after a collection, so a growing heap would overshoot.
+func tuneCollector() {
+	limit := debug.SetMemoryLimit(-1) // a negative limit changes nothing
+	ballast := make([]byte, min(maxBallast, limit/64))
+	adjusts, largePages, current := os.Getenv("GOGC") == "", canUseLargePages(), 100
+	afterEachCollection(func() {
+		if percent := gcPercent(liveHeap(), uint64(len(ballast))); adjusts && percent != current {
+			debug.SetGCPercent(percent)
+			current = percent
+		}
+		if largePages {
+			growHeapInLargePages()
+		}
+		runtime.KeepAlive(ballast)
+	})
+}
+
+// gcPercent returns the GC percentage that lets the heap grow by minHeadroom, or by its size without
+// the ballast if that is more. It is at most 100, Go's default. live includes the ballast.
+func gcPercent(live, ballast uint64) int {
+	if live <= ballast {
+		return 100
+	}
+	percent := int(min(100, 100*max(live-ballast, minHeadroom)/live))
+	return (percent + percentStep/2) / percentStep * percentStep
+}
+
+// liveHeap returns the bytes that were in use at the last collection.
+func liveHeap() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+// afterEachCollection calls f soon after each garbage collection. The calls never overlap.
+func afterEachCollection(f func()) {
+	// The object is a pointer, because one without pointers may share its memory with others, see
+	// runtime.AddCleanup.
+	runtime.AddCleanup(new(*byte), func(struct{}) {
+		go func() {
+			f()
+			afterEachCollection(f)
+		}()
+	}, struct{}{})
+}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"runtime/metrics"
+	"strconv"
+	"testing"
+
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// TestTheHeapGrowsByItsSizeOrTheMinimumHeadroom runs each case in a new process, because the settings of
+// the garbage collector are global.
+func TestTheHeapGrowsByItsSizeOrTheMinimumHeadroom(t *testing.T) {
+	const variable = "SNAKES_TEST_HEADROOM"
+	cases := []struct {
+		gogc         string
+		data         int // MiB, in addition to about 2 MiB of the process itself
+		lowest, most uint64
+	}{
+		{"", 0, 8, 12},
+		{"", 8, 10, 14},
+		{"", 20, 20, 26},
+		{"200", 20, 56, 70}, // twice the heap including the ballast
+	}
+	i, err := strconv.Atoi(os.Getenv(variable))
+	if err != nil {
+		for i, c := range cases {
+			child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+			child.Env = append(os.Environ(), variable+"="+strconv.Itoa(i), "GOGC="+c.gogc, "GOMEMLIMIT=")
+			if out, err := child.CombinedOutput(); err != nil {
+				t.Errorf("GOGC=%q, %d MiB of data: %v\n%s", c.gogc, c.data, err, out)
+			}
+		}
+		return
+	}
+	c, stable := cases[i], 0
+	data := make([]byte, c.data<<20)
+	tuneCollector()
+	cluster.Await(t, patience, "the expected headroom after three collections in a row", func() error {
+		runtime.GC()
+		goal := []metrics.Sample{{Name: "/gc/heap/goal:bytes"}}
+		metrics.Read(goal)
+		if headroom := (goal[0].Value.Uint64() - liveHeap()) >> 20; headroom < c.lowest || headroom > c.most {
+			stable = 0
+			return fmt.Errorf("got %d MiB, want %d to %d", headroom, c.lowest, c.most)
+		}
+		if stable++; stable < 3 {
+			return fmt.Errorf("got it after %d", stable)
+		}
+		return nil
+	})
+	runtime.KeepAlive(data)
+}
