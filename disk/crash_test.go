@@ -470,6 +470,7 @@ func sweep(f fault, seeds uint64, lies func(step, phase) bool) (steps int, err e
 
 // The system tier repeats this sweep with disk errors, archives and missing syncs.
 func TestACrashAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
+	t.Parallel()
 	if steps, err := sweep(fault{}, 5, nil); err != nil || steps < 100 {
 		t.Errorf("got %v after %d steps, want a run of 100 at least", err, steps)
 	}

@@ -122,6 +122,7 @@ func stepsThatNeedRoom(t *testing.T) (need []int, all int) {
 }
 
 func TestADiskThatIsFullFromAnyStepOnOpensClosesAndForgetsNothing(t *testing.T) {
+	t.Parallel()
 	need, _ := stepsThatNeedRoom(t)
 	for _, step := range need {
 		m := newRoomyMachine()

@@ -142,6 +142,7 @@ func TestFilesUnreadableAtOpenAreFoundLater(t *testing.T) {
 // TestAMarkOfDamageIsRemovedIfTheRecordIsIntact: commit 8d16b80 took each read error for damage,
 // and for good. It has written marked.zip, after a read of "marked" had failed with EIO.
 func TestAMarkOfDamageIsRemovedIfTheRecordIsIntact(t *testing.T) {
+	t.Parallel()
 	s, err := Open(Config{Dir: unpack(t, "marked.zip")})
 	if err != nil {
 		t.Fatal(err)

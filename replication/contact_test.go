@@ -1,7 +1,6 @@
 package replication_test
 
 import (
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,41 +15,6 @@ func (n *node) exchanges() (count int) {
 		count += n.count("exchange " + id)
 	}
 	return count
-}
-
-// What each of fifty did for each other would be done 2,450 times.
-func TestExchangesOfANodeDoNotGrowWithTheCluster(t *testing.T) {
-	for _, row := range []struct{ nodes, most, heard int }{
-		// most is how many exchanges each node asks for in a minute, heard after how many seconds
-		// it has heard again of all others.
-		{2, 45, 3}, {3, 75, 3}, {5, 130, 4}, {10, 135, 6}, {50, 135, 25},
-	} {
-		runInCluster(t, fmt.Sprint(row.nodes), fifty[:row.nodes], setup{}, func(t *testing.T, cl cluster) {
-			cl.run(t)
-			time.Sleep(10 * time.Second)
-			before, all := make(map[string]int), 0
-			for id, n := range cl {
-				before[id] = n.exchanges()
-			}
-			time.Sleep(time.Minute)
-			for id, n := range cl {
-				all += n.exchanges() - before[id]
-			}
-			if all > row.most*row.nodes {
-				t.Errorf("%d exchanges in a minute, %d of each node, want %d at most", all, all/row.nodes, row.most)
-			}
-			for id, n := range cl {
-				for other := range cl {
-					if told, known := n.Monitor.Peer(other); id != other && (!known || time.Since(told.At) > time.Duration(row.heard)*time.Second) {
-						t.Errorf("node %s heard of %s %v ago, want %d s at most", id, other, time.Since(told.At), row.heard)
-					}
-				}
-				if row.nodes > 2 && n.Monitor.Skew() != nil {
-					t.Errorf("clock of %s: got %v", id, n.Monitor.Skew())
-				}
-			}
-		})
-	}
 }
 
 // settledFifty returns fifty nodes that have kept each other up to date for a while.

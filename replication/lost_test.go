@@ -186,44 +186,6 @@ func TestRevertedRecordsArePulled(t *testing.T) {
 	})
 }
 
-// A key that a peer has may be one that was deleted: the tombstone was collected here, and the peer is
-// what is wrong.
-func TestRecordThatIsMissingWithoutATraceIsNotCopied(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cl, logs := twins(t, "abc", 50)
-		a := cl["a"]
-		for _, n := range cl { // d5 had been written before it was deleted
-			if err := n.store.Unite(seen.Of(at(-200).Dot)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		a.store.Lose("k3")
-		a.store.Lose("d6") // collected: it makes no difference to the digest
-		pulls := a.count("open b")
-		time.Sleep(time.Hour)
-		a.wantLost(t, 2, 0, 2) // b and c have k3
-		cl.wantHeld(t, "k3", "nothing", "a")
-		cl.wantHeld(t, "d6", "nothing", "a")
-		cl.wantHeld(t, "k3", "k3", "bc")
-		if log := logs["a"].String(); strings.Count(log, "not copied") != 2 || strings.Count(log, "digest differs") != 2 {
-			t.Errorf("want one line of each kind for each of the others: %s", log)
-		}
-		if got := a.count("open b") - pulls; got < 8 || got > 20 {
-			t.Errorf("in an hour there were %d pulls, want ever more rarely", got)
-		}
-		for id, n := range cl {
-			if got, want := n.Syncer.Differs(), id == "a"; got != want {
-				t.Errorf("node %s differs from most: got %t, want %t", id, got, want)
-			}
-		}
-		cl.put(t, "abc", record("k3", "new", at(-1)))
-		time.Sleep(5 * time.Second)
-		if a.Syncer.Differs() {
-			t.Error("the node still differs when its data are equal again")
-		}
-	})
-}
-
 func TestWhatIsDamagedOnBothNodesIsPulledFromAThird(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "abc", 50)

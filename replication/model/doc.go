@@ -131,7 +131,7 @@
 //
 // # Longer runs
 //
-//	go test ./replication/model -v -timeout 2h -args -programs=6000
+//	go test -tags system ./replication/model -v -timeout 2h -args -programs=6000
 //
 // This command runs 6,000 programs without a mutant and 6,000 with each mutant, and reports how
 // many programs detected each mutant.

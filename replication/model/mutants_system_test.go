@@ -2,8 +2,46 @@
 
 package model
 
-import "testing"
+import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
 
-func TestRemainingShortcutsAreNoticed(t *testing.T) {
-	tryMutants(t, func(i int) bool { return i%sampleEvery != 0 })
+// most is how many programs a mutant may survive.
+const most = 2000
+
+// The default tier runs only a few programs of this mix, in TestInvariantsHoldInManyPrograms.
+func TestInvariantsHoldWhateverHappens(t *testing.T) { holds(t, everything) }
+
+// The model detects each mutant, most of them after a few programs.
+func TestShortcutsAreNoticed(t *testing.T) {
+	if !runMutants {
+		t.Skip("without the race detector")
+	}
+	for _, name := range slices.Sorted(maps.Keys(mutants)) {
+		m := mutants[name]
+		t.Run(name, func(t *testing.T) {
+			inBubble := bubble(t, func(p program) outcome { return run(p, m) })
+			fell := 0
+			for seed := range uint64(cmp.Or(*programs, most)) {
+				out := inBubble(newProgram(rand.New(rand.NewPCG(seed, 1)).IntN, *cmp.Or(m.mix, &everything)))
+				if out.err == nil {
+					continue
+				}
+				if fell++; fell == 1 {
+					t.Logf("fell after %d programs: %v", seed+1, out.err)
+				}
+				if *programs == 0 {
+					return
+				}
+			}
+			t.Logf("fell in %d of %d programs", fell, *programs)
+			if fell == 0 {
+				t.Error("goes unnoticed")
+			}
+		})
+	}
 }

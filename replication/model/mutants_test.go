@@ -1,15 +1,11 @@
 package model
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"iter"
-	"maps"
-	"math/rand/v2"
 	"slices"
-	"testing"
 	"time"
 
 	"github.com/protocol7/snakes/membership/roster"
@@ -286,48 +282,4 @@ func (w *world) revive(m *machine, p *process, back func(id string) bool) {
 	m.disk.state["roster"], _ = json.Marshal(saved)
 	m.disk.mu.Unlock()
 	m.process = w.start(m)
-}
-
-// most is how many programs a mutant may survive.
-const most = 2000
-
-// sampleEvery selects the mutants of the default tier. The system tier tries the others.
-const sampleEvery = 6
-
-// Each mutant fails after some programs, most of them after a few. With -programs, all are tried.
-func TestShortcutsAreNoticed(t *testing.T) {
-	tryMutants(t, func(i int) bool { return *programs > 0 || i%sampleEvery == 0 })
-}
-
-// tryMutants checks that the model detects each mutant whose index, in name order, is selected.
-func tryMutants(t *testing.T, selected func(i int) bool) {
-	if !runMutants {
-		t.Skip("without the race detector")
-	}
-	for i, name := range slices.Sorted(maps.Keys(mutants)) {
-		if !selected(i) {
-			continue
-		}
-		m := mutants[name]
-		t.Run(name, func(t *testing.T) {
-			inBubble := bubble(t, func(p program) outcome { return run(p, m) })
-			fell := 0
-			for seed := range uint64(cmp.Or(*programs, most)) {
-				out := inBubble(newProgram(rand.New(rand.NewPCG(seed, 1)).IntN, *cmp.Or(m.mix, &everything)))
-				if out.err == nil {
-					continue
-				}
-				if fell++; fell == 1 {
-					t.Logf("fell after %d programs: %v", seed+1, out.err)
-				}
-				if *programs == 0 {
-					return
-				}
-			}
-			t.Logf("fell in %d of %d programs", fell, *programs)
-			if fell == 0 {
-				t.Error("goes unnoticed")
-			}
-		})
-	}
 }
