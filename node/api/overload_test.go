@@ -16,7 +16,6 @@ import (
 // TestTooManyWritesAreRefusedAndOtherRequestsServed: writes hang, as on a disk that does; reads and
 // operators do not notice.
 func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
-	t.Parallel()
 	config, coordinator := fakes()
 	var inside, most atomic.Int64
 	hang := make(chan struct{})
@@ -72,7 +71,6 @@ func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
 }
 
 func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
-	t.Parallel()
 	config, coordinator := fakes()
 	large := strings.Repeat("x", 1<<20)
 	a := New(config.Config)
@@ -142,7 +140,6 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 
 // A request that waits for memory has its value already, and keeps others from getting theirs.
 func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
-	t.Parallel()
 	config, coordinator := fakes()
 	a := New(config.Config)
 	a.readLimiter, a.responseMemory = web.NewRequestLimiter(3, 3), web.NewLimiter(1<<20)
@@ -177,7 +174,6 @@ func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 // TestConflictingValuesWaitForMemory, as any other value is: beside one more reader a small
 // one has, and a large one has not.
 func TestConflictingValuesWaitForMemory(t *testing.T) {
-	t.Parallel()
 	config, coordinator := fakes()
 	a := New(config.Config)
 	a.readLimiter = web.NewRequestLimiter(maxReads, 64<<20)

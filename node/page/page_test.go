@@ -160,7 +160,6 @@ func pageNews(t *testing.T, r *webtest.Stream) (told liveUpdate) {
 }
 
 func TestAnOpenPageIsToldWhatHasChangedAtOnce(t *testing.T) {
-	t.Parallel()
 	node := threeMembers()
 	n := node.start(t)
 	r := n.Open(t.Context(), "/-/ui/live", "")
@@ -190,7 +189,6 @@ func TestAnOpenPageIsToldWhatHasChangedAtOnce(t *testing.T) {
 // TestOpenPagesAreToldTheSame: others are asked for all of them at once, and for none if there is none (start looks for goroutines
 // left).
 func TestOpenPagesAreToldTheSame(t *testing.T) {
-	t.Parallel()
 	node := threeMembers()
 	var asked atomic.Int32
 	node.ask = func(_ context.Context, id string) (client.Members, error) {

@@ -120,7 +120,6 @@ func within(t *testing.T, d time.Duration) context.Context {
 }
 
 func TestLargeAnswersToOtherNodesTakeTheirRoom(t *testing.T) {
-	t.Parallel()
 	p := newPair(t)
 	p.replica.fetch = func(key string) (replication.Record, error) {
 		return replication.Record{Key: key, Version: someVersion(1), Value: make([]byte, len(key)*web.SmallBody)}, nil
@@ -141,7 +140,6 @@ func TestLargeAnswersToOtherNodesTakeTheirRoom(t *testing.T) {
 }
 
 func TestAnAnswerWithoutRoomDoesNotSayThatNothingWasSent(t *testing.T) {
-	t.Parallel()
 	p := newPair(t)
 	const all = 128 << 20
 	if err := p.asking.Between.Acquire(t.Context(), all); err != nil {

@@ -363,7 +363,6 @@ func TestALateAnswerEndsTheUseOfAPipeline(t *testing.T) {
 
 // A question that finds no room is refused; those after it are served.
 func TestAFullNodeRefusesOnItsPipelineToo(t *testing.T) {
-	t.Parallel()
 	room := web.NewLimiter(web.SmallBody + 1)
 	p := newPiping(t, func(config *ServerConfig) { config.Between = room })
 	if err := room.Acquire(t.Context(), 1); err != nil {

@@ -179,7 +179,6 @@ func TestARefusedClientCanReadTheAnswerAfterSendingAll(t *testing.T) {
 }
 
 func TestDrainingARefusedBodyEnds(t *testing.T) {
-	t.Parallel()
 	n := start(t, new(shelf), Config{})
 	c := n.Dial()
 	started := time.Now()
@@ -196,7 +195,6 @@ func TestDrainingARefusedBodyEnds(t *testing.T) {
 }
 
 func TestTheRestOfARefusedBodyIsNoRequest(t *testing.T) {
-	t.Parallel()
 	n := start(t, new(shelf), Config{})
 	const rest = "GET /foo HTTP/1.1\r\nHost: x\r\n\r\n"
 	c := n.Dial()

@@ -101,7 +101,6 @@ func TestConnectionsThatTakeNoAnswerAreEvicted(t *testing.T) {
 }
 
 func TestConnectionsThatWorkAndThoseOfPeersStay(t *testing.T) {
-	t.Parallel()
 	began, hang := make(chan struct{}), make(chan struct{})
 	s := &shelf{put: func(string) {
 		began <- struct{}{}
