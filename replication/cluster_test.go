@@ -31,26 +31,38 @@ func TestMain(m *testing.M) {
 // bubble returns f as a function that runs it in a synctest bubble, each time in the same one: a
 // process that uses the race detector has room for a few thousand bubbles only. What f is given
 // and returns must come from outside and stay alive outside, and all that it started must have
-// ended when it returns.
+// ended when it returns. A panic of f is raised again in the caller, because rapid uses panics while
+// it shrinks a failing input.
 func bubble[In, Out any](t *testing.T, f func(t *testing.T, in In) Out) func(In) Out {
-	ins, outs := make(chan In), make(chan Out)
+	type result struct {
+		out      Out
+		panicked any
+	}
+	call := func(t *testing.T, in In) (r result) {
+		defer func() { r.panicked = recover() }()
+		return result{out: f(t, in)}
+	}
+	ins, outs := make(chan In), make(chan result)
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer close(outs)
 		synctest.Test(t, func(t *testing.T) {
 			for in := range ins {
-				outs <- f(t, in)
+				outs <- call(t, in)
 			}
 		})
 	})
 	t.Cleanup(func() { close(ins); running.Wait() })
 	return func(in In) Out {
 		ins <- in
-		out, ok := <-outs
+		r, ok := <-outs
 		if !ok {
 			t.Fatal("the bubble has ended")
 		}
-		return out
+		if r.panicked != nil {
+			panic(r.panicked)
+		}
+		return r.out
 	}
 }
 

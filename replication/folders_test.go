@@ -78,6 +78,46 @@ func TestListFoldersFindsEachFolderOnce(t *testing.T) {
 	})
 }
 
+// A page may end at a deleted key. If that key has the name of a folder, the next page must not take the
+// folder for listed.
+func TestADeletedKeyHidesNoFolderOfTheSameName(t *testing.T) {
+	const scanned = 2 + 15*128 // deleted keys after which a list with limit 1 ends
+	for name, c := range map[string]struct {
+		deleted   int
+		live      []string
+		want      []string
+		wantPages int // at least
+	}{
+		"after a full page":          {1, []string{"0", "0001:x"}, []string{"0", "0001:"}, 2},
+		"after many deleted keys":    {scanned, []string{fmt.Sprintf("%04d:x", scanned)}, []string{fmt.Sprintf("%04d:", scanned)}, 1},
+		"in a long run of such keys": {4 * scanned, []string{"z:x"}, []string{"z:"}, 2},
+	} {
+		runInCluster(t, name, "a", setup{}, func(t *testing.T, cl cluster) {
+			for i := 1; i <= c.deleted; i++ {
+				cl.put(t, "a", tombstone(fmt.Sprintf("%04d:", i), at(i)))
+			}
+			for i, key := range c.live {
+				cl.put(t, "a", record(key, "v", at(c.deleted+1+i)))
+			}
+			var got []string
+			pages := 0
+			for span := (replication.Span{Limit: 1}); pages == 0 || span.After != ""; pages++ {
+				page, _, err := cl["a"].ListFolders(t.Context(), span, ":", replication.LevelAll, false)
+				if err != nil || pages > 10 {
+					t.Fatalf("page %d: got %+v, %v", pages, page, err)
+				}
+				for _, e := range page.Keys {
+					got = append(got, e.Key)
+				}
+				got, span.After = append(got, page.Folders...), page.Next
+			}
+			if !slices.Equal(got, c.want) || pages < c.wantPages {
+				t.Errorf("got %q in %d pages, want %q in at least %d", got, pages, c.want, c.wantPages)
+			}
+		})
+	}
+}
+
 // TestListFoldersCostsNothingForWhatIsBelow: the replicas are asked as often whether a folder has
 // many keys or very many.
 func TestListFoldersCostsNothingForWhatIsBelow(t *testing.T) {

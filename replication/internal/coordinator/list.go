@@ -249,6 +249,7 @@ func (c *Coordinator) listFolders(ctx context.Context, span kv.Span, delimiter s
 		span.After = lastKeyIn(span.After)
 	}
 	clients := c.newClientMeter()
+	var entered string // a folder in which the scan has so far seen only a dead key with the folder's name
 	for range maxFolderLists {
 		began := time.Now()
 		var page Listing
@@ -274,7 +275,16 @@ func (c *Coordinator) listFolders(ctx context.Context, span kv.Span, delimiter s
 			return found, receipt, nil
 		}
 		if page.Next > span.After {
-			span.After, found.Next = page.Next, page.Next
+			if span.After = page.Next; folderOf(span, delimiter, page.Next) != page.Next {
+				found.Next = page.Next
+			} else {
+				// Continuing after this key would skip the folder of the same name. The previous such
+				// folder has been scanned completely by now, so skipping that one is correct.
+				found.Next, entered = max(found.Next, entered), page.Next
+			}
+		}
+		if found.Next == "" {
+			continue // stopping here would report the end of the list
 		}
 		if len(page.Keys) == 0 { // the list has scanned many deleted keys, which is enough work for one call
 			break
