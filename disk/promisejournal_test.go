@@ -2,6 +2,8 @@ package disk
 
 import (
 	"fmt"
+	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,6 +129,28 @@ func TestAGracefulRestartKeepsExactlyThePromises(t *testing.T) {
 		}
 		if isRefused(s, "other", 5) {
 			t.Error("a horizon is left")
+		}
+	})
+}
+
+func TestCloseKeepsTheHorizonIfItLacksFileHandles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files, s := openTiny(t)
+		walls := promiseFrequently(t, s, 100) // more than the open segment holds
+		rejected := 0
+		files.on = func(at step) error {
+			if at.op == "create" && strings.Contains(at.name, promisesDir) {
+				rejected++
+				return syscall.EMFILE
+			}
+			return nil
+		}
+		if err := s.Close(); err != nil || rejected == 0 {
+			t.Fatalf("got %v after %d rejected calls, want no error after at least one", err, rejected)
+		}
+		files.on = nil
+		if !isRefused(mustOpen(t, tiny(files)), "k99", walls[99]-1) {
+			t.Error("a promise was lost")
 		}
 	})
 }

@@ -35,6 +35,13 @@ func TestMoreMemoryDoesNotLengthenTheWriteQueue(t *testing.T) {
 	}
 }
 
+func TestTheAPIAdmitsNoMoreWritesThanTheBudget(t *testing.T) {
+	n := run(t, Config{})
+	if got := n.api.Limits().Writes.Size(); got > maxAdmittedBytes {
+		t.Errorf("%d bytes of writes are admitted, want at most %d", got, maxAdmittedBytes)
+	}
+}
+
 func TestMemoryIsTheLeastThatSomebodySays(t *testing.T) {
 	has := func(bytes uint64, err error) func() (uint64, error) {
 		return func() (uint64, error) { return bytes, err }

@@ -413,6 +413,28 @@ func TestExpiryBelowAHorizonLeavesNoGapsInTheSeenSet(t *testing.T) {
 	})
 }
 
+// After a crash, a horizon rejects the tombstone of every older value. One at a time, these tombstones
+// would take more than 20 seconds.
+func TestValuesBelowAHorizonExpireConcurrently(t *testing.T) {
+	slow := func(_ string, s replication.Store, _ *version.Clock) replication.Store { return slowStore{s} }
+	inCluster(t, "a", setup{store: slow}, func(t *testing.T, cl cluster) {
+		a := cl["a"]
+		for n := range 200 {
+			if _, err := a.PutFor(t.Context(), time.Minute, fmt.Sprint("k", n), nil, "", replication.LevelDefault, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Minute)
+		cl.appendTo(t, "a", "promised")
+		a.store.LosePromises(time.Millisecond)
+		a.syncer(t)
+		time.Sleep(5 * time.Second)
+		if backlog := a.ExpiryBacklog(); backlog != 0 {
+			t.Errorf("got a backlog of %d values, want none", backlog)
+		}
+	})
+}
+
 // TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays: only what it has counts at level one.
 func TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
