@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -135,5 +136,58 @@ func TestDeletePrefixCountsAndEndsWhereItIsTold(t *testing.T) {
 			t.Errorf("without a majority: got %v, want a quorum error before any write", err)
 		}
 		cl.wantHeld(t, "k", "v", "abc")
+	})
+}
+
+// A failed delete can leave its tombstone on a minority. A later bulk delete must not skip that key,
+// because a read that misses the tombstone would still return the value.
+func TestABulkDeleteCompletesAFailedDelete(t *testing.T) {
+	deletes := map[string]func(context.Context, *node) error{
+		"DeletePrefix": func(ctx context.Context, n *node) error {
+			_, _, err := n.DeletePrefix(ctx, replication.PrefixDeletion{})
+			return err
+		},
+		"Flush": func(ctx context.Context, n *node) error {
+			_, err := n.Flush(ctx, "", nil, replication.LevelQuorum)
+			return err
+		},
+	}
+	for name, deleteAll := range deletes {
+		for _, holders := range []string{"abc", "ac"} {
+			runInCluster(t, name+" of a value on "+holders, "abc", setup{}, func(t *testing.T, cl cluster) {
+				cl.put(t, holders, record("k", "v", at(1)))
+				cl.put(t, "a", tombstone("k", at(2)))
+				time.Sleep(time.Minute)
+				cl.spoil("c", refuses)
+				if err := deleteAll(t.Context(), cl["a"]); err != nil {
+					t.Fatal(err)
+				}
+				cl.wantHeld(t, "k", "gone", "ab")
+			})
+		}
+	}
+}
+
+// After a power cut, each node rejects versions below its horizon, which includes those of the tombstones.
+func TestDeletePrefixWorksBelowAHorizon(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		const keys = 150
+		for n := range keys {
+			cl.put(t, "abc", record(fmt.Sprint("old", n), "v", at(n%50+1)))
+		}
+		time.Sleep(time.Minute)
+		cl.promise(t, "abc")
+		for _, n := range cl {
+			n.store.LosePromises(time.Millisecond)
+		}
+		done, _, err := cl["a"].DeletePrefix(t.Context(), replication.PrefixDeletion{Prefix: "old"})
+		if err != nil || !done.Done || done.Keys != keys {
+			t.Fatalf("got %+v, %v, want %d deleted keys", done, err, keys)
+		}
+		for n := range keys {
+			if got := cl.shows(t, "b", fmt.Sprint("old", n), replication.LevelQuorum); got != "gone" {
+				t.Fatalf("key %d: got %s, want it deleted", n, got)
+			}
+		}
 	})
 }

@@ -141,31 +141,36 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 }
 
 // deletePage deletes the keys on one page of a list that were written before the deletion started.
-// It adds them to done.Keys and advances done.After past the page.
+// It adds them to done.Keys and advances done.After past the page. It also sends on the tombstones that
+// some replicas lack, such as those of an attempt that failed.
 func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *PrefixDeleted) (kv.Receipt, error) {
 	page, receipt, err := c.listEverywhere(ctx, span)
 	if err != nil {
 		return receipt, err
 	}
-	var tombstones []kv.Record
+	var tombstones, unconfirmed []kv.Record
 	for _, e := range page.Keys {
-		if done.Began.Has(e.Version.Dot) {
+		if e.Deleted {
+			unconfirmed = append(unconfirmed, kv.Record{Key: e.Key, Version: e.Version, Deleted: true})
+		} else if done.Began.Has(e.Version.Dot) {
 			tombstones = append(tombstones, c.replica.TombstoneAfter(e.Key, e.Version))
 		}
 	}
-	if len(tombstones) > 0 {
-		if _, err := c.writeAllWithRetries(ctx, tombstones); err != nil {
+	if records := append(unconfirmed, tombstones...); len(records) > 0 {
+		if _, err := c.writeAllWithRetries(ctx, records, proposeBelowHorizon); err != nil {
 			return receipt, err
 		}
 	}
 	done.After, done.Done = page.Next, page.Next == ""
-	done.Keys += c.countCurrent(tombstones)
+	done.Keys += c.countDeleted(tombstones)
 	return receipt, nil
 }
 
 // listEverywhere lists span on all members that can be asked, because a write at a low level may
-// exist on only one of them. If one of them fails, a majority is enough.
+// exist on only one of them. If one of them fails, a majority is enough. Besides the live keys, the page
+// has the deleted and expired keys on which the members disagree.
 func (c *Coordinator) listEverywhere(ctx context.Context, span kv.Span) (Listing, kv.Receipt, error) {
+	selects := func(e kv.Entry, unanimous bool) bool { return c.mayBeLive(e) || !unanimous }
 	view, available := c.replica.Members.View(), 1
 	for _, m := range view.Others {
 		if m.Live && m.Synced && view.InForce(m.ID) {
@@ -173,24 +178,31 @@ func (c *Coordinator) listEverywhere(ctx context.Context, span kv.Span) (Listing
 		}
 	}
 	if len(view.Rosters) == 1 && available > quorum.Majority(len(view.Rosters[0])) {
-		if page, receipt, err := c.list(ctx, span, quorum.Level(available), false); err == nil {
+		if page, receipt, err := c.listSelected(ctx, span, quorum.Level(available), false, selects); err == nil {
 			return page, receipt, nil
 		}
 	}
-	return c.list(ctx, span, quorum.LevelQuorum, false)
+	return c.listSelected(ctx, span, quorum.LevelQuorum, false, selects)
 }
 
-// countCurrent returns the number of tombstones that are the current records of their keys. The
-// others lost against a newer client write, and countCurrent marks them as seen.
-func (c *Coordinator) countCurrent(tombstones []kv.Record) int {
-	var dots []version.Dot
+// countDeleted returns the number of tombstones that have taken effect. The others lost against a newer
+// value, or against the tombstone that another deletion derived from the same value. It marks replaced
+// tombstones as seen, including those that were proposed again at a later timestamp.
+func (c *Coordinator) countDeleted(tombstones []kv.Record) (deleted int) {
+	var replaced []version.Dot
 	for _, t := range tombstones {
-		if current, err := c.replica.Store.Lookup(t.Key); err == nil && current.Version.Compare(t.Version) > 0 {
-			dots = append(dots, t.Version.Dot)
+		current, err := c.replica.Store.Lookup(t.Key)
+		if err != nil || current.Version.Compare(t.Version) <= 0 {
+			deleted++
+			continue
+		}
+		replaced = append(replaced, t.Version.Dot)
+		if current.Deleted && current.Version.Timestamp != t.Version.Timestamp {
+			deleted++
 		}
 	}
-	if slices.ContainsFunc(dots, func(d version.Dot) bool { return !c.replica.Seen().Has(d) }) {
-		c.addToSeen(dots)
+	if slices.ContainsFunc(replaced, func(d version.Dot) bool { return !c.replica.Seen().Has(d) }) {
+		c.addToSeen(replaced)
 	}
-	return len(tombstones) - len(dots)
+	return deleted
 }

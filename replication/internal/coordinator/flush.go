@@ -33,7 +33,7 @@ func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key st
 	defer func() { c.stats.deletes.count(err) }()
 	clients := c.newClientMeter()
 	for {
-		keys, next, err := c.keysWithValues(ctx, span)
+		keys, next, err := c.keysToFlush(ctx, span)
 		if err != nil {
 			return deleted, fmt.Errorf("flush: %w", err)
 		}
@@ -56,12 +56,9 @@ func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key st
 	}
 }
 
-// keysWithValues returns the keys of span for which any replica in a majority has a value, and the
-// key to continue after, which is empty after the last page.
-//
-// A list would omit a key if one replica has a newer tombstone. That tombstone may come from a
-// delete that failed, in which case a later read can still return the value.
-func (c *Coordinator) keysWithValues(ctx context.Context, span kv.Span) (keys []string, next string, err error) {
+// keysToFlush returns the keys of span, except those for which a majority has the same tombstone. It also
+// returns the key to continue after, which is empty after the last page.
+func (c *Coordinator) keysToFlush(ctx context.Context, span kv.Span) (keys []string, next string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // cancels the calls to replicas that were not needed
 	q, err := c.queryRange(ctx, span, quorum.LevelQuorum, false)
@@ -69,15 +66,12 @@ func (c *Coordinator) keysWithValues(ctx context.Context, span kv.Span) (keys []
 		return nil, "", err
 	}
 	bound, more := q.completeUpTo()
-	for _, stretch := range q.stretches {
-		for _, e := range stretch.Entries {
-			if !e.Deleted && (!more || e.Key <= bound) {
-				keys = append(keys, e.Key)
-			}
+	for e, unanimous := range q.merge(bound, more) {
+		if !e.Deleted || !unanimous {
+			keys = append(keys, e.Key)
 		}
 	}
-	slices.Sort(keys)
-	return slices.Compact(keys), bound, nil
+	return keys, bound, nil
 }
 
 // deleteAll deletes distinct keys in one batch. It returns how many deletes succeeded, and the

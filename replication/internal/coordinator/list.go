@@ -83,6 +83,16 @@ func (c *Coordinator) queryRange(ctx context.Context, span kv.Span, level quorum
 
 // list is like listLive, but keeps recently expired keys, which other nodes may still return.
 func (c *Coordinator) list(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool) (Listing, kv.Receipt, error) {
+	return c.listSelected(ctx, span, level, requireLocal, func(e kv.Entry, _ bool) bool { return c.mayBeLive(e) })
+}
+
+// mayBeLive reports whether any node may still return the value that e describes.
+func (c *Coordinator) mayBeLive(e kv.Entry) bool {
+	return !e.Deleted && c.replica.SinceExpiry(e.Ends) < 2*replica.ExpiryMargin
+}
+
+// listSelected returns a page of the entries that selects accepts. It receives what rangeQuery.merge yields.
+func (c *Coordinator) listSelected(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool, selects func(e kv.Entry, unanimous bool) bool) (Listing, kv.Receipt, error) {
 	if err := c.enterFor(request.OpList, span.Valid()); err != nil {
 		return Listing{}, kv.Receipt{}, err
 	}
@@ -105,8 +115,8 @@ func (c *Coordinator) list(ctx context.Context, span kv.Span, level quorum.Level
 			return Listing{}, receipt, err
 		}
 		bound, more := q.completeUpTo()
-		for e := range q.merge(bound, more) {
-			if e.Deleted || c.replica.SinceExpiry(e.Ends) >= 2*replica.ExpiryMargin {
+		for e, unanimous := range q.merge(bound, more) {
+			if !selects(e, unanimous) {
 				continue
 			}
 			if len(page.Keys) == span.Limit {
@@ -188,8 +198,11 @@ func (q *rangeQuery) completeUpTo() (bound string, more bool) {
 
 // merge yields the newest entry of each key in ascending order, and stops after bound if bounded is
 // true. It consumes q.stretches.
-func (q *rangeQuery) merge(bound string, bounded bool) iter.Seq[kv.Entry] {
-	return func(yield func(kv.Entry) bool) {
+//
+// The second value reports whether all replicas returned that entry. If they did not, it may come from
+// a write that failed, and a later read can still return an older value.
+func (q *rangeQuery) merge(bound string, bounded bool) iter.Seq2[kv.Entry, bool] {
+	return func(yield func(kv.Entry, bool) bool) {
 		for {
 			var next kv.Entry
 			for _, s := range q.stretches {
@@ -198,13 +211,20 @@ func (q *rangeQuery) merge(bound string, bounded bool) iter.Seq[kv.Entry] {
 					next = s.Entries[0]
 				}
 			}
-			if next.Key == "" || bounded && next.Key > bound || !yield(next) {
+			if next.Key == "" || bounded && next.Key > bound {
 				return
 			}
+			holders := 0
 			for i := range q.stretches {
 				if s := &q.stretches[i]; len(s.Entries) > 0 && s.Entries[0].Key == next.Key {
+					if s.Entries[0].Version == next.Version {
+						holders++
+					}
 					s.Entries = s.Entries[1:]
 				}
+			}
+			if !yield(next, holders == len(q.stretches)) {
+				return
 			}
 		}
 	}
