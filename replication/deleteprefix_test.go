@@ -172,6 +172,7 @@ func TestABulkDeleteCompletesAFailedDelete(t *testing.T) {
 func TestDeletePrefixWorksBelowAHorizon(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		const keys = 150
+		cl.spoil("abc", takes(100*time.Millisecond)) // one key at a time would exceed the timeout
 		for n := range keys {
 			cl.put(t, "abc", record(fmt.Sprint("old", n), "v", at(n%50+1)))
 		}
@@ -188,6 +189,19 @@ func TestDeletePrefixWorksBelowAHorizon(t *testing.T) {
 			if got := cl.shows(t, "b", fmt.Sprint("old", n), replication.LevelQuorum); got != "gone" {
 				t.Fatalf("key %d: got %s, want it deleted", n, got)
 			}
+		}
+	})
+}
+
+// Clients ask for one key first, to get a marker quickly.
+func TestDeletePrefixCountsUnconfirmedTombstonesAgainstItsLimit(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		for n := range 5 {
+			cl.put(t, "a", tombstone(fmt.Sprint("k", n), at(n+1)))
+		}
+		done, _, err := cl["a"].DeletePrefix(t.Context(), replication.PrefixDeletion{Limit: 1})
+		if err != nil || done.Done || done.Keys != 0 || done.After != "k0" {
+			t.Errorf("got %+v, %v, want no deleted key and a continuation after k0", done, err)
 		}
 	})
 }

@@ -10,7 +10,8 @@ import (
 const (
 	// maxBallast is the size of the heap ballast, unless the memory limit is low.
 	maxBallast = 8 << 20
-	// minHeadroom is how much a node with a small heap allocates between two garbage collections.
+	// minHeadroom is how much a node with a small heap may allocate between two garbage collections. The
+	// smallest heaps get less, because the GC percentage never exceeds 100.
 	minHeadroom = 12 << 20
 	// percentStep is the granularity of the GC percentage, because each change briefly stops the process.
 	percentStep = 5

@@ -80,9 +80,8 @@
 // # Mutants
 //
 // A mutant is a deliberately planted bug that looks like a harmless shortcut. The model must detect
-// each mutant marked "here" within a bounded number of programs. The default test tier tries a
-// sample of them, and the system tier tries the rest. The other mutants are detected by the tests
-// named.
+// each mutant marked "here" within a bounded number of programs, in the system test tier. The other
+// mutants are detected by the tests named.
 //
 //	live list used as N                               here; roster.TestWrongRulesAreCaught
 //	blank node counted for reads                      here

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/quorum"
 	"github.com/protocol7/snakes/replication/internal/replica"
@@ -39,7 +41,7 @@ type PrefixDeletion struct {
 	// Began marks the writes that existed when the deletion started. If it is nil, the deletion
 	// starts with this call.
 	Began replica.Marker
-	// Limit is the maximum number of keys to delete. Zero means no limit.
+	// Limit is the maximum number of keys to delete. The call may end before it. Zero means no limit.
 	Limit int
 	// Time is the duration after which the call starts no further batch. Zero means no limit.
 	Time time.Duration
@@ -60,7 +62,8 @@ type PrefixDeleted struct {
 
 // DeletePrefix deletes the selected keys in byte order. Each tombstone gets the version directly
 // after the listed one, like the tombstone of an expired value. Anything that clients write in the
-// meantime is therefore newer and survives, without a conditional write for each key.
+// meantime is therefore newer and survives, without a conditional write for each key. The exception is a
+// write below a majority, which a tombstone can replace if a promise forces it to be proposed again.
 //
 // When DeletePrefix returns nil, the tombstones are durable on a majority and have been sent to the
 // other live members. It returns an error only if no key is known to be deleted. A later failure
@@ -94,11 +97,11 @@ func (c *Coordinator) deletePrefix(ctx context.Context, d PrefixDeletion) (Prefi
 	clients := c.newClientMeter()
 	keys, longest := cmp.Or(d.Limit, math.MaxInt), cmp.Or(d.Time, math.MaxInt64)
 	for !done.Done && done.Keys < keys && time.Since(began) < longest {
-		next, err := c.deletePage(ctx, kv.Span{Prefix: d.Prefix, After: done.After, Limit: min(deleteBatch, keys-done.Keys)}, &done)
+		confirmed, next, err := c.deletePage(ctx, kv.Span{Prefix: d.Prefix, After: done.After, Limit: min(deleteBatch, keys-done.Keys)}, &done)
 		if err != nil && done.Keys == 0 {
 			return done, next, err
 		}
-		receipt = next
+		receipt, keys = next, keys-confirmed // a small Limit must keep the call short
 		if err != nil || clients.busy() && wait.Sleep(ctx, deletePause) != nil {
 			break
 		}
@@ -141,29 +144,79 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 }
 
 // deletePage deletes the keys on one page of a list that were written before the deletion started.
-// It adds them to done.Keys and advances done.After past the page. It also sends on the tombstones that
-// some replicas lack, such as those of an attempt that failed.
-func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *PrefixDeleted) (kv.Receipt, error) {
+// It adds them to done.Keys and advances done.After past the page. confirmed is the number of keys on
+// the page that turned out to be deleted already.
+func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *PrefixDeleted) (confirmed int, _ kv.Receipt, _ error) {
 	page, receipt, err := c.listEverywhere(ctx, span)
 	if err != nil {
-		return receipt, err
+		return 0, receipt, err
 	}
-	var tombstones, unconfirmed []kv.Record
-	for _, e := range page.Keys {
-		if e.Deleted {
-			unconfirmed = append(unconfirmed, kv.Record{Key: e.Key, Version: e.Version, Deleted: true})
-		} else if done.Began.Has(e.Version.Dot) {
+	live, err := c.confirmDeletes(ctx, page.Keys)
+	if err != nil {
+		return 0, receipt, err
+	}
+	var tombstones []kv.Record
+	for _, e := range live {
+		if done.Began.Has(e.Version.Dot) {
 			tombstones = append(tombstones, c.replica.TombstoneAfter(e.Key, e.Version))
 		}
 	}
-	if records := append(unconfirmed, tombstones...); len(records) > 0 {
-		if _, err := c.writeAllWithRetries(ctx, records, proposeBelowHorizon); err != nil {
-			return receipt, err
+	if len(tombstones) > 0 {
+		if err := c.writeTombstones(ctx, tombstones); err != nil {
+			return 0, receipt, err
 		}
 	}
 	done.After, done.Done = page.Next, page.Next == ""
 	done.Keys += c.countDeleted(tombstones)
-	return receipt, nil
+	return len(page.Keys) - len(live), receipt, nil
+}
+
+// confirmDeletes returns the entries of the keys that have a value. It reads each key that is listed as
+// deleted or expired, because that record may come from a write that failed, such as an earlier attempt
+// of this deletion. The read either stores the record on a majority or returns the value.
+func (c *Coordinator) confirmDeletes(ctx context.Context, listed []kv.Entry) (live []kv.Entry, _ error) {
+	var reads []*read
+	for _, e := range listed {
+		if c.mayBeLive(e) {
+			live = append(live, e)
+		} else {
+			reads = append(reads, c.beginRead(ctx, e.Key, quorum.LevelDefault, false))
+		}
+	}
+	results := make([]Result, len(reads))
+	finishAll(len(reads), func(i int) { results[i].Record, _, results[i].Err = reads[i].get(ctx) })
+	for _, result := range results {
+		if result.Err == nil {
+			live = append(live, kv.Entry{Key: result.Record.Key, Meta: result.Record.Meta()})
+		} else if !errors.Is(result.Err, kv.ErrNotFound) {
+			return nil, result.Err
+		}
+	}
+	return live, nil
+}
+
+// writeTombstones makes sure that this node and a majority have each tombstone or a newer record. After a
+// crash, a node's horizon rejects the tombstones of all older values. The members then agree on each one.
+func (c *Coordinator) writeTombstones(ctx context.Context, tombstones []kv.Record) error {
+	_, err := c.writeAllWithRetries(ctx, tombstones, isFencedAnywhere)
+	if !isFencedAnywhere(err) {
+		return err
+	}
+	proposals, ctx := errgroup.WithContext(ctx)
+	for _, t := range tombstones {
+		proposals.Go(func() error { return c.BringPast(ctx, t) })
+	}
+	err = proposals.Wait()
+	if missed, ok := errors.AsType[*kv.QuorumError](err); ok {
+		missed.Written = kv.WrittenUnknown
+	}
+	return err
+}
+
+// isFencedAnywhere reports whether err is a *QuorumError in which a replica rejected a record because of a promise.
+func isFencedAnywhere(err error) bool {
+	missed, ok := errors.AsType[*kv.QuorumError](err)
+	return ok && slices.ContainsFunc(missed.Causes, func(cause kv.Cause) bool { return errors.Is(cause.Err, kv.ErrFenced) })
 }
 
 // listEverywhere lists span on all members that can be asked, because a write at a low level may
@@ -187,7 +240,7 @@ func (c *Coordinator) listEverywhere(ctx context.Context, span kv.Span) (Listing
 
 // countDeleted returns the number of tombstones that have taken effect. The others lost against a newer
 // value, or against the tombstone that another deletion derived from the same value. It marks replaced
-// tombstones as seen, including those that were proposed again at a later timestamp.
+// tombstones as seen. A later tombstone counts, because it may be this one after it was proposed again.
 func (c *Coordinator) countDeleted(tombstones []kv.Record) (deleted int) {
 	var replaced []version.Dot
 	for _, t := range tombstones {

@@ -192,7 +192,7 @@ func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 			return err
 		}
 	}
-	deleted, err := r.c.writeAllWithRetries(ctx, append(unconfirmed, missing...), failBelowHorizon)
+	deleted, err := r.c.writeAllWithRetries(ctx, append(unconfirmed, missing...), nil)
 	if err != nil {
 		return err
 	}
@@ -210,33 +210,23 @@ func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 	// Another node still has tombstones that this node has collected, and they supersede records
 	// that neither node had seen. That node may collect them at any time, which would leave the
 	// restored records on the other nodes, so the tombstones are sent to all members.
-	_, err = r.c.writeAllWithRetries(ctx, slices.Collect(maps.Values(deleted)), failBelowHorizon)
+	_, err = r.c.writeAllWithRetries(ctx, slices.Collect(maps.Values(deleted)), nil)
 	return err
 }
 
-// horizonPolicy says what becomes of a record that a replica rejects because of a promise for all keys.
-type horizonPolicy int
-
-const (
-	// failBelowHorizon counts that replica as failed. A restore must not give records new versions,
-	// because a later backup could not replace them.
-	failBelowHorizon horizonPolicy = iota
-	// proposeBelowHorizon commits the record at a new version, as for a promise for its own key.
-	proposeBelowHorizon
-)
-
-// writeAllWithRetries calls writeAll, and retries while too few peers acknowledge the records.
-func (c *Coordinator) writeAllWithRetries(ctx context.Context, records []kv.Record, policy horizonPolicy) (deleted map[string]kv.Record, err error) {
+// writeAllWithRetries calls writeAll, and retries while too few peers acknowledge the records. If
+// isFinal is not nil, it does not retry after an error for which isFinal returns true.
+func (c *Coordinator) writeAllWithRetries(ctx context.Context, records []kv.Record, isFinal func(error) bool) (deleted map[string]kv.Record, err error) {
 	written := kv.WrittenNo
 	for began := time.Now(); ; {
-		deleted, err = c.writeAll(ctx, records, policy)
+		deleted, err = c.writeAll(ctx, records)
 		e, missed := errors.AsType[*kv.QuorumError](err)
 		if missed {
 			written = max(written, e.Written) // "unknown" sorts after "no"
 			e.Written = written
 		}
 		isLocal := errors.Is(err, kv.ErrDiskFull) || errors.Is(err, kv.ErrReadOnly) || errors.Is(err, kv.ErrClosed)
-		if !missed || isLocal || ctx.Err() != nil || time.Since(began) > batchRetryTime {
+		if !missed || isLocal || isFinal != nil && isFinal(err) || ctx.Err() != nil || time.Since(began) > batchRetryTime {
 			return deleted, err
 		}
 		_ = wait.Sleep(ctx, batchRetryPause) // if ctx is done, the next attempt returns its error
@@ -247,7 +237,7 @@ func (c *Coordinator) writeAllWithRetries(ctx context.Context, records []kv.Reco
 // waits for each member that responds. It returns nil once the records are durable on this node and
 // on a majority. deleted maps each key whose record lost against a tombstone on some node to the
 // newest such tombstone. The error is a *QuorumError.
-func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record, policy horizonPolicy) (deleted map[string]kv.Record, err error) {
+func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record) (deleted map[string]kv.Record, err error) {
 	op := request.OpRestore
 	if !slices.ContainsFunc(records, func(r kv.Record) bool { return !r.Deleted }) {
 		op = request.OpDelete // full disks still accept tombstones
@@ -264,7 +254,7 @@ func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record, policy 
 	defer r.Stop()
 	for i, m := range r.Quorum().View.Members {
 		if vote := r.VoteOf(i); vote != nil && m.Live && vote.State == quorum.NotAsked {
-			r.Go(vote, func(id string) request.Reply { return c.sendAllTo(id, records, policy) })
+			r.Go(vote, func(id string) request.Reply { return c.sendAllTo(id, records) })
 		}
 	}
 	deleted = make(map[string]kv.Record)
@@ -286,7 +276,7 @@ func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record, policy 
 }
 
 // sendAllTo writes records to one replica, with the timeouts of Sender.SendAll.
-func (c *Coordinator) sendAllTo(id string, records []kv.Record, policy horizonPolicy) request.Reply {
+func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 	sent := time.Now()
 	outcomes, err := c.sender.SendAll(id, records)
 	if err == nil && len(outcomes) != len(records) {
@@ -295,9 +285,10 @@ func (c *Coordinator) sendAllTo(id string, records []kv.Record, policy horizonPo
 	rejected := error(nil)
 	for i := 0; err == nil && rejected == nil && i < len(records); i++ {
 		_, rejected = kv.Accepted(outcomes[i:i+1], records[i])
-		if fenced, ok := errors.AsType[*kv.FencedError](rejected); ok && fenced.IsForAllKeys() && policy == failBelowHorizon {
+		if fenced, ok := errors.AsType[*kv.FencedError](rejected); ok && fenced.IsForAllKeys() {
+			// Proposing the records would give them new versions, which a later backup could not replace.
 			rejected = fmt.Errorf("%w: the node rejects old records for up to two minutes after a crash or a burst of updates", kv.ErrFenced)
-		} else if ok {
+		} else if ok { // the key was recently updated
 			var done decision
 			done, rejected = c.commit(context.Background(), records[i], quorum.LevelQuorum)
 			outcomes[i] = kv.Outcome{Current: done.current}
