@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -83,6 +85,12 @@ func FreeAddress(t testing.TB) string {
 
 // CheckPort returns an error unless port is free for TCP and UDP on the loopback address.
 func CheckPort(port int) error {
+	// A process that another test forks meanwhile would inherit these sockets, and keep the port bound
+	// until it calls exec. On some other systems package net takes this lock itself.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
 	l, err := net.Listen("tcp", loopbackAddress(port))
 	if err != nil {
 		return err
