@@ -31,7 +31,8 @@ type PrefixDeleted struct {
 
 // DeletePrefix deletes all keys with a prefix that exist when the deletion starts. Values written
 // after that are kept, even if the deletion has not reached their key yet. If DeletePrefix returns
-// nil, a majority of the members has stored the deletes.
+// nil, a majority of the members has stored the deletes. A concurrent write at level One can be
+// deleted after a recent conditional write of its key, or shortly after a member has crashed.
 //
 // If a server is lost, the deletion fails over to the next server. On error, DeletePrefix returns
 // the count so far and, if any node responded, the Marker. Reads in a [Client.Session] do not wait

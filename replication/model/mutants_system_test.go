@@ -19,7 +19,7 @@ func TestInvariantsHoldWhateverHappens(t *testing.T) { holds(t, everything) }
 // The model detects each mutant, most of them after a few programs.
 func TestShortcutsAreNoticed(t *testing.T) {
 	if !runMutants {
-		t.Skip("without the race detector")
+		t.Skip("mutants are too slow with the race detector, and it adds nothing to this test")
 	}
 	for _, name := range slices.Sorted(maps.Keys(mutants)) {
 		m := mutants[name]
