@@ -88,6 +88,7 @@ func CheckPort(port int) error {
 	// A process that another test forks meanwhile would inherit these sockets, and keep the port bound
 	// until it calls exec. On some other systems package net takes this lock itself.
 	if runtime.GOOS == "linux" {
+		finishPidfdCheck()
 		syscall.ForkLock.RLock()
 		defer syscall.ForkLock.RUnlock()
 	}
@@ -101,6 +102,14 @@ func CheckPort(port int) error {
 	}
 	return errors.Join(l.Close(), u.Close())
 }
+
+// finishPidfdCheck makes package os test for pidfd support now. It does that once, when the first
+// process is started or looked up, with a fork that ignores ForkLock.
+var finishPidfdCheck = sync.OnceFunc(func() {
+	if self, err := os.FindProcess(os.Getpid()); err == nil {
+		_ = self.Release()
+	}
+})
 
 func loopbackAddress(port int) string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
