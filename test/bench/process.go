@@ -114,11 +114,11 @@ func waitFor(ctx context.Context, limit time.Duration, what string, check func()
 	}
 }
 
-// freePorts returns n ports of the loopback address that are free for TCP and UDP. Linux gives
-// outgoing connections higher ports, so that none of them takes the port of a node that is down.
+// freePorts returns n ports of the loopback address that are free for TCP and UDP. Outgoing connections
+// and the clusters of package test/cluster use higher ports, so neither takes the port of a node that is down.
 func freePorts(n int) ([]int, error) {
 	var ports []int
-	for port := 20000 + os.Getpid()%100*100; port < 32000; port++ {
+	for port := 11000 + os.Getpid()%40*100; port < 16000; port++ {
 		if len(ports) == n {
 			return ports, nil
 		}
@@ -134,7 +134,7 @@ func freePorts(n int) ([]int, error) {
 			ports = append(ports, port)
 		}
 	}
-	return nil, errors.New("no free ports below 32000")
+	return nil, errors.New("no free ports below 16000")
 }
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
