@@ -111,14 +111,14 @@ func bytesOfAWatch(t *testing.T, watches int) int {
 		return int(m.HeapAlloc + m.StackInuse)
 	}
 	const keys = 8000
+	// Each round is one batch, so all watches block in the same step. With smaller batches, the scheduler
+	// would decide how many steps the blocked watches keep in memory.
 	write := func(round uint64) {
-		for i := uint64(0); i < keys; i += 100 {
-			var batch []replication.Record
-			for k := range uint64(100) {
-				batch = append(batch, replication.Record{Key: fmt.Sprintf("key%0100d", i+k), Version: someVersion(1 + round*keys + i + k)})
-			}
-			replica.Write(batch)
+		var batch []replication.Record
+		for k := range uint64(keys) {
+			batch = append(batch, replication.Record{Key: fmt.Sprintf("key%0100d", k), Version: someVersion(1 + round*keys + k)})
 		}
+		replica.Write(batch)
 	}
 	write(0)
 	before := memory()
@@ -148,7 +148,7 @@ func bytesOfAWatch(t *testing.T, watches int) int {
 	return (last - before) / watches
 }
 
-// With a list of keys and a text of its own to tell, each would take ten times as much.
+// If each watch encoded its own events, it would take forty times as much.
 func TestAWatchCostsLittleMoreThanItsConnection(t *testing.T) {
 	const most = WatchBytes * 3 / 2 // stacks grow by doubling, some of them
 	got := bytesOfAWatch(t, 400)
