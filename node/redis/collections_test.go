@@ -156,3 +156,20 @@ func TestSmallCommandsCannotCauseUnboundedWork(t *testing.T) {
 	client.want("srandmember small -100001", "-TOOLARGE...", "readonly", "OK")
 	client.want("srandmember small -100000", "-ERR the reply would exceed...") // the cache must not bypass the limit
 }
+
+// The replies are those of Valkey 9.1. The order of the inputs decides a tie between 0 and -0, and how
+// a sum is rounded.
+func TestScoresAreAggregatedFromTheSmallestInput(t *testing.T) {
+	newCluster().start(t, nil).dial().want(
+		"zadd small 0 m", "1",
+		"zadd large 0 m 1 n", "2",
+		"zunion 1 small weights -1 withscores", `["m" "-0"]`,
+		"zinter 2 small large weights -1 1 aggregate max withscores", `["m" "-0"]`,
+		"zinter 2 large small weights 1 -1 aggregate max withscores", `["m" "-0"]`,
+		"zunion 2 large small weights -1 1 aggregate min withscores", `["n" "-1" "m" "0"]`,
+		"zadd x 0.1 m 1 n 1 o", "3",
+		"zadd y 0.2 m 1 n", "2",
+		"zadd z 0.3 m", "1",
+		"zinter 3 x y z withscores", `["m" "0.6"]`,
+	)
+}

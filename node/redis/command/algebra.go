@@ -79,8 +79,8 @@ func (o *combination) combine(inputs []resp.Reply) []member {
 	var all []member
 	var occurrences []int
 	positions := make(map[string]int)
-	for i, input := range inputs {
-		for _, m := range o.membersOf(input, i) {
+	for i, input := range o.inputOrder(inputs) {
+		for _, m := range o.membersOf(inputs[input], input) {
 			if at, found := positions[string(m.Name)]; found {
 				occurrences[at]++
 				if o.aggregate != nil {
@@ -100,6 +100,19 @@ func (o *combination) combine(inputs []resp.Reply) []member {
 		}
 	}
 	return result
+}
+
+// inputOrder returns the indexes of the inputs in the order in which they are combined. Like Redis, it
+// starts with the smallest input when scores are aggregated, because the order affects rounding and ties.
+func (o *combination) inputOrder(inputs []resp.Reply) []int {
+	order := make([]int, len(inputs))
+	for i := range order {
+		order[i] = i
+	}
+	if o.aggregate != nil && o.operation != difference {
+		slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(len(inputs[a].Items), len(inputs[b].Items)) })
+	}
+	return order
 }
 
 // membersOf returns the members in the reply for input i, with their weighted scores.
@@ -189,9 +202,6 @@ func planSortedSetOperation(preset combination) func(*Env, [][]byte) Plan {
 		o.aggregate = aggregates["sum"]
 		o.invalid = o.parse(args[2+len(keys):], len(keys))
 		return o.plan(keys, readScored, func(result []member) resp.Reply {
-			for i := range result {
-				result[i].Score = withoutNegativeZero(result[i].Score)
-			}
 			if slices.SortFunc(result, collection.Compare); o.withScores {
 				return scoresReply(resp.Pairs, result)
 			}
@@ -200,10 +210,12 @@ func planSortedSetOperation(preset combination) func(*Env, [][]byte) Plan {
 	}
 }
 
+// aggregates holds the values of AGGREGATE. Unlike math.Min and math.Max, Redis treats 0 and -0 as equal
+// and keeps the first.
 var aggregates = map[string]func(a, b float64) float64{
 	"sum": func(a, b float64) float64 { return a + b },
-	"min": math.Min,
-	"max": math.Max,
+	"min": func(a, b float64) float64 { return slices.MinFunc([]float64{a, b}, cmp.Compare) },
+	"max": func(a, b float64) float64 { return slices.MaxFunc([]float64{a, b}, cmp.Compare) },
 }
 
 // parse parses [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES] or [LIMIT limit], as far as they
