@@ -51,7 +51,7 @@ var bugs = []bug{
 		name: "read repair after the answer", file: "replication/internal/coordinator/read.go",
 		old:   "\t\t\tvote.TransferTime = more\n\t\t}\n\t}\n\treturn done\n",
 		new:   "\t\t\tvote.TransferTime, vote.State, done = more, quorum.Acked, true\n\t\t}\n\t}\n\treturn done\n",
-		fault: "slow sync of two", within: 120, plain: "q",
+		fault: "slow sync of two and a cut link", within: 120, plain: "q",
 	},
 	{
 		name: "tombstones collected early", file: "replication/internal/repair/stability.go",

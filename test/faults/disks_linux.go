@@ -40,6 +40,7 @@ var diskFaults = []fault{
 	tamperCalls("EIO on rename", 1, "renameat,renameat2,unlinkat,mkdirat", "error=EIO:when=%d+"),
 	tamperCalls("slow sync", 1, "fdatasync,fsync,syncfs", "delay_enter=150000"),
 	tamperCalls("slow sync of two", 2, "fdatasync,fsync,syncfs", "delay_enter=150000"),
+	slowSyncAndCutLink(),
 	damageFiles("damaged values", "keys/*/*"),
 	damageFiles("damaged journal", "journal/*"),
 	damageFiles("damaged index", "index-?"),
@@ -55,6 +56,28 @@ const volumeBytes = 96 << 20
 // onVolumes is a fault of nodes that have a file system of their own each.
 func onVolumes(name string, hold [2]time.Duration, inject func(s *subject, random *rand.Rand) injury) fault {
 	return fault{name: name, hold: hold, inject: inject, prepare: mountVolumes}
+}
+
+// slowSyncAndCutLink slows the disks of two nodes, and cuts the link from one of them to the third node.
+// A write is visible on the third node first, while the node behind the cut can only read from the
+// majority that lags. Without the cut, that depends on which replica it happens to prefer.
+func slowSyncAndCutLink() fault {
+	slow := tamperCalls("slow sync of two and a cut link", 2, "fdatasync,fsync,syncfs", "delay_enter=150000")
+	f := slow
+	// 'snakes check' uses r=quorum only part of the time, so the fault lasts for many of its turns.
+	f.network, f.hold, f.load = cluster.Relayed, between(5*time.Second, 7*time.Second), 100
+	f.needs = func() error { return errors.Join(slow.needs(), needsNetworks()) }
+	f.inject = func(s *subject, random *rand.Rand) injury {
+		i := slow.inject(s, random)
+		s.Cut(i.victims[:1], s.allBut(i.victims...))
+		healDisks := i.heal
+		i.heal = func() {
+			s.Heal()
+			healDisks()
+		}
+		return i
+	}
+	return f
 }
 
 // mountVolumes gives each node a file system for its data.

@@ -78,7 +78,7 @@ func TestCheckFindsEachPlantedBug(t *testing.T) {
 		case err != nil:
 			t.Fatal(err)
 		case len(result.Wrong) == 0 && result.Recovered:
-			t.Errorf("not found in %d faults", s.rounds)
+			t.Fatalf("not found in %d faults", s.rounds)
 		}
 		t.Logf("found in fault %d, seed %d, recovered %t: %s", s.rounds, *seed, result.Recovered, history.Summary(result.Wrong))
 	})
