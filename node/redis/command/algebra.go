@@ -74,7 +74,7 @@ func (o *combination) plan(keys [][]byte, read ApplyFunc, reply func([]member) r
 	}}
 }
 
-// combine returns the members of the result in the order in which they first appear in the inputs.
+// combine returns the members of the result in order of first appearance, reading the inputs in inputOrder.
 func (o *combination) combine(inputs []resp.Reply) []member {
 	var all []member
 	var occurrences []int
