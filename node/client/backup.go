@@ -21,22 +21,23 @@ import (
 // The error is [ErrQuorum] if fewer than a majority of the members responded, and [ErrNotReady] if
 // the node is not synced or lacks data that other members have.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, Receipt, error) {
-	r, err := c.open(ctx, request{method: http.MethodGet, path: "/-/backup", want: http.StatusOK, isCostly: true})
+	q := request{method: http.MethodGet, path: "/-/backup", want: http.StatusOK, isCostly: true, isStreamed: true}
+	r, err := c.open(ctx, q)
 	if err != nil {
 		return nil, Receipt{}, fmt.Errorf("backup: %w", err)
 	}
-	receipt := parseReceipt(r.Header)
+	receipt := parseReceipt(r.header)
 	switch {
-	case r.StatusCode != http.StatusOK:
-		_, err = c.readResponse(r, http.StatusOK, c.maxValue)
-	case r.Header.Get(nodeHeader) == "":
-		err = fmt.Errorf("%w: %s did not return a backup", ErrNotSnakes, r.Request.URL.Redacted())
-		_ = r.Body.Close() // its content is of no interest
+	case r.stream == nil:
+		err = c.checkResponse(r, q)
+	case r.header.Get(nodeHeader) == "":
+		err = fmt.Errorf("%w: %s did not return a backup", ErrNotSnakes, r.request.URL.Redacted())
+		_ = r.stream.Close() // its content is of no interest
 	}
 	if err != nil {
 		return nil, receipt, fmt.Errorf("backup: %w", err)
 	}
-	return r.Body, receipt, nil
+	return r.stream, receipt, nil
 }
 
 // RestoreOptions are the options of [Client.Restore].

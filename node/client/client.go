@@ -67,7 +67,7 @@ type Client struct {
 	maxValue      int64
 	firstServer   atomic.Pointer[url.URL] // the server to try first: the one that responded last; nil if none has
 	session       *session                // what reads must not fall behind, see Session; nil if there is none
-	idleTimeout   time.Duration           // ends a call that receives nothing for so long; 0 means no limit
+	idleTimeout   time.Duration           // ends a call that receives nothing for so long; 0 means no limit, as Backup requires
 	stopDiscovery func()                  // nil unless this client discovers the members
 }
 

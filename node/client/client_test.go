@@ -373,10 +373,6 @@ func TestAnAnswerIsFinal(t *testing.T) {
 		"problem":  func(w http.ResponseWriter, r *http.Request) { problem(w, 507, `{"type":"urn:snakes:error:disk-full"}`) },
 		"text":     func(w http.ResponseWriter, r *http.Request) { http.Error(w, "no", 500) },
 		"redirect": func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, other, http.StatusFound) },
-		"cut off": func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Content-Length", "100")
-			fmt.Fprint(w, "half")
-		},
 	} {
 		c := newClient(t, serve(t, h), other)
 		if v, _, err := c.Get(t.Context(), "foo", client.Default); err == nil || errors.Is(err, client.ErrUnreachable) {

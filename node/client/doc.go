@@ -27,7 +27,7 @@
 // Each call starts at the server that responded last. The client fails over to the next server in
 // these cases:
 //
-//   - There is no response, because the connection is refused, times out or breaks.
+//   - There is no complete response, because the connection is refused, times out or breaks.
 //   - The node is not ready, because it is joining, catching up or shutting down, or its disk has
 //     failed.
 //   - The node reached too few members and wrote nothing.
@@ -35,7 +35,8 @@
 //
 // Any other response is final, even an error, because a ready node speaks for the whole cluster.
 //
-// A read that has no response after 500 ms is also sent to the next server, and the first response wins.
+// A read that receives no data for 500 ms is also sent to the next server, and the first complete
+// response wins.
 // A write is never in flight at two servers. If a server accepts a write and then hangs, the call waits
 // until its context is done, and the next call starts at another server. See also [Client.Connect].
 //

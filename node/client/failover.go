@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,7 @@ import (
 	"time"
 )
 
-// hedgeDelay is how long a read waits for a server before it also tries the next one.
+// hedgeDelay is how long a read waits for data from a server before it also tries the next one.
 const hedgeDelay = 500 * time.Millisecond
 
 // Connect finds a server that responds, and makes it the one that the next call tries first. Like a
@@ -23,12 +22,9 @@ const hedgeDelay = 500 * time.Millisecond
 // Calling Connect is optional. It helps a short-lived process whose first call is a write, because a
 // write stays with a frozen server that may have received it.
 func (c *Client) Connect(ctx context.Context) error {
-	r, err := c.open(ctx, request{method: http.MethodGet, path: "/-/healthy"})
-	if err != nil {
+	if _, err := c.open(ctx, request{method: http.MethodGet, path: "/-/healthy"}); err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
-	_, _ = io.CopyN(io.Discard, r.Body, maxErrorBody) // only so that the connection can be reused
-	_ = r.Body.Close()
 	return nil
 }
 
@@ -48,9 +44,9 @@ func (c *Client) serverAfter(server *url.URL) *url.URL {
 // attempt is the result of sending a request to one server.
 type attempt struct {
 	server   *url.URL
-	response *http.Response // nil if the server did not respond
-	err      error          // nil if the response is final
-	// isAmbiguous is set if the server may have received the request but did not respond.
+	response *response // nil if the server did not respond completely
+	err      error     // nil if the response is final
+	// isAmbiguous is set if the server may have received the request but did not respond completely.
 	isAmbiguous bool
 }
 
@@ -61,18 +57,26 @@ type failover struct {
 	untried []*url.URL
 	running map[*url.URL]context.CancelFunc
 	results chan attempt
+	// isReceiving is set if a part of a response has arrived since the last hedgeDelay elapsed.
+	isReceiving atomic.Bool
 
 	causes        []error
-	rejection     *http.Response // the response to return if no other server does better
-	isFromGateway bool           // the rejection is from a gateway, not from a node
-	maybeDone     bool           // a server may have executed the request
+	rejection     *response // the response to return if no other server does better
+	isFromGateway bool      // the rejection is from a gateway, not from a node
+	maybeDone     bool      // a server may have executed the request
 }
 
-// open sends q to one server after another until a ready one responds, and returns the response with its
-// body unread. The caller closes the body.
-func (c *Client) open(ctx context.Context, q request) (*http.Response, error) {
+// open sends q to one server after another until a ready one responds. If the response has a stream,
+// the caller closes it.
+func (c *Client) open(ctx context.Context, q request) (response, error) {
 	c.servers.awaitDiscovery(ctx)
 	f := &failover{c: c, q: q, untried: c.serversInOrder(), running: make(map[*url.URL]context.CancelFunc), results: make(chan attempt)}
+	ctx, idle := withIdleTimeout(ctx, c.idleTimeout)
+	defer idle.stop()
+	f.q.onData = func() {
+		f.isReceiving.Store(true)
+		idle.restart()
+	}
 	defer f.cancelRunning()
 	for f.startNext(ctx); len(f.running) > 0; {
 		var hedge <-chan time.Time
@@ -81,14 +85,20 @@ func (c *Client) open(ctx context.Context, q request) (*http.Response, error) {
 		}
 		select {
 		case <-hedge:
-			f.startNext(ctx)
+			if !f.isReceiving.Swap(false) {
+				f.startNext(ctx)
+			}
 		case a := <-f.results:
 			cancel := f.running[a.server]
 			delete(f.running, a.server)
 			if a.err == nil {
 				c.firstServer.Store(a.server)
-				a.response.Body = cancelOnClose{a.response.Body, cancel}
-				return a.response, nil
+				if a.response.stream == nil {
+					cancel()
+				} else {
+					a.response.stream = cancelOnClose{a.response.stream, cancel}
+				}
+				return *a.response, nil
 			}
 			cancel()
 			if f.recordFailure(ctx, a) {
@@ -96,7 +106,11 @@ func (c *Client) open(ctx context.Context, q request) (*http.Response, error) {
 			}
 		}
 	}
-	return f.result(ctx)
+	r, err := f.result(ctx)
+	if err != nil {
+		return response{}, orIdleError(ctx, err)
+	}
+	return r, nil
 }
 
 // isHedged reports whether q may be in flight at several servers.
@@ -120,7 +134,7 @@ func (c *Client) try(ctx context.Context, server *url.URL, q request) attempt {
 	if err != nil {
 		return attempt{server: server, err: err, isAmbiguous: isConnected.Load()}
 	}
-	return attempt{server: server, response: r, err: failoverReason(r, q)}
+	return attempt{server: server, response: &r, err: failoverReason(r, q)}
 }
 
 // recordFailure records a failed attempt, and reports whether to try another server.
@@ -147,19 +161,19 @@ func (f *failover) recordFailure(ctx context.Context, a attempt) (tryNext bool) 
 }
 
 // result returns the outcome of a call in which no server gave a final response.
-func (f *failover) result(ctx context.Context) (*http.Response, error) {
+func (f *failover) result(ctx context.Context) (response, error) {
 	ended := ctx.Err()
 	if f.rejection != nil && ended == nil && !(f.q.onlyOnce && f.maybeDone) {
-		return f.rejection, nil // more informative than the servers that did not respond
+		return *f.rejection, nil // more informative than the servers that did not respond
 	}
 	err := errors.Join(f.causes...)
 	if ended != nil && !errors.Is(err, ended) { // net/http returns the cause of the context instead
 		err = errors.Join(append(f.causes, ended)...)
 	}
 	if f.q.method != http.MethodGet && f.maybeDone {
-		return nil, fmt.Errorf("%w, but the request may have been executed: %w", ErrUnreachable, err)
+		return response{}, fmt.Errorf("%w, but the request may have been executed: %w", ErrUnreachable, err)
 	}
-	return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	return response{}, fmt.Errorf("%w: %w", ErrUnreachable, err)
 }
 
 // cancelRunning ends the attempts that have lost the race, and waits for them.
@@ -168,8 +182,8 @@ func (f *failover) cancelRunning() {
 		cancel()
 	}
 	for range len(f.running) {
-		if a := <-f.results; a.response != nil {
-			_ = a.response.Body.Close()
+		if a := <-f.results; a.response != nil && a.response.stream != nil {
+			_ = a.response.stream.Close()
 		}
 	}
 }
@@ -187,29 +201,26 @@ func (b cancelOnClose) Close() error {
 }
 
 // failoverReason returns why another server may serve q although this one responded, or nil if the
-// response r is final. The body of r can still be read afterwards.
+// response r is final.
 //
 // Another server may serve q if the node of this one is not ready; if it reached too few members,
 // for instance because it has just started, and wrote nothing; if it was too busy for every
 // operation of a batch; or if a gateway reached no node. A request that must be done only once
 // stays with a server that may have done it.
-func failoverReason(r *http.Response, q request) error {
-	switch r.StatusCode {
+func failoverReason(r response, q request) error {
+	switch r.status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 	default:
 		return nil
 	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxErrorBody))
-	_ = r.Body.Close() // everything of interest has been read
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	e := parseError(r.StatusCode, r.Header.Get("Content-Type"), body)
-	isGateway := e.Code == "" && r.Header.Get(nodeHeader) == ""
+	e := r.asError()
+	isGateway := e.Code == "" && r.header.Get(nodeHeader) == ""
 	switch {
 	case q.onlyOnce && (e.Written == WrittenUnknown || isGateway):
 		return nil // gateways also respond with these codes for a node that hung up
 	case isGateway:
 		return fmt.Errorf("%w: status %d", errGateway, e.Status)
-	case err == nil && (e.Code == codeNotReady || e.Code == codeQuorum && e.Written != WrittenUnknown || e.Code == codeOverloaded && q.isBulk):
+	case e.Code == codeNotReady || e.Code == codeQuorum && e.Written != WrittenUnknown || e.Code == codeOverloaded && q.isBulk:
 		return errRejected
 	}
 	return nil

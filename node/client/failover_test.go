@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
@@ -73,6 +76,91 @@ func TestAnAmbiguousIncrementIsNotReportedAsARejection(t *testing.T) {
 	if !errors.Is(err, client.ErrUnreachable) || !strings.Contains(err.Error(), "may have been executed") {
 		t.Errorf("got %v, want ErrUnreachable with an unknown outcome", err)
 	}
+}
+
+// halfResponse returns the URL of a server that sends the first half of a response and then calls
+// next.
+func halfResponse(t *testing.T, status int, next func(*http.Request)) string {
+	t.Helper()
+	return serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", "8")
+		w.WriteHeader(status)
+		fmt.Fprint(w, "half")
+		w.(http.Flusher).Flush()
+		next(r)
+	})
+}
+
+func hangUp(*http.Request) { panic(http.ErrAbortHandler) }
+
+func TestATruncatedResponseCausesAFailover(t *testing.T) {
+	t.Parallel()
+	whole := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/-/batch" {
+			fmt.Fprint(w, `[{"status":204,"etag":"a"},{"status":204,"etag":"b"}]`)
+		} else {
+			fmt.Fprint(w, "whole")
+		}
+	})
+	puts := []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodPut, Key: "b"}}
+	for _, status := range []int{http.StatusOK, http.StatusNotFound, http.StatusServiceUnavailable} {
+		dying := halfResponse(t, status, hangUp)
+		if v, _, err := newClient(t, dying, whole).Get(t.Context(), "foo", client.Default); err != nil || string(v.Data) != "whole" {
+			t.Errorf("get after status %d: got %q, %v; want the second server's value", status, v.Data, err)
+		}
+		if _, err := newClient(t, dying, whole).Batch(t.Context(), puts); err != nil {
+			t.Errorf("batch after status %d: %v", status, err)
+		}
+		v, _, err := newClient(t, dying).Get(t.Context(), "foo", client.Default)
+		if !errors.Is(err, client.ErrUnreachable) || !errors.Is(err, io.ErrUnexpectedEOF) || v.Data != nil {
+			t.Errorf("get from a single server after status %d: got %q, %v; want ErrUnreachable with its cause", status, v.Data, err)
+		}
+	}
+}
+
+func TestAnIncrementWithATruncatedResponseIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	other := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the second server received the increment") })
+	_, _, err := newClient(t, halfResponse(t, http.StatusOK, hangUp), other).Add(t.Context(), "foo", 1, 0, client.Default)
+	if !errors.Is(err, client.ErrUnreachable) || !strings.Contains(err.Error(), "may have been executed") {
+		t.Errorf("got %v, want ErrUnreachable with an unknown outcome", err)
+	}
+}
+
+func TestAReadLeavesAServerThatFreezesDuringItsResponse(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	freezing := halfResponse(t, http.StatusOK, func(r *http.Request) { <-r.Context().Done() })
+	whole := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "whole") })
+	if v, _, err := newClient(t, freezing, whole).Get(ctx, "foo", client.Default); err != nil || string(v.Data) != "whole" {
+		t.Errorf("got %q, %v; want the second server's value", v.Data, err)
+	}
+}
+
+// A second download would only compete with the first for a slow link.
+func TestASlowDownloadIsNotSentToASecondServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 30
+		slow := answering(func(r *http.Request) io.Reader {
+			if r.URL.Hostname() != "a" {
+				t.Errorf("the read was also sent to %s", r.URL.Host)
+			}
+			body, w := io.Pipe()
+			go func() {
+				defer w.Close()
+				for range size {
+					time.Sleep(300 * time.Millisecond)
+					fmt.Fprint(w, "x")
+				}
+			}()
+			return body
+		})
+		c := configured(t, client.Config{Servers: []string{"http://a", "http://b"}, HTTPClient: &http.Client{Transport: slow}})
+		if v, _, err := c.Get(t.Context(), "foo", client.Default); err != nil || len(v.Data) != size {
+			t.Errorf("got %d bytes and %v, want %d bytes", len(v.Data), err, size)
+		}
+	})
 }
 
 // fakeCluster is a set of servers that list the same members.

@@ -10,8 +10,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"strings"
-	"time"
 )
 
 // request is a request that any server can serve.
@@ -36,12 +34,10 @@ type request struct {
 	isReadOnly bool
 	// isCostly is set for a read that must not run at two servers concurrently.
 	isCostly bool
-}
-
-// response is the response of a server, read to its end.
-type response struct {
-	header http.Header
-	body   []byte
+	// isStreamed is set if the caller reads and closes the body of a successful response.
+	isStreamed bool
+	// onData, if not nil, is called whenever a part of a response body arrives.
+	onData func()
 }
 
 // wrap returns err with what q does, or nil.
@@ -58,7 +54,10 @@ func (q request) wrap(err error) error {
 // do sends q to one server after the other until one responds that is ready. With an *Error it also
 // returns the response.
 func (c *Client) do(ctx context.Context, q request) (response, error) {
-	r, err := c.receive(ctx, q)
+	r, err := c.open(ctx, q)
+	if err == nil {
+		err = c.checkResponse(r, q)
+	}
 	if err == nil && q.result != nil {
 		err = decodeJSON(r.body, q.result)
 	}
@@ -75,22 +74,6 @@ func (c *Client) doFor(ctx context.Context, key string, q request) (response, er
 	return c.do(ctx, q)
 }
 
-// receive is do without the names of errors and the result.
-func (c *Client) receive(ctx context.Context, q request) (response, error) {
-	ctx, activity := withIdleTimeout(ctx, c.idleTimeout)
-	defer activity.stop()
-	r, err := c.open(ctx, q)
-	if err != nil {
-		return response{}, orIdleError(ctx, err)
-	}
-	r.Body = activity.observe(r.Body)
-	limit := c.maxValue
-	if q.isBulk {
-		limit = max(limit, DefaultMaxValue)
-	}
-	return c.readResponse(r, q.want, limit)
-}
-
 func decodeJSON(body []byte, result any) error {
 	if err := json.Unmarshal(body, result); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotSnakes, err)
@@ -105,8 +88,8 @@ func setNonEmpty(query url.Values, name, value string) {
 	}
 }
 
-// send sends q to one server.
-func (c *Client) send(ctx context.Context, server *url.URL, q request) (*http.Response, error) {
+// send sends q to one server and reads its response.
+func (c *Client) send(ctx context.Context, server *url.URL, q request) (response, error) {
 	var body io.Reader
 	switch {
 	case q.body != nil:
@@ -120,7 +103,7 @@ func (c *Client) send(ctx context.Context, server *url.URL, q request) (*http.Re
 	}
 	r, err := http.NewRequestWithContext(ctx, q.method, target, body)
 	if err != nil {
-		return nil, err
+		return response{}, err
 	}
 	maps.Copy(r.Header, q.header)
 	if c.token != "" {
@@ -131,16 +114,17 @@ func (c *Client) send(ctx context.Context, server *url.URL, q request) (*http.Re
 	if !q.onlyOnce {
 		r.Header["Idempotency-Key"] = nil
 	}
-	response, err := c.http.Do(r)
+	received, err := c.http.Do(r)
+	if err == nil {
+		return c.readResponse(received, q)
+	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err // its other fields repeat the request
 	}
-	if err != nil {
-		if proxy := c.describeProxy(r); proxy != "" {
-			err = fmt.Errorf("%s: %w", proxy, err)
-		}
+	if proxy := c.describeProxy(r); proxy != "" {
+		err = fmt.Errorf("%s: %w", proxy, err)
 	}
-	return response, err
+	return response{}, err
 }
 
 // describeProxy names the proxy of r for an error message, or returns "" if there is none. Users
@@ -155,92 +139,4 @@ func (c *Client) describeProxy(r *http.Request) string {
 		return "" // net/http reports the error
 	}
 	return "through the proxy " + proxy.Redacted()
-}
-
-// readResponse reads r to its end and closes it. A response with the status want may have limit
-// bytes; any other becomes an *Error.
-func (c *Client) readResponse(r *http.Response, want int, limit int64) (response, error) {
-	defer r.Body.Close()
-	if r.StatusCode != want {
-		limit = maxErrorBody
-	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
-	read := response{header: r.Header, body: body}
-	switch {
-	case r.StatusCode != want:
-		e := parseError(r.StatusCode, r.Header.Get("Content-Type"), body[:min(int64(len(body)), limit)])
-		if e.Code == "" {
-			e.Detail = strings.TrimSpace(e.Detail + " " + c.describeProxy(r.Request))
-			if e.Status >= http.StatusInternalServerError && r.Request.Method != http.MethodGet {
-				e.Written = WrittenUnknown
-			}
-		}
-		return read, e
-	case err != nil:
-		return read, fmt.Errorf("truncated response: %w", err)
-	case int64(len(body)) > limit:
-		return read, fmt.Errorf("%w: the response exceeds %d bytes", ErrTooLarge, limit)
-	case r.Header.Get(nodeHeader) == "":
-		asked := strings.TrimSpace(r.Request.URL.Redacted() + " " + c.describeProxy(r.Request))
-		return read, fmt.Errorf("%w: %s returned status %d without a Snakes-Node header", ErrNotSnakes, asked, want)
-	}
-	return read, nil
-}
-
-// nodeHeader has the name of the node that responds. Every node sets it, and no gateway does.
-const nodeHeader = "Snakes-Node"
-
-var errIdle = errors.New("timed out waiting for data")
-
-// idleTimer ends a context with errIdle unless data keeps arriving. nil never does.
-type idleTimer struct {
-	*time.Timer
-	timeout time.Duration
-	cancel  context.CancelCauseFunc
-}
-
-// withIdleTimeout returns a context that ends after timeout without data. 0 means no limit.
-func withIdleTimeout(ctx context.Context, timeout time.Duration) (context.Context, *idleTimer) {
-	if timeout == 0 {
-		return ctx, nil
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	return ctx, &idleTimer{time.AfterFunc(timeout, func() { cancel(errIdle) }), timeout, cancel}
-}
-
-func (t *idleTimer) stop() {
-	if t != nil {
-		t.Stop()
-		t.cancel(nil)
-	}
-}
-
-// observe returns body, with each successful read restarting the timer.
-func (t *idleTimer) observe(body io.ReadCloser) io.ReadCloser {
-	if t == nil {
-		return body
-	}
-	return &observedBody{body, t}
-}
-
-type observedBody struct {
-	io.ReadCloser
-	timer *idleTimer
-}
-
-// Read implements io.Reader.
-func (b *observedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if n > 0 {
-		b.timer.Reset(b.timer.timeout)
-	}
-	return n, err
-}
-
-// orIdleError returns errIdle if that ended ctx, and err otherwise.
-func orIdleError(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); errors.Is(cause, errIdle) {
-		return cause
-	}
-	return err
 }

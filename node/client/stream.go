@@ -145,9 +145,9 @@ func (s *eventStream) readFrom(ctx context.Context, server *url.URL) (hasRespond
 	if err != nil {
 		return false, orIdleError(ctx, err)
 	}
-	defer r.Body.Close()
-	node := printable(r.Header.Get(nodeHeader))
-	lines := bufio.NewReaderSize(r.Body, streamBuffer)
+	defer r.stream.Close()
+	node := printable(r.header.Get(nodeHeader))
+	lines := bufio.NewReaderSize(r.stream, streamBuffer)
 	for {
 		idle.Reset(streamIdleTimeout)
 		e, err := readEvent(lines, s.maxLine)
@@ -164,21 +164,21 @@ func (s *eventStream) readFrom(ctx context.Context, server *url.URL) (hasRespond
 	}
 }
 
-// openStream requests a stream of events from one server. The caller closes the body.
-func (c *Client) openStream(ctx context.Context, server *url.URL, q request) (*http.Response, error) {
+// openStream requests a stream of events from one server. The caller closes the stream.
+func (c *Client) openStream(ctx context.Context, server *url.URL, q request) (response, error) {
+	q.want, q.isStreamed = http.StatusOK, true
 	r, err := c.send(ctx, server, q)
 	if err != nil {
-		return nil, err
+		return response{}, err
 	}
-	if r.StatusCode != http.StatusOK {
-		_, err := c.readResponse(r, http.StatusOK, c.maxValue)
-		return nil, err
+	if r.stream == nil {
+		return response{}, c.checkResponse(r, q)
 	}
 	// Proxies may add a charset. After an error the media type is empty.
-	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	if r.Header.Get(nodeHeader) == "" || mediaType != "text/event-stream" {
-		_ = r.Body.Close() // its content is of no interest
-		return nil, fmt.Errorf("%w: %s did not return an event stream", ErrNotSnakes, server.Redacted())
+	mediaType, _, _ := mime.ParseMediaType(r.header.Get("Content-Type"))
+	if r.header.Get(nodeHeader) == "" || mediaType != "text/event-stream" {
+		_ = r.stream.Close() // its content is of no interest
+		return response{}, fmt.Errorf("%w: %s did not return an event stream", ErrNotSnakes, server.Redacted())
 	}
 	return r, nil
 }

@@ -1,0 +1,91 @@
+package client
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// nodeHeader has the name of the node that responds. Every node sets it, and no gateway does.
+const nodeHeader = "Snakes-Node"
+
+// response is the response of a server.
+type response struct {
+	status  int
+	header  http.Header
+	request *http.Request
+	body    []byte        // at most one byte more than bodyLimit allows
+	stream  io.ReadCloser // the unread body, instead of body, if a streamed request succeeded
+}
+
+// bodyLimit returns the maximum size of a response to q with the given status.
+func (c *Client) bodyLimit(q request, status int) int64 {
+	switch {
+	case status != q.want:
+		return maxErrorBody
+	case q.isBulk:
+		return max(c.maxValue, DefaultMaxValue)
+	}
+	return c.maxValue
+}
+
+// readResponse reads the body of r and closes it, unless the caller of q streams it. An error means
+// that the connection was lost.
+func (c *Client) readResponse(r *http.Response, q request) (response, error) {
+	read := response{status: r.StatusCode, header: r.Header, request: r.Request}
+	if q.isStreamed && r.StatusCode == q.want {
+		read.stream = r.Body
+		return read, nil
+	}
+	defer r.Body.Close()
+	var err error
+	read.body, err = io.ReadAll(io.LimitReader(observedReader{r.Body, q.onData}, c.bodyLimit(q, r.StatusCode)+1))
+	if err != nil {
+		return response{}, fmt.Errorf("truncated response: %w", err)
+	}
+	return read, nil
+}
+
+// checkResponse returns nil if r is the response of a node and has the status that q expects. Any
+// other status becomes an *Error.
+func (c *Client) checkResponse(r response, q request) error {
+	limit := c.bodyLimit(q, r.status)
+	switch {
+	case r.status != q.want:
+		e := r.asError()
+		if e.Code == "" {
+			e.Detail = strings.TrimSpace(e.Detail + " " + c.describeProxy(r.request))
+			if e.Status >= http.StatusInternalServerError && r.request.Method != http.MethodGet {
+				e.Written = WrittenUnknown
+			}
+		}
+		return e
+	case int64(len(r.body)) > limit:
+		return fmt.Errorf("%w: the response exceeds %d bytes", ErrTooLarge, limit)
+	case r.header.Get(nodeHeader) == "":
+		asked := strings.TrimSpace(r.request.URL.Redacted() + " " + c.describeProxy(r.request))
+		return fmt.Errorf("%w: %s returned status %d without a Snakes-Node header", ErrNotSnakes, asked, q.want)
+	}
+	return nil
+}
+
+// asError parses r as an error response.
+func (r response) asError() *Error {
+	return parseError(r.status, r.header.Get("Content-Type"), r.body[:min(len(r.body), maxErrorBody)])
+}
+
+// observedReader calls onData, unless it is nil, after each read that returns data.
+type observedReader struct {
+	io.Reader
+	onData func()
+}
+
+// Read implements io.Reader.
+func (r observedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if n > 0 && r.onData != nil {
+		r.onData()
+	}
+	return n, err
+}
