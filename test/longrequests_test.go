@@ -106,7 +106,10 @@ func killFirstDuring(t *testing.T, c *cluster.Cluster, call func() error, key st
 	t.Helper()
 	done := make(chan error, 1)
 	go func() { done <- call() }()
-	for c.Node(1).Get(key).Status != status {
+	for hasReturned := false; c.Node(1).Get(key).Status != status; hasReturned = len(done) > 0 {
+		if hasReturned {
+			t.Fatalf("the call returned %v, but %s does not have status %d", <-done, key, status)
+		}
 		time.Sleep(time.Millisecond)
 	}
 	c.Node(0).Kill()
