@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/wire"
@@ -48,6 +49,9 @@ type Result struct {
 // same key are executed in order. Batch sends up to [MaxBatch] operations per request, and sends
 // large values in separate requests. If a node cannot execute any of the operations or runs out of
 // time, the remaining operations go to the next server.
+//
+// After a lost connection, a request is not retried if it has a conditional write, or a write that
+// follows a read of the same key. The error is then [ErrUnreachable].
 func (c *Client) Batch(ctx context.Context, operations []Operation) ([]Result, error) {
 	results := make([]Result, len(operations))
 	for done := 0; done < len(operations); {
@@ -170,11 +174,8 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 	if len(body) >= largeValue {
 		q.header.Set("Expect", "100-continue")
 	}
-	q.isReadOnly = true
-	for _, o := range operations {
-		q.isReadOnly = q.isReadOnly && o.isRead()
-		q.onlyOnce = q.onlyOnce || !o.isRead() && o.Condition != Condition{}
-	}
+	q.isReadOnly = !slices.ContainsFunc(operations, func(o Operation) bool { return !o.isRead() })
+	q.onlyOnce = !isRepeatable(operations)
 	r, err := c.do(ctx, q)
 	if e, ok := errors.AsType[*Error](err); ok && (e.Status == http.StatusForbidden || e.Status == http.StatusNotFound) {
 		for i, o := range operations { // a proxy may let only requests for keys pass
@@ -199,7 +200,7 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 			results[i] = c.doOperation(ctx, o)
 			continue
 		}
-		results[i] = c.parseResult(o, answers[i], r.header.Get(nodeHeader))
+		results[i] = c.parseResult(o, answers[i], r)
 		if e, ok := errors.AsType[*Error](results[i].Err); ok && e.Code == codeOverloaded {
 			rejected = append(rejected, i)
 		}
@@ -207,6 +208,20 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 	if len(rejected) > 0 && len(rejected) < len(operations) && ctx.Err() == nil {
 		c.retryRejected(ctx, operations, rejected, results)
 	}
+}
+
+// isRepeatable reports whether a second execution of the operations gives the same results. It does
+// not if a write has a condition, or changes a key that an earlier operation has read.
+func isRepeatable(operations []Operation) bool {
+	read := make(map[string]bool)
+	for _, o := range operations {
+		if o.isRead() {
+			read[o.Key] = true
+		} else if read[o.Key] || o.Condition != (Condition{}) {
+			return false
+		}
+	}
+	return true
 }
 
 // retryRejected does the rejected operations again, starting at the next server.
@@ -218,7 +233,9 @@ func (c *Client) retryRejected(ctx context.Context, operations []Operation, reje
 	}
 	done, _ := c.Batch(ctx, again) // each result has its error
 	for k, i := range rejected {
-		results[i] = done[k]
+		if done[k].Err == nil || !isWrittenUnknown(results[i].Err) { // a later rejection does not undo a lost attempt
+			results[i] = done[k]
+		}
 	}
 }
 
@@ -228,18 +245,23 @@ type operationResponse struct {
 	Content
 }
 
-// parseResult returns the result of o, to which node has responded with answer.
-func (c *Client) parseResult(o Operation, answer operationResponse, node string) (r Result) {
+// parseResult returns the result of o, whose part of the response to the batch is answer.
+func (c *Client) parseResult(o Operation, answer operationResponse, batch response) (r Result) {
 	header := make(http.Header)
 	for name, value := range map[string]string{
-		"ETag": answer.ETag, "Last-Modified": answer.Modified, "Expires": answer.Expires, "Snakes-Acks": answer.Acks, nodeHeader: node,
+		"ETag": answer.ETag, "Last-Modified": answer.Modified, "Expires": answer.Expires, "Snakes-Acks": answer.Acks,
+		nodeHeader: batch.header.Get(nodeHeader),
 	} {
 		header.Set(name, value)
 	}
 	r.Receipt = parseReceipt(header)
 	var err error
 	if answer.Status >= http.StatusMultipleChoices {
-		err = parseError(answer.Status, "application/problem+json", answer.Error)
+		e := parseError(answer.Status, "application/problem+json", answer.Error)
+		if !o.isRead() {
+			batch.noteRetry(e)
+		}
+		err = e
 		r.Err = fmt.Errorf("%s %s: %w", strings.ToLower(cmp.Or(o.Method, http.MethodGet)), quoteKey(o.Key), err)
 	} else if value := answer.Value(); value != nil {
 		r.Value, r.Value.Ends = *value, r.Receipt.Ends

@@ -42,7 +42,8 @@
 //
 // Writes fail over in the four cases above. After a lost connection the client cannot know whether the write was
 // applied, so the next server may apply it a second time. The key then has the same value with a
-// new version, and this overwrites any value that another client wrote in between.
+// new version, and this overwrites any value that another client wrote in between. If the next server
+// rejects the write, the error has [WrittenUnknown].
 //
 // A conditional write is not retried once a server may have applied it, because the first attempt
 // would make the condition of the second fail.

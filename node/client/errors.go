@@ -103,7 +103,8 @@ type Error struct {
 	// Need, Alive, Known and Acks are set if Code is "quorum". They count the members that the
 	// consistency level requires, that are alive, that should exist, and that responded.
 	Need, Alive, Known, Acks int
-	// Written is set for writes if Code is "quorum", or if a gateway responded instead of a node.
+	// Written is set for writes if Code is "quorum", or if a gateway responded instead of a node. It is
+	// WrittenUnknown with any Code if the client sent the write more than once and lost a response.
 	Written Written
 	// Body is the raw response body, truncated to 64 KiB.
 	Body []byte

@@ -46,7 +46,7 @@ type attempt struct {
 	server   *url.URL
 	response *response // nil if the server did not respond completely
 	err      error     // nil if the response is final
-	// isAmbiguous is set if the server may have received the request but did not respond completely.
+	// isAmbiguous is set if the server may have received the request on a connection that was then lost.
 	isAmbiguous bool
 }
 
@@ -57,8 +57,7 @@ type failover struct {
 	untried []*url.URL
 	running map[*url.URL]context.CancelFunc
 	results chan attempt
-	// isReceiving is set if a part of a response has arrived since the last hedgeDelay elapsed.
-	isReceiving atomic.Bool
+	hedge   *time.Timer // fires hedgeDelay after the last attempt started or data arrived
 
 	causes        []error
 	rejection     *response // the response to return if no other server does better
@@ -73,21 +72,21 @@ func (c *Client) open(ctx context.Context, q request) (response, error) {
 	f := &failover{c: c, q: q, untried: c.serversInOrder(), running: make(map[*url.URL]context.CancelFunc), results: make(chan attempt)}
 	ctx, idle := withIdleTimeout(ctx, c.idleTimeout)
 	defer idle.stop()
+	f.hedge = time.NewTimer(hedgeDelay)
+	defer f.hedge.Stop()
 	f.q.onData = func() {
-		f.isReceiving.Store(true)
+		f.hedge.Reset(hedgeDelay)
 		idle.restart()
 	}
 	defer f.cancelRunning()
 	for f.startNext(ctx); len(f.running) > 0; {
 		var hedge <-chan time.Time
 		if q.isHedged() && len(f.untried) > 0 && ctx.Err() == nil {
-			hedge = time.After(hedgeDelay)
+			hedge = f.hedge.C
 		}
 		select {
 		case <-hedge:
-			if !f.isReceiving.Swap(false) {
-				f.startNext(ctx)
-			}
+			f.startNext(ctx)
 		case a := <-f.results:
 			cancel := f.running[a.server]
 			delete(f.running, a.server)
@@ -98,6 +97,7 @@ func (c *Client) open(ctx context.Context, q request) (response, error) {
 				} else {
 					a.response.stream = cancelOnClose{a.response.stream, cancel}
 				}
+				a.response.isRetry = q.isWrite() && (f.maybeDone || a.isAmbiguous)
 				return *a.response, nil
 			}
 			cancel()
@@ -113,28 +113,32 @@ func (c *Client) open(ctx context.Context, q request) (response, error) {
 	return r, nil
 }
 
+func (q request) isWrite() bool { return q.method != http.MethodGet && !q.isReadOnly }
+
 // isHedged reports whether q may be in flight at several servers.
-func (q request) isHedged() bool {
-	return (q.method == http.MethodGet || q.isReadOnly) && !q.isCostly
-}
+func (q request) isHedged() bool { return !q.isWrite() && !q.isCostly }
 
 // startNext sends the request to the next server.
 func (f *failover) startNext(ctx context.Context) {
 	server := f.untried[0]
 	ctx, cancel := context.WithCancel(ctx)
 	f.untried, f.running[server] = f.untried[1:], cancel
+	f.hedge.Reset(hedgeDelay)
 	go func() { f.results <- f.c.try(ctx, server, f.q) }()
 }
 
 // try sends q to one server.
 func (c *Client) try(ctx context.Context, server *url.URL, q request) attempt {
-	var isConnected atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isConnected.Store(true) }})
+	var connections atomic.Int32
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections.Add(1) }})
 	r, err := c.send(ctx, server, q)
 	if err != nil {
-		return attempt{server: server, err: err, isAmbiguous: isConnected.Load()}
+		return attempt{server: server, err: err, isAmbiguous: connections.Load() > 0}
 	}
-	return attempt{server: server, response: &r, err: failoverReason(r, q)}
+	// net/http retries on a new connection if a reused one breaks. With onlyOnce, it does so only
+	// if the server cannot have received the request.
+	isRetried := connections.Load() > 1 && !q.onlyOnce
+	return attempt{server: server, response: &r, err: failoverReason(r, q), isAmbiguous: isRetried}
 }
 
 // recordFailure records a failed attempt, and reports whether to try another server.
@@ -164,13 +168,14 @@ func (f *failover) recordFailure(ctx context.Context, a attempt) (tryNext bool) 
 func (f *failover) result(ctx context.Context) (response, error) {
 	ended := ctx.Err()
 	if f.rejection != nil && ended == nil && !(f.q.onlyOnce && f.maybeDone) {
+		f.rejection.isRetry = f.q.isWrite() && f.maybeDone
 		return *f.rejection, nil // more informative than the servers that did not respond
 	}
 	err := errors.Join(f.causes...)
 	if ended != nil && !errors.Is(err, ended) { // net/http returns the cause of the context instead
 		err = errors.Join(append(f.causes, ended)...)
 	}
-	if f.q.method != http.MethodGet && f.maybeDone {
+	if f.q.isWrite() && f.maybeDone {
 		return response{}, fmt.Errorf("%w, but the request may have been executed: %w", ErrUnreachable, err)
 	}
 	return response{}, fmt.Errorf("%w: %w", ErrUnreachable, err)

@@ -118,26 +118,6 @@ func TestATruncatedResponseCausesAFailover(t *testing.T) {
 	}
 }
 
-func TestAnIncrementWithATruncatedResponseIsNotRepeated(t *testing.T) {
-	t.Parallel()
-	other := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the second server received the increment") })
-	_, _, err := newClient(t, halfResponse(t, http.StatusOK, hangUp), other).Add(t.Context(), "foo", 1, 0, client.Default)
-	if !errors.Is(err, client.ErrUnreachable) || !strings.Contains(err.Error(), "may have been executed") {
-		t.Errorf("got %v, want ErrUnreachable with an unknown outcome", err)
-	}
-}
-
-func TestAReadLeavesAServerThatFreezesDuringItsResponse(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	freezing := halfResponse(t, http.StatusOK, func(r *http.Request) { <-r.Context().Done() })
-	whole := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "whole") })
-	if v, _, err := newClient(t, freezing, whole).Get(ctx, "foo", client.Default); err != nil || string(v.Data) != "whole" {
-		t.Errorf("got %q, %v; want the second server's value", v.Data, err)
-	}
-}
-
 // A second download would only compete with the first for a slow link.
 func TestASlowDownloadIsNotSentToASecondServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -161,6 +141,102 @@ func TestASlowDownloadIsNotSentToASecondServer(t *testing.T) {
 			t.Errorf("got %d bytes and %v, want %d bytes", len(v.Data), err, size)
 		}
 	})
+}
+
+func TestAReadLeavesAFrozenServerAfterHalfASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		servers := answering(func(r *http.Request) io.Reader {
+			switch r.URL.Hostname() {
+			case "frozen":
+				return nil
+			case "freezing":
+				return io.MultiReader(strings.NewReader("half"), &dripping{ctx: r.Context()})
+			}
+			return strings.NewReader("whole")
+		})
+		c := configured(t, client.Config{Servers: []string{"freezing", "frozen", "ready"}, HTTPClient: &http.Client{Transport: servers}})
+		start := time.Now()
+		v, _, err := c.Get(t.Context(), "foo", client.Default)
+		if took := time.Since(start); err != nil || string(v.Data) != "whole" || took != time.Second {
+			t.Errorf("got %q and %v after %v, want the third server's value after 1s", v.Data, err, took)
+		}
+	})
+}
+
+func TestARejectionAfterALostConnectionHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	const tooFew = `{"type":"urn:snakes:error:quorum","written":false}`
+	rejecting := serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 503, tooFew) })
+	full := serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 507, `{"type":"urn:snakes:error:disk-full"}`) })
+	var requests atomic.Int32
+	droppingOne := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch requests.Add(1) {
+		case 1: // Connect, whose connection the write reuses
+		case 2:
+			hangUp(r)
+		default:
+			problem(w, 503, tooFew)
+		}
+	})
+	reusing := newClient(t, droppingOne)
+	if err := reusing.Connect(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for name, row := range map[string]struct {
+		c    *client.Client
+		want client.Written
+	}{
+		"refused, then rejected":    {newClient(t, refusing(t), rejecting), client.WrittenNo},
+		"lost, then rejected":       {newClient(t, hangingUp(t), rejecting), client.WrittenUnknown},
+		"rejected, then lost":       {newClient(t, rejecting, hangingUp(t)), client.WrittenUnknown},
+		"lost, then a final error":  {newClient(t, hangingUp(t), full), client.WrittenUnknown},
+		"lost, retried by net/http": {reusing, client.WrittenUnknown},
+	} {
+		err := calls["put"](t.Context(), row.c, "foo")
+		e, ok := errors.AsType[*client.Error](err)
+		if !ok || e.Written != row.want || strings.Contains(err.Error(), "may have been executed") != (row.want == client.WrittenUnknown) {
+			t.Errorf("%s: got %v (%+v), want Written %q", name, err, e, row.want)
+		}
+	}
+}
+
+func TestRejectedWritesOfARetriedBatchHaveAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	const tooFew = `{"type":"urn:snakes:error:quorum","written":false}`
+	partial := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/-/batch" { // the retry of the operation that the node was too busy for
+			problem(w, 503, tooFew)
+			return
+		}
+		fmt.Fprintf(w, `[{"status":503,"error":%s},{"status":503,"error":{"type":"urn:snakes:error:overloaded"}}]`, tooFew)
+	})
+	var isDead atomic.Bool
+	dying := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if !isDead.Swap(true) {
+			hangUp(r)
+		}
+		problem(w, 503, tooFew)
+	})
+	results, _ := newClient(t, dying, partial).Batch(t.Context(), []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodPut, Key: "b"}})
+	for i, r := range results {
+		if e, ok := errors.AsType[*client.Error](r.Err); !ok || e.Written != client.WrittenUnknown {
+			t.Errorf("operation %d: got %v, want an unknown outcome", i, r.Err)
+		}
+	}
+}
+
+func TestRequestsThatCannotBeRepeatedStayWithALostServer(t *testing.T) {
+	t.Parallel()
+	other := serve(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the second server received %s", r.URL.Path) })
+	dying := halfResponse(t, http.StatusOK, hangUp)
+	_, _, addErr := newClient(t, dying, other).Add(t.Context(), "foo", 1, 0, client.Default)
+	_, takeErr := newClient(t, dying, other).Batch(t.Context(), []client.Operation{{Key: "foo"}, {Method: http.MethodDelete, Key: "foo"}})
+	_, drainErr := newClient(t, dying, other).Drain(t.Context())
+	for name, err := range map[string]error{"increment": addErr, "read and delete": takeErr, "drain": drainErr} {
+		if !errors.Is(err, client.ErrUnreachable) || !strings.Contains(err.Error(), "may have been executed") {
+			t.Errorf("%s: got %v, want ErrUnreachable with an unknown outcome", name, err)
+		}
+	}
 }
 
 // fakeCluster is a set of servers that list the same members.

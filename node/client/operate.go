@@ -65,8 +65,9 @@ func (c *Client) Forget(ctx context.Context, nameOrID string, force bool) error 
 	return err
 }
 
+// startOperation is not retried after a lost connection, because that would affect a second node.
 func (c *Client) startOperation(ctx context.Context, verb, path string) (b Begun, err error) {
-	r, err := c.do(ctx, request{verb: verb, method: http.MethodPost, path: path, want: http.StatusAccepted, result: &b})
+	r, err := c.do(ctx, request{verb: verb, method: http.MethodPost, path: path, want: http.StatusAccepted, result: &b, onlyOnce: true})
 	b.Body = r.body
 	return b, err
 }

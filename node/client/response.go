@@ -17,6 +17,8 @@ type response struct {
 	request *http.Request
 	body    []byte        // at most one byte more than bodyLimit allows
 	stream  io.ReadCloser // the unread body, instead of body, if a streamed request succeeded
+	// isRetry is set if the request is a write, and another attempt may have applied it.
+	isRetry bool
 }
 
 // bodyLimit returns the maximum size of a response to q with the given status.
@@ -60,6 +62,7 @@ func (c *Client) checkResponse(r response, q request) error {
 				e.Written = WrittenUnknown
 			}
 		}
+		r.noteRetry(e)
 		return e
 	case int64(len(r.body)) > limit:
 		return fmt.Errorf("%w: the response exceeds %d bytes", ErrTooLarge, limit)
@@ -68,6 +71,15 @@ func (c *Client) checkResponse(r response, q request) error {
 		return fmt.Errorf("%w: %s returned status %d without a Snakes-Node header", ErrNotSnakes, asked, q.want)
 	}
 	return nil
+}
+
+// noteRetry corrects e, which describes only the attempt that r belongs to, if another attempt may
+// have applied the write.
+func (r response) noteRetry(e *Error) {
+	if r.isRetry && e.Written != WrittenUnknown {
+		e.Written = WrittenUnknown
+		e.Detail = strings.TrimPrefix(e.Detail+"; another attempt lost its connection and may have been executed", "; ")
+	}
 }
 
 // asError parses r as an error response.
