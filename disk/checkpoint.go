@@ -28,6 +28,9 @@ const (
 	// before writers wait for one. It is normally twice as long, for the older snapshot and the
 	// newer one.
 	maxJournalFactor = 4
+	// spareFactor times the bytes that cause a checkpoint is how much of the removed segments is kept
+	// for reuse. Under heavy load, checkpoints are further apart than the threshold.
+	spareFactor = 2
 	// flushPause is the minimal pause between two flushes.
 	flushPause = 100 * time.Millisecond
 	// busyWrites in a flushPause are a load under which flushing is delayed. Opening and closing a

@@ -169,7 +169,7 @@ func (s *Store) loadRecords(progress *progressReporter) error {
 	s.journal, err = s.openJournal(journalDir, journal.Config{
 		SegmentBytes:  s.segmentBytes,
 		ReservedBytes: min(maxReservedBytes, s.segmentBytes/4),
-		Spares:        int(s.checkpointBytes / s.segmentBytes), // as many as are needed until the next checkpoint
+		Spares:        int(spareFactor * s.checkpointBytes / s.segmentBytes),
 		OnProgress:    func(done, total int) error { return progress.report("journal", done, total) },
 	}, from, replayed.replayEntry)
 	replayed.finish()

@@ -7,15 +7,15 @@ import (
 )
 
 // busyStore returns a store that has made some checkpoints, and a function that writes until the
-// next one is made.
-func busyStore(t *testing.T, files *memFS, room *Room) (*Store, func()) {
+// next one is made. Each checkpoint runs late bytes after it is due.
+func busyStore(t *testing.T, files *memFS, room *Room, late int64) (*Store, func()) {
 	s := mustOpen(t, Config{
 		fs: files, segmentBytes: 128 << 10, CheckpointBytes: 1 << 20, noGoroutines: true,
 		queryRoom: func() (Room, error) { return *room, nil },
 	})
 	n := 0
 	round := func() {
-		for s.bytesSinceCheckpoint() < s.checkpointThreshold()-s.segmentBytes { // the checkpoint begins one more
+		for s.bytesSinceCheckpoint() < s.checkpointThreshold()+late-s.segmentBytes { // the checkpoint begins one more
 			n++
 			apply(t, s, put("foo", n, strings.Repeat("v", 10<<10)))
 		}
@@ -33,19 +33,21 @@ func countSpares(t *testing.T, files *memFS) int {
 }
 
 func TestABusyStoreFillsNoSegmentsWithZeros(t *testing.T) {
-	files, created := newMemFS(), 0
-	_, round := busyStore(t, files, new(Room))
-	files.on = func(s step) error {
-		if isStep("create", "journal/*")(s) {
-			created++
+	for _, late := range []int64{0, 768 << 10} {
+		files, created := newMemFS(), 0
+		_, round := busyStore(t, files, new(Room), late)
+		files.on = func(s step) error {
+			if isStep("create", "journal/*")(s) {
+				created++
+			}
+			return nil
 		}
-		return nil
-	}
-	for range 3 {
-		round()
-	}
-	if created > 0 {
-		t.Errorf("%d files were created for segments, want all to be reused", created)
+		for range 3 {
+			round()
+		}
+		if created > 0 {
+			t.Errorf("checkpoints %d bytes late: %d files were created for segments, want all to be reused", late, created)
+		}
 	}
 }
 
@@ -77,7 +79,7 @@ func TestSparesGiveTheirSpaceBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			files, room := newMemFS(), new(Room)
-			s, _ := busyStore(t, files, room)
+			s, _ := busyStore(t, files, room, 0)
 			if got := countSpares(t, test.act(t, s, files, room)); got != test.want {
 				t.Errorf("got %d spares, want %d", got, test.want)
 			}

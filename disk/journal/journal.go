@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -183,6 +184,7 @@ func (j *Journal) joinBatch(payloads [][]byte) (*batch, int64) {
 		j.queue = append(j.queue, b)
 	}
 	offset := len(b.buffer)
+	b.buffer = slices.Grow(b.buffer, need+alignment) // once, and with space for the padding of sealFrame
 	for _, p := range payloads {
 		b.buffer = appendEntry(b.buffer, p)
 	}
