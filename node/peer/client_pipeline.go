@@ -227,6 +227,9 @@ func (l *pipeline) retire() {
 // frameBuffers has buffers for questions, which are needed only while the frame is written.
 var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
+// maxCopiedBody is the size up to which a body is copied into its frame, which saves a system call.
+const maxCopiedBody = 64 << 10
+
 // ask sends a request and waits for the answer. The deadline of ctx also limits the time for
 // sending.
 func (l *pipeline) ask(ctx context.Context, op, stamp string, body []byte) ([]byte, int, error) {
@@ -237,9 +240,12 @@ func (l *pipeline) ask(ctx context.Context, op, stamp string, body []byte) ([]by
 	}
 	buffer := frameBuffers.Get().(*[]byte)
 	frame := binary.BigEndian.AppendUint64(append((*buffer)[:0], 0, 0, 0, 0), tag)
-	frame = append(appendText(appendText(frame, op), stamp), body...)
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
-	l.writeFrame(ctx, frame)
+	frame = appendText(appendText(frame, op), stamp)
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4+len(body)))
+	if len(body) <= maxCopiedBody {
+		frame, body = append(frame, body...), nil
+	}
+	l.writeFrame(ctx, frame, body)
 	*buffer = frame
 	frameBuffers.Put(buffer)
 	select {
@@ -267,14 +273,17 @@ func (l *pipeline) addQuestion(q pendingQuestion) (tag uint64, err error) {
 	return l.last, nil
 }
 
-// writeFrame sends a frame, or ends the pipeline.
-func (l *pipeline) writeFrame(ctx context.Context, frame []byte) {
+// writeFrame sends a frame that consists of start and rest, or ends the pipeline. rest may be empty.
+func (l *pipeline) writeFrame(ctx context.Context, start, rest []byte) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	deadline, _ := ctx.Deadline() // without one it is the zero time
 	err := l.conn.SetWriteDeadline(deadline)
 	if err == nil {
-		_, err = l.conn.Write(frame)
+		_, err = l.conn.Write(start)
+	}
+	if err == nil && len(rest) > 0 {
+		_, err = l.conn.Write(rest)
 	}
 	if err != nil {
 		l.closeWithError(err) // before another frame follows an incomplete one

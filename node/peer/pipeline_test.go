@@ -163,6 +163,34 @@ func TestANodeThatRefusesPipelinesIsAskedByRequests(t *testing.T) {
 	p.expect(t, 2, 3)
 }
 
+func TestConcurrentFramesOfAnySizeArriveIntact(t *testing.T) {
+	p := newPiping(t, nil)
+	valueOf := func(size int) []byte { return bytes.Repeat([]byte{byte(size), 1}, size/2) }
+	p.replica.write = func(records []replication.Record) (outcomes []replication.Outcome) {
+		for _, r := range records {
+			if !bytes.Equal(r.Value, valueOf(len(r.Value))) {
+				t.Errorf("the value of %d bytes arrived with other contents", len(r.Value))
+			}
+			outcomes = append(outcomes, replication.Outcome{Current: r.Meta()})
+		}
+		return outcomes
+	}
+	var calls sync.WaitGroup
+	for i, size := range []int{2, maxCopiedBody / 2, maxCopiedBody + 2, 4*maxCopiedBody + 4} {
+		calls.Go(func() {
+			r := recordOf(i + 1)
+			r.Value = valueOf(size)
+			for range 10 {
+				if _, err := p.asking.Write(t.Context(), idB, []replication.Record{r}); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	calls.Wait()
+	p.expect(t, 1, 0)
+}
+
 func TestWhatIsTooLongForAFrameGoesByARequest(t *testing.T) {
 	p := newPiping(t, nil)
 	large := recordOf(1)
