@@ -157,6 +157,41 @@ func TestSmallCommandsCannotCauseUnboundedWork(t *testing.T) {
 	client.want("srandmember small -100000", "-ERR the reply would exceed...") // the cache must not bypass the limit
 }
 
+func TestATransactionMayReadALargeCollectionManyTimes(t *testing.T) {
+	client := newCluster().start(t, nil).dial()
+	client.do("rpush", "l", "a", strings.Repeat("b", 500<<10))
+	client.want("multi", "OK")
+	for range 200 {
+		client.want("lindex l 0", "QUEUED")
+	}
+	client.want("lpop l", "QUEUED", "exec", `["a" "a" "a"...`, "llen l", "1")
+}
+
+func TestAnOversizedReplyDoesNotFailTheRestOfAPipeline(t *testing.T) {
+	client := newCluster().start(t, nil).dial()
+	const tooLarge = "-ERR the reply would exceed 67108864 bytes; request less data at a time"
+	client.send("sadd s "+strings.Repeat("a", 1000), "srandmember s -100000", "sadd s b")
+	client.send("scard s")
+	for i, want := range []string{":1", tooLarge, ":1", ":2"} {
+		if got := client.skip(); got != want {
+			t.Errorf("reply %d: got %.80s, want %s", i, got, want)
+		}
+	}
+}
+
+// The replies are those of Valkey 9.1.
+func TestScoresAtTheLimitsOfFloatingPoint(t *testing.T) {
+	newCluster().start(t, nil).dial().want(
+		"zadd a 5 m", "1",
+		"zadd b inf m 1 n", "2",
+		"zcount a 1e-999 6", "1",
+		"zinter 2 a b weights 1 0 withscores", `["m" "0"]`,
+		"zinter 2 a b weights 1 0 aggregate min withscores", `["m" "5"]`,
+		"zinter 2 a b weights -1 0 aggregate max withscores", `["m" "-5"]`,
+		"zunion 2 a b weights 1 0 withscores", `["n" "0" "m" "5"]`,
+	)
+}
+
 // The replies are those of Valkey 9.1. The order of the inputs decides a tie between 0 and -0, and how
 // a sum is rounded.
 func TestScoresAreAggregatedFromTheSmallestInput(t *testing.T) {

@@ -63,7 +63,7 @@ func init() {
 		"limit":      {"LIMIT 0|0|1|2|9|-1 1|2|9|-1|0|x"},
 		"countLimit": {"_", "LIMIT 0|1|5|-1|x"},
 		"popCount":   {"_", "COUNT <count>"},
-		"weights":    {"WEIGHTS 1|2|-1|0.5 1|3|-0.25"},
+		"weights":    {"WEIGHTS 1|2|-1|0.5|0 1|3|-0.25|0"},
 		"aggregate":  {"AGGREGATE SUM|MIN|MAX"},
 		"search":     {"RANK 1|2|-1|-2|0|x|-9223372036854775808", "COUNT <count>", "MAXLEN <count>"},
 	} {
@@ -78,7 +78,7 @@ func init() {
 			"0", "-0", "1", "1", "2", "-1", "1.5", "0.1", "-0.25", "+3", "1e3", "1e30", "1.5e-9", "1700000000.123456",
 			"9007199254740993", "inf", "-inf", "+Infinity", "nan", "1e999", "", " 1", "x",
 		},
-		"scoreBound": {"-inf", "-inf", "+inf", "+inf", "0", "1", "(1", "2", "(2", "(3", "1.5", "(-inf", "(inf", "1e999", "nan", "x"},
+		"scoreBound": {"-inf", "-inf", "+inf", "+inf", "0", "1", "(1", "2", "(2", "(3", "1.5", "(-inf", "(inf", "1e999", "1e-999", "nan", "x"},
 		"lexBound":   {"-", "-", "+", "+", "[a", "(a", "[b", "(b", "[c", "[", "(", "[\xff", "a", "", "+a"},
 	} {
 		argumentValues[kind] = values

@@ -81,6 +81,9 @@ func (o *combination) combine(inputs []resp.Reply) []member {
 	positions := make(map[string]int)
 	for i, input := range o.inputOrder(inputs) {
 		for _, m := range o.membersOf(inputs[input], input) {
+			if i == 0 || o.operation == union { // as in Redis, an intersection aggregates the other scores as they are
+				m.Score = zeroIfNaN(m.Score)
+			}
 			if at, found := positions[string(m.Name)]; found {
 				occurrences[at]++
 				if o.aggregate != nil {
@@ -115,7 +118,7 @@ func (o *combination) inputOrder(inputs []resp.Reply) []int {
 	return order
 }
 
-// membersOf returns the members in the reply for input i, with their weighted scores.
+// membersOf returns the members in the reply for input i, with their weighted scores, which may be NaN.
 func (o *combination) membersOf(input resp.Reply, i int) (list []member) {
 	if input.Kind != resp.Pairs {
 		for _, item := range input.Items {
@@ -126,7 +129,7 @@ func (o *combination) membersOf(input resp.Reply, i int) (list []member) {
 	for pair := range slices.Chunk(input.Items, 2) {
 		score, _ := collection.ParseScore(pair[1].Text) // scoreReply has formatted it
 		if o.weights != nil {
-			score = zeroIfNaN(score * o.weights[i])
+			score *= o.weights[i]
 		}
 		list = append(list, member{Name: pair[0].Text, Score: score})
 	}
@@ -214,8 +217,17 @@ func planSortedSetOperation(preset combination) func(*Env, [][]byte) Plan {
 // and keeps the first.
 var aggregates = map[string]func(a, b float64) float64{
 	"sum": func(a, b float64) float64 { return a + b },
-	"min": func(a, b float64) float64 { return slices.MinFunc([]float64{a, b}, cmp.Compare) },
-	"max": func(a, b float64) float64 { return slices.MaxFunc([]float64{a, b}, cmp.Compare) },
+	"min": func(a, b float64) float64 { return replaceIf(b < a, a, b) },
+	"max": func(a, b float64) float64 { return replaceIf(b > a, a, b) },
+}
+
+// replaceIf returns b if isBetter is set, and otherwise a. Unlike min and max, it keeps a if b is NaN or
+// the other zero.
+func replaceIf(isBetter bool, a, b float64) float64 {
+	if isBetter {
+		return b
+	}
+	return a
 }
 
 // parse parses [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES] or [LIMIT limit], as far as they

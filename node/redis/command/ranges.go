@@ -33,8 +33,9 @@ func parseScoreBound(text []byte) (bound, bool) {
 	text, isExclusive := bytes.CutPrefix(text, []byte("("))
 	score, ok := collection.ParseScore(text)
 	if !ok { // unlike a score, a bound may be empty or out of range
-		score, _ = strconv.ParseFloat(string(text), 64)
-		ok = len(text) == 0 || math.IsInf(score, 0)
+		var err error
+		score, err = strconv.ParseFloat(string(text), 64)
+		ok = len(text) == 0 || math.IsInf(score, 0) || err == nil && score == 0
 	}
 	return bound{func(m *member) int { return cmp.Compare(m.Score, score) }, isExclusive}, ok
 }

@@ -31,7 +31,7 @@ func (e *Executor) Run() {
 	} else {
 		e.admitAndRun(tasks)
 		for _, t := range tasks {
-			e.separateIfFull(t)
+			e.separateIfRejected(t)
 		}
 		e.coverReplies(tasks)
 	}
@@ -80,14 +80,18 @@ func (e *Executor) admitAndRun(tasks []*task) {
 	e.writeAll(tasks)
 }
 
-// separateIfFull runs the steps of t one at a time if their combined result was rejected for lack of
-// space. Reads, deletes and renewals then succeed even if they are pipelined with a write that adds data.
-func (e *Executor) separateIfFull(t *task) {
-	if t.err == nil || len(t.steps) == 1 || e.transaction != nil || web.Status(t.err) != http.StatusInsufficientStorage || t.mayHaveWritten() {
+// separateIfRejected runs the steps of t one at a time if they were rejected together for lack of space or
+// for the size of a reply. Only the commands that caused the rejection then fail, and not those that
+// are pipelined with them.
+func (e *Executor) separateIfRejected(t *task) {
+	if t.err == nil || len(t.steps) == 1 || e.transaction != nil || t.mayHaveWritten() {
+		return
+	}
+	if web.Status(t.err) != http.StatusInsufficientStorage && !errors.Is(t.err, e.replies.errTooLarge()) {
 		return
 	}
 	for i := range t.steps {
-		single := &task{key: t.key, steps: t.steps[i : i+1], writes: true, size: t.size, decodes: t.decodes}
+		single := &task{key: t.key, steps: t.steps[i : i+1], writes: t.writes, size: t.size, decodes: t.decodes}
 		e.admitAndRun([]*task{single})
 		if single.written {
 			t.written, t.receipt = true, single.receipt
