@@ -12,12 +12,13 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/membership/membertest"
+	"github.com/protocol7/snakes/test/seed"
 )
 
 // Machines made from one image start in any order within some seconds. Each but the first is told
 // to join one of those before it.
 func TestCopiesBecomeOneClusterInAnyOrder(t *testing.T) {
-	for seed := range uint64(25) {
+	for seed := range seed.Series(25) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			membertest.Simulate(t, func(t *testing.T) { startCopies(t, rand.New(rand.NewPCG(seed, 0))) })
 		})
@@ -40,9 +41,10 @@ func startCopies(t *testing.T, random *rand.Rand) {
 	address := func(i int) string { return fmt.Sprintf("10.9.0.%d:9000", i) }
 	want := fmt.Sprintf("%d:", len(machines))
 	for i := range machines {
-		var writes atomic.Uint64 // clients write all the time
+		var writes, calls atomic.Uint64 // clients write all the time
+		pattern := random.Uint64()
 		options := []option{named(fmt.Sprint("m", i)), at(address(i)), func(n *node) {
-			n.config.Writes = func() uint64 { return writes.Add(rand.Uint64N(3)) }
+			n.config.Writes = func() uint64 { return writes.Add(rand.New(rand.NewPCG(pattern, calls.Add(1))).Uint64N(3)) }
 		}}
 		if i > 0 {
 			options = append(options, seeds(address(random.IntN(i))))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/test/seed"
 )
 
 // cut has nothing get from a node to the others, nor back, until heal.
@@ -166,7 +167,7 @@ func (slowDisk) Cached(string) (record replication.Record, cached bool, err erro
 // Clients write and delete one key at level one, and read it elsewhere, while nodes are cut off in
 // turn: none reads what is older than its own.
 func TestASessionReadsNothingOlderThanItsOwn(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range seed.Series(5) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			cl := newCluster(t, "abc", setup{})

@@ -11,13 +11,14 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/test/seed"
 )
 
 // TestDeletePrefixDeletesWhatWasThereWhenItBegan and no newer write, whatever the clocks say and
 // through which node it goes on.
 func TestDeletePrefixDeletesWhatWasThereWhenItBegan(t *testing.T) {
 	inBubble := bubble(t, deletesWhatWasThere)
-	for seed := range uint64(30) {
+	for seed := range seed.Series(30) {
 		if err := inBubble(seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/seed"
 )
 
 // lookups are the ways in which a request can see the key k. Each reports whether it did.
@@ -106,7 +107,7 @@ func TestARequestAfterTheExpiryTimeWaitsForTheMargin(t *testing.T) {
 
 // With random skews, latencies and a partitioned node, the measured margin keeps both guarantees.
 func TestTheMeasuredMarginExpiresNothingEarlyAndRevivesNothing(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range seed.Series(30) {
 		dice := rand.New(rand.NewPCG(seed, 1))
 		upTo := func(most time.Duration) time.Duration { return time.Duration(dice.Int64N(int64(most))) }
 		skew := make(map[string]time.Duration)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/test/seed"
 )
 
 // putFor puts value by node id; it ends after ttl, by the clock of the bubble.
@@ -60,7 +61,7 @@ func (cl cluster) lists(t testing.TB, id string, level replication.Level) int {
 // by any kind of read.
 func TestAValueEndsEverywhereAtOnce(t *testing.T) {
 	inBubble := bubble(t, endsAtOnce)
-	for seed := range uint64(300) {
+	for seed := range seed.Series(300) {
 		if err := inBubble(seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+
+	"github.com/protocol7/snakes/test/seed"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 
 // inWorlds runs f in many worlds on fake time.
 func inWorlds(t *testing.T, f func(t *testing.T, seed uint64)) {
-	for seed := range uint64(worlds) {
+	for seed := range seed.Series(worlds) {
 		synctest.Test(t, func(t *testing.T) { f(t, seed) })
 	}
 }

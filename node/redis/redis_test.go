@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/seed"
 )
 
 func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
@@ -20,7 +21,7 @@ func TestPipelineRepliesMatchSequentialExecution(t *testing.T) {
 		"get K", "get K", "set K V", "set K V EX 100", "set K V NX", "set K V XX GET", "set K V EX no", "incr K", "append K V", "del K", "getdel K",
 		"strlen K", "exists K K J", "mget K J K", "del J K", "mset K V J V", "msetnx K V", "expire K 100", "ttl K", "persist K", "getex K PX 99000", "echo V",
 	}
-	for seed := range uint64(30) {
+	for seed := range seed.Series(30) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var sent []string
 		for range 1 + random.IntN(120) {

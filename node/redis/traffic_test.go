@@ -15,6 +15,7 @@ import (
 
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/test/seed"
 )
 
 // Client libraries do this with more data than the socket buffers hold.
@@ -243,7 +244,7 @@ func TestHalfClosedClientGetsItsReply(t *testing.T) {
 }
 
 func TestScanReturnsEveryKeyThatExistsThroughout(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range seed.Series(5) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := newCluster()
 		nodes := []*testClient{c.start(t, nil).dial(), c.start(t, nil).dial()}

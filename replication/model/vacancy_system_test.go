@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/protocol7/snakes/test/seed"
 )
 
 func TestInvariantsHoldWhenSeatsAreVacated(t *testing.T) {
 	inBubble := bubble(t, func(p program) outcome { return run(p, mutant{}) })
 	total := make(stats)
-	for seed := range uint64(cmp.Or(*programs, 40)) {
+	for seed := range seed.Series(cmp.Or(*programs, 40)) {
 		p := newProgram(rand.New(rand.NewPCG(seed, 2)).IntN, []mix{vacating, vacating, abandoning}[seed%3])
 		out := inBubble(p)
 		if out.err != nil {

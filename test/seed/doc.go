@@ -3,6 +3,8 @@
 //
 //	import _ "github.com/protocol7/snakes/test/seed"
 //
+// A test that loops over seeds gets them from [Series].
+//
 // The seed is 1. The environment variable RAPID_SEED selects another seed for all packages, and
 // the flag -rapid.seed overrides both for property tests. Pass -count=1 together with the variable,
 // because the test cache does not track it.

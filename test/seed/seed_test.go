@@ -17,6 +17,15 @@ func TestPropertyTestsUseTheSeed(t *testing.T) {
 	}
 }
 
+func TestEachSeedHasASeriesOfItsOwn(t *testing.T) {
+	for text, want := range map[string][]uint64{"": {0, 1}, "1": {0, 1}, "2": {1 << 20, 1<<20 + 1}} {
+		t.Setenv("RAPID_SEED", text)
+		if got := slices.Collect(Series(2)); !slices.Equal(got, want) {
+			t.Errorf("RAPID_SEED=%s: got %v, want %v", text, got, want)
+		}
+	}
+}
+
 func TestEveryPackageWithPropertyTestsImportsThisOne(t *testing.T) {
 	const self = "github.com/protocol7/snakes/test/seed"
 	cluster.TrackSources(t)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/protocol7/snakes/test/seed"
 )
 
 // The values of the first three puts to a mixed key.
@@ -118,7 +120,7 @@ func simulate(random *rand.Rand, length int) (past []Operation) {
 
 // Dozens of unknown outcomes neither cause a false alarm nor hide a violation.
 func TestSimulatedMixedHistories(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range seed.Series(30) {
 		past := simulate(rand.New(rand.NewPCG(seed, 0)), 120)
 		if found := OrderOf(past, "m", time.Minute); len(found.Violations(false))+found.Undecided > 0 {
 			t.Fatalf("seed %d: a correct history gives %+v", seed, found)
