@@ -33,7 +33,7 @@
 //
 // The linearizable mixes in linearizable_test.go race plain writes, updates, optimistic
 // transactions (WATCH and EXEC) and reads on a single key, with messages delayed for seconds and
-// skewed clocks.
+// skewed clocks. In one of them, proposers pause between their two phases while replicas restart.
 //
 // A quarter of the other programs are legacy programs. Their nodes behave as they do while a member
 // runs 1.1.0: plain writes are optimistic instead of probed, and updates store no root. They still

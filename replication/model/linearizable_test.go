@@ -40,6 +40,12 @@ var lagging = mix{
 	members: 3, keys: 1, pace: 300 * time.Millisecond, pauses: 16, pause: 2 * time.Second, skew: time.Minute, linear: true,
 }
 
+// rebooting is a linearizable mix in which replicas lose power and return while a proposer has their promises.
+var rebooting = mix{
+	of:      map[event]int{add: 20, put: 2, get: 1, crash: 12, skew: 6},
+	members: 3, keys: 1, pace: 300 * time.Millisecond, pauses: 16, pause: 2 * time.Second, skew: 20 * time.Second, linear: true, stalls: true,
+}
+
 func TestMixedOperationsAreLinearizable(t *testing.T) { holds(t, racing) }
 
 // operation is one request of a client and its result. The value of a key is a list of step numbers.
@@ -87,6 +93,8 @@ func (r register) apply(op operation) (legal bool, next register) {
 
 // history records the operations of a program.
 type history struct {
+	stalls bool // see program
+
 	mu         sync.Mutex // guards the fields below
 	clock      int64
 	operations []porcupine.Operation
@@ -136,6 +144,9 @@ func (p *process) race(i int, s step) error {
 	update := func(f changeFunc) error {
 		return h.record(p, op, func() (found string, err error) {
 			recording := func(current replication.Record) (replication.Record, bool) {
+				if h.stalls && p.w.draw(2) == 0 { // as if the process were paused while it has the promises
+					time.Sleep(p.w.upTo(3 * time.Second))
+				}
 				found = string(current.Value)
 				return f(current)
 			}
