@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 # Selects and schedules the tests of the e2e and system tiers. Sourced by .ci/run.
 
-# Path patterns for the table below. Documentation alone selects no system test.
+# Path patterns for the table below. A page of the manual selects the suites that run its examples.
 core='^(disk|membership|replication|node/peer)/.*\.go$|^node/[^/]*\.go$|^go\.mod$'
 storage='^disk/.*\.go$'
 server='^node/(web|api)/.*\.go$'
@@ -41,7 +41,7 @@ system  cpu    test/deploy/manifests   .                        $packaging
 system  cpu    test/deploy/container   .                        $packaging
 system  wait   test/faults             ^TestCheckFindsNothing   all
 system  wait   test/faults             .                        $core|$checker
-system  wait   test/deploy/debian      .                        $packaging|^test/release/
+system  wait   test/deploy/debian      .                        $packaging|^test/release/|^node/docs/(secret|operations)\.md$
 system  wait   test/room               .                        $storage|^test/volume/
 system  wait   test/disks              .                        $storage|^test/volume/
 system  wait   test/deploy/upgrade     .                        $releases

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main
 
 import (
@@ -38,7 +40,7 @@ func TestANodeHasTimerSlackAndKeepsItsName(t *testing.T) {
 	want := fmt.Sprint(timerSlack.Nanoseconds())
 	slack, err := os.ReadFile(process + "timerslack_ns")
 	if errors.Is(err, syscall.EPERM) {
-		t.Skip("only processes with CAP_SYS_NICE can read the slack of others")
+		cluster.SkipMissing(t, "only processes with CAP_SYS_NICE can read the slack of others")
 	}
 	if got := strings.TrimSpace(string(slack)); err != nil || got != want {
 		t.Errorf("got a slack of %q ns, %v, want %s", got, err, want)

@@ -214,7 +214,7 @@ func TestBlocksForAnotherMachineAreLeftOut(t *testing.T) {
 	for _, on := range []string{"", "debian"} {
 		var run []string
 		err := Run(t.Context(), blocks, Options{Dir: t.TempDir(), On: on, Logf: func(_ string, args ...any) { run = append(run, args[1].(string)) }})
-		if errors.Is(err, ErrNoShell) {
+		if errors.Is(err, ErrNoShell) && os.Getenv("CI") != "true" {
 			t.Skip("bash is not installed")
 		}
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/big"
 	"net"
 	"os"
@@ -119,14 +120,26 @@ func (p *pod) await(what string, probe *core.Probe, passes bool) {
 	}
 }
 
-// The kubelet knows nothing of tokens and certificates: what it runs has to work with each.
-func TestTheCommandsOfPodsWorkWithTokensAndTLS(t *testing.T) {
+// buildProgram builds snakes. It reads the source directories first, so that the go command does not
+// reuse a cached test result after they have changed. This module does not depend on package cluster,
+// which does the same in TrackSources.
+func buildProgram(t *testing.T) string {
+	const root = "../../.."
+	for _, name := range []string{"go.mod", "go.sum", "cmd", "disk", "membership", "node", "replication"} {
+		if err := filepath.WalkDir(filepath.Join(root, name), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+			t.Fatal(err)
+		}
+	}
 	program := filepath.Join(t.TempDir(), "snakes")
-	build := exec.Command("go", "build", "-o", program, "./cmd/snakes")
-	build.Dir = "../../.."
-	if output, err := build.CombinedOutput(); err != nil {
+	if output, err := exec.Command("go", "-C", root, "build", "-o", program, "./cmd/snakes").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
+	return program
+}
+
+// The kubelet knows nothing of tokens and certificates: what it runs has to work with each.
+func TestTheCommandsOfPodsWorkWithTokensAndTLS(t *testing.T) {
+	program := buildProgram(t)
 	for _, test := range []struct {
 		lines  []string
 		drains bool // the node takes the command before it stops
