@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// WatchBytes is how much memory a watch takes, with its connection.
+// WatchBytes is the approximate memory usage of a watch, including its connection.
 const WatchBytes = 32 << 10
 
 // maxRepeatedMarker is the length up to which a marker is sent again with each event. Programs that
