@@ -157,14 +157,22 @@ func TestSmallCommandsCannotCauseUnboundedWork(t *testing.T) {
 	client.want("srandmember small -100000", "-ERR the reply would exceed...") // the cache must not bypass the limit
 }
 
-func TestATransactionMayReadALargeCollectionManyTimes(t *testing.T) {
+func TestATransactionMayHaveManySmallRepliesAboutALargeValue(t *testing.T) {
 	client := newCluster().start(t, nil).dial()
-	client.do("rpush", "l", "a", strings.Repeat("b", 500<<10))
-	client.want("multi", "OK")
-	for range 200 {
-		client.want("lindex l 0", "QUEUED")
+	client.do("rpush", "l", "a", "b", strings.Repeat("c", 500<<10))
+	client.do("set", "s", strings.Repeat("a", 500<<10))
+	for _, c := range []struct{ repeated, last, want string }{
+		{"lindex l 0", "lpop l", `["a" "a" "a"...`},
+		{"expire l 100", "lpop l", "[1 1 1..."},
+		{"strlen s", "del s", "[512000 512000..."},
+	} {
+		client.want("multi", "OK")
+		for range 200 {
+			client.want(c.repeated, "QUEUED")
+		}
+		client.want(c.last, "QUEUED", "exec", c.want)
 	}
-	client.want("lpop l", "QUEUED", "exec", `["a" "a" "a"...`, "llen l", "1")
+	client.want("llen l", "1", "exists s", "0")
 }
 
 func TestAnOversizedReplyDoesNotFailTheRestOfAPipeline(t *testing.T) {

@@ -13,9 +13,6 @@ const (
 	smallCollection = 2 << 10
 	// lookupShare is the fraction of a collection that a lookup is expected to return at most, on average.
 	lookupShare = 16
-	// maxEstimate limits the memory that is reserved for repeated reads of one collection. A transaction
-	// cannot be split, and would be rejected for an estimate that its replies never reach.
-	maxEstimate = minReplyLimit / 8
 )
 
 // admitDecoding reserves the memory for the members of a collection, which can take twenty times as much as
@@ -48,9 +45,9 @@ func (e *Executor) estimateReply(t *task, step Step, size int64) int64 {
 	case e.commandKind != Read: // all updates together return each member at most once
 		return 0
 	case step.IsLookup:
-		size /= lookupShare
+		return size / lookupShare
 	}
-	return max(0, min(size, maxEstimate-e.stage.readBytes))
+	return size
 }
 
 // coverReplies reserves the memory for replies that list the members of collections, which can be much

@@ -25,6 +25,11 @@ func (e *Executor) Run() {
 		failAll(tasks, err)
 		return
 	}
+	if e.transaction != nil {
+		// A transaction cannot be split, and its estimate counts the whole value for each command. Only
+		// its actual replies decide whether it exceeds the limit.
+		readBytes = min(readBytes, e.replies.limit-e.replies.used.Load())
+	}
 	started := time.Now()
 	if err := e.replies.reserve(readBytes); err != nil {
 		failAll(tasks, err)
