@@ -67,6 +67,15 @@ func TestEachSyncIsNeeded(t *testing.T) {
 		"names when archiving":               {is: func(s step) bool { return s.op == "syncdir" }, phase: leaving},
 		"names at the top when archiving":    {is: isStep("syncdir", topDir), phase: leaving},
 	}
+	const seeds = 12
+	for name, f := range map[string]fault{"all syncs": {}, "all syncs when archiving": {aside: asides[0]}} {
+		t.Run(name, func(t *testing.T) { // a failure here would count as a detection below
+			t.Parallel()
+			if _, err := sweep(f, seeds, nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
 	for name, m := range mutants {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -74,7 +83,7 @@ func TestEachSyncIsNeeded(t *testing.T) {
 			if m.phase == leaving {
 				f.aside = asides[0]
 			}
-			_, err := sweep(f, 12, func(s step, now phase) bool {
+			_, err := sweep(f, seeds, func(s step, now phase) bool {
 				lie := now == m.phase && m.is(s)
 				skipped = skipped || lie
 				return lie

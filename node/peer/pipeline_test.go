@@ -175,8 +175,12 @@ func TestConcurrentFramesOfAnySizeArriveIntact(t *testing.T) {
 		}
 		return outcomes
 	}
+	sizes := []int{2, maxCopiedBody / 2, maxCopiedBody + 2}
+	for i := range 8 { // batches are sent concurrently only while a full one is queued
+		sizes = append(sizes, 600<<10+2*i)
+	}
 	var calls sync.WaitGroup
-	for i, size := range []int{2, maxCopiedBody / 2, maxCopiedBody + 2, 4*maxCopiedBody + 4} {
+	for i, size := range sizes {
 		calls.Go(func() {
 			r := recordOf(i + 1)
 			r.Value = valueOf(size)
@@ -188,7 +192,9 @@ func TestConcurrentFramesOfAnySizeArriveIntact(t *testing.T) {
 		})
 	}
 	calls.Wait()
-	p.expect(t, 1, 0)
+	if n := p.others.Load(); n > 0 {
+		t.Errorf("%d writes were sent by HTTP, want all on pipelines", n)
+	}
 }
 
 func TestWhatIsTooLongForAFrameGoesByARequest(t *testing.T) {

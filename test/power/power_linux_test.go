@@ -3,6 +3,7 @@
 package power
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -92,6 +93,9 @@ func TestEachMissingSyncIsNoticed(t *testing.T) {
 				p := drawPlan(*seed + uint64(i))
 				p.anew = p.anew || m.anew
 				if err := r.runRound(p); err != nil {
+					if _, lied := r.stopCounting(); lied == 0 || errors.Is(err, errRig) {
+						t.Fatalf("round %d of seed %d failed for another reason, after %d syncs were left out: %v", i+1, *seed, lied, err)
+					}
 					t.Logf("noticed in round %d of seed %d: %.300v", i+1, *seed, err)
 					return
 				}

@@ -186,7 +186,7 @@ func (p plan) String() string {
 func (r *rig) runRound(p plan) error {
 	if p.anew {
 		if err := r.removeData(); err != nil {
-			return err
+			return fmt.Errorf("%w: %w", errRig, err)
 		}
 		if err := r.startNode(p, p.starting); err != nil {
 			return err
@@ -210,10 +210,13 @@ func (r *rig) runRound(p plan) error {
 		}
 	}
 	if err := r.restorePower(); err != nil {
-		return err
+		return fmt.Errorf("%w: %w", errRig, err)
 	}
 	return r.startNode(p, p.starting)
 }
+
+// errRig marks a failure of the volume, which says nothing about the node.
+var errRig = errors.New("the test rig failed")
 
 // restorePower brings the power back.
 func (r *rig) restorePower() error {
