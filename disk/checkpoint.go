@@ -28,8 +28,8 @@ const (
 	// before writers wait for one. It is normally twice as long, for the older snapshot and the
 	// newer one.
 	maxJournalFactor = 4
-	// spareFactor times the bytes that cause a checkpoint is how much of the removed segments is kept
-	// for reuse. Under heavy load, checkpoints are further apart than the threshold.
+	// spareFactor times Config.CheckpointBytes is how much of the removed segments is kept for reuse,
+	// because checkpoints run late under heavy load.
 	spareFactor = 2
 	// flushPause is the minimal pause between two flushes.
 	flushPause = 100 * time.Millisecond
