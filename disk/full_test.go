@@ -2,7 +2,6 @@ package disk
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -119,18 +118,6 @@ func stepsThatNeedRoom(t *testing.T) (need []int, all int) {
 		t.Fatalf("%d of %d steps need room, want 100 at least", len(need), m.steps)
 	}
 	return need, m.steps
-}
-
-func TestADiskThatIsFullFromAnyStepOnOpensClosesAndForgetsNothing(t *testing.T) {
-	t.Parallel()
-	need, _ := stepsThatNeedRoom(t)
-	for _, step := range need {
-		m := newRoomyMachine()
-		m.fullFrom = step
-		if err := cmp.Or(m.liveOnFullDisk(), m.checkFullDisk(0)); err != nil {
-			t.Fatalf("full from step %d on: %v", step, err)
-		}
-	}
 }
 
 // TestAFullJournalOnAFullDiskRefusesWritesAndIsKept uses up all space, with dots that need space

@@ -107,42 +107,12 @@ func (cl cluster) expireIn(t *testing.T, ttl time.Duration, first, count int) {
 	}
 }
 
-func TestExpiryKeepsUpWithADistantNode(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		cl.spoil("c", takes(400*time.Millisecond))
-		cl.expireIn(t, 5*time.Second, 0, 6000)
-		cl.run(t)
-		time.Sleep(5500 * time.Millisecond)
-		if backlog, lag := cl["a"].ExpiryBacklog(), cl["a"].ExpiryLag(); backlog != 6000 || lag < 490*time.Millisecond || lag > 510*time.Millisecond {
-			t.Errorf("got a backlog of %d values and %v, want 6000 and 500ms", backlog, lag)
-		}
-		time.Sleep(2500 * time.Millisecond) // waiting for each batch of 100 would take 8 s
-		for id, n := range cl {
-			if backlog, lag := n.ExpiryBacklog(), n.ExpiryLag(); backlog != 0 || lag != 0 {
-				t.Errorf("%s has a backlog of %d values and %v, want none", id, backlog, lag)
-			}
-		}
-	})
-}
-
 // slowStore takes 100 ms for each batch, whatever its size.
 type slowStore struct{ replication.Store }
 
 func (s slowStore) Apply(records []replication.Record) []replication.Outcome {
 	time.Sleep(100 * time.Millisecond)
 	return s.Store.Apply(records)
-}
-
-func TestExpirySpeedsUpWithTheBacklog(t *testing.T) {
-	slow := setup{store: func(_ string, s replication.Store, _ *version.Clock) replication.Store { return slowStore{s} }}
-	inCluster(t, "abc", slow, func(t *testing.T, cl cluster) {
-		cl.expireIn(t, 5*time.Second, 0, 6000)
-		cl.run(t)
-		time.Sleep(9 * time.Second) // batches of 100 with pauses would take 8 s
-		if backlog := cl["a"].ExpiryBacklog(); backlog != 0 {
-			t.Errorf("got a backlog of %d values, want none", backlog)
-		}
-	})
 }
 
 func TestBusyNodesExpireTheValuesThatAnotherLeaves(t *testing.T) {

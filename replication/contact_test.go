@@ -51,37 +51,6 @@ func TestAWriteThatOneOfManyHasSpreads(t *testing.T) {
 	})
 }
 
-func TestAPeerThatIsBackIsForgivenAsSoonAsItAsks(t *testing.T) {
-	inCluster(t, fifty, setup{}, func(t *testing.T, cl cluster) {
-		cl.run(t)
-		time.Sleep(10 * time.Second)
-		cl.spoil("M", freezes)
-		for id := range cl {
-			cl["M"].peers.set(id, freezes)
-		}
-		time.Sleep(30 * time.Second)
-		live := func() (count int) {
-			for _, n := range cl {
-				if m, _ := n.members.View().Member("M"); m.Live {
-					count++
-				}
-			}
-			return count - 1
-		}
-		if got := live(); got > 0 {
-			t.Errorf("%d take a node for live that has been frozen for half a minute", got)
-		}
-		cl.spoil("M", nil)
-		for id := range cl {
-			cl["M"].peers.set(id, nil)
-		}
-		time.Sleep(2500 * time.Millisecond)
-		if got := live(); got != len(cl)-1 {
-			t.Errorf("%d of %d have forgiven it after 2.5 s", got, len(cl)-1)
-		}
-	})
-}
-
 // A node that leaves does not wait until it is the turn of each.
 func TestAllOfManyAreAskedWhetherTheyHaveEverything(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

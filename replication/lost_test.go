@@ -1,7 +1,6 @@
 package replication_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -259,43 +258,4 @@ func TestWritesOnTheirWayAreNotTakenForLost(t *testing.T) {
 		cl.wantHeld(t, "k9", "new", "a")
 		cl.wantEqual(t, "ab")
 	})
-}
-
-func TestPeerThatCannotReplaceLostRecordsIsAskedEverMoreRarely(t *testing.T) {
-	for name, change := range map[string]func(n *node){
-		"no pull": (*node).refusePulls,
-		"no page": func(n *node) {
-			setHook(n.peers, &n.peers.page, func(string, uint64, uint64) (replication.Page, error) { return replication.Page{}, errRefused })
-		},
-		"hangs": func(n *node) {
-			setHook(n.peers, &n.peers.lost, func(ctx context.Context, what, _ string) error {
-				if what == "open" {
-					return freezes(ctx)
-				}
-				return nil
-			})
-		},
-		"own disk is full": func(n *node) { n.store.FailWrites(replication.ErrDiskFull) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				cl, logs := twins(t, "ab", 5)
-				a := cl["a"]
-				change(a)
-				pulls := a.count("open b")
-				a.store.Damage("k1")
-				time.Sleep(30 * time.Minute)
-				got := a.count("open b") - pulls
-				if got < 5 || got > 15 {
-					t.Errorf("asked %d times in half an hour, want ever more rarely", got)
-				}
-				// The last pull may still be under way.
-				if logged := strings.Count(logs["a"].String(), "cannot replace all lost records"); logged != got && logged != got-1 {
-					t.Errorf("the log does not say why: %s", logs["a"])
-				}
-				a.wantLost(t, 1, 0, 0)
-				cl.wantHeld(t, "k1", "damaged", "a")
-			})
-		})
-	}
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"github.com/protocol7/snakes/replication"
@@ -88,6 +87,3 @@ func (w *world) unordered() {
 		}
 	}
 }
-
-// TestAChangeTakesPlaceOnce, whatever the network and crashes do, and in the order that the clients are told.
-func TestAChangeTakesPlaceOnce(t *testing.T) { holds(t, adding) }

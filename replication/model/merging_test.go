@@ -148,12 +148,6 @@ func (m *merged) lost(w *world) error {
 	return nil
 }
 
-// TestNoAcknowledgedValueIsLostUnseen, whatever the network and crashes do to writes at level one and others: each is there, or in something that was
-// made of it, or kept as what lost a conflict.
-func TestNoAcknowledgedValueIsLostUnseen(t *testing.T) {
-	holds(t, merging)
-}
-
 func newMerged() *merged {
 	return &merged{
 		agreeing: make(chan struct{}, 1), agreed: make(numbers), acked: make(numbers), begun: make(map[*process]numbers),

@@ -1,0 +1,35 @@
+//go:build system
+
+package model
+
+import (
+	"testing"
+)
+
+// TestNoAcknowledgedValueIsLostUnseen, whatever the network and crashes do to writes at level one and others: each is there, or in something that was
+// made of it, or kept as what lost a conflict.
+func TestNoAcknowledgedValueIsLostUnseen(t *testing.T) {
+	holds(t, merging)
+}
+
+// TestAChangeTakesPlaceOnce, whatever the network and crashes do, and in the order that the clients are told.
+func TestAChangeTakesPlaceOnce(t *testing.T) { holds(t, adding) }
+
+func TestTombstonesAreBoundedWhileMembersAreAway(t *testing.T) {
+	inBubble := bubble(t, absence.run)
+	for name, story := range map[string]absence{
+		"crashed":                           {members: 3, away: "c"},
+		"partitioned":                       {members: 3, away: "c", partitioned: true},
+		"two of five":                       {members: 5, away: "de"},
+		"two of five in one partition":      {members: 5, away: "de", partitioned: true},
+		"crashed member runs 1.1.0":         {members: 3, away: "c", oldRelease: "c"},
+		"partitioned member runs 1.1.0":     {members: 3, away: "c", partitioned: true, oldRelease: "c"},
+		"survivor runs 1.1.0":               {members: 3, away: "c", partitioned: true, oldRelease: "b"},
+		"survivors restart":                 {members: 3, away: "c", partitioned: true, restarted: "ab"},
+		"survivors are downgraded to 1.1.0": {members: 3, away: "c", partitioned: true, oldRelease: "c", restarted: "ab", downgraded: true},
+	} {
+		if err := inBubble(story); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
