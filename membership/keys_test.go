@@ -127,6 +127,8 @@ func TestPacketsAreSmallEnoughForEveryNetwork(t *testing.T) {
 				config.Transport = measured{tr, &largest}
 				config.EnableCompression = false // as if nothing could be compressed
 				config.TCPTimeout = time.Minute  // for busy machines
+				// Gossip can miss a node. The state exchange that repairs this must run well before the deadline.
+				config.PushPullInterval = 5 * time.Second
 				list, err := memberlist.Create(config)
 				must(t, err)
 				defer list.Shutdown()
