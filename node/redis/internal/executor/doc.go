@@ -20,5 +20,6 @@
 // The blind writes of a stage reach each replica in one batch.
 //
 // In a transaction, no stage runs after one has failed, because its writes could become visible
-// without the earlier ones.
+// without the earlier ones. Outside a transaction, a task that is rejected for lack of space or for the
+// size of a reply runs again one step at a time, so that only the offending commands fail.
 package executor
