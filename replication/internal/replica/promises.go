@@ -20,12 +20,18 @@ import (
 //     others until the coordinator says that a majority has the record or that none follows, or
 //     until the lease expires.
 //   - A coordinator that was refused queues at one member, the same for all coordinators. It asks
-//     the other members once that one has given it the lease.
+//     the other members once that one has given it the lease. A coordinator that this member has
+//     rejected joins the queue even if the others have given it a majority.
 
 const (
-	// LeaseTime is how long a replica waits for a record that it has promised to take: longer than
-	// one takes on its way under load. When a coordinator dies, others wait for so long.
+	// LeaseTime is the minimum duration of a lease, and its duration on a fast disk. It is longer than a
+	// round takes under load. When a coordinator dies, the others wait until its lease expires.
 	LeaseTime = 250 * time.Millisecond
+	// writesPerLease is the duration of a lease on a slow disk, as a multiple of the write latency. A
+	// contended round waits for three syncs in a row, and each message can queue behind another batch.
+	writesPerLease = 8
+	// maxLeaseTime leaves a proposer that waits for a dead coordinator enough time for its own round.
+	maxLeaseTime = 2 * time.Second
 	// commitTime is how long the lease lasts after the record has come, for the coordinator to say
 	// that a majority has it.
 	commitTime = 20 * time.Millisecond
@@ -35,6 +41,8 @@ const (
 
 // leases are the leases of coordinators on keys.
 type leases struct {
+	writeLatency atomic.Int64 // moving average of this node's store, in nanoseconds
+
 	areSome atomic.Bool // whether byKey has any, so that plain writes need no lock
 	mu      sync.Mutex  // guards byKey
 	byKey   map[string]*lease
@@ -43,7 +51,7 @@ type leases struct {
 
 type lease struct {
 	promised version.Version // to the coordinator with the lease; zero if none has it
-	since    time.Time
+	expires  time.Time
 	queue    []waiter
 }
 
@@ -51,6 +59,19 @@ type lease struct {
 type waiter struct {
 	origin  uint64
 	askedAt time.Time
+}
+
+// observeWrite adds a sample to the write latency. The sample is capped, so that one long stall does not
+// prolong many leases. Concurrent samples may overwrite each other, which does not matter for an estimate.
+func (l *leases) observeWrite(took time.Duration) {
+	old := l.writeLatency.Load()
+	l.writeLatency.Store(old + (int64(min(took, maxLeaseTime/writesPerLease))-old)/4)
+}
+
+// duration returns how long a new lease lasts. If a lease expired during its round, another proposer
+// could overtake that round, and the outcome of its updates would be unknown.
+func (l *leases) duration() time.Duration {
+	return max(LeaseTime, writesPerLease*time.Duration(l.writeLatency.Load()))
 }
 
 // acquire gives the lease on a key to the coordinator that asks for a promise, if it is free and no
@@ -63,7 +84,7 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 	if k == nil {
 		if len(l.byKey) >= 1<<10 && now.Sub(l.swept) >= LeaseTime { // coordinators that died may have left some
 			l.swept = now
-			maps.DeleteFunc(l.byKey, func(_ string, k *lease) bool { return now.Sub(k.since) >= LeaseTime })
+			maps.DeleteFunc(l.byKey, func(_ string, k *lease) bool { return !now.Before(k.expires) })
 		}
 		k = new(lease)
 		l.byKey[f.Key] = k
@@ -71,16 +92,16 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 	}
 	k.queue = slices.DeleteFunc(k.queue, func(w waiter) bool { return w.origin != origin && now.Sub(w.askedAt) > queueTime })
 	i := slices.IndexFunc(k.queue, func(w waiter) bool { return w.origin == origin })
-	isLeased := !k.promised.IsZero() && now.Sub(k.since) < LeaseTime
+	isLeased := !k.promised.IsZero() && now.Before(k.expires)
 	switch {
 	case isLeased && k.promised.Origin == origin && f.Version.Compare(k.promised) <= 0:
 		// The request was overtaken or duplicated. The store would reject it, which would release the
 		// lease of the current round.
 	case isLeased && k.promised.Origin == origin: // the next round of its proposal, which takes as long
-		k.promised, k.since = f.Version, now
+		k.promised, k.expires = f.Version, now.Add(l.duration())
 		return true
 	case !isLeased && (i == 0 || len(k.queue) == 0):
-		k.promised, k.since = f.Version, now
+		k.promised, k.expires = f.Version, now.Add(l.duration())
 		k.queue = k.queue[min(1, len(k.queue)):]
 		return true
 	case i >= 0:
@@ -97,7 +118,7 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 func (l *leases) shorten(key string, v version.Version) {
 	l.update(key, v.Origin, func(k *lease) {
 		if k.promised.Dot == v.Dot { // a plain write through the same coordinator must not shorten it
-			k.since = time.Now().Add(commitTime - LeaseTime)
+			k.expires = time.Now().Add(commitTime)
 		}
 	})
 }

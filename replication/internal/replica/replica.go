@@ -143,7 +143,9 @@ func (r *Replica) WriteThen(records []kv.Record, applied func()) []kv.Outcome {
 		return outcomes
 	}
 	defer r.writing.Done()
+	start := time.Now()
 	outcomes := r.ApplyCopies(records, nil)
+	r.leases.observeWrite(time.Since(start))
 	applied()
 	for began := time.Now(); r.SyncState.Phase() == Comparing && r.SyncState.mayBreakPromise(0) && time.Since(began) < kv.DefaultSilence/2; {
 		time.Sleep(comparePause)

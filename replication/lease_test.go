@@ -1,0 +1,116 @@
+package replication_test
+
+import (
+	"errors"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// syncingStore has a disk that syncs one batch of records or promises at a time.
+type syncingStore struct {
+	replication.Store
+	latency *atomic.Int64 // of one sync, in nanoseconds
+	busy    chan struct{}
+}
+
+func withSyncLatency(latency *atomic.Int64) setup {
+	return setup{store: func(_ string, s replication.Store, _ *version.Clock) replication.Store {
+		return syncingStore{s, latency, make(chan struct{}, 1)}
+	}}
+}
+
+func (s syncingStore) Apply(records []replication.Record) []replication.Outcome {
+	defer s.occupyDisk()()
+	return s.Store.Apply(records)
+}
+
+func (s syncingStore) PromiseAll(requests []replication.PromiseRequest) []replication.Outcome {
+	defer s.occupyDisk()()
+	return s.Store.PromiseAll(requests)
+}
+
+func (s syncingStore) occupyDisk() (release func()) {
+	s.busy <- struct{}{}
+	time.Sleep(time.Duration(s.latency.Load()))
+	return func() { <-s.busy }
+}
+
+// measureLease takes a lease for a coordinator that dies, and returns how long a rival has to wait for it.
+func measureLease(t *testing.T, r *replication.Replica) time.Duration {
+	t.Helper()
+	holder, rival := at(60), at(61)
+	holder.Origin, rival.Origin = 1001, 1002
+	began := time.Now()
+	if _, err := r.HandlePromise(replication.PromiseRequest{Key: "k", Version: holder}); err != nil {
+		t.Fatal(err)
+	}
+	for ; time.Since(began) < replication.DefaultTimeout; time.Sleep(10 * time.Millisecond) {
+		_, err := r.HandlePromise(replication.PromiseRequest{Key: "k", Version: rival})
+		if !errors.Is(err, replication.ErrFenced) {
+			break
+		}
+	}
+	return time.Since(began)
+}
+
+func TestLeaseDurationFollowsTheWriteLatency(t *testing.T) {
+	type writes struct {
+		count   int
+		latency time.Duration
+	}
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		before []writes
+		want   time.Duration
+	}{
+		"fast disk":           {[]writes{{30, 5 * ms}}, 250 * ms},
+		"slow disk":           {[]writes{{30, 100 * ms}}, 800 * ms},
+		"very slow disk":      {[]writes{{30, 900 * ms}}, 2000 * ms},
+		"one stall":           {[]writes{{1, time.Minute}}, 500 * ms},
+		"disk that recovered": {[]writes{{30, 900 * ms}, {10, 5 * ms}}, 250 * ms},
+	} {
+		var latency atomic.Int64
+		runInCluster(t, name, "a", withSyncLatency(&latency), func(t *testing.T, cl cluster) {
+			for _, w := range c.before {
+				latency.Store(int64(w.latency))
+				for range w.count {
+					cl["a"].Replica.Write([]replication.Record{record("other", "v", at(-9))})
+				}
+			}
+			latency.Store(0)
+			if got := measureLease(t, cl["a"].Replica); got != c.want {
+				t.Errorf("the lease lasted %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+// A contended round on these disks takes longer than the minimum lease. If the lease expired during a
+// round, the next proposer would overtake it.
+func TestContendedUpdatesSucceedOnSlowDisks(t *testing.T) {
+	var latency atomic.Int64
+	latency.Store(int64(150 * time.Millisecond))
+	inCluster(t, "abc", withSyncLatency(&latency), func(t *testing.T, cl cluster) {
+		cl.spoil("abc", takes(time.Millisecond))
+		for range 10 {
+			cl["a"].mustPut(t, "k", "0", replication.LevelAll)
+		}
+		const increments = 10
+		var clients sync.WaitGroup
+		for id := range cl {
+			clients.Go(func() {
+				for range increments {
+					cl.increment(t, id)
+				}
+			})
+		}
+		clients.Wait()
+		cl.wantHeld(t, "k", strconv.Itoa(len(cl)*increments), "abc")
+	})
+}
