@@ -25,6 +25,8 @@ suite_table() {
   cat <<TABLE
 e2e     cpu    test/ui                 .                        always
 e2e     cpu    test/programs           .                        always
+e2e     cpu    test/bench              .                        always
+e2e     alone  test/faults             Contending               always
 e2e     wait   test                    .                        always
 e2e     wait   *                       .                        always
 system  cpu    test/faults             CheckFindsEachPlanted    all
@@ -142,6 +144,7 @@ run_tier() {
   step "compile -tags $1" compile_suites "$work/suites"
   export -f run_suite run_reproducibly step
   for lane in cpu wait alone; do
+    sync # otherwise the nodes' syncs would compete with the writeback of builds and installed tools
     awk -v lane=$lane '$2 == lane' "$work/suites" |
       xargs -r -L 1 -P "${lane_width[$lane]}" bash -c 'run_suite "$@"' bash || return
   done
