@@ -16,7 +16,7 @@ releases="$core|^node/(backup|redis)/.*\.go$|^test/(release|deploy/upgrade)/"
 #
 # Lanes run one after another, so that builds never compete with clusters that expect timely replies:
 #
-#   cpu     builds and other CPU-bound work; it also fills the build cache for the later lanes
+#   cpu     builds, load generators and other CPU-bound work; it also fills the build cache for the later lanes
 #   wait    clusters that mostly wait, several packages in parallel
 #   alone   tests that saturate the machine and check the result, one package at a time
 #

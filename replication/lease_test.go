@@ -91,6 +91,33 @@ func TestLeaseDurationFollowsTheWriteLatency(t *testing.T) {
 	}
 }
 
+func TestAProposerWaitsForTheLeaseOfTheArbiter(t *testing.T) {
+	for name, leased := range map[string]bool{"lease": true, "promise without a lease, as after a restart": false} {
+		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+			cl.put(t, "abc", record("k", "v", at(-9)))
+			cl.spoil("c", takes(time.Millisecond)) // a is the arbiter of k, and replies first
+			promise := cl["a"].store.PromiseAll
+			if leased {
+				promise = cl["a"].Replica.PromiseAll
+			}
+			rival := at(1)
+			rival.Origin = 1001
+			if err := promise([]replication.PromiseRequest{{Key: "k", Version: rival}})[0].Err; err != nil {
+				t.Fatal(err)
+			}
+			began := time.Now()
+			receipt, err := cl["b"].PutIf(t.Context(), "k", nil, "", replication.LevelQuorum, func(replication.Meta) bool { return true })
+			if err != nil {
+				t.Fatal(err)
+			}
+			took, isAbove := time.Since(began), receipt.Version.Compare(rival) > 0
+			if (took >= 250*time.Millisecond) != leased || isAbove != leased {
+				t.Errorf("took %v and wrote %v; want it to wait and to outbid %v: %t", took, receipt.Version, rival, leased)
+			}
+		})
+	}
+}
+
 // A contended round on these disks takes longer than the minimum lease. If the lease expired during a
 // round, the next proposer would overtake it.
 func TestContendedUpdatesSucceedOnSlowDisks(t *testing.T) {

@@ -239,10 +239,10 @@ func applyAll(updates []*update, current kv.Meta, ballot version.Version, fetch 
 	return next, changed, nil
 }
 
-// settle completes the updates that took part in a round, except for no-ops in a round that was
-// overtaken. If the round failed before it applied any, settle fails all that were queued when it began.
-// After a round without a quorum, it also fails those that have already waited long, and after a panic
-// it fails all. It returns false if it has released the target.
+// settle completes the updates that took part in a round, except for no-ops in a round that failed
+// although it had a quorum. If the round failed before it applied any, settle fails all that were queued
+// when it began. After a round without a quorum, it also fails those that have already waited long, and
+// after a panic it fails all. It returns false if it has released the target.
 func (q *updateQueue) settle(t target, began time.Time, done decision, err error) (more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -257,8 +257,8 @@ func (q *updateQueue) settle(t target, began time.Time, done decision, err error
 	}
 	var next []*update
 	for _, u := range b.updates {
-		if err != nil && hadQuorum && u.state == stays && u.err == nil && !u.timedOut {
-			u.postpone() // it had no effect, so it can run again whatever became of the round
+		if err != nil && hadQuorum && u.canRunAgain() {
+			u.postpone()
 		}
 		if u.state == waits && staysQueued(u) {
 			next = append(next, u)

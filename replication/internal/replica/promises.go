@@ -13,7 +13,7 @@ import (
 
 // Coordinators that propose for one key at the same time can keep each other from finishing, as the
 // proposers of Paxos can: each one's Prepare voids the promise that the other one needs. So they
-// take turns. The result does not depend on that: if a lease fails, it costs time.
+// take turns. Safety does not depend on that: a failed lease costs time or leaves an outcome unknown.
 //
 //   - One coordinator has one proposal for a key under way at a time, see wait.KeyMutex.
 //   - A replica that has promised something to one coordinator leases the key to it: it refuses the
@@ -61,8 +61,8 @@ type waiter struct {
 	askedAt time.Time
 }
 
-// observeWrite adds a sample to the write latency. The sample is capped, so that one long stall does not
-// prolong many leases. Concurrent samples may overwrite each other, which does not matter for an estimate.
+// observeWrite adds a sample to the write latency. Capping the sample limits leases to maxLeaseTime.
+// Concurrent samples may overwrite each other, which does not matter for an estimate.
 func (l *leases) observeWrite(took time.Duration) {
 	old := l.writeLatency.Load()
 	l.writeLatency.Store(old + (int64(min(took, maxLeaseTime/writesPerLease))-old)/4)

@@ -10,7 +10,7 @@ import (
 )
 
 // maxApplyTime limits the CPU time of a task's steps. Other updates of the key wait for them, and
-// a proposer's lease lasts 250 ms.
+// a proposer's lease lasts at least 250 ms.
 const maxApplyTime = 100 * time.Millisecond
 
 const errTooSlow = errreply.Error("ERR the commands on this key took too long together and none was applied; send fewer at a time")
