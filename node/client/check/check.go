@@ -34,7 +34,8 @@ type Config struct {
 	Servers []string
 	Token   string
 	RootCAs *x509.CertPool
-	// HTTPClient does the requests, as that of client.Config.
+	// HTTPClient sends the requests, as in client.Config. If its transport is an *http.Transport, some
+	// requests use clones of it.
 	HTTPClient *http.Client
 	// Prefix is what the keys begin with, of letters and digits. No other keys begin so.
 	Prefix string
@@ -213,6 +214,7 @@ func newRun(cfg Config) (*run, error) {
 	}
 	r := &run{Config: cfg, Result: Result{Prefix: cfg.Prefix, Recovered: true}}
 	urls := all.Servers()
+	var ledgerEndpoints []history.Endpoint
 	for i, url := range urls {
 		access.Servers = slices.Concat(urls[i:], urls[:i])
 		each, err := client.New(access)
@@ -227,9 +229,11 @@ func newRun(cfg Config) (*run, error) {
 			endpoint.Redis = &history.Pool{}
 		}
 		r.endpoints = append(r.endpoints, endpoint)
+		// The ledger keeps writing while a round stops its clients, so it must not share their connections.
+		ledgerEndpoints = append(ledgerEndpoints, history.Endpoint{URL: url, HTTP: newHTTP(cfg), Token: cfg.Token})
 	}
 	r.members = newObserver(r.single)
-	r.ledger = newLedger(cfg, r.endpoints, r.members)
+	r.ledger = newLedger(cfg, ledgerEndpoints, r.members)
 	r.locks = &lockers{name: cfg.Prefix + "lock", maxHold: maxHold * DefaultLoad / time.Duration(cfg.Load)}
 	r.mutex = &lockers{name: cfg.Prefix + "mutex", maxHold: r.locks.maxHold}
 	r.copies = &copies{servers: r.single, prefix: cfg.Prefix, deleted: map[string]bool{}}
@@ -241,6 +245,7 @@ func (r *run) closeClients() {
 		r.each[i].Close()
 		r.single[i].Close()
 		r.endpoints[i].HTTP.CloseIdleConnections()
+		r.ledger.endpoints[i].HTTP.CloseIdleConnections()
 		if r.Redis {
 			r.endpoints[i].Redis.Close()
 		}
@@ -262,7 +267,7 @@ func (r *run) checkRedis() error {
 	return nil
 }
 
-// newHTTP returns a client for the requests of one server, whose connections are kept.
+// newHTTP returns a client with its own connection pool, for the requests to one server.
 func newHTTP(cfg Config) *http.Client {
 	own := http.DefaultTransport.(*http.Transport).Clone()
 	own.MaxIdleConnsPerHost = 16
@@ -270,7 +275,10 @@ func newHTTP(cfg Config) *http.Client {
 	own.TLSClientConfig = &tls.Config{RootCAs: cfg.RootCAs}
 	c := &http.Client{Transport: own, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	if cfg.HTTPClient != nil {
-		c.Transport = cfg.HTTPClient.Transport
+		c.Transport = cmp.Or(cfg.HTTPClient.Transport, http.DefaultTransport)
+		if shared, ok := c.Transport.(*http.Transport); ok {
+			c.Transport = shared.Clone()
+		}
 	}
 	return c
 }

@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -254,5 +255,56 @@ func TestAllKeysMustBeTheSameInTheEnd(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Closing a connection that looks idle can fail a write whose response has just arrived. The check would
+// report that write as not served.
+func TestTheEndOfARoundLeavesTheLedgersConnectionsOpen(t *testing.T) {
+	for name, given := range map[string]*http.Client{"default": nil, "given client": {Transport: new(http.Transport)}, "zero client": {}} {
+		t.Run(name, func(t *testing.T) {
+			const rounds = 5
+			from := make(chan string, rounds)
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/ledger" {
+					from <- r.RemoteAddr
+				}
+				w.WriteHeader(http.StatusCreated)
+			}))
+			defer server.Close()
+			r, err := newRun(Config{Servers: []string{server.URL}, Prefix: "check", HTTPClient: given})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer r.closeClients()
+			connections := map[string]bool{}
+			for range rounds {
+				if o := r.ledger.doOperation(history.Operation{Kind: history.Put, Key: "ledger", Value: 1}); o.Outcome != history.Done {
+					t.Fatal(o)
+				}
+				connections[<-from] = true
+				round := &history.Clients{History: history.New(), Nodes: r.endpoints, Plain: "d", Mixed: "d"}
+				round.Rest = func(*rand.Rand, history.Operation) time.Duration { return 0 }
+				round.Start()
+				round.Stop()
+			}
+			if len(connections) == rounds { // on a busy machine, net/http may drop some of them itself
+				t.Error("the ledger needed a new connection after each round")
+			}
+		})
+	}
+}
+
+func TestARequestWithoutAResponseNamesTheCause(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer server.Close()
+	r, err := newRun(Config{Servers: []string{server.URL}, Prefix: "check"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.closeClients()
+	o := r.ledger.doOperation(history.Operation{Kind: history.Put, Key: "ledger", Value: 1})
+	if o.Why == "" || !strings.Contains(o.String(), server.URL) {
+		t.Errorf("got %q, want the error of the connection", o)
 	}
 }

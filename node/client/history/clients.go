@@ -83,6 +83,10 @@ func (c *Clients) Start() {
 }
 
 // Stop stops the clients and waits for them. Requests that timed out may still be pending.
+//
+// Stop also closes the idle connections of Nodes, which other goroutines must not be using. net/http
+// treats a connection as idle just before it delivers a response without a body, and closing it then
+// fails that request.
 func (c *Clients) Stop() {
 	c.end()
 	c.work.Wait()

@@ -117,7 +117,7 @@ type Operation struct {
 	Version    version.Version // of the value that was written or returned, zero if not reported
 	Status     int             // 0 if there was no response
 	Note       string          // why the response is invalid by itself, empty if it is valid
-	Why        string          // the node's explanation of a server error
+	Why        string          // the node's explanation of a server error, or why there was no response
 	Overloaded bool            `json:",omitempty"` // the node reported that it is overloaded
 }
 

@@ -81,7 +81,7 @@ func (a Answer) fillIn(o *Operation) {
 	case a.unsent:
 		o.Outcome = Refused
 	case a.Err != nil && (reads || o.Kind == Add || a.Status/100 != 2):
-		o.Version = version.Version{} // the response is missing or incomplete
+		o.Version, o.Why = version.Version{}, a.Err.Error() // the response is missing or incomplete
 	case reads && a.Status == http.StatusOK:
 		number, err := NumberOf(o.Key, a.Body)
 		o.Outcome, o.Value, strange = Done, number, errors.Join(strange, err)
