@@ -241,8 +241,8 @@ func applyAll(updates []*update, current kv.Meta, ballot version.Version, fetch 
 
 // settle completes the updates that took part in a round, except for no-ops in a round that failed
 // although it had a quorum. If the round failed before it applied any, settle fails all that were queued
-// when it began. After a round without a quorum, it also fails those that have already waited long, and
-// after a panic it fails all. It returns false if it has released the target.
+// at its start. After a round without a quorum, it also fails those that have waited for kv.DefaultSilence,
+// and after a panic it fails all. It returns false if it has released the target.
 func (q *updateQueue) settle(t target, began time.Time, done decision, err error) (more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
