@@ -245,7 +245,8 @@ func (s *Store) logWrites(p *applyPlan) {
 	defer s.applying.RUnlock()
 	order := slices.DeleteFunc(p.toWrite, func(w *pendingWrite) bool { return w.err != nil })
 	for last := false; !last; {
-		n, size := 0, 0
+		n := 0
+		size := 0
 		for n < len(order) && (n == 0 || size+len(order[n].record.Value) <= maxAppend) {
 			size += 1 + len(order[n].record.Value)
 			n++

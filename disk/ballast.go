@@ -93,7 +93,8 @@ func (v *volume) restoreBallast() error {
 	v.ballastMu.Lock()
 	defer v.ballastMu.Unlock()
 	v.mu.Lock()
-	failed, isThere := v.failed, v.hasBallast
+	failed := v.failed
+	isThere := v.hasBallast
 	v.mu.Unlock()
 	if failed != nil || isThere {
 		return failed

@@ -87,7 +87,8 @@ func (c *cache) put(r replication.Record) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.slotOf == nil {
-		c.seed, c.slotOf = maphash.MakeSeed(), make(map[uint64]int)
+		c.seed = maphash.MakeSeed()
+		c.slotOf = make(map[uint64]int)
 	}
 	e.hash = maphash.String(c.seed, r.Key)
 	if slot, held := c.slotOf[e.hash]; held {
@@ -117,7 +118,8 @@ func (c *cache) evict() {
 
 // remove removes the record in slot and moves the last one there. c.mu is held.
 func (c *cache) remove(slot int) {
-	e, last := c.slots[slot], len(c.slots)-1
+	e := c.slots[slot]
+	last := len(c.slots) - 1
 	c.slots[slot] = c.slots[last]
 	c.slotOf[c.slots[slot].hash] = slot
 	c.slots[last] = nil

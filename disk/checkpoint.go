@@ -192,9 +192,11 @@ func (s *Store) newLoadMeter() loadMeter {
 
 // isHigh reports whether the rate since the previous call reached busyRate.
 func (l *loadMeter) isHigh() bool {
-	now, done := time.Now(), l.done.Load()
+	now := time.Now()
+	done := l.done.Load()
 	high := float64(done-l.from) >= busyRate*now.Sub(l.since).Seconds() && done > l.from
-	l.since, l.from = now, done
+	l.since = now
+	l.from = done
 	return high
 }
 

@@ -89,7 +89,8 @@ func (l *keyLocks) acquireLock(key string) *keyLock {
 			l.locks = make(map[string]*keyLock)
 		}
 		if n := len(l.free); n > 0 {
-			k, l.free = l.free[n-1], l.free[:n-1]
+			k = l.free[n-1]
+			l.free = l.free[:n-1]
 		} else {
 			k = new(keyLock)
 		}

@@ -140,7 +140,8 @@ func (d *dirtySet) hasReplayed() bool {
 func (d *dirtySet) clearReplayed() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.replayed.records, d.replayed.valueBytes = 0, 0
+	d.replayed.records = 0
+	d.replayed.valueBytes = 0
 }
 
 // takeAdded returns how many records were added since its last call.

@@ -104,7 +104,8 @@ func (s *Store) headroom() (need, files uint64) {
 	segments := int64(headroomSegments)
 	files = headroomFiles
 	if s.volume.writable() != nil {
-		segments, files = segments+1, 2*files
+		segments++
+		files = 2 * files
 	}
 	return uint64(segments*s.segmentBytes + pending), files + uint64(waiting)
 }
@@ -206,11 +207,13 @@ func (s *Store) needsFirstCheckpoint() bool {
 // its snapshot. It returns nil if the free space is unknown. A checkpoint that cannot be completed
 // would take journal space from deletes, and each attempt would take more.
 func (s *Store) checkCheckpointSpace() error {
-	relogged, snapshot := s.relogBytes(), s.snapshotBytes.Load()
+	relogged := s.relogBytes()
+	snapshot := s.snapshotBytes.Load()
 	if relogged <= s.segmentBytes/2 && snapshot <= int64(s.volume.ballastBytes) {
 		return nil // the next segment exists, and so does the ballast
 	}
-	room, need := s.freeSpace.roomNow(maxRoomAge), relogged+snapshot
+	room := s.freeSpace.roomNow(maxRoomAge)
+	need := relogged + snapshot
 	if room.Size > 0 && room.Free < uint64(need) {
 		return fmt.Errorf("%w: a checkpoint needs %d bytes", replication.ErrDiskFull, need)
 	}

@@ -144,7 +144,8 @@ func decodeHistory(b []byte) (*history, error) {
 			return nil, fmt.Errorf("%w: history: origins out of order", ErrBadContent)
 		}
 		h.ownOrigins[origin] = true
-		previous, b = origin, b[8:]
+		previous = origin
+		b = b[8:]
 	}
 	set, rest, err := seen.Decode(b)
 	if err != nil || len(rest) > 0 {

@@ -14,7 +14,8 @@ func (s *Store) openJournal(name string, cfg journal.Config, from uint64, replay
 	if err != nil {
 		return nil, err
 	}
-	cfg.Directory, cfg.OnSync = journalFiles{s.volume, name, dir}, s.onSync
+	cfg.Directory = journalFiles{s.volume, name, dir}
+	cfg.OnSync = s.onSync
 	cfg.IsTemporary = func(err error) bool { return isFull(err) || isTemporary(err) }
 	cfg.RetryTimeout = s.retryTimeout
 	return journal.Open(cfg, from, replay)

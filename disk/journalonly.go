@@ -60,7 +60,8 @@ func (v *volume) handleFileError(err error) error {
 
 // keepInJournal makes the dirty record u of key journal-only, because its file cannot be written.
 func (s *Store) keepInJournal(key string, u *dirtyRecord, length int, err error) {
-	cause, now := causeOf(err), time.Now()
+	cause := causeOf(err)
+	now := time.Now()
 	s.logger.Debug("cannot write record file", "key", key, "error", err)
 	if s.dirty.setFailure(key, u, flushFailure{cause, int64(length) + typicalHeaderBytes, now, now}) {
 		dir, _ := splitPath(keyPath(key))

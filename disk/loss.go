@@ -85,7 +85,8 @@ func (s *Store) loadLoss() error {
 // next process may find no trace of it. Until the next checkpoint, each process finds the same
 // damage again, which is not another loss.
 func (s *Store) recordLoss(damage error) error {
-	l, place := s.Loss(), damage.Error()
+	l := s.Loss()
+	place := damage.Error()
 	if slices.Contains(l.Places, place) || len(l.Places) >= maxPlaces && !l.Accepted {
 		return nil
 	}

@@ -179,7 +179,9 @@ func (p *promises) replayEntry(at journal.Position, payload []byte, damage error
 		p.hasHorizon = true
 		return nil
 	}
-	key, b, err := "", version.Version{}, damage
+	key := ""
+	b := version.Version{}
+	err := damage
 	if err == nil {
 		key, b, err = decodeDrop(payload)
 	}

@@ -72,7 +72,8 @@ func (s *Store) Promise(key string, b version.Version) (replication.Meta, error)
 // The keys stay locked until the promises are durable, just as Apply locks them until the records are
 // durable. A concurrent record is therefore either returned by PromiseAll or subject to the promise.
 func (s *Store) PromiseAll(requests []replication.PromiseRequest) []replication.Outcome {
-	outcomes, keys := make([]replication.Outcome, len(requests)), make([]string, 0, len(requests))
+	outcomes := make([]replication.Outcome, len(requests))
+	keys := make([]string, 0, len(requests))
 	for i, f := range requests {
 		if outcomes[i].Err = validateRecord(&replication.Record{Key: f.Key, Version: f.Version, Deleted: true}); outcomes[i].Err == nil {
 			keys = append(keys, f.Key)
@@ -115,7 +116,9 @@ func (s *Store) planPromises(requests []replication.PromiseRequest, keys []strin
 		case f.Version.Floor().Compare(promised) <= 0 || f.Version.Floor().Compare(current.Meta.Version) <= 0:
 			outcomes[i].Err = promiseError(promised, current.Meta.Version)
 		default:
-			outcomes[i].Current, planned[k], granted = current.Meta, f.Version, append(granted, f)
+			outcomes[i].Current = current.Meta
+			planned[k] = f.Version
+			granted = append(granted, f)
 		}
 	}
 	return granted
@@ -148,7 +151,9 @@ func (p *promises) rotate() {
 	if passed < replication.FenceTime {
 		return
 	}
-	p.previous, p.current, p.rotated = p.current, promiseGeneration{}, now
+	p.previous = p.current
+	p.current = promiseGeneration{}
+	p.rotated = now
 	if passed >= 2*replication.FenceTime {
 		p.previous = promiseGeneration{}
 	}

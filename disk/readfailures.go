@@ -242,7 +242,8 @@ func (s *Store) retrySomeReads() (changed bool) {
 			keys = append(keys, h.key)
 		}
 	}
-	began, before := time.Now(), s.Stats()
+	began := time.Now()
+	before := s.Stats()
 	for _, key := range keys {
 		if s.stopping.Load() || time.Since(began) >= maxRetryTime {
 			break

@@ -102,7 +102,8 @@ func parseHeader(line []byte) (header, error) {
 	h.meta.Version, errs[0] = version.Parse(next("version="))
 	h.meta.Size, errs[1] = strconv.ParseInt(next("length="), 10, 64)
 	sum, err := strconv.ParseUint(next("crc32c="), 16, 32)
-	h.sum, errs[2] = uint32(sum), err
+	h.sum = uint32(sum)
+	errs[2] = err
 	h.meta.Deleted, errs[3] = strconv.ParseBool(next("deleted="))
 	if strings.HasPrefix(rest, "ends=") {
 		h.meta.Ends, errs[4] = strconv.ParseInt(next("ends="), 10, 64)

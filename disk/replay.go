@@ -80,9 +80,11 @@ func (r *replayer) replayEntry(at journal.Position, payload []byte, damage error
 
 // decodeEntry processes an entry. It returns an error if the entry is invalid.
 func (r *replayer) decodeEntry(at journal.Position, payload []byte) error {
-	kind, data := byte(0), payload
+	kind := byte(0)
+	data := payload
 	if len(payload) > 0 {
-		kind, data = payload[0], payload[1:]
+		kind = payload[0]
+		data = payload[1:]
 	}
 	h := r.store.history
 	switch kind {
@@ -156,7 +158,8 @@ func (r *replayer) finish() {
 // applyChange applies a change to the index, and to the dirty set what loadReplayed would not find
 // in the index. There are no other users of the store.
 func (s *Store) applyChange(c *change) {
-	key, v := c.record.Key, c.record.Version
+	key := c.record.Key
+	v := c.record.Version
 	current, exists := s.index.Find(key)
 	newer := v.Compare(current.Meta.Version)
 	if c.record.Deleted && exists && newer == 0 && !current.Damaged && !s.scannedFiles {

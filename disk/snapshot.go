@@ -164,7 +164,8 @@ func parseSnapshotRecord(b []byte, text string) (e index.Entry, rest []byte, err
 			return index.Entry{}, nil, fmt.Errorf("%w: invalid expiry time in snapshot", ErrBadContent)
 		}
 		e.Meta.Ends = int64(ends)
-		b, text = b[1+used:], text[1+used:]
+		b = b[1+used:]
+		text = text[1+used:]
 	}
 	if len(b) == 0 || len(b) < 1+int(b[0])+version.Size+1 {
 		return index.Entry{}, nil, fmt.Errorf("%w: truncated record in snapshot", ErrBadContent)

@@ -118,7 +118,8 @@ func (m *Membership) warnIfNotJoined(d *discovery, result dialResult, problem er
 // awaitNextRound waits until it is time to dial again, which is sooner for a node that is joining.
 // It returns false if ctx has ended.
 func (m *Membership) awaitNextRound(ctx context.Context, joining bool) bool {
-	short, long := min(m.cfg.RejoinEvery, m.cfg.BootstrapAfter)/4, m.cfg.RejoinEvery
+	short := min(m.cfg.RejoinEvery, m.cfg.BootstrapAfter) / 4
+	long := m.cfg.RejoinEvery
 	jitter := func(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2) }
 	end := time.Now().Add(jitter(long))
 	if !pause(ctx, m.cfg.ProbeInterval/10) { // if many nodes answer again, one round finds all
@@ -250,7 +251,8 @@ func (s silentAddresses) add(address netip.AddrPort, cause string, patience time
 // this one has never heard. When many nodes join at once, gossip is slow, and dialing one of them
 // tells of all.
 func (m *Membership) awaitsNewcomers() bool {
-	now, s := m.cfg.Now(), m.Snapshot()
+	now := m.cfg.Now()
+	s := m.Snapshot()
 	return m.knowsAny(func(id string, p *peer) bool {
 		member, isShown := s.Member(id)
 		return isShown && p.metAt.IsZero() && now.Sub(member.Since) < newcomerTime*m.cfg.ProbeInterval

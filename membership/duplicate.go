@@ -109,7 +109,8 @@ func (m *Membership) isOnlyMember() bool {
 // stays a cluster of its own when it is refused, see yieldID.
 func (m *Membership) compareClaims(ctx context.Context, address string, isSeed, isRefused bool) error {
 	m.claimLock.Lock()
-	own, isEnding := m.claim(), m.isEnding.Load()
+	own := m.claim()
+	isEnding := m.isEnding.Load()
 	m.claimLock.Unlock()
 	own.Invites = isSeed
 	if isEnding { // others may have joined this process since it gave way

@@ -34,20 +34,26 @@ func (m *Membership) memberlistConfig(v *gossipSession) (c *memberlist.Config, e
 	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true // with keys, nothing in the clear
 	c.AdvertiseAddr = place.IP.String()
 	c.AdvertisePort, _ = strconv.Atoi(portOf(*place)) // always a number
-	c.BindAddr, c.BindPort = c.AdvertiseAddr, c.AdvertisePort
+	c.BindAddr = c.AdvertiseAddr
+	c.BindPort = c.AdvertisePort
 	c.UDPBufferSize = maxPacket - 100
 	c.ProbeInterval = m.cfg.ProbeInterval
 	c.ProbeTimeout = m.cfg.ProbeInterval / 2
 	// Half of memberlist's default interval, and eight nodes instead of three, because there is
 	// much to spread when many nodes join. Each piece of news is sent as often as by default, but
 	// sooner, and without news nothing is sent.
-	c.GossipInterval, c.GossipNodes = m.cfg.ProbeInterval/10, 8
+	c.GossipInterval = m.cfg.ProbeInterval / 10
+	c.GossipNodes = 8
 	c.PushPullInterval = 15 * m.cfg.ProbeInterval
 	c.GossipToTheDeadTime = 30 * m.cfg.ProbeInterval
 	c.EnableCompression = false // packets are small anyway; compressed ones from others are accepted
 	c.TCPTimeout = 2 * time.Second
 	c.DeadNodeReclaimTime = time.Nanosecond // a dead node may return with another address at once
-	c.Delegate, c.Events, c.Merge, c.Alive, c.Ping = v.delegate, v, v.delegate, v.delegate, v.delegate
+	c.Delegate = v.delegate
+	c.Events = v
+	c.Merge = v.delegate
+	c.Alive = v.delegate
+	c.Ping = v.delegate
 	if c.MetricLabels, err = m.startMetrics(); err != nil {
 		return nil, fmt.Errorf("measure gossip: %w", err)
 	}
@@ -80,10 +86,12 @@ func (l *memberlistLog) Write(line []byte) (int, error) {
 	if l.ended {
 		return len(line), nil
 	}
-	level, text := hclog.Debug, strings.TrimSpace(string(line))
+	level := hclog.Debug
+	text := strings.TrimSpace(string(line))
 	for prefix, its := range map[string]hclog.Level{"[WARN] ": hclog.Warn, "[ERR] ": hclog.Error} {
 		if rest, found := strings.CutPrefix(text, prefix); found {
-			level, text = its, rest
+			level = its
+			text = rest
 		}
 	}
 	if level == hclog.Debug && !l.logger.IsDebug() {
@@ -204,7 +212,8 @@ func (g gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 		return err
 	}
 	g.mu.Lock()
-	self, allowed := g.self, g.mayGossipWith(n.Name, i)
+	self := g.self
+	allowed := g.mayGossipWith(n.Name, i)
 	g.mu.Unlock()
 	if allowed {
 		return nil

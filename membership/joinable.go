@@ -28,7 +28,8 @@ type joinableClusters struct {
 // cluster later, and this node with it.
 func (l *joinableClusters) add(id, cluster string) {
 	if l.fellows == nil {
-		l.fellows, l.ids = make(map[string]bool), make(map[string]bool)
+		l.fellows = make(map[string]bool)
+		l.ids = make(map[string]bool)
 	}
 	l.fellows[id] = true
 	if cluster != "" {

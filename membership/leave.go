@@ -94,7 +94,8 @@ func (m *Membership) MayLeave() error {
 // majority.
 func (m *Membership) checkMajorityWithout(r roster.Roster) error {
 	s := m.Snapshot()
-	stay, live := 0, 0
+	stay := 0
+	live := 0
 	for _, id := range r.Members() {
 		if id == m.cfg.ID {
 			continue

@@ -409,7 +409,11 @@ func (m *Membership) Failed(id string, sent time.Time, err error) {
 
 // markRecovered records that a node gossips or answers again.
 func (p *peer) markRecovered() {
-	p.unresponsive, p.presumedDead, p.firstRefusal, p.lastRefusal, p.recoveredAt = false, false, time.Time{}, time.Time{}, time.Now()
+	p.unresponsive = false
+	p.presumedDead = false
+	p.firstRefusal = time.Time{}
+	p.lastRefusal = time.Time{}
+	p.recoveredAt = time.Now()
 }
 
 // Answered reports that a node has answered a request. If the node was unresponsive before, it is

@@ -20,7 +20,8 @@ type Neighbour struct {
 // nodes at one address that are not enrolled, only the last one counts: a node that archives its
 // data in order to join has a new id afterwards.
 func (m *Membership) Neighbours() (all []Neighbour) {
-	known, s := m.ledger.Knowledge(), m.Snapshot()
+	known := m.ledger.Knowledge()
+	s := m.Snapshot()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	last := make(map[string]int64)

@@ -216,7 +216,8 @@ func (m *Membership) mergeInfo(id string, i info, raw string) *peer {
 		m.peers[id] = p
 	}
 	if !known || i.supersedes(p.info) {
-		p.info, p.raw = i, raw
+		p.info = i
+		p.raw = raw
 		m.infoChanges++
 	}
 	return p

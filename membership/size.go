@@ -38,7 +38,8 @@ func (m *Membership) ownSizing() *sizing {
 // The result has the largest size, so that no member is removed that any node is configured to keep.
 // It has the longest absences, because a node that joined or restarted recently has counted less.
 func (m *Membership) surveySizing(ctx context.Context, s *Snapshot) (all *sizing, complete bool) {
-	all, complete = m.ownSizing(), true
+	all = m.ownSizing()
+	complete = true
 	var mu sync.Mutex // guards all and complete
 	forAll(s.Members, func(member Member) {
 		if member.ID == m.cfg.ID || !member.Live {
@@ -106,7 +107,8 @@ func (m *Membership) displacedMember(ctx context.Context, s *Snapshot, r roster.
 // findSurplus returns a member to remove because it is down and r is larger than its intended size.
 // delay is for how long some member must have been down before this node acts.
 func (m *Membership) findSurplus(ctx context.Context, r roster.Roster, delay time.Duration) (down Member, found bool) {
-	s, n := m.Snapshot(), len(r.Members())
+	s := m.Snapshot()
+	n := len(r.Members())
 	isDue := func(member Member) bool { return m.absentFor(member.ID) >= delay }
 	if !m.isAboveSize(n) || !slices.ContainsFunc(downMembers(s, r), isDue) {
 		return Member{}, false

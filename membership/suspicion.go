@@ -71,7 +71,8 @@ func (m *Membership) recordSuspicion(id string, now time.Time) (isNew, send bool
 	}
 	p.suspectedAt = now
 	if now.Sub(m.suspicions.since) >= suspicionPeriod*m.cfg.ProbeInterval {
-		m.suspicions.since, m.suspicions.sent = now, 0
+		m.suspicions.since = now
+		m.suspicions.sent = 0
 	}
 	m.suspicions.sent++
 	return true, m.suspicions.sent <= maxSuspicions

@@ -54,7 +54,9 @@ func (m *Membership) describeVacancies(r roster.Roster) {
 			}
 			if m.peers[vacancy] == nil {
 				i := p.info
-				i.Synced, i.Draining, i.Disk = false, false, ""
+				i.Synced = false
+				i.Draining = false
+				i.Disk = ""
 				m.mergeInfo(vacancy, i, "")
 			}
 			if entry := m.states[id]; entry.state == Failed || entry.state == Stopped {

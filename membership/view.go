@@ -147,7 +147,8 @@ func (m *Membership) refreshSelf(force roster.Roster, now time.Time) {
 	}
 	m.lastInfoAt = max(now.UnixNano(), m.lastInfoAt+1)
 	self.At = m.lastInfoAt
-	m.self, m.published = self, self
+	m.self = self
+	m.published = self
 	m.infoChanges++
 }
 
@@ -262,9 +263,11 @@ func (m *Membership) expireNewcomers() {
 // of its state. The caller holds m.mu.
 func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Time) (Member, bool) {
 	member := Member{ID: id, Counted: known.Roster.Has(id), Enrolled: known.HasEnrolled(id), Vacant: roster.IsVacancy(id)}
-	i, shown := m.self, true
+	i := m.self
+	shown := true
 	if id == m.cfg.ID {
-		member.State, member.Live = m.selfState(known.Roster), true
+		member.State = m.selfState(known.Roster)
+		member.Live = true
 	} else {
 		p, found := m.peers[id]
 		if !found {
@@ -284,7 +287,10 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	if !hadState || before.state != member.State {
 		m.states[id] = stateEntry{member.State, now}
 	}
-	member.Name, member.Address, member.Version, member.Disk = i.Name, i.Address, i.Version, i.Disk
+	member.Name = i.Name
+	member.Address = i.Address
+	member.Version = i.Version
+	member.Disk = i.Disk
 	member.Protocol = i.Protocol
 	// A statement made as a learner does not hold for a member.
 	member.Synced = i.Synced && (i.Counted || !member.Counted)

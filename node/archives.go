@@ -101,12 +101,14 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 			continue
 		}
 		missing++
-		batch, batchBytes = append(batch, record), batchBytes+len(record.Value)
+		batch = append(batch, record)
+		batchBytes += len(record.Value)
 		if len(batch) >= maxArchiveRecords || batchBytes >= maxArchiveBytes {
 			if err := n.writeArchived(archive, batch); err != nil {
 				return err
 			}
-			batch, batchBytes = nil, 0
+			batch = nil
+			batchBytes = 0
 		}
 	}
 	if err := n.writeArchived(archive, batch); err != nil {

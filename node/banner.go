@@ -30,7 +30,8 @@ func (n *Node) printBanner() {
 	n.printWarnings()
 	host, port, _ := net.SplitHostPort(n.address) // always valid
 	next, _ := strconv.Atoi(port)
-	curlOptions, redisOptions := "", ""
+	curlOptions := ""
+	redisOptions := ""
 	if n.certificate != nil {
 		host, curlOptions = n.certificate.CurlAdvice(host)
 		redisOptions = "--tls " + curlOptions // redis-cli has the same --cacert option
@@ -40,7 +41,8 @@ func (n *Node) printBanner() {
 		redisOptions += "-a TOKEN "
 	}
 	url := client.ServerURL(net.JoinHostPort(host, port), n.certificate != nil)
-	wait, example := n.describeWait(), url+"/foo"
+	wait := n.describeWait()
+	example := url + "/foo"
 	if wait != "" {
 		wait += "; until then only ?w=1 and ?r=1 are served\n"
 		example = fmt.Sprintf(`"%s/foo?w=1"`, url)
@@ -131,7 +133,10 @@ const (
 
 // logAdvice logs warnings for operators who are new to clusters, until ctx ends.
 func (n *Node) logAdvice(ctx context.Context) {
-	logged, last, checks, isClockLogged := "", "", 0, false
+	logged := ""
+	last := ""
+	checks := 0
+	isClockLogged := false
 	for sleep.For(ctx, adviceInterval) == nil {
 		if !isClockLogged && n.reliesOnOwnClock() {
 			n.logger.Info("this machine's clock is not synchronised: " + verdict.ClockRisk)
@@ -139,7 +144,8 @@ func (n *Node) logAdvice(ctx context.Context) {
 		}
 		advice := n.currentAdvice()
 		if checks++; advice != last {
-			last, checks = advice, 1
+			last = advice
+			checks = 1
 		}
 		if checks < minAdviceChecks || advice == logged {
 			continue

@@ -296,9 +296,11 @@ func (c Config) seedProblem(seed string) string {
 	ip, ipErr := netip.ParseAddr(seedHost)
 	bothFamilies := bind.Is6() && bind.IsUnspecified()
 	if bindErr == nil && ipErr == nil && bind.Unmap().Is4() != ip.Unmap().Is4() && !bothFamilies {
-		family, other := "IPv4", loopback
+		family := "IPv4"
+		other := loopback
 		if ip.Unmap().Is6() {
-			family, other = "IPv6", "::1"
+			family = "IPv6"
+			other = "::1"
 		}
 		switch {
 		case ip.Unmap().IsLoopback():

@@ -173,13 +173,15 @@ var keyText = regexp.MustCompile(`(keys[/\\][0-9a-f]{2}[/\\])[^\s:"]+|` +
 func withoutKeys(fields []any) []any {
 	kept := make([]any, 0, len(fields)+2)
 	for i := 0; i+1 < len(fields); i += 2 {
-		name, value := fields[i], fields[i+1]
+		name := fields[i]
+		value := fields[i+1]
 		if name == "key" {
 			continue
 		}
 		text, isText := value.(string)
 		if err, isError := value.(error); isError {
-			text, isText = err.Error(), true
+			text = err.Error()
+			isText = true
 		}
 		if isText && keyText.MatchString(text) {
 			value = keyText.ReplaceAllString(text, "${1}${2}${4}...${3}")

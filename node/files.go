@@ -129,7 +129,8 @@ func (n *Node) reloadAllFiles() {
 // remindOfExpiry logs that the certificate expires soon, unless it did so shortly before. reminded
 // is when it did so last, and it returns the new value.
 func (n *Node) remindOfExpiry(reminded time.Time) time.Time {
-	lifetime, now := n.certificateLifetime(), time.Now()
+	lifetime := n.certificateLifetime()
+	now := time.Now()
 	if lifetime == nil || !lifetime.EndsSoon(now) || now.Sub(reminded) < expiryReminderInterval {
 		return reminded
 	}

@@ -95,7 +95,8 @@ func (n *Node) countLive() (count int) {
 
 // hasMajority reports whether a majority of the members is live, this node included.
 func (n *Node) hasMajority() bool {
-	s, live := n.membership.Snapshot(), 0
+	s := n.membership.Snapshot()
+	live := 0
 	for _, m := range s.Members {
 		if m.Live && m.Counted {
 			live++

@@ -118,7 +118,8 @@ func Open(cfg Config) (*Node, error) {
 func newNode(cfg Config) *Node {
 	cfg = cfg.withDefaults()
 	cfg.Logger = &dedupLogger{Logger: cfg.Logger}
-	log, budget := events.New(), processBudget()
+	log := events.New()
+	budget := processBudget()
 	n := &Node{
 		cfg: cfg, logger: newDedupLogger(cfg.Logger, log), events: log, origin: 1 + rand.Uint64N(math.MaxUint64), port: cfg.Port, metrics: metrics.New(cfg.Version),
 		rollbacks: make(chan error, 1), leaveRequests: make(chan struct{}, 1), credentials: new(credentials),
@@ -158,7 +159,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	n.links = peer.NewLinkProber(n.membership.Neighbours, n.membership.Check, n.logger)
 	// The client and the membership need each other. Nothing is sent before Run.
-	n.peers.Hello, n.peers.Addresses, n.peers.Roster, n.peers.OnTrouble = n.membership.Hello, n.membership.Address, n.membership, n.links.RecordBack
+	n.peers.Hello = n.membership.Hello
+	n.peers.Addresses = n.membership.Address
+	n.peers.Roster = n.membership
+	n.peers.OnTrouble = n.links.RecordBack
 	return n.createReplication(clock)
 }
 

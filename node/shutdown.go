@@ -48,7 +48,8 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 	reserve := min(maxReserve, timeout/2)
 	requestsEnd := now.Add(timeout - reserve)
 	reserve = max(reserve, minReserve)
-	membersEnd, end := requestsEnd.Add(reserve*3/4), requestsEnd.Add(reserve)
+	membersEnd := requestsEnd.Add(reserve * 3 / 4)
+	end := requestsEnd.Add(reserve)
 	var progress func() int64
 	if n.archive != nil {
 		progress = n.store.Written

@@ -87,7 +87,8 @@ type progress struct {
 // the node can still serve its data.
 func (p progress) feedWatchdog(ctx context.Context, timeout time.Duration, feed func()) {
 	for {
-		syncs, rounds := p.syncs(), p.rounds()
+		syncs := p.syncs()
+		rounds := p.rounds()
 		if sleep.For(ctx, timeout/watchdogFraction) != nil {
 			return
 		}

@@ -186,7 +186,8 @@ func (r *remoteCommands) openBackup(name string) (*backupFile, error) {
 		return nil, errors.Join(fmt.Errorf("read %s: is a directory", name), file.Close())
 	}
 	if err == nil && info.Mode().IsRegular() {
-		f.size, f.seeker = info.Size(), file
+		f.size = info.Size()
+		f.seeker = file
 	}
 	return f, nil
 }

@@ -139,7 +139,8 @@ func (b *bench) runBench(ctx context.Context) error {
 
 // describeEffect returns what the run will do to the cluster, for the confirmation.
 func (b *bench) describeEffect(m client.Members) string {
-	pace, keys := "at full speed", "overwrite and delete"
+	pace := "at full speed"
+	keys := "overwrite and delete"
 	if b.Rate > 0 {
 		pace = fmt.Sprintf("at %v requests per second", b.Rate)
 	}
@@ -214,7 +215,8 @@ func (b *bench) runLoad(ctx context.Context, name string, cfg load.Config, durat
 	defer l.Stop()
 	progress := newProgress(b.stderr, name)
 	defer progress.clear()
-	start, warm := time.Now(), duration == 0
+	start := time.Now()
+	warm := duration == 0
 	tick := time.Tick(20 * time.Millisecond)
 	for {
 		select {
@@ -247,7 +249,9 @@ func (b *bench) deleteKeys(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), limit, timeoutError(limit))
 	defer cancel()
 	cfg := b.newLoad(load.Delete)
-	cfg.Keys, cfg.Requests, cfg.Retry = nil, b.stored, true
+	cfg.Keys = nil
+	cfg.Requests = b.stored
+	cfg.Retry = true
 	if _, err := b.runLoad(ctx, "delete", cfg, 0); err != nil {
 		return fmt.Errorf("could not delete all keys that start with %s: %w", b.prefix, err)
 	}

@@ -30,7 +30,9 @@ const (
 func tuneCollector() {
 	limit := debug.SetMemoryLimit(-1) // a negative limit changes nothing
 	ballast := make([]byte, min(maxBallast, limit/64))
-	adjusts, largePages, current := os.Getenv("GOGC") == "", canUseLargePages(), 100
+	adjusts := os.Getenv("GOGC") == ""
+	largePages := canUseLargePages()
+	current := 100
 	afterEachCollection(func() {
 		if percent := gcPercent(liveHeap(), uint64(len(ballast))); adjusts && percent != current {
 			debug.SetGCPercent(percent)

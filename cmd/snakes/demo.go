@@ -184,9 +184,11 @@ func awaitCluster(ctx context.Context, addresses []string) error {
 func (d *demo) formatGuide(dir string, addresses []string) string {
 	var b strings.Builder
 	last := len(addresses) - 1
-	nodes, commands := fmt.Sprintf("%d nodes are running", len(addresses)), "To start the same nodes yourself"
+	nodes := fmt.Sprintf("%d nodes are running", len(addresses))
+	commands := "To start the same nodes yourself"
 	if len(addresses) == 1 {
-		nodes, commands = "1 node is running", "To start the same node yourself"
+		nodes = "1 node is running"
+		commands = "To start the same node yourself"
 	}
 	fmt.Fprintf(&b, "%s, with temporary data in %s. Press Ctrl-C to stop.\n%s:\n\n", nodes, dir, commands)
 	for i, address := range addresses {

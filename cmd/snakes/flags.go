@@ -184,7 +184,8 @@ func describeFlagError(err error) string {
 	if !ok {
 		return err.Error()
 	}
-	flag, value := e.GetFlag(), e.GetValue()
+	flag := e.GetFlag()
+	value := e.GetValue()
 	return fmt.Sprintf("--%s %q %s", flag.Name, value, describeValueError(flag, value, e.Unwrap()))
 }
 

@@ -83,7 +83,8 @@ func findMemberByNameOrID(members client.Members, nameOrID string) (client.Membe
 	var ids []string
 	for _, m := range members.Members {
 		if m.Name == nameOrID {
-			found, ids = m, append(ids, m.ID)
+			found = m
+			ids = append(ids, m.ID)
 		}
 	}
 	switch len(ids) {

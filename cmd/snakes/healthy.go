@@ -33,7 +33,8 @@ This command sends no token and accepts any TLS certificate.`,
 // again by TLS and takes any certificate, because neither request nor answer is secret.
 func (r *remoteCommands) probe(ctx context.Context, path string, config *tls.Config) error {
 	servers, source := r.serversFlag()
-	named, fallback := &http.Transport{TLSClientConfig: config}, &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	named := &http.Transport{TLSClientConfig: config}
+	fallback := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	defer named.CloseIdleConnections()
 	defer fallback.CloseIdleConnections()
 	c, err := client.New(client.Config{Servers: servers, HTTPClient: &http.Client{Transport: tlsFallback{named, fallback}}})

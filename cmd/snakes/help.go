@@ -32,7 +32,8 @@ const (
 // describeRoot sets the help of root, with its commands in groups and its flags by how often they are
 // needed. root has all of them.
 func describeRoot(root *cobra.Command) {
-	common, others := pflag.NewFlagSet("common", pflag.ContinueOnError), pflag.NewFlagSet("others", pflag.ContinueOnError)
+	common := pflag.NewFlagSet("common", pflag.ContinueOnError)
+	others := pflag.NewFlagSet("others", pflag.ContinueOnError)
 	common.SortFlags = false
 	for _, name := range commonFlags {
 		common.AddFlag(root.Flag(name))

@@ -84,9 +84,11 @@ func checkImportArguments(cmd *cobra.Command, args []string) error {
 	if err := checkArguments("FILE|URL|-")(cmd, args); err != nil {
 		return err
 	}
-	unused, appliesTo := redisFlags, "a Redis URL"
+	unused := redisFlags
+	appliesTo := "a Redis URL"
 	if isRedisSource(args[0]) {
-		unused, appliesTo = []string{"format", "keep-slash"}, "a file"
+		unused = []string{"format", "keep-slash"}
+		appliesTo = "a file"
 	}
 	if i := slices.IndexFunc(unused, cmd.Flags().Changed); i >= 0 {
 		return usageErrorf(cmd, "--%s only applies to an import from %s", unused[i], appliesTo)

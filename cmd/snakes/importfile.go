@@ -37,7 +37,8 @@ func (i *importer) entries(yield func(stored, error) bool) {
 		}
 		e.KeepSlash = e.KeepSlash || i.keepSlash
 		if i.prefix != "" {
-			e.Key, e.KeepSlash = i.prefix+e.Name(), i.keepSlash
+			e.Key = i.prefix + e.Name()
+			e.KeepSlash = i.keepSlash
 		}
 		s := stored{Entry: e, line: i.file.Line()}
 		switch {
@@ -227,12 +228,14 @@ func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 		if e.invalid != nil || e.Folder || !e.Ends.IsZero() && value.TTL < client.MinTTL {
 			continue
 		}
-		batch, size = append(batch, client.Operation{Method: http.MethodPut, Key: e.key, Value: value, Condition: client.Condition{Absent: i.ifAbsent}}), size+len(e.Value)
+		batch = append(batch, client.Operation{Method: http.MethodPut, Key: e.key, Value: value, Condition: client.Condition{Absent: i.ifAbsent}})
+		size += len(e.Value)
 		if len(batch) == client.MaxBatch || size > client.MaxBatchBytes {
 			if err := i.putBatch(ctx, c, batch); err != nil {
 				return err
 			}
-			batch, size = nil, 0
+			batch = nil
+			size = 0
 		}
 	}
 	if err := i.putBatch(ctx, c, batch); err != nil {

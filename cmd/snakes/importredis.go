@@ -131,9 +131,11 @@ func systemRootsWith(file string) (*x509.CertPool, error) {
 func (r *remoteCommands) redisTargets(c *client.Client, database int) (targets []redisimport.Endpoint) {
 	for _, server := range c.Servers() {
 		u, _ := url.Parse(server) // the client has parsed it
-		target, port := redisimport.Endpoint{Password: r.token, Database: database}, "80"
+		target := redisimport.Endpoint{Password: r.token, Database: database}
+		port := "80"
 		if u.Scheme == "https" {
-			target.TLS, port = &tls.Config{RootCAs: r.rootCAs}, "443"
+			target.TLS = &tls.Config{RootCAs: r.rootCAs}
+			port = "443"
 		}
 		target.Address = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))
 		targets = append(targets, target)

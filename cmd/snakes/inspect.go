@@ -49,7 +49,8 @@ func formatInspection(found client.Inspection) []byte {
 	}
 	printRow("NAME", "STATE", "WINS", "VERSION", "SIZE", "CHECKSUM", "ID", "ERROR")
 	for _, replica := range found.Replicas {
-		wins, size := "", ""
+		wins := ""
+		size := ""
 		if found.Winner != "" && replica.Version == found.Winner {
 			wins = "yes"
 		}

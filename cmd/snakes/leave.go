@@ -114,7 +114,8 @@ func (d *departure) await(ctx context.Context) error {
 		case own.Stays != "":
 			return fmt.Errorf("%s did not leave and accepts writes again: %s", d.leaving.Name, own.Stays)
 		case isLeaving(own):
-			lastAnswer, lastLeaving = now, now
+			lastAnswer = now
+			lastLeaving = now
 		case now.Sub(lastLeaving) > d.startLimit:
 			return fmt.Errorf("%s did not leave: it was restarted and is still a member; run this command again to retry", d.leaving.Name)
 		default:

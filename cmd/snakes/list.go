@@ -50,7 +50,8 @@ With --delimiter /, it lists one level of a hierarchy. Keys that have another sl
 // listKeys prints the pages from span on, at most limit keys and folders unless limit is 0.
 // --timeout applies to each page.
 func (r *remoteCommands) listKeys(ctx context.Context, c *client.Client, span client.Span, level client.Level, limit int, long bool) error {
-	remaining, listed := limit, 0
+	remaining := limit
+	listed := 0
 	for {
 		if limit > 0 {
 			span.Limit = min(remaining, client.MaxPage)

@@ -30,7 +30,10 @@ type lockError struct{ problem string }
 func (e *lockError) Error() string { return e.problem }
 
 func (r *remoteCommands) newLockCommand() *cobra.Command {
-	ttl, noWait, list, holders := lockTTL{timeToLive(client.DefaultLockTTL)}, false, false, 1
+	ttl := lockTTL{timeToLive(client.DefaultLockTTL)}
+	noWait := false
+	list := false
+	holders := 1
 	cmd := &cobra.Command{
 		Use: "lock NAME [-- COMMAND [ARG]...]", Short: "Run a command while holding a lock",
 		Long: `Acquires the lock NAME, runs COMMAND while holding it, and exits with the exit code of COMMAND. Without a COMMAND, it holds
@@ -203,7 +206,9 @@ func (r *remoteCommands) holdLock(ctx context.Context, l *client.Lock, name stri
 // lock is lost.
 func (r *remoteCommands) runCommandWithLock(l *client.Lock, name string, command []string, signals <-chan os.Signal) error {
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = r.stdin, r.stdout, r.stderr
+	cmd.Stdin = r.stdin
+	cmd.Stdout = r.stdout
+	cmd.Stderr = r.stderr
 	cmd.Env = append(slices.Clip(r.environ), "SNAKES_LOCK="+name, "SNAKES_LOCK_TOKEN="+strconv.FormatInt(l.Token(), 10), "SNAKES_LOCK_PLACE="+strconv.Itoa(l.Place()))
 	atTerminal := isTerminal(r.stdin)
 	child, err := r.startChild(cmd, !atTerminal)

@@ -45,7 +45,9 @@ type logLine struct {
 // broken pipe returns an error instead of ending the process.
 func (l *logBuffer) startWriter(out io.Writer) {
 	signal.Ignore(syscall.SIGPIPE) // see package os/signal, SIGPIPE
-	l.out, l.lines, l.closed = out, make(chan logLine, maxLogLines), make(chan struct{})
+	l.out = out
+	l.lines = make(chan logLine, maxLogLines)
+	l.closed = make(chan struct{})
 	go l.writeLines()
 }
 

@@ -86,11 +86,18 @@ func (r *remoteCommands) fetchTableAndState(ctx context.Context, c *client.Clien
 	if table, err = c.Raw(limited, r.membersPath()); err != nil {
 		return nil, "", err
 	}
-	members.Disk.Free, members.Tombstones = 0, 0
-	members.Index.Used, members.Index.Reusable, members.ExpiryLag = 0, 0, 0
+	members.Disk.Free = 0
+	members.Tombstones = 0
+	members.Index.Used = 0
+	members.Index.Reusable = 0
+	members.ExpiryLag = 0
 	for i := range members.Members {
 		m := &members.Members[i]
-		m.RTT, m.ClockSkew, m.Keys, m.Behind, m.Blocks = 0, 0, 0, 0, 0
+		m.RTT = 0
+		m.ClockSkew = 0
+		m.Keys = 0
+		m.Behind = 0
+		m.Blocks = 0
 	}
 	text, err := json.Marshal(members)
 	return table, string(text), err

@@ -54,7 +54,8 @@ func findMemoryHigh(groups, root string) (high uint64, found bool) {
 			// There is no file in the root, and none without the memory controller.
 			limit, _ := os.ReadFile(filepath.Join(root, group, "memory.high"))
 			if bytes, err := strconv.ParseUint(strings.TrimSpace(string(limit)), 10, 64); err == nil && (!found || bytes < high) { // not "max"
-				high, found = bytes, true
+				high = bytes
+				found = true
 			}
 			if group == "/" {
 				return high, found

@@ -69,7 +69,9 @@ func missingHeap() int {
 	}
 	metrics.Read(sizes)
 	size := func(i int) uint64 { return sizes[i].Value.Uint64() }
-	goal, used, free := size(0), size(1)+size(2), size(3)+size(4)
+	goal := size(0)
+	used := size(1) + size(2)
+	free := size(3) + size(4)
 	limit := uint64(debug.SetMemoryLimit(-1)) / largeHeapShare // a negative limit changes nothing
 	if goal < minLargeHeap || goal > limit || goal <= used+free {
 		return 0

@@ -56,10 +56,13 @@ func newReactor(w *watcher, command []string) *reactor {
 
 // runCommands runs commands until the watch ends, and then ends those that still run.
 func (r *reactor) runCommands(ctx context.Context, c *client.Client, what client.Watch) error {
-	what.Values, what.Complete, what.Outages = true, true, true
+	what.Values = true
+	what.Complete = true
+	what.Outages = true
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	events, end := make(chan client.Event), make(chan error, 1)
+	events := make(chan client.Event)
+	end := make(chan error, 1)
 	go func() { end <- r.forwardEvents(ctx, c.Watch(ctx, what), events) }()
 	err := r.handleEvents(ctx, events, end)
 	stop()
@@ -123,7 +126,8 @@ func (r *reactor) handleEvent(e client.Event) {
 	case client.Put, client.Deleted:
 		r.handleChange(e)
 	case client.Reset:
-		r.wasReset, r.notSeenSince = true, make(map[string]bool)
+		r.wasReset = true
+		r.notSeenSince = make(map[string]bool)
 		for key := range r.keys {
 			r.notSeenSince[key] = true
 		}
@@ -163,7 +167,9 @@ func (r *reactor) handleChange(e client.Event) {
 func (r *reactor) startNext(ctx context.Context) {
 	k := r.keys[r.queue[0]]
 	e := *k.next
-	r.queue, k.next, k.running = r.queue[1:], nil, true
+	r.queue = r.queue[1:]
+	k.next = nil
+	k.running = true
 	r.running++
 	r.started++
 	go func() { r.results <- commandResult{e.Key, r.runCommand(ctx, e)} }()
@@ -186,7 +192,8 @@ func (r *reactor) handleResult(key string) {
 // prints that.
 func (r *reactor) runCommand(ctx context.Context, e client.Event) error {
 	cmd := exec.Command(r.command[0], r.command[1:]...)
-	cmd.Stdout, cmd.Stderr = r.stdout, r.stderr
+	cmd.Stdout = r.stdout
+	cmd.Stderr = r.stderr
 	if cmd.Stdin = bytes.NewReader(nil); e.Value != nil {
 		cmd.Stdin = bytes.NewReader(e.Value.Data)
 	}

@@ -170,9 +170,11 @@ func (r *remoteCommands) printWaiting(what, why string) {
 // readToken returns the token to send to nodes: the one in --token-file, SNAKES_TOKEN or
 // SNAKES_TOKEN_FILE. It is empty if there is none.
 func (r *remoteCommands) readToken() (string, error) {
-	file, source := r.tokenFile, "--token-file"
+	file := r.tokenFile
+	source := "--token-file"
 	if file == "" && r.getenv("SNAKES_TOKEN") == "" {
-		file, source = r.setting("SNAKES_TOKEN_FILE"), "SNAKES_TOKEN_FILE in the environment"
+		file = r.setting("SNAKES_TOKEN_FILE")
+		source = "SNAKES_TOKEN_FILE in the environment"
 	}
 	if file == "" {
 		text := strings.TrimSpace(r.getenv("SNAKES_TOKEN")) // the nodes remove quotes
@@ -190,9 +192,11 @@ func (r *remoteCommands) readToken() (string, error) {
 
 // readRootCAs returns the certificate authorities to trust, nil for those of the system.
 func (r *remoteCommands) readRootCAs() (*x509.CertPool, error) {
-	file, source := r.caFile, "--cacert"
+	file := r.caFile
+	source := "--cacert"
 	if file == "" {
-		file, source = r.setting("SNAKES_CACERT"), "SNAKES_CACERT in the environment"
+		file = r.setting("SNAKES_CACERT")
+		source = "SNAKES_CACERT in the environment"
 	}
 	if file == "" {
 		return nil, nil

@@ -42,9 +42,11 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 	if !isDenied && !errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}
-	path, place := cfg.Data, "/var/lib/snakes, or mount your disk there"
+	path := cfg.Data
+	place := "/var/lib/snakes, or mount your disk there"
 	if failed, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, node.ErrFile) {
-		path, place = failed.Path, "/etc/snakes"
+		path = failed.Path
+		place = "/etc/snakes"
 	}
 	for dir, setting := range hiddenDirs {
 		if strings.HasPrefix(filepath.Clean(path), dir+"/") {

@@ -162,7 +162,8 @@ func (r *remoteCommands) printStatus(views []client.View) (verdict.Word, error) 
 // completeCommands adds the flags that the user has given to the command lines that ask a node, so that
 // they work as they are printed.
 func (r *remoteCommands) completeCommands(problems []verdict.Problem) {
-	flags, curlFlags := "", ""
+	flags := ""
+	curlFlags := ""
 	if r.tokenFile != "" {
 		flags += " --token-file " + verdict.Quote(r.tokenFile)
 	}
@@ -245,7 +246,8 @@ func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait
 		if isPermanent(err) {
 			return err
 		}
-		last, lastErr = views, err
+		last = views
+		lastErr = err
 	}
 	if lastErr != nil {
 		return lastErr
@@ -358,7 +360,10 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 	printRow("NAME", "ADDRESS", "STATE", "FOR", "READY", "WRITES", "SEES", "KEYS", "BEHIND", "BLOCKS", "SKEW", "DISK", "VERSION")
 	byName := func(a, b client.Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) }
 	for _, m := range slices.SortedFunc(maps.Values(members), byName) {
-		ready, writes, sees, disk := "-", "-", "-", "-"
+		ready := "-"
+		writes := "-"
+		sees := "-"
+		disk := "-"
 		if own := answers[m.ID]; own != nil {
 			ready, writes = yesOrNo(len(own.Unready) == 0), yesOrNo(own.Writable)
 			sees, disk = fmt.Sprintf("%d/%d", own.Alive, own.Known), formatDisk(own.Disk)
@@ -377,7 +382,8 @@ func mergeMember(before, m client.Member, isOwn bool) client.Member {
 	if isOwn {
 		merged = m
 	}
-	merged.Behind, merged.Blocks = max(m.Behind, before.Behind), max(m.Blocks, before.Blocks)
+	merged.Behind = max(m.Behind, before.Behind)
+	merged.Blocks = max(m.Blocks, before.Blocks)
 	return merged
 }
 

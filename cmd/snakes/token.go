@@ -63,7 +63,8 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || !slices.Contains(cmd.ValidArgs, args[0]) {
 		return usageErrorf(cmd, "the first argument must be add, list or remove")
 	}
-	action, names := args[0], len(args)-1
+	action := args[0]
+	names := len(args) - 1
 	for _, flag := range tokenFlags {
 		if cmd.Flags().Changed(flag[0]) && action != flag[1] {
 			return usageErrorf(cmd, "--%s only applies to 'snakes token %s'", flag[0], flag[1])

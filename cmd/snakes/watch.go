@@ -91,7 +91,8 @@ func (w *watcher) runWatch(cmd *cobra.Command, args []string) error {
 	case w.timeout == 0 || len(command) > 0 && !timeoutGiven:
 		what.First, what.Patience = -1, -1 // never give up
 	case timeoutGiven:
-		what.First, what.Patience = w.timeout, w.timeout
+		what.First = w.timeout
+		what.Patience = w.timeout
 	default:
 		what.First = w.timeout
 	}

@@ -14,9 +14,12 @@ import (
 func (x *Index) FinishLoading() (sort func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.damage.found, x.damage.repaired = uint64(len(x.damage.cells)+len(x.unreadable)), 0
+	x.damage.found = uint64(len(x.damage.cells) + len(x.unreadable))
+	x.damage.repaired = 0
 	x.expired = 0
-	keys, tombstones, expiring := make([]cellRef, 0, x.table.len()), []cellRef(nil), make([]expiry, 0, len(x.expiries.times))
+	keys := make([]cellRef, 0, x.table.len())
+	tombstones := []cellRef(nil)
+	expiring := make([]expiry, 0, len(x.expiries.times))
 	dots := make(map[uint64][]dotEntry)
 	for _, r := range x.unsorted {
 		c := x.cells.load(r)
@@ -86,6 +89,7 @@ func (x *Index) applyChanges(began *Snapshot, byTime *sortedList[expiry]) {
 	}
 	x.byKey.keepSubtotals(x.usageOf)
 	delete(x.snapshots, began)
-	x.expiries.byTime, x.unsorted = byTime, nil
+	x.expiries.byTime = byTime
+	x.unsorted = nil
 	close(x.sorted)
 }

@@ -81,7 +81,8 @@ func (l *sortedList[E]) add(e E, before func(E) bool) {
 		l.blocks[b] = block[E]{elements: slices.Clone(all[:blockLength/2]), subtotal: left}
 		l.blocks = slices.Insert(l.blocks, b+1, block[E]{elements: slices.Clone(all[blockLength/2:]), subtotal: right})
 		if i > blockLength/2 {
-			b, i = b+1, i-blockLength/2
+			b++
+			i = i - blockLength/2
 		}
 	}
 	l.blocks[b].elements = slices.Insert(l.writableBlock(b), i, e)
@@ -114,7 +115,8 @@ func (l *sortedList[E]) remove(e E, before func(E) bool) {
 // writableBlock returns the elements of a block for changing. It copies them if they are shared.
 func (l *sortedList[E]) writableBlock(b int) []E {
 	if l.blocks[b].shared {
-		l.blocks[b].elements, l.blocks[b].shared = slices.Clone(l.blocks[b].elements), false
+		l.blocks[b].elements = slices.Clone(l.blocks[b].elements)
+		l.blocks[b].shared = false
 	}
 	return l.blocks[b].elements
 }
@@ -138,7 +140,8 @@ func (l *sortedList[E]) valuesFrom(before func(E) bool) iter.Seq[E] {
 func (l *sortedList[E]) shareFrom(before func(E) bool) [][]E {
 	b, i := l.search(before)
 	if b < len(l.blocks) && i == len(l.blocks[b].elements) {
-		b, i = b+1, 0
+		b++
+		i = 0
 	}
 	parts := make([][]E, 0, len(l.blocks)-b)
 	for ; b < len(l.blocks); b, i = b+1, 0 {
@@ -181,7 +184,8 @@ func (l *sortedList[E]) runsBetween(beforeStart, beforeEnd func(E) bool) iter.Se
 		b, start := l.search(beforeStart)
 		last, end := l.search(beforeEnd)
 		for ; b <= last && b < len(l.blocks); b, start = b+1, 0 {
-			run, usage := l.blocks[b].elements, l.blocks[b].subtotal
+			run := l.blocks[b].elements
+			usage := l.blocks[b].subtotal
 			if b == last {
 				run = run[:end]
 			}

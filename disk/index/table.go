@@ -118,7 +118,8 @@ func (t *hashTable) reserve(n int) {
 // resize moves the cells of p to new arrays of the given length, which must be sufficient.
 func (t *hashTable) resize(p *tablePart, length int) {
 	old := p.cells
-	p.tags, p.cells = make([]uint8, length), make([]cellRef, length)
+	p.tags = make([]uint8, length)
+	p.cells = make([]cellRef, length)
 	for _, r := range old {
 		if r != 0 {
 			_, tag, home := t.hashCell(r)

@@ -44,7 +44,8 @@ func FileBytes(keyBytes int, valueBytes int64) int64 {
 
 // usageOf returns what the record in a cell adds to the totals. The caller holds x.mu.
 func (x *Index) usageOf(r cellRef) Usage {
-	c, key := x.cells.load(r), x.cells.key(r)
+	c := x.cells.load(r)
+	key := x.cells.key(r)
 	const own = replication.OwnPrefix
 	if c.damaged || c.kind == kindTombstone || len(key) >= len(own) && string(key[:len(own)]) == own {
 		return Usage{}

@@ -92,7 +92,8 @@ func (x *Index) Range(span replication.Span) (found replication.Stretch, known b
 func (x *Index) MissingFrom(theirs *seen.Set) (keys []string, complete bool) {
 	<-x.sorted
 	x.mu.Lock()
-	s, dots := x.newSnapshot(nil), x.byDot.copyFromFirstGap(theirs)
+	s := x.newSnapshot(nil)
+	dots := x.byDot.copyFromFirstGap(theirs)
 	complete = len(x.unreadable) == 0
 	x.mu.Unlock()
 	defer s.Close()

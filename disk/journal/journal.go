@@ -194,7 +194,8 @@ func (j *Journal) joinBatch(payloads [][]byte) (*batch, int64) {
 func (j *Journal) newBatch() *batch {
 	b := &batch{done: make(chan struct{})}
 	if n := len(j.freeBuffers); n > 0 {
-		b.buffer, j.freeBuffers = j.freeBuffers[n-1], j.freeBuffers[:n-1]
+		b.buffer = j.freeBuffers[n-1]
+		j.freeBuffers = j.freeBuffers[:n-1]
 	}
 	b.buffer = append(b.buffer[:0], make([]byte, frameHeadSize)...)
 	return b
@@ -271,7 +272,9 @@ func (j *Journal) writeBatch(b *batch, useReserved bool) error {
 		return j.setFailed(fmt.Errorf("sync journal: %w", err))
 	}
 	j.onSync(time.Since(began))
-	b.buffer, b.segment, b.offset = frame, s.number, j.end
+	b.buffer = frame
+	b.segment = s.number
+	b.offset = j.end
 	j.end += length
 	j.used.Store(j.end)
 	if j.end > s.length {

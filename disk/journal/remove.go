@@ -12,7 +12,8 @@ func (j *Journal) Remove(upto uint64) error {
 	defer j.prepareMu.Unlock()
 	for {
 		j.mu.Lock()
-		s, number := j.segments[j.oldest], j.oldest
+		s := j.segments[j.oldest]
+		number := j.oldest
 		if number > upto || number >= j.current.number {
 			j.mu.Unlock()
 			return nil

@@ -117,7 +117,8 @@ func (r *replayer) replaySegment(number uint64) error {
 		r.last.segment = nil
 	}
 	r.expected = number + 1
-	r.beforeLast, r.last = r.last, scanResult{end: headerSize}
+	r.beforeLast = r.last
+	r.last = scanResult{end: headerSize}
 	s, err := r.journal.openSegment(number)
 	if err == nil {
 		err = r.loadSegment(s)
@@ -145,7 +146,8 @@ func (r *replayer) replaySegment(number uint64) error {
 
 // replayFrames replays the frames of s and reports damage between them.
 func (r *replayer) replayFrames(s *segment) error {
-	last, previous := &r.last, &r.beforeLast
+	last := &r.last
+	previous := &r.beforeLast
 	last.segment = s
 	seed := s.checksumSeed()
 	for {
@@ -166,7 +168,8 @@ func (r *replayer) replayFrames(s *segment) error {
 		if err := r.replayEntries(s, f); err != nil {
 			return err
 		}
-		last.lastFrame, last.end = f, f.end
+		last.lastFrame = f
+		last.end = f.end
 	}
 	if last.end > headerSize {
 		last.lastFrame.body = bytes.Clone(r.content[last.lastFrame.offset:min(last.end, s.length)])
@@ -184,7 +187,8 @@ func (r *replayer) replayEntries(s *segment, f frame) error {
 		if err := r.replay(Position{Segment: s.number, Offset: offset}, payload, nil); err != nil {
 			return err
 		}
-		rest, offset = next, offset+int64(entryHeadSize+len(payload))
+		rest = next
+		offset += int64(entryHeadSize+len(payload))
 	}
 	return nil
 }
@@ -216,7 +220,8 @@ func (j *Journal) setEnd(r *replayer, written *scanResult) error {
 		j.current = &segment{header: header{number: r.expected - 1}}
 		return j.startNext()
 	}
-	j.current, j.end = last.segment, last.end
+	j.current = last.segment
+	j.end = last.end
 	if last.segment.unreadable.Load() {
 		return j.startNext()
 	}
@@ -231,7 +236,9 @@ func (j *Journal) setEnd(r *replayer, written *scanResult) error {
 		// The last segment was only prepared: the one before it still takes frames.
 		j.next = last.segment
 		delete(j.segments, j.next.number)
-		j.current, j.end, j.previousEnd = written.segment, written.end, written.lastFrame.previousEnd
+		j.current = written.segment
+		j.end = written.end
+		j.previousEnd = written.lastFrame.previousEnd
 		return nil
 	}
 	j.previousEnd = written.end

@@ -28,9 +28,11 @@ func (j *Journal) startNext() error {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.current, j.next = j.next, nil
+	j.current = j.next
+	j.next = nil
 	j.segments[j.current.number] = j.current
-	j.previousEnd, j.end = j.end, headerSize
+	j.previousEnd = j.end
+	j.end = headerSize
 	j.used.Store(j.end)
 	return nil
 }
@@ -78,7 +80,8 @@ func (j *Journal) prepareNext() error {
 		return err
 	}
 	j.mu.RLock()
-	number, prepared := j.oldest, j.next != nil
+	number := j.oldest
+	prepared := j.next != nil
 	if j.current != nil {
 		number = j.current.number + 1
 	}

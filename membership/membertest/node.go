@@ -60,7 +60,9 @@ func (n *Network) Start(config membership.Config, synced bool) (*Node, error) {
 	if config.Name == "" {
 		config.Name = port.Addr().Addr().String()
 	}
-	config.Address, config.Transport, config.Link = port.Addr().String(), port, link{n, node}
+	config.Address = port.Addr().String()
+	config.Transport = port
+	config.Link = link{n, node}
 	node.Config = config
 	if node.Membership, err = membership.New(config); err != nil {
 		return nil, errors.Join(err, port.Shutdown())

@@ -21,7 +21,8 @@ type stream struct {
 }
 
 func newStream(near, far netip.AddrPort, traffic *Traffic) (a, b *stream) {
-	there, back := &pipe{written: make(chan struct{})}, &pipe{written: make(chan struct{})}
+	there := &pipe{written: make(chan struct{})}
+	back := &pipe{written: make(chan struct{})}
 	return &stream{local: near, remote: far, in: back, out: there, traffic: traffic},
 		&stream{local: far, remote: near, in: there, out: back, traffic: traffic}
 }

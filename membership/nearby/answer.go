@@ -57,7 +57,8 @@ func (b *Beacon) answerQuestions(ctx context.Context, s socket) {
 		}
 		if answer != nil && !now.Before(due) {
 			_ = s.multicast(answer, on) // if it fails, the other node will ask again
-			answer, last = nil, now
+			answer = nil
+			last = now
 		}
 		next := refreshed.Add(refreshEvery)
 		if answer != nil && due.Before(next) {
@@ -101,9 +102,12 @@ func (b *Beacon) makeReply(packet []byte, from *net.UDPAddr) []byte {
 	if len(answer.Answer) == 0 || b.isKnown(question.Answer) {
 		return nil
 	}
-	answer.Response, answer.Authoritative, answer.Compress = true, true, true
+	answer.Response = true
+	answer.Authoritative = true
+	answer.Compress = true
 	if from.Port != group.Port { // a one-shot resolver, see section 6.7
-		answer.Id, answer.Question = question.Id, question.Question
+		answer.Id = question.Id
+		answer.Question = question.Question
 		for _, r := range answer.Answer {
 			r.Header().Ttl = oneShotTTL
 		}

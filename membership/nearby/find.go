@@ -59,13 +59,15 @@ func (b *Beacon) Find(ctx context.Context) ([]netip.AddrPort, error) {
 	silent := slices.Clone(on) // networks on which this node has not even heard its own question
 	ask := func() { problem = errors.Join(problem, s.multicast(packet, on)) }
 	ask()
-	again, end := time.After(questionInterval), time.After(questionInterval+answerTime)
+	again := time.After(questionInterval)
+	end := time.After(questionInterval + answerTime)
 	for len(found) < maxFound {
 		select {
 		case h := <-heard:
 			silent = slices.DeleteFunc(silent, func(n network) bool { return n.own.Addr() == h.asker })
 			if len(found) == 0 && len(h.nodes) > 0 {
-				again, end = nil, time.After(answerTime)
+				again = nil
+				end = time.After(answerTime)
 			}
 			found = append(found, h.nodes...)
 			continue

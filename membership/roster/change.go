@@ -79,7 +79,8 @@ func (l *Ledger) decide(ctx context.Context, send Send, base Roster, change Chan
 	default:
 		return nil // the change has come into force meanwhile
 	}
-	m.Next, m.Want = &next, Change{}
+	m.Next = &next
+	m.Want = Change{}
 	if _, err = l.requestMajority(ctx, send, base, m); err != nil {
 		return err
 	}
@@ -91,7 +92,9 @@ func accepted(promises []Reply) (next Roster, found bool) {
 	var highest Ballot
 	for _, p := range promises {
 		if p.From.Accepted != nil && (!found || p.Ballot.compare(highest) > 0) {
-			next, highest, found = *p.From.Accepted, p.Ballot, true
+			next = *p.From.Accepted
+			highest = p.Ballot
+			found = true
 		}
 	}
 	return next, found

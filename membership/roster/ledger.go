@@ -91,7 +91,8 @@ func (c *enrollmentQueue) add(cluster string, ids []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cluster != cluster {
-		c.cluster, c.ids = cluster, nil
+		c.cluster = cluster
+		c.ids = nil
 	}
 	c.ids = append(c.ids, ids...)
 }

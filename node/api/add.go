@@ -38,7 +38,8 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 			if err == nil && next.Ends == 0 {
 				next.Ends, err = a.expiryAfter(more.ttl)
 			}
-			sum, refused = next.Value, err
+			sum = next.Value
+			refused = err
 			return next, err == nil
 		})
 		return err

@@ -254,7 +254,9 @@ func New(config Config) *API {
 		requestMemory:  web.NewLimiter(config.MaxBodyBytes),
 		responseMemory: web.NewLimiter(config.MaxBodyBytes),
 	}}
-	a.unrestricted, a.views.Quotas, a.views.New = a, config.Quotas, a.newView
+	a.unrestricted = a
+	a.views.Quotas = config.Quotas
+	a.views.New = a.newView
 	a.requestMemory.Downstream = a.writeLimiter
 	return a
 }

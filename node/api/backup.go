@@ -109,7 +109,8 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		return err
 	}
 	in.ClearDeadline()
-	header, trailer := from.Header(), from.Trailer()
+	header := from.Header()
+	trailer := from.Trailer()
 	fields := []any{
 		"cluster", header.Cluster, "time", header.Time, "written", counts.Written, "present", counts.Present,
 		"newer", counts.Newer, "forgotten", counts.Forgotten, "skipped", counts.Skipped, "dry_run", options.DryRun, "as_new", options.AsNew,
@@ -154,6 +155,7 @@ func (a *API) applyBackup(ctx context.Context, from *backup.Reader, in *web.Body
 			return to.Finish(from.Seen(), from.Collected())
 		}
 		record.Ends = a.FromWall(record.Ends)
-		batch, bytes = append(batch, record), bytes+size
+		batch = append(batch, record)
+		bytes += size
 	}
 }

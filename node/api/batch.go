@@ -203,7 +203,8 @@ func (o *operation) targetKey() string { return *cmp.Or(o.Get, o.Put, o.Delete) 
 // toRequest returns o as a request from the client that sent the batch, and the body of that
 // request.
 func (o *operation) toRequest(batch *http.Request) (r *http.Request, body []byte) {
-	query, header := make(url.Values), make(http.Header)
+	query := make(url.Values)
+	header := make(http.Header)
 	for name, value := range map[string]*textOrNumber{"r": o.R, "w": o.W, "ttl": o.TTL, "seen": (*textOrNumber)(o.Seen)} {
 		if value != nil {
 			query.Set(name, string(*value))
@@ -238,7 +239,8 @@ func (o *operation) toRequest(batch *http.Request) (r *http.Request, body []byte
 
 // runOperations runs the operations of a batch and returns the answer to each.
 func (a *API) runOperations(w *web.Response, r *http.Request, operations []operation) []*web.SubResponse {
-	answers, isAboveLimit := make([]*web.SubResponse, len(operations)), a.findAboveLimit(operations)
+	answers := make([]*web.SubResponse, len(operations))
+	isAboveLimit := a.findAboveLimit(operations)
 	end := time.Now().Add(batchTime)
 	var running errgroup.Group
 	running.SetLimit(batchWidth)
@@ -275,7 +277,8 @@ func groupByKey(operations []operation) (groups [][]int) {
 		group, known := groupOf[key]
 		if !known {
 			group = len(groups)
-			groupOf[key], groups = group, append(groups, nil)
+			groupOf[key] = group
+			groups = append(groups, nil)
 		}
 		groups[group] = append(groups[group], i)
 	}
@@ -297,7 +300,8 @@ func (a *API) runOperation(w *web.Response, r *http.Request, o *operation, skipp
 // findAboveLimit reports for each operation whether the value that it gets would make the answer
 // too large. It takes the sizes from this node's own store, which are nearly always right.
 func (a *API) findAboveLimit(operations []operation) []bool {
-	isAbove, total := make([]bool, len(operations)), int64(0)
+	isAbove := make([]bool, len(operations))
+	total := int64(0)
 	for i, o := range operations {
 		if o.Get == nil {
 			continue

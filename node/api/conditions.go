@@ -34,7 +34,8 @@ func parseCondition(h http.Header) (c precondition, err error) {
 			return c, web.Errorf(web.ErrBadHeader, "%s contains no ETag. Send the ETag that you read, or *.", name)
 		}
 	}
-	c.match, c.noneMatch = h["If-Match"], h["If-None-Match"]
+	c.match = h["If-Match"]
+	c.noneMatch = h["If-None-Match"]
 	if len(c.match) != 1 {
 		return c, nil
 	}
@@ -43,7 +44,8 @@ func parseCondition(h http.Header) (c precondition, err error) {
 	current, c.conflicting, c.settles = strings.Cut(strings.Trim(tag, `"`), "+")
 	switch {
 	case c.settles && current == noValue:
-		c.match, c.noneMatch = nil, []string{"*"}
+		c.match = nil
+		c.noneMatch = []string{"*"}
 	case c.settles:
 		c.match = []string{`"` + current + `"`}
 	}

@@ -109,7 +109,8 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 		if err != nil || checkPrefix(after) != nil {
 			return d, web.Errorf(web.ErrBadParameter, "marker must be the marker from the previous response, not %q.", web.Truncate(text))
 		}
-		d.After, d.Began = after, marker
+		d.After = after
+		d.Began = marker
 	}
 	return d, nil
 }

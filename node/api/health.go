@@ -143,7 +143,8 @@ func (a *API) readinessChecks() []check {
 // cluster, no other node would serve clients better. The node then stays ready, so that load balancers
 // keep routing reads and the deletes that free space.
 func (a *API) writeChecks() []check {
-	err, disk := a.Coordinator.Writable(), replication.DiskOf(a.Store.Writable())
+	err := a.Coordinator.Writable()
+	disk := replication.DiskOf(a.Store.Writable())
 	if web.LacksOnlySpace(err) && (disk == "" || disk == replication.DiskFull) {
 		return []check{{"reads and deletes available", nil}}
 	}

@@ -33,7 +33,8 @@ The web UI is at /-/ui/
 func (r *Route) describeUsage() string {
 	var required, optional []string
 	for _, p := range r.Query {
-		into, text := &optional, p.Name+"="
+		into := &optional
+		text := p.Name + "="
 		if p.Required {
 			into = &required
 		}
@@ -42,9 +43,11 @@ func (r *Route) describeUsage() string {
 		}
 		*into = append(*into, text)
 	}
-	path, next := strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID").Replace(r.Path), "?"
+	path := strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID").Replace(r.Path)
+	next := "?"
 	if required != nil {
-		path, next = path+"?"+strings.Join(required, "&"), "&"
+		path = path + "?" + strings.Join(required, "&")
+		next = "&"
 	}
 	if optional != nil {
 		path += "[" + next + strings.Join(optional, "&") + "]"

@@ -64,7 +64,8 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 	for i := range found.Keys {
 		found.Keys[i].Ends = a.ToWall(found.Keys[i].Ends)
 	}
-	p, next := newPageWriter(len(found.Keys)), found.Next
+	p := newPageWriter(len(found.Keys))
+	next := found.Next
 	if q.withValues {
 		if next, err = a.addValues(w, r, p, found, q); err != nil {
 			return err

@@ -104,7 +104,8 @@ func newMember(m membership.Member) client.Member {
 		Disk: m.Disk, Protocol: int(m.Protocol), Vacant: m.Vacant,
 	}
 	if m.Disk == string(replication.MemoryFull) {
-		member.Disk, member.MemoryFull = "", m.Live
+		member.Disk = ""
+		member.MemoryFull = m.Live
 	}
 	return member
 }
@@ -114,10 +115,12 @@ func (a *API) addMeasurements(m *client.Member) {
 	var progress client.Progress
 	if status, known := a.Monitor.Peer(m.ID); m.ID == a.Self {
 		p := a.Syncer.Progress()
-		m.Keys, progress = uint64(a.Store.Len()), client.Progress{Pulled: p.Pulled, Offered: p.Offered, Awaited: p.Awaited}
+		m.Keys = uint64(a.Store.Len())
+		progress = client.Progress{Pulled: p.Pulled, Offered: p.Offered, Awaited: p.Awaited}
 	} else if known {
 		m.RTT, m.ClockSkew = toMilliseconds(status.RTT), toMilliseconds(status.Skew)
-		m.Keys, m.Behind = status.Keys, status.Behind
+		m.Keys = status.Keys
+		m.Behind = status.Behind
 		progress = client.Progress{Pulled: status.Pulled, Offered: status.Offered}
 	} else {
 		return
@@ -179,14 +182,20 @@ func (a *API) formatTable(m client.Members) []byte {
 	}
 	row("NAME", "ADDRESS", "STATE", "SINCE", "RTT", "SKEW", "KEYS", "BEHIND", "BLOCKS", "VERSION", "ID")
 	for _, member := range m.Members {
-		rtt, skew, keys, behind := any("-"), any("-"), any("-"), any("-")
+		rtt := any("-")
+		skew := any("-")
+		keys := any("-")
+		behind := any("-")
 		if _, answered := a.Monitor.Peer(member.ID); answered && member.ID != a.Self {
-			rtt, skew = fmt.Sprintf("%.1fms", member.RTT), fmt.Sprintf("%.1fms", member.ClockSkew)
-			keys, behind = member.Keys, member.Behind
+			rtt = fmt.Sprintf("%.1fms", member.RTT)
+			skew = fmt.Sprintf("%.1fms", member.ClockSkew)
+			keys = member.Keys
+			behind = member.Behind
 		}
 		name := member.Name
 		if member.ID == m.SelfID {
-			name, keys = name+"*", member.Keys
+			name = name + "*"
+			keys = member.Keys
 		}
 		row(name, member.Address, describeState(member), member.Since.Format(time.RFC3339), rtt, skew, keys, behind, member.Blocks,
 			member.Version, member.ID)

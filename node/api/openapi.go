@@ -24,7 +24,9 @@ func (a *API) getOpenAPI(w *web.Response, _ *http.Request, _ arguments) error {
 // openAPIDocument returns the document (https://spec.openapis.org/oas/v3.1.0). It is the same on
 // all nodes of a release.
 var openAPIDocument = sync.OnceValue(func() []byte {
-	all, paths, errors := make(schemas), make(schema), make(schema)
+	all := make(schemas)
+	paths := make(schema)
+	errors := make(schema)
 	problem := all.schemaOf(reflect.TypeFor[wire.Problem]())
 	for _, p := range problems {
 		errors[strconv.Itoa(p.Status)] = schema{

@@ -175,7 +175,8 @@ func (r *Route) parseQuery(request *http.Request, args *arguments) error {
 		return slices.ContainsFunc(r.Query, func(p Parameter) bool { return p.Name == name })
 	}
 	if name, text, _ := strings.Cut(query, "="); !strings.ContainsAny(query, "&%+") && isKnown(name) {
-		args.name, args.text = name, text
+		args.name = name
+		args.text = text
 		return nil
 	}
 	known := make([]string, len(r.Query))

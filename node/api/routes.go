@@ -52,7 +52,8 @@ func withKeyParameter(routes []Route) []Route {
 	for i := range routes {
 		r := &routes[i]
 		r.Name = strings.Replace(r.Name, "Key", "Value", 1)
-		r.Path, r.Query = valuePath, append([]Parameter{key, keyName}, r.Query...)
+		r.Path = valuePath
+		r.Query = append([]Parameter{key, keyName}, r.Query...)
 	}
 	return routes
 }

@@ -56,7 +56,8 @@ func (all schemas) schemaOf(t reflect.Type) schema {
 
 // structSchema returns the schema of a struct. Later releases may have more fields.
 func (all schemas) structSchema(t reflect.Type) schema {
-	properties, required := make(schema), []string{}
+	properties := make(schema)
+	required := []string{}
 	for _, f := range fieldsOf(t) {
 		property := all.schemaOf(f.Type)
 		if meaning := meanings[schemaName(t)+"."+f.Name]; meaning != "" {

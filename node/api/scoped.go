@@ -176,10 +176,12 @@ func (c scopedCoordinator) ListFolders(ctx context.Context, span replication.Spa
 	if span.Prefix, err = c.policy.Narrow(requested); err != nil {
 		return found, r, err
 	}
-	between, isInFolder := span.Prefix[len(requested):], false
+	between := span.Prefix[len(requested):]
+	isInFolder := false
 	for d := range strings.SplitSeq(delimiter, ",") {
 		if at := strings.Index(between, d); at >= 0 && d != "" {
-			between, isInFolder = between[:at+len(d)], true
+			between = between[:at+len(d)]
+			isInFolder = true
 		}
 	}
 	if !isInFolder {

@@ -33,6 +33,9 @@ func (a *API) ReadForm(w *web.Response, r *http.Request, limit int64) (url.Value
 func newSubRequest(parent *http.Request, method, target string, header http.Header) *http.Request {
 	r := parent.WithContext(parent.Context())
 	path, query, _ := strings.Cut(target, "?")
-	r.Method, r.Header, r.RequestURI, r.URL = method, header, target, &url.URL{Path: path, RawQuery: query}
+	r.Method = method
+	r.Header = header
+	r.RequestURI = target
+	r.URL = &url.URL{Path: path, RawQuery: query}
 	return r
 }

@@ -77,7 +77,8 @@ func cutTag(s string) (tag string, isWeak bool, rest string) {
 		if end < 0 {
 			end = len(s)
 		}
-		tag, rest = s[:end], s[end:]
+		tag = s[:end]
+		rest = s[end:]
 	}
 	if end := strings.IndexAny(tag, "-;"); end > 0 && slices.Contains(compressed, tag[end:]) {
 		tag = tag[:end]

@@ -127,7 +127,8 @@ func (t *tally) add(r replication.Record) error {
 // newTrailer returns the trailer of a file with this SHA-256.
 func (t *tally) newTrailer(hash []byte) Trailer {
 	trailer := t.total
-	trailer.Digest, trailer.SHA256 = fmt.Sprintf("%016x", t.digest), fmt.Sprintf("%x", hash)
+	trailer.Digest = fmt.Sprintf("%016x", t.digest)
+	trailer.SHA256 = fmt.Sprintf("%x", hash)
 	return trailer
 }
 
@@ -158,12 +159,14 @@ func parseRecord(b []byte) (replication.Record, error) {
 	}
 	var r replication.Record
 	keyEnd := 1 + int(b[0])
-	r.Key, b = string(b[1:keyEnd]), b[keyEnd:]
+	r.Key = string(b[1:keyEnd])
+	b = b[keyEnd:]
 	v, err := version.Decode(b)
 	if err != nil {
 		return replication.Record{}, fmt.Errorf("key %.80q: %w", r.Key, err)
 	}
-	r.Version, b = v, b[version.Size:]
+	r.Version = v
+	b = b[version.Size:]
 	flags := b[0]
 	if b = b[1:]; flags&^(flagDeleted|flagExpires) != 0 {
 		return replication.Record{}, fmt.Errorf("key %.80q: unknown flags %#x", r.Key, flags)
@@ -181,7 +184,8 @@ func parseRecord(b []byte) (replication.Record, error) {
 	if b = b[2:]; size > len(b) {
 		return replication.Record{}, short
 	}
-	r.ContentType, b = string(b[:size]), b[size:]
+	r.ContentType = string(b[:size])
+	b = b[size:]
 	if !r.Deleted || len(b) > 0 { // tally rejects a deletion with a value
 		r.Value = b
 	}

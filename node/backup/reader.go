@@ -126,7 +126,8 @@ func (b *Reader) readRecord() (replication.Record, error) {
 
 // readEnd reads the trailer, which must be the end of the file. It returns io.EOF if all is well.
 func (b *Reader) readEnd() error {
-	offset, hash := b.offset, b.sha.Sum(nil)
+	offset := b.offset
+	hash := b.sha.Sum(nil)
 	text, err := b.readFrameOf(kindTrailer)
 	if err != nil {
 		return err

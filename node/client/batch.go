@@ -266,7 +266,8 @@ func (c *Client) parseResult(o Operation, answer operationResponse, batch respon
 	} else if value := answer.Value(); value != nil {
 		r.Value, r.Value.Ends = *value, r.Receipt.Ends
 		if int64(len(value.Data)) > c.maxValue {
-			r.Value, r.Err = Value{}, fmt.Errorf("get %s: %w: the value exceeds %d bytes", quoteKey(o.Key), ErrTooLarge, c.maxValue)
+			r.Value = Value{}
+			r.Err = fmt.Errorf("get %s: %w: the value exceeds %d bytes", quoteKey(o.Key), ErrTooLarge, c.maxValue)
 		}
 	}
 	c.session.recordResult(o.Key, o.isRead(), answer.ETag, err)

@@ -73,10 +73,12 @@ const maxUpdatePause = time.Second
 func (c *Client) Update(ctx context.Context, key string, change func(old *Value) (Value, error)) (Receipt, error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, maxUpdatePause) {
 		current, receipt, err := c.Get(ctx, key, Default)
-		condition, old := Condition{ETag: receipt.ETag}, &current
+		condition := Condition{ETag: receipt.ETag}
+		old := &current
 		switch {
 		case errors.Is(err, ErrNotFound):
-			condition, old = Condition{Absent: true}, nil
+			condition = Condition{Absent: true}
+			old = nil
 		case err != nil:
 			return receipt, err
 		}

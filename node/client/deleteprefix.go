@@ -49,7 +49,8 @@ func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDele
 		if err != nil {
 			return total, err
 		}
-		total.Deleted, total.Marker = total.Deleted+step.Deleted, step.Marker
+		total.Deleted += step.Deleted
+		total.Marker = step.Marker
 		if total.Marker == "" {
 			return total, nil
 		}

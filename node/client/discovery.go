@@ -56,7 +56,8 @@ func (l *serverList) awaitDiscovery(ctx context.Context) {
 // update replaces the discovered servers by the members in m, live ones first. A node without a majority
 // may know only some of the members, so its list only adds servers.
 func (l *serverList) update(m Members) {
-	old, next := l.load(), slices.Clone(l.configured)
+	old := l.load()
+	next := slices.Clone(l.configured)
 	add := func(server *url.URL) {
 		isSame := func(other *url.URL) bool { return other.String() == server.String() }
 		if i := slices.IndexFunc(old, isSame); i >= 0 {

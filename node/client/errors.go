@@ -156,7 +156,10 @@ func parseError(status int, contentType string, body []byte) *Error {
 				Node: printable(p.Node), RequestID: printable(p.RequestID), Body: body,
 			}
 			if p.QuorumFacts != nil {
-				e.Need, e.Alive, e.Known, e.Acks = p.Need, p.Alive, p.Known, p.Acks
+				e.Need = p.Need
+				e.Alive = p.Alive
+				e.Known = p.Known
+				e.Acks = p.Acks
 			}
 			switch p.Written {
 			case false:

@@ -63,7 +63,9 @@ func (c *Client) Events(ctx context.Context, follow bool) iter.Seq2[Happening, e
 				if err := json.Unmarshal([]byte(e.data), &h); err != nil {
 					return false, fmt.Errorf("%w: event %s: %w", ErrNotSnakes, printable(e.id), err)
 				}
-				h.ID, h.Node, lastIDs[server] = e.id, node, e.id
+				h.ID = e.id
+				h.Node = node
+				lastIDs[server] = e.id
 				return yield(h, nil), nil
 			},
 		}

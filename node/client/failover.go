@@ -122,7 +122,8 @@ func (q request) isHedged() bool { return !q.isWrite() && !q.isCostly }
 func (f *failover) startNext(ctx context.Context) {
 	server := f.untried[0]
 	ctx, cancel := context.WithCancel(ctx)
-	f.untried, f.running[server] = f.untried[1:], cancel
+	f.untried = f.untried[1:]
+	f.running[server] = cancel
 	f.hedge.Reset(hedgeDelay)
 	go func() { f.results <- f.c.try(ctx, server, f.q) }()
 }
@@ -145,7 +146,8 @@ func (c *Client) try(ctx context.Context, server *url.URL, q request) attempt {
 func (f *failover) recordFailure(ctx context.Context, a attempt) (tryNext bool) {
 	isGateway := errors.Is(a.err, errGateway)
 	if a.response != nil && (f.rejection == nil || f.isFromGateway && !isGateway) {
-		f.rejection, f.isFromGateway = a.response, isGateway
+		f.rejection = a.response
+		f.isFromGateway = isGateway
 	}
 	f.causes = append(f.causes, fmt.Errorf("%s: %w", a.server.Redacted(), a.err))
 	f.maybeDone = f.maybeDone || a.isAmbiguous || isGateway

@@ -81,7 +81,8 @@ func (c *Client) Keys(ctx context.Context, span Span, level Level) (Page, error)
 	var page Page
 	q := request{verb: "list keys", method: http.MethodGet, path: "/-/keys", query: query, want: http.StatusOK, result: &page, isBulk: true}
 	r, err := c.do(ctx, q)
-	page.Receipt, page.Body = parseReceipt(r.header), r.body
+	page.Receipt = parseReceipt(r.header)
+	page.Body = r.body
 	c.session.recordResult("", true, "", err)
 	if err == nil && span.Values {
 		err = q.wrap(page.decodeValues())

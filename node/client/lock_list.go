@@ -42,7 +42,8 @@ func (c *Client) ListLock(ctx context.Context, name string) (LockList, error) {
 		return list, nil
 	}
 	if state, isState := parseStateLock(value.Data); isState && err == nil {
-		list.Places, list.Holders = 1, append(list.Holders, state)
+		list.Places = 1
+		list.Holders = append(list.Holders, state)
 		return list, nil
 	}
 	var s lockState
@@ -56,7 +57,8 @@ func (c *Client) ListLock(ctx context.Context, name string) (LockList, error) {
 		list.Places++
 		if p.Holder != nil {
 			process := newLockProcess(*p.Holder)
-			process.Place, process.Token = i+1, p.Token
+			process.Place = i + 1
+			process.Token = p.Token
 			list.Holders = append(list.Holders, process)
 		}
 	}

@@ -70,7 +70,8 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 		case errors.Is(err, ErrNotFree), w.isFinal(err):
 			return err
 		case w.outageSince.IsZero():
-			w.outageSince, pause = time.Now(), lockPause
+			w.outageSince = time.Now()
+			pause = lockPause
 		default:
 			pause = min(2*pause, maxLockPause)
 			w.reportOutage(err)
@@ -162,14 +163,16 @@ func (w *lockWaiter) undoAcquire(ctx context.Context) {
 // waiting, and the error is ErrNotFree if s did so before. It is errReserved if the lock is left to
 // others.
 func (w *lockWaiter) takePlace(s *lockState) error {
-	w.hasRead, w.isTaking = true, false
+	w.hasRead = true
+	w.isTaking = false
 	place, number := s.findPlace(w.self.ID)
 	if place == nil {
 		place, number = w.findFreePlace(s)
 	}
 	switch {
 	case place == nil:
-		w.hasWaited, w.reason = true, ErrNotFree
+		w.hasWaited = true
+		w.reason = ErrNotFree
 		return w.announceWaiting(s)
 	case place.Holder != nil && place.Holder.ID == w.self.ID: // taken before, but the response was lost
 		place.Holder.Renewals++
@@ -178,9 +181,14 @@ func (w *lockWaiter) takePlace(s *lockState) error {
 		return errReserved
 	default:
 		*place = lockPlace{Token: place.Token + 1, Holder: w.self.startingNow()}
-		s.Awaited, s.Waiting = false, nil
+		s.Awaited = false
+		s.Waiting = nil
 	}
-	w.isTaking, w.reason, w.token, w.place, w.renewed = true, nil, place.Token, number, time.Now()
+	w.isTaking = true
+	w.reason = nil
+	w.token = place.Token
+	w.place = number
+	w.renewed = time.Now()
 	return nil
 }
 
@@ -203,7 +211,8 @@ func (w *lockWaiter) findFreePlace(s *lockState) (free *lockPlace, number int) {
 			}
 		}
 		if free == nil || free.Holder != nil && p.Holder == nil {
-			free, number = p, i+1
+			free = p
+			number = i + 1
 		}
 	}
 	return free, number

@@ -189,7 +189,8 @@ func (d Disk) Scarce() (of string, percent uint64) {
 		}
 		left := float64(resource.free) / float64(resource.all)
 		if left < 1.0/20 && (of == "" || uint64(100*left) < percent) {
-			of, percent = resource.name, uint64(100*left)
+			of = resource.name
+			percent = uint64(100 * left)
 		}
 	}
 	return of, percent

@@ -63,7 +63,9 @@ type eventStream struct {
 func (s *eventStream) run(ctx context.Context) error {
 	s.client.servers.awaitDiscovery(ctx)
 	server := s.client.serversInOrder()[0]
-	lost, patience, returnTime := time.Now(), s.firstPatience, time.Duration(0)
+	lost := time.Now()
+	patience := s.firstPatience
+	returnTime := time.Duration(0)
 	causes := make(map[*url.URL]error) // why each server has failed since the last response
 	hasBegun := false                  // a server has responded
 	isReported := false                // onOutage was called for the present outage
@@ -79,14 +81,18 @@ func (s *eventStream) run(ctx context.Context) error {
 		case isPermanent(err) && (hasResponded || !hasBegun || isFromNode(err)):
 			return err
 		case hasResponded:
-			hasBegun, isReported = true, false
+			hasBegun = true
+			isReported = false
 			s.client.firstServer.Store(server)
-			lost, patience, returnTime = time.Now(), s.patience, s.returnTime
+			lost = time.Now()
+			patience = s.patience
+			returnTime = s.returnTime
 			clear(causes)
 		default:
 			causes[server] = fmt.Errorf("%s: %w", server.Redacted(), err)
 		}
-		outage, servers := time.Since(lost), s.client.servers.load()
+		outage := time.Since(lost)
+		servers := s.client.servers.load()
 		if reason := outageReason(servers, causes); reason != nil {
 			if patience >= 0 && outage >= patience {
 				return reason
@@ -166,7 +172,8 @@ func (s *eventStream) readFrom(ctx context.Context, server *url.URL) (hasRespond
 
 // openStream requests a stream of events from one server. The caller closes the stream.
 func (c *Client) openStream(ctx context.Context, server *url.URL, q request) (response, error) {
-	q.want, q.isStreamed = http.StatusOK, true
+	q.want = http.StatusOK
+	q.isStreamed = true
 	r, err := c.send(ctx, server, q)
 	if err != nil {
 		return response{}, err

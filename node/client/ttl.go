@@ -49,7 +49,8 @@ var errTTL = errors.New("must be from 1s to 3650d, such as 90s, 30m, 12h or 7d")
 func ParseTTL(text string) (time.Duration, error) {
 	days, rest, hasDays := strings.Cut(text, "d")
 	if !hasDays {
-		days, rest = "0", text
+		days = "0"
+		rest = text
 		if strings.Trim(text, "0123456789.") == "" { // Python's total_seconds() gives 1800.0
 			rest += "s"
 		}

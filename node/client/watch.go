@@ -207,7 +207,9 @@ func (w *watcher) fetchValue(ctx context.Context, server *url.URL, e *Event) err
 		case errors.Is(newErr, ErrBadRequest): // the node is older than preview 2, and cannot do this
 		case isUnavailable(newErr) && w.recordFailure() >= unreadableTime: // no member can read the write
 		default:
-			value, receipt, err = newValue, newReceipt, newErr
+			value = newValue
+			receipt = newReceipt
+			err = newErr
 		}
 	}
 	switch {

@@ -31,7 +31,8 @@ func (p *pass) readEnv() error {
 			return errorAt(line, "%v", err)
 		}
 		if name != "" {
-			all, lastLine[name] = append(all, assignment{name, value, line}), line
+			all = append(all, assignment{name, value, line})
+			lastLine[name] = line
 		}
 		line += strings.Count(rest[:len(rest)-len(after)], "\n")
 		rest = after

@@ -62,7 +62,8 @@ func (v jsonValue) children() iter.Seq2[string, jsonValue] {
 			return jsonValue{v.text[start:at], v.offset + start}
 		}
 		for i := 0; ; i++ {
-			name, child := strconv.Itoa(i), next()
+			name := strconv.Itoa(i)
+			child := next()
 			if len(child.text) == 0 { // the closing bracket
 				return
 			}
@@ -94,7 +95,8 @@ func valueLength(text []byte) int {
 	if strings.IndexByte(`"{[`, text[0]) < 0 {
 		return bytes.IndexAny(text, jsonSpace+",]}")
 	}
-	depth, inString := 0, false
+	depth := 0
+	inString := false
 	for i := 0; ; i++ {
 		switch c := text[i]; {
 		case c == '\\':
@@ -191,7 +193,8 @@ func (p *pass) explainSyntax(start int, err error) error {
 	}
 	at := start + int(syntax.Offset) - 1
 	found, _ := utf8.DecodeRune(p.text[at:])
-	line, problem := p.lineAt(at), syntax.Error()
+	line := p.lineAt(at)
+	problem := syntax.Error()
 	if match := invalidCharacter.FindStringSubmatch(problem); match != nil && jsonExpectations[match[1]] != "" {
 		problem = "unexpected " + strconv.QuoteRune(found) + "; expected " + jsonExpectations[match[1]]
 	}

@@ -57,7 +57,8 @@ func (p *pass) readLine(v jsonValue) error {
 	case value.isObject() || value.isArray():
 		var compact bytes.Buffer
 		_ = json.Compact(&compact, value.text) // the text is valid
-		e.Value, e.Type = compact.Bytes(), "application/json"
+		e.Value = compact.Bytes()
+		e.Type = "application/json"
 	default:
 		e.Value = []byte(value.String())
 	}

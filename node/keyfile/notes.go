@@ -37,7 +37,8 @@ func (n *notes) add(line int, format string, args ...any) {
 		if n.byText == nil {
 			n.byText = make(map[string]int)
 		}
-		i, n.byText[text] = len(n.list), len(n.list)
+		i = len(n.list)
+		n.byText[text] = len(n.list)
 		n.list = append(n.list, Note{Line: line, Text: text})
 	}
 	n.list[i].Count++

@@ -73,7 +73,9 @@ func (t *tableWriter) flush() string {
 		}
 	}
 	out.Flush()
-	t.pending, t.marked, t.hasHeader = nil, nil, true
+	t.pending = nil
+	t.marked = nil
+	t.hasHeader = true
 	return b.String()
 }
 

@@ -72,7 +72,8 @@ func (t *treeWriter) add(e Entry) error {
 	if t.root == nil {
 		t.root = make(map[string]any)
 	}
-	node, parts := t.root, strings.Split(e.Key, "/")
+	node := t.root
+	parts := strings.Split(e.Key, "/")
 	if e.needsSlashMark() {
 		parts[0] = "/" // the joined parts start with two slashes, and an import removes one
 	}

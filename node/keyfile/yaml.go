@@ -120,7 +120,8 @@ func (at yamlPlace) child(name string, line int) yamlPlace {
 // enter follows an alias, enforces the limits and records a custom tag.
 func (w *yamlWalk) enter(n *yaml.Node, at yamlPlace) (*yaml.Node, yamlPlace, error) {
 	if n.Kind == yaml.AliasNode {
-		n, at.isAliased = n.Alias, true
+		n = n.Alias
+		at.isAliased = true
 	}
 	if at.isAliased {
 		if w.aliased++; w.aliased > maxAliased {
@@ -191,7 +192,8 @@ func (w *yamlWalk) walkMapping(n *yaml.Node, at yamlPlace, taken map[string]bool
 		case name.Tag == "!!merge":
 			merged = append(merged, pair[1])
 		case !taken[name.Value] || own[name.Value]:
-			taken[name.Value], own[name.Value] = true, true
+			taken[name.Value] = true
+			own[name.Value] = true
 			if err := w.walk(pair[1], nameAt.child(name.Value, pair[0].Line)); err != nil {
 				return err
 			}

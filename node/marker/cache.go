@@ -102,9 +102,13 @@ func (c *Cache) unsettledOrigins(delivered *seen.Set) *seen.Set {
 	now := time.Now()
 	switch {
 	case c.settled == nil:
-		c.settled, c.settling, c.rotatedAt = new(seen.Set), delivered, now
+		c.settled = new(seen.Set)
+		c.settling = delivered
+		c.rotatedAt = now
 	case now.Sub(c.rotatedAt) >= settledAfter:
-		c.settled, c.settling, c.rotatedAt = c.settling, delivered, now
+		c.settled = c.settling
+		c.settling = delivered
+		c.rotatedAt = now
 	}
 	unsettled := new(seen.Set)
 	for origin := range delivered.Gapped() {

@@ -115,7 +115,8 @@ func (t *table) peelOrigins(origins []originCells) bool {
 				if n := t[cell] * inverse; n <= o.last {
 					t.addCounter(*o, -n)
 					o.last -= n
-					o.isReduced, found = true, true
+					o.isReduced = true
+					found = true
 				}
 			}
 		}

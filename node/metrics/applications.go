@@ -89,7 +89,8 @@ type Applications struct {
 // AddApplications sets the sources of [Metrics.Applications] and exports its metrics. grants returns
 // the current tokens, and is nil if the node has none. It is called once, before the first request.
 func (m *Metrics) AddApplications(store UsageStore, grants func() []token.Grant) {
-	m.Applications.store, m.Applications.grants = store, grants
+	m.Applications.store = store
+	m.Applications.grants = grants
 	m.registry.MustRegister(m.Applications)
 }
 
@@ -279,7 +280,8 @@ func (a *Applications) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (a *Applications) Collect(ch chan<- prometheus.Metric) {
-	w, viewer := metricWriter(ch), token.Grant{Role: token.Monitor}
+	w := metricWriter(ch)
+	viewer := token.Grant{Role: token.Monitor}
 	w.writeCounter("keys_expired_total", "Expired values that were removed from this node.", a.Expired())
 	for _, r := range a.Tokens(viewer) {
 		for protocol, t := range map[Protocol]Traffic{ProtocolHTTP: r.HTTP, ProtocolRedis: r.Redis} {

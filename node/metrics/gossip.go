@@ -57,7 +57,8 @@ func writeGossip(w metricWriter, measured map[string]membership.Measure) {
 			if g.label != "" {
 				labels = []string{g.label, value}
 			}
-			desc, m := newDesc(g.name, g.help, labels), measured[name]
+			desc := newDesc(g.name, g.help, labels)
+			m := measured[name]
 			switch g.kind {
 			case prometheus.CounterValue:
 				w <- prometheus.MustNewConstMetric(desc, g.kind, m.Sum)

@@ -175,7 +175,9 @@ func (r Requests) Since(before Requests) Requests {
 // answered. It returns 0 if there were none, and the highest bound if the time is above it. It
 // takes the requests in a bucket as spread evenly.
 func (r Requests) Quantile(q float64) float64 {
-	rank, below, sum := q*float64(r.Count), 0.0, 0.0
+	rank := q * float64(r.Count)
+	below := 0.0
+	sum := 0.0
 	if r.Count == 0 {
 		return 0
 	}

@@ -27,7 +27,8 @@ func (indexSource) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (read indexSource) Collect(ch chan<- prometheus.Metric) {
-	w, x := metricWriter(ch), read()
+	w := metricWriter(ch)
+	x := read()
 	w.writeGauge("index_bytes", "Estimated memory for the index of keys and tombstones.", float64(x.Used))
 	w.writeGauge("index_reusable_bytes", "Memory of removed keys that the index keeps for new keys of about the same length.", float64(x.Reusable))
 	w.writeGauge("index_limit_bytes", "Size of the index at which new keys are rejected.", float64(x.Limit))

@@ -204,7 +204,9 @@ func (s Sources) writeRequests(w metricWriter) {
 }
 
 func (s Sources) writeRepair(w metricWriter) {
-	sync, progress, conflicts := s.Syncer.Stats(), s.Syncer.Progress(), s.Coordinator.LoserStats()
+	sync := s.Syncer.Stats()
+	progress := s.Syncer.Progress()
+	conflicts := s.Coordinator.LoserStats()
 	for result, count := range map[string]uint64{"complete": sync.Complete, "incomplete": sync.Incomplete, "failed": sync.Failed} {
 		w.writeCounter("sync_pulls_total", "Anti-entropy pulls of missed writes, by result.", count, "result", result)
 	}
@@ -250,7 +252,8 @@ func (s Sources) writeDisk(w metricWriter) {
 }
 
 func (s Sources) writePort(w metricWriter) {
-	stats, load := s.Port.Stats(), s.Load()
+	stats := s.Port.Stats()
+	load := s.Load()
 	for kind, count := range map[string]uint64{
 		"gossip": stats.Streams, "requests": stats.Requests, "silent": stats.Silent, "unknown": stats.Unknown, "crowded": stats.Crowded,
 	} {

@@ -32,7 +32,8 @@ type asset struct {
 var assets = func() map[string]asset {
 	all := make(map[string]asset)
 	add := func(name, contentType string, content []byte) {
-		extension, sum := path.Ext(name), sha256.Sum256(content)
+		extension := path.Ext(name)
+		sum := sha256.Sum256(content)
 		hashed := fmt.Sprintf("%s-%x%s", strings.TrimSuffix(name, extension), sum[:6], extension)
 		all[name] = asset{hashed, contentType, content}
 	}

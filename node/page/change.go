@@ -51,13 +51,15 @@ func (p *Page) newCreatePage(w *web.Response, typed string) valuePage {
 		dialog: p.newDialog(w, sectionKeys, "New key"), Crumbs: breadcrumbs(w.Grant.Prefix, ""),
 		MayWrite: mayWrite(w), IsNew: true, NewKey: typed, PlainOnly: !p.api.AnyKeys,
 	}
-	v.Back, v.Location = keysPath, newPath
+	v.Back = keysPath
+	v.Location = newPath
 	return v
 }
 
 // show sets the current value, and a draft of it if the user may write.
 func (v *valuePage) show(current *value) {
-	v.Current, v.Draft = current, nil
+	v.Current = current
+	v.Draft = nil
 	if v.MayWrite {
 		v.Draft = newDraft(current)
 	}
@@ -92,7 +94,8 @@ func (p *Page) showValue(w *web.Response, r *http.Request) error {
 	// The ETag of a single value may be older than the value that was just read.
 	if etag := parameters["etag"]; isConflictETag(etag) && v.Draft != nil {
 		if v.Draft.KeepsValue {
-			v.Draft, v.ShowBoth = newDraft(nil), true
+			v.Draft = newDraft(nil)
+			v.ShowBoth = true
 			v.Draft.rebase(current)
 		}
 		v.Draft.ETag = etag
@@ -205,7 +208,9 @@ func (p *Page) showSaved(w *web.Response, key string, current *value) error {
 func (p *Page) showChanged(w *web.Response, r *http.Request, key string, d *draft) error {
 	v := p.newValuePage(w, key)
 	current, err := p.readValue(w, r, key)
-	v.Draft, v.Current, v.ShowBoth = d, current, current != nil && !d.KeepsValue
+	v.Draft = d
+	v.Current = current
+	v.ShowBoth = current != nil && !d.KeepsValue
 	if err != nil { // the draft keeps its ETag, so saving again leads here again
 		v.Error = "This value was changed since you opened it, so your change was not saved. The current value cannot be read: " + web.Detail(err)
 		return v.send(w, http.StatusPreconditionFailed)

@@ -56,7 +56,8 @@ func (p *Page) showClients(w *web.Response, r *http.Request) error {
 		for _, c := range all {
 			list.ByToken[c.User]++
 		}
-		list.Connected, list.Connections = int64(len(all)), all[:min(len(all), maxConnections)]
+		list.Connected = int64(len(all))
+		list.Connections = all[:min(len(all), maxConnections)]
 	}
 	return sendPage(w, http.StatusOK, "clients", list)
 }

@@ -34,7 +34,8 @@ func (p *Page) showDeleteQuestion(w *web.Response, r *http.Request) error {
 	}
 	question.Command = keyCommand("delete", key, p.commandOptions())
 	if mayWrite(w) {
-		question.Button, question.Danger = "Delete key", true
+		question.Button = "Delete key"
+		question.Danger = true
 	} else {
 		question.Text = append(question.Text, "Your token does not allow this. Run the command with a write token.")
 	}

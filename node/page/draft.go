@@ -47,7 +47,8 @@ func newDraft(current *value) *draft {
 
 // rebase makes d replace the current value, or create the key if current is nil.
 func (d *draft) rebase(current *value) {
-	d.ETag, d.Expires = "", false
+	d.ETag = ""
+	d.Expires = false
 	if current != nil {
 		d.ETag, d.Expires = current.ETag, !current.Ends.IsZero()
 	}

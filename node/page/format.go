@@ -32,9 +32,11 @@ func formatQuantity(n int64, noun string) string {
 
 // formatSize returns a number of bytes with a unit.
 func formatSize[N integer](bytes N) string {
-	value, units := float64(bytes), []string{"B", "kB", "MB", "GB", "TB", "PB"}
+	value := float64(bytes)
+	units := []string{"B", "kB", "MB", "GB", "TB", "PB"}
 	for len(units) > 1 && value >= 999.5 {
-		value, units = value/1000, units[1:]
+		value = value / 1000
+		units = units[1:]
 	}
 	if value < 9.95 && units[0] != "B" {
 		return fmt.Sprintf("%.1f %s", value, units[0])

@@ -63,8 +63,10 @@ func (p *Page) sampleRequests(ctx context.Context, requests metrics.KeyRequests,
 		case now = <-ticks:
 		}
 		reads, writes := requests.KeyRequests()
-		r, w := reads.Since(lastReads), writes.Since(lastWrites)
-		lastReads, lastWrites = reads, writes
+		r := reads.Since(lastReads)
+		w := writes.Since(lastWrites)
+		lastReads = reads
+		lastWrites = writes
 		rate := func(n uint64) float32 { return float32(float64(n) / sampleInterval.Seconds()) }
 		p.history.addSample(sample{
 			At: now.Unix(), Reads: rate(r.Count), Writes: rate(w.Count), Failed: rate(r.Failed + w.Failed),

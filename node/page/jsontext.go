@@ -74,7 +74,8 @@ type span struct{ Class, Text string }
 func highlightJSON(text string) (spans []span) {
 	const punctuation = "{}[],: \n"
 	for text != "" {
-		class, n := "", len(text)-len(strings.TrimLeft(text, punctuation))
+		class := ""
+		n := len(text) - len(strings.TrimLeft(text, punctuation))
 		switch {
 		case text[0] == '"':
 			if class, n = "string", stringLength(text); strings.HasPrefix(text[n:], ":") {
@@ -85,7 +86,8 @@ func highlightJSON(text string) (spans []span) {
 				n = len(text)
 			}
 		}
-		spans, text = append(spans, span{class, text[:n]}), text[n:]
+		spans = append(spans, span{class, text[:n]})
+		text = text[n:]
 	}
 	return spans
 }

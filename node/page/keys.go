@@ -132,7 +132,8 @@ func (p *Page) showKeys(w *web.Response, r *http.Request) error {
 // listKeys returns a page of the key browser and its HTTP status. Its cost does not depend on the
 // number of keys: the listing skips the contents of folders, and the counts come from the index.
 func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list keyList, status int) {
-	root, store := w.Grant.Prefix, p.api.For(w.Grant).Store
+	root := w.Grant.Prefix
+	store := p.api.For(w.Grant).Store
 	if strings.HasPrefix(root, at.Prefix) {
 		at.Prefix = root
 	}

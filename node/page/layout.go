@@ -70,7 +70,8 @@ func (p *Page) newDialog(w *web.Response, section, title string) dialog {
 // sendResult reports the outcome of a form. back is as in dialog.
 func (p *Page) sendResult(w *web.Response, title, text, back string) error {
 	result := p.newDialog(w, "", title)
-	result.Text, result.Back = []string{text}, back
+	result.Text = []string{text}
+	result.Back = back
 	return result.send(w)
 }
 

@@ -94,7 +94,8 @@ func (p *Page) partsFor(grant token.Grant, f frame) map[string]string {
 // returns 0 if ctx has ended.
 func (p *Page) awaitUpdate(ctx context.Context) (maxAge time.Duration) {
 	_, changed := p.api.Events.After(^uint64(0))
-	soon, later := time.After(minUpdateInterval), time.After(updateInterval)
+	soon := time.After(minUpdateInterval)
+	later := time.After(updateInterval)
 	select {
 	case <-ctx.Done():
 		return 0

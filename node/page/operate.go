@@ -30,7 +30,8 @@ var operationNames = []string{"forget", "drain", "undrain", "leave"}
 
 // operations returns the operation of each of operationNames.
 func (p *Page) operations() map[string]operation {
-	self, do := p.api.Name(), p.api.Operations
+	self := p.api.Name()
+	do := p.api.Operations
 	// ofSelf returns an operation of this node. done is the message afterwards.
 	ofSelf := func(question dialog, run func() error, done string) operation {
 		return operation{
@@ -78,7 +79,8 @@ func (p *Page) showQuestion(w *web.Response, r *http.Request) error {
 	}
 	name, o, m := p.findOperation(r, parameters["member"])
 	question := o.ask(m)
-	question.Banner, question.Action = p.newBanner(w, sectionOverview), api.PagePath+name
+	question.Banner = p.newBanner(w, sectionOverview)
+	question.Action = api.PagePath + name
 	if question.Button != "" && !p.api.MayChangeCluster(r) {
 		question.Button = ""
 		reason := "Without tokens, the cluster can only be changed from the node's own machine. Run the command there."
@@ -127,7 +129,8 @@ func (p *Page) askForget(m *membership.Member) dialog {
 	}
 	question.Text = append(question.Text, "Do this only if the member will never return. If it does return, it joins as a new node, "+
 		"and any data that only it had is set aside on its disk. To replace the member, start a new node with the same name instead.")
-	question.Button, question.Danger = "Forget "+m.Name, true
+	question.Button = "Forget " + m.Name
+	question.Danger = true
 	if p.api.Cluster.Snapshot().Alive() <= known/2 {
 		question.Force = "Forget it without a majority. Too few members are alive to agree to the removal. " +
 			"Do this only if the missing members are permanently lost. If any of them is still running, the cluster may split in two."

@@ -86,7 +86,8 @@ func (t timeline) drawPlot(title, unit string, format func(float64) string, all 
 	for _, of := range all {
 		highest = max(highest, t.peak(of))
 	}
-	top, minutes := roundUp(highest), int(t.window.Minutes())
+	top := roundUp(highest)
+	minutes := int(t.window.Minutes())
 	p := plot{
 		Title: title, Unit: unit, Words: fmt.Sprintf("%s in the last %d minutes.", title, minutes),
 		Y: []string{formatTick(top), formatTick(top / 2), "0"},
@@ -123,7 +124,8 @@ func (t timeline) peak(of series) (highest float64) {
 func (t timeline) runs(of series, top float64) (runs [][]string) {
 	const maxGap = 3 * int64(sampleInterval/time.Second)
 	round := func(v float64) string { return strconv.FormatFloat(math.Round(v*10)/10, 'f', -1, 64) }
-	last, isBroken := int64(0), true
+	last := int64(0)
+	isBroken := true
 	for _, s := range t.samples {
 		v := float64(of.value(s))
 		if of.hasGaps && v == 0 {
@@ -133,8 +135,10 @@ func (t timeline) runs(of series, top float64) (runs [][]string) {
 		if isBroken || s.At-last > maxGap {
 			runs = append(runs, nil)
 		}
-		last, isBroken = s.At, false
-		x, y := math.Round(plotWidth*float64(s.At-t.start)/t.window.Seconds()), plotHeight*(1-v/top)
+		last = s.At
+		isBroken = false
+		x := math.Round(plotWidth * float64(s.At-t.start) / t.window.Seconds())
+		y := plotHeight * (1 - v/top)
 		runs[len(runs)-1] = append(runs[len(runs)-1], round(x)+","+round(y))
 	}
 	return runs

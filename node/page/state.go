@@ -116,7 +116,8 @@ func (p *Page) fetchViews(ctx context.Context, own client.Members) []client.View
 		case m.ID == p.api.Self:
 			v.Members = own
 		case !cached.received.IsZero() && time.Since(cached.received) < maxViewAge:
-			v.Members, byTLS = cached.members, cached.members.TLS
+			v.Members = cached.members
+			byTLS = cached.members.TLS
 		case cached.err != nil:
 			v.Err = fmt.Errorf("no response: %s", web.PublicCause(cached.err))
 		case found:

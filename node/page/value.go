@@ -60,7 +60,8 @@ func parseValue(data []byte, contentType string) *value {
 	if of := collection.TypeOf(contentType); of != collection.String {
 		members, err := collection.Decode(of, data)
 		if err == nil {
-			v.Kind, v.Table = kind(of.String()), &table{of, members}
+			v.Kind = kind(of.String())
+			v.Table = &table{of, members}
 			return v
 		}
 		v.Problem = fmt.Sprintf("Redis commands cannot use this value, because it is not a valid %s: %v", of, err)

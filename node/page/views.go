@@ -113,9 +113,11 @@ func (c *viewCache) update(id string, v *cachedView) {
 	members, err := c.fetchView(ctx, id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v.err, v.requested = err, time.Now()
+	v.err = err
+	v.requested = time.Now()
 	if err == nil {
-		v.members, v.received = members, v.requested
+		v.members = members
+		v.received = v.requested
 	}
 	close(v.pending)
 	v.pending = nil

@@ -285,7 +285,8 @@ func ask[Q, A any](ctx context.Context, p *Client, m *message[Q, A], id string, 
 func askAt[Q, A any](ctx context.Context, p *Client, m *message[Q, A], id, address string, question Q) (answer A, err error) {
 	e := m.newExchange()
 	defer m.release(e)
-	e.codec, e.question = codec{writing: true}, question
+	e.codec = codec{writing: true}
+	e.question = question
 	m.codeQuestion(&e.codec, &e.question)
 	r := request{op: m.op, id: id, address: address, body: e.data, maxAnswer: m.maxAnswer}
 	if err := p.send(ctx, &r, &e.codec, func() { m.codeAnswer(&e.codec, &e.answer) }); err != nil {
@@ -421,7 +422,8 @@ type heading struct {
 
 // headers returns the headers of a request to node id. The caller must not change them.
 func (p *Client) headers(id string) http.Header {
-	hello, stamp := p.Hello(), p.Roster.Stamp()
+	hello := p.Hello()
+	stamp := p.Roster.Stamp()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[id]

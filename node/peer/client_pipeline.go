@@ -85,10 +85,12 @@ func (p *Client) sendPiped(ctx context.Context, pipe *pipe, r *request) (answer 
 func (p *Client) usablePipeline(ctx context.Context, pipe *pipe, id, address string) (*pipeline, error) {
 	want := terms{address, p.Hello(), p.current.Load()}
 	pipe.mu.Lock()
-	l, without := pipe.current, time.Now().Before(pipe.without)
+	l := pipe.current
+	without := time.Now().Before(pipe.without)
 	if l != nil && !l.isUsable(want) {
 		l.retire()
-		pipe.current, l = nil, nil
+		pipe.current = nil
+		l = nil
 	}
 	pipe.mu.Unlock()
 	switch {
@@ -243,7 +245,8 @@ func (l *pipeline) ask(ctx context.Context, op, stamp string, body []byte) ([]by
 	frame = appendText(appendText(frame, op), stamp)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4+len(body)))
 	if len(body) <= maxCopiedBody {
-		frame, body = append(frame, body...), nil
+		frame = append(frame, body...)
+		body = nil
 	}
 	l.writeFrame(ctx, frame, body)
 	*buffer = frame
@@ -327,7 +330,8 @@ func (l *pipeline) readAnswers(r *bufio.Reader) {
 			return
 		}
 		length := binary.BigEndian.Uint32(head)
-		tag, status := binary.BigEndian.Uint64(head[4:]), binary.BigEndian.Uint16(head[12:])
+		tag := binary.BigEndian.Uint64(head[4:])
+		status := binary.BigEndian.Uint16(head[12:])
 		if length < answerHead-4 || length > maxFrame {
 			l.closeWithError(fmt.Errorf("%w: response of %d bytes", web.ErrBadMessage, length))
 			return

@@ -215,5 +215,6 @@ func codeSeen(c *codec, set **seen.Set) {
 		c.fail("%v", err)
 		return
 	}
-	*set, c.data = read, rest
+	*set = read
+	c.data = rest
 }

@@ -120,7 +120,8 @@ func (c *connections) url(id, address, path string) *url.URL {
 func (c *connections) dial(ctx context.Context, host string) (net.Conn, error) {
 	id, address, _ := strings.Cut(host, ".")
 	if strings.HasPrefix(id, "[") { // an IPv6 host has brackets around all of it
-		id, address = id[1:], "["+address
+		id = id[1:]
+		address = "[" + address
 	}
 	tcp, err := dialTCP(ctx, "tcp", address)
 	if err != nil {

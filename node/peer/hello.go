@@ -87,7 +87,8 @@ func isHexadecimal(s string) bool { return strings.Trim(s, "0123456789abcdef") =
 
 // sentBy returns an error if the response was not sent by node id, in this protocol.
 func sentBy(response *http.Response, id string) error {
-	theirs, contentType := response.Header.Get(headerProtocol), response.Header.Get("Content-Type")
+	theirs := response.Header.Get(headerProtocol)
+	contentType := response.Header.Get("Content-Type")
 	switch from := response.Header.Get(headerFrom); {
 	case theirs == "" && response.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("%w: %w", web.ErrBadMessage, replication.ErrUnknownRequest)

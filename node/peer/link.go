@@ -32,7 +32,8 @@ type link struct {
 func (p *Client) newLink(id string) *link {
 	many := defaultLimits(p.Waiting)
 	one := many
-	one.calls, one.width = 1, fetchWidth
+	one.calls = 1
+	one.width = fetchWidth
 	l := &link{
 		writes: newBatcher(p, many, recordsSize, func(ctx context.Context, batch [][]replication.Record) ([][]replication.Outcome, error) {
 			return p.sendWrites(ctx, id, batch)
@@ -91,7 +92,8 @@ func splitOutcomes[T any](outcomes []replication.Outcome, batch [][]T) [][]repli
 	answers := make([][]replication.Outcome, len(batch))
 	for i, call := range batch {
 		n := len(call)
-		answers[i], outcomes = outcomes[:n:n], outcomes[n:]
+		answers[i] = outcomes[:n:n]
+		outcomes = outcomes[n:]
 	}
 	return answers
 }

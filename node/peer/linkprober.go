@@ -205,11 +205,15 @@ func (w *LinkProber) recordResult(to membership.Neighbour, found client.Cause, n
 	if found == "" || found == one.lastCause {
 		one.cause = found
 	}
-	one.probing, one.probed, one.probedAt, one.lastCause = false, to, now, found
+	one.probing = false
+	one.probed = to
+	one.probedAt = now
+	one.lastCause = found
 	if found != "" && found != client.CauseLarge && found != client.CauseUDP {
 		one.back = "" // outdated, because the node does not answer any more
 	}
-	cause, trouble := one.cause, one.trouble(to.ID)
+	cause := one.cause
+	trouble := one.trouble(to.ID)
 	w.mu.Unlock()
 	switch {
 	case cause == before:

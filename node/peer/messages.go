@@ -151,7 +151,8 @@ func codeWrites(c *codec, w *writes) {
 		codeRecords(c, &w.all)
 		return
 	}
-	n, size := 0, 0
+	n := 0
+	size := 0
 	for _, records := range w.calls {
 		n += len(records)
 		size += recordsSize(records)
@@ -288,7 +289,8 @@ func codeStatus(c *codec, s *replication.Status) {
 	for _, n := range []*uint64{&s.Pulled, &s.Offered, &s.Life, &s.RecalledLife} {
 		codeNumber(c, n, math.MaxUint64)
 	}
-	hasSeen, hasRecalled := s.Seen != nil, s.Recalled != nil
+	hasSeen := s.Seen != nil
+	hasRecalled := s.Recalled != nil
 	codeFlags(c, &hasSeen, &s.Recall, &hasRecalled)
 	if hasSeen {
 		codeSeen(c, &s.Seen)

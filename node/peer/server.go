@@ -80,7 +80,8 @@ type Server struct {
 
 // NewServer returns a Server. The caller must call End and Close.
 func NewServer(config ServerConfig) *Server {
-	a, r := &Server{ServerConfig: config, handlers: make(map[string]handler)}, config.Replica
+	a := &Server{ServerConfig: config, handlers: make(map[string]handler)}
+	r := config.Replica
 	a.conns = make(map[net.Conn]struct{})
 	handle(a, opWrite, func(w writes) ([]replication.Outcome, error) { return r.Write(w.all), nil })
 	handle(a, opLookup, a.lookUp)

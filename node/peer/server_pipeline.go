@@ -253,7 +253,8 @@ func (p *servedPipeline) answerQuestion(q question) {
 		p.Log.Log(level, "request", "op", q.op, "from", p.from.ID, "status", status, "duration", took, "error", err)
 	}
 	if len(body) > maxFrame-(answerHead-4) {
-		status, body = statusAgain, nil
+		status = statusAgain
+		body = nil
 	}
 	frame := make([]byte, answerHead, answerHead+len(body))
 	binary.BigEndian.PutUint32(frame, uint32(answerHead-4+len(body)))

@@ -105,7 +105,8 @@ func (a activity) Connections() []command.Connection {
 
 // Kill implements command.Activity. A connection that kills itself still receives the reply.
 func (a activity) Kill(ids []int64) (killed int) {
-	self, server := a.session, a.session.server
+	self := a.session
+	server := a.session.server
 	for _, victim := range server.listSessions() {
 		_, isWanted := slices.BinarySearch(ids, victim.published.Load().ID)
 		if !isWanted || victim.presence.isKilled.Swap(true) {
@@ -141,6 +142,8 @@ func (a activity) Stats() command.Stats {
 	stats.Hits, stats.Misses = s.Metrics.Lookups()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stats.Clients, stats.Accepted, stats.Rejected = int64(len(s.sessions)), uint64(s.lastID), s.rejected
+	stats.Clients = int64(len(s.sessions))
+	stats.Accepted = uint64(s.lastID)
+	stats.Rejected = s.rejected
 	return stats
 }

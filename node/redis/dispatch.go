@@ -35,7 +35,9 @@ type call struct {
 // result returns the reply. All steps of the call must have run.
 func (c *call) result() resp.Reply {
 	if c.join != nil {
-		c.reply, c.parts, c.join = c.join(c.parts), nil, nil
+		c.reply = c.join(c.parts)
+		c.parts = nil
+		c.join = nil
 	}
 	return c.reply
 }
@@ -85,7 +87,8 @@ func (s *session) rejectInput(err error) {
 		return
 	}
 	refusal, _ := errors.AsType[*resp.Refusal](err)
-	name, reply := knownName([]byte(refusal.Command)), errreply.ForRead(refusal.Err)
+	name := knownName([]byte(refusal.Command))
+	reply := errreply.ForRead(refusal.Err)
 	if errors.Is(err, resp.ErrTooLong) {
 		reply = resp.Errorf("%s %v; keys are limited to %d bytes, and values to %d by --max-value",
 			command.CodeTooLarge, refusal.Err, keyspace.MaxName, s.server.config.MaxValue)
@@ -236,7 +239,8 @@ func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 	if plan.ReadOnly {
 		kind = executor.Read
 	}
-	c.parts, c.join = make([]resp.Reply, len(keys)), plan.Join
+	c.parts = make([]resp.Reply, len(keys))
+	c.join = plan.Join
 	s.executor.Begin(kind, keys...)
 	for i, key := range keys {
 		step := stepOf(cmd, plan.Apply, plan.StepArgs(args[0], i), &c.parts[i])

@@ -17,7 +17,8 @@ const (
 // If the scope has moved to another database, the connection closes after the current batch. The client
 // then reconnects and starts in the new database, instead of receiving NOPERM forever.
 func (s *session) updateGrant() {
-	old, grant := s.client.Grant, s.server.grantOf(s.token)
+	old := s.client.Grant
+	grant := s.server.grantOf(s.token)
 	if grant == old {
 		return
 	}

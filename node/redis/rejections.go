@@ -73,7 +73,9 @@ func (l *rejectionLog) add(kind rejectionKind, address string, now time.Time) (c
 		}
 		l.entries[kind] = r
 	}
-	r.Count, r.Client, r.Last = r.Count+1, address, now
+	r.Count++
+	r.Client = address
+	r.Last = now
 	if shouldWarn = now.Sub(r.warned) >= warnInterval; shouldWarn {
 		r.warned = now
 	}

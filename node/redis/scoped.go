@@ -80,7 +80,8 @@ func runPermitted[T any](items []T, check func(T) error, run func([]T) []replica
 	var positions []int
 	for i, item := range items {
 		if results[i].Err == nil {
-			permitted, positions = append(permitted, item), append(positions, i)
+			permitted = append(permitted, item)
+			positions = append(positions, i)
 		}
 	}
 	if len(permitted) > 0 {

@@ -125,16 +125,21 @@ func New(config Config) *Server {
 		slowLog:    slowlog.New(),
 		sessions:   make(map[*session]struct{}),
 	}
-	s.views.Quotas, s.views.New = config.Quotas, s.newView
+	s.views.Quotas = config.Quotas
+	s.views.New = s.newView
 	return s
 }
 
 // newView returns the view for the connections with a policy.
 func (s *Server) newView(policy *access.Policy) *view {
 	c := &s.config
-	coordinator, store, checkKey := c.Coordinator, c.Store, (func(string) error)(nil)
+	coordinator := c.Coordinator
+	store := c.Store
+	checkKey := (func(string) error)(nil)
 	if !access.IsUnrestricted(policy.Grant) {
-		coordinator, store, checkKey = scopedCoordinator{policy, coordinator}, scopedStore{policy, store}, policy.CheckRead
+		coordinator = scopedCoordinator{policy, coordinator}
+		store = scopedStore{policy, store}
+		checkKey = policy.CheckRead
 	}
 	return &view{
 		keyspace: keyspace.Keyspace{Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: checkKey},

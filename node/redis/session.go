@@ -125,7 +125,8 @@ func (s *session) writeCount() uint64 { return s.executor.WriteCount() + s.flush
 // Reset implements command.Session.
 func (s *session) Reset() {
 	s.sentinel.reset()
-	s.client.Settings, s.token = defaultSettings, ""
+	s.client.Settings = defaultSettings
+	s.token = ""
 	s.transaction.reset()
 	s.useGrant(s.server.grantOf(""))
 }

@@ -183,7 +183,8 @@ func (s *sentinelSession) Subscribe(kind command.SubscriptionKind, names [][]byt
 
 // Unsubscribe implements command.Sentinel.
 func (s *sentinelSession) Unsubscribe(kind command.SubscriptionKind, names [][]byte) resp.Reply {
-	verb, current := bulk(string(kind)+"unsubscribe"), s.subscriber.list()
+	verb := bulk(string(kind) + "unsubscribe")
+	current := s.subscriber.list()
 	if len(names) > maxSubscriptions {
 		return resp.Errorf("%s a connection is limited to %d subscriptions", command.CodeTooLarge, maxSubscriptions)
 	}

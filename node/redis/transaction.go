@@ -56,7 +56,9 @@ func (t *transaction) poison() {
 
 // reset discards the queue and the watch.
 func (t *transaction) reset() {
-	t.queue, t.watch, t.unguarded = nil, nil, ""
+	t.queue = nil
+	t.watch = nil
+	t.unguarded = ""
 	t.memory.ShrinkTo(0)
 }
 
@@ -173,7 +175,8 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 	case err != nil:
 		key = severalKeys
 	case slices.ContainsFunc(names, isOther), t.watch != nil && t.watch.Key != key:
-		key, err = severalKeys, command.ErrCrossSlot
+		key = severalKeys
+		err = command.ErrCrossSlot
 	case t.watch == nil: // otherwise the first WATCH counts
 		t.watch, err = t.session.executor.Watch(key)
 	}
@@ -193,6 +196,7 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 
 // Unwatch implements command.Transaction.
 func (t *transaction) Unwatch() resp.Reply {
-	t.watch, t.unguarded = nil, ""
+	t.watch = nil
+	t.unguarded = ""
 	return resp.OK
 }

@@ -41,12 +41,15 @@ func newCluster(views []client.View, now time.Time) *cluster {
 		if v.Err != nil {
 			if v.ID != "" {
 				n := c.findOrAdd(v.ID)
-				n.server, n.err = v.Server, v.Err
+				n.server = v.Server
+				n.err = v.Err
 			}
 			continue
 		}
 		n := c.findOrAdd(v.Members.SelfID)
-		n.server, n.view, n.err = v.Server, &v.Members, nil
+		n.server = v.Server
+		n.view = &v.Members
+		n.err = nil
 		for _, m := range v.Members.Members {
 			c.findOrAdd(m.ID).by[n.id] = m
 			if m.ID == n.id {

@@ -113,7 +113,8 @@ func (c *cluster) lacksDisks() bool {
 // noDisksProblem returns the problem that too few members can store writes. It includes the disks of
 // all.
 func (c *cluster) noDisksProblem() Problem {
-	disks, v := c.badDisks(), c.bestView()
+	disks := c.badDisks()
+	v := c.bestView()
 	p := Problem{Code: CodeTooFewDisks, Word: NoWrites, What: fmt.Sprintf("%s: %s.", c.failure(), disks.What()), Do: disks.Do()}
 	if v.Known > 1 {
 		p.What = fmt.Sprintf("%s: %d of %d members must store each write, but %d can: %s.", c.failure(), v.Quorum, v.Known, c.countWritable(), disks.What())

@@ -63,7 +63,8 @@ func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 		return p
 	case kind.cause != "":
 		p.What += ". " + nodes[0].link.reason + c.describeVacant(nodes)
-		p.Do, p.Command = nodes[0].link.do.Do, nodes[0].link.do.Command
+		p.Do = nodes[0].link.do.Do
+		p.Command = nodes[0].link.do.Command
 	default:
 		p.What += "." + c.describeVacant(nodes)
 		p.Do, p.Command = c.adviseStart(nodes)
@@ -105,7 +106,9 @@ func (c *cluster) describeDown(kind downKind, nodes []*node) string {
 			tombstones = max(tombstones, m.Blocks)
 		}
 	}
-	subject, verb, when := joinNames(names), "failed", "at"
+	subject := joinNames(names)
+	verb := "failed"
+	when := "at"
 	if kind.learner {
 		subject += ", which " + plural(len(names), "has not become a member", "have not become members") + " yet,"
 	}
@@ -116,7 +119,8 @@ func (c *cluster) describeDown(kind downKind, nodes []*node) string {
 		verb = "were stopped or failed"
 	}
 	if len(nodes) > 1 {
-		verb, when = verb+",", "the last one at"
+		verb = verb + ","
+		when = "the last one at"
 	}
 	what := fmt.Sprintf("%s %s %s %s", subject, verb, when, c.formatTime(last))
 	if tombstones > 0 {
@@ -152,14 +156,16 @@ func (c *cluster) noMajorityProblem(best *node) Problem {
 	lost := c.selectNodes(func(n *node) bool { return n.view == nil && isDown(n.status().State) })
 	if c.isolation != nil {
 		p.What += " " + c.isolation.what
-		p.Do, p.Command = c.isolation.do.Do, c.isolation.do.Command
+		p.Do = c.isolation.do.Do
+		p.Command = c.isolation.do.Command
 		if lost = slices.DeleteFunc(lost, func(n *node) bool { return !n.isUnreachable }); c.isolation.cause == client.CauseNoNetwork {
 			lost = nil
 		}
 	} else {
 		for i, down := range c.downProblems() {
 			if p.What += " " + down.What; i == 0 {
-				p.Do, p.Command = down.Do, down.Command
+				p.Do = down.Do
+				p.Command = down.Command
 			}
 		}
 	}

@@ -3,7 +3,8 @@ package verdict
 // intentProblems returns remarks on states that are usually intended, and an emergency if they are not:
 // a cluster of one node, and one that has no keys any more.
 func (c *cluster) intentProblems() (problems []Problem) {
-	v, server := c.bestView(), c.bestNode().url()
+	v := c.bestView()
+	server := c.bestNode().url()
 	if len(c.nodes) == 1 && v.Known == 1 && c.bestNode().self.State != "joining" {
 		p := Problem{
 			Code: CodeSingleNode, Word: OK, What: "This is a single-node cluster.",

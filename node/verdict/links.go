@@ -205,10 +205,12 @@ func (c *cluster) findFaults() (faults []*fault) {
 
 // diagnose describes a fault for people.
 func (c *cluster) diagnose(f *fault) *linkDiagnosis {
-	from, to := f.from, f.at
+	from := f.from
+	to := f.at
 	var what string
 	if len(from) == 0 {
-		from, to = []client.Trouble{f.at}, f.to[0]
+		from = []client.Trouble{f.at}
+		to = f.to[0]
 		what = fmt.Sprintf("%s cannot reach %s", c.linkLabel(f.at), joinNames(c.linkLabels(f.to)))
 	} else {
 		what = fmt.Sprintf("%s cannot reach %s at %s", joinNames(c.linkLabels(from)), to.Name, to.Address)

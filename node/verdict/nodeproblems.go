@@ -70,7 +70,8 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 	}
 	switch u.Check {
 	case "joined":
-		p.Code, p.Do = CodeNotJoined, "Check which of the two clusters is the right one:"
+		p.Code = CodeNotJoined
+		p.Do = "Check which of the two clusters is the right one:"
 		if n.self.State == "joining" {
 			p.Do = "If the address is correct, fix this problem and the node joins automatically. Otherwise restart it with the correct --join. Its events show each attempt:"
 		}
@@ -80,7 +81,8 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 		c.addDiskAdvice(&p, n)
 	case "clock":
 		p.Code = CodeClockSkew
-		p.Do, p.Command = "On its machine, correct the clock:", "timedatectl status"
+		p.Do = "On its machine, correct the clock:"
+		p.Command = "timedatectl status"
 	case "staying":
 		p.Code, p.What = CodeDraining, c.describeDrain(n)
 		p.Do, p.Command = "Restart it once its clients have disconnected. To cancel the drain instead:", snakesCommand("undrain", n.url())
@@ -136,7 +138,8 @@ func Missing(lost time.Time) string {
 
 // diskProblems returns the problems of the disk of a responding node that do not make it unready.
 func (c *cluster) diskProblems(n *node) (problems []Problem) {
-	d, events := n.view.Disk, snakesCommand("events", n.url())
+	d := n.view.Disk
+	events := snakesCommand("events", n.url())
 	add := func(code Code, word Word, what, do, command string) *Problem {
 		problems = append(problems, Problem{Code: code, Word: word, Node: n.name(), What: c.label(n) + " " + what, Do: do, Command: command})
 		return &problems[len(problems)-1]

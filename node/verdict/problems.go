@@ -43,7 +43,8 @@ func (c *cluster) noWritesProblem() Problem {
 	if check := c.blockingCheck(); check != "" {
 		reason := unreadyReason(v, check)
 		p := c.unreadyProblem(best, client.Unready{Check: check, Why: reason})
-		p.Word, p.What = NoWrites, fmt.Sprintf("%s: %s reports: %s", c.failure(), best.name(), sentence(reason))
+		p.Word = NoWrites
+		p.What = fmt.Sprintf("%s: %s reports: %s", c.failure(), best.name(), sentence(reason))
 		return p
 	}
 	return Problem{
@@ -204,7 +205,8 @@ func (c *cluster) certificateProblems() (problems []Problem) {
 			Command: "openssl s_client -connect " + Quote(n.self.Address) + " < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
 		}
 		if lifetime.Left(c.now) == 0 {
-			p.Code, p.Word = CodeCertificateExpired, Degraded
+			p.Code = CodeCertificateExpired
+			p.Word = Degraded
 			p.What = fmt.Sprintf("The TLS certificate of %s expired at %s, so clients reject it.", c.label(n), expiry)
 		}
 		problems = append(problems, p)

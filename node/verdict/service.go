@@ -15,7 +15,8 @@ const (
 
 // service returns what the best node can do for clients.
 func (c *cluster) service() Service {
-	reads, writes := c.countReadable() >= c.bestView().Quorum, c.isWritable()
+	reads := c.countReadable() >= c.bestView().Quorum
+	writes := c.isWritable()
 	switch {
 	case reads && writes:
 		return ReadsAndWrites
@@ -62,11 +63,15 @@ func (c *cluster) describeService() string {
 // tolerance says how many more members may fail before reads or writes do. ofAll stands for all
 // members in the sentence.
 func (c *cluster) tolerance(ofAll string) string {
-	v, readable, writable := c.bestView(), c.countReadable(), c.countWritable()
-	what, spare := "Reads and writes", min(readable, writable)-v.Quorum
+	v := c.bestView()
+	readable := c.countReadable()
+	writable := c.countWritable()
+	what := "Reads and writes"
+	spare := min(readable, writable) - v.Quorum
 	switch {
 	case readable < v.Quorum: // reads fail already
-		what, spare = "Writes", writable-v.Quorum
+		what = "Writes"
+		spare = writable - v.Quorum
 	case readable > writable:
 		what = "Writes"
 	case readable < writable:

@@ -63,7 +63,8 @@ func (c *cluster) sizeDisagreementProblems() []Problem {
 
 // sizeMismatchProblems returns the problem that the number of members differs from --cluster-size.
 func (c *cluster) sizeMismatchProblems() []Problem {
-	best, size := c.bestNode(), c.clusterSize()
+	best := c.bestNode()
+	size := c.clusterSize()
 	if best.view.Known == size || best.self.State == "joining" {
 		return nil
 	}
@@ -90,7 +91,8 @@ func (c *cluster) replacementProblems() []Problem {
 	for _, n := range c.members() {
 		if m := n.status(); n.view == nil && isDown(m.State) && startingDetail(n) == "" && c.now.Sub(m.Since) >= restartTime {
 			if found := c.findSuccessor(m); found != nil {
-				replaced, successor = append(replaced, n), found
+				replaced = append(replaced, n)
+				successor = found
 			}
 		}
 	}
@@ -124,7 +126,8 @@ func (c *cluster) findSuccessor(down client.Member) *node {
 		return nil
 	}
 	slices.SortStableFunc(members, func(a, b *node) int { return admitted(a).Compare(admitted(b)) })
-	oldest, newest := members[0], members[len(members)-1]
+	oldest := members[0]
+	newest := members[len(members)-1]
 	overlap := down.Since.Sub(admitted(newest))
 	// In a cluster that was just created, all members are new. It usually has an odd number of them.
 	wasAddedLater := admitted(newest).Sub(admitted(oldest)) >= restartTime || c.bestView().Known%2 == 0

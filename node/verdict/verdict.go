@@ -104,7 +104,8 @@ func (v *Verdict) rankProblems() {
 		return cmp.Or(compareWords(b.Word, a.Word), compareSeverities(b.Severity, a.Severity))
 	})
 	if len(v.Problems) > 0 {
-		v.Word, v.Severity = v.Problems[0].Word, v.Problems[0].Severity
+		v.Word = v.Problems[0].Word
+		v.Severity = v.Problems[0].Severity
 	}
 }
 

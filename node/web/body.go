@@ -117,9 +117,11 @@ func ReadBounded(src io.Reader, size, limit int64, reserve func(int64) error) ([
 	if size > limit {
 		return nil, ErrTooLarge
 	}
-	start, most := int64(512), limit
+	start := int64(512)
+	most := limit
 	if size >= 0 {
-		start, most = min(size, SmallBody), size
+		start = min(size, SmallBody)
+		most = size
 	}
 	b := make([]byte, 0, start)
 	for int64(len(b)) != size {

@@ -83,7 +83,8 @@ func (b *BodyReader) Read(p []byte) (int, error) {
 		if b.isWaiting {
 			b.w.conn.setWaiting(time.Now())
 		}
-		b.isExpired, b.arrived = false, 0
+		b.isExpired = false
+		b.arrived = 0
 	}
 	n, err := b.body.Read(p)
 	b.arrived += n

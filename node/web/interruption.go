@@ -63,7 +63,8 @@ func (i *Interruptions) Watch(ctx context.Context, hasMajority func() bool) {
 		now := time.Now()
 		i.beat(now)
 		if hasMajority() {
-			lastMajority, isOutage = now, false
+			lastMajority = now
+			isOutage = false
 		} else if !lastMajority.IsZero() {
 			i.recordOutage(now, now.Sub(lastMajority)+outageDetection, !isOutage)
 			isOutage = true

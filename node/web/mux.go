@@ -186,7 +186,8 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 		return
 	}
 	p := newProblem(err, r.Method)
-	p.Node, p.RequestID = m.Name(), w.ID
+	p.Node = m.Name()
+	p.RequestID = w.ID
 	if m.RenderError != nil && m.RenderError(w, r, p) {
 		return
 	}

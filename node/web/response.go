@@ -131,7 +131,8 @@ func (w *Response) SendEarly(r *http.Request, status int, contentType string, bo
 func (w *Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buffered, err := http.NewResponseController(w.ResponseWriter).Hijack()
 	if err == nil {
-		w.status, w.Quiet = http.StatusSwitchingProtocols, true
+		w.status = http.StatusSwitchingProtocols
+		w.Quiet = true
 	}
 	return conn, buffered, err
 }

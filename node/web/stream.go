@@ -83,7 +83,8 @@ func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done
 	w.conn.limitSendBuffer()
 	w.BeginLong("text/event-stream")
 	ctx, cancel := context.WithCancel(r.Context())
-	stop, stopRevoke := w.mux.OnShutdown(cancel), w.Grant.OnRevoke(cancel)
+	stop := w.mux.OnShutdown(cancel)
+	stopRevoke := w.Grant.OnRevoke(cancel)
 	return &Stream{out: w.Writer()}, ctx, func() { stop(); stopRevoke(); cancel() }
 }
 

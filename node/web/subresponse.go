@@ -24,7 +24,8 @@ type SubResponse struct {
 func (w *Response) ServeSubRequest(r *http.Request, body []byte, h Handler) (s *SubResponse) {
 	s = &SubResponse{header: make(http.Header)}
 	r.Header.Set("X-Request-Id", w.ID)
-	r.Body, r.ContentLength = readBody{http.NoBody, body}, int64(len(body))
+	r.Body = readBody{http.NoBody, body}
+	r.ContentLength = int64(len(body))
 	defer func() {
 		if recover() != nil { // the handler has panicked, maybe in the middle of its answer
 			s = &SubResponse{header: make(http.Header), Err: ErrInternal}

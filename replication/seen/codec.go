@@ -68,7 +68,8 @@ func (d *decoder) decodeCounters() counterSet {
 	end := base
 	var beyond builder
 	for i, n := uint64(0), d.uvarint(); i < n && d.err == nil; i++ {
-		gap, length := d.uvarint(), d.uvarint()
+		gap := d.uvarint()
+		length := d.uvarint()
 		if gap < 2 || gap > math.MaxUint64-end || length > math.MaxUint64-end-gap {
 			d.fail("spans touch or overflow")
 		}

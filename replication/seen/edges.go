@@ -126,7 +126,8 @@ func (n *edgeTree) flipEdges(leaf, set uint64) *edgeTree {
 // toggleRange returns n with the counters from first to last added if they are not in it, and
 // removed if they are.
 func (n *edgeTree) toggleRange(first, last uint64) *edgeTree {
-	leaf, set := first&^leafMask, uint64(1)<<(first&leafMask)
+	leaf := first &^ leafMask
+	set := uint64(1) << (first & leafMask)
 	switch end := last + 1; {
 	case end == 0: // last is the highest counter there is
 	case end&^leafMask == leaf:

@@ -29,7 +29,8 @@ func (s Suite) compareWithMemory(t *testing.T, store kv.Store) {
 		r := &round{T: t, number: last}
 		for range rapid.IntRange(1, 12).Draw(t, "changes") {
 			change := r.drawChange()
-			want, got := change(model), change(store)
+			want := change(model)
+			got := change(store)
 			if got != want {
 				t.Fatalf("got %s, want %s", got, want)
 			}
@@ -69,7 +70,8 @@ func (r *round) drawRecord() kv.Record {
 	}
 	record := kv.Record{Key: r.drawKey(), Version: r.drawVersion(), Deleted: rapid.Bool().Draw(r.T, "deleted")}
 	if !record.Deleted {
-		record.ContentType, record.Value = "text/plain", fmt.Append(nil, "value ", r.writes)
+		record.ContentType = "text/plain"
+		record.Value = fmt.Append(nil, "value ", r.writes)
 		record.Ends = rapid.Int64Range(0, 3).Draw(r.T, "ends")
 	}
 	r.written = append(r.written, record)
@@ -90,7 +92,8 @@ func (r *round) drawDots() *seen.Set {
 func (r *round) drawChange() func(kv.Store) string {
 	switch rapid.IntRange(0, 7).Draw(r.T, "change") {
 	case 0:
-		key, ballot := r.drawKey(), r.drawVersion()
+		key := r.drawKey()
+		ballot := r.drawVersion()
 		return func(s kv.Store) string {
 			current, err := promiseOne(s, key, ballot)
 			return answerOf(current, err)

@@ -37,7 +37,9 @@ var _ kv.Store = (*Memory)(nil)
 // init makes the maps. The caller holds m.mu.
 func (m *Memory) init() {
 	if m.records == nil {
-		m.records, m.damaged, m.promises = make(map[string]kv.Record), make(map[string]bool), make(map[string]version.Version)
+		m.records = make(map[string]kv.Record)
+		m.damaged = make(map[string]bool)
+		m.promises = make(map[string]version.Version)
 	}
 }
 
@@ -140,9 +142,11 @@ func (m *Memory) RefuseConflicts(isConflict func(loser, winner version.Version) 
 
 // findLoss returns which of r and the current record would be lost unseen, or a zero version.
 func (m *Memory) findLoss(r, old kv.Record) version.Version {
-	loser, winner := r, old
+	loser := r
+	winner := old
 	if r.Version.Compare(old.Version) > 0 {
-		loser, winner = old, r
+		loser = old
+		winner = r
 	}
 	counts := !loser.Version.IsZero() && !(loser.Deleted && winner.Deleted) && loser.Version != winner.Version && !(m.damaged[r.Key] && loser.Version == old.Version)
 	if m.isConflict == nil || !counts || loser.Version == r.Version && m.seen.Has(r.Version.Dot) || !m.isConflict(loser.Version, winner.Version) {

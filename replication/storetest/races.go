@@ -136,7 +136,8 @@ func raceWithPromises(t *testing.T, s kv.Store) {
 	race(8, func(writer int) {
 		key := fmt.Sprint("k", writer)
 		for i := 0; i < 40; i += 2 {
-			r, ballot := kv.Record{Key: key, Version: versionOf(writer, i)}, versionOf(writer, i+1)
+			r := kv.Record{Key: key, Version: versionOf(writer, i)}
+			ballot := versionOf(writer, i+1)
 			var o kv.Outcome
 			var writing sync.WaitGroup
 			writing.Go(func() { o = s.Apply([]kv.Record{r})[0] })

@@ -78,7 +78,8 @@ func testOwnership(t *testing.T, s kv.Store) {
 	}
 	wantRecord(t, s, put("a", 2, "VALUE"))
 
-	before, dots := s.Seen(), seen.Of(at(5).Dot)
+	before := s.Seen()
+	dots := seen.Of(at(5).Dot)
 	if err := s.Unite(dots); err != nil || before.Has(at(5).Dot) || !dots.Equal(seen.Of(at(5).Dot)) {
 		t.Errorf("unite: got %v, and then %v was seen before, united with %v", err, before, dots)
 	}

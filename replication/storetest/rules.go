@@ -193,7 +193,8 @@ func testRepeatedRecord(t *testing.T, store kv.Store) {
 	store.RefuseConflicts(func(loser, winner version.Version) bool {
 		return loser == at(1) && winner == at(3) || loser == at(4) && winner == at(6)
 	})
-	superseded, newest := put("a", 1, "first"), put("a", 3, "third")
+	superseded := put("a", 1, "first")
+	newest := put("a", 3, "third")
 	apply(t, store, put("a", 2, "second"))
 	apply(t, store, superseded, newest, superseded)
 	wantRecord(t, store, newest)

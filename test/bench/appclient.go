@@ -81,7 +81,8 @@ func (c *appClient) readReply(r *replies) error {
 	if len(line) < 3 {
 		return redis.ErrProtocol
 	}
-	kind, text := line[0], line[1:len(line)-2]
+	kind := line[0]
+	text := line[1 : len(line)-2]
 	switch kind {
 	case '-':
 		return redis.Refusal(text)

@@ -40,9 +40,13 @@ type appWorkload struct {
 
 // planAppWorkloads returns the application workloads in the order in which they run.
 func planAppWorkloads() []appWorkload {
-	small, counters := appData{"small:", 2000, baseSize}, appData{"counter:", 2000, 0}
-	sessions, largeSessions, scanned := appData{"session:", 1000, 4 << 10}, appData{"large:", 200, 100 << 10}, appData{"scan:", 20_000, 16}
-	get, set := pipelineGets(small, 1), pipelineSets(small, 1)
+	small := appData{"small:", 2000, baseSize}
+	counters := appData{"counter:", 2000, 0}
+	sessions := appData{"session:", 1000, 4 << 10}
+	largeSessions := appData{"large:", 200, 100 << 10}
+	scanned := appData{"scan:", 20_000, 16}
+	get := pipelineGets(small, 1)
+	set := pipelineSets(small, 1)
 	limiter := scriptID(limiterScript)
 	return []appWorkload{
 		{name: "GET", goal: 0.6, data: small, run: get},
@@ -106,7 +110,8 @@ func renew(d appData) func(*appClient) error {
 func lockAndRelease() func(*appClient) error {
 	release := scriptID(releaseScript)
 	return func(c *appClient) error {
-		key, owner := fmt.Sprintf("lock:%d:%d", c.id, rand.IntN(100)), strconv.Itoa(rand.Int())
+		key := fmt.Sprintf("lock:%d:%d", c.id, rand.IntN(100))
+		owner := strconv.Itoa(rand.Int())
 		if _, err := c.add("SET", key, owner, "NX", "PX", "30000").write(); err != nil {
 			return err
 		}

@@ -127,7 +127,9 @@ func (b *bench) runAppRound(ctx context.Context, s *system, w appWorkload, sampl
 	}
 	operations := len(calls) * max(1, w.operations)
 	sample.rounds = append(sample.rounds, float64(operations)/took.Seconds())
-	sample.operations, sample.cpu, sample.memory = sample.operations+operations, sample.cpu+after.CPU-before.CPU, max(sample.memory, memory)
+	sample.operations += operations
+	sample.cpu = sample.cpu + after.CPU - before.CPU
+	sample.memory = max(sample.memory, memory)
 	sample.latencies = append(sample.latencies, calls...)
 	slices.Sort(sample.latencies)
 	b.logProgress("%-44s %-7s %9.0f/s", w.name, s.name, float64(operations)/took.Seconds())
@@ -136,7 +138,8 @@ func (b *bench) runAppRound(ctx context.Context, s *system, w appWorkload, sampl
 
 // driveApp has every client run w repeatedly for d, at least once, and returns the latency of each call.
 func driveApp(ctx context.Context, clients []*appClient, w appWorkload, d time.Duration) (latencies, error) {
-	calls, errs := make([]latencies, len(clients)), make([]error, len(clients))
+	calls := make([]latencies, len(clients))
+	errs := make([]error, len(clients))
 	end := time.Now().Add(d)
 	var running sync.WaitGroup
 	for i, c := range clients {
@@ -144,7 +147,8 @@ func driveApp(ctx context.Context, clients []*appClient, w appWorkload, d time.D
 			for began := time.Now(); errs[i] == nil && (began.Before(end) || calls[i] == nil); {
 				errs[i] = cmp.Or(w.run(c), context.Cause(ctx))
 				ended := time.Now()
-				calls[i], began = append(calls[i], ended.Sub(began)), ended
+				calls[i] = append(calls[i], ended.Sub(began))
+				began = ended
 			}
 		})
 	}
@@ -166,7 +170,8 @@ func (r *report) appTable() *table {
 			if s == nil {
 				continue
 			}
-			ratio, goal := "", ""
+			ratio := ""
+			goal := ""
 			if valkey := o.samples["valkey"]; valkey != nil && name != "valkey" {
 				ratio = fmt.Sprintf("%.2f", s.throughput()/valkey.throughput())
 			}

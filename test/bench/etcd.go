@@ -121,7 +121,9 @@ func (c *etcdConn) sendRequest(r storeRequest) error {
 	if c.stream == 2 {
 		c.stream = 1 // streams of clients have odd numbers
 	}
-	c.streamWindow, c.done, c.answer = c.newWindow, false, c.answer[:0]
+	c.streamWindow = c.newWindow
+	c.done = false
+	c.answer = c.answer[:0]
 	clear(c.fields)
 	c.appendFrame(frameHeaders, flagEndHeaders, c.stream, c.encodeHeaders("/etcdserverpb.KV/"+call))
 	return c.sendData(message)
@@ -164,7 +166,9 @@ func (c *etcdConn) sendData(message []byte) error {
 			flags = flagEndStream
 		}
 		c.appendFrame(frameData, flags, c.stream, message[:n])
-		message, c.window, c.streamWindow = message[n:], c.window-n, c.streamWindow-n
+		message = message[n:]
+		c.window = c.window - n
+		c.streamWindow = c.streamWindow - n
 	}
 	return c.flush()
 }
@@ -209,7 +213,9 @@ func (c *etcdConn) readFrame() error {
 		return err
 	}
 	length := int(binary.BigEndian.Uint32(head[:]) >> 8)
-	kind, flags, stream := head[3], head[4], binary.BigEndian.Uint32(head[5:])
+	kind := head[3]
+	flags := head[4]
+	stream := binary.BigEndian.Uint32(head[5:])
 	if length > maxData { // etcd may not send that much, because this side has not allowed it
 		return errGRPC
 	}

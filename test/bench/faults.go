@@ -134,7 +134,8 @@ type recorder struct {
 // record after b.warmup.
 func (b *bench) startRecorder(ctx context.Context, cfg load.Config) (*recorder, error) {
 	cfg.Prefix, cfg.Keys = faultPrefix, load.Uniform(b.faultKeys())
-	cfg.Value, cfg.Connections = load.Value(baseSize), baseConnections
+	cfg.Value = load.Value(baseSize)
+	cfg.Connections = baseConnections
 	l, err := load.Start(ctx, cfg)
 	if err != nil {
 		return nil, err
@@ -169,7 +170,8 @@ func (b *bench) measureFault(ctx context.Context, s *system, op load.Op, f fault
 		return run, err
 	}
 	defer r.Stop()
-	run.op, run.fault = op, f.name
+	run.op = op
+	run.fault = f.name
 	if run.healthy, err = r.recordFor(ctx, b.duration); err != nil {
 		return run, err
 	}

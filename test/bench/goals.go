@@ -27,7 +27,8 @@ func (t *table) addGoal(work, goal string, measured, met bool, got string) {
 	verdict := "missed"
 	switch {
 	case !measured:
-		got, verdict = "-", notMeasured
+		got = "-"
+		verdict = notMeasured
 	case met:
 		verdict = "met"
 	}
@@ -36,13 +37,16 @@ func (t *table) addGoal(work, goal string, measured, met bool, got string) {
 
 func (r *report) addWorkloadGoals(t *table) {
 	put := workload{op: load.Put, level: "3", size: baseSize, connections: baseConnections}
-	fresh, single := put, put
-	fresh.fresh, single.connections = true, 1
+	fresh := put
+	single := put
+	fresh.fresh = true
+	single.connections = 1
 	three := workload{op: load.Get, level: "3", size: baseSize, connections: baseConnections}
 	one := three
 	one.level = "1"
 	against := func(c workload, subject, rival string, factor float64, goal string) {
-		a, b := throughputOf(r.findSample(c, subject)), throughputOf(r.findSample(c, rival))
+		a := throughputOf(r.findSample(c, subject))
+		b := throughputOf(r.findSample(c, rival))
 		t.addGoal(c.name(), goal, a > 0 && b > 0, a >= factor*b, formatRatio(a, b)+" ×")
 	}
 	faster := func(c workload, rival string, factor float64) {
@@ -53,12 +57,14 @@ func (r *report) addWorkloadGoals(t *table) {
 		if subject != "snakes" {
 			goal = "by Redis " + goal
 		}
-		a, b := r.findSample(c, subject), r.findSample(c, rival)
+		a := r.findSample(c, subject)
+		b := r.findSample(c, rival)
 		if a == nil || b == nil {
 			t.addGoal(c.name(), goal, false, false, "")
 			return
 		}
-		ours, theirs := a.Quantile(q), b.Quantile(q)
+		ours := a.Quantile(q)
+		theirs := b.Quantile(q)
 		t.addGoal(c.name(), goal, true, ours.Seconds() <= factor*theirs.Seconds(),
 			fmt.Sprintf("%s ×, %s", formatRatio(ours.Seconds(), theirs.Seconds()), formatDuration(ours)))
 	}
@@ -78,13 +84,15 @@ func (r *report) addWorkloadGoals(t *table) {
 	count := workload{op: load.Put, level: "3", size: baseSize, connections: baseConnections, counts: true}
 	counted := throughputOf(r.findSample(count, "redis"))
 	t.addGoal(count.name(), "by Redis ≥ 3,000/s", counted > 0, counted >= 3000, formatCount(counted)+"/s")
-	now, then := r.findSample(put, "snakes"), r.findSample(put, "other")
+	now := r.findSample(put, "snakes")
+	then := r.findSample(put, "other")
 	goal := "CPU ≤ 1.1 × " + previousRelease + "'s"
 	if now == nil || then == nil || !strings.HasPrefix(r.rivalVersion("other"), previousRelease) {
 		t.addGoal(put.name(), goal, false, false, "")
 		return
 	}
-	a, b := now.perRequest(now.cpu), then.perRequest(then.cpu)
+	a := now.perRequest(now.cpu)
+	b := then.perRequest(then.cpu)
 	t.addGoal(put.name(), goal, true, a > 0 && a.Seconds() <= 1.1*b.Seconds(),
 		fmt.Sprintf("%s ×, %s", formatRatio(a.Seconds(), b.Seconds()), formatDuration(a)))
 }
@@ -101,8 +109,10 @@ func (r *report) findSample(c workload, system string) *sample {
 
 func (r *report) addFaultGoals(t *table) {
 	for _, f := range r.faults {
-		before, after := f.healthy.Throughput(), f.after.Throughput()
-		slow, slower := f.healthy.Quantile(0.99), f.after.Quantile(0.99)
+		before := f.healthy.Throughput()
+		after := f.after.Throughput()
+		slow := f.healthy.Quantile(0.99)
+		slower := f.after.Quantile(0.99)
 		t.addGoal(fmt.Sprintf("%v quorum, one of three %s", f.op, f.fault), "≥ 0.8 of before, p99 ≤ 2 ×", before > 0,
 			after >= 0.8*before && slower > 0 && slower <= 2*slow, formatRatio(after, before)+", p99 "+formatRatio(slower.Seconds(), slow.Seconds())+" ×")
 	}
@@ -129,7 +139,8 @@ func (r *report) addGrowthGoals(t *table) {
 		}
 		return
 	}
-	first, last := g.stages[0], g.stages[len(g.stages)-1]
+	first := g.stages[0]
+	last := g.stages[len(g.stages)-1]
 	with := formatCount(float64(last.keys)) + " keys"
 	whole := last.keys >= g.wanted // fewer keys do not show that the goal is met
 	ready := max(g.stopped, g.killed)

@@ -325,7 +325,8 @@ func awaitLeastMemory(pid int) (least uint64, err error) {
 			return 0, err
 		}
 		if least == 0 || u.RSS < least {
-			least, since = u.RSS, time.Now()
+			least = u.RSS
+			since = time.Now()
 		}
 	}
 	return least, nil

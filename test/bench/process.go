@@ -34,7 +34,8 @@ func startProcess(name, log, binary string, args ...string) (*process, error) {
 	}
 	defer output.Close()
 	p := &process{name: name, cmd: exec.Command(binary, args...), log: log, ended: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = output, output
+	p.cmd.Stdout = output
+	p.cmd.Stderr = output
 	// In a process group of its own, the server does not get the signal of Ctrl-C. This process
 	// gets it and ends the server.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}

@@ -99,7 +99,8 @@ three and use the default levels.`
 // describeMachine returns the section about the machine, the versions of the rivals that it has,
 // and the names of those that it does not have.
 func describeMachine(m machine.Machine, rivals []rival) string {
-	text, missing := m.String(), ""
+	text := m.String()
+	missing := ""
 	for _, r := range rivals {
 		if r.version == "" {
 			missing += "\n- no " + r.name + ": the comparison with it is left out"
@@ -166,7 +167,8 @@ func (r *report) ratioTable() *table {
 		t.header = append(t.header, "snakes / "+name, "p99")
 	}
 	for _, o := range r.outcomes {
-		snakes, row := o.samples["snakes"], []string{o.workload.name()}
+		snakes := o.samples["snakes"]
+		row := []string{o.workload.name()}
 		for _, name := range compared {
 			other := o.samples[name]
 			row = append(row, formatRatio(throughputOf(snakes), throughputOf(other)), formatRatio(p99Of(snakes), p99Of(other)))

@@ -48,7 +48,8 @@ func newByRedis(binary, dir string) (*system, error) {
 		return nil, err
 	}
 	store := newStore(s.name, nil, newRedisConn)
-	s.format, s.dial = store.format, store.dial
+	s.format = store.format
+	s.dial = store.dial
 	return s, nil
 }
 
@@ -79,7 +80,8 @@ func (c *valkeyConn) checkReady(servers int) error {
 	if err != nil {
 		return err
 	}
-	asPrimary, asReplica := fmt.Sprintf("connected_slaves:%d", servers-1), "master_link_status:up"
+	asPrimary := fmt.Sprintf("connected_slaves:%d", servers-1)
+	asReplica := "master_link_status:up"
 	if !strings.Contains(string(info), asPrimary) && !strings.Contains(string(info), asReplica) {
 		return fmt.Errorf("neither %s nor %s", asPrimary, asReplica)
 	}
@@ -94,9 +96,13 @@ var waitForSyncs = redis.AppendCommand(nil, "WAITAOF", "1", "2", "5000")
 // sendRequest implements storeConn. It sends waitForSyncs together with a write, so that both take
 // one round trip.
 func (c *valkeyConn) sendRequest(r storeRequest) error {
-	c.request, c.replies, c.isWrite = c.request[:0], 0, r.isWrite
+	c.request = c.request[:0]
+	c.replies = 0
+	c.isWrite = r.isWrite
 	if c.isSnakes && r.isLocal && !c.isReadOnly {
-		c.request, c.replies, c.isReadOnly = redis.AppendCommand(c.request, "READONLY"), 1, true
+		c.request = redis.AppendCommand(c.request, "READONLY")
+		c.replies = 1
+		c.isReadOnly = true
 	}
 	switch {
 	case r.isCount:

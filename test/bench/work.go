@@ -78,7 +78,8 @@ func (b *bench) runWorkloads(ctx context.Context, systems []*system, workloads [
 			}
 		}
 		o := outcome{c, make(map[string]*sample)}
-		thorough, rounds := b.only != "" || c.isMain(), 1
+		thorough := b.only != "" || c.isMain()
+		rounds := 1
 		if thorough {
 			rounds = b.rounds
 		}

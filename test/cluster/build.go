@@ -24,9 +24,11 @@ var buildBinary = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("make a directory for the binary: %w", err)
 	}
-	path, copier := filepath.Join(buildDir, "snakes"), "cp"
+	path := filepath.Join(buildDir, "snakes")
+	copier := "cp"
 	if runtime.GOOS == "windows" {
-		path, copier = path+".exe", "cmd /c copy"
+		path = path + ".exe"
+		copier = "cmd /c copy"
 	}
 	// "go run" keeps the linked program for the next package, which "go build" does not.
 	cmd := exec.Command("go", "run", "-race="+strconv.FormatBool(raceEnabled), "-exec", copier, "./cmd/snakes", path)

@@ -74,7 +74,8 @@ func newLoadClient(dial func(ctx context.Context, network, address string) (net.
 	c := newClient(dial)
 	c.Timeout = 0
 	t := c.Transport.(*http.Transport)
-	t.DisableKeepAlives, t.MaxIdleConnsPerHost = false, 64
+	t.DisableKeepAlives = false
+	t.MaxIdleConnsPerHost = 64
 	return c
 }
 
@@ -107,7 +108,8 @@ func (n *Node) Send(req *http.Request) Response {
 	r := Response{request: fmt.Sprintf("%s: %s %s", n, req.Method, req.URL.RequestURI())}
 	answer, err := n.client.Do(req)
 	if err != nil {
-		r.Err, r.Took = err, time.Since(start)
+		r.Err = err
+		r.Took = time.Since(start)
 		return r
 	}
 	r.read(answer, start)
@@ -144,7 +146,10 @@ func (n *Node) SendRaw(text string) Response {
 func (r *Response) read(answer *http.Response, start time.Time) {
 	defer answer.Body.Close()
 	body, err := io.ReadAll(answer.Body)
-	r.Status, r.Header, r.Body, r.Took = answer.StatusCode, answer.Header, string(body), time.Since(start)
+	r.Status = answer.StatusCode
+	r.Header = answer.Header
+	r.Body = string(body)
+	r.Took = time.Since(start)
 	if err != nil {
 		r.Err = fmt.Errorf("read the answer %d: %w", answer.StatusCode, err)
 	}

@@ -98,7 +98,8 @@ func (n *Node) Launch(args ...string) {
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = n.cluster.dir
 	cmd.Env = cleanEnvironment(n.cluster.options.Env)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	killWithTest(cmd)
 
 	p := &process{cmd: cmd, started: time.Now(), ended: make(chan struct{})}
@@ -125,7 +126,8 @@ func (n *Node) Exec(program string, args ...string) (string, error) {
 	cmd.Dir = n.cluster.dir
 	cmd.Env = cleanEnvironment([]string{"SNAKES_SERVER=127.0.0.1:" + strconv.Itoa(n.Port)})
 	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	err := n.namespace.do(cmd.Run)
 	if err != nil {
 		err = fmt.Errorf("%s on the machine of %s: %w: %s", strings.Join(cmd.Args, " "), n, err, strings.TrimSpace(out.String()))

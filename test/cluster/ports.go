@@ -66,7 +66,8 @@ func (p *ports) claimBlock() error {
 			continue
 		}
 		p.guards = append(p.guards, guard)
-		p.next, p.end = base+1, base+blockSize
+		p.next = base + 1
+		p.end = base + blockSize
 		return nil
 	}
 	return fmt.Errorf("no free block of ports between %d and %d: %w", firstPort, lastPort, last)

@@ -203,7 +203,8 @@ func parsePacket(data []byte) (p packet, ok bool) {
 		return p, false
 	}
 	header := int(data[0]&15) * 4
-	source, destination := netip.AddrFrom4([4]byte(data[12:16])), netip.AddrFrom4([4]byte(data[16:20]))
+	source := netip.AddrFrom4([4]byte(data[12:16]))
+	destination := netip.AddrFrom4([4]byte(data[16:20]))
 	p = packet{protocol: data[9], from: netip.AddrPortFrom(source, 0), to: netip.AddrPortFrom(destination, 0)}
 	if body := data[min(header, len(data)):]; len(body) >= 4 {
 		p.from = netip.AddrPortFrom(source, binary.BigEndian.Uint16(body))

@@ -32,7 +32,8 @@ var clockFaults = []fault{
 // wrongClock sets the clock of one node, and sets it right at the end.
 func wrongClock(name string, draw func(*rand.Rand) time.Duration) fault {
 	return fault{name: name, clocks: true, hold: between(time.Second, 2500*time.Millisecond), inject: func(s *subject, random *rand.Rand) injury {
-		v, offset := random.IntN(len(s.nodes)), draw(random)
+		v := random.IntN(len(s.nodes))
+		offset := draw(random)
 		s.setClock(v, offset)
 		return injury{what: fmt.Sprintf("the clock of n%d set by %v", v, offset), heal: func() { s.setClock(v, 0) }}
 	}}

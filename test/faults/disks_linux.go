@@ -296,7 +296,8 @@ func (s *subject) startOrReplace(v int) {
 			s.t.Fatalf("%s neither answers nor ends", n)
 		}
 	}
-	code, said := n.AwaitExit(time.Second), strings.TrimSpace(n.Log()[logged:])
+	code := n.AwaitExit(time.Second)
+	said := strings.TrimSpace(n.Log()[logged:])
 	if code != 1 || said == "" || strings.Contains(said, "goroutine ") {
 		s.t.Errorf("%s refused its damaged data with exit code %d and %q, want 1 and a reason", n, code, said)
 	}

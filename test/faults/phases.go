@@ -43,17 +43,20 @@ const (
 // it was.
 func killPromoting(s *subject, random *rand.Rand) injury {
 	learner := random.IntN(len(s.nodes))
-	n, others := s.Node(learner), s.allBut(learner)
+	n := s.Node(learner)
+	others := s.allBut(learner)
 	before, err := n.Members()
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	replaced, tender := s.memberID(before, learner), slices.MinFunc(others, func(a, b int) int { return cmp.Compare(s.memberID(before, a), s.memberID(before, b)) })
+	replaced := s.memberID(before, learner)
+	tender := slices.MinFunc(others, func(a, b int) int { return cmp.Compare(s.memberID(before, a), s.memberID(before, b)) })
 	n.Kill()
 	n.Wipe()
 	n.Start("--join", s.Node(others[0]).Addr())
 
-	early, done := random.IntN(2) == 0, false
+	early := random.IntN(2) == 0
+	done := false
 	s.awaitAny(others, "a learner to be promoted", func(m cluster.Members) bool {
 		done = !slices.ContainsFunc(m.Members, func(m cluster.Member) bool { return m.ID == replaced })
 		return done || early && isPromotable(m, replaced)
@@ -116,9 +119,11 @@ func (s *subject) awaitAny(nodes []int, what string, holds func(cluster.Members)
 func killCollecting(s *subject, random *rand.Rand) injury {
 	victim := random.IntN(len(s.nodes))
 	deleteMany(s.load, s.allBut(victim))
-	most, left := 0, 0
+	most := 0
+	left := 0
 	s.awaitAny([]int{victim}, "tombstones to be collected", func(m cluster.Members) bool {
-		most, left = max(most, m.Tombstones), m.Tombstones
+		most = max(most, m.Tombstones)
+		left = m.Tombstones
 		return left <= most*3/4 // of all graves, or of what a busy machine has left of them
 	})
 	time.Sleep(time.Duration(random.Int64N(int64(collectionTime))))
@@ -135,7 +140,8 @@ func deleteMany(c *history.Clients, nodes []int) {
 	for digger := range gravediggers {
 		work.Go(func() {
 			for i := digger; i < graves; i += gravediggers {
-				key, node := fmt.Sprintf("%sgrave%d", c.Prefix, i), nodes[i%len(nodes)]
+				key := fmt.Sprintf("%sgrave%d", c.Prefix, i)
+				node := nodes[i%len(nodes)]
 				c.Send(history.Operation{Kind: history.Put, Key: key, Node: node})
 				c.Send(history.Operation{Kind: history.Remove, Key: key, Node: node})
 			}

@@ -70,7 +70,8 @@ func (s *subject) copyData(node int) string {
 // refuse.
 func startTwin(s *subject, random *rand.Rand) injury {
 	victim := random.IntN(len(s.nodes))
-	n, data := s.Node(victim), s.copyData(victim)
+	n := s.Node(victim)
+	data := s.copyData(victim)
 	twin := cluster.New(s.t, cluster.Options{Nodes: 1, ClusterName: s.name}).Node(0)
 	twin.PutBack(data)
 	twin.Launch("--join", n.Addr())
@@ -131,7 +132,8 @@ func restartEach(s *subject, random *rand.Rand) injury {
 // oldCopy has a node go back to what it was in the middle of the round.
 func oldCopy(s *subject, random *rand.Rand) injury {
 	victim := random.IntN(len(s.nodes))
-	n, copied := s.Node(victim), s.copyData(victim)
+	n := s.Node(victim)
+	copied := s.copyData(victim)
 	time.Sleep(time.Duration(random.Int64N(int64(500 * time.Millisecond))))
 	n.Kill()
 	n.PutBack(copied)

@@ -26,8 +26,10 @@ func (r *result) addRound(o report) {
 	r.undecided += o.undecided
 	r.twice += len(o.twice)
 	r.failed += len(o.failed)
-	r.windowSum, r.windowMax = r.windowSum+o.window, max(r.windowMax, o.window)
-	r.recoverSum, r.recoverMax = r.recoverSum+o.recovery, max(r.recoverMax, o.recovery)
+	r.windowSum += o.window
+	r.windowMax = max(r.windowMax, o.window)
+	r.recoverSum += o.recovery
+	r.recoverMax = max(r.recoverMax, o.recovery)
 }
 
 // String is the row in Markdown.

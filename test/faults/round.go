@@ -116,7 +116,8 @@ func (s *subject) runRound(f fault, seed uint64) report {
 	healing := h.Now()
 	miscounted := stopWatching()
 	wound.heal()
-	healed, whole := time.Now(), h.Now()
+	healed := time.Now()
+	whole := h.Now()
 	time.Sleep(draw(random, between(200*time.Millisecond, 400*time.Millisecond)))
 	load.Stop()
 
@@ -171,7 +172,8 @@ func (s *subject) judgeRound(r *report, c history.Circumstances, prefix string, 
 		if setting.Quorate {
 			found := history.OrderOf(r.history.Operations, letter, linearLimit)
 			r.wrong = append(r.wrong, found.Violations(s.legacy)...)
-			r.twice, r.undecided = append(r.twice, found.Twice...), r.undecided+found.Undecided
+			r.twice = append(r.twice, found.Twice...)
+			r.undecided += found.Undecided
 		}
 	}
 }

@@ -46,13 +46,15 @@ var soonForgotten = []string{"--tombstone-age", "1s"}
 // newSubject starts a cluster that a fault can hurt. It ends with the test.
 func newSubject(t testing.TB, f fault, o cluster.Options) *subject {
 	t.Helper()
-	o.Nodes, o.Network = members, f.network
+	o.Nodes = members
+	o.Network = f.network
 	if f.clocks {
 		self, err := os.Executable()
 		if err != nil {
 			t.Fatal(err)
 		}
-		o.Binary, o.Env = self, append(o.Env, programVariable+"=1")
+		o.Binary = self
+		o.Env = append(o.Env, programVariable+"=1")
 	}
 	o.Args = append(o.Args, "--tombstone-age", tombstoneAge, "--checkpoint-size", "1MiB")
 	o.Args = append(o.Args, f.args...)

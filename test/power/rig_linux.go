@@ -237,7 +237,8 @@ func (r *rig) removeData() error {
 	if r.node.Running() {
 		r.node.End()
 	}
-	r.history, r.nodeID = history.New(), ""
+	r.history = history.New()
+	r.nodeID = ""
 	return errors.Join(os.RemoveAll(r.node.Data), r.volume.Sync())
 }
 

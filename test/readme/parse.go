@@ -65,15 +65,18 @@ func Parse(markdown string) ([]Block, error) {
 		if found := directivePattern.FindStringSubmatch(line); found != nil {
 			b, ok := directives[found[1]]
 			if machine, is := strings.CutPrefix(found[1], "on "); is {
-				b.On, ok = machine, true
+				b.On = machine
+				ok = true
 			}
 			if file := fileName.FindStringSubmatch(found[1]); file != nil {
-				b.File, ok = file[1], true
+				b.File = file[1]
+				ok = true
 			}
 			if !ok || directiveLine != 0 {
 				return nil, fmt.Errorf("line %d: %s: unknown, or a second one before a block", i+1, line)
 			}
-			next, directiveLine = b, i+1
+			next = b
+			directiveLine = i + 1
 			continue
 		}
 		fence, info, ok := parseFence(line)
@@ -88,9 +91,11 @@ func Parse(markdown string) ([]Block, error) {
 			return nil, fmt.Errorf("line %d: the block has no end", i+1)
 		}
 		if next.File != "" {
-			next.Line, next.Text = i+1, strings.Join(lines[i+1:end], "\n")+"\n"
+			next.Line = i + 1
+			next.Text = strings.Join(lines[i+1:end], "\n") + "\n"
 			blocks = append(blocks, next)
-			next, directiveLine = Block{}, 0
+			next = Block{}
+			directiveLine = 0
 		} else if info == "console" {
 			b := next
 			b.Line = i + 1
@@ -102,7 +107,8 @@ func Parse(markdown string) ([]Block, error) {
 				b.Commands[c].Background = b.Commands[c].Background || b.Mode == Background
 			}
 			blocks = append(blocks, b)
-			next, directiveLine = Block{}, 0
+			next = Block{}
+			directiveLine = 0
 		} else if directiveLine != 0 {
 			return nil, fmt.Errorf("line %d: the comment stands before a block that is not console", directiveLine)
 		}

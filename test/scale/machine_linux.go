@@ -45,9 +45,11 @@ func sumCPUTime(t testing.TB, w *watch) time.Duration { return sumUsage(t, w).CP
 // namespace of this process.
 func measureIdle(t testing.TB, w *watch, d time.Duration) idle {
 	t.Helper()
-	usedBefore, sentBefore := sumUsage(t, w), readSent(t)
+	usedBefore := sumUsage(t, w)
+	sentBefore := readSent(t)
 	time.Sleep(d)
-	used, sent := sumUsage(t, w), readSent(t)
+	used := sumUsage(t, w)
+	sent := readSent(t)
 	nodes := float64(len(runningPIDs(w)))
 	rate := func(before, after uint64) float64 { return float64(after-before) / nodes / d.Seconds() }
 	return idle{

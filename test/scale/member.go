@@ -40,7 +40,8 @@ func (c *crowd) add() error {
 	if err != nil {
 		return err
 	}
-	c.members, c.living[n.Config.ID] = append(c.members, &member{Node: n, met: make(map[string]bool)}), true
+	c.members = append(c.members, &member{Node: n, met: make(map[string]bool)})
+	c.living[n.Config.ID] = true
 	return nil
 }
 
@@ -67,7 +68,8 @@ func (c *crowd) close() {
 func (c *crowd) countSeeing(want int) (seen, counted int) {
 	for _, m := range c.members {
 		s := m.Snapshot()
-		live, counts := 0, 0
+		live := 0
+		counts := 0
 		for _, other := range s.Members {
 			if other.Live {
 				live++

@@ -127,7 +127,9 @@ func (w *watch) countOthers(observer int, good func(state string) bool) int {
 
 // checkEach returns an error unless each running node sees all other running nodes in a good state.
 func (w *watch) checkEach(good func(state string) bool) error {
-	running, short, least := 0, 0, len(w.nodes)
+	running := 0
+	short := 0
+	least := len(w.nodes)
 	for _, n := range w.nodes {
 		if n.Running() {
 			running++
@@ -183,9 +185,11 @@ func (w *watch) countWrongs(since time.Time) wrong {
 		}
 		first := !nodes[sighting{id: s.id, state: s.state}]
 		nodes[sighting{id: s.id, state: s.state}] = true
-		times, different := &sum.Failures, &sum.Failed
+		times := &sum.Failures
+		different := &sum.Failed
 		if s.state == suspect {
-			times, different = &sum.Suspicions, &sum.Suspects
+			times = &sum.Suspicions
+			different = &sum.Suspects
 		}
 		*times++
 		if first {

@@ -313,7 +313,8 @@ func (v *Volume) Restore() error {
 	v.setOutage(Outage{})
 	if v.kept != nil {
 		v.file.Close() // the disk has lost it
-		v.file, v.kept = v.kept, nil
+		v.file = v.kept
+		v.kept = nil
 	}
 	return v.mount()
 }

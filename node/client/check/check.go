@@ -175,7 +175,8 @@ func Resume(ctx context.Context, cfg Config, path string) (Result, error) {
 		return Result{}, err
 	}
 	defer r.closeClients()
-	r.ledger.entries, r.ledger.path = entries, path
+	r.ledger.entries = entries
+	r.ledger.path = path
 	err = r.compareLedger(ctx)
 	r.Counts, r.Slowest = r.members.currentCounts()
 	return r.Result, err
@@ -223,7 +224,8 @@ func newRun(cfg Config) (*run, error) {
 		if err := errors.Join(err, err2); err != nil {
 			return nil, err
 		}
-		r.each, r.single = append(r.each, each), append(r.single, single)
+		r.each = append(r.each, each)
+		r.single = append(r.single, single)
 		endpoint := history.Endpoint{URL: url, HTTP: newHTTP(cfg), Token: cfg.Token}
 		if cfg.Redis {
 			endpoint.Redis = &history.Pool{}

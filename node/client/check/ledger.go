@@ -130,7 +130,8 @@ func (l *ledger) keyOf(node int, i uint64) string {
 
 // doOperation does and counts an operation with default levels.
 func (l *ledger) doOperation(o history.Operation) history.Operation {
-	o.Client, o.Setting = -2-o.Node, "d"
+	o.Client = -2 - o.Node
+	o.Setting = "d"
 	o = o.Do(func() time.Duration { return time.Since(l.began) }, func(method, body string) history.Answer {
 		return l.endpoints[o.Node].Ask(method, "/"+o.Key, body, nil)
 	})

@@ -91,7 +91,10 @@ func (b *observer) pollServer(ctx context.Context, server int) {
 	if ctx.Err() != nil {
 		return
 	}
-	v.to, v.err, v.self, v.known = time.Now(), err, m.SelfID, m.Known
+	v.to = time.Now()
+	v.err = err
+	v.self = m.SelfID
+	v.known = m.Known
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if slices.ContainsFunc(m.Members, func(member client.Member) bool { return member.Protocol == 0 }) {
@@ -281,7 +284,10 @@ func (b *observer) judgeFailures(now time.Time) (wrong []string) {
 func (b *observer) mustServe(f failure) bool {
 	late := f.to.Sub(f.from) >= history.Patience
 	around := func(v view) bool { return v.to.After(f.from.Add(-before)) && v.from.Before(f.to.Add(after)) }
-	absent, self, known, seen := map[string]bool{}, "", 0, false
+	absent := map[string]bool{}
+	self := ""
+	known := 0
+	seen := false
 	for _, v := range b.views[f.Node] {
 		if !around(v) {
 			continue
@@ -289,7 +295,8 @@ func (b *observer) mustServe(f failure) bool {
 		if v.err != nil {
 			return false
 		}
-		self, known = v.self, v.known
+		self = v.self
+		known = v.known
 		seen = seen || !late || v.from.After(f.from) && v.to.Before(f.to)
 		maps.Copy(absent, v.absent)
 	}

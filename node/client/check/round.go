@@ -46,7 +46,8 @@ const (
 
 // runRound runs clients on new keys until the round is over or ctx is done, and checks their results.
 func (r *run) runRound(ctx context.Context, n int) {
-	began, h := time.Now(), history.New()
+	began := time.Now()
+	h := history.New()
 	r.History = h
 	prefix := fmt.Sprintf("%sr%d", r.Config.Prefix, n)
 	plain := settings
@@ -133,7 +134,8 @@ func (r *run) readAll(ctx context.Context, load *history.Clients) (map[string]hi
 	for load.Pending() > 0 { // these writes may still happen
 		time.Sleep(waitPause)
 	}
-	last, unread := map[string]history.Operation{}, load.History.Keys()
+	last := map[string]history.Operation{}
+	unread := load.History.Keys()
 	var deadline time.Time
 	for wait := retryPause; ; wait = min(2*wait, maxRetryPause) {
 		for o := range r.readThroughAll(load, unread) {

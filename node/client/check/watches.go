@@ -84,7 +84,8 @@ func (w *watches) takeEvent(i int, e client.Event) {
 func (w *watches) compareEvents(members *observer, last map[string]history.Operation, read func() (map[string]history.Operation, error)) ([]string, error) {
 	for began := time.Now(); ; {
 		w.mu.Lock()
-		missed, wrong := w.findMissed(last), w.wrong
+		missed := w.findMissed(last)
+		wrong := w.wrong
 		w.mu.Unlock()
 		if len(wrong) > 0 || missed == "" {
 			return wrong, nil

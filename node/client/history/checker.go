@@ -173,7 +173,8 @@ func (k *keyChecker) checkReads() {
 				now = f
 			}
 		}
-		before[i], starts[o] = now, now
+		before[i] = now
+		starts[o] = now
 		if o.Kind == Get && o.Answered() && !(k.setting.Redis && o.Version.IsZero()) {
 			k.checkRead(o, now)
 		}
@@ -252,7 +253,8 @@ func (k *keyChecker) finalRead() Operation {
 	last, there := k.c.Final[k.key]
 	read := Operation{Client: -1, Node: -1, Kind: Get, Key: k.key, Setting: k.setting.Letter, Value: last.Value, Outcome: Absent, Start: math.MaxInt64, End: math.MaxInt64}
 	if there {
-		read.Outcome, read.Version = Done, last.Version
+		read.Outcome = Done
+		read.Version = last.Version
 	}
 	return read
 }

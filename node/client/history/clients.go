@@ -72,7 +72,8 @@ func (c *Clients) Start() {
 	for node := range c.Nodes {
 		plain := cmp.Or(c.Each, plainEach)
 		for i := range plain + 1 {
-			client, letters := id, c.Plain
+			client := id
+			letters := c.Plain
 			if i == plain {
 				letters = c.Mixed
 			}
@@ -150,19 +151,24 @@ func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operatio
 	}
 	switch {
 	case n < 18:
-		o.Kind, query = Get, s.R
+		o.Kind = Get
+		query = s.R
 		if s.Letter == "d" && n < 3 {
 			o.Key = c.onceKey(random.IntN(onceEach))
 		}
 	case n < 21:
-		o.Kind, query = Remove, s.W
+		o.Kind = Remove
+		query = s.W
 	default:
-		o.Kind, query = Put, s.W
+		o.Kind = Put
+		query = s.W
 		if n == 39 && c.Misuse {
 			query, header = misuseRequest(random, query)
 		} else if seen, known := c.seen.Load(o.Key); known && n > 23 {
 			last := seen.(Operation)
-			o.Conditional, o.Expected, o.After = true, last.Value, last.Version
+			o.Conditional = true
+			o.Expected = last.Value
+			o.After = last.Version
 			header = o.precondition()
 		}
 	}

@@ -43,7 +43,8 @@ func (k *keyChecker) checkMembers(final []uint64) {
 	for _, member := range final {
 		k.past = append(k.past, Operation{Kind: Pop, Key: k.key, Value: member, Start: math.MaxInt64, End: math.MaxInt64, Outcome: Done})
 	}
-	inserts, pops := map[uint64]Operation{}, map[uint64]Operation{}
+	inserts := map[uint64]Operation{}
+	pops := map[uint64]Operation{}
 	unknownPops := 0
 	for _, o := range k.past {
 		switch earlier, isSeen := pops[o.Value]; {

@@ -80,11 +80,17 @@ func (c *Collections) doOne(o Operation, random *rand.Rand) {
 	case 2:
 		args = []string{"RPUSH", listKey, member}
 	case 3:
-		o.Kind, o.Value, args = Pop, 0, []string{"LPOP", listKey}
+		o.Kind = Pop
+		o.Value = 0
+		args = []string{"LPOP", listKey}
 	default:
-		o.Kind, o.Value, args = Add, 0, []string{"ZINCRBY", sortedSetKey, "1", counted}
+		o.Kind = Add
+		o.Value = 0
+		args = []string{"ZINCRBY", sortedSetKey, "1", counted}
 	}
-	o.Key, o.Via, args[1] = args[1], args[0], c.Prefix+args[1]
+	o.Key = args[1]
+	o.Via = args[0]
+	args[1] = c.Prefix + args[1]
 	o.Start = c.History.Now()
 	reply, err := c.Nodes[o.Node].Do(args...)
 	o.End = c.History.Now()
@@ -98,7 +104,8 @@ func (o *Operation) recordReply(reply []byte, err error) {
 		answerOfError(err).fillIn(o)
 		return
 	}
-	o.Outcome, o.Status = Done, http.StatusOK
+	o.Outcome = Done
+	o.Status = http.StatusOK
 	n, err := strconv.ParseUint(string(reply), 10, 64)
 	switch {
 	case o.Kind == Pop && reply == nil:

@@ -216,7 +216,8 @@ func (h *History) add(o Operation) {
 // Do sends the request of o with ask, and returns o with the result. now returns the time of the
 // history.
 func (o Operation) Do(now func() time.Duration, ask func(method, body string) Answer) Operation {
-	method, body := http.MethodGet, ""
+	method := http.MethodGet
+	body := ""
 	switch {
 	case o.Kind == Put && strings.Contains(o.Key, counted):
 		method, body = http.MethodPut, strconv.FormatUint(o.Value, 10)
@@ -284,7 +285,8 @@ func (h *History) Doubt(nodes []int, p Period) {
 	defer h.mu.Unlock()
 	for i := range h.Operations {
 		if o := &h.Operations[i]; slices.Contains(nodes, o.Node) && o.End > p.From && o.Start < p.To {
-			o.Outcome, o.Version = Unknown, version.Version{}
+			o.Outcome = Unknown
+			o.Version = version.Version{}
 		}
 	}
 }

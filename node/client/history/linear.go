@@ -118,7 +118,8 @@ func asTwo(past []Operation) []Operation {
 			split = append(split, o)
 			// Another version of a conditional one was written again by a client that found this
 			// one, at some time.
-			o.Expected, o.Outcome = o.Value, Unknown
+			o.Expected = o.Value
+			o.Outcome = Unknown
 		}
 	}
 	return split
@@ -181,9 +182,11 @@ func counterExample(past []Operation) string {
 		}
 	}
 	example := all(kept)
-	first, last := time.Duration(math.MaxInt64), time.Duration(0)
+	first := time.Duration(math.MaxInt64)
+	last := time.Duration(0)
 	for _, o := range example {
-		first, last = min(first, o.Start), max(last, o.End)
+		first = min(first, o.Start)
+		last = max(last, o.End)
 	}
 	if isLinearizable(withoutReads(slices.Clone(example)), tryLimit) != porcupine.Illegal || slices.ContainsFunc(example, func(o Operation) bool { return o.Value == 0 }) {
 		for _, o := range deletes {
@@ -235,7 +238,8 @@ func (o Order) Violations(legacy bool) []string {
 
 // OrderOf checks each key of a setting for linearizability. limit is the timeout of one search.
 func OrderOf(operations []Operation, letter string, limit time.Duration) (found Order) {
-	setting, byKey := Settings[letter], map[string][]Operation{}
+	setting := Settings[letter]
+	byKey := map[string][]Operation{}
 	for _, o := range operations {
 		if o.Setting == letter && !setting.Counts { // see checkCounts
 			byKey[o.Key] = append(byKey[o.Key], o)
@@ -243,7 +247,8 @@ func OrderOf(operations []Operation, letter string, limit time.Duration) (found 
 	}
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		past := byKey[key]
-		strict, twice := setting.search(past, false, limit), porcupine.Ok
+		strict := setting.search(past, false, limit)
+		twice := porcupine.Ok
 		if strict == porcupine.Illegal {
 			twice = setting.search(past, true, limit)
 		}

@@ -95,7 +95,8 @@ func (c *Clients) mixedKey(home int) string {
 
 func overHTTP(k kind, query string) func(*Clients, Operation) Operation {
 	return func(c *Clients, o Operation) Operation {
-		o.Kind, o.Via = k, "HTTP"
+		o.Kind = k
+		o.Via = "HTTP"
 		return c.record(o, func(method, body string) Answer {
 			a := c.Nodes[o.Node].Ask(method, "/"+o.Key+query, body, nil)
 			a.unversioned = k == Add
@@ -124,7 +125,11 @@ func (c *Clients) putIfMatch(o Operation) Operation {
 	if !read.Answered() {
 		return read
 	}
-	o.Kind, o.Via, o.Conditional, o.Expected, o.After = Put, "HTTP", true, read.Value, read.Version
+	o.Kind = Put
+	o.Via = "HTTP"
+	o.Conditional = true
+	o.Expected = read.Value
+	o.After = read.Version
 	return c.record(o, func(method, body string) Answer {
 		return c.Nodes[o.Node].Ask(method, "/"+o.Key, body, o.precondition())
 	})
@@ -133,7 +138,9 @@ func (c *Clients) putIfMatch(o Operation) Operation {
 // overRedis returns a request that consists of one command. ifAbsent makes a Put a SET NX.
 func overRedis(k kind, ifAbsent bool) func(*Clients, Operation) Operation {
 	return func(c *Clients, o Operation) Operation {
-		o.Kind, o.Via, o.Conditional = k, "Redis", ifAbsent
+		o.Kind = k
+		o.Via = "Redis"
+		o.Conditional = ifAbsent
 		return c.record(o, func(_, value string) Answer {
 			return o.answerOfReply(c.Nodes[o.Node].Do(o.command(value)...))
 		})
@@ -147,7 +154,9 @@ var errAccepted = errors.New("SET with EX 0 was accepted")
 // rejected SET must not affect it.
 func afterRejectedSet(k kind, ifAbsent bool) func(*Clients, Operation) Operation {
 	return func(c *Clients, o Operation) Operation {
-		o.Kind, o.Via, o.Conditional = k, "a pipeline after a rejected SET", ifAbsent
+		o.Kind = k
+		o.Via = "a pipeline after a rejected SET"
+		o.Conditional = ifAbsent
 		return c.record(o, func(_, value string) Answer {
 			var strange error
 			a := o.answerOfReply(c.Nodes[o.Node].withConn(func(conn *redis.Conn) ([]byte, error) {
@@ -189,7 +198,8 @@ func (c *Clients) transact(o Operation, between func() Operation) Operation {
 	e := c.Nodes[o.Node]
 	watching := make(chan *redis.Conn, 1) // gets the connection, or nil, when the GET has finished
 	get := o
-	get.Kind, get.Via = Get, "GET after WATCH"
+	get.Kind = Get
+	get.Via = "GET after WATCH"
 	read := c.record(get, func(string, string) Answer {
 		conn, reply, err := e.watch(o.Key)
 		watching <- conn
@@ -207,7 +217,10 @@ func (c *Clients) transact(o Operation, between func() Operation) Operation {
 		return read
 	}
 	write := o
-	write.Kind, write.Via, write.Conditional, write.Expected = Put, "WATCH and EXEC", true, read.Value
+	write.Kind = Put
+	write.Via = "WATCH and EXEC"
+	write.Conditional = true
+	write.Expected = read.Value
 	return c.record(write, func(_, value string) Answer { return e.exec(<-watching, write.Key, value) })
 }
 

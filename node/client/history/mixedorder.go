@@ -27,13 +27,15 @@ func (s mixedState) observe(value uint64) (mixedState, bool) {
 		if origin(value) != 0 || s.deletes == 0 {
 			return s, false
 		}
-		s.value, s.deletes = 0, s.deletes-1
+		s.value = 0
+		s.deletes--
 	}
 	missing := value - s.value
 	if missing > s.adds {
 		return s, false
 	}
-	s.value, s.adds = value, s.adds-missing
+	s.value = value
+	s.adds = s.adds - missing
 	return s, true
 }
 
@@ -99,7 +101,8 @@ func mixedOperations(past []Operation, twice bool) []porcupine.Operation {
 	for _, o := range past {
 		_, observes := o.observed()
 		seenAt, isSeen := firstSeen[o.Value]
-		end, lastEnd := o.End, o.End
+		end := o.End
+		lastEnd := o.End
 		switch {
 		case o.Outcome == Refused || o.Kind == Get:
 			if !observes {
@@ -111,7 +114,8 @@ func mixedOperations(past []Operation, twice bool) []porcupine.Operation {
 		case !isSeen:
 			continue // it need not have happened
 		default:
-			end, lastEnd = max(o.Start, seenAt), math.MaxInt64
+			end = max(o.Start, seenAt)
+			lastEnd = math.MaxInt64
 		}
 		all = append(all, porcupine.Operation{Input: o, Call: int64(o.Start), Return: int64(end)})
 		if twice && o.mayHaveWritten() && (o.Kind == Remove || o.Kind == Put && !o.Conditional) {

@@ -75,8 +75,12 @@ func (e Endpoint) Ask(method, path, body string, header http.Header) (a Answer) 
 
 // fillIn records the response in o.
 func (a Answer) fillIn(o *Operation) {
-	o.Status, o.Version, o.Existing, o.Outcome = a.Status, a.Version, a.existing, Unknown
-	strange, reads := a.strange, o.Kind == Get || o.Kind == Take
+	o.Status = a.Status
+	o.Version = a.Version
+	o.Existing = a.existing
+	o.Outcome = Unknown
+	strange := a.strange
+	reads := o.Kind == Get || o.Kind == Take
 	switch {
 	case a.unsent:
 		o.Outcome = Refused
@@ -89,7 +93,9 @@ func (a Answer) fillIn(o *Operation) {
 		o.Outcome, o.Version = Absent, version.Version{} // a tombstone's version identifies no value
 	case o.Kind == Add && a.Status == http.StatusOK:
 		number, err := NumberOf(o.Key, a.Body)
-		o.Outcome, o.Value, strange = Done, number, err
+		o.Outcome = Done
+		o.Value = number
+		strange = err
 	case o.Kind == Put && a.Status == http.StatusCreated, o.Kind == Remove && a.Status == http.StatusNoContent:
 		o.Outcome = Done
 	case a.Status/100 == 4, a.Status == http.StatusNotImplemented:
@@ -100,7 +106,8 @@ func (a Answer) fillIn(o *Operation) {
 			Written      any
 		}
 		strange = errors.Join(strange, json.Unmarshal([]byte(a.Body), &problem))
-		o.Why, o.Overloaded = problem.Detail, strings.HasSuffix(problem.Type, ":overloaded")
+		o.Why = problem.Detail
+		o.Overloaded = strings.HasSuffix(problem.Type, ":overloaded")
 		if problem.Written == false {
 			o.Outcome = Refused
 		}

@@ -114,7 +114,8 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 	if server.Port() == "" {
 		address = net.JoinHostPort(server.Hostname(), server.Scheme) // the names of the default ports
 	}
-	dial, settings := (&net.Dialer{}).DialContext, &tls.Config{}
+	dial := (&net.Dialer{}).DialContext
+	settings := &tls.Config{}
 	if t, ok := e.HTTP.Transport.(*http.Transport); ok {
 		if t.DialContext != nil {
 			dial = t.DialContext
@@ -128,7 +129,8 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 		return nil, err
 	}
 	if server.Scheme == "https" {
-		settings.ServerName, settings.NextProtos = server.Hostname(), nil
+		settings.ServerName = server.Hostname()
+		settings.NextProtos = nil
 		conn = tls.Client(conn, settings)
 	}
 	c := redis.NewConn(conn)
@@ -144,12 +146,15 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 // askRedis sends the command that is equivalent to an HTTP request with the given method. If renews
 // is true, a read also renews the session's TTL.
 func (e Endpoint) askRedis(method, key, body string, renews bool) Answer {
-	words, done := []string{"GET", key}, http.StatusOK
+	words := []string{"GET", key}
+	done := http.StatusOK
 	switch {
 	case method == http.MethodPut:
-		words, done = []string{"SET", key, body, "EX", sessionSeconds}, http.StatusCreated
+		words = []string{"SET", key, body, "EX", sessionSeconds}
+		done = http.StatusCreated
 	case method == http.MethodDelete:
-		words, done = []string{"DEL", key}, http.StatusNoContent
+		words = []string{"DEL", key}
+		done = http.StatusNoContent
 	case method == http.MethodPost:
 		words = []string{"INCR", key}
 	case renews:

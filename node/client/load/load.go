@@ -168,7 +168,8 @@ func (l *Load) Cut() Result {
 	now := time.Now()
 	window := l.window
 	window.Elapsed = now.Sub(l.cut)
-	l.window, l.cut = Result{}, now
+	l.window = Result{}
+	l.cut = now
 	return window
 }
 

@@ -102,7 +102,8 @@ func (r *Result) Add(other Result) {
 
 func (r *Result) latenciesOf(reason string) *hdrhistogram.Histogram {
 	if r.latencies == nil {
-		r.latencies, r.Failed = make(map[string]*hdrhistogram.Histogram), make(map[string]uint64)
+		r.latencies = make(map[string]*hdrhistogram.Histogram)
+		r.Failed = make(map[string]uint64)
 	}
 	if r.latencies[reason] == nil {
 		r.latencies[reason] = hdrhistogram.New(1, int64(maxLatency/unit), 3)

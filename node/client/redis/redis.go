@@ -95,7 +95,8 @@ func (c *Conn) readLine() (kind byte, text []byte, length int, err error) {
 	case len(line) < 3 || line[len(line)-2] != '\r':
 		return 0, nil, 0, ErrProtocol
 	}
-	kind, text = line[0], line[1:len(line)-2]
+	kind = line[0]
+	text = line[1 : len(line)-2]
 	switch kind {
 	case '+', ':':
 		c.reply = append(c.reply[:0], text...)

@@ -76,7 +76,8 @@ func (m *meter) reserve(bytes, limit int64) (ok, shouldWarn bool) {
 	defer m.mu.Unlock()
 	now := time.Now()
 	if m.stored+m.pending >= limit || now.Sub(m.measured) > measureInterval {
-		m.stored, m.measured = m.store.Usage(m.prefix).Bytes, now
+		m.stored = m.store.Usage(m.prefix).Bytes
+		m.measured = now
 	}
 	if m.stored+m.pending < limit && bytes <= limit {
 		m.pending += bytes
@@ -97,7 +98,8 @@ type Reservation struct {
 // Add merges another reservation of the same policy into r.
 func (r *Reservation) Add(other Reservation) {
 	if other.meter != nil {
-		r.meter, r.bytes = other.meter, r.bytes+other.bytes
+		r.meter = other.meter
+		r.bytes += other.bytes
 	}
 }
 
@@ -106,7 +108,8 @@ func (r Reservation) Release() {
 	if m := r.meter; m != nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.pending, m.stored = m.pending-r.bytes, m.stored+r.bytes
+		m.pending = m.pending - r.bytes
+		m.stored += r.bytes
 	}
 }
 
@@ -137,7 +140,8 @@ func (p *Policy) Update(key string, change Change, update func(Change) (replicat
 	defer func() { reservation.Release() }()
 	receipt, err := update(func(current replication.Record) (replication.Record, bool) {
 		reservation.Release() // of an earlier attempt
-		reservation, rejection = Reservation{}, nil
+		reservation = Reservation{}
+		rejection = nil
 		next, write := change(current)
 		if write && next.Meta().AddsData(current.Meta()) {
 			growth := disk.FileBytes(key, int64(len(next.Value)))

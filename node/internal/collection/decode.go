@@ -45,7 +45,8 @@ func MaxMembers(data []byte) int {
 	if commas := bytes.Count(data, []byte(",")); commas < max(few, len(data)/bytesPerComma) {
 		return commas + 1
 	}
-	count, inString := 1, false
+	count := 1
+	inString := false
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
 		case c == '"':
@@ -71,7 +72,8 @@ func Deduplicate(members []Member) []Member {
 	if 2*len(members) > len(small) {
 		slots = make([]uint32, 1<<bits.Len(uint(2*len(members))))
 	}
-	mask, kept := uint64(len(slots)-1), uint32(0)
+	mask := uint64(len(slots) - 1)
+	kept := uint32(0)
 	for i := range members {
 		slot := maphash.Bytes(seed, members[i].Name) & mask
 		for slots[slot] != 0 && !bytes.Equal(members[slots[slot]-1].Name, members[i].Name) {
@@ -158,7 +160,8 @@ func (p *parser) member(t Type) (m Member) {
 		return m
 	}
 	p.peek()
-	start, ok := p.at, false
+	start := p.at
+	ok := false
 	if m.Score, ok = ParseScore(p.scalar()); !ok && p.problem == "" {
 		p.at = start
 		p.fail(`a score must be a 64-bit floating-point number, "inf" or "-inf"`)
@@ -177,7 +180,8 @@ func (p *parser) scalar() []byte {
 	if p.problem != "" {
 		return nil
 	}
-	end, isInteger := p.at, true
+	end := p.at
+	isInteger := true
 	for ; end < len(p.data); end++ {
 		c := p.data[end]
 		if c <= ' ' || c == ',' || c == '}' || c == ']' {
@@ -247,7 +251,8 @@ func (p *parser) unescape(rest []byte, plain int) (text []byte, length int) {
 			p.fail("the string contains an invalid escape sequence")
 			return nil, 0
 		}
-		text, rest = utf8.AppendRune(text, r), after[width:]
+		text = utf8.AppendRune(text, r)
+		rest = after[width:]
 	}
 }
 

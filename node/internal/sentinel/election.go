@@ -141,7 +141,8 @@ func (e *Elector) runSurvey(s *survey, members []Member) {
 	}
 	outcomes := make(chan outcome, len(members))
 	req := request{Choice: s.chosen, Probe: s.master == status{}}
-	pending, present := 0, 0
+	pending := 0
+	present := 0
 	for i, m := range members {
 		timeout := surveyTimeout
 		if m.ID == s.chosen.ID {

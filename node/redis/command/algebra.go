@@ -91,7 +91,8 @@ func (o *combination) combine(inputs []resp.Reply) []member {
 				}
 			} else if i == 0 || o.operation == union {
 				positions[string(m.Name)] = len(all)
-				all, occurrences = append(all, m), append(occurrences, 1)
+				all = append(all, m)
+				occurrences = append(occurrences, 1)
 			}
 		}
 	}
@@ -251,7 +252,8 @@ func (o *combination) parse(args [][]byte, inputs int) resp.Reply {
 			}
 			args = args[2:]
 		case !o.countOnly && isOption(option, "withscores"):
-			o.withScores, args = true, args[1:]
+			o.withScores = true
+			args = args[1:]
 		case o.countOnly && isOption(option, "limit") && len(args) > 1:
 			if o.limit, ok = parseAtLeast(args[1], 0); !ok {
 				return resp.Errorf("ERR LIMIT can't be negative")

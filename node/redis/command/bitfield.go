@@ -124,7 +124,8 @@ func parseFieldOperations(args [][]byte) (operations []fieldOperation, reply res
 				return nil, errNotInteger
 			}
 		}
-		operations, args = append(operations, op), args[count:]
+		operations = append(operations, op)
+		args = args[count:]
 	}
 	return operations, resp.Reply{}
 }
@@ -190,7 +191,8 @@ func (op fieldOperation) apply(value []byte) resp.Reply {
 
 // exceededLimit returns the minimum or maximum of the field if base + operand lies beyond it.
 func (op fieldOperation) exceededLimit(base int64) (limit int64, overflows bool) {
-	low, high := int64(0), int64(math.MaxInt64)>>(63-min(op.width, 63))
+	low := int64(0)
+	high := int64(math.MaxInt64) >> (63 - min(op.width, 63))
 	if op.signed {
 		high = math.MaxInt64 >> (64 - op.width)
 		low = -high - 1

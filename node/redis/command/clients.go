@@ -133,7 +133,8 @@ func (f *clientFilter) apply(connections []Connection, self int64) []Connection 
 // address, LADDR address, USER name, NAME name, MAXAGE seconds, IDLE seconds and SKIPME yes|no.
 func parseClientFilter(args [][]byte) (f clientFilter, problem resp.Reply) {
 	for len(args) > 1 {
-		name, value := strings.ToLower(string(args[0])), string(args[1])
+		name := strings.ToLower(string(args[0]))
+		value := string(args[1])
 		var holds func(*Connection) bool
 		switch name {
 		case "id":

@@ -29,7 +29,8 @@ func scoreReply(score float64) resp.Reply {
 func namesReply(kind resp.Kind, list []member) resp.Reply {
 	items := make([]resp.Reply, len(list))
 	for i := range list {
-		items[i].Kind, items[i].Text = resp.Bulk, list[i].Name
+		items[i].Kind = resp.Bulk
+		items[i].Text = list[i].Name
 	}
 	return resp.Reply{Kind: kind, Items: items}
 }
@@ -38,8 +39,10 @@ func namesReply(kind resp.Kind, list []member) resp.Reply {
 func valuesReply(kind resp.Kind, list []member) resp.Reply {
 	items := make([]resp.Reply, 2*len(list))
 	for i := range list {
-		items[2*i].Kind, items[2*i].Text = resp.Bulk, list[i].Name
-		items[2*i+1].Kind, items[2*i+1].Text = resp.Bulk, list[i].Value
+		items[2*i].Kind = resp.Bulk
+		items[2*i].Text = list[i].Name
+		items[2*i+1].Kind = resp.Bulk
+		items[2*i+1].Text = list[i].Value
 	}
 	return resp.Reply{Kind: kind, Items: items}
 }
@@ -118,9 +121,11 @@ func randomMembers(c *members, args [][]byte) resp.Reply {
 		return errSyntax
 	}
 	count, problem := parseNegatable(args[2])
-	option, pairs := "withvalues", valuesReply
+	option := "withvalues"
+	pairs := valuesReply
 	if c.kind == collection.SortedSet {
-		option, pairs = "withscores", scoresReply
+		option = "withscores"
+		pairs = scoresReply
 	}
 	switch {
 	case problem.Kind == resp.Error:

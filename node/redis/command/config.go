@@ -39,7 +39,8 @@ func config(env *Env, args [][]byte) resp.Reply {
 
 // getConfig executes CONFIG GET pattern [pattern ...], which benchmark and migration tools send first.
 func getConfig(env *Env, patterns [][]byte) resp.Reply {
-	reply, log := resp.Reply{Kind: resp.Map}, env.Activity.SlowLog()
+	reply := resp.Reply{Kind: resp.Map}
+	log := env.Activity.SlowLog()
 	for _, setting := range [][2]string{
 		{"appendfsync", "always"},
 		{"appendonly", "yes"},
@@ -71,7 +72,8 @@ func setConfig(env *Env, pairs [][]byte) resp.Reply {
 		var lowest, highest int64
 		switch {
 		case isOption(pair[0], slowThresholdSetting):
-			lowest, highest = -1, math.MaxInt64/int64(time.Microsecond)
+			lowest = -1
+			highest = math.MaxInt64 / int64(time.Microsecond)
 			changes = append(changes, func() { log.SetThreshold(time.Duration(n) * time.Microsecond) })
 		case isOption(pair[0], slowLengthSetting):
 			highest = slowlog.MaxLength

@@ -30,7 +30,8 @@ func auth(env *Env, args [][]byte) resp.Reply {
 
 // hello executes HELLO [version [AUTH username password] [SETNAME name]].
 func hello(env *Env, args [][]byte) resp.Reply {
-	protocol, name := env.Client.Protocol, env.Client.Name
+	protocol := env.Client.Protocol
+	name := env.Client.Name
 	if len(args) > 1 {
 		var err error
 		if protocol, err = strconv.Atoi(string(args[1])); err != nil {
@@ -59,7 +60,8 @@ func hello(env *Env, args [][]byte) resp.Reply {
 	if err := env.Session.CheckAuthenticated(); err != nil {
 		return errreply.ForRead(err)
 	}
-	env.Client.Protocol, env.Client.Name = protocol, name
+	env.Client.Protocol = protocol
+	env.Client.Name = name
 	return resp.Reply{Kind: resp.Map, Items: []resp.Reply{
 		bulk("server"), bulk("redis"),
 		bulk("version"), bulk(RedisVersion),
@@ -142,7 +144,9 @@ func isClientName(name string) bool {
 
 // client executes the subcommands of CLIENT.
 func client(env *Env, args [][]byte) resp.Reply {
-	c, subcommand, rest := env.Client, strings.ToLower(string(args[1])), args[2:]
+	c := env.Client
+	subcommand := strings.ToLower(string(args[1]))
+	rest := args[2:]
 	switch {
 	case subcommand == "setname" && len(rest) == 1:
 		if !isClientName(string(rest[0])) {
@@ -194,7 +198,8 @@ func (c *Client) setInfo(attribute, value string) resp.Reply {
 func (c *Client) setReplyMode(mode string) resp.Reply {
 	switch mode {
 	case "on":
-		c.Muted, c.SkipNext = false, false
+		c.Muted = false
+		c.SkipNext = false
 		return resp.OK
 	case "off":
 		c.Muted = true

@@ -35,7 +35,8 @@ func Describe(args [][]byte) resp.Reply {
 	if len(args) == 1 {
 		return describeAll(nil)
 	}
-	subcommand, names := strings.ToLower(string(args[1])), args[2:]
+	subcommand := strings.ToLower(string(args[1]))
+	names := args[2:]
 	switch subcommand {
 	case "info":
 		return describeAll(names)

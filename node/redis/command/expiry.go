@@ -127,13 +127,15 @@ func (e *Entry) setExpiry(expiry, now time.Time) {
 		e.remove()
 		return
 	}
-	e.Ends, e.Changed = expiry, true
+	e.Ends = expiry
+	e.Changed = true
 }
 
 func persist(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
 	expires := !entry.Ends.IsZero()
 	if expires {
-		entry.Ends, entry.Changed = time.Time{}, true
+		entry.Ends = time.Time{}
+		entry.Changed = true
 	}
 	return resp.OneIf(expires)
 }

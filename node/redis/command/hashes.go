@@ -77,11 +77,14 @@ func hgetDel(c *members, args [][]byte) resp.Reply {
 		return errSyntax
 	}
 	var positions []int
-	items, taken := make([]resp.Reply, count), make(map[int]bool)
+	items := make([]resp.Reply, count)
+	taken := make(map[int]bool)
 	for i, name := range args[4:] {
 		items[i] = null
 		if at := c.find(name); at >= 0 && !taken[at] {
-			items[i], taken[at], positions = resp.Value(c.list[at].Value), true, append(positions, at)
+			items[i] = resp.Value(c.list[at].Value)
+			taken[at] = true
+			positions = append(positions, at)
 		}
 	}
 	c.removeAt(positions)

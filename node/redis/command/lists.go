@@ -128,7 +128,8 @@ func lset(c *members, args [][]byte) resp.Reply {
 
 // linsert executes LINSERT key BEFORE|AFTER pivot element.
 func linsert(c *members, args [][]byte) resp.Reply {
-	at, isAfter := c.search(args[3]), isOption(args[2], "after")
+	at := c.search(args[3])
+	isAfter := isOption(args[2], "after")
 	switch {
 	case !isAfter && !isOption(args[2], "before"):
 		return errSyntax
@@ -184,7 +185,8 @@ func lrem(c *members, args [][]byte) resp.Reply {
 
 // lpos executes LPOS key element [RANK rank] [COUNT count] [MAXLEN length].
 func lpos(c *members, args [][]byte) resp.Reply {
-	search, hasCount := listSearch{rank: 1, count: 1}, false
+	search := listSearch{rank: 1, count: 1}
+	hasCount := false
 	for option := range slices.Chunk(args[3:], 2) {
 		var problem resp.Reply
 		var ok bool
@@ -231,7 +233,8 @@ func parseSide(arg []byte, leftName, rightName string) (s side, ok bool) {
 // rotate executes LMOVE source destination LEFT|RIGHT LEFT|RIGHT or RPOPLPUSH source destination for a
 // source that is also the destination.
 func rotate(c *members, args [][]byte) resp.Reply {
-	from, to := right, left
+	from := right
+	to := left
 	if len(args) > 3 {
 		var isFromValid, isToValid bool
 		from, isFromValid = parseSide(args[3], "left", "right")

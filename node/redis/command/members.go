@@ -158,7 +158,8 @@ func (c *members) put(batch ...member) (resp.Reply, bool) {
 		return resp.Reply{}, true
 	}
 	batch = collection.Deduplicate(batch)
-	delta, sequence := collection.Size(c.kind, batch...), 0.0
+	delta := collection.Size(c.kind, batch...)
+	sequence := 0.0
 	if len(c.list) > 0 {
 		sequence = c.list[len(c.list)-1].Score
 	}
@@ -202,7 +203,8 @@ func merge(list, added []member) []member {
 	for i, m := range slices.Backward(added) {
 		at, _ := slices.BinarySearchFunc(list[:end], m, collection.Compare)
 		copy(list[at+i+1:], list[at:end])
-		list[at+i], end = m, at
+		list[at+i] = m
+		end = at
 	}
 	return list
 }
@@ -260,9 +262,11 @@ func (c *members) forget(removed []member) {
 
 // pop removes up to count members from the start or the end, and returns them in the order of removal.
 func (c *members) pop(count int64, end side) []member {
-	from, to := 0, int(min(count, int64(len(c.list))))
+	from := 0
+	to := int(min(count, int64(len(c.list))))
 	if end == right {
-		from, to = len(c.list)-to, len(c.list)
+		from = len(c.list) - to
+		to = len(c.list)
 	}
 	popped := slices.Clone(c.list[from:to])
 	if end == right {

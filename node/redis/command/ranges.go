@@ -63,9 +63,11 @@ func (c *members) between(kind rangeKind, low, high []byte) (from, to int, probl
 		}
 		return from, to, resp.Reply{}
 	}
-	parse, message := parseScoreBound, "ERR min or max is not a float"
+	parse := parseScoreBound
+	message := "ERR min or max is not a float"
 	if kind == byLex {
-		parse, message = parseNameBound, "ERR min or max not valid string range item"
+		parse = parseNameBound
+		message = "ERR min or max not valid string range item"
 	}
 	lower, isLowerValid := parse(low)
 	upper, isUpperValid := parse(high)
@@ -172,7 +174,8 @@ func zrange(preset rangeQuery) collectionFunc {
 		if problem := q.parse(args[4:]); problem.Kind == resp.Error {
 			return problem
 		}
-		low, high := args[2], args[3]
+		low := args[2]
+		high := args[3]
 		if q.isReverse && q.kind != byRank {
 			low, high = high, low
 		}

@@ -118,7 +118,8 @@ func AuthPassword(args [][]byte) ([]byte, bool) {
 
 // sentinel executes the subcommands of SENTINEL that client libraries use for discovery.
 func sentinel(env *Env, args [][]byte) resp.Reply {
-	s, subcommand := env.Sentinel, strings.ToLower(string(args[1]))
+	s := env.Sentinel
+	subcommand := strings.ToLower(string(args[1]))
 	takesName := slices.Contains([]string{"get-master-addr-by-name", "master", "sentinels", "replicas", "slaves"}, subcommand)
 	switch {
 	case !(takesName && len(args) == 3 || subcommand == "masters" && len(args) == 2):

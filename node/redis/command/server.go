@@ -44,7 +44,8 @@ func info(env *Env, args [][]byte) resp.Reply {
 }
 
 func infoSections(env *Env) []infoSection {
-	settings, status := env.Node.Settings(), env.Node.Status()
+	settings := env.Node.Settings()
+	status := env.Node.Status()
 	uptime := int64(time.Since(settings.Started).Seconds())
 	stats := env.Activity.Stats()
 	return []infoSection{

@@ -41,7 +41,8 @@ func parseOptions(args [][]byte, isSet bool) (o options, ok bool) {
 		switch {
 		case isTime && !last && !o.keep && !o.persist && (o.expiry == nil || o.format == format):
 			i++
-			o.expiry, o.format = args[i], format
+			o.expiry = args[i]
+			o.format = format
 		case name == "PERSIST" && !isSet && o.expiry == nil:
 			o.persist = true
 		case !isSet:

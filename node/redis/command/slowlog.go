@@ -11,7 +11,8 @@ const defaultSlowEntries = 10
 
 // slowLog executes SLOWLOG GET [count], SLOWLOG LEN, SLOWLOG RESET and SLOWLOG HELP.
 func slowLog(env *Env, args [][]byte) resp.Reply {
-	log, grant := env.Activity.SlowLog(), env.Client.Grant
+	log := env.Activity.SlowLog()
+	grant := env.Client.Grant
 	switch subcommand := args[1]; {
 	case isOption(subcommand, "get") && len(args) <= 3:
 		return getSlowEntries(log.Entries(grant), args[2:])

@@ -98,7 +98,8 @@ func (c *members) setScores(o addOptions, batch []member) resp.Reply {
 		}
 		if o.allow(exists, current, m.Score) && (!exists || m.Score != current) {
 			m.Score = withoutNegativeZero(m.Score)
-			changes, pending[string(m.Name)] = append(changes, m), m.Score
+			changes = append(changes, m)
+			pending[string(m.Name)] = m.Score
 		}
 	}
 	reply := c.add(changes...)
@@ -144,7 +145,8 @@ func memberScore(m *member) resp.Reply {
 // rankFrom returns the handler of ZRANK or ZREVRANK key member [WITHSCORE].
 func rankFrom(start side) collectionFunc {
 	return func(c *members, args [][]byte) resp.Reply {
-		at, withScore := c.find(args[2]), len(args) == 4
+		at := c.find(args[2])
+		withScore := len(args) == 4
 		rank := at
 		if start == right {
 			rank = len(c.list) - 1 - at

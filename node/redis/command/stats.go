@@ -94,9 +94,11 @@ func humanBytes(n uint64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%dB", n)
 	}
-	size, units := float64(n)/1024, "KMGTP"
+	size := float64(n) / 1024
+	units := "KMGTP"
 	for size >= 1024 && len(units) > 1 {
-		size, units = size/1024, units[1:]
+		size = size / 1024
+		units = units[1:]
 	}
 	return fmt.Sprintf("%.2f%c", size, units[0])
 }

@@ -47,7 +47,8 @@ func assert(c Call) []Value {
 // raise implements error(message, level). Level 1 prefixes the message with the position of the call
 // of error, level 2 with the position of the call of the enclosing function, and so on.
 func raise(c Call) []Value {
-	v, level := c.Arg(0), c.integerOr(1, 1)
+	v := c.Arg(0)
+	level := c.integerOr(1, 1)
 	if text, ok := Text(v); ok && level > 0 {
 		c.Alloc(errorBytes + len(text))
 		if i := len(c.callers) - level; i >= 0 && c.callers[i] > 0 {
@@ -178,7 +179,8 @@ func selectArgs(c Call) []Value {
 
 func unpack(c Call) []Value {
 	t := c.table(0)
-	from, to := c.integerOr(1, 1), c.integerOr(2, t.Len())
+	from := c.integerOr(1, 1)
+	to := c.integerOr(2, t.Len())
 	if from > to {
 		return nil
 	}

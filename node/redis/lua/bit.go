@@ -22,12 +22,15 @@ var bitFunctions = map[string]func(Call) []Value{
 	"rol": func(c Call) []Value { return signed(bits.RotateLeft32(c.bits(0), int(c.bits(1)&31))) },
 	"ror": func(c Call) []Value { return signed(bits.RotateLeft32(c.bits(0), -int(c.bits(1)&31))) },
 	"tohex": func(c Call) []Value {
-		value, digits, verb := c.bits(0), int64(8), "%08x"
+		value := c.bits(0)
+		digits := int64(8)
+		verb := "%08x"
 		if len(c.Args) > 1 {
 			digits = int64(int32(c.bits(1)))
 		}
 		if digits < 0 {
-			digits, verb = -digits, "%08X"
+			digits = -digits
+			verb = "%08X"
 		}
 		return one(fmt.Sprintf(verb, value)[8-min(digits, 8):])
 	},

@@ -79,7 +79,8 @@ func (c *compiler) advance() token {
 	c.lastLine = t.line
 	c.consumed++
 	if c.lookahead != nil {
-		c.token, c.lookahead = *c.lookahead, nil
+		c.token = *c.lookahead
+		c.lookahead = nil
 	} else {
 		c.token = c.scan()
 	}
@@ -199,7 +200,8 @@ func (c *compiler) functionBody(opening token, isMethod bool) operand {
 func (c *compiler) declare(name string) *local {
 	c.machine.Alloc(entryBytes)
 	l := &local{name: name, slot: len(c.locals), shadowed: c.visible[name]}
-	c.locals, c.visible[name] = append(c.locals, l), l
+	c.locals = append(c.locals, l)
+	c.visible[name] = l
 	c.slots = max(c.slots, len(c.locals))
 	return l
 }

@@ -32,7 +32,8 @@ func (c *compiler) tableConstructor() operand {
 	}
 	c.expectClosing("}", opening)
 	if table.tail != nil {
-		table.fields, table.items = table.fields[:len(table.fields)-1], table.items-1
+		table.fields = table.fields[:len(table.fields)-1]
+		table.items--
 	}
 	return compound(stack, table.build)
 }
@@ -56,7 +57,8 @@ func (c *compiler) fieldKey() (key operand) {
 // override explicit integer keys.
 func (c *constructor) build(f *frame) Value {
 	f.Alloc(tableBytes + c.items*valueBytes)
-	t, items := &Table{}, make([]Value, 0, c.items)
+	t := &Table{}
+	items := make([]Value, 0, c.items)
 	for _, field := range c.fields {
 		if field.key == nil {
 			items = append(items, field.value(f))

@@ -124,7 +124,9 @@ func (c *compiler) suffixed() (e operand) {
 		e = c.variable(c.expectName())
 	case c.accept("("):
 		e = c.expression()
-		e.all, e.call, e.target = nil, nil, nil
+		e.all = nil
+		e.call = nil
+		e.target = nil
 		c.expectClosing(")", opening)
 	default:
 		c.failSyntax("unexpected symbol")
@@ -149,7 +151,8 @@ func (c *compiler) suffixed() (e operand) {
 
 func (c *compiler) variable(name string) operand {
 	found, ok := c.lookup(c.scope, name)
-	l, i := found.local, found.upvalue
+	l := found.local
+	i := found.upvalue
 	switch {
 	case !ok:
 		return c.globalVariable(name)
@@ -166,7 +169,8 @@ func (c *compiler) variable(name string) operand {
 
 // globalVariable resolves shared globals at compile time, which is safe because they are frozen.
 func (c *compiler) globalVariable(name string) operand {
-	e, line := constant(c.machine.globals.Get(name)), c.lastLine
+	e := constant(c.machine.globals.Get(name))
+	line := c.lastLine
 	if e.known == nil {
 		e.eval = func(f *frame) Value { return f.global(name, site{line: line}) }
 	}
@@ -176,7 +180,8 @@ func (c *compiler) globalVariable(name string) operand {
 }
 
 func (c *compiler) index(object, key operand) operand {
-	t, at := &target{object: object.eval, key: key.eval}, new(c.here(object.name))
+	t := &target{object: object.eval, key: key.eval}
+	at := new(c.here(object.name))
 	t.store = func(f *frame, object, key, v Value, line int) {
 		f.set(object, key, v, site{line: line, operand: at.operand})
 	}
@@ -187,7 +192,8 @@ func (c *compiler) index(object, key operand) operand {
 	} else if library, ok := object.known.(*Table); ok && library.Get(name) != nil {
 		e = constant(library.Get(name))
 	}
-	e.target, e.name = t, variable{"field", name}
+	e.target = t
+	e.name = variable{"field", name}
 	return e
 }
 
@@ -196,7 +202,8 @@ func (c *compiler) index(object, key operand) operand {
 func (c *compiler) list(operands []operand) (values list, stack int) {
 	heads := make([]expression, len(operands))
 	for i, e := range operands {
-		heads[i], stack = e.eval, max(stack, e.stack)
+		heads[i] = e.eval
+		stack = max(stack, e.stack)
 	}
 	stack += stackPerLevel + len(operands)*valueBytes
 	c.needStack(stack)
@@ -232,7 +239,8 @@ func (call *callExpression) operand(childStack int) operand {
 		return f.call(callee, args, call.site)
 	}
 	e := compound(stackPerLevel+childStack, func(f *frame) Value { return first(all(f)) })
-	e.all, e.call = all, call
+	e.all = all
+	e.call = call
 	return e
 }
 
@@ -246,7 +254,9 @@ func (c *compiler) functionCall(callee operand) operand {
 
 func (c *compiler) methodCall(receiver operand, name string) operand {
 	call := &callExpression{site: site{line: c.token.line, operand: variable{"method", name}}}
-	object, key, at := receiver.eval, Value(name), c.here(receiver.name)
+	object := receiver.eval
+	key := Value(name)
+	at := c.here(receiver.name)
 	args, stack := c.list(c.arguments())
 	call.prepare = func(f *frame) (Value, []Value) {
 		self := object(f)

@@ -49,7 +49,9 @@ func (c Call) parseDirective(text string) (d directive, rest string) {
 	if n > 5 {
 		c.Failf("invalid format (repeated flags)")
 	}
-	d.flags, text, d.precision = text[:n], text[n:], -1
+	d.flags = text[:n]
+	text = text[n:]
+	d.precision = -1
 	size := func() (value int) {
 		n := c.countWhile(text, isDigit)
 		if n > 2 {

@@ -69,7 +69,8 @@ func (w *jsonWriter) value(v Value) {
 // arrayLength returns the largest key of a table whose keys are all positive integers, and 0 for any
 // other table. It raises an error for a sparse array.
 func (w *jsonWriter) arrayLength(t *Table) int {
-	length, count := t.Len(), 0
+	length := t.Len()
+	count := 0
 	w.Work(len(t.array)/4 + len(t.entries))
 	for _, v := range t.array {
 		if v != nil {

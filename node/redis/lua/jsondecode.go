@@ -152,7 +152,8 @@ func unescapeJSON(s string) (text string, length int, problem string) {
 	char, ok := parseCodeUnit(s)
 	if length = codeUnitLength; ok && utf16.IsSurrogate(char) {
 		low, _ := parseCodeUnit(s[length:])
-		char, length = utf16.DecodeRune(char, low), 2*length
+		char = utf16.DecodeRune(char, low)
+		length = 2 * length
 		ok = char != utf8.RuneError
 	}
 	if !ok {

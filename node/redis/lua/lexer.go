@@ -64,7 +64,8 @@ func (l *lexer) peekByte(i int) byte {
 }
 
 func (l *lexer) take(n int) (text string) {
-	text, l.rest = l.rest[:n], l.rest[n:]
+	text = l.rest[:n]
+	l.rest = l.rest[n:]
 	return text
 }
 
@@ -104,7 +105,8 @@ func (l *lexer) scan() token {
 	default:
 		t.kind = l.punctuation()
 	}
-	t.text, t.line = start[:len(start)-len(l.rest)], l.line
+	t.text = start[:len(start)-len(l.rest)]
+	t.line = l.line
 	return t
 }
 

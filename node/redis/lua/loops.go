@@ -25,7 +25,8 @@ func (c *compiler) loopBody(opening token) statement {
 }
 
 func (c *compiler) whileLoop() statement {
-	start, opening := c.consumed, c.advance()
+	start := c.consumed
+	opening := c.advance()
 	condition := c.expression().eval
 	body := c.loopBody(opening)
 	steps := c.consumed - start
@@ -42,7 +43,8 @@ func (c *compiler) whileLoop() statement {
 // repeatLoop compiles a loop whose condition can see the local variables of the body.
 func (c *compiler) repeatLoop() statement {
 	outer := len(c.locals)
-	start, opening := c.consumed, c.advance()
+	start := c.consumed
+	opening := c.advance()
 	c.loops++
 	body := c.statements()
 	c.loops--
@@ -74,11 +76,13 @@ func (c *compiler) forLoop() (loop statement) {
 }
 
 func (c *compiler) numericFor(opening token) statement {
-	start, name := c.consumed, c.expectName()
+	start := c.consumed
+	name := c.expectName()
 	c.expect("=")
 	first := c.expression().eval
 	c.expect(",")
-	limit, step := c.expression().eval, constant(1.0).eval
+	limit := c.expression().eval
+	step := constant(1.0).eval
 	if c.accept(",") {
 		step = c.expression().eval
 	}
@@ -87,8 +91,12 @@ func (c *compiler) numericFor(opening token) statement {
 	body := c.loopBody(opening)
 	steps := c.consumed - start
 	return func(f *frame) flow {
-		a, b, s := first(f), limit(f), step(f)
-		i, last, by := f.forNumber(a, "initial value", at), f.forNumber(b, "limit", at), f.forNumber(s, "step", at)
+		a := first(f)
+		b := limit(f)
+		s := step(f)
+		i := f.forNumber(a, "initial value", at)
+		last := f.forNumber(b, "limit", at)
+		by := f.forNumber(s, "step", at)
 		i -= by // C Lua does the same, which affects the rounding of fractional steps.
 		return f.loop(steps, func(f *frame) flow {
 			if i += by; !(by > 0 && i <= last || by <= 0 && i >= last) {
@@ -109,7 +117,8 @@ func (m *Machine) forNumber(v Value, what string, at site) float64 {
 }
 
 func (c *compiler) genericFor(opening token) statement {
-	start, names := c.consumed, c.names()
+	start := c.consumed
+	names := c.names()
 	if len(names) == 1 && c.token.kind != "in" {
 		c.failSyntax("'=' or 'in' expected")
 	}
@@ -121,7 +130,9 @@ func (c *compiler) genericFor(opening token) statement {
 	steps := c.consumed - start
 	return func(f *frame) flow {
 		values := list(f)
-		iterator, state, control := nth(values, 0), nth(values, 1), nth(values, 2)
+		iterator := nth(values, 0)
+		state := nth(values, 1)
+		control := nth(values, 2)
 		return f.loop(steps, func(f *frame) flow {
 			values := f.call(iterator, []Value{state, control}, at)
 			if control = first(values); control == nil {

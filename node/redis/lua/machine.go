@@ -211,7 +211,8 @@ func (m *Machine) callLua(function *Function, args []Value, at site) []Value {
 		if f.tailCall == nil {
 			return f.results
 		}
-		function, args = f.tailCall, f.results
+		function = f.tailCall
+		args = f.results
 		m.callers[len(m.callers)-1] = 0
 	}
 }
@@ -229,7 +230,9 @@ func (m *Machine) pushStack(bytes int, at site) {
 
 // protect calls f and catches the Lua error that it raises.
 func (m *Machine) protect(f func()) (err *Error) {
-	stack, nativeDepth, callers := m.stack, m.nativeDepth, len(m.callers)
+	stack := m.stack
+	nativeDepth := m.nativeDepth
+	callers := len(m.callers)
 	defer func() {
 		if m.aborted {
 			return
@@ -239,7 +242,9 @@ func (m *Machine) protect(f func()) (err *Error) {
 		case *Error:
 			err = e
 			m.steps -= slowSteps + (m.stack-stack)/16 // the cost of unwinding
-			m.stack, m.nativeDepth, m.callers = stack, nativeDepth, m.callers[:callers]
+			m.stack = stack
+			m.nativeDepth = nativeDepth
+			m.callers = m.callers[:callers]
 		default:
 			panic(e)
 		}

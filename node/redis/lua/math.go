@@ -80,7 +80,8 @@ func random(c Call) []Value {
 		c.random = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}
 	r := c.random.Float64()
-	low, high := 1.0, 0.0
+	low := 1.0
+	high := 0.0
 	switch len(c.Args) {
 	case 0:
 		return one(r)

@@ -6,7 +6,8 @@ import (
 )
 
 func (c *compiler) unary(operator string, e operand) operand {
-	eval, at := e.eval, c.here(e.name)
+	eval := e.eval
+	at := c.here(e.name)
 	switch operator {
 	case "not":
 		return compound(e.stack, func(f *frame) Value { return !isTrue(eval(f)) })
@@ -17,7 +18,9 @@ func (c *compiler) unary(operator string, e operand) operand {
 }
 
 func (c *compiler) binary(operator string, a, b operand) operand {
-	left, right, stack := a.eval, b.eval, max(a.stack, b.stack)
+	left := a.eval
+	right := b.eval
+	stack := max(a.stack, b.stack)
 	line := c.lastLine
 	switch operator {
 	case "and", "or":
@@ -32,9 +35,11 @@ func (c *compiler) binary(operator string, a, b operand) operand {
 		want := operator == "=="
 		return compound(stack, func(f *frame) Value { return f.equal(left(f), right(f), site{line: line}) == want })
 	case "<", "<=", ">", ">=":
-		swap, orEqual := operator[0] == '>', len(operator) == 2
+		swap := operator[0] == '>'
+		orEqual := len(operator) == 2
 		return compound(stack, func(f *frame) Value {
-			x, y := left(f), right(f)
+			x := left(f)
+			y := right(f)
 			if swap {
 				x, y = y, x
 			}
@@ -43,7 +48,8 @@ func (c *compiler) binary(operator string, a, b operand) operand {
 	}
 	op := &arithmetic{arithmeticOperators[operator], line, a.name, b.name}
 	return compound(stack, func(f *frame) Value {
-		a, b := left(f), right(f)
+		a := left(f)
+		b := right(f)
 		x, okX := a.(float64)
 		y, okY := b.(float64)
 		if okX && okY {
@@ -154,10 +160,14 @@ func (m *Machine) less(a, b Value, orEqual bool, at site) bool {
 
 // concatenation compiles a .. b .. c as one operation, so that each part is copied only once.
 func (c *compiler) concatenation(e operand, priority int) operand {
-	parts, names, stack := []expression{e.eval}, []variable{e.name}, e.stack
+	parts := []expression{e.eval}
+	names := []variable{e.name}
+	stack := e.stack
 	for c.accept("..") {
 		e = c.subexpression(priority)
-		parts, names, stack = append(parts, e.eval), append(names, e.name), max(stack, e.stack)
+		parts = append(parts, e.eval)
+		names = append(names, e.name)
+		stack = max(stack, e.stack)
 	}
 	line := c.lastLine
 	return compound(stack+len(parts)*valueBytes, func(f *frame) Value { return f.concat(f.evalAll(parts), names, line) })

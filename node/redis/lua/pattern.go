@@ -89,7 +89,8 @@ func (m *matcher) match(s, p int) int {
 			if !m.single(s, p, end) {
 				return noMatch
 			}
-			s, p = s+1, end
+			s++
+			p = end
 		}
 	}
 	return s
@@ -161,7 +162,8 @@ func (m *matcher) openCapture(s, p int) int {
 	}
 	end := unclosed
 	if p < len(m.pattern) && m.pattern[p] == ')' {
-		end, p = positionCapture, p+1
+		end = positionCapture
+		p++
 	}
 	m.captures = append(m.captures, span{s, end})
 	e := m.match(s, p)
@@ -272,7 +274,8 @@ func (m *matcher) inSet(c byte, p, end int) bool {
 	m.Work(len(set) / 2)
 	inside := true
 	if strings.HasPrefix(set, "^") {
-		inside, set = false, set[1:]
+		inside = false
+		set = set[1:]
 	}
 	for i := 0; i < len(set); i++ {
 		switch {

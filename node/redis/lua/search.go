@@ -89,7 +89,8 @@ func stringMatch(c Call) []Value {
 }
 
 func stringGmatch(c Call) []Value {
-	source, pattern := c.text(0), c.text(1)
+	source := c.text(0)
+	pattern := c.text(1)
 	c.Alloc(functionBytes)
 	from := 0
 	return one(Native(func(c Call) []Value {
@@ -104,7 +105,8 @@ func stringGmatch(c Call) []Value {
 }
 
 func stringGsub(c Call) []Value {
-	source, pattern := c.text(0), c.text(1)
+	source := c.text(0)
+	pattern := c.text(1)
 	limit := c.integerOr(3, len(source)+1)
 	switch c.Arg(2).(type) {
 	case string, float64, *Table, *Function:
@@ -113,7 +115,8 @@ func stringGsub(c Call) []Value {
 	}
 	m := newMatcher(c, source, pattern)
 	out := buffer{machine: c.Machine}
-	copied, count := 0, 0
+	copied := 0
+	count := 0
 	for from := 0; count < limit && (count == 0 || !m.anchored); count++ {
 		start, end := m.search(from)
 		if end == noMatch {
@@ -121,7 +124,8 @@ func stringGsub(c Call) []Value {
 		}
 		out.write(source[copied:start])
 		m.writeReplacement(&out, start, end)
-		copied, from = end, max(end, start+1)
+		copied = end
+		from = max(end, start+1)
 	}
 	out.write(source[copied:])
 	return []Value{out.String(), float64(count)}

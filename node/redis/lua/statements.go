@@ -142,7 +142,8 @@ func tailCall(call *callExpression) statement {
 		if function.native != nil {
 			f.results = f.call(function, args, call.site)
 		} else {
-			f.tailCall, f.results = function, args
+			f.tailCall = function
+			f.results = args
 		}
 		return flowReturn
 	}
@@ -181,7 +182,8 @@ func (c *compiler) localStatement() statement {
 	}
 	locals := c.declareAll(names)
 	if len(locals) == 1 && len(operands) == 1 {
-		l, value := locals[0], operands[0].eval
+		l := locals[0]
+		value := operands[0].eval
 		return func(f *frame) flow {
 			l.declare(f, value(f))
 			return flowNext

@@ -62,7 +62,8 @@ func stringChar(c Call) []Value {
 }
 
 func stringRep(c Call) []Value {
-	s, n := c.text(0), c.integer(1)
+	s := c.text(0)
+	n := c.integer(1)
 	if s == "" || n <= 0 {
 		return one("")
 	}

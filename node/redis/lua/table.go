@@ -170,7 +170,9 @@ func (m *Machine) compact(t *Table) {
 		return
 	}
 	entries := t.entries
-	t.entries, t.index, t.deleted = nil, nil, 0
+	t.entries = nil
+	t.index = nil
+	t.deleted = 0
 	for _, e := range entries {
 		m.Work(4)
 		if e.value != nil {
@@ -184,7 +186,8 @@ func (m *Machine) compact(t *Table) {
 // nil key after the last. ok is false if key was never in the table. Values may be changed or
 // deleted during an iteration.
 func (m *Machine) Next(t *Table, key Value) (next, value Value, ok bool) {
-	i, start := 0, 0
+	i := 0
+	start := 0
 	if key != nil {
 		m.chargeScan(key)
 		if i = arrayIndex(key); i < len(t.array) {

@@ -22,7 +22,8 @@ func tableMaxKey(c Call) []Value {
 }
 
 func tableForEach(c Call) []Value {
-	t, f := c.table(0), c.function(1)
+	t := c.table(0)
+	f := c.function(1)
 	for key, v, _ := c.Next(t, nil); key != nil; key, v, _ = c.Next(t, key) {
 		if result := first(c.callback(f, key, v)); result != nil {
 			return one(result)
@@ -32,7 +33,8 @@ func tableForEach(c Call) []Value {
 }
 
 func tableForEachIndex(c Call) []Value {
-	t, f := c.table(0), c.function(1)
+	t := c.table(0)
+	f := c.function(1)
 	for i := range t.Len() {
 		key := Value(float64(i + 1))
 		if result := first(c.callback(f, key, t.Get(key))); result != nil {
@@ -48,7 +50,8 @@ func tableConcat(c Call) []Value {
 		separator = c.text(1)
 	}
 	t := c.table(0)
-	from, to := c.integerOr(2, 1), c.integerOr(3, t.Len())
+	from := c.integerOr(2, 1)
+	to := c.integerOr(3, t.Len())
 	out := buffer{machine: c.Machine}
 	for i := from; i <= to; i++ {
 		v := t.Get(float64(i))
@@ -130,7 +133,8 @@ func (s *sorter) at(i int) Value {
 }
 
 func (s *sorter) swap(i, j int) {
-	a, b := s.at(i), s.at(j)
+	a := s.at(i)
+	b := s.at(j)
 	if array := s.table.array; a != nil && b != nil && min(i, j) >= 1 && max(i, j) <= len(array) {
 		array[i-1], array[j-1] = b, a
 		return

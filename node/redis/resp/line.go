@@ -42,7 +42,8 @@ func SplitLine(line []byte) (args [][]byte, balanced bool) {
 				}
 				break
 			}
-			arg, line = append(arg, line[0]), line[1:]
+			arg = append(arg, line[0])
+			line = line[1:]
 		}
 		args = append(args, arg)
 	}

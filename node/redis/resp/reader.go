@@ -110,7 +110,8 @@ func (r *Reader) Fill() error {
 	}
 	if free := r.long[len(r.long):cap(r.long)]; len(free) > 0 && r.at == len(r.buffer) {
 		n, err := r.src.Read(free)
-		r.long, r.taken = r.long[:len(r.long)+n], r.taken+n
+		r.long = r.long[:len(r.long)+n]
+		r.taken += n
 		return deferError(n > 0, err)
 	}
 	r.compact()
@@ -135,7 +136,8 @@ func deferError(hasRead bool, err error) error {
 
 // compact moves the unparsed bytes to the start of a buffer of the size that the next read needs.
 func (r *Reader) compact() {
-	rest, size := r.buffer[r.at:], r.sizing.size()
+	rest := r.buffer[r.at:]
+	size := r.sizing.size()
 	for size < len(rest)+minBuffer/2 { // a long argument or inline command
 		size *= bufferStep
 	}
@@ -171,8 +173,13 @@ func (r *Reader) Next() ([][]byte, error) {
 			return nil, err
 		}
 	}
-	args, rejection := r.args, r.rejection
-	r.args, r.owned, r.rejection, r.size, r.reserved = nil, 0, nil, 0, 0
+	args := r.args
+	rejection := r.rejection
+	r.args = nil
+	r.owned = 0
+	r.rejection = nil
+	r.size = 0
+	r.reserved = 0
 	if rejection != nil {
 		return nil, rejection
 	}
@@ -224,7 +231,8 @@ func (r *Reader) readArg() (complete bool, err error) {
 		return r.endArg()
 	}
 	part := arrived[:min(len(arrived), r.length-r.taken)]
-	r.at, r.taken = r.at+len(part), r.taken+len(part)
+	r.at += len(part)
+	r.taken += len(part)
 	if r.rejection == nil {
 		r.long = append(r.long, part...)
 		if len(r.long) == cap(r.long) && r.taken < r.length {
@@ -265,7 +273,8 @@ func (r *Reader) readLength() (complete bool, err error) {
 			if len(r.args) > 0 {
 				r.rejection.Command = string(r.args[0][:min(len(r.args[0]), maxHeader)])
 			}
-			r.args, r.owned = nil, 0
+			r.args = nil
+			r.owned = 0
 		}
 	}
 	return true, nil
@@ -293,6 +302,8 @@ func (r *Reader) endArg() (complete bool, err error) {
 	}
 	r.at += 2
 	r.missing--
-	r.length, r.taken, r.long = -1, 0, nil
+	r.length = -1
+	r.taken = 0
+	r.long = nil
 	return true, nil
 }

@@ -26,7 +26,8 @@ type session struct {
 
 // newGlobals returns the global variables that all scripts share.
 func newGlobals() *lua.Table {
-	globals, api := lua.NewGlobals(), &lua.Table{}
+	globals := lua.NewGlobals()
+	api := &lua.Table{}
 	for name, f := range map[string]func(lua.Call) []lua.Value{
 		"call": call, "pcall": pcall, "error_reply": errorReply, "status_reply": statusReply,
 		"sha1hex": sha1Hex, "log": logText, "setresp": setResp,

@@ -62,5 +62,6 @@ func (c *cache[V]) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.order.Init()
-	c.byHash, c.bytes = nil, 0
+	c.byHash = nil
+	c.bytes = 0
 }

@@ -41,7 +41,8 @@ func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
 			return nil, resp.Errorf("CROSSSLOT Keys in request don't hash to the same slot: " +
 				"in snakes, a script can declare only one key")
 		}
-		c.Key, c.HasKey = key, true
+		c.Key = key
+		c.HasKey = true
 	}
 	if !strings.HasPrefix(name, "evalsha") {
 		c.script, c.program, reply = e.register(args[1], &e.evaluated)
@@ -94,11 +95,13 @@ func stringArray(texts [][]byte) *lua.Table {
 
 // errorReply returns the reply for an error that the script raised and did not catch.
 func (c *Call) errorReply(m *lua.Machine, raised *lua.Error) resp.Reply {
-	code, text := "ERR ", raised.Error()
+	code := "ERR "
+	text := raised.Error()
 	if t, ok := raised.Value.(*lua.Table); ok {
 		text = "unknown error"
 		if field, ok := lua.Text(t.Get("err")); ok {
-			code, text = "", field
+			code = ""
+			text = field
 		}
 	}
 	chargeLine(m, text)

@@ -35,7 +35,8 @@ var subcommands = map[string]struct {
 
 // Script executes the SCRIPT command. args is the whole command.
 func (e *Engine) Script(args [][]byte) resp.Reply {
-	name, rest := strings.ToLower(string(args[1])), args[2:]
+	name := strings.ToLower(string(args[1]))
+	rest := args[2:]
 	sub, found := subcommands[name]
 	if !found {
 		return command.UnknownSubcommand(args)

@@ -113,7 +113,8 @@ func (e *Engine) register(source []byte, sources *cache[*script]) (*script, *lua
 		return nil, nil, resp.Errorf("ERR the script is %d bytes long, and the limit is %d", len(source), maxSource)
 	}
 	hash := hashOf(source)
-	s, reply := e.find(hash), resp.Reply{}
+	s := e.find(hash)
+	reply := resp.Reply{}
 	if s == nil {
 		if s, reply = newScript(hash, string(source)); s == nil {
 			return nil, nil, reply

@@ -28,11 +28,13 @@ func Replay(t *testing.T, path string, minCommands int, reset func(), execute fu
 			return
 		}
 		commands++
-		got, want := Show(execute(Split(t, command))), strings.Join(reply, "\n")
+		got := Show(execute(Split(t, command)))
+		want := strings.Join(reply, "\n")
 		if start, isPrefix := strings.CutSuffix(want, "..."); got != want && !(isPrefix && strings.HasPrefix(got, start)) {
 			t.Errorf("%s: got %s, want %s", command, got, want)
 		}
-		command, reply = "", nil
+		command = ""
+		reply = nil
 	}
 	lines := bufio.NewScanner(file)
 	for lines.Scan() {

@@ -95,7 +95,8 @@ func (c *Coordinator) deletePrefix(ctx context.Context, d PrefixDeletion) (Prefi
 		return done, receipt, err
 	}
 	clients := c.newClientMeter()
-	keys, longest := cmp.Or(d.Limit, math.MaxInt), cmp.Or(d.Time, math.MaxInt64)
+	keys := cmp.Or(d.Limit, math.MaxInt)
+	longest := cmp.Or(d.Time, math.MaxInt64)
 	for !done.Done && done.Keys < keys && time.Since(began) < longest {
 		confirmed, next, err := c.deletePage(ctx, kv.Span{Prefix: d.Prefix, After: done.After, Limit: min(deleteBatch, keys-done.Keys)}, &done)
 		if err != nil && done.Keys == 0 {
@@ -166,7 +167,8 @@ func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *Prefix
 			return 0, receipt, err
 		}
 	}
-	done.After, done.Done = page.Next, page.Next == ""
+	done.After = page.Next
+	done.Done = page.Next == ""
 	done.Keys += c.countDeleted(tombstones)
 	return len(page.Keys) - len(live), receipt, nil
 }
@@ -224,7 +226,8 @@ func isFencedAnywhere(err error) bool {
 // has the deleted and expired keys on which the members disagree.
 func (c *Coordinator) listEverywhere(ctx context.Context, span kv.Span) (Listing, kv.Receipt, error) {
 	selects := func(e kv.Entry, unanimous bool) bool { return c.mayBeLive(e) || !unanimous }
-	view, available := c.replica.Members.View(), 1
+	view := c.replica.Members.View()
+	available := 1
 	for _, m := range view.Others {
 		if m.Live && m.Synced && view.InForce(m.ID) {
 			available++

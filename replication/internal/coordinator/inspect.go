@@ -91,15 +91,18 @@ func (c *Coordinator) inspectMember(ctx, limited context.Context, key string, m 
 	found := Copy{ID: m.ID, Name: cmp.Or(m.Name, m.ID), Err: err}
 	switch {
 	case errors.Is(found.Err, kv.ErrNotFound):
-		found.State, found.Err = CopyAbsent, nil
+		found.State = CopyAbsent
+		found.Err = nil
 	case errors.Is(found.Err, kv.ErrDamaged):
 		found.State = CopyDamaged
 	case found.Err != nil:
 		found.State = CopyUnreachable
 	case record.Deleted:
-		found.State, found.Version = CopyDeleted, record.Version
+		found.State = CopyDeleted
+		found.Version = record.Version
 	default:
-		found.State, found.Version = CopyPresent, record.Version
+		found.State = CopyPresent
+		found.Version = record.Version
 		found.Size = int64(len(record.Value))
 		found.Checksum = crc32.Checksum(record.Value, crc32.MakeTable(crc32.Castagnoli))
 	}

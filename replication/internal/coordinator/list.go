@@ -157,7 +157,8 @@ func (q *rangeQuery) AskMemory() (got request.Reply, known bool) { return q.AskL
 // AskPeer implements request.Query. A reply that does not match the span counts as a failure of the
 // peer.
 func (q *rangeQuery) AskPeer(ctx context.Context, vote *request.Vote) {
-	c, span := q.c, q.span
+	c := q.c
+	span := q.span
 	q.Go(vote, func(id string) request.Reply {
 		sent := time.Now()
 		stretch, err := c.sender.Peers.Range(ctx, id, span)
@@ -320,7 +321,9 @@ func (c *Coordinator) listFolders(ctx context.Context, span kv.Span, delimiter s
 func (l *Listing) addNext(e kv.Entry, span *kv.Span, delimiter string) {
 	folder := folderOf(*span, delimiter, e.Key)
 	if folder == "" {
-		l.Keys, l.Next, span.After = append(l.Keys, e), e.Key, e.Key
+		l.Keys = append(l.Keys, e)
+		l.Next = e.Key
+		span.After = e.Key
 		return
 	}
 	l.Folders, l.Next, span.After = append(l.Folders, folder), folder, lastKeyIn(folder)

@@ -69,7 +69,8 @@ func (k *completion) change(current kv.Record, meta kv.Meta) (next kv.Record, wr
 	if included && meta.Version != k.record.Version && !k.c.replica.Members.View().Upgraded {
 		known = false // a 1.1.0 node has just appeared, and its versions can look as if they had a root
 	}
-	k.update.isRoot, k.undecided = !included, !known
+	k.update.isRoot = !included
+	k.undecided = !known
 	k.wroteRecord = known && (!included || meta.Version == k.record.Version)
 	if k.wroteRecord {
 		return k.record, true

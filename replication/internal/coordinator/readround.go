@@ -65,7 +65,8 @@ func (c *Coordinator) readQueueFor(level quorum.Level) *readQueue {
 // whose result has an error already. It returns the indexes of the keys that need a read of their own.
 func (c *Coordinator) readInRound(ctx context.Context, keys []string, level quorum.Level, results []Result) (unserved []int) {
 	var few [8]int
-	queue, shared := c.readQueueFor(level), few[:0]
+	queue := c.readQueueFor(level)
+	shared := few[:0]
 	for i, key := range keys {
 		switch {
 		case results[i].Err != nil:
@@ -88,7 +89,8 @@ func (c *Coordinator) readInRound(ctx context.Context, keys []string, level quor
 		default:
 			result.Receipt = round.receipt
 			if result.Receipt.Version = result.Record.Version; result.Record.Deleted || result.Record.Version.IsZero() {
-				result.Record, result.Err = kv.Record{}, kv.ErrNotFound
+				result.Record = kv.Record{}
+				result.Err = kv.ErrNotFound
 			}
 		}
 	}
@@ -116,7 +118,8 @@ func (c *Coordinator) joinRound(ctx context.Context, q *readQueue, level quorum.
 		q.open = &readRound{done: make(chan struct{})}
 		q.last = q.open.done
 	}
-	r, first = q.open, len(q.open.keys)
+	r = q.open
+	first = len(q.open.keys)
 	for _, i := range indexes {
 		r.keys = append(r.keys, keys[i])
 	}
@@ -156,7 +159,8 @@ func (c *Coordinator) runReadRound(q *readQueue, r *readRound, level quorum.Leve
 		err = r.Gather(context.Background(), r)
 		r.timedOut = err != nil && time.Since(r.Began) >= kv.DefaultSilence
 	}
-	r.receipt, r.err = r.Receipt(version.Version{}), err
+	r.receipt = r.Receipt(version.Version{})
+	r.err = err
 }
 
 // awaitRound waits at most maxRoundWait until done, which may be nil, is closed.

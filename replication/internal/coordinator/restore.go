@@ -158,7 +158,9 @@ func (r *Restore) Finish(seen, collected *seen.Set) error {
 // any of them had. If the backup contains such a write, either the newer tombstone still exists or
 // the write is in the seen set.
 func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
-	seen, collected, store := r.c.replica.Seen(), r.c.replica.Memory.Collected(), r.c.replica.Store
+	seen := r.c.replica.Seen()
+	collected := r.c.replica.Memory.Collected()
+	store := r.c.replica.Store
 	var missing, unconfirmed []kv.Record // only this node may have the unconfirmed records
 	for _, record := range records {
 		switch current, err := store.Lookup(record.Key); {
@@ -263,7 +265,8 @@ func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record) (delete
 			return
 		}
 		for i, outcome := range got.Outcomes {
-			key, current := records[i].Key, outcome.Current
+			key := records[i].Key
+			current := outcome.Current
 			if current.Deleted && current.Version.Compare(records[i].Version) > 0 && current.Version.Compare(deleted[key].Version) > 0 {
 				deleted[key] = kv.Record{Key: key, Version: current.Version, Deleted: true}
 			}

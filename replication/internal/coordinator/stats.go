@@ -88,7 +88,9 @@ func (c *Coordinator) newClientMeter() *clientMeter {
 func (m *clientMeter) busy() bool {
 	finished := m.stats.total()
 	if time.Since(m.sampled) >= meterWindow {
-		m.isBusy, m.finished, m.sampled = finished != m.finished, finished, time.Now()
+		m.isBusy = finished != m.finished
+		m.finished = finished
+		m.sampled = time.Now()
 	}
 	return m.isBusy || finished != m.finished
 }

@@ -36,7 +36,8 @@ func (c *Coordinator) WriteAll(ctx context.Context, records []kv.Record, level q
 
 // writeTogether is WriteAll without counting the writes as client requests.
 func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, level quorum.Level) []Result {
-	results, writes := make([]Result, len(records)), make([]write, len(records))
+	results := make([]Result, len(records))
+	writes := make([]write, len(records))
 	for i, record := range records {
 		op, _ := c.writeKind(record)
 		if results[i].Err = c.enterFor(op, c.checkWrite(record)); results[i].Err != nil {
@@ -44,7 +45,8 @@ func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, le
 		}
 		defer c.leave()
 		w := &writes[i]
-		w.c, w.record = c, record
+		w.c = c
+		w.record = record
 		w.Request, w.err = c.newWriteRequest(ctx, op, level)
 	}
 	c.sender.Writer.Gather(func() {
@@ -65,7 +67,8 @@ func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, le
 
 // GetAll performs a Get for each key, and returns one result per key. The reads run concurrently.
 func (c *Coordinator) GetAll(ctx context.Context, keys []string, level quorum.Level) []Result {
-	results, closed := make([]Result, len(keys)), c.enter()
+	results := make([]Result, len(keys))
+	closed := c.enter()
 	if closed == nil {
 		defer c.leave()
 	}

@@ -76,7 +76,8 @@ func (q *updateQueue) gather(t target, limit time.Duration) (more bool) {
 	defer q.mu.Unlock()
 	b := q.byTarget[t]
 	if len(b.updates) < b.clients && limit > 0 {
-		full, timer := make(chan struct{}), time.NewTimer(limit)
+		full := make(chan struct{})
+		timer := time.NewTimer(limit)
 		b.full = full
 		q.mu.Unlock()
 		select {
@@ -109,7 +110,8 @@ func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error)
 	} else if sure {
 		return receipt, &ConditionError{current}
 	}
-	u.began, u.done = time.Now(), make(chan struct{})
+	u.began = time.Now()
+	u.done = make(chan struct{})
 	switch {
 	case !c.updates.add(u):
 	case ctx.Done() != nil:
@@ -161,7 +163,8 @@ func (c *Coordinator) localRecord(u *update) (record kv.Record, meta kv.Meta, kn
 		meta = record.Meta()
 	} else {
 		meta, err = c.replica.Store.Lookup(u.key)
-		record, known = withoutValue(u.key, meta), true
+		record = withoutValue(u.key, meta)
+		known = true
 	}
 	return record, meta, known && (err == nil || errors.Is(err, kv.ErrNotFound))
 }
@@ -195,7 +198,9 @@ func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
 			p.highest = later(p.highest, u.above)
 		}
 	}
-	began, done, err := time.Now(), decision{}, errPanicked
+	began := time.Now()
+	done := decision{}
+	err := errPanicked
 	defer func() { more = c.updates.settle(t, began, done, err) }() // even if it panics and the caller recovers
 	done, err = p.run(context.Background())
 	return time.Since(began), false
@@ -214,7 +219,8 @@ const maxApply = replica.LeaseTime / 5
 // current record with its value, or an error that applyAll returns.
 func applyAll(updates []*update, current kv.Meta, ballot version.Version, fetch func() (kv.Record, error)) (next kv.Record, changed bool, err error) {
 	next = withoutValue(updates[0].key, current)
-	hasValue, isOwned := current.Deleted || current.Version.IsZero(), false
+	hasValue := current.Deleted || current.Version.IsZero()
+	isOwned := false
 	began := time.Now()
 	for i, u := range updates {
 		if i > 0 && time.Since(began) >= maxApply {
@@ -233,7 +239,9 @@ func applyAll(updates []*update, current kv.Meta, ballot version.Version, fetch 
 				made.Version = ballot.DerivedFrom(ballot)
 			}
 			next, current = made, made.Meta()
-			hasValue, changed, isOwned = true, true, u.ownsVersion
+			hasValue = true
+			changed = true
+			isOwned = u.ownsVersion
 		}
 	}
 	return next, changed, nil

@@ -45,7 +45,8 @@ func ValidKey(key string) error {
 	if key == OwnPrefix[:len(OwnPrefix)-1] {
 		return fmt.Errorf("%w: %s is reserved for the node", ErrBadKey, key)
 	}
-	isCanonical, start := true, 0
+	isCanonical := true
+	start := 0
 	for i := 0; i <= len(key); i++ {
 		switch {
 		case i < len(key) && standsForItself(key[i]):
@@ -93,7 +94,8 @@ func isEscape(s string) bool {
 	if len(s) < 3 {
 		return false
 	}
-	high, low := strings.IndexByte(digits, s[1]), strings.IndexByte(digits, s[2])
+	high := strings.IndexByte(digits, s[1])
+	low := strings.IndexByte(digits, s[2])
 	c := byte(high<<4 | low)
 	return high >= 0 && low >= 0 && c != '/' && !standsForItself(c)
 }

@@ -155,7 +155,8 @@ func Accepted(outcomes []Outcome, record Record) (Meta, error) {
 	if len(outcomes) != 1 {
 		return Meta{}, fmt.Errorf("%w: %d outcomes for one record", ErrNonsense, len(outcomes))
 	}
-	current, err := outcomes[0].Current, outcomes[0].Err
+	current := outcomes[0].Current
+	err := outcomes[0].Err
 	if err == nil && current.Version.Compare(record.Version) < 0 {
 		return Meta{}, fmt.Errorf("%w: replica has %v after it was sent %v", ErrNonsense, current.Version, record.Version)
 	}

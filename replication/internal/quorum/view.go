@@ -89,7 +89,10 @@ func NewView(v View, before *View) *View {
 			v.Since = time.Now()
 		}
 	}
-	v.SelfIndex, v.Indexes, v.Others, v.counts = v.IndexOf(v.Self), nil, nil, make([]bool, len(v.Members))
+	v.SelfIndex = v.IndexOf(v.Self)
+	v.Indexes = nil
+	v.Others = nil
+	v.counts = make([]bool, len(v.Members))
 	for _, ids := range v.LevelRosters() {
 		roster := make([]int, len(ids))
 		for i, id := range ids {

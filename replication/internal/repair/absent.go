@@ -20,7 +20,8 @@ func (c *Collector) vacateAbsent(ctx context.Context, passed time.Duration) {
 	if c.cfg.TombstoneLimit == nil || c.cfg.Vacate == nil {
 		return
 	}
-	view, absences := c.cfg.Members.View(), make(map[string]time.Duration)
+	view := c.cfg.Members.View()
+	absences := make(map[string]time.Duration)
 	if view.Synced && view.InForce(view.Self) && view.HasMajority(func(i int) bool { return view.Members[i].Live && view.Members[i].Synced }) {
 		for _, m := range view.Members {
 			if m.Live || m.Vacant {

@@ -117,7 +117,8 @@ func (c *Collector) advanceRounds(ctx context.Context, passed time.Duration) {
 	if c.cfg.Store.TombstoneCount() == 0 || c.cfg.Replica.CheckSynced() != nil {
 		// A node that is not synced does not know what it lacks. What others reported to it before may
 		// not hold any more when it is synced again.
-		c.rounds, c.blockedSince = nil, time.Time{}
+		c.rounds = nil
+		c.blockedSince = time.Time{}
 		return
 	}
 	for _, round := range c.rounds {
@@ -136,7 +137,8 @@ func (c *Collector) beginRound() {
 		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		return
 	}
-	s, last := c.stability(), c.last.Load()
+	s := c.stability()
+	last := c.last.Load()
 	if last.fingerprint != c.fingerprint(s) || last.stable > 0 || last.blocked[s.self] > 0 {
 		var dots []version.Dot
 		c.surveyTombstones(s, func(d version.Dot) {
@@ -182,7 +184,8 @@ func (c *Collector) dropTombstones(ctx context.Context, round *collection) {
 	c.collected.Add(dropped)
 	if c.unlogged += dropped; c.unlogged > 0 && (len(c.rounds) == 1 || time.Since(c.loggedAt) >= c.cfg.TombstoneAge) {
 		c.cfg.Logger.Info("tombstones were collected", "number", c.unlogged, "left", store.TombstoneCount())
-		c.unlogged, c.loggedAt = 0, time.Now()
+		c.unlogged = 0
+		c.loggedAt = time.Now()
 	}
 }
 
@@ -205,7 +208,8 @@ func (c *Collector) logBlocked() {
 // Stats returns what was done so far, and which nodes block the collection of tombstones. If the
 // last survey is too old, it goes through all tombstones.
 func (c *Collector) Stats() CollectorStats {
-	tombstones, last := uint64(c.cfg.Store.TombstoneCount()), c.last.Load()
+	tombstones := uint64(c.cfg.Store.TombstoneCount())
+	last := c.last.Load()
 	if tombstones > 0 && time.Since(last.at) >= surveyAge {
 		if s := c.stability(); last.fingerprint != c.fingerprint(s) {
 			last = c.surveyTombstones(s, func(version.Dot) {})
@@ -228,7 +232,8 @@ func (c *Collector) surveyTombstones(s stability, addStable func(version.Dot)) *
 		at: time.Now(), fingerprint: c.fingerprint(s),
 		blocked: make(map[string]uint64), oldest: make(map[string]time.Time), expired: make(map[string]sighting),
 	}
-	before, now := c.last.Load(), c.cfg.Replica.Now()
+	before := c.last.Load()
+	now := c.cfg.Replica.Now()
 	for _, p := range s.others {
 		if first, known := before.expired[p.id]; known && !p.pulled.Has(first.dot) {
 			found.expired[p.id] = first

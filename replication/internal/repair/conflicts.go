@@ -27,7 +27,8 @@ const (
 // limitConflicts deletes conflicting values that take more room than they may, until ctx ends.
 // First it replicates those that preview 2 (commit 8d16b80) kept on this node alone.
 func (e expirer) limitConflicts(ctx context.Context) {
-	r, isReplicated := e.cfg.Replica, false
+	r := e.cfg.Replica
+	isReplicated := false
 	for wait.Sleep(ctx, conflictPause) == nil {
 		if !isReplicated && r.CheckSynced() == nil {
 			err := e.replicateHeld()
@@ -67,7 +68,8 @@ func (e expirer) deleteExcess(ctx context.Context, conflicts []kv.Entry) {
 // others take no more than maxBytes.
 func chooseExcess(conflicts []kv.Entry, maxBytes int64) (excess []kv.Entry) {
 	var kept []kv.Entry
-	perKey, total := make(map[string]int), int64(0)
+	perKey := make(map[string]int)
+	total := int64(0)
 	for _, c := range slices.Backward(conflicts) {
 		if key := replica.ConflictGroup(c.Key); perKey[key] == MaxLosers {
 			excess = append(excess, c)

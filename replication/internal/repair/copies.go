@@ -18,7 +18,9 @@ func (m *Monitor) AllHave(ctx context.Context) error {
 	local := m.cfg.Replica.Seen()
 	return wait.Until(ctx, func() (bool, error) {
 		view := m.cfg.Members.View()
-		lacking, complete, live := m.countLacking(view, local), 0, 0
+		lacking := m.countLacking(view, local)
+		complete := 0
+		live := 0
 		var asking sync.WaitGroup
 		for _, member := range view.Others {
 			if !member.Live {

@@ -78,14 +78,17 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 		return took
 	}
 	var batch []kv.Record
-	size, rest := 0, time.Duration(0)
+	size := 0
+	rest := time.Duration(0)
 	for key, current := range e.cfg.Store.Ending(by.UnixMilli()) {
 		if e.isResponsible(key) != areOwn {
 			continue
 		}
 		if len(batch) == 0 { // values come oldest first, so this one shows the backlog
 			if size, rest = expiryBatch, expiryRest; e.cfg.Replica.SinceExpiry(current.Ends) > expiryDelay+expiryOverdue {
-				size, rest, wasBehind = overdueBatch, 0, true
+				size = overdueBatch
+				rest = 0
+				wasBehind = true
 			}
 		}
 		if batch = append(batch, e.cfg.Replica.TombstoneAfter(key, current.Version)); len(batch) == size {

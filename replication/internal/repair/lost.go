@@ -44,7 +44,8 @@ func (s *Syncer) mayReplaceLost(p *peer) bool {
 // s.mu.
 func (s *Syncer) recordReplaced(p *peer, err error) {
 	if err == nil && p.mismatch.isFound {
-		p.mismatch.isPulled, p.mismatch.seenHash = true, 0
+		p.mismatch.isPulled = true
+		p.mismatch.seenHash = 0
 	}
 	before := s.damaged
 	if s.updateDamage(); s.damaged < before {

@@ -77,7 +77,8 @@ func (m *Monitor) Run(ctx context.Context) {
 
 // beginExchanges returns the ids of the peers to ask now, and marks them as being asked.
 func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
-	view, local := m.cfg.Members.View(), m.cfg.Replica.Seen()
+	view := m.cfg.Members.View()
+	local := m.cfg.Replica.Seen()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.byID, func(id string, _ *peer) bool { _, known := view.Member(id); return !known })
@@ -85,12 +86,14 @@ func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 		if member.ID != view.Self {
 			p := m.peer(member.ID)
 			p.lag.update(local, p.seen, now)
-			p.counts, p.isSynced = view.Counts(member.ID), member.Synced
+			p.counts = view.Counts(member.ID)
+			p.isSynced = member.Synced
 		}
 	}
 	ids := choosePeers(m.byID, now, isRound)
 	for _, id := range ids {
-		m.byID[id].isAsking, m.byID[id].isUrgent = true, false
+		m.byID[id].isAsking = true
+		m.byID[id].isUrgent = false
 	}
 	return ids
 }
@@ -115,9 +118,11 @@ func (m *Monitor) exchangeWith(ctx context.Context, id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.peer(id)
-	p.isAsking, p.askedAt = false, now
+	p.isAsking = false
+	p.askedAt = now
 	if hasAnswered {
-		p.answeredAt, p.heardAt = now, now
+		p.answeredAt = now
+		p.heardAt = now
 	}
 }
 
@@ -136,7 +141,8 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	}
 	m.mu.Unlock()
 
-	began, sent := time.Now(), m.cfg.Replica.Time.Read()
+	began := time.Now()
+	sent := m.cfg.Replica.Time.Read()
 	remote, err := m.cfg.Peers.Exchange(callCtx, id, status)
 	clock := m.cfg.Replica.Time.Read()
 	if ctx.Err() != nil {
@@ -160,7 +166,8 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	m.mu.Lock()
 	p = m.peer(id)
 	p.update(remote, clock.Wall)
-	p.answeredAt, p.status.RTT = time.Now(), rtt
+	p.answeredAt = time.Now()
+	p.status.RTT = rtt
 	m.updateClock(p, remote.Wall, clock, rtt)
 	m.mu.Unlock()
 	m.cfg.Members.Answered(id)
@@ -235,8 +242,12 @@ func (m *Monitor) recordReport(id string, local, remote kv.Status) {
 // update records what the peer reported. The caller holds Monitor.mu.
 func (p *peer) update(remote kv.Status, at time.Time) {
 	p.seen = remote.Seen
-	p.status.Tombstones, p.status.Pulled, p.status.Offered = remote.Tombstones, remote.Pulled, remote.Offered
-	p.status.At, p.status.Origin, p.status.Keys = at, remote.Origin, remote.Keys
+	p.status.Tombstones = remote.Tombstones
+	p.status.Pulled = remote.Pulled
+	p.status.Offered = remote.Offered
+	p.status.At = at
+	p.status.Origin = remote.Origin
+	p.status.Keys = remote.Keys
 }
 
 // Peer returns what is known of the peer with the given id; false if it has never answered.
@@ -277,7 +288,8 @@ func (m *Monitor) reportRollback(reason error) {
 // Checked reports whether this node may rely on its data: it was compared with what every live
 // member remembers of this node, and at least one, unless this node is alone in its rosters.
 func (m *Monitor) Checked() bool {
-	view, compared := m.cfg.Members.View(), 0
+	view := m.cfg.Members.View()
+	compared := 0
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, member := range view.Others {
@@ -295,7 +307,8 @@ func (m *Monitor) Checked() bool {
 // Unseen returns the reason why a write is not here, by what the other members have reported since
 // the given time.
 func (m *Monitor) Unseen(v version.Version, since time.Time) *kv.UnseenError {
-	current, e := m.cfg.Members.View(), &kv.UnseenError{Version: v}
+	current := m.cfg.Members.View()
+	e := &kv.UnseenError{Version: v}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, member := range current.Others {

@@ -131,7 +131,8 @@ type retry struct {
 // delay delays the next pull after one that failed, each time for longer.
 func (r *retry) delay(least, most time.Duration) {
 	pause := min(least<<min(r.failures, 16), most)
-	r.failures, r.nextAt = r.failures+1, time.Now().Add(pause*3/4+rand.N(pause/2))
+	r.failures++
+	r.nextAt = time.Now().Add(pause*3/4 + rand.N(pause/2))
 }
 
 // lag measures for how long a peer has been behind. While clients write, each of two healthy nodes

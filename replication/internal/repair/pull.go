@@ -147,7 +147,8 @@ func (s *Syncer) pullPage(ctx context.Context, id string, pull kv.Pull, from uin
 		}
 	}
 	_ = fenced.Wait() // errs has the errors
-	bytes, noSpace := 0, error(nil)
+	bytes := 0
+	noSpace := error(nil)
 	for i, r := range page.Records {
 		if err := errs[i]; errors.Is(err, kv.ErrDiskFull) {
 			noSpace = err

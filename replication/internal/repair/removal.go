@@ -22,13 +22,15 @@ import (
 func (m *Monitor) CanSpare(ctx context.Context) error {
 	began := m.cfg.Replica.Now()
 	// required is what each member had when it reported first.
-	required, reported := new(seen.Set), make(map[string]bool)
+	required := new(seen.Set)
+	reported := make(map[string]bool)
 	return wait.Until(ctx, func() (bool, error) {
 		view := m.cfg.Members.View()
 		if len(view.Rosters) == 0 || len(view.Rosters[0]) <= 3 {
 			return true, nil
 		}
-		sets, complete := m.seenSince(view, began), 0
+		sets := m.seenSince(view, began)
+		complete := 0
 		for id, set := range sets {
 			if !reported[id] {
 				reported[id] = true

@@ -26,7 +26,8 @@ type Repairs struct {
 // New returns Repairs that do nothing before Run.
 func New(node replica.Config, replica *replica.Replica, coordinator *coordinator.Coordinator) *Repairs {
 	cfg := config{node, replica, coordinator}
-	m, c := newMonitor(cfg), &Collector{cfg: cfg}
+	m := newMonitor(cfg)
+	c := &Collector{cfg: cfg}
 	c.last.Store(new(survey))
 	return &Repairs{Monitor: m, Syncer: newSyncer(cfg, m), Collector: c, expirer: expirer{cfg}}
 }

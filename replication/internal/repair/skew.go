@@ -90,7 +90,8 @@ func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading
 	if rtt <= maxSkewRTT {
 		p.clock.at = local
 		if p.clock.toldAt == (replica.Reading{}) {
-			p.clock.toldAt, p.clock.lastAt = local, local
+			p.clock.toldAt = local
+			p.clock.lastAt = local
 		}
 		p.status.Skew = remote.Add(p.clock.ahead).Sub(local.Wall)
 		// If this node's clock was set, that of the peer probably was, too.
@@ -113,7 +114,8 @@ func (m *Monitor) updateClockBounds() {
 // clock, so the ranges of two nodes overlap even if a network partition separates the nodes later.
 // The caller holds m.mu.
 func (m *Monitor) boundClocks(local replica.Reading) {
-	view, clock := m.cfg.Members.View(), m.cfg.Replica.Time
+	view := m.cfg.Members.View()
+	clock := m.cfg.Replica.Time
 	own := clock.Own(local.Up)
 	clocks := map[string]replica.ClockRange{view.Self: {Earliest: own, Latest: own, Up: local.Up}}
 	for _, member := range view.Others {
@@ -147,13 +149,15 @@ func (m *Monitor) boundClocks(local replica.Reading) {
 //
 // The caller holds m.mu.
 func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, margin time.Duration) {
-	current, clock := m.cfg.Members.View(), m.cfg.Replica.Time
+	current := m.cfg.Members.View()
+	clock := m.cfg.Replica.Time
 	own := clock.Own(local.Up)
 	median, peers := m.medianSkew(local, func(p *peer) (time.Duration, bool) {
 		// Only a difference beyond the measurement error counts, so that the result does not jitter.
 		return p.clock.bounds.At(local.Up).Nearest(own).Sub(own), p.isSynced || p.counts && !current.Synced
 	})
-	skew, areTwo := remote.Sub(own), len(current.Others) == 1
+	skew := remote.Sub(own)
+	areTwo := len(current.Others) == 1
 	agrees := skew.Abs() <= margin
 	switch {
 	case peers >= 2:
@@ -189,7 +193,9 @@ func (m *Monitor) recordWall(p *peer, wall time.Time) {
 		ahead = 0
 	}
 	if (ahead-p.clock.lastAhead).Abs() <= replica.ExpiryMargin && !local.IsSetSince(p.clock.lastAt) {
-		p.clock.ahead, p.clock.toldAt = ahead, local
+		p.clock.ahead = ahead
+		p.clock.toldAt = local
 	}
-	p.clock.lastAhead, p.clock.lastAt = ahead, local
+	p.clock.lastAhead = ahead
+	p.clock.lastAt = local
 }

@@ -99,12 +99,15 @@ func newSyncer(cfg config, monitor *Monitor) *Syncer {
 // itself.
 func (s *Syncer) Heard(id string, remote *seen.Set) {
 	member, _ := s.cfg.Members.View().Member(id)
-	local, now, life := s.cfg.Replica.Seen(), time.Now(), s.cfg.Replica.Memory.LifeOf(id)
+	local := s.cfg.Replica.Seen()
+	now := time.Now()
+	life := s.cfg.Replica.Memory.LifeOf(id)
 	s.mu.Lock()
 	p := s.peer(id)
 	if now.Sub(s.lastHeard) > awayAfter {
 		for _, each := range s.byID {
-			each.isAway, each.isUpToDate = true, false
+			each.isAway = true
+			each.isUpToDate = false
 		}
 		s.returnedAt = now
 		s.cfg.Replica.SyncState.FallBehind()
@@ -119,7 +122,9 @@ func (s *Syncer) Heard(id string, remote *seen.Set) {
 		p.pending, p.pendingLife, p.pendingSince, p.retry = remote, life, now.Add(-s.Grace), retry{}
 		p.repair = retry{}
 	case p.pending == nil:
-		p.pending, p.pendingLife, p.pendingSince = remote, life, now
+		p.pending = remote
+		p.pendingLife = life
+		p.pendingSince = now
 	}
 	p.isAway = p.isAway && !member.Synced
 	s.clearPending(id, p, local)
@@ -134,7 +139,8 @@ func (s *Syncer) clearPending(id string, p *peer, local *seen.Set) {
 		return
 	}
 	s.cfg.Replica.Memory.RecordPull(id, p.pendingLife, p.pending) // as a pull that finds nothing to transfer
-	p.pending, p.isUpToDate = nil, p.isUpToDate || !p.isAway
+	p.pending = nil
+	p.isUpToDate = p.isUpToDate || !p.isAway
 	if p.retry.isPending {
 		p.retry = retry{}
 	}
@@ -249,7 +255,9 @@ func (s *Syncer) nextSource() string {
 	if errors.Is(s.cfg.Store.Writable(), kv.ErrReadOnly) {
 		return "" // nothing can be stored until a restart; a full disk may have room again
 	}
-	view, local, now := s.cfg.Members.View(), s.cfg.Replica.Seen(), time.Now()
+	view := s.cfg.Members.View()
+	local := s.cfg.Replica.Seen()
+	now := time.Now()
 	if len(view.Rosters) > 0 {
 		s.cfg.Replica.Memory.Retain(func(id string) bool { _, known := view.Member(id); return known })
 	}
@@ -308,7 +316,8 @@ func (s *Syncer) pullFrom(ctx context.Context, id string) {
 	p.isUpToDate = p.isUpToDate || !began.Before(s.returnedAt) && (err == nil || errors.Is(err, kv.ErrIncomplete))
 	if err == nil {
 		s.cfg.Replica.Memory.RecordPull(id, life, set)
-		p.isPulled, p.retry = true, retry{}
+		p.isPulled = true
+		p.retry = retry{}
 		// The pull was newer than what was pending. A peer that has lost some of that would otherwise be
 		// pulled from again and again.
 		p.pending = nil

@@ -47,9 +47,11 @@ const maxReadTime = time.Millisecond
 func openClusterTime(cfg Config, saved savedTime) *ClusterTime {
 	// Without a monotonic reading, so that it can be compared with the clocks of other nodes.
 	t := &ClusterTime{wall: func() time.Time { return cfg.Now().Round(0) }, uptime: cfg.Uptime, ahead: saved.ahead}
-	wall, uptime := t.wall(), t.uptime()
+	wall := t.wall()
+	uptime := t.uptime()
 	if cfg.Boot != noBoot && saved.boot == cfg.Boot && uptime >= saved.uptime {
-		t.base, t.isAgreed = saved.at.Add(-saved.uptime), true
+		t.base = saved.at.Add(-saved.uptime)
+		t.isAgreed = true
 		t.steady.reset(t.base, uptime)
 		return t
 	}
@@ -151,9 +153,11 @@ func (t *ClusterTime) follow() { t.steady.follow(t.base.Add(t.correction), t.upt
 // one. The caller holds t.mu.
 func (t *ClusterTime) setAhead(base time.Time, ahead time.Duration) {
 	if ahead.Abs() <= ExpiryMargin {
-		base, ahead = base.Add(ahead), 0
+		base = base.Add(ahead)
+		ahead = 0
 	}
-	t.base, t.ahead = base, ahead
+	t.base = base
+	t.ahead = ahead
 }
 
 // SetAgreed records that other members agree on this time, or that a learner takes it over.
@@ -177,7 +181,8 @@ func (t *ClusterTime) followWall() (set time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.follow()
-	up, wall := t.uptime(), t.wall()
+	up := t.uptime()
+	wall := t.wall()
 	if t.uptime()-up > maxReadTime {
 		return 0
 	}

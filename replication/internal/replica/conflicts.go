@@ -57,9 +57,11 @@ func (r *Replica) resolveConflicts(records []kv.Record, outcomes []kv.Outcome, s
 				outcomes[i] = kv.Outcome{Err: err}
 				continue
 			}
-			b.indexes, b.versions = append(b.indexes, i), append(b.versions, refused.Loser)
+			b.indexes = append(b.indexes, i)
+			b.versions = append(b.versions, refused.Loser)
 			if value != nil {
-				b.values, b.bytes = append(b.values, *value), b.bytes+len(value.Value)
+				b.values = append(b.values, *value)
+				b.bytes += len(value.Value)
 			}
 			if b.bytes >= maxConflictBytes {
 				r.applyAgain(b, records, outcomes, apply)
@@ -88,7 +90,8 @@ func (r *Replica) applyAgain(b conflictBatch, records []kv.Record, outcomes []kv
 			outcomes[i] = kv.Outcome{Err: err}
 			continue
 		}
-		indexes, again = append(indexes, i), append(again, records[i])
+		indexes = append(indexes, i)
+		again = append(again, records[i])
 	}
 	if len(again) == 0 {
 		return
@@ -111,10 +114,12 @@ func (r *Replica) loadConflict(record kv.Record, lost version.Version, source *s
 	if err != nil && !isGone {
 		return nil, fmt.Errorf("check for a conflict: %w", err)
 	}
-	older, newer := record, current
+	older := record
+	newer := current
 	isStored := lost != record.Version
 	if isStored {
-		older, newer = current, record
+		older = current
+		newer = record
 		if isGone || current.Version != lost || source != nil && source.Has(lost.Dot) {
 			return nil, nil // nothing is left to keep, or the source has checked it for conflicts
 		}
@@ -247,7 +252,8 @@ func (r *Replica) LoserStats() LoserStats {
 
 // UpdateStats counts all records with conflicting values.
 func (d *conflictDetector) UpdateStats(conflicts []kv.Entry) {
-	s, keys := &LoserStats{Values: len(conflicts)}, make(map[string]bool)
+	s := &LoserStats{Values: len(conflicts)}
+	keys := make(map[string]bool)
 	for _, e := range conflicts {
 		s.Bytes += e.Size
 		keys[ConflictGroup(e.Key)] = true

@@ -79,7 +79,8 @@ func (l *leases) duration() time.Duration {
 func (l *leases) acquire(f kv.PromiseRequest) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, origin := time.Now(), f.Version.Origin
+	now := time.Now()
+	origin := f.Version.Origin
 	k := l.byKey[f.Key]
 	if k == nil {
 		if len(l.byKey) >= 1<<10 && now.Sub(l.swept) >= LeaseTime { // coordinators that died may have left some
@@ -183,7 +184,8 @@ func (r *Replica) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
 		rejected = r.CheckSynced()
 	}
 	outcomes := make([]kv.Outcome, len(requests))
-	leased, indexes := make([]kv.PromiseRequest, 0, len(requests)), make([]int, 0, len(requests))
+	leased := make([]kv.PromiseRequest, 0, len(requests))
+	indexes := make([]int, 0, len(requests))
 	for i, f := range requests {
 		if f.Releases {
 			r.leases.release(f.Key, f.Version)
@@ -193,7 +195,8 @@ func (r *Replica) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
 			continue
 		}
 		if r.Clock.Observe(f.Version.Timestamp); r.leases.acquire(f) {
-			leased, indexes = append(leased, f), append(indexes, i)
+			leased = append(leased, f)
+			indexes = append(indexes, i)
 		} else {
 			outcomes[i].Err = &kv.FencedError{}
 		}

@@ -78,7 +78,8 @@ func New(cfg Config) (*Replica, error) {
 		Time: openClusterTime(cfg, memory.savedTime), Admit: cfg.Admit, boot: cfg.Boot, logger: cfg.Logger,
 		origin: cfg.Origin, freeCounters: make(chan uint64, maxFreeCounters), SyncState: state,
 	}
-	r.pulls.byID, r.leases.byKey = make(map[uint64]*openPull), make(map[string]*lease)
+	r.pulls.byID = make(map[uint64]*openPull)
+	r.leases.byKey = make(map[string]*lease)
 	r.watchHub = newWatchHub(r)
 	r.lastSeen.Store(new(seen.Set))
 	r.Conflicts.age = cfg.LoserAge
@@ -273,7 +274,8 @@ func (r *Replica) OwnStatus() kv.Status {
 	s.Digest = r.Store.Digest()
 	s.Tombstones = uint64(r.Store.TombstoneCount())
 	if p := r.SyncState.Pulling.Load(); p != nil && r.CheckSynced() != nil {
-		s.Pulled, s.Offered = p.Pulled, p.Offered
+		s.Pulled = p.Pulled
+		s.Offered = p.Offered
 	}
 	return s
 }

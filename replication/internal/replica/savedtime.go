@@ -35,7 +35,9 @@ func parseSavedTime(text []byte) (s savedTime, err error) {
 	if n != 1 && n != 4 {
 		return savedTime{}, fmt.Errorf("parse the time %q: %w", text, err)
 	}
-	s.at, s.ahead, s.uptime = time.UnixMilli(at), time.Duration(ahead)*time.Millisecond, time.Duration(uptime)*time.Millisecond
+	s.at = time.UnixMilli(at)
+	s.ahead = time.Duration(ahead) * time.Millisecond
+	s.uptime = time.Duration(uptime) * time.Millisecond
 	return s, nil
 }
 

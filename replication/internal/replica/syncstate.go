@@ -94,7 +94,9 @@ func (s *SyncState) Enter(view *quorum.View) bool {
 	if !s.since.IsZero() && isMember == s.isMember && view.Cluster == s.cluster {
 		return false
 	}
-	s.isMember, s.cluster, s.since = isMember, view.Cluster, time.Now()
+	s.isMember = isMember
+	s.cluster = view.Cluster
+	s.since = time.Now()
 	s.forgottenBefore.Store(nil)
 	if isMember && !view.IsOnlyMember() {
 		s.forgottenBefore.Store(new(s.since))

@@ -127,7 +127,8 @@ func (t *ClusterTime) SetMemberClocks(self string, clocks map[string]ClockRange)
 			t.steady.lowerFloor(last.Earliest.Add(-last.Up))
 		}
 	}
-	t.clocks, t.members = clocks, clocks[self]
+	t.clocks = clocks
+	t.members = clocks[self]
 	for _, clock := range clocks {
 		t.members = t.members.Union(clock)
 	}

@@ -170,7 +170,8 @@ func (w *Watch) awaitMarker(ctx context.Context) (Batch, error) {
 			case len(delivered.Origins()) == 0:
 				return w.reset("from the beginning"), nil
 			case delivered.Missing(known) == 0:
-				w.delivered, w.marker = delivered, nil
+				w.delivered = delivered
+				w.marker = nil
 				return Batch{Complete: w.isBacklogDelivered()}, nil
 			}
 			tried = known
@@ -231,7 +232,8 @@ func (w *Watch) deliverStep(ctx context.Context) (Batch, error) {
 	if delivered := w.delivered; delivered.Hash() != s.Before.Hash() { // the watch joins others
 		b = Batch{Changes: slices.DeleteFunc(slices.Clone(b.Changes), func(c kv.Held) bool { return delivered.Has(c.Version.Dot) })}
 	}
-	w.delivered, w.latest = s.Told, s.latest
+	w.delivered = s.Told
+	w.latest = s.latest
 	b.Complete = w.isBacklogDelivered()
 	return b, nil
 }

@@ -63,7 +63,8 @@ func (h *watchHub) removeWatch() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.watches--; h.watches == 0 {
-		h.steps, h.target = nil, nil
+		h.steps = nil
+		h.target = nil
 	}
 }
 
@@ -160,7 +161,8 @@ func (h *watchHub) awaitWrites(ctx context.Context, target *seen.Set) error {
 		return err
 	}
 	h.mu.Lock()
-	h.target, h.movedAt = h.replica.Seen(), time.Now()
+	h.target = h.replica.Seen()
+	h.movedAt = time.Now()
 	h.mu.Unlock()
 	h.moved.Broadcast()
 	return nil
@@ -193,7 +195,9 @@ func (h *watchHub) buildStep(s *Step) {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s.builtAt, s.latest, s.size = time.Now(), h.latest, len(s.Changes)
+	s.builtAt = time.Now()
+	s.latest = h.latest
+	s.size = len(s.Changes)
 	h.took = s.builtAt.Sub(began)
 	h.steps.trim()
 }

@@ -125,7 +125,8 @@ func (r *Request) askAnother(ctx context.Context, q Query) bool {
 // by latency if the request prefers the nearest. Peers that were recently late follow, and those that are
 // draining or not synced come last.
 func (r *Request) nextPeer(rule quorum.Rule) *Vote {
-	first, members := 0, rule.Members
+	first := 0
+	members := rule.Members
 	if !r.prefersNearest {
 		first = int(r.sender.roundRobin.Add(1))
 	}
@@ -136,7 +137,8 @@ func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 		if !r.CanAsk(rule, i) {
 			continue
 		}
-		vote, rank := r.VoteOf(i), 0
+		vote := r.VoteOf(i)
+		rank := 0
 		if members[i].Draining || !members[i].Synced {
 			rank = 2
 		} else if r.sender.wasLate(vote.ID) {
@@ -144,7 +146,8 @@ func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 		}
 		if best == nil || rank < bestRank ||
 			rank == bestRank && r.prefersNearest && r.sender.latencies.of(vote.ID) < r.sender.latencies.of(best.ID) {
-			best, bestRank = vote, rank
+			best = vote
+			bestRank = rank
 		}
 	}
 	return best

@@ -48,7 +48,8 @@ func (b *inbox) put(got Reply, view *quorum.View) {
 func (b *inbox) take(enough int, view *quorum.View) (got Reply, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.enough, b.view = enough, view
+	b.enough = enough
+	b.view = view
 	b.due = len(b.replies) > 0 && (b.due || len(b.replies) >= enough)
 	if !b.due {
 		return Reply{}, false

@@ -92,7 +92,8 @@ func (l *lane) takeDue() bool {
 	s := &l.schedule
 	isDue := s.held == 0 && len(l.queue) > 0 && (!s.busy || s.expected > 0 && len(l.queue) >= s.expected)
 	if isDue {
-		s.busy, s.expected = true, 0
+		s.busy = true
+		s.expected = 0
 	}
 	return isDue
 }
@@ -102,7 +103,8 @@ func (l *lane) sendQueue() {
 	runtime.Gosched() // clients that are about to write join
 	l.mu.Lock()
 	batch, size := l.takeBatch()
-	s, t := &l.schedule, &turn{lane: l, began: time.Now(), writes: len(batch), missing: 1}
+	s := &l.schedule
+	t := &turn{lane: l, began: time.Now(), writes: len(batch), missing: 1}
 	for _, next := range batch {
 		t.missing = max(t.missing, next.need)
 	}
@@ -158,7 +160,8 @@ func (t *turn) countAnswer() {
 	}
 	s.turn = nil
 	if s.expected = len(l.queue) + t.writes; s.expected == 1 { // any write would end the pause
-		s.busy, s.expected = false, 0
+		s.busy = false
+		s.expected = 0
 		s.timer.Stop()
 		return
 	}
@@ -203,7 +206,8 @@ func (l *lane) expire() {
 	l.mu.Lock()
 	s := &l.schedule
 	isWaiting := s.turn != nil || s.expected > 0
-	s.turn, s.expected = nil, 0
+	s.turn = nil
+	s.expected = 0
 	l.mu.Unlock()
 	if isWaiting {
 		l.sendNext()

@@ -44,7 +44,8 @@ func (q *ownPromises) release(s *Sender, f kv.PromiseRequest) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if slices.ContainsFunc(q.requests, func(queued kv.PromiseRequest) bool { return queued.Version.Dot == f.Version.Dot }) {
-		q.requests, q.calls = append(q.requests, f), append(q.calls, PendingCall{})
+		q.requests = append(q.requests, f)
+		q.calls = append(q.calls, PendingCall{})
 	} else {
 		_, _ = s.Replica.HandlePromise(f) // it always succeeds
 	}
@@ -56,7 +57,8 @@ func (q *ownPromises) work(s *Sender) {
 		runtime.Gosched() // proposers that are about to prepare join
 		q.mu.Lock()
 		n := min(len(q.calls), promiseBatch)
-		requests, calls := slices.Clone(q.requests[:n]), slices.Clone(q.calls[:n])
+		requests := slices.Clone(q.requests[:n])
+		calls := slices.Clone(q.calls[:n])
 		q.requests, q.calls, q.isBusy = slices.Delete(q.requests, 0, n), slices.Delete(q.calls, 0, n), n > 0
 		q.mu.Unlock()
 		if len(calls) == 0 {

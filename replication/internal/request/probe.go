@@ -111,7 +111,8 @@ func (p *probe) AskLocal(string) Reply {
 		}
 		// The index still has the version of a corrupt record, and a write is how a client replaces it.
 		if found, err := store.Range(kv.Span{Prefix: key, Limit: 1}); err == nil && len(found.Entries) == 1 && found.Entries[0].Key == key {
-			o.Current, o.Err = found.Entries[0].Meta, nil
+			o.Current = found.Entries[0].Meta
+			o.Err = nil
 		}
 	}
 	return Reply{Outcomes: outcomes, Err: firstFailure(outcomes)}

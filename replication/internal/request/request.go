@@ -107,8 +107,10 @@ func (s *Sender) NewRequest(op string, level quorum.Level) Request {
 		Votes: make([]Vote, len(view.Members)),
 	}
 	for i := range r.Votes {
-		vote, m := &r.Votes[i], &view.Members[i]
-		vote.ID, vote.index = m.ID, i
+		vote := &r.Votes[i]
+		m := &view.Members[i]
+		vote.ID = m.ID
+		vote.index = i
 		if !r.read {
 			if err := s.Refusal(m, r.Self, op == OpDelete || op == OpUpdate); err != nil {
 				vote.SetResult(err)
@@ -274,7 +276,8 @@ func (r *Request) Receipt(v version.Version) kv.Receipt {
 			receipt.Missing = append(receipt.Missing, q.LevelRosters()[0][i])
 			continue
 		}
-		state, m := r.StateOf(member), &q.Members[member]
+		state := r.StateOf(member)
+		m := &q.Members[member]
 		if state == quorum.Acked {
 			receipt.Acks++
 		} else if !m.Live || state == quorum.Failed || state == quorum.Silent {

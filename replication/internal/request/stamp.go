@@ -58,7 +58,8 @@ func (r *Request) isProbing() bool {
 		return false
 	}
 	r.stamp.mu.Lock()
-	probe, isSent := r.stamp.probe, !r.stamp.version.IsZero()
+	probe := r.stamp.probe
+	isSent := !r.stamp.version.IsZero()
 	r.stamp.mu.Unlock()
 	if !isSent {
 		return true // the replies to a write that is not sent are about to arrive

@@ -43,7 +43,8 @@ func (vote *Vote) SetResult(err error) {
 // SetCurrent is SetResult for a replica that has reported its version of the key.
 func (vote *Vote) SetCurrent(current kv.Meta) {
 	vote.SetResult(nil)
-	vote.Current, vote.Reported = current, true
+	vote.Current = current
+	vote.Reported = true
 }
 
 // promote is called when a learner has become a member. What it stored as a learner does not count:

@@ -65,7 +65,8 @@ func FileSystem(dir string) (string, error) {
 // fileSystem returns the type of the file system that path is on. mounts is /proc/self/mounts, and
 // path is absolute.
 func fileSystem(mounts []byte, path string) string {
-	found, longest := "unknown file system", -1
+	found := "unknown file system"
+	longest := -1
 	for line := range bytes.Lines(mounts) {
 		fields := strings.Fields(string(line))
 		if len(fields) < 3 {
@@ -74,7 +75,8 @@ func fileSystem(mounts []byte, path string) string {
 		point := strings.TrimRight(fields[1], "/")
 		// Of two file systems with one mount point, the last one covers the other.
 		if (path == point || strings.HasPrefix(path, point+"/")) && len(point) >= longest {
-			found, longest = fields[2], len(point)
+			found = fields[2]
+			longest = len(point)
 		}
 	}
 	return found

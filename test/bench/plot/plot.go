@@ -96,9 +96,11 @@ func (l Lines) SVG() []byte {
 	for _, mark := range l.Marks {
 		right = max(right, clampValue(mark.X))
 	}
-	xStep, yStep := roundStep(right), roundStep(top)
+	xStep := roundStep(right)
+	yStep := roundStep(top)
 	top = math.Ceil(top/yStep) * yStep
-	xScale, yScale := (width-left-margin)/max(right, xStep), plotHeight/max(top, yStep)
+	xScale := (width - left - margin) / max(right, xStep)
+	yScale := plotHeight / max(top, yStep)
 	x := func(v float64) float64 { return left + clampValue(v)*xScale }
 	y := func(v float64) float64 { return titleSpace + plotHeight - clampValue(v)*yScale }
 

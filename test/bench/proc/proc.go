@@ -54,7 +54,8 @@ func Of(pid int) (Usage, error) {
 	u.CPU, errs[0] = parseStat(read("stat"))
 	u.Written, errs[1] = parseNumber(read("io"), "write_bytes:")
 	if _, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)); errors.Is(err, fs.ErrPermission) {
-		u.IsWrittenHidden, errs[1] = true, nil
+		u.IsWrittenHidden = true
+		errs[1] = nil
 	}
 	u.RSS, errs[2] = parseNumber(read("status"), "VmRSS:")
 	u.RSS *= 1024

@@ -84,7 +84,8 @@ func (c *Copier) checkTarget(ctx context.Context) error {
 	}
 	c.node = w.node
 	// Database 0 of a node contains all other databases, so the scan would find its own copies.
-	from, to := c.config.Source.Database, c.config.Targets[w.node].Database
+	from := c.config.Source.Database
+	to := c.config.Targets[w.node].Database
 	if w.conn.socket.RemoteAddr().String() == c.source.socket.RemoteAddr().String() && (from == to || from == 0) {
 		return errors.New("the source is the node at --server, and contains the target database; pass the URL of the Redis server")
 	}
@@ -114,7 +115,8 @@ func (b *batch) add(r *record) {
 func (c *Copier) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, c.Close)() // ends the scan if a writer fails
-	batches, buffer := make(chan batch), semaphore.NewWeighted(bufferBytes)
+	batches := make(chan batch)
+	buffer := semaphore.NewWeighted(bufferBytes)
 	for range writers {
 		group.Go(func() error {
 			w := c.newWriter()

@@ -62,7 +62,8 @@ func readReply(in *bufio.Reader, limit replyLimit) (items []string, failure erro
 			failure = cmp.Or(failure, errReplyTooLarge)
 		}
 		if failure != nil {
-			items, kept = nil, 0
+			items = nil
+			kept = 0
 		}
 		if kind == '$' {
 			if text, err = readBulk(in, length, kept); err != nil {

@@ -84,7 +84,8 @@ func (w *writer) store(ctx context.Context, batch []*record) error {
 			case !isTransient(err):
 				return explainTarget(err)
 			default:
-				retry, cause = append(retry, batch[i]), err
+				retry = append(retry, batch[i])
+				cause = err
 			}
 		}
 		if batch = retry; len(batch) == 0 {

@@ -43,8 +43,10 @@ func (c *Config) entryOf(r replication.Record) command.Entry {
 	if r.Deleted || r.Version.IsZero() {
 		return entry
 	}
-	entry.Exists, entry.Value = true, r.Value
-	entry.Type, entry.ContentType = collection.TypeOf(r.ContentType), r.ContentType
+	entry.Exists = true
+	entry.Value = r.Value
+	entry.Type = collection.TypeOf(r.ContentType)
+	entry.ContentType = r.ContentType
 	if r.Ends != 0 {
 		entry.Ends = time.UnixMilli(c.Clock.ToWall(r.Ends))
 	}

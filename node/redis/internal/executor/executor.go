@@ -109,7 +109,8 @@ type Executor struct {
 // New returns the executor for a new connection.
 func New(config *Config) *Executor {
 	e := &Executor{Config: config, ReadLevel: replication.LevelQuorum, BeforeWrite: func() error { return nil }}
-	e.replies.memory, e.replies.limit = config.Responses.NewReservation(), max(minReplyLimit, 2*config.MaxValue)
+	e.replies.memory = config.Responses.NewReservation()
+	e.replies.limit = max(minReplyLimit, 2*config.MaxValue)
 	return e
 }
 
@@ -143,7 +144,8 @@ func (e *Executor) Add(key string, step Step) {
 	isTaskFull := t != nil && t.cost+cost > maxTaskCost && e.transaction == nil
 	if isStageFull || isTaskFull {
 		e.Run()
-		e.stage.kind, t = e.commandKind, nil
+		e.stage.kind = e.commandKind
+		t = nil
 	}
 	if t == nil {
 		t = e.stage.addTask(key)
@@ -155,7 +157,8 @@ func (e *Executor) Add(key string, step Step) {
 	if e.commandKind != BlindWrite {
 		e.stage.readBytes += e.estimateReply(t, step, size)
 	}
-	t.size, t.cost = max(t.size, size), t.cost+cost
+	t.size = max(t.size, size)
+	t.cost += cost
 	t.decodes = t.decodes || step.Decodes || step.IsScript
 }
 

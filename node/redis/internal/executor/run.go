@@ -19,7 +19,8 @@ func (e *Executor) Run() {
 	if len(e.stage.tasks) == 0 {
 		return
 	}
-	tasks, readBytes := e.stage.tasks, e.stage.readBytes
+	tasks := e.stage.tasks
+	readBytes := e.stage.readBytes
 	defer e.stage.reset()
 	if err := e.transaction.skipReason(); err != nil {
 		failAll(tasks, err)
@@ -99,7 +100,8 @@ func (e *Executor) separateIfRejected(t *task) {
 		single := &task{key: t.key, steps: t.steps[i : i+1], writes: t.writes, size: t.size, decodes: t.decodes}
 		e.admitAndRun([]*task{single})
 		if single.written {
-			t.written, t.receipt = true, single.receipt
+			t.written = true
+			t.receipt = single.receipt
 		} else if single.mayHaveWritten() {
 			t.err = single.err
 		}
@@ -147,7 +149,8 @@ func (e *Executor) writeAll(tasks []*task) {
 		case record.Ends != 0 && !isTimeKnown:
 			t.fail(replication.ErrTimeless)
 		default:
-			blind, records = append(blind, t), append(records, record)
+			blind = append(blind, t)
+			records = append(records, record)
 		}
 	}
 	var running sync.WaitGroup
@@ -196,7 +199,8 @@ func (e *Executor) update(t *task) {
 			next, write, rejected = e.applyTo(t, current)
 			return next, write
 		})
-	t.receipt, t.written = receipt, err == nil
+	t.receipt = receipt
+	t.written = err == nil
 	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp {
 		err = rejected
 	}

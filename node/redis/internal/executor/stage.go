@@ -40,12 +40,15 @@ func (s *stage) addTask(key string) *task {
 	if s.memory == nil {
 		s.memory = stageMemories.Get().(*stageMemory)
 	}
-	m, n := s.memory, len(s.tasks)
+	m := s.memory
+	n := len(s.tasks)
 	if n == len(m.tasks) {
 		m.tasks = append(m.tasks, new(task))
 	}
 	t := m.tasks[n]
-	t.key, t.steps, s.tasks = key, t.firstStep[:0], m.tasks[:n+1]
+	t.key = key
+	t.steps = t.firstStep[:0]
+	s.tasks = m.tasks[:n+1]
 	if len(s.tasks) > maxUnindexed {
 		for _, unindexed := range s.tasks[len(m.byKey):] {
 			m.byKey[unindexed.key] = unindexed

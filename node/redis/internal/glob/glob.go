@@ -19,18 +19,21 @@ func Match(pattern, text []byte) bool {
 	for t := 0; t < len(text); {
 		if p < len(pattern) && pattern[p] == '*' {
 			p++
-			afterStar, retry = p, t
+			afterStar = p
+			retry = t
 			continue
 		}
 		if width, ok := matchByte(pattern[p:], text[t]); ok {
-			p, t = p+width, t+1
+			p += width
+			t++
 			continue
 		}
 		if afterStar < 0 {
 			return false
 		}
 		retry++
-		p, t = afterStar, retry
+		p = afterStar
+		t = retry
 	}
 	return len(bytes.TrimLeft(pattern[p:], "*")) == 0
 }
@@ -64,7 +67,8 @@ func matchSet(pattern []byte, c byte) (width int, ok bool) {
 			ok = ok || pattern[i+1] == c
 			i += 2
 		case i+2 < len(pattern) && pattern[i+1] == '-':
-			low, high := min(pattern[i], pattern[i+2]), max(pattern[i], pattern[i+2])
+			low := min(pattern[i], pattern[i+2])
+			high := max(pattern[i], pattern[i+2])
 			ok = ok || low <= c && c <= high
 			i += 3
 		default:

@@ -176,7 +176,8 @@ func (c *Conn) awaitsRestOfPipeline() bool {
 }
 
 func (c *Conn) setDeadline(t time.Time) {
-	c.deadline, c.received = t, 0
+	c.deadline = t
+	c.received = 0
 	c.restoreDeadline()
 }
 

@@ -96,7 +96,8 @@ func (r *readAhead) fill(raw *web.Conn, stop *atomic.Bool) {
 				return
 			}
 			n, err := raw.Read(buffer[:left])
-			r.data, left = append(r.data, buffer[:n]...), left-n
+			r.data = append(r.data, buffer[:n]...)
+			left = left - n
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				err = raw.SetReadDeadline(time.Time{}) // the write timeout bounds this wait
 			}

@@ -82,7 +82,8 @@ func (c *Conn) releaseReplies() {
 		*c.pooled = c.out[:0]
 		replyBuffers.Put(c.pooled)
 	}
-	c.out, c.pooled = nil, nil
+	c.out = nil
+	c.pooled = nil
 }
 
 // pushQueue holds pushed messages until the serving goroutine sends them.
