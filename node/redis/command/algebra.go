@@ -114,7 +114,9 @@ func (o *combination) inputOrder(inputs []resp.Reply) []int {
 		order[i] = i
 	}
 	if o.aggregate != nil && o.operation != difference {
-		slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(len(inputs[a].Items), len(inputs[b].Items)) })
+		slices.SortStableFunc(order, func(a, b int) int {
+			return cmp.Compare(len(inputs[a].Items), len(inputs[b].Items))
+		})
 	}
 	return order
 }
@@ -241,13 +243,15 @@ func (o *combination) parse(args [][]byte, inputs int) resp.Reply {
 		case combinesScores && isOption(option, "weights") && len(args) > inputs:
 			o.weights = make([]float64, inputs)
 			for i := range o.weights {
-				if o.weights[i], ok = collection.ParseScore(args[1+i]); !ok {
+				o.weights[i], ok = collection.ParseScore(args[1+i])
+				if !ok {
 					return resp.Errorf("ERR weight value is not a float")
 				}
 			}
 			args = args[1+inputs:]
 		case combinesScores && isOption(option, "aggregate") && len(args) > 1:
-			if o.aggregate, ok = aggregates[string(bytes.ToLower(args[1]))]; !ok {
+			o.aggregate, ok = aggregates[string(bytes.ToLower(args[1]))]
+			if !ok {
 				return errSyntax
 			}
 			args = args[2:]
@@ -255,7 +259,8 @@ func (o *combination) parse(args [][]byte, inputs int) resp.Reply {
 			o.withScores = true
 			args = args[1:]
 		case o.countOnly && isOption(option, "limit") && len(args) > 1:
-			if o.limit, ok = parseAtLeast(args[1], 0); !ok {
+			o.limit, ok = parseAtLeast(args[1], 0)
+			if !ok {
 				return resp.Errorf("ERR LIMIT can't be negative")
 			}
 			args = args[2:]

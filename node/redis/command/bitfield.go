@@ -115,12 +115,14 @@ func parseFieldOperations(args [][]byte) (operations []fieldOperation, reply res
 		if op.action < 0 || len(args) < count {
 			return nil, errSyntax
 		}
-		if op.bitField, reply = parseBitField(args[1], args[2]); reply.Kind == resp.Error {
+		op.bitField, reply = parseBitField(args[1], args[2])
+		if reply.Kind == resp.Error {
 			return nil, reply
 		}
 		if op.action != fieldGet {
 			var ok bool
-			if op.operand, ok = parseInteger(args[3]); !ok {
+			op.operand, ok = parseInteger(args[3])
+			if !ok {
 				return nil, errNotInteger
 			}
 		}
@@ -145,11 +147,13 @@ func parseBitField(kind, offset []byte) (f bitField, reply resp.Reply) {
 		return f, errFieldType
 	}
 	var ok bool
-	if f.width, ok = parseInteger(kind[1:]); !ok || f.width < 1 || f.width > 64 || f.width == 64 && !f.signed {
+	f.width, ok = parseInteger(kind[1:])
+	if !ok || f.width < 1 || f.width > 64 || f.width == 64 && !f.signed {
 		return f, errFieldType
 	}
 	offset, isIndex := bytes.CutPrefix(offset, []byte("#"))
-	if f.offset, ok = parseBit(offset); isIndex {
+	f.offset, ok = parseBit(offset)
+	if isIndex {
 		f.offset *= f.width
 	}
 	if !ok || f.offset >= maxBits {

@@ -83,7 +83,8 @@ func parseBitRange(args [][]byte, length int, resolve rangeResolver) (r bitRange
 	}
 	// The arguments are checked in Valkey's order, so that the same error is reported first.
 	if len(args) > 0 {
-		if r.first, ok = parseInteger(args[0]); !ok {
+		r.first, ok = parseInteger(args[0])
+		if !ok {
 			return r, false, errNotInteger
 		}
 	}
@@ -94,7 +95,8 @@ func parseBitRange(args [][]byte, length int, resolve rangeResolver) (r bitRange
 		return r, false, errSyntax
 	}
 	if len(args) > 1 {
-		if r.last, ok = parseInteger(args[1]); !ok {
+		r.last, ok = parseInteger(args[1])
+		if !ok {
 			return r, false, errNotInteger
 		}
 	}

@@ -49,11 +49,14 @@ func (c *Connection) flags() (flags string) {
 func formatConnections(connections ...Connection) resp.Reply {
 	var text []byte
 	for _, c := range connections {
-		text = fmt.Appendf(text, "id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=0 multi=%d "+
+		text = fmt.Appendf(text, "id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d "+
+			"sub=%d psub=%d ssub=0 multi=%d "+
 			"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r "+
 			"cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
-			c.ID, c.Addr, c.LocalAddr, c.Name, time.Since(c.Connected)/time.Second, c.Idle/time.Second, c.flags(), c.Database,
-			c.Channels, c.Patterns, c.Queued, cmp.Or(c.LastCommand, "NULL"), c.User, c.Protocol, c.Library, c.LibraryVersion)
+			c.ID, c.Addr, c.LocalAddr, c.Name,
+			time.Since(c.Connected)/time.Second, c.Idle/time.Second, c.flags(), c.Database,
+			c.Channels, c.Patterns, c.Queued,
+			cmp.Or(c.LastCommand, "NULL"), c.User, c.Protocol, c.Library, c.LibraryVersion)
 	}
 	return resp.Reply{Kind: resp.Verbatim, Text: text}
 }
@@ -145,7 +148,8 @@ func parseClientFilter(args [][]byte) (f clientFilter, problem resp.Reply) {
 			args = args[len(ids)-1:]
 			holds = func(c *Connection) bool { _, found := slices.BinarySearch(ids, c.ID); return found }
 		case "skipme":
-			if f.skipsSelf = strings.EqualFold(value, "yes"); !f.skipsSelf && !strings.EqualFold(value, "no") {
+			f.skipsSelf = strings.EqualFold(value, "yes")
+			if !f.skipsSelf && !strings.EqualFold(value, "no") {
 				return f, errSyntax
 			}
 		default:

@@ -135,7 +135,8 @@ func randomMembers(c *members, args [][]byte) resp.Reply {
 	case len(args) == 4 && max(count, -count) > math.MaxInt64/2:
 		return resp.Errorf("ERR value is out of range")
 	case count < -maxRepeats && len(c.list) > 0:
-		return resp.Errorf("%s value is out of range: a negative count is limited to %d members", CodeTooLarge, maxRepeats)
+		return resp.Errorf("%s value is out of range: a negative count is limited to %d members",
+			CodeTooLarge, maxRepeats)
 	case len(args) == 4:
 		return pairs(resp.Pairs, c.at(c.sample(count)))
 	}
@@ -182,7 +183,8 @@ func scanMembers(c *members, args [][]byte) resp.Reply {
 		return problem
 	}
 	if len(o.pattern) > maxShortPattern && int64(len(o.pattern))*collection.Size(c.kind, c.list...) > maxMatchSteps {
-		return resp.Errorf("%s the pattern is too long for a %s of this size; use at most %d bytes", CodeTooLarge, c.kind, maxShortPattern)
+		return resp.Errorf("%s the pattern is too long for a %s of this size; use at most %d bytes",
+			CodeTooLarge, c.kind, maxShortPattern)
 	}
 	list := c.list
 	if o.pattern != nil {
@@ -238,7 +240,9 @@ func inSetOrder(list []member) []member {
 
 // encoding returns the encoding that Redis would choose for these members.
 func (c *members) encoding() string {
-	hasLongString := slices.ContainsFunc(c.list, func(m member) bool { return max(len(m.Name), len(m.Value)) > maxListpackString })
+	hasLongString := slices.ContainsFunc(c.list, func(m member) bool {
+		return max(len(m.Name), len(m.Value)) > maxListpackString
+	})
 	switch {
 	case c.kind == collection.List && collection.Size(c.kind, c.list...) > maxListpackBytes:
 		return "quicklist"
@@ -266,7 +270,8 @@ func parseNegatable(text []byte) (int64, resp.Reply) {
 	case !ok:
 		return 0, errNotInteger
 	case n == math.MinInt64:
-		return 0, resp.Errorf("ERR value is out of range, value must between %d and %d", int64(-math.MaxInt64), int64(math.MaxInt64))
+		return 0, resp.Errorf("ERR value is out of range, value must between %d and %d",
+			int64(-math.MaxInt64), int64(math.MaxInt64))
 	}
 	return n, resp.Reply{}
 }

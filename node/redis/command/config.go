@@ -82,7 +82,8 @@ func setConfig(env *Env, pairs [][]byte) resp.Reply {
 			return errFixedConfig
 		}
 		if !isInteger || n < lowest || n > highest {
-			return resp.Errorf("ERR CONFIG SET failed (possibly related to argument '%s') - argument must be between %d and %d inclusive",
+			return resp.Errorf("ERR CONFIG SET failed (possibly related to argument '%s') - "+
+				"argument must be between %d and %d inclusive",
 				pair[0], lowest, highest)
 		}
 	}

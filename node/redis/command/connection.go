@@ -85,7 +85,8 @@ func selectDatabase(env *Env, args [][]byte) resp.Reply {
 		return resp.Errorf("ERR DB index is out of range")
 	}
 	if g := env.Client.Grant; g.Prefix != "" && number != g.Database() {
-		return resp.Errorf("NOPERM this token can access only database %d; use that number in the URL, or omit it", g.Database())
+		return resp.Errorf("NOPERM this token can access only database %d; use that number in the URL, or omit it",
+			g.Database())
 	}
 	env.Client.Database = number
 	return resp.OK

@@ -115,7 +115,8 @@ func parseScanOptions(args [][]byte, of collection.Type) (o scanOptions, problem
 			o.pattern = args[1]
 		case isOption(option, "count"):
 			var err error
-			if o.count, err = strconv.Atoi(string(args[1])); err != nil {
+			o.count, err = strconv.Atoi(string(args[1]))
+			if err != nil {
 				return o, errNotInteger
 			}
 			if o.count < 1 {

@@ -194,18 +194,23 @@ func lpos(c *members, args [][]byte) resp.Reply {
 		case len(option) < 2:
 			return errSyntax
 		case isOption(option[0], "rank"):
-			if search.rank, problem = parseNegatable(option[1]); problem.Kind == resp.Error {
+			search.rank, problem = parseNegatable(option[1])
+			if problem.Kind == resp.Error {
 				return problem
-			} else if search.rank == 0 {
-				return resp.Errorf("ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
+			}
+			if search.rank == 0 {
+				return resp.Errorf("ERR RANK can't be zero: use 1 to start from the first match, " +
+					"2 from the second ... " +
 					"or use negative to start from the end of the list")
 			}
 		case isOption(option[0], "count"):
-			if search.count, hasCount = parseAtLeast(option[1], 0); !hasCount {
+			search.count, hasCount = parseAtLeast(option[1], 0)
+			if !hasCount {
 				return resp.Errorf("ERR COUNT can't be negative")
 			}
 		case isOption(option[0], "maxlen"):
-			if search.maxLength, ok = parseAtLeast(option[1], 0); !ok {
+			search.maxLength, ok = parseAtLeast(option[1], 0)
+			if !ok {
 				return resp.Errorf("ERR MAXLEN can't be negative")
 			}
 		default:

@@ -99,7 +99,9 @@ func (c *members) commit() {
 		return
 	}
 	e.set(nil, e.Ends)
-	e.Type, e.ContentType, e.members = c.kind, c.kind.ContentType(), c
+	e.Type = c.kind
+	e.ContentType = c.kind.ContentType()
+	e.members = c
 }
 
 // grow accounts for a change in the size of the JSON. It returns an error reply and false if the
@@ -167,7 +169,8 @@ func (c *members) put(batch ...member) (resp.Reply, bool) {
 	for i := range batch {
 		at := c.find(batch[i].Name)
 		if at >= 0 {
-			replaced, delta = append(replaced, at), delta-collection.Size(c.kind, c.list[at])
+			replaced = append(replaced, at)
+			delta -= collection.Size(c.kind, c.list[at])
 		}
 		switch {
 		case c.kind == collection.SortedSet:

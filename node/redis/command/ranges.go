@@ -125,7 +125,8 @@ func (q *rangeQuery) parse(args [][]byte) resp.Reply {
 		case isOption(option, "limit") && len(args) > 2:
 			var isOffsetValid, isCountValid bool
 			q.offset, isOffsetValid = parseInteger(args[1])
-			if q.count, isCountValid = parseInteger(args[2]); !isOffsetValid || !isCountValid {
+			q.count, isCountValid = parseInteger(args[2])
+			if !isOffsetValid || !isCountValid {
 				return errNotInteger
 			}
 			args = args[2:]
@@ -139,7 +140,8 @@ func (q *rangeQuery) parse(args [][]byte) resp.Reply {
 			return errSyntax
 		}
 	}
-	switch q.kind = cmp.Or(q.kind, byRank); {
+	q.kind = cmp.Or(q.kind, byRank)
+	switch {
 	case q.kind == byRank && q.count != -1:
 		return resp.Errorf("ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")
 	case q.kind == byLex && q.withScores:
@@ -184,7 +186,9 @@ func zrange(preset rangeQuery) collectionFunc {
 			return problem
 		}
 		if q.isReverse && q.kind == byRank {
-			from, to = len(c.list)-to, len(c.list)-from
+			from, to = to, from
+			from = len(c.list) - from
+			to = len(c.list) - to
 		}
 		if q.withScores {
 			return scoresReply(resp.Pairs, q.limit(c.list[from:to]))

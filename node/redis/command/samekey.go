@@ -14,7 +14,9 @@ import (
 
 // planMultiPop returns the Plan function of LMPOP or ZMPOP numkeys key [key ...] side [COUNT count]. The
 // arguments name the sides and build the reply for the popped members. All keys must be equal.
-func planMultiPop(kind collection.Type, leftName, rightName string, reply func([]member) resp.Reply) func(*Env, [][]byte) Plan {
+func planMultiPop(
+	kind collection.Type, leftName, rightName string, reply func([]member) resp.Reply,
+) func(*Env, [][]byte) Plan {
 	return func(_ *Env, args [][]byte) Plan {
 		keys, problem := popKeys(args)
 		if problem.Kind == resp.Error {

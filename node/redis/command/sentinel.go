@@ -120,14 +120,16 @@ func AuthPassword(args [][]byte) ([]byte, bool) {
 func sentinel(env *Env, args [][]byte) resp.Reply {
 	s := env.Sentinel
 	subcommand := strings.ToLower(string(args[1]))
-	takesName := slices.Contains([]string{"get-master-addr-by-name", "master", "sentinels", "replicas", "slaves"}, subcommand)
+	withName := []string{"get-master-addr-by-name", "master", "sentinels", "replicas", "slaves"}
+	takesName := slices.Contains(withName, subcommand)
 	switch {
 	case !(takesName && len(args) == 3 || subcommand == "masters" && len(args) == 2):
 		return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'sentinel|%.40s'. "+
 			"Supported subcommands are GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, REPLICAS and SENTINELS.", subcommand)
 	case takesName && string(args[2]) != s.MasterName():
 		// Redis replies to GET-MASTER-ADDR-BY-NAME with nil, which would not reveal the cause.
-		return resp.Errorf("ERR No such master with that name: the master name is the cluster name, '%s'", s.MasterName())
+		return resp.Errorf("ERR No such master with that name: the master name is the cluster name, '%s'",
+			s.MasterName())
 	}
 	master, ok := s.Master()
 	if !ok {
@@ -171,7 +173,8 @@ func describeSentinels(s Sentinel) resp.Reply {
 func describePeer(p Peer, name, flags string, more ...string) resp.Reply {
 	host, port := p.HostPort()
 	reply := resp.Reply{Kind: resp.Map}
-	for _, text := range append([]string{"name", name, "ip", host, "port", port, "runid", p.runID(), "flags", flags}, more...) {
+	common := []string{"name", name, "ip", host, "port", port, "runid", p.runID(), "flags", flags}
+	for _, text := range append(common, more...) {
 		reply.Items = append(reply.Items, bulk(text))
 	}
 	return reply
@@ -202,7 +205,9 @@ func subscribe(env *Env, args [][]byte) resp.Reply {
 // enough, because node-redis also sends "switch-master", which matches no event.
 func subscribePatterns(env *Env, args [][]byte) resp.Reply {
 	matchesEvent := func(pattern []byte) bool {
-		return isEventChannel(pattern) || glob.Match(pattern, []byte(ChannelSwitch)) || glob.Match(pattern, []byte(ChannelDown))
+		return isEventChannel(pattern) ||
+			glob.Match(pattern, []byte(ChannelSwitch)) ||
+			glob.Match(pattern, []byte(ChannelDown))
 	}
 	if !slices.ContainsFunc(args[1:], matchesEvent) {
 		return errNoPubSub(args[0])

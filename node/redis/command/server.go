@@ -27,7 +27,8 @@ func info(env *Env, args [][]byte) resp.Reply {
 	var text []byte
 	for _, s := range infoSections(env) {
 		selects := func(name []byte) bool {
-			return isOption(name, s.name) || isOption(name, "all") || isOption(name, "default") || isOption(name, "everything")
+			return isOption(name, s.name) ||
+				isOption(name, "all") || isOption(name, "default") || isOption(name, "everything")
 		}
 		if len(args) > 1 && !slices.ContainsFunc(args[1:], selects) {
 			continue
@@ -80,7 +81,8 @@ func currentTime(_ [][]byte, now time.Time) resp.Reply {
 // manageScripts executes SCRIPT.
 func manageScripts(env *Env, args [][]byte) resp.Reply {
 	if isOption(args[1], "flush") && !env.Client.Grant.ReachesAll() {
-		return resp.Errorf("NOPERM a scoped token cannot flush scripts, because all applications share the script cache")
+		return resp.Errorf("NOPERM a scoped token cannot flush scripts, " +
+			"because all applications share the script cache")
 	}
 	return env.Scripts.Script(args)
 }

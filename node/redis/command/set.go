@@ -24,7 +24,12 @@ type options struct {
 	format timeFormat
 }
 
-var expiryOptions = map[string]timeFormat{"EX": inSeconds, "PX": inMilliseconds, "EXAT": atSecond, "PXAT": atMillisecond}
+var expiryOptions = map[string]timeFormat{
+	"EX":   inSeconds,
+	"PX":   inMilliseconds,
+	"EXAT": atSecond,
+	"PXAT": atMillisecond,
+}
 
 // isPlainSet reports whether a SET has no options other than a relative TTL.
 func isPlainSet(args [][]byte) bool {

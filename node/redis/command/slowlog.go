@@ -52,7 +52,8 @@ func getSlowEntries(entries []slowlog.Entry, args [][]byte) resp.Reply {
 			words.Items = append(words.Items, resp.Value(arg))
 		}
 		reply.Items = append(reply.Items, resp.List(
-			resp.Number(e.ID), resp.Number(e.Finished.Unix()), resp.Number(e.Took.Microseconds()), words, bulk(e.Addr), bulk(e.ClientName),
+			resp.Number(e.ID), resp.Number(e.Finished.Unix()), resp.Number(e.Took.Microseconds()),
+			words, bulk(e.Addr), bulk(e.ClientName),
 		))
 	}
 	return reply

@@ -62,7 +62,8 @@ func statsFields(s Stats) []infoField {
 func keyspaceFields(databases map[int]disk.Usage) (fields []infoField) {
 	for _, number := range slices.Sorted(maps.Keys(databases)) {
 		usage := databases[number]
-		fields = append(fields, infoField{fmt.Sprint("db", number), fmt.Sprintf("keys=%d,expires=%d", usage.Keys, usage.Expiring)})
+		counts := fmt.Sprintf("keys=%d,expires=%d", usage.Keys, usage.Expiring)
+		fields = append(fields, infoField{fmt.Sprint("db", number), counts})
 	}
 	return fields
 }
@@ -75,9 +76,16 @@ func memoryFields() []infoField {
 	used := heap[0].Value.Uint64()
 	fields := []infoField{{"used_memory", used}, {"used_memory_human", humanBytes(used)}}
 	if resident, err := residentBytes(); err == nil {
-		fields = append(fields, infoField{"used_memory_rss", resident}, infoField{"used_memory_rss_human", humanBytes(resident)})
+		fields = append(fields,
+			infoField{"used_memory_rss", resident},
+			infoField{"used_memory_rss_human", humanBytes(resident)},
+		)
 	}
-	return append(fields, infoField{"maxmemory", 0}, infoField{"maxmemory_human", "0B"}, infoField{"maxmemory_policy", "noeviction"})
+	return append(fields,
+		infoField{"maxmemory", 0},
+		infoField{"maxmemory_human", "0B"},
+		infoField{"maxmemory_policy", "noeviction"},
+	)
 }
 
 func residentBytes() (uint64, error) {

@@ -176,7 +176,8 @@ func (c *compiler) functionBody(opening token, isMethod bool) operand {
 		case c.token.kind == tokenName:
 			c.parameters = append(c.parameters, c.declare(c.expectName()))
 		case c.accept("..."):
-			c.variadic, c.argTable = true, c.declare("arg")
+			c.variadic = true
+			c.argTable = c.declare("arg")
 		default:
 			c.failSyntax("<name> or '...' expected")
 		}
@@ -187,7 +188,8 @@ func (c *compiler) functionBody(opening token, isMethod bool) operand {
 	if arg := c.argTable; arg != nil && (c.usesVarargs || !arg.referenced) {
 		// In a function that uses "...", arg is nil.
 		body := c.body
-		c.argTable, c.body = nil, func(f *frame) flow {
+		c.argTable = nil
+		c.body = func(f *frame) flow {
 			arg.declare(f, nil)
 			return body(f)
 		}

@@ -25,7 +25,8 @@ func (c *compiler) tableConstructor() operand {
 		value := c.expression()
 		stack = max(stack, key.stack, value.stack)
 		table.fields = append(table.fields, field{key.eval, value.eval, c.lastLine})
-		if table.tail = nil; key.eval == nil {
+		table.tail = nil
+		if key.eval == nil {
 			table.items++
 			table.tail = value.all
 		}

@@ -211,7 +211,8 @@ func (c *compiler) list(operands []operand) (values list, stack int) {
 	if last < 0 || operands[last].all == nil {
 		return func(f *frame) []Value { return f.evalAll(heads) }, stack
 	}
-	heads, tail := heads[:last], operands[last].all
+	heads = heads[:last]
+	tail := operands[last].all
 	if last == 0 {
 		return tail, stack
 	}

@@ -61,7 +61,8 @@ func (c Call) parseDirective(text string) (d directive, rest string) {
 		text = text[n:]
 		return value
 	}
-	if d.width = size(); strings.HasPrefix(text, ".") {
+	d.width = size()
+	if strings.HasPrefix(text, ".") {
 		text = text[1:]
 		d.precision = size()
 	}

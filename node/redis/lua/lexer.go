@@ -93,15 +93,19 @@ func (l *lexer) scan() token {
 	var t token
 	switch c := l.rest[0]; {
 	case isDigit(c) || c == '.' && isDigit(l.peekByte(1)):
-		t.kind, t.value = tokenNumber, l.number()
+		t.kind = tokenNumber
+		t.value = l.number()
 	case isNameByte(c):
-		if t.kind = l.takeWhile(isNameByte); !isKeyword(t.kind) {
+		t.kind = l.takeWhile(isNameByte)
+		if !isKeyword(t.kind) {
 			t.kind = tokenName
 		}
 	case c == '"' || c == '\'':
-		t.kind, t.value = tokenString, l.quotedString()
+		t.kind = tokenString
+		t.value = l.quotedString()
 	case l.atLongBracket():
-		t.kind, t.value = tokenString, l.longString("string")
+		t.kind = tokenString
+		t.value = l.longString("string")
 	default:
 		t.kind = l.punctuation()
 	}

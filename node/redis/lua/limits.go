@@ -46,7 +46,8 @@ const (
 
 // Work charges steps of about 10 ns each, and aborts the script if it is out of time.
 func (m *Machine) Work(steps int) {
-	if m.steps -= steps; m.steps < 0 {
+	m.steps -= steps
+	if m.steps < 0 {
 		m.checkTime(steps)
 	}
 }

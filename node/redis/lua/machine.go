@@ -218,7 +218,8 @@ func (m *Machine) callLua(function *Function, args []Value, at site) []Value {
 }
 
 func (m *Machine) pushStack(bytes int, at site) {
-	if m.stack += bytes; m.stack <= m.peakStack {
+	m.stack += bytes
+	if m.stack <= m.peakStack {
 		return
 	}
 	if m.stack > maxStack {

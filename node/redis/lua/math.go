@@ -88,7 +88,8 @@ func random(c Call) []Value {
 	case 1:
 		high = math.Trunc(c.number(0))
 	case 2:
-		low, high = math.Trunc(c.number(0)), math.Trunc(c.number(1))
+		low = math.Trunc(c.number(0))
+		high = math.Trunc(c.number(1))
 	default:
 		c.Failf("wrong number of arguments")
 	}

@@ -151,8 +151,8 @@ func (m *Machine) less(a, b Value, orEqual bool, at site) bool {
 	} else if result, ok := m.callComparison("__lt", a, b, at); ok {
 		return result
 	}
-	if x, y := TypeName(a), TypeName(b); x != y {
-		m.fail(at, "attempt to compare %s with %s", x, y)
+	if TypeName(a) != TypeName(b) {
+		m.fail(at, "attempt to compare %s with %s", TypeName(a), TypeName(b))
 	}
 	m.fail(at, "attempt to compare two %s values", TypeName(a))
 	return false
@@ -170,7 +170,9 @@ func (c *compiler) concatenation(e operand, priority int) operand {
 		stack = max(stack, e.stack)
 	}
 	line := c.lastLine
-	return compound(stack+len(parts)*valueBytes, func(f *frame) Value { return f.concat(f.evalAll(parts), names, line) })
+	return compound(stack+len(parts)*valueBytes, func(f *frame) Value {
+		return f.concat(f.evalAll(parts), names, line)
+	})
 }
 
 // concat joins values from the right. It modifies values.

@@ -143,7 +143,8 @@ func (m *matcher) balanced(s int, first, last byte) int {
 	if s >= len(m.source) || m.source[s] != first {
 		return noMatch
 	}
-	for i, depth := s+1, 1; i < len(m.source); i++ {
+	depth := 1
+	for i := s + 1; i < len(m.source); i++ {
 		m.Work(1)
 		if m.source[i] == last {
 			if depth--; depth == 0 {

@@ -33,7 +33,8 @@ func (m *matcher) allCaptures(start, end int) []Value {
 
 // searchArguments returns the arguments that string.find and string.match share.
 func (c Call) searchArguments() (source, pattern string, from int) {
-	source, pattern = c.text(0), c.text(1)
+	source = c.text(0)
+	pattern = c.text(1)
 	from, _ = sliceBounds(c.integerOr(2, 1), -1, len(source))
 	return source, pattern, from
 }

@@ -186,7 +186,9 @@ func (s *sorter) sort(low, high int) {
 func (s *sorter) partition(low, middle, high int) int {
 	pivot := s.at(middle)
 	s.swap(middle, high-1)
-	for i, j := low+1, high-2; ; i, j = i+1, j-1 {
+	i := low + 1
+	j := high - 2
+	for {
 		for ; s.less(s.at(i), pivot); i++ {
 			s.checkOrder(i <= high)
 		}
@@ -198,6 +200,8 @@ func (s *sorter) partition(low, middle, high int) int {
 			return i
 		}
 		s.swap(i, j)
+		i++
+		j--
 	}
 }
 

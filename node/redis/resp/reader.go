@@ -267,7 +267,8 @@ func (r *Reader) readLength() (complete bool, err error) {
 		return false, &ProtocolError{"unauthenticated bulk length"}
 	}
 	r.length = length
-	if r.size += int64(length) + argOverhead; r.rejection == nil {
+	r.size += int64(length) + argOverhead
+	if r.rejection == nil {
 		if err := r.admit(); err != nil {
 			r.rejection = &Refusal{Err: err}
 			if len(r.args) > 0 {

@@ -3,7 +3,16 @@ package resp
 import "strconv"
 
 // resp2Substitute maps the kinds that only RESP3 has to their RESP2 equivalents.
-var resp2Substitute = [...]Kind{Map: Array, Set: Array, Double: Bulk, Boolean: Integer, BigNumber: Bulk, Verbatim: Bulk, Push: Array, Pairs: Array}
+var resp2Substitute = [...]Kind{
+	Map:       Array,
+	Set:       Array,
+	Double:    Bulk,
+	Boolean:   Integer,
+	BigNumber: Bulk,
+	Verbatim:  Bulk,
+	Push:      Array,
+	Pairs:     Array,
+}
 
 // Append appends the encoding of r in the given protocol version, 2 or 3.
 func Append(out []byte, r Reply, version int) []byte {
