@@ -12,112 +12,120 @@ import (
 )
 
 const (
-	// lateAfter is after how long a batch without an answer no longer blocks others. It is as long
-	// as coordinators wait for a silent node. If it were shorter, a slow node would get more
-	// batches at a time. If it were longer, the first requests to a node that has returned would
-	// wait longer for lost ones.
+	// lateAfter is how long a batch may be in flight before it counts as late and stops blocking
+	// later batches. It equals the time that coordinators wait for an unresponsive peer. A shorter
+	// time would send more concurrent batches to a slow peer. A longer time would keep the first
+	// requests to a recovered peer waiting behind lost batches.
 	lateAfter = replication.DefaultSilence
-	// batchTimeout ends a batch. No reader or writer waits for a call for longer. Together with
-	// lateAfter it limits the number of batches to a silent node: 11, or maxBatches times as many
-	// if these are full.
+	// batchTimeout is the timeout of a batch. No read or write waits longer than this for a call.
+	// Together with lateAfter, it bounds the batches in flight to an unresponsive peer at 11, or
+	// maxBatches times as many if they are full.
 	batchTimeout = replication.DefaultStragglerTimeout
-	// batchCalls and batchBytes limit a batch to what a Store appends to its journal at once. A
-	// batch has at least one call, whatever its size.
+	// batchCalls and batchBytes limit a batch to the amount that a Store appends to its journal in
+	// one write. A single call that exceeds batchBytes forms a batch by itself.
 	batchCalls = 1024
 	batchBytes = 1 << 20
-	// maxBatches is how many batches are on their way to a node that answers. Only full ones are
-	// sent beside others, so that sending one and syncing another overlap.
+	// maxBatches is the maximum number of batches in flight to a responsive peer. Only full batches
+	// are sent while another is in flight, so that the transfer of one overlaps with the fsync of
+	// the previous one.
 	maxBatches = 4
-	// queueCalls is how many calls may wait for a node, besides the batches on their way. So many
-	// take about as much memory as their values may.
+	// queueCalls is the maximum number of queued calls per batcher, not counting those in flight.
+	// At this length, the calls themselves use about as much memory as their values are allowed to.
 	queueCalls = 16384
-	// checkInterval is the time between two checks for late batches and expired calls.
+	// checkInterval is the interval between checks for late batches and expired calls.
 	checkInterval = 50 * time.Millisecond
 )
 
-// batchLimits limits the calls in a batcher.
+// batchLimits holds the limits of a batcher.
 type batchLimits struct {
-	calls, bytes int // of a batch with several calls
-	width        int // number of batches on their way that are not late
-	// maxBytes limits the size of all calls, queued or on their way. A call may have any size if it
-	// is the only one in the queue.
-	queueCalls, maxBytes int
+	calls      int // maximum number of calls in a batch
+	bytes      int // maximum size of a batch that has more than one call
+	width      int // maximum number of batches in flight, not counting late or oversized ones
+	queueCalls int // maximum number of queued calls
+	// maxBytes limits the total size of the calls that are queued or in flight. A call of any size
+	// is accepted if the queue is empty and the batches in flight are within the limit.
+	maxBytes int
 }
 
 // defaultLimits returns the limits of a batcher that combines calls.
-func defaultLimits(held int64) batchLimits {
-	return batchLimits{batchCalls, batchBytes, maxBatches, queueCalls, int(held)}
+func defaultLimits(maxBytes int64) batchLimits {
+	return batchLimits{batchCalls, batchBytes, maxBatches, queueCalls, int(maxBytes)}
 }
 
-// errTooManyCalls is returned for calls to a node for which too many wait already. It wraps
-// replication.ErrNotSent.
+// errTooManyCalls is the error of a call that is rejected because the queue is full.
 var errTooManyCalls = fmt.Errorf("%w: too many requests are queued for that node", replication.ErrNotSent)
 
-// batcher sends calls of one kind to one node, in batches: the calls that arrive while a batch is
-// on its way are sent together in the next one. If none is on its way, a call is sent at once;
-// there is no timer to collect more. A batch that the node does not answer in time no longer blocks
-// others, see lateAfter. Calls that exceed the limits are refused. A call also ends when it expires
-// or its caller leaves, without effect on others:
+// batcher combines calls of one kind to one peer into batches. Q is the request type of a call, and
+// A its response type.
 //
-//	start ──▶ queue ──▶ batch ──▶ answer
+// If no batch is in flight, a call is sent immediately; there is no timer that waits for more
+// calls. Calls that arrive while a batch is in flight are queued and form the next batch, so
+// batches grow with the load. A batch that gets no response within lateAfter stops blocking the
+// queue. Calls that exceed the limits are rejected. A call can also expire or be abandoned by its
+// caller, which does not affect the other calls:
+//
+//	start ──▶ queue ──▶ batch ──▶ response
 //	            │         │
-//	            └─────────┴──▶ error, when it expires or its caller leaves
+//	            └─────────┴──▶ error, if the call expires or is abandoned
 //
-// All fields that mu does not guard are set before the first call. It is safe for concurrent use.
+// The fields above mu are set before the first call. A batcher is safe for concurrent use.
 type batcher[Q, A any] struct {
-	// send sends the calls of a batch together. It returns an answer for each, or an error for all,
-	// and ends when ctx does. It owns the slice.
+	// send sends a batch and returns either one response per call or one error for all calls. It
+	// must return when ctx is done. It owns the slice.
 	send func(ctx context.Context, batch []Q) ([]A, error)
 	// size returns the size of a call in bytes.
 	size func(call Q) int
 	batchLimits
-	// newContext returns the context for sending a batch of the given size now.
+	// newContext returns the context for a batch of the given size that is about to be sent.
 	newContext func(bytes int) (context.Context, context.CancelFunc)
-	// running counts the batches on their way. Callers of start keep it above zero.
+	// running counts the batches in flight. Callers of start hold a count for the duration of the
+	// call, so that an Add cannot race with Wait.
 	running *sync.WaitGroup
 
-	mu          sync.Mutex          // guards the fields below, and those of calls and batches
-	queue       []*queuedCall[Q, A] // oldest first; if some have not expired, a batch blocks them
-	queuedBytes int                 // size of all calls in queue
-	batches     []*batch[Q, A]      // those on their way
-	lastAnswer  time.Time           // when a batch was last answered
-	// checks runs check while there are calls. One timer serves all, because they rarely need it.
+	mu           sync.Mutex          // guards the fields below, and those of calls and batches
+	queue        []*queuedCall[Q, A] // oldest first; unexpired calls stay here only while blocked
+	queuedBytes  int                 // size of all calls in queue
+	batches      []*batch[Q, A]      // in flight
+	lastResponse time.Time           // when the peer last responded to a batch
+	// checks runs check periodically while batches are in flight. All calls share this timer,
+	// because few of them expire.
 	checks   *time.Timer
-	checking bool
+	checking bool // a check is scheduled
 }
 
 // queuedCall is a call in a batcher.
 type queuedCall[Q, A any] struct {
 	batcher  *batcher[Q, A]
-	question Q
+	req      Q
 	size     int
-	until    time.Time      // when it expires; zero if it does not
-	answer   func(A, error) // called once, without batcher.mu
-	batch    *batch[Q, A]   // nil while it is queued
-	ended    bool           // answer was called, or is about to be
+	deadline time.Time      // zero if the call does not expire
+	callback func(A, error) // called exactly once, without holding batcher.mu
+	batch    *batch[Q, A]   // nil while the call is queued
+	done     bool           // the callback has been called, or is about to be
 }
 
-// batch is a batch on its way.
+// batch is a batch in flight.
 type batch[Q, A any] struct {
 	cancel  context.CancelFunc
 	calls   []*queuedCall[Q, A]
 	bytes   int
-	callers int       // number of calls that have not ended
-	due     time.Time // when it is late
+	callers int       // number of calls that are not done
+	due     time.Time // when the batch becomes late
 	late    bool
 }
 
-// start sends a call, and calls answer once with the result, from any goroutine; before start
-// returns if the call is refused. start does not block. until is when the call expires, or up to
-// checkInterval later; zero if it does not. The error is that of send, errTooManyCalls,
-// context.DeadlineExceeded, or that given to Leave. It wraps replication.ErrNotSent if the call was
-// not sent.
-func (b *batcher[Q, A]) start(question Q, until time.Time, answer func(A, error)) *queuedCall[Q, A] {
-	c := &queuedCall[Q, A]{batcher: b, question: question, size: b.size(question), until: until, answer: answer}
+// start queues a call without blocking. The callback is called exactly once with the result, from
+// any goroutine. If the call is rejected, that happens before start returns. The call expires at
+// the deadline, or up to checkInterval later. A zero deadline means that it does not expire.
+//
+// The callback's error is the error of send, errTooManyCalls, context.DeadlineExceeded, or the
+// error passed to Leave. It wraps replication.ErrNotSent if the call was never sent.
+func (b *batcher[Q, A]) start(req Q, deadline time.Time, callback func(A, error)) *queuedCall[Q, A] {
+	c := &queuedCall[Q, A]{batcher: b, req: req, size: b.size(req), deadline: deadline, callback: callback}
 	b.mu.Lock()
-	refused := !b.hasRoom(c.size)
-	if refused {
-		c.ended = true
+	rejected := !b.hasRoom(c.size)
+	if rejected {
+		c.done = true
 	} else {
 		b.queue = append(b.queue, c)
 		b.queuedBytes += c.size
@@ -125,13 +133,13 @@ func (b *batcher[Q, A]) start(question Q, until time.Time, answer func(A, error)
 		b.scheduleCheck()
 	}
 	b.mu.Unlock()
-	if refused {
-		answer(*new(A), errTooManyCalls)
+	if rejected {
+		callback(*new(A), errTooManyCalls)
 	}
 	return c
 }
 
-// hasRoom reports whether another call of size bytes may wait. The caller holds b.mu.
+// hasRoom reports whether a call of size bytes fits in the queue. The caller must hold b.mu.
 func (b *batcher[Q, A]) hasRoom(size int) bool {
 	sent := 0
 	for _, f := range b.batches {
@@ -141,12 +149,14 @@ func (b *batcher[Q, A]) hasRoom(size int) bool {
 	return len(b.queue) < b.queueCalls && (alone || b.queuedBytes+sent+size <= b.maxBytes)
 }
 
-// sendBatches sends all batches that can be sent now. The caller holds b.mu.
+// sendBatches sends as many batches as the limits allow. The caller must hold b.mu.
 func (b *batcher[Q, A]) sendBatches() {
 	for len(b.queue) > 0 {
 		blocking := 0
 		for _, f := range b.batches {
-			if !f.late && f.bytes <= b.bytes { // a larger one has a single call, and takes its time
+			// An oversized batch holds a single large call. It is expected to be slow, so it does
+			// not block the queue.
+			if !f.late && f.bytes <= b.bytes {
 				blocking++
 			}
 		}
@@ -155,7 +165,7 @@ func (b *batcher[Q, A]) sendBatches() {
 			return
 		}
 		next := b.takeBatch(time.Now())
-		if next.callers == 0 { // all have expired
+		if next.callers == 0 { // all queued calls have expired
 			b.running.Go(b.check)
 			return
 		}
@@ -166,8 +176,8 @@ func (b *batcher[Q, A]) sendBatches() {
 	}
 }
 
-// takeBatch removes the calls of the next batch from the queue. Expired ones stay there for check.
-// The caller holds b.mu.
+// takeBatch moves the oldest calls from the queue to a new batch. Expired calls stay in the queue
+// until check fails them. The caller must hold b.mu.
 func (b *batcher[Q, A]) takeBatch(now time.Time) *batch[Q, A] {
 	next := &batch[Q, A]{calls: make([]*queuedCall[Q, A], 0, min(len(b.queue), b.calls))}
 	full := false
@@ -187,38 +197,38 @@ func (b *batcher[Q, A]) takeBatch(now time.Time) *batch[Q, A] {
 	return next
 }
 
-// sendBatch sends a batch and delivers the answers.
+// sendBatch sends a batch and passes the results to the callbacks.
 func (b *batcher[Q, A]) sendBatch(ctx context.Context, f *batch[Q, A]) {
 	defer f.cancel()
-	questions := make([]Q, len(f.calls))
+	requests := make([]Q, len(f.calls))
 	for i, c := range f.calls {
-		questions[i] = c.question
+		requests[i] = c.req
 	}
-	answers, err := b.send(ctx, questions)
+	responses, err := b.send(ctx, requests)
 	for i, c := range b.finishBatch(f, err) {
 		switch {
 		case c == nil:
 		case err != nil:
-			c.answer(*new(A), err)
+			c.callback(*new(A), err)
 		default:
-			c.answer(answers[i], nil)
+			c.callback(responses[i], nil)
 		}
 	}
 }
 
-// finishBatch removes a batch and sends the next one. It returns the calls of the batch, with nil
-// for those that have ended before.
+// finishBatch removes a completed batch and sends the next one. It returns the calls of the batch,
+// with nil in place of those that were already abandoned.
 func (b *batcher[Q, A]) finishBatch(f *batch[Q, A], err error) []*queuedCall[Q, A] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, c := range f.calls {
-		if c.ended {
+		if c.done {
 			f.calls[i] = nil
 		}
-		c.ended = true
+		c.done = true
 	}
-	if _, refused := errors.AsType[*remoteError](err); err == nil || refused {
-		b.lastAnswer = time.Now()
+	if _, responded := errors.AsType[*remoteError](err); err == nil || responded {
+		b.lastResponse = time.Now()
 	}
 	i := slices.Index(b.batches, f)
 	b.batches = slices.Delete(b.batches, i, i+1)
@@ -227,47 +237,49 @@ func (b *batcher[Q, A]) finishBatch(f *batch[Q, A], err error) []*queuedCall[Q, 
 }
 
 // Leave implements replication.Call.
-func (c *queuedCall[Q, A]) Leave(why error) {
+func (c *queuedCall[Q, A]) Leave(cause error) {
 	c.batcher.mu.Lock()
-	left := c.batcher.abandon(c)
+	abandoned := c.batcher.abandon(c)
 	c.batcher.mu.Unlock()
-	if left {
-		c.fail(why)
+	if abandoned {
+		c.fail(cause)
 	}
 }
 
-// abandon gives up a call, unless it has ended, and frees the memory of a queued one. When all
-// calls of a late batch have ended, it cancels the batch. Before that it does not, because a new
-// connection costs more than reading the answer. The caller holds b.mu, and must call fail after
-// releasing it.
+// abandon marks a call as done and, if it is still queued, removes it from the queue. It returns
+// false if the call was already done. The caller must hold b.mu. If abandon returns true, the
+// caller must call c.fail after releasing the lock.
 func (b *batcher[Q, A]) abandon(c *queuedCall[Q, A]) bool {
-	if c.ended {
+	if c.done {
 		return false
 	}
-	c.ended = true
+	c.done = true
 	if f := c.batch; f != nil {
 		f.callers--
 		f.cancelUnused()
 		return true
 	}
-	c.question = *new(Q)
+	c.req = *new(Q)
 	b.queuedBytes -= c.size
-	// Mostly near the front, because calls that leave have waited longest.
+	// The search is usually short, because the oldest calls are the first to be abandoned.
 	i := slices.Index(b.queue, c)
 	b.queue = slices.Delete(b.queue, i, i+1)
 	return true
 }
 
-// fail answers an abandoned call.
-func (c *queuedCall[Q, A]) fail(why error) {
+// fail passes an error to the callback of an abandoned call.
+func (c *queuedCall[Q, A]) fail(cause error) {
 	if c.batch == nil {
-		why = notSent(why)
+		cause = notSent(cause)
 	}
-	c.answer(*new(A), why)
+	c.callback(*new(A), cause)
 }
 
 func notSent(err error) error { return fmt.Errorf("%w: %w", replication.ErrNotSent, err) }
 
+// cancelUnused cancels a batch that is late and has no callers left. A batch that is not late keeps
+// running even without callers, because cancelling it closes the connection, and reconnecting costs
+// more than reading the response.
 func (f *batch[Q, A]) cancelUnused() {
 	if f.late && f.callers == 0 {
 		f.cancel()
@@ -275,10 +287,10 @@ func (f *batch[Q, A]) cancelUnused() {
 }
 
 func (c *queuedCall[Q, A]) hasExpired(now time.Time) bool {
-	return !c.until.IsZero() && !now.Before(c.until)
+	return !c.deadline.IsZero() && !now.Before(c.deadline)
 }
 
-// scheduleCheck makes check run soon. The caller holds b.mu.
+// scheduleCheck schedules a check unless one is already scheduled. The caller must hold b.mu.
 func (b *batcher[Q, A]) scheduleCheck() {
 	switch {
 	case b.checking:
@@ -290,7 +302,8 @@ func (b *batcher[Q, A]) scheduleCheck() {
 	b.checking = true
 }
 
-// check marks late batches, so that others can be sent, and ends expired calls.
+// check marks overdue batches as late, sends the calls that they were blocking, and fails expired
+// calls.
 func (b *batcher[Q, A]) check() {
 	b.mu.Lock()
 	now := time.Now()
@@ -300,9 +313,12 @@ func (b *batcher[Q, A]) check() {
 		f.cancelUnused()
 		calls = append(calls, f.calls...)
 	}
-	expired := slices.DeleteFunc(calls, func(c *queuedCall[Q, A]) bool { return !c.hasExpired(now) || !b.abandon(c) })
+	expired := slices.DeleteFunc(calls, func(c *queuedCall[Q, A]) bool {
+		return !c.hasExpired(now) || !b.abandon(c)
+	})
 	b.sendBatches()
-	if b.checking = false; len(b.batches) > 0 {
+	b.checking = false
+	if len(b.batches) > 0 {
 		b.scheduleCheck()
 	}
 	b.mu.Unlock()
@@ -311,9 +327,9 @@ func (b *batcher[Q, A]) check() {
 	}
 }
 
-// activity returns the number of batches on their way, and when one was last answered.
-func (b *batcher[Q, A]) activity() (flying int, heard time.Time) {
+// activity returns the number of batches in flight and the time of the last response.
+func (b *batcher[Q, A]) activity() (inFlight int, lastResponse time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.batches), b.lastAnswer
+	return len(b.batches), b.lastResponse
 }

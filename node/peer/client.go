@@ -24,81 +24,86 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// callTime limits a call whose context has no deadline.
-const callTime = 30 * time.Second
+// defaultCallTimeout applies to requests whose context has no deadline.
+const defaultCallTimeout = 30 * time.Second
 
 var errNoAddress = errors.New("address is unknown")
 
 // ClientConfig configures a Client. All fields except the last three are required.
 type ClientConfig struct {
-	// Hello returns how this node identifies itself now.
+	// Hello returns the current identity of this node.
 	Hello func() membership.Hello
 	// Addresses returns the HOST:PORT of a node, or false if it is not known.
 	Addresses func(id string) (address string, known bool)
-	// Roster gets what other nodes know about the roster, and their refusals.
+	// Roster receives the roster state and the errors in responses.
 	Roster RosterUser
-	// Clock observes the timestamps of answers.
+	// Clock observes the timestamps in responses.
 	Clock *version.Clock
-	// Identity proves the identity of this node, and verifies that of others. It is nil without a
-	// secret; connections are not encrypted then.
+	// Identity authenticates this node and verifies its peers. It is nil if the cluster has no
+	// secret, in which case connections are not encrypted.
 	Identity *secret.Identity
-	// Waiting is how many bytes of calls a batcher accepts.
+	// Waiting limits the total size in bytes of the calls that are queued or in flight, per
+	// batcher.
 	Waiting int64
-	// Between limits the memory for answers, in bytes.
+	// Between limits the memory used by HTTP response bodies from peers, in bytes.
 	Between *web.Limiter
-	// Logger gets messages. Default: none.
+	// Logger receives warnings about peers. By default they are discarded.
 	Logger hclog.Logger
-	// OnRequest, if not nil, is called after each request to a node, with the reason if there was
-	// no answer. It must not block.
+	// OnRequest, if not nil, is called after each request. err is nil if the peer responded, even
+	// with an error. It must not block.
 	OnRequest func(id, op string, took time.Duration, err error)
-	// OnTrouble, if not nil, gets the reason why a node that has answered cannot reach this one, or
-	// "" if it can. It must not block.
+	// OnTrouble, if not nil, is called for each HTTP response with the reason why the peer cannot
+	// reach this node, or "" if it can. It must not block.
 	OnTrouble func(id, trouble string)
 }
 
-// RosterUser is this node's copy of the roster, as a Client uses it.
+// RosterUser is the part of the membership that a Client uses.
 type RosterUser interface {
 	Roster
-	// Refused gets the error with which another node has refused a request.
+	// Refused is called with each error that a peer returns for a whole request. This is how a node
+	// learns that it was removed or that its ID is in use.
 	Refused(err error)
 }
 
 // errClosed is returned for calls after Close.
 var errClosed = errors.New("this node has stopped sending requests")
 
-// Client sends requests to other nodes, which their Servers answer. It implements
-// replication.Peers. errors.Is finds the same errors as on the other node. It is safe for
-// concurrent use.
+// Client sends requests to the Servers of other nodes. It implements replication.Peers. Errors keep
+// their identity across the network, so errors.Is matches the same sentinels as on the peer. A
+// Client is safe for concurrent use.
 //
-// Writes, look-ups, fetches and promises go through batchers, one for each kind and node, so that a
-// large value delays no look-up. Everything else is a request of its own. The goroutines of a
-// Client send batches and read the answers of pipelines; Close ends them.
+// Writes, lookups, fetches and promises go through batchers. There is one batcher per kind of call
+// and peer, so that a large value does not delay lookups. Every other method sends a separate
+// request. The Client's goroutines send batches and read pipeline responses until Close is called.
 type Client struct {
 	ClientConfig
 	*connections
 
-	ctx    context.Context // of batches, which can outlast their callers; ends with Close
+	ctx    context.Context // parent of batches, which can outlive their callers; cancelled by Close
 	cancel context.CancelFunc
 
-	mu      sync.Mutex // guards the fields below, and running against Add after Wait
+	mu      sync.Mutex // guards the fields below, and prevents running.Add after running.Wait
 	closed  bool
-	links   map[string]*link // by node id; also guards their heading
-	running sync.WaitGroup   // calls that begin, batches, and readers of pipelines
+	links   map[string]*link // by node ID; mu also guards link.headerCache
+	running sync.WaitGroup   // counts Begin calls in progress, batches and pipeline readers
 }
 
 var _ replication.Peers = (*Client)(nil)
 
 // NewClient returns a Client without connections. The caller must call Close.
 func NewClient(config ClientConfig) *Client {
-	life, end := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
 	return &Client{
-		ClientConfig: config, connections: newConnections(config.Identity, config.Logger),
-		ctx: life, cancel: end, links: make(map[string]*link),
+		ClientConfig: config,
+		connections:  newConnections(config.Identity, config.Logger),
+		ctx:          ctx,
+		cancel:       cancel,
+		links:        make(map[string]*link),
 	}
 }
 
-// Close cancels writes, look-ups and fetches in progress and waits for them, makes new ones fail,
-// and closes idle connections. Other calls end with their contexts. Closing again does nothing.
+// Close cancels the batched calls in progress, waits for them, and closes idle connections. Later
+// batched calls fail. Other requests run until their contexts are done. Close is idempotent.
 func (p *Client) Close() {
 	p.mu.Lock()
 	p.closed = true
@@ -110,80 +115,99 @@ func (p *Client) Close() {
 
 // BeginWrite implements replication.Peers.
 func (p *Client) BeginWrite(
-	id string, records []replication.Record, until time.Time, answer func([]replication.Outcome, error),
+	id string, records []replication.Record, deadline time.Time, callback func([]replication.Outcome, error),
 ) replication.Call {
-	return begin(p, id, answer, func(l *link) replication.Call { return l.writes.start(records, until, answer) })
+	return begin(p, id, callback, func(l *link) replication.Call {
+		return l.writes.start(records, deadline, callback)
+	})
 }
 
 // BeginLookup implements replication.Peers.
-func (p *Client) BeginLookup(id, key string, answer func(replication.Meta, error)) replication.Call {
-	return begin(p, id, answer, func(l *link) replication.Call {
+func (p *Client) BeginLookup(id, key string, callback func(replication.Meta, error)) replication.Call {
+	return begin(p, id, callback, func(l *link) replication.Call {
 		return l.lookups.start(key, time.Time{}, func(found replication.Outcome, err error) {
-			answer(found.Current, cmp.Or(err, found.Err))
+			callback(found.Current, cmp.Or(err, found.Err))
 		})
 	})
 }
 
 // BeginLookupAll implements replication.Peers.
-func (p *Client) BeginLookupAll(id string, keys []string, answer func([]replication.Outcome, error)) replication.Call {
-	return begin(p, id, answer, func(l *link) replication.Call { return l.probes.start(keys, time.Time{}, answer) })
+func (p *Client) BeginLookupAll(
+	id string, keys []string, callback func([]replication.Outcome, error),
+) replication.Call {
+	return begin(p, id, callback, func(l *link) replication.Call {
+		return l.multiLookups.start(keys, time.Time{}, callback)
+	})
 }
 
 // BeginFetch implements replication.Peers.
-func (p *Client) BeginFetch(id, key string, answer func(replication.Record, error)) replication.Call {
-	return begin(p, id, answer, func(l *link) replication.Call { return l.fetches.start(key, time.Time{}, answer) })
+func (p *Client) BeginFetch(id, key string, callback func(replication.Record, error)) replication.Call {
+	return begin(p, id, callback, func(l *link) replication.Call {
+		return l.fetches.start(key, time.Time{}, callback)
+	})
 }
 
 // BeginPromise implements replication.Peers.
-func (p *Client) BeginPromise(id string, f replication.PromiseRequest, answer func(replication.Meta, error)) replication.Call {
-	return begin(p, id, answer, func(l *link) replication.Call {
-		return l.fences.start(f, time.Time{}, func(found replication.Outcome, err error) {
+func (p *Client) BeginPromise(
+	id string, promise replication.PromiseRequest, callback func(replication.Meta, error),
+) replication.Call {
+	return begin(p, id, callback, func(l *link) replication.Call {
+		return l.promises.start(promise, time.Time{}, func(found replication.Outcome, err error) {
 			if errors.Is(found.Err, replication.ErrNotFound) {
-				found.Err = nil
+				found.Err = nil // the promise was granted for a key without a record
 			}
-			answer(found.Current, cmp.Or(err, found.Err))
+			callback(found.Current, cmp.Or(err, found.Err))
 		})
 	})
 }
 
-// begin has start begin a call on the link to node id, unless the client is closed.
-func begin[A any](p *Client, id string, answer func(A, error), start func(*link) replication.Call) replication.Call {
+// begin calls start with the link to node id. If the client is closed, it passes an error to the
+// callback instead.
+func begin[A any](p *Client, id string, callback func(A, error), start func(*link) replication.Call) replication.Call {
 	l, err := p.linkTo(id)
 	if err != nil {
-		answer(*new(A), err)
-		return endedCall{}
+		callback(*new(A), err)
+		return finishedCall{}
 	}
 	defer p.running.Done()
 	return start(l)
 }
 
-// endedCall is a replication.Call that has ended.
-type endedCall struct{}
+// finishedCall is a replication.Call whose callback has already run.
+type finishedCall struct{}
 
 // Leave implements replication.Call.
-func (endedCall) Leave(error) {}
+func (finishedCall) Leave(error) {}
 
-// Silent implements replication.Peers. A call that is in no batcher has left it since the call
-// began. If a batcher has got an answer since, that was the answer to this call, or the call is
-// only slow.
+// Silent implements replication.Peers. It reports whether node id is to blame for a call that
+// started at since and has no response yet.
+//
+// That is the case if a batcher has batches in flight and has received no response since then. It
+// is also the case if all batchers are idle and none has received a response, because the call must
+// then have failed or expired. Otherwise the call has just been answered or is queued behind
+// others.
 func (p *Client) Silent(id string, since time.Time) bool {
 	l, err := p.linkTo(id)
 	if err != nil {
-		return false // this node is closing, which says nothing about others
+		return false // this node is shutting down, which is not the peer's fault
 	}
 	defer p.running.Done()
 	idle := true
-	for _, b := range []interface{ activity() (int, time.Time) }{&l.writes, &l.lookups, &l.probes, &l.fetches, &l.fences} {
-		batches, answered := b.activity()
-		if batches > 0 && answered.Before(since) {
+	batchers := []interface{ activity() (int, time.Time) }{
+		&l.writes, &l.lookups, &l.multiLookups, &l.fetches, &l.promises,
+	}
+	for _, b := range batchers {
+		inFlight, lastResponse := b.activity()
+		if inFlight > 0 && lastResponse.Before(since) {
 			return true
 		}
-		idle = idle && batches == 0 && answered.Before(since)
+		idle = idle && inFlight == 0 && lastResponse.Before(since)
 	}
 	return idle
 }
 
-// linkTo returns the link to node id for a new call. The caller must call p.running.Done.
+// linkTo returns the link to node id, creating it if necessary. Unless it returns an error, the
+// caller must call p.running.Done.
 func (p *Client) linkTo(id string) (*link, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -201,38 +225,38 @@ func (p *Client) linkTo(id string) (*link, error) {
 
 // OpenPull implements replication.Peers.
 func (p *Client) OpenPull(ctx context.Context, id string, mine *seen.Set) (replication.Pull, error) {
-	return ask(ctx, p, opPull, id, pullRequest{mine, p.Roster.State()})
+	return invoke(ctx, p, opPull, id, pullRequest{mine, p.Roster.State()})
 }
 
 // NextPage implements replication.Peers.
 func (p *Client) NextPage(ctx context.Context, id string, pull, from uint64) (replication.Page, error) {
-	return ask(ctx, p, opPage, id, pageRequest{pull, from})
+	return invoke(ctx, p, opPage, id, pageRequest{pull, from})
 }
 
 // Exchange implements replication.Peers.
 func (p *Client) Exchange(ctx context.Context, id string, mine replication.Status) (replication.Status, error) {
-	return ask(ctx, p, opExchange, id, mine)
+	return invoke(ctx, p, opExchange, id, mine)
 }
 
 // Reported implements replication.Peers.
 func (p *Client) Reported(ctx context.Context, id string) ([]replication.Reported, error) {
-	return ask(ctx, p, opReported, id, nothing{})
+	return invoke(ctx, p, opReported, id, nothing{})
 }
 
 // Range implements replication.Peers.
 func (p *Client) Range(ctx context.Context, id string, span replication.Span) (replication.Stretch, error) {
-	return ask(ctx, p, opRange, id, span)
+	return invoke(ctx, p, opRange, id, span)
 }
 
-// Members returns what node id sees of the cluster, as it answers GET /-/members.
+// Members returns node id's view of the cluster, as served by its GET /-/members.
 func (p *Client) Members(ctx context.Context, id string) (client.Members, error) {
-	return ask(ctx, p, opMembers, id, nothing{})
+	return invoke(ctx, p, opMembers, id, nothing{})
 }
 
-// IsNode reports whether a node answers at an address. It returns true if that cannot be determined
-// in time. All answers of nodes have their names, even refusals.
+// IsNode reports whether a snakes node is listening at address. It relies on the Snakes-Node
+// header, which nodes set even on error responses. If the check times out, it returns true.
 func (p *Client) IsNode(ctx context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/-/healthy", nil)
 	if err != nil {
@@ -240,126 +264,132 @@ func (p *Client) IsNode(ctx context.Context, address string) bool {
 	}
 	response, err := p.RoundTrip(request)
 	if err != nil {
-		return ctx.Err() != nil // if there was time left, the answer was not HTTP
+		return ctx.Err() != nil // true only after a timeout or cancellation
 	}
 	defer response.Body.Close()
 	return response.Header.Get("Snakes-Node") != ""
 }
 
-// Send implements membership.Link. It sends a message between memberships to node id at address,
-// HOST:PORT, and returns the answer. The message may arrive twice.
+// Send implements membership.Link. It sends a membership message to node id at address (HOST:PORT)
+// and returns the response. The message may arrive twice.
 func (p *Client) Send(ctx context.Context, id, address string, message []byte) ([]byte, error) {
-	return askAt(ctx, p, opConsent, id, address, message)
+	return invokeAt(ctx, p, opMembership, id, address, message)
 }
 
-// Identify implements membership.Link. Without a secret it sends a request that names no receiver:
-// the node refuses it, and the refusal has the node's id.
+// Identify implements membership.Link. It returns the ID of the node at address. With a secret, the
+// ID comes from the TLS handshake. Without one, Identify sends a request that names no receiver,
+// and reads the ID from the headers of the rejection.
 func (p *Client) Identify(ctx context.Context, address string) (string, error) {
 	if p.identity != nil {
 		return p.identifyNode(ctx, address)
 	}
-	response, err := p.RoundTrip(p.newRequest(ctx, http.MethodPost, "", address, opConsent.op, http.NoBody))
+	response, err := p.RoundTrip(p.newRequest(ctx, http.MethodPost, "", address, opMembership.op, http.NoBody))
 	if err != nil {
 		return "", err
 	}
 	defer response.Body.Close()
 	id := response.Header.Get(headerFrom)
 	if !isHexadecimal(id) || len(id) != 32 {
-		return "", fmt.Errorf("%w: status %d is not a valid response from a node", web.ErrBadMessage, response.StatusCode)
+		return "", fmt.Errorf("%w: status %d is not a valid response from a node",
+			web.ErrBadMessage, response.StatusCode)
 	}
 	return id, nil
 }
 
-// ask is askAt with the known address of node id.
-func ask[Q, A any](ctx context.Context, p *Client, m *message[Q, A], id string, question Q) (answer A, err error) {
+// invoke is like invokeAt, but looks up the address of node id.
+func invoke[Q, A any](ctx context.Context, p *Client, m *message[Q, A], id string, req Q) (resp A, err error) {
 	address, known := p.Addresses(id)
 	if !known {
-		return answer, fmt.Errorf("%s at node %s: %w", m.op, id, errNoAddress)
+		return resp, fmt.Errorf("%s at node %s: %w", m.op, id, errNoAddress)
 	}
-	return askAt(ctx, p, m, id, address, question)
+	return invokeAt(ctx, p, m, id, address, req)
 }
 
-// askAt sends a question to node id and returns the answer, which is zero after an error. When it
-// returns, this node has merged what the other one knows about the roster, whether the answer was
-// an error or not, and the clock has observed the timestamps of the answer.
-func askAt[Q, A any](ctx context.Context, p *Client, m *message[Q, A], id, address string, question Q) (answer A, err error) {
+// invokeAt sends a request to node id at address and returns the decoded response, or the zero
+// value and an error. Before it returns a response or a remote error, it merges the peer's roster
+// state and advances the clock past the timestamps in the response.
+func invokeAt[Q, A any](
+	ctx context.Context, p *Client, m *message[Q, A], id, address string, req Q,
+) (resp A, err error) {
 	e := m.newExchange()
 	defer m.release(e)
 	e.codec = codec{writing: true}
-	e.question = question
-	m.codeQuestion(&e.codec, &e.question)
-	r := request{op: m.op, id: id, address: address, body: e.data, maxAnswer: m.maxAnswer}
-	if err := p.send(ctx, &r, &e.codec, func() { m.codeAnswer(&e.codec, &e.answer) }); err != nil {
-		return answer, fmt.Errorf("%s at node %s (%s): %w", m.op, id, address, err)
+	e.req = req
+	m.codeRequest(&e.codec, &e.req)
+	r := rawRequest{op: m.op, id: id, address: address, body: e.data, maxResponse: m.maxResponse}
+	if err := p.send(ctx, &r, &e.codec, func() { m.codeResponse(&e.codec, &e.resp) }); err != nil {
+		return resp, fmt.Errorf("%s at node %s (%s): %w", m.op, id, address, err)
 	}
-	return e.answer, nil
+	return e.resp, nil
 }
 
-// request is a request to a node.
-type request struct {
+// rawRequest is an encoded request to a peer.
+type rawRequest struct {
 	op, id, address string
 	body            []byte
-	maxAnswer       int64 // bytes
-	reserved        int64 // memory for the answer, taken from Between
+	maxResponse     int64 // limit for the response body, in bytes
+	reserved        int64 // bytes acquired from Between for the response
 }
 
-// send sends a request, and lets decode read the answer from c.
-func (p *Client) send(ctx context.Context, r *request, c *codec, decode func()) error {
+// send sends a request, points c at the response body, and calls decode if the request succeeded.
+func (p *Client) send(ctx context.Context, r *rawRequest, c *codec, decode func()) error {
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, callTime)
+		ctx, cancel = context.WithTimeout(ctx, defaultCallTimeout)
 		defer cancel()
 	}
-	defer func() { p.Between.Release(r.reserved) }() // after the answer is decoded
+	defer func() { p.Between.Release(r.reserved) }() // only after the response is decoded
 	began := time.Now()
-	answer, status, repeated, err := p.roundTrip(ctx, r)
+	resp, status, repeated, err := p.roundTrip(ctx, r)
 	if p.OnRequest != nil {
 		p.OnRequest(r.id, r.op, time.Since(began), err)
 	}
 	if err != nil {
 		return err
 	}
-	*c = codec{data: answer, clock: p.Clock, repeated: repeated}
-	err = p.parseAnswer(r.op, c, status, decode)
-	if repeated { // a refusal may only be that of the second attempt
-		err = maybeDone(err)
+	*c = codec{data: resp, clock: p.Clock, repeated: repeated}
+	err = p.decodeResponse(r.op, c, status, decode)
+	if repeated { // the first attempt may have succeeded even if the second was rejected
+		err = maybeExecuted(err)
 	}
 	return err
 }
 
-// maybeDone returns the error for a request that the other node may have carried out, although err
-// says that it was not sent.
-func maybeDone(err error) error {
+// maybeExecuted converts replication.ErrNotSent to replication.ErrUnheard. It is for requests that
+// the peer may have executed, which must not be reported as unsent.
+func maybeExecuted(err error) error {
 	if errors.Is(err, replication.ErrNotSent) {
 		return fmt.Errorf("%w: %v", replication.ErrUnheard, err)
 	}
 	return err
 }
 
-// roundTrip sends a request by pipeline, if there is one for its kind and it works, and otherwise
-// by post. repeated reports that the request may have arrived twice: a pipeline broke before the
-// answer, or net/http has repeated the request.
-func (p *Client) roundTrip(ctx context.Context, r *request) (answer []byte, status int, repeated bool, err error) {
-	pipe := p.pipeFor(r.id, r.op)
-	if pipe != nil {
-		answer, status, err = p.sendPiped(ctx, pipe, r)
+// roundTrip sends a request on a pipeline if its op uses one, and falls back to an HTTP POST.
+// repeated reports that a write, lookup or promise may have arrived twice, either because a
+// pipeline did not deliver the response or because net/http retried the request.
+func (p *Client) roundTrip(ctx context.Context, r *rawRequest) (resp []byte, status int, repeated bool, err error) {
+	slot := p.slotFor(r.id, r.op)
+	if slot != nil {
+		resp, status, err = p.sendPiped(ctx, slot, r)
 		if ctx.Err() != nil || !errors.Is(err, errNoPipeline) {
-			return answer, status, false, err
+			return resp, status, false, err
 		}
 	}
 	var trips atomic.Int32
-	if errors.Is(err, errNoAnswer) {
+	if errors.Is(err, errNoResponse) {
 		trips.Add(1)
 	}
-	if pipe != nil { // for other requests it does not matter
-		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { trips.Add(1) }})
+	if slot != nil { // duplicates matter only for the ops that use pipelines
+		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { trips.Add(1) }}
+		ctx = httptrace.WithClientTrace(ctx, trace)
 	}
-	answer, status, err = p.post(ctx, r)
-	return answer, status, trips.Load() > 1, err
+	resp, status, err = p.post(ctx, r)
+	return resp, status, trips.Load() > 1, err
 }
 
-// pipeFor returns the pipe for requests of kind op to node id, or nil if they do not use pipelines.
-func (p *Client) pipeFor(id, op string) *pipe {
+// slotFor returns the pipeline slot for op requests to node id, or nil if op does not use
+// pipelines.
+func (p *Client) slotFor(id, op string) *pipelineSlot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[id]
@@ -367,22 +397,22 @@ func (p *Client) pipeFor(id, op string) *pipe {
 	case l == nil:
 		return nil
 	case op == opWrite.op:
-		return &l.writePipe
-	case op == opLookup.op, op == opFence.op:
-		return &l.lookupPipe
+		return &l.writeSlot
+	case op == opLookup.op, op == opPromise.op:
+		return &l.lookupSlot
 	}
 	return nil
 }
 
-// post sends a request by HTTP and returns the body and the status of the answer.
-func (p *Client) post(ctx context.Context, r *request) ([]byte, int, error) {
-	// RoundTrip follows no redirects.
-	response, err := p.RoundTrip(p.newRequest(ctx, http.MethodPost, r.id, r.address, r.op, bytes.NewReader(r.body)))
+// post sends a request over HTTP and returns the body and status of the response.
+func (p *Client) post(ctx context.Context, r *rawRequest) ([]byte, int, error) {
+	request := p.newRequest(ctx, http.MethodPost, r.id, r.address, r.op, bytes.NewReader(r.body))
+	response, err := p.RoundTrip(request) // unlike http.Client, this does not follow redirects
 	if err != nil {
 		return nil, 0, err
 	}
 	defer response.Body.Close()
-	if err := sentBy(response, r.id); err != nil {
+	if err := checkResponder(response, r.id); err != nil {
 		return nil, 0, err
 	}
 	if err := checkFormat(response.Header); err != nil {
@@ -399,44 +429,47 @@ func (p *Client) post(ctx context.Context, r *request) ([]byte, int, error) {
 		}
 		return err
 	}
-	answer, err := web.ReadBounded(response.Body, response.ContentLength, r.maxAnswer, reserve)
+	resp, err := web.ReadBounded(response.Body, response.ContentLength, r.maxResponse, reserve)
 	if err != nil {
-		return nil, 0, fmt.Errorf("read response: %w", maybeDone(err))
+		return nil, 0, fmt.Errorf("read response: %w", maybeExecuted(err))
 	}
-	return answer, response.StatusCode, nil
+	return resp, response.StatusCode, nil
 }
 
-// newRequest returns an HTTP request to node id. Its headers must not be changed.
+// newRequest returns an HTTP request to node id. Its headers are shared and must not be modified.
 func (p *Client) newRequest(ctx context.Context, method, id, address, op string, body io.Reader) *http.Request {
 	r, _ := http.NewRequestWithContext(ctx, method, "", body) // fails only for an invalid method or URL
-	r.URL, r.Host, r.Header = p.url(id, address, web.PeerPath+op), address, p.headers(id)
+	r.URL = p.url(id, address, web.PeerPath+op)
+	r.Host = address
+	r.Header = p.headers(id)
 	return r
 }
 
-// heading is the cached headers of requests to one node, which rarely change.
-type heading struct {
+// headerCache holds the request headers for one peer. They are rebuilt when this node's identity or
+// roster stamp changes, which is rare.
+type headerCache struct {
 	hello   membership.Hello
 	stamp   string
-	headers http.Header // must not be changed
+	headers http.Header // shared between requests; must not be modified
 }
 
-// headers returns the headers of a request to node id. The caller must not change them.
+// headers returns the headers for a request to node id. The caller must not modify them.
 func (p *Client) headers(id string) http.Header {
 	hello := p.Hello()
 	stamp := p.Roster.Stamp()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.links[id]
-	if l != nil && l.heading.hello == hello && l.heading.stamp == stamp {
-		return l.heading.headers
+	if l != nil && l.headerCache.hello == hello && l.headerCache.stamp == stamp {
+		return l.headerCache.headers
 	}
 	headers := http.Header{
 		"Content-Type": {peerType},
-		// A header that is present but empty is not sent, but tells net/http that this request may
-		// be repeated. A peer that has restarted has closed the idle connections here, and that
-		// must not look like a failure.
+		// An empty Idempotency-Key is not sent, but allows net/http to retry the request. A
+		// restarted peer has closed the connections that are still in the idle pool, and that must
+		// not count as a failure.
 		"Idempotency-Key": {},
-		"User-Agent":      {}, // omitted, because it has no information
+		"User-Agent":      {}, // suppresses the default header
 	}
 	headers.Set(headerProtocol, protocol)
 	headers.Set(headerFormat, ownFormat)
@@ -444,21 +477,26 @@ func (p *Client) headers(id string) http.Header {
 	headers.Set(headerRoster, stamp)
 	setHello(headers, hello)
 	if l != nil {
-		l.heading = heading{hello, stamp, headers}
+		l.headerCache = headerCache{hello, stamp, headers}
 	}
 	return headers
 }
 
-// parseAnswer lets decode read the answer to op from c, and merges its roster. If the disk refuses
-// new learners, the node still knows which rosters to count in, so the request succeeds. The
-// exception is a pull: it requires durable knowledge of all nodes to which the other node may have
-// given records.
-func (p *Client) parseAnswer(op string, c *codec, status int, decode func()) error {
-	var theirs error
+// decodeResponse decodes the response in c, either by calling decode or as a remote error, and
+// merges the roster state that follows it.
+//
+// If new learners cannot be saved to disk, the request still succeeds, because learners do not
+// count towards quorums. A pull is the exception: it requires a durable record of every node to
+// which the peer may have sent records.
+func (p *Client) decodeResponse(op string, c *codec, status int, decode func()) error {
+	var remoteErr error
 	if status == http.StatusOK {
 		decode()
-	} else if codeError(c, &theirs); theirs == nil {
-		c.fail("status %d without an error", status)
+	} else {
+		codeError(c, &remoteErr)
+		if remoteErr == nil {
+			c.fail("status %d without an error", status)
+		}
 	}
 	var state []byte
 	codeBytes(c, &state)
@@ -466,12 +504,13 @@ func (p *Client) parseAnswer(op string, c *codec, status int, decode func()) err
 		return err
 	}
 	if len(state) > 0 {
-		if err := p.Roster.Merge(state); err != nil && (op == opPull.op || !errors.Is(err, membership.ErrNotEnrolled)) {
+		err := p.Roster.Merge(state)
+		if err != nil && (op == opPull.op || !errors.Is(err, membership.ErrNotEnrolled)) {
 			return fmt.Errorf("merge roster: %w", err)
 		}
 	}
-	if theirs != nil {
-		p.Roster.Refused(theirs)
+	if remoteErr != nil {
+		p.Roster.Refused(remoteErr)
 	}
-	return theirs
+	return remoteErr
 }

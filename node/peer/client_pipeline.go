@@ -17,106 +17,112 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// A pipeline is a connection between two nodes that carries one request after the other, and
-// answers in any order. It spares each batch the cost of an HTTP request in net/http, which is
-// several times that of the batch itself. It begins as an HTTP request that is upgraded (RFC 9110
-// section 7.8). Then each side sends frames:
+// A pipeline is a connection between two nodes on which the client sends requests without waiting
+// for earlier responses, and the server responds in any order. It avoids the per-request overhead
+// of net/http, which costs several times as much as handling the batch itself. A pipeline starts as
+// an HTTP upgrade request (RFC 9110, section 7.8). After that, both sides send frames (sizes in
+// bytes):
 //
-//	question   length (4) of the rest, tag (8), op, stamp of the client's roster, body
-//	answer     length (4) of the rest, tag (8) of the question, status (2), body
+//	request    length of the rest (4), tag (8), op, client's roster stamp, body
+//	response   length of the rest (4), tag of the request (8), status (2), body
 //
-// Op and stamp are text. Bodies and status are those of the equivalent HTTP request. Clients only
-// use pipelines for the most frequent requests, see pipeFor. Frames are short: longer requests and
-// answers go by HTTP, and so does everything that a pipeline has failed to deliver. An answer with
-// statusAgain asks for that.
+// Integers are big-endian, and op and stamp are length-prefixed strings. The bodies and the status
+// are the same as over HTTP. Only writes, lookups and promises use pipelines; see slotFor. A
+// request falls back to HTTP if the request or its response is too large for a frame, or if the
+// pipeline fails.
 const (
 	pipelineOp   = "pipeline"
-	pipelineName = "snakes-pipeline" // the protocol to which a connection is upgraded
-	// maxFrame is the maximal length, for future releases, too: a node that gets a longer frame
-	// ends the pipeline. maxPiped is the maximal length of a request's body. Batches are shorter,
-	// except for single calls.
+	pipelineName = "snakes-pipeline" // the value of the Upgrade header
+	// maxFrame is the maximum frame length. Future releases must not exceed it, because a node
+	// closes a pipeline on which it receives a longer frame.
 	maxFrame = 1<<20 + 4<<10
-	maxPiped = 1<<20 + 1<<10
-	// statusAgain is the status of an answer without a body, because the body is too long for a
-	// frame.
-	statusAgain = 0
-	// answerHead is the length of an answer before its body.
-	answerHead = 4 + 8 + 2
-	// maxStamp and maxOp are the maximal lengths of these texts.
-	maxStamp, maxOp = 128, 16
-	// lateAnswer is after how long an answer is late for a pipeline. That is just before it is late
-	// for the batcher, so that the next batch uses another pipeline.
-	lateAnswer = lateAfter - lateAfter/20
-	// afterRefusal is for how long a node that has refused a pipeline, or sent an invalid answer,
-	// only gets HTTP requests.
-	afterRefusal = time.Second
+	// maxPipedBody is the maximum length of a request body in a frame. Only a batch that consists
+	// of a single large call exceeds it.
+	maxPipedBody = 1<<20 + 1<<10
+	// statusUseHTTP is sent instead of a response that is too large for a frame. The client then
+	// repeats the request over HTTP.
+	statusUseHTTP = 0
+	// responseHeaderSize is the length of a response frame without its body.
+	responseHeaderSize = 4 + 8 + 2
+	// maxStamp and maxOp are the maximum lengths of the strings in a request frame.
+	maxStamp = 128
+	maxOp    = 16
+	// pipelineLateAfter is how long a request may be pending before its pipeline is replaced. It is
+	// slightly shorter than lateAfter, so that the batch that follows a late one uses a new
+	// connection.
+	pipelineLateAfter = lateAfter - lateAfter/20
+	// upgradeBackoff is how long a peer gets only HTTP requests after a failed upgrade.
+	upgradeBackoff = time.Second
 )
 
-// errNoPipeline is wrapped by errors after which the request may be sent by HTTP, because the
-// pipeline will not answer it.
+// errNoPipeline means that the pipeline will not deliver a response, and that the request should be
+// sent over HTTP.
 var errNoPipeline = errors.New("pipeline failed")
 
-// errNoAnswer is errNoPipeline for a request that may have arrived.
-var errNoAnswer = fmt.Errorf("%w before the response arrived", errNoPipeline)
+// errNoResponse wraps errNoPipeline for a request that may have reached the peer.
+var errNoResponse = fmt.Errorf("%w before the response arrived", errNoPipeline)
 
-// pipe has the current pipeline to one node for one kind of requests. The zero value has none.
-type pipe struct {
+// pipelineSlot holds the current pipeline to one peer for one class of requests. The zero value
+// is an empty slot.
+type pipelineSlot struct {
 	mu      sync.Mutex // guards the fields below
 	current *pipeline  // may be nil
-	without time.Time  // no attempt to open one before this time
+	retryAt time.Time  // no pipeline is opened before this time
 }
 
-// sendPiped sends a request on the current pipeline, or on a new one. If the error wraps
-// errNoPipeline, an HTTP request may succeed. Other errors are those of connecting to the node, or
-// that of ctx.
-func (p *Client) sendPiped(ctx context.Context, pipe *pipe, r *request) (answer []byte, status int, err error) {
-	if len(r.body) > maxPiped {
+// sendPiped sends a request on the slot's pipeline, opening one if necessary. If the error wraps
+// errNoPipeline, the caller should fall back to HTTP. Any other error comes from dialing or from
+// ctx.
+func (p *Client) sendPiped(
+	ctx context.Context, slot *pipelineSlot, r *rawRequest,
+) (resp []byte, status int, err error) {
+	if len(r.body) > maxPipedBody {
 		return nil, 0, errNoPipeline
 	}
-	l, err := p.usablePipeline(ctx, pipe, r.id, r.address)
+	l, err := p.usablePipeline(ctx, slot, r.id, r.address)
 	if err != nil {
 		return nil, 0, err
 	}
-	return l.ask(ctx, r.op, p.Roster.Stamp(), r.body)
+	return l.roundTrip(ctx, r.op, p.Roster.Stamp(), r.body)
 }
 
-// usablePipeline returns a pipeline that can take a request. It opens one if necessary, without
-// waiting for other calls that do so.
-func (p *Client) usablePipeline(ctx context.Context, pipe *pipe, id, address string) (*pipeline, error) {
-	want := terms{address, p.Hello(), p.current.Load()}
-	pipe.mu.Lock()
-	l := pipe.current
-	without := time.Now().Before(pipe.without)
+// usablePipeline returns the slot's pipeline, or opens a new one if it is missing or unusable.
+// Concurrent callers dial independently, and the last one to finish retires the others' pipelines.
+func (p *Client) usablePipeline(ctx context.Context, slot *pipelineSlot, id, address string) (*pipeline, error) {
+	want := pipelineParams{address, p.Hello(), p.current.Load()}
+	slot.mu.Lock()
+	l := slot.current
+	backingOff := time.Now().Before(slot.retryAt)
 	if l != nil && !l.isUsable(want) {
 		l.retire()
-		pipe.current = nil
+		slot.current = nil
 		l = nil
 	}
-	pipe.mu.Unlock()
+	slot.mu.Unlock()
 	switch {
 	case l != nil:
 		return l, nil
-	case without:
+	case backingOff:
 		return nil, errNoPipeline
 	}
 	l, err := p.openPipeline(ctx, id, want)
-	pipe.mu.Lock()
-	defer pipe.mu.Unlock()
+	slot.mu.Lock()
+	defer slot.mu.Unlock()
 	if errors.Is(err, errNoPipeline) {
-		pipe.without = time.Now().Add(afterRefusal)
+		slot.retryAt = time.Now().Add(upgradeBackoff)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if old := pipe.current; old != nil {
+	if old := slot.current; old != nil {
 		old.retire()
 	}
-	pipe.current = l
+	slot.current = l
 	return l, nil
 }
 
 // openPipeline connects to node id and upgrades the connection.
-func (p *Client) openPipeline(ctx context.Context, id string, want terms) (*pipeline, error) {
+func (p *Client) openPipeline(ctx context.Context, id string, want pipelineParams) (*pipeline, error) {
 	request := p.newRequest(ctx, http.MethodGet, id, want.address, pipelineOp, nil)
 	request.Header = request.Header.Clone()
 	request.Header.Set("Connection", "Upgrade")
@@ -125,28 +131,30 @@ func (p *Client) openPipeline(ctx context.Context, id string, want terms) (*pipe
 	if err != nil {
 		return nil, err
 	}
-	// Until the connection is upgraded, only this goroutine uses it.
+	// Interrupt the upgrade if ctx is done. No other goroutine uses the connection yet.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	source := &io.LimitedReader{R: conn, N: web.MaxHeader}
 	reader := bufio.NewReaderSize(source, 16<<10)
 	err = upgradeConn(conn, reader, request, id)
 	if !stop() {
-		err = ctx.Err() // whatever the result, the deadline has passed
+		err = ctx.Err() // the deadline is set, so the connection is unusable even if the upgrade succeeded
 	}
 	if err != nil {
 		_ = conn.Close() // nothing was sent on it
 		return nil, err
 	}
 	source.N = math.MaxInt64
-	l := &pipeline{terms: want, conn: conn, asked: make(map[uint64]pendingQuestion)}
-	p.running.Go(func() { // Close waits for the batch of this call, and so for this goroutine, too
-		defer context.AfterFunc(p.ctx, func() { l.closeWithError(errClosed) })()
-		l.readAnswers(reader)
+	l := &pipeline{pipelineParams: want, conn: conn, pending: make(map[uint64]pendingRequest)}
+	// The batch that is being sent holds a count of p.running, so this cannot race with Close.
+	p.running.Go(func() {
+		stop := context.AfterFunc(p.ctx, func() { l.closeWithError(errClosed) })
+		defer stop()
+		l.readResponses(reader)
 	})
 	return l, nil
 }
 
-// upgradeConn sends request and reads the answer, which must be from node id.
+// upgradeConn sends the upgrade request and checks that node id accepts it.
 func upgradeConn(conn net.Conn, reader *bufio.Reader, request *http.Request, id string) error {
 	if err := request.Write(conn); err != nil {
 		return fmt.Errorf("%w: %w", errNoPipeline, err)
@@ -156,41 +164,42 @@ func upgradeConn(conn net.Conn, reader *bufio.Reader, request *http.Request, id 
 		return fmt.Errorf("%w: %w", errNoPipeline, err)
 	}
 	if response.StatusCode != http.StatusSwitchingProtocols || response.Header.Get("Upgrade") != pipelineName {
-		// The following HTTP request will show the reason.
+		// The HTTP fallback will report the reason.
 		return fmt.Errorf("%w: status %d", errNoPipeline, response.StatusCode)
 	}
-	if err := sentBy(response, id); err != nil {
+	if err := checkResponder(response, id); err != nil {
 		return fmt.Errorf("%w: %w", errNoPipeline, err)
 	}
 	return nil
 }
 
-// terms are the conditions under which a pipeline was opened.
-type terms struct {
+// pipelineParams are the parameters with which a pipeline was opened. They are sent or checked only
+// during the upgrade, so the pipeline must be replaced when one of them changes.
+type pipelineParams struct {
 	address string
 	hello   membership.Hello
-	// proof identifies the credentials with which nodes prove their identity. Renew replaces it.
-	proof *http.Transport
+	// transport identifies the credentials in use, because Renew replaces it when secrets change.
+	transport *http.Transport
 }
 
 // pipeline is the client's side of a pipeline. It is safe for concurrent use.
 type pipeline struct {
-	terms
+	pipelineParams
 	conn net.Conn
 
 	writing sync.Mutex // held while a frame is written
 
 	mu      sync.Mutex // guards the fields below
-	asked   map[uint64]pendingQuestion
-	last    uint64 // tag
-	retired bool   // gets no more requests, and ends with the last answer
-	err     error  // why it has ended, or nil
+	pending map[uint64]pendingRequest
+	last    uint64 // the most recently assigned tag
+	retired bool   // takes no new requests, and closes after the last response
+	err     error  // why the pipeline was closed; nil while it is open
 }
 
-// pendingQuestion is a request without an answer yet.
-type pendingQuestion struct {
-	since  time.Time
-	answer chan pipeReply // has space for the answer
+// pendingRequest is a request that is waiting for its response.
+type pendingRequest struct {
+	since time.Time
+	resp  chan pipeReply // buffered, so that delivery never blocks
 }
 
 type pipeReply struct {
@@ -199,50 +208,52 @@ type pipeReply struct {
 	err    error
 }
 
-// isUsable reports whether the pipeline can take another request: it is open, under the current
-// terms, and no answer is late. If an answer is late, the connection may have died unnoticed.
-func (l *pipeline) isUsable(now terms) bool {
+// isUsable reports whether the pipeline is open, has the wanted parameters, and has no overdue
+// response. An overdue response may mean that the connection has died silently.
+func (l *pipeline) isUsable(want pipelineParams) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.err != nil || l.retired || l.terms != now {
+	if l.err != nil || l.retired || l.pipelineParams != want {
 		return false
 	}
-	for _, q := range l.asked {
-		if time.Since(q.since) >= lateAnswer {
+	for _, q := range l.pending {
+		if time.Since(q.since) >= pipelineLateAfter {
 			return false
 		}
 	}
 	return true
 }
 
-// retire ends the pipeline once all requests are answered.
+// retire closes the pipeline as soon as it has no pending requests.
 func (l *pipeline) retire() {
 	l.mu.Lock()
 	l.retired = true
-	idle := len(l.asked) == 0
+	idle := len(l.pending) == 0
 	l.mu.Unlock()
 	if idle {
 		l.closeWithError(errNoPipeline)
 	}
 }
 
-// frameBuffers has buffers for questions, which are needed only while the frame is written.
+// frameBuffers pools the buffers in which request frames are assembled.
 var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// maxCopiedBody is the size up to which a body is copied into its frame, which saves a system call.
+// maxCopiedBody is the largest body that is copied into the frame buffer to save a system call.
 const maxCopiedBody = 64 << 10
 
-// ask sends a request and waits for the answer. The deadline of ctx also limits the time for
-// sending.
-func (l *pipeline) ask(ctx context.Context, op, stamp string, body []byte) ([]byte, int, error) {
-	q := pendingQuestion{time.Now(), make(chan pipeReply, 1)}
-	tag, err := l.addQuestion(q)
+// roundTrip sends a request and waits for the response. The deadline of ctx also applies to writing
+// the frame.
+func (l *pipeline) roundTrip(ctx context.Context, op, stamp string, body []byte) ([]byte, int, error) {
+	q := pendingRequest{time.Now(), make(chan pipeReply, 1)}
+	tag, err := l.addPending(q)
 	if err != nil {
 		return nil, 0, err
 	}
 	buffer := frameBuffers.Get().(*[]byte)
-	frame := binary.BigEndian.AppendUint64(append((*buffer)[:0], 0, 0, 0, 0), tag)
-	frame = appendText(appendText(frame, op), stamp)
+	frame := append((*buffer)[:0], 0, 0, 0, 0) // placeholder for the length
+	frame = binary.BigEndian.AppendUint64(frame, tag)
+	frame = appendText(frame, op)
+	frame = appendText(frame, stamp)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4+len(body)))
 	if len(body) <= maxCopiedBody {
 		frame = append(frame, body...)
@@ -252,35 +263,36 @@ func (l *pipeline) ask(ctx context.Context, op, stamp string, body []byte) ([]by
 	*buffer = frame
 	frameBuffers.Put(buffer)
 	select {
-	case a := <-q.answer:
-		if a.err == nil && a.status == statusAgain {
-			a.err = errNoAnswer
+	case a := <-q.resp:
+		if a.err == nil && a.status == statusUseHTTP {
+			a.err = errNoResponse
 		}
 		return a.body, a.status, a.err
 	case <-ctx.Done():
-		l.removeQuestion(tag)
-		// The request may never have arrived; net/http also closes the connection in this case.
+		l.removePending(tag)
+		// The connection may be dead, so stop using it, as net/http does after a cancellation.
 		l.retire()
 		return nil, 0, ctx.Err()
 	}
 }
 
-func (l *pipeline) addQuestion(q pendingQuestion) (tag uint64, err error) {
+// addPending registers a pending request and returns its tag.
+func (l *pipeline) addPending(q pendingRequest) (tag uint64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
 		return 0, fmt.Errorf("%w: %w", errNoPipeline, l.err)
 	}
 	l.last++
-	l.asked[l.last] = q
+	l.pending[l.last] = q
 	return l.last, nil
 }
 
-// writeFrame sends a frame that consists of start and rest, or ends the pipeline. rest may be empty.
+// writeFrame writes start followed by rest, which may be empty. On error it closes the pipeline.
 func (l *pipeline) writeFrame(ctx context.Context, start, rest []byte) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	deadline, _ := ctx.Deadline() // without one it is the zero time
+	deadline, _ := ctx.Deadline() // the zero time means no deadline
 	err := l.conn.SetWriteDeadline(deadline)
 	if err == nil {
 		_, err = l.conn.Write(start)
@@ -289,24 +301,25 @@ func (l *pipeline) writeFrame(ctx context.Context, start, rest []byte) {
 		_, err = l.conn.Write(rest)
 	}
 	if err != nil {
-		l.closeWithError(err) // before another frame follows an incomplete one
+		l.closeWithError(err) // no frame may follow a partial one
 	}
 }
 
-// removeQuestion removes a request, and returns it if it was still pending.
-func (l *pipeline) removeQuestion(tag uint64) (q pendingQuestion, asked bool) {
+// removePending unregisters a request and returns it if it was still pending. It closes a retired
+// pipeline that has no requests left.
+func (l *pipeline) removePending(tag uint64) (q pendingRequest, pending bool) {
 	l.mu.Lock()
-	q, asked = l.asked[tag]
-	delete(l.asked, tag)
-	last := l.retired && len(l.asked) == 0
+	q, pending = l.pending[tag]
+	delete(l.pending, tag)
+	last := l.retired && len(l.pending) == 0
 	l.mu.Unlock()
 	if last {
 		l.closeWithError(errNoPipeline)
 	}
-	return q, asked
+	return q, pending
 }
 
-// closeWithError ends the pipeline, and all pending requests with an error.
+// closeWithError closes the pipeline and fails all pending requests with errNoResponse.
 func (l *pipeline) closeWithError(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -314,17 +327,17 @@ func (l *pipeline) closeWithError(err error) {
 		return
 	}
 	l.err = err
-	_ = l.conn.Close() // which also ends readAnswers
-	for _, q := range l.asked {
-		q.answer <- pipeReply{err: fmt.Errorf("%w: %w", errNoAnswer, err)}
+	_ = l.conn.Close() // also stops readResponses
+	for _, q := range l.pending {
+		q.resp <- pipeReply{err: fmt.Errorf("%w: %w", errNoResponse, err)}
 	}
-	clear(l.asked)
+	clear(l.pending)
 }
 
-// readAnswers delivers the answers until the connection ends.
-func (l *pipeline) readAnswers(r *bufio.Reader) {
+// readResponses delivers responses to their pending requests until the connection is closed.
+func (l *pipeline) readResponses(r *bufio.Reader) {
 	for {
-		head, err := r.Peek(answerHead)
+		head, err := r.Peek(responseHeaderSize)
 		if err != nil {
 			l.closeWithError(err)
 			return
@@ -332,18 +345,18 @@ func (l *pipeline) readAnswers(r *bufio.Reader) {
 		length := binary.BigEndian.Uint32(head)
 		tag := binary.BigEndian.Uint64(head[4:])
 		status := binary.BigEndian.Uint16(head[12:])
-		if length < answerHead-4 || length > maxFrame {
+		if length < responseHeaderSize-4 || length > maxFrame {
 			l.closeWithError(fmt.Errorf("%w: response of %d bytes", web.ErrBadMessage, length))
 			return
 		}
-		_, _ = r.Discard(answerHead) // cannot fail after Peek
-		body := make([]byte, length-(answerHead-4))
+		_, _ = r.Discard(responseHeaderSize) // cannot fail after Peek
+		body := make([]byte, length-(responseHeaderSize-4))
 		if _, err := io.ReadFull(r, body); err != nil {
 			l.closeWithError(err)
 			return
 		}
-		if q, asked := l.removeQuestion(tag); asked {
-			q.answer <- pipeReply{status: int(status), body: body}
+		if q, pending := l.removePending(tag); pending {
+			q.resp <- pipeReply{status: int(status), body: body}
 		}
 	}
 }

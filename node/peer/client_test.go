@@ -239,7 +239,7 @@ func TestPeerRequestsCarryWhatTheReplicaAnswers(t *testing.T) {
 	buckets := make([]uint64, replication.DigestBuckets)
 	buckets[4095] = 7
 	p.replica.buckets = func() []uint64 { return buckets }
-	if got, err := ask(ctx, p.asking, opBuckets, idB, nothing{}); err != nil || !slices.Equal(got, buckets) {
+	if got, err := invoke(ctx, p.asking, opBuckets, idB, nothing{}); err != nil || !slices.Equal(got, buckets) {
 		t.Errorf("buckets: got %d of them, %v, want %d", len(got), err, len(buckets))
 	}
 	held := []replication.Held{{Key: "foo", Version: someVersion(1)}, {Key: "bar", Version: someVersion(2), Deleted: true}}
@@ -249,10 +249,10 @@ func TestPeerRequestsCarryWhatTheReplicaAnswers(t *testing.T) {
 		}
 		return held
 	}
-	if got, err := ask(ctx, p.asking, opContents, idB, []int{0, 4095}); err != nil || !slices.Equal(got, held) {
+	if got, err := invoke(ctx, p.asking, opContents, idB, []int{0, 4095}); err != nil || !slices.Equal(got, held) {
 		t.Errorf("contents: got %v, %v, want %v", got, err, held)
 	}
-	if _, err := ask(ctx, p.asking, opContents, idB, []int{replication.DigestBuckets}); !errors.Is(err, web.ErrBadMessage) {
+	if _, err := invoke(ctx, p.asking, opContents, idB, []int{replication.DigestBuckets}); !errors.Is(err, web.ErrBadMessage) {
 		t.Errorf("contents of a bucket that there is not: got %v, want errBadMessage", err)
 	}
 

@@ -13,25 +13,26 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// codec writes a message, or reads one. Each form has one function, code and its name, that serves
-// both: it codes the parts in their order.
+// codec encodes or decodes a message. Each wire type has a single function, named codeX, that
+// serves both directions by visiting the fields in wire order. The encoder and the decoder
+// therefore cannot diverge.
 //
-// What is written may be in use elsewhere, so these functions only change it while reading. What
-// was read shares the memory of data. Reading allocates in proportion to data, whatever that
-// claims.
+// A value that is being encoded may be in use elsewhere, so these functions modify their argument
+// only when decoding. Decoded byte slices alias data. Decoding allocates memory in proportion to
+// len(data), regardless of the lengths that the input claims.
 type codec struct {
-	data    []byte // what is written, or what is left to read
-	writing bool
-	err     error // the first one of reading, after which data is empty
-	// clock observes all timestamps that are read, unless it is nil.
+	data    []byte // the output so far, or the remaining input
+	writing bool   // true when encoding
+	err     error  // the first decoding error; data is empty once it is set
+	// clock, if not nil, observes every decoded timestamp.
 	clock *version.Clock
-	// repeated: data answers a question that may have arrived before.
+	// repeated is set if data is the response to a request that may have arrived twice.
 	repeated bool
-	// contentType is the one that was read last.
+	// contentType is the most recently decoded content type.
 	contentType string
 }
 
-// checkEnd returns the first error of reading, or one if anything is left.
+// checkEnd returns the first decoding error, or an error if input remains.
 func (c *codec) checkEnd() error {
 	if len(c.data) > 0 {
 		c.fail("%d trailing bytes", len(c.data))
@@ -39,7 +40,8 @@ func (c *codec) checkEnd() error {
 	return c.err
 }
 
-// fail ends reading. It does nothing while writing, because nodes only have valid records.
+// fail records a decoding error and discards the remaining input. It does nothing when encoding,
+// because a node holds only valid records.
 func (c *codec) fail(format string, args ...any) {
 	if c.writing {
 		return
@@ -50,7 +52,7 @@ func (c *codec) fail(format string, args ...any) {
 	c.data = nil
 }
 
-// check fails with the error of valid, which is about what was read without one.
+// check validates a decoded value, unless decoding has already failed.
 func (c *codec) check(valid func() error) {
 	if c.writing || c.err != nil {
 		return
@@ -60,14 +62,14 @@ func (c *codec) check(valid func() error) {
 	}
 }
 
-// grow makes room for writing n more bytes.
+// grow reserves capacity for n more bytes of output.
 func (c *codec) grow(n int) {
 	if c.writing {
 		c.data = slices.Grow(c.data, n)
 	}
 }
 
-// take reads n bytes.
+// take consumes n bytes of input. It fails and returns nil if fewer remain.
 func (c *codec) take(n uint64) []byte {
 	if n > uint64(len(c.data)) {
 		c.fail("truncated")
@@ -78,8 +80,8 @@ func (c *codec) take(n uint64) []byte {
 	return taken
 }
 
-// codeNumber codes a number from 0 to most in as few bytes as it needs.
-func codeNumber[N ~int | ~int64 | ~uint64](c *codec, n *N, most uint64) {
+// codeNumber encodes or decodes a number in the range [0, limit] as a uvarint.
+func codeNumber[N ~int | ~int64 | ~uint64](c *codec, n *N, limit uint64) {
 	if c.writing {
 		c.data = binary.AppendUvarint(c.data, uint64(*n))
 		return
@@ -88,15 +90,15 @@ func codeNumber[N ~int | ~int64 | ~uint64](c *codec, n *N, most uint64) {
 	switch {
 	case size <= 0:
 		c.fail("truncated, or a number overflows 64 bits")
-	case read > most:
-		c.fail("number %d exceeds the limit of %d", read, most)
+	case read > limit:
+		c.fail("number %d exceeds the limit of %d", read, limit)
 	default:
 		c.data = c.data[size:]
 		*n = N(read)
 	}
 }
 
-// codeFixed codes a number in 8 bytes.
+// codeFixed encodes or decodes a number as 8 big-endian bytes.
 func codeFixed[N ~int64 | ~uint64](c *codec, n *N) {
 	if c.writing {
 		c.data = binary.BigEndian.AppendUint64(c.data, uint64(*n))
@@ -105,7 +107,8 @@ func codeFixed[N ~int64 | ~uint64](c *codec, n *N) {
 	}
 }
 
-// codeFlags codes up to 8 flags in a byte, the first one in its lowest bit.
+// codeFlags encodes or decodes up to 8 flags as one byte, with the first flag in the lowest bit.
+// Unknown bits are a decoding error.
 func codeFlags(c *codec, flags ...*bool) {
 	if c.writing {
 		var all byte
@@ -125,12 +128,12 @@ func codeFlags(c *codec, flags ...*bool) {
 	}
 }
 
-// appendText writes a length, and so many bytes.
+// appendText appends text to data, prefixed with its length as a uvarint.
 func appendText[T string | []byte](data []byte, text T) []byte {
 	return append(binary.AppendUvarint(data, uint64(len(text))), text...)
 }
 
-// codeBytes codes a length, and so many bytes.
+// codeBytes encodes or decodes a length-prefixed byte slice.
 func codeBytes(c *codec, b *[]byte) {
 	if c.writing {
 		c.data = appendText(c.data, *b)
@@ -141,25 +144,26 @@ func codeBytes(c *codec, b *[]byte) {
 	*b = c.take(n)
 }
 
-// codeText codes a text of up to most bytes like codeBytes.
-func codeText(c *codec, text *string, most int) {
+// codeText encodes or decodes a length-prefixed string of at most limit bytes.
+func codeText(c *codec, text *string, limit int) {
 	if c.writing {
 		c.data = appendText(c.data, *text)
 		return
 	}
 	var n uint64
-	codeNumber(c, &n, uint64(most))
-	if taken := c.take(n); string(taken) != *text { // a comparison takes no memory
+	codeNumber(c, &n, uint64(limit))
+	if taken := c.take(n); string(taken) != *text { // avoids an allocation if the text is unchanged
 		*text = string(taken)
 	}
 }
 
-// codeList codes how many items there are, and each of them. An item has at least size bytes.
-func codeList[T any](c *codec, items *[]T, size int, codeItem func(*codec, *T)) {
+// codeList encodes or decodes a count followed by the items. minSize is the smallest encoded size
+// of an item, which lets the decoder reject an impossible count before allocating.
+func codeList[T any](c *codec, items *[]T, minSize int, codeItem func(*codec, *T)) {
 	n := len(*items)
 	codeNumber(c, &n, math.MaxInt)
 	if !c.writing {
-		if n > len(c.data)/size {
+		if n > len(c.data)/minSize {
 			c.fail("claims %d items in %d bytes", n, len(c.data))
 			n = 0
 		}
@@ -175,7 +179,7 @@ func codeKey(c *codec, key *string) {
 	c.check(func() error { return replication.ValidKey(*key) })
 }
 
-// codeTimestamp codes a timestamp in 12 bytes.
+// codeTimestamp encodes or decodes a timestamp as 12 bytes.
 func codeTimestamp(c *codec, t *version.Timestamp) {
 	codeFixed(c, &t.Wall)
 	if c.writing {
@@ -185,12 +189,13 @@ func codeTimestamp(c *codec, t *version.Timestamp) {
 	if b := c.take(4); b != nil {
 		t.Logical = binary.BigEndian.Uint32(b)
 	}
-	if c.check(t.Valid); c.err == nil && c.clock != nil {
+	c.check(t.Valid)
+	if c.err == nil && c.clock != nil {
 		c.clock.Observe(*t)
 	}
 }
 
-// codeVersion codes the version of a write in version.Size bytes.
+// codeVersion encodes or decodes the version of a write as version.Size bytes.
 func codeVersion(c *codec, v *version.Version) {
 	codeTimestamp(c, &v.Timestamp)
 	codeFixed(c, &v.Origin)
@@ -200,7 +205,7 @@ func codeVersion(c *codec, v *version.Version) {
 	}
 }
 
-// codeSeen codes a seen set. nil is written like an empty one.
+// codeSeen encodes or decodes a seen set. A nil set is encoded as an empty set.
 func codeSeen(c *codec, set **seen.Set) {
 	if c.writing {
 		c.data, _ = cmp.Or(*set, new(seen.Set)).AppendBinary(c.data) // the error is always nil

@@ -22,21 +22,21 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// dialTime limits the time for connecting, and then the time for the TLS handshake. A peer on the
-// same network answers in milliseconds, and one that is gone should not delay a request for longer
-// than a silent one does.
-const dialTime = replication.DefaultSilence
+// dialTimeout applies separately to connecting and to the TLS handshake. A peer on the same network
+// responds within milliseconds, and an unreachable peer should not delay a request for longer than
+// an unresponsive one does.
+const dialTimeout = replication.DefaultSilence
 
-// connections has the kept-alive connections to other nodes. With an identity they use TLS, and
-// each leads to the one node for which it was made: the pool of net/http uses the host of a URL as
-// key, so url includes the node id in the host. Otherwise a request for the previous node at an
-// address could use the connection to its successor.
+// connections is the pool of keep-alive connections to peers. With an identity, the connections use
+// TLS, and each is bound to the node that it was authenticated for. net/http keys its pool by URL
+// host, so the url method puts the node ID in the host. Otherwise a request for a node that used to
+// have an address could reuse a connection to the node that has it now.
 type connections struct {
-	identity *secret.Identity // nil without a secret
-	logger   hclog.Logger
-	current  atomic.Pointer[http.Transport]
-	small    *http.Transport // for requests in small packets, each with its own connection
-	unproven sync.Map        // ids, or addresses, of nodes for which a failed proof was logged
+	identity     *secret.Identity // nil without a secret
+	logger       hclog.Logger
+	current      atomic.Pointer[http.Transport]
+	small        *http.Transport // for small-packet probes; uses a new connection per request
+	authFailures sync.Map        // IDs or addresses whose authentication failure has been logged
 }
 
 func newConnections(identity *secret.Identity, logger hclog.Logger) *connections {
@@ -50,28 +50,30 @@ func newConnections(identity *secret.Identity, logger hclog.Logger) *connections
 	return c
 }
 
-var dialer = net.Dialer{Timeout: dialTime, KeepAlive: 15 * time.Second}
+var dialer = net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}
 
-// smallSegment is a size of TCP segments that every IPv4 network delivers, see RFC 9293 section
-// 3.7.1.
+// smallSegment is a TCP segment size that every IPv4 network delivers. See RFC 9293, section 3.7.1.
 const smallSegment = 536
 
-// smallPackets is the context key for requests that are sent, and answered, in small packets.
+// smallPackets is the context key that limits a request and its response to smallSegment.
+// LinkProber uses it to detect MTU problems.
 type smallPackets struct{}
 
-func inSmallPackets(ctx context.Context) context.Context {
+func withSmallPackets(ctx context.Context) context.Context {
 	return context.WithValue(ctx, smallPackets{}, true)
 }
 
-func areSmall(ctx context.Context) bool { return ctx.Value(smallPackets{}) != nil }
+func usesSmallPackets(ctx context.Context) bool { return ctx.Value(smallPackets{}) != nil }
 
-// dialTCP returns a connection that sends nothing after it is closed. By default the kernel
-// continues to send buffered data for minutes. A write that was given up long ago could then arrive
-// after the tombstone of a later deletion was dropped.
+// dialTCP returns a connection that discards unsent data when it is closed. By default the kernel
+// keeps retransmitting buffered data for minutes. A long-abandoned write could then arrive after
+// the tombstone of a later delete was purged, and resurrect the key.
 func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 	d := dialer
-	if areSmall(ctx) { // net/http dials with the values of the request's context
-		d.Control = func(_, _ string, conn syscall.RawConn) error { return limitSegments(conn, smallSegment) }
+	if usesSmallPackets(ctx) { // net/http dials with the values of the request's context
+		d.Control = func(_, _ string, conn syscall.RawConn) error {
+			return limitSegments(conn, smallSegment)
+		}
 	}
 	conn, err := d.DialContext(ctx, network, address)
 	if err != nil {
@@ -86,12 +88,14 @@ func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 
 func (c *connections) newTransport() *http.Transport {
 	return &http.Transport{
-		// Proxy stays nil, because proxies in the environment are for external addresses.
-		DialContext:         dialTCP,
-		DialTLSContext:      func(ctx context.Context, _, host string) (net.Conn, error) { return c.dial(ctx, host) },
+		// Proxy stays nil, because proxy environment variables are meant for external hosts.
+		DialContext: dialTCP,
+		DialTLSContext: func(ctx context.Context, _, host string) (net.Conn, error) {
+			return c.dial(ctx, host)
+		},
 		MaxIdleConnsPerHost: 256, // the number of concurrent requests under load
-		// Half of the server's timeout, so that this side closes idle connections, and no request
-		// uses one that is just being closed.
+		// This is half of the server's idle timeout, so that the client closes idle connections
+		// first and never picks one that the server is closing.
 		IdleConnTimeout:        web.IdleTime / 2,
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: web.MaxHeader,
@@ -100,26 +104,27 @@ func (c *connections) newTransport() *http.Transport {
 	}
 }
 
-// protected is a TLS connection that closes like one without TLS. crypto/tls sends an alert on
-// Close, and waits for up to 5 s if the peer reads nothing.
-type protected struct{ *tls.Conn }
+// tlsConn is a TLS connection whose Close does not block. tls.Conn.Close sends an alert first,
+// which takes up to 5 s if the peer is not reading.
+type tlsConn struct{ *tls.Conn }
 
 // Close implements net.Conn.
-func (p protected) Close() error { return p.NetConn().Close() }
+func (p tlsConn) Close() error { return p.NetConn().Close() }
 
 // url returns the URL of path on node id at address.
 func (c *connections) url(id, address, path string) *url.URL {
 	if c.identity == nil {
 		return &url.URL{Scheme: "http", Host: address, Path: path}
 	}
-	host, port, _ := net.SplitHostPort(address) // if it fails, so does dialing ""
+	host, port, _ := net.SplitHostPort(address) // an invalid address makes the dial fail later
 	return &url.URL{Scheme: "https", Host: net.JoinHostPort(id+"."+host, port), Path: path}
 }
 
-// dial connects to the node that the host of a URL names, and verifies the identity of both sides.
+// dial opens a mutually authenticated TLS connection. host has the form ID.HOST:PORT, as built by
+// url. An empty ID accepts any node of the cluster.
 func (c *connections) dial(ctx context.Context, host string) (net.Conn, error) {
 	id, address, _ := strings.Cut(host, ".")
-	if strings.HasPrefix(id, "[") { // an IPv6 host has brackets around all of it
+	if strings.HasPrefix(id, "[") { // for IPv6, the brackets also enclose the ID
 		id = id[1:]
 		address = "[" + address
 	}
@@ -127,7 +132,7 @@ func (c *connections) dial(ctx context.Context, host string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn := tls.Client(tcp, c.identity.Client(id))
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -135,25 +140,25 @@ func (c *connections) dial(ctx context.Context, host string) (net.Conn, error) {
 		if errors.Is(err, secret.ErrOtherNode) {
 			return nil, fmt.Errorf("%w: %w", web.ErrMisdirected, err)
 		}
-		c.logUnproven(ctx, id, address, err)
+		c.logAuthFailure(ctx, id, address, err)
 		return nil, fmt.Errorf("authenticate as nodes of the same cluster: %w", err)
 	}
-	c.unproven.Delete(id)
-	return protected{conn}, nil
+	c.authFailures.Delete(id)
+	return tlsConn{conn}, nil
 }
 
-// identifyNode returns the id of the node at address, after both sides have proven their identity.
+// identifyNode returns the ID that the node at address proves in a TLS handshake.
 func (c *connections) identifyNode(ctx context.Context, address string) (id string, err error) {
 	conn, err := c.dial(ctx, "."+address)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
-	state := conn.(protected).ConnectionState()
+	state := conn.(tlsConn).ConnectionState()
 	return c.identity.Peer(&state)
 }
 
-// dialPeer connects to the node of a URL returned by url, as RoundTrip would.
+// dialPeer opens an unpooled connection for a URL that url returned.
 func (c *connections) dialPeer(ctx context.Context, to *url.URL) (net.Conn, error) {
 	if c.identity == nil {
 		return dialTCP(ctx, "tcp", to.Host)
@@ -161,32 +166,34 @@ func (c *connections) dialPeer(ctx context.Context, to *url.URL) (net.Conn, erro
 	return c.dial(ctx, to.Host)
 }
 
-// logUnproven logs, once for each node, why it did not accept a connection although it answers.
-func (c *connections) logUnproven(ctx context.Context, id, address string, err error) {
+// logAuthFailure logs a failed handshake, once per peer until a handshake succeeds.
+func (c *connections) logAuthFailure(ctx context.Context, id, address string, err error) {
 	if ctx.Err() != nil {
-		return // the node is slow, for example frozen, which says nothing about its identity
+		return // a timeout means that the peer is slow or frozen, not that its credentials are wrong
 	}
-	if _, said := c.unproven.LoadOrStore(cmp.Or(id, address), true); !said {
-		c.logger.Warn("cannot authenticate a node; check that all nodes have the same --secret-file and that their clocks agree",
+	if _, logged := c.authFailures.LoadOrStore(cmp.Or(id, address), true); !logged {
+		c.logger.Warn(
+			"cannot authenticate a node; check that all nodes have the same --secret-file and that their clocks agree",
 			"id", id, "address", address, "error", err)
 	}
 }
 
 // RoundTrip implements http.RoundTripper.
 func (c *connections) RoundTrip(r *http.Request) (*http.Response, error) {
-	if areSmall(r.Context()) {
+	if usesSmallPackets(r.Context()) {
 		return c.small.RoundTrip(r)
 	}
 	return c.current.Load().RoundTrip(r)
 }
 
-// Renew makes all later requests use new connections. Existing ones are closed when their requests
-// are answered.
+// Renew makes all later requests use new connections, which authenticate with the current secrets.
+// Existing connections are closed once their requests complete.
 func (c *connections) Renew() {
-	c.unproven.Clear()
-	// The old transport gets no more requests, so it keeps no idle connection.
+	c.authFailures.Clear()
+	// The old transport receives no more requests, so it also closes connections that become idle
+	// later.
 	c.current.Swap(c.newTransport()).CloseIdleConnections()
 }
 
-// CloseIdleConnections closes the connections without a request.
+// CloseIdleConnections closes the pooled connections that are not in use.
 func (c *connections) CloseIdleConnections() { c.current.Load().CloseIdleConnections() }

@@ -1,22 +1,52 @@
-// Package peer implements both ends of the traffic between nodes. A Client implements
-// replication.Peers, a Server provides the matching routes, and a LinkProber diagnoses why two
-// nodes cannot reach each other.
+// Package peer implements both ends of the RPC protocol between nodes. A Client sends requests and
+// implements replication.Peers and membership.Link. A Server handles those requests under /-/peer/,
+// on the same port as the client API. A LinkProber diagnoses why two nodes cannot reach each other.
 //
-// The package is meant only for the other packages of a node and may change with them. Its wire
+// The package only transports requests. Package replication defines their meaning, package
+// membership decides which nodes may send them, and package web enforces the limits that apply to
+// every HTTP request.
+//
+// The Go API is meant only for the other packages of a node and may change with them. The wire
 // format must stay compatible, because nodes of two releases can run in one cluster.
-//
-// Package replication defines the meaning of the requests, and package membership decides which
-// nodes may send them. Package web enforces the limits that apply to every sender, whether or not
-// it is a node.
 //
 // # Terms
 //
-//   - batcher: the queue for one kind of call (writes, lookups, fetches or promises) to one node.
-//   - batch: writes or lookups that are sent to one node together.
-//   - pipeline: a connection between two nodes that was upgraded from HTTP and carries batches as
-//     frames.
-//   - link: the network path to another node and back. A cause is the reason why a link does not
-//     work; see LinkProber.
+//   - peer: another node. Peers are addressed by node ID, because network addresses are reused.
+//   - op: the name of a request type, such as "write" or "lookup". messages.go lists all ops.
+//   - lookup, fetch: a lookup returns only the metadata of a record, such as its version. A fetch
+//     returns the whole record.
+//   - promise: the prepare phase of a conditional write (CASPaxos). Its op is named "fence".
+//   - call: one write, lookup, fetch or promise that a coordinator starts with a Begin method. Its
+//     result is delivered to a callback.
+//   - batch: calls of one kind that are sent to one peer in a single request.
+//   - batcher: the queue that combines calls into batches. There is one per peer and kind of call.
+//   - pipeline: a connection that was upgraded from HTTP and multiplexes batches as binary frames.
+//   - roster stamp: a short fingerprint of a node's copy of the roster, comparable to an ETag.
+//   - link: the network path to a peer and back. A cause is the reason why a link does not work.
+//
+// # The path of a write
+//
+//  1. The coordinator calls Client.BeginWrite, which queues the call in the peer's write batcher
+//     and returns without blocking.
+//  2. If no batch is in flight, the call is sent immediately. Otherwise it is sent in the next
+//     batch, together with the other calls that arrive in the meantime (batcher.go).
+//  3. The batch is encoded (messages.go, codec.go) and sent as a frame on a pipeline
+//     (client_pipeline.go). If it is too large for a frame, or the pipeline fails, it is sent as an
+//     HTTP POST with the same body (client.go).
+//  4. The peer's Server checks the sender, decodes the batch and passes it to the replica, which
+//     returns one outcome per record (server.go, server_pipeline.go). If the request's roster stamp
+//     differs from the peer's, the peer appends its roster state to the response.
+//  5. The Client decodes the response, advances its clock, merges the roster state, and passes
+//     each call's outcomes to its callback.
+//
+// Lookups and promises take the same path, on a second pipeline. Fetches are queued too, but each
+// is sent as a separate POST. All other requests, such as those of catch-up and membership, are
+// plain blocking POSTs.
+//
+// Headers identify the sender, its cluster and the intended receiver (hello.go). A node rejects
+// requests that are addressed to another node, or that come from another cluster or a removed node.
+// Membership messages are the exception: any node may send them, and package membership decides how
+// to respond. With a cluster secret, all connections use mutual TLS (connections.go).
 //
 // # Invariants
 //
@@ -25,7 +55,8 @@
 //   - A request takes effect only on the node that it is addressed to, and a response counts only
 //     if it comes from that node.
 //   - Before the caller sees a response or a remote error, this node has merged the roster state
-//     that the other node had after handling the request. If the merge fails, the call fails.
+//     that the peer had after handling the request. If the merge fails, the call fails. Membership
+//     messages carry no such state, and Client.decodeResponse describes one exception for learners.
 //   - The clock has observed the timestamps in a response before the caller sees them.
 //   - With a secret, a request under /-/peer/ gets only a 403 unless it arrived over TLS from the
 //     node that it names as its sender. Likewise, no request is sent to a node that has not proven
@@ -33,44 +64,24 @@
 //
 // For calls that share a batch:
 //
-//   - A lookup returns the other node's state from after the lookup started, and a write is
-//     acknowledged only once it is durable there. Calls share requests, never responses.
+//   - A lookup returns the peer's state from after the lookup started, and a write is acknowledged
+//     only once it is durable there. A call never joins a request that has already been sent.
 //   - Each call has its own outcome and its own deadline, and does not affect the other calls.
 //   - A call that was not sent fails with replication.ErrNotSent and does not count as a failure of
-//     the other node.
-//   - A pipeline is only an optimization. Anything that it fails to deliver is sent as an HTTP
-//     request.
-//
-// # Protocol
-//
-// Requests under /-/peer/ are POSTs with compact bodies, except for the request that opens a
-// pipeline. messages.go describes each request once, and the Client, the Server and both directions
-// of the codec follow that description.
-//
-// Writes and lookups go through batchers. A lone call is sent immediately, and calls that arrive
-// while a batch is in flight are sent with the next batch. Batches travel on pipelines; see
-// client_pipeline.go.
-//
-// Headers identify the sender, its cluster and the intended receiver. A node rejects requests that
-// are addressed to another node or come from a removed node. Only roster messages are accepted from
-// any node, and package membership decides how to respond to them.
+//     the peer.
+//   - A pipeline is only an optimization. A request that it fails to deliver is sent over HTTP.
 //
 // # Failure handling
 //
-//   - If the other node is down, hangs, sends invalid responses, is not the expected node, or
-//     speaks a different protocol, the call fails with an error that names the problem. The call's
-//     context bounds the wait.
+//   - If the peer is down, hangs, sends invalid responses, is not the expected node, or speaks a
+//     different protocol, the call fails with an error that names the problem. The call's context
+//     or deadline bounds the wait.
 //   - A closed idle connection causes no error. Every request is idempotent, so the transport
-//     retries it.
-//   - If the other node fails to prove its identity, this is logged once, with the likely reason.
-//     Failed handshakes on the accepting side are logged at debug level, because anyone can cause
-//     them.
-//   - If the other node is unresponsive, a batch blocks later batches for 950 ms and times out
-//     after 10 s. When the queue for a node is full, further calls are rejected immediately, and
-//     catch-up delivers the records later. Calls to other nodes are unaffected.
-//
-// # Files
-//
-// In dependency order: linkprober, server_pipeline, server, link, client_pipeline, client, batcher,
-// sentinel, messages, codec, hello, connections, segments.
+//     retries it. A request can therefore arrive twice, which Outcome.Twice reports to the
+//     coordinator.
+//   - If the peer fails to prove its identity, this is logged once, with the likely reason. Failed
+//     handshakes on the accepting side are logged at debug level, because anyone can cause them.
+//   - If the peer is unresponsive, a batch blocks later batches for 950 ms and times out after 10
+//     s. When the queue for a peer is full, further calls are rejected immediately, and catch-up
+//     delivers the records later. Calls to other peers are unaffected.
 package peer

@@ -19,43 +19,47 @@ const (
 	protocol = "1"
 )
 
-// The headers between nodes. A request names its sender and the intended receiver, an answer its
-// sender.
+// These are the headers of the peer protocol. A request identifies its sender and the intended
+// receiver. A response identifies its sender.
 const (
 	headerProtocol = "Snakes-Protocol"
-	headerFrom     = "Snakes-From"    // node id
-	headerTo       = "Snakes-To"      // node id
-	headerCluster  = "Snakes-Cluster" // cluster id, empty while joining
+	headerFrom     = "Snakes-From"    // node ID
+	headerTo       = "Snakes-To"      // node ID
+	headerCluster  = "Snakes-Cluster" // cluster ID, empty while joining
 	headerAddress  = "Snakes-Address" // HOST:PORT
-	headerOrigin   = "Snakes-Origin"  // hexadecimal
-	headerRoster   = "Snakes-Roster"  // stamp
-	// headerFormat is the highest format of records that the sender knows. Nodes refuse others that
-	// say nothing, as those of preview 1 do.
+	headerOrigin   = "Snakes-Origin"  // the origin of the sender's writes, in hexadecimal
+	headerRoster   = "Snakes-Roster"  // the sender's Roster.Stamp
+	// headerFormat is the highest record format that the sender supports. Nodes that omit it, as
+	// preview 1 does, are rejected.
 	headerFormat = "Snakes-Format"
 )
 
 var ownFormat = strconv.Itoa(replication.Format)
 
-// checkFormat returns an error if the headers are from a node that does not know all records.
+// checkFormat returns an error if the headers come from a node that is too old to support the
+// current record format.
 func checkFormat(h http.Header) error {
 	if h.Get(headerFormat) == "" {
-		return fmt.Errorf("%w: node %.40s runs preview 1 (commit e7419cd); upgrade it to preview 2 (commit 8d16b80) first",
+		return fmt.Errorf(
+			"%w: node %.40s runs preview 1 (commit e7419cd); upgrade it to preview 2 (commit 8d16b80) first",
 			web.ErrProtocol, h.Get(headerFrom))
 	}
 	return nil
 }
 
-// Roster is what this node knows about the members of the cluster.
+// Roster is this node's copy of the cluster roster. Requests carry its stamp, and responses carry
+// its state if the stamps differ, so roster changes spread with the regular traffic.
 type Roster interface {
-	// Stamp is a short text, fit for a header, that changes whenever what State returns does.
+	// Stamp returns a short, header-safe string that changes whenever the result of State does.
 	Stamp() string
-	// State is all that this node knows of the roster.
+	// State returns the serialized roster.
 	State() []byte
-	// Merge merges the State of another node. When it has returned nil, snapshots of the cluster
-	// show the result. After membership.ErrNotEnrolled only learners are missing.
+	// Merge merges the State of a peer. After it returns nil, cluster snapshots include the result.
+	// If it returns membership.ErrNotEnrolled, everything except new learners was merged.
 	Merge(state []byte) error
 }
 
+// setHello sets the headers that identify the sender of a request.
 func setHello(h http.Header, hello membership.Hello) {
 	h.Set(headerFrom, hello.ID)
 	h.Set(headerCluster, hello.ClusterID)
@@ -63,6 +67,7 @@ func setHello(h http.Header, hello membership.Hello) {
 	h.Set(headerOrigin, strconv.FormatUint(hello.Origin, 16))
 }
 
+// parseHello validates and returns the sender that setHello wrote to h.
 func parseHello(h http.Header) (membership.Hello, error) {
 	hello := membership.Hello{ID: h.Get(headerFrom), ClusterID: h.Get(headerCluster), Address: h.Get(headerAddress)}
 	if !isHexadecimal(hello.ID) || len(hello.ID) != 32 {
@@ -71,7 +76,8 @@ func parseHello(h http.Header) (membership.Hello, error) {
 	if !isHexadecimal(hello.ClusterID) || len(hello.ClusterID) > 64 {
 		return hello, web.Errorf(web.ErrBadHeader, "%s is not a cluster id", headerCluster)
 	}
-	if _, _, err := net.SplitHostPort(hello.Address); err != nil || len(hello.Address) > 300 || !web.IsPrintable(hello.Address) {
+	_, _, err := net.SplitHostPort(hello.Address)
+	if err != nil || len(hello.Address) > 300 || !web.IsPrintable(hello.Address) {
 		return hello, web.Errorf(web.ErrBadHeader, "%s is not HOST:PORT", headerAddress)
 	}
 	origin, err := strconv.ParseUint(h.Get(headerOrigin), 16, 64)
@@ -82,18 +88,19 @@ func parseHello(h http.Header) (membership.Hello, error) {
 	return hello, nil
 }
 
-// isHexadecimal reports whether s only has lower-case hexadecimal digits.
+// isHexadecimal reports whether s consists only of lower-case hexadecimal digits.
 func isHexadecimal(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
 
-// sentBy returns an error if the response was not sent by node id, in this protocol.
-func sentBy(response *http.Response, id string) error {
+// checkResponder returns an error unless the response comes from node id and uses this protocol.
+func checkResponder(response *http.Response, id string) error {
 	theirs := response.Header.Get(headerProtocol)
 	contentType := response.Header.Get("Content-Type")
 	switch from := response.Header.Get(headerFrom); {
 	case theirs == "" && response.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("%w: %w", web.ErrBadMessage, replication.ErrUnknownRequest)
 	case theirs == "" || contentType != peerType && theirs == protocol:
-		return fmt.Errorf("%w: status %d with %.80q is not a valid response from a node", web.ErrBadMessage, response.StatusCode, contentType)
+		return fmt.Errorf("%w: status %d with %.80q is not a valid response from a node",
+			web.ErrBadMessage, response.StatusCode, contentType)
 	case theirs != protocol:
 		return fmt.Errorf("%w: this node uses protocol %s, the other node %.20s", web.ErrProtocol, protocol, theirs)
 	case from != id:

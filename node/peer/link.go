@@ -9,102 +9,114 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// fetchWidth is how many records are fetched from one node at the same time. Each has its own
-// request: a read fetches only records that it found to be newer, and their answers consist mostly
-// of values.
+// fetchWidth is the maximum number of concurrent fetches from one peer. Fetches are not combined
+// into batches: a read fetches only records that it has found to be newer, and the responses
+// consist mostly of values, so batching would save little.
 const fetchWidth = 64
 
-// link has everything for requests to one node.
+// link holds the Client's state for one peer.
 type link struct {
-	writes  batcher[[]replication.Record, []replication.Outcome]
-	lookups batcher[string, replication.Outcome]
-	probes  batcher[[]string, []replication.Outcome] // lookups of several keys
-	fetches batcher[string, replication.Record]
-	fences  batcher[replication.PromiseRequest, replication.Outcome]
+	writes       batcher[[]replication.Record, []replication.Outcome]
+	lookups      batcher[string, replication.Outcome]
+	multiLookups batcher[[]string, []replication.Outcome] // each call looks up several keys
+	fetches      batcher[string, replication.Record]
+	promises     batcher[replication.PromiseRequest, replication.Outcome]
 
-	// Look-ups and promises have their own pipeline, so that they do not wait for values to be
-	// sent.
-	writePipe, lookupPipe pipe
+	// Lookups and promises use a separate pipeline, so that they do not queue behind large values.
+	writeSlot, lookupSlot pipelineSlot
 
-	heading heading // guarded by Client.mu
+	headerCache headerCache // guarded by Client.mu
 }
 
 func (p *Client) newLink(id string) *link {
-	many := defaultLimits(p.Waiting)
-	one := many
-	one.calls = 1
-	one.width = fetchWidth
-	l := &link{
-		writes: newBatcher(p, many, recordsSize, func(ctx context.Context, batch [][]replication.Record) ([][]replication.Outcome, error) {
-			return p.sendWrites(ctx, id, batch)
-		}),
-		lookups: newBatcher(p, many, keySize, func(ctx context.Context, keys []string) ([]replication.Outcome, error) {
-			return askForOutcomes(ctx, p, opLookup, id, keys, len(keys))
-		}),
-		probes: newBatcher(p, many, keysSize, func(ctx context.Context, batch [][]string) ([][]replication.Outcome, error) {
-			keys := slices.Concat(batch...)
-			outcomes, err := askForOutcomes(ctx, p, opLookup, id, keys, len(keys))
-			if err != nil {
-				return nil, err
-			}
-			return splitOutcomes(outcomes, batch), nil
-		}),
-		fences: newBatcher(p, many, fenceSize, func(ctx context.Context, fences []replication.PromiseRequest) ([]replication.Outcome, error) {
-			return askForOutcomes(ctx, p, opFence, id, fences, len(fences))
-		}),
-		fetches: newBatcher(p, one, keySize, func(ctx context.Context, keys []string) ([]replication.Record, error) {
-			record, err := ask(ctx, p, opFetch, id, keys[0])
-			if err == nil && record.Key != keys[0] {
-				err = fmt.Errorf("%w: node %s sent the record of another key", web.ErrBadMessage, id)
-			}
-			return []replication.Record{record}, err
-		}),
+	batched := defaultLimits(p.Waiting)
+	single := batched
+	single.calls = 1
+	single.width = fetchWidth
+
+	write := func(ctx context.Context, batch [][]replication.Record) ([][]replication.Outcome, error) {
+		return p.sendWrites(ctx, id, batch)
 	}
-	// Only the caller knows how large the record is, and leaves in time.
-	l.fetches.newContext = func(int) (context.Context, context.CancelFunc) { return p.batchContext(maxPeerBody) }
+	lookup := func(ctx context.Context, keys []string) ([]replication.Outcome, error) {
+		return invokeForOutcomes(ctx, p, opLookup, id, keys, len(keys))
+	}
+	multiLookup := func(ctx context.Context, batch [][]string) ([][]replication.Outcome, error) {
+		outcomes, err := lookup(ctx, slices.Concat(batch...))
+		if err != nil {
+			return nil, err
+		}
+		return splitOutcomes(outcomes, batch), nil
+	}
+	promise := func(ctx context.Context, promises []replication.PromiseRequest) ([]replication.Outcome, error) {
+		return invokeForOutcomes(ctx, p, opPromise, id, promises, len(promises))
+	}
+	fetch := func(ctx context.Context, keys []string) ([]replication.Record, error) {
+		record, err := invoke(ctx, p, opFetch, id, keys[0])
+		if err == nil && record.Key != keys[0] {
+			err = fmt.Errorf("%w: node %s sent the record of another key", web.ErrBadMessage, id)
+		}
+		return []replication.Record{record}, err
+	}
+	l := &link{
+		writes:       newBatcher(p, batched, recordsSize, write),
+		lookups:      newBatcher(p, batched, keySize, lookup),
+		multiLookups: newBatcher(p, batched, keysSize, multiLookup),
+		promises:     newBatcher(p, batched, promiseSize, promise),
+		fetches:      newBatcher(p, single, keySize, fetch),
+	}
+	// The size of a fetched record is not known here, so allow time for the largest one. The caller
+	// knows the size and abandons the call earlier.
+	l.fetches.newContext = func(int) (context.Context, context.CancelFunc) {
+		return p.batchContext(maxPeerBody)
+	}
 	return l
 }
 
-func newBatcher[Q, A any](p *Client, limits batchLimits, size func(Q) int, send func(context.Context, []Q) ([]A, error)) batcher[Q, A] {
+func newBatcher[Q, A any](
+	p *Client, limits batchLimits, size func(Q) int, send func(context.Context, []Q) ([]A, error),
+) batcher[Q, A] {
 	return batcher[Q, A]{send: send, size: size, batchLimits: limits, newContext: p.batchContext, running: &p.running}
 }
 
-// batchContext returns the context for sending a batch of so many bytes now.
+// batchContext returns the context for sending a batch. Its timeout grows with the batch size.
 func (p *Client) batchContext(bytes int) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(p.ctx, batchTimeout+replication.More(bytes))
 }
 
 // sendWrites sends all records of a batch to node id.
-func (p *Client) sendWrites(ctx context.Context, id string, batch [][]replication.Record) ([][]replication.Outcome, error) {
+func (p *Client) sendWrites(
+	ctx context.Context, id string, batch [][]replication.Record,
+) ([][]replication.Outcome, error) {
 	n := 0
 	for _, records := range batch {
 		n += len(records)
 	}
-	outcomes, err := askForOutcomes(ctx, p, opWrite, id, writes{calls: batch}, n)
+	outcomes, err := invokeForOutcomes(ctx, p, opWrite, id, writes{calls: batch}, n)
 	if err != nil {
 		return nil, err
 	}
 	return splitOutcomes(outcomes, batch), nil
 }
 
-// splitOutcomes returns the outcomes of each call in a batch.
+// splitOutcomes divides the flat list of outcomes among the calls of a batch.
 func splitOutcomes[T any](outcomes []replication.Outcome, batch [][]T) [][]replication.Outcome {
-	answers := make([][]replication.Outcome, len(batch))
+	split := make([][]replication.Outcome, len(batch))
 	for i, call := range batch {
 		n := len(call)
-		answers[i] = outcomes[:n:n]
+		split[i] = outcomes[:n:n]
 		outcomes = outcomes[n:]
 	}
-	return answers
+	return split
 }
 
-// askForOutcomes is ask for a message whose answer has n outcomes.
-func askForOutcomes[Q any](
-	ctx context.Context, p *Client, m *message[Q, []replication.Outcome], id string, question Q, n int,
+// invokeForOutcomes is like invoke, but also checks that the response has exactly n outcomes.
+func invokeForOutcomes[Q any](
+	ctx context.Context, p *Client, m *message[Q, []replication.Outcome], id string, req Q, n int,
 ) ([]replication.Outcome, error) {
-	outcomes, err := ask(ctx, p, m, id, question)
+	outcomes, err := invoke(ctx, p, m, id, req)
 	if err == nil && len(outcomes) != n {
-		return nil, fmt.Errorf("%s at node %s: %w: got %d outcomes, want %d", m.op, id, web.ErrBadMessage, len(outcomes), n)
+		return nil, fmt.Errorf("%s at node %s: %w: got %d outcomes, want %d",
+			m.op, id, web.ErrBadMessage, len(outcomes), n)
 	}
 	return outcomes, err
 }

@@ -23,54 +23,62 @@ import (
 )
 
 const (
-	// probeInterval is how often each link is probed that may have a problem. idleProbeInterval is
-	// how often one of the others is.
-	probeInterval, idleProbeInterval = time.Second, 5 * time.Second
-	// maxProbes is how many links are probed at the same time.
+	// probeInterval is the interval between probes of each link that may have a problem.
+	probeInterval = time.Second
+	// idleProbeInterval is the interval at which one healthy link is probed.
+	idleProbeInterval = 5 * time.Second
+	// maxProbes is the maximum number of suspect links whose probes start in one interval.
 	maxProbes = 8
-	// headerTrouble says why the answering node cannot reach the one that it answers.
+	// headerTrouble is a response header with the reason why the server cannot reach the client.
 	headerTrouble = "Snakes-Trouble"
 )
 
-// LinkProber finds out why this node cannot reach others: requests fail for many reasons, and an
-// error that says "timeout" helps nobody. It only reports; whether a node is live depends on its
-// answers to requests.
+// LinkProber diagnoses why this node cannot reach its peers, so that operators see a cause, such as
+// a wrong secret or an MTU problem, instead of a timeout. It only reports, and has no influence on
+// whether a peer counts as live.
 //
-// A probe is a request that fills whole packets. A link is probed when it is new, repeatedly while
-// the other node is not live, and rarely after that, so that the cost does not grow with the
-// cluster. Without an answer, the prober tries a connection alone, and then the same request in
-// small packets. It is safe for concurrent use.
+// A probe is a request and a response that are large enough to fill whole packets. If the probe
+// fails for no evident reason, the prober tries a bare TCP connection, and then the same request in
+// small packets. A link is probed when it is new, and repeatedly while it has a problem or the peer
+// is not live. Healthy links take turns, so the cost does not grow with the cluster.
+//
+// A LinkProber is safe for concurrent use.
 type LinkProber struct {
 	neighbours func() []membership.Neighbour
-	// check sends a request to a node and waits for the answer, both in full packets. connect only
-	// connects to an address.
-	check   func(ctx context.Context, id, address string) error
+	// check sends a probe and waits for the response.
+	check func(ctx context.Context, id, address string) error
+	// connect opens and closes a TCP connection.
 	connect func(ctx context.Context, address string) error
 	logger  hclog.Logger
 
 	mu         sync.Mutex // guards the fields below
 	links      map[string]*linkState
-	probedIdle time.Time // when a link without a problem was last probed
+	probedIdle time.Time // when a healthy link was last probed
 }
 
-// linkState is what is known about the connection to another node, and back.
+// linkState is the diagnosis of the link to one peer, in both directions.
 type linkState struct {
-	to       membership.Neighbour
-	probing  bool
-	probed   membership.Neighbour // as it was when the last probe began, which ended at probedAt
-	probedAt time.Time
-	// lastCause is the result of the last probe. cause is the last result that occurred twice in a
-	// row, because a single answer may have been late.
+	to       membership.Neighbour // the peer's current state
+	probing  bool                 // a probe is running
+	probed   membership.Neighbour // the peer's state when the last probe started
+	probedAt time.Time            // when the last probe finished
+	// lastCause is the result of the last probe, and cause is the result that is reported. A
+	// failure is reported only after it occurs twice in a row, because a single response may just
+	// be late.
 	lastCause, cause client.Cause
-	// back is why the other node cannot reach this one, according to its last answer.
+	// back is the reason why the peer cannot reach this node, according to its last response.
 	back client.Cause
-	// source is the IP address from which its requests come.
+	// source is the IP address that the peer's requests come from.
 	source string
 }
 
-// NewLinkProber returns a prober for the links to neighbours. check sends a request to node id at
-// address and waits for the answer, both in full packets.
-func NewLinkProber(neighbours func() []membership.Neighbour, ask func(ctx context.Context, id, address string) error, logger hclog.Logger) *LinkProber {
+// NewLinkProber returns a prober for the links to neighbours. check must send a probe to node id at
+// address and wait for the response.
+func NewLinkProber(
+	neighbours func() []membership.Neighbour,
+	check func(ctx context.Context, id, address string) error,
+	logger hclog.Logger,
+) *LinkProber {
 	connect := func(ctx context.Context, address string) error {
 		conn, err := dialTCP(ctx, "tcp", address)
 		if err != nil {
@@ -78,97 +86,106 @@ func NewLinkProber(neighbours func() []membership.Neighbour, ask func(ctx contex
 		}
 		return conn.Close()
 	}
-	return &LinkProber{neighbours: neighbours, check: ask, connect: connect, logger: logger.Named("links"), links: make(map[string]*linkState)}
+	return &LinkProber{
+		neighbours: neighbours,
+		check:      check,
+		connect:    connect,
+		logger:     logger.Named("links"),
+		links:      make(map[string]*linkState),
+	}
 }
 
-// Run probes links until ctx ends.
-func (w *LinkProber) Run(ctx context.Context) {
+// Run probes links until ctx is done.
+func (p *LinkProber) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for sleep.For(ctx, probeInterval) == nil {
-		for _, to := range w.chooseTargets(time.Now()) {
+		for _, to := range p.chooseTargets(time.Now()) {
 			running.Go(func() {
-				found := w.probeLink(ctx, to)
+				found := p.probeLink(ctx, to)
 				if ctx.Err() == nil {
-					w.recordResult(to, found, time.Now())
+					p.recordResult(to, found, time.Now())
 				}
 			})
 		}
 	}
 }
 
-// chooseTargets returns the nodes to probe now, and marks their links.
-func (w *LinkProber) chooseTargets(now time.Time) (all []membership.Neighbour) {
-	neighbours := w.neighbours()
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// chooseTargets returns the peers to probe now, least recently probed first, and marks their links
+// as probing. It also drops the state of peers that are no longer neighbours.
+func (p *LinkProber) chooseTargets(now time.Time) (all []membership.Neighbour) {
+	neighbours := p.neighbours()
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	known := make(map[string]bool, len(neighbours))
-	var doubtful, fine []*linkState
+	var suspect, healthy []*linkState
 	for _, to := range neighbours {
 		known[to.ID] = true
-		one := w.linkTo(to.ID)
-		one.to = to
+		state := p.linkTo(to.ID)
+		state.to = to
 		switch {
-		case one.probing:
-		case !to.Live || to.UDPBlocked || one.probed.Address != to.Address || one.lastCause != "":
-			doubtful = append(doubtful, one)
+		case state.probing:
+		case !to.Live || to.UDPBlocked || state.probed.Address != to.Address || state.lastCause != "":
+			suspect = append(suspect, state)
 		default:
-			fine = append(fine, one)
+			healthy = append(healthy, state)
 		}
 	}
-	maps.DeleteFunc(w.links, func(id string, one *linkState) bool { return !known[id] && !one.probing })
-	longest := func(a, b *linkState) int { return a.probedAt.Compare(b.probedAt) }
-	slices.SortFunc(doubtful, longest)
-	chosen := doubtful[:min(len(doubtful), maxProbes)]
-	if len(fine) > 0 && now.Sub(w.probedIdle) >= idleProbeInterval {
-		w.probedIdle = now
-		chosen = append(chosen, slices.MinFunc(fine, longest))
+	maps.DeleteFunc(p.links, func(id string, state *linkState) bool { return !known[id] && !state.probing })
+	byProbeTime := func(a, b *linkState) int { return a.probedAt.Compare(b.probedAt) }
+	slices.SortFunc(suspect, byProbeTime)
+	chosen := suspect[:min(len(suspect), maxProbes)]
+	if len(healthy) > 0 && now.Sub(p.probedIdle) >= idleProbeInterval {
+		p.probedIdle = now
+		chosen = append(chosen, slices.MinFunc(healthy, byProbeTime))
 	}
-	for _, one := range chosen {
-		one.probing = true
-		all = append(all, one.to)
+	for _, state := range chosen {
+		state.probing = true
+		all = append(all, state.to)
 	}
 	return all
 }
 
-// linkTo returns the state of the link to a node. The caller holds w.mu.
-func (w *LinkProber) linkTo(id string) *linkState {
-	one := w.links[id]
-	if one == nil {
-		one = new(linkState)
-		w.links[id] = one
+// linkTo returns the state of the link to node id, creating it if necessary. The caller must hold
+// p.mu.
+func (p *LinkProber) linkTo(id string) *linkState {
+	state := p.links[id]
+	if state == nil {
+		state = new(linkState)
+		p.links[id] = state
 	}
-	return one
+	return state
 }
 
-// probeLink returns why this node cannot reach another one, or "" if it can.
-func (w *LinkProber) probeLink(ctx context.Context, to membership.Neighbour) client.Cause {
-	err := w.check(ctx, to.ID, to.Address)
-	if cause, told := causeOf(err); told {
+// probeLink returns the reason why this node cannot reach a peer, or "" if it can.
+func (p *LinkProber) probeLink(ctx context.Context, to membership.Neighbour) client.Cause {
+	err := p.check(ctx, to.ID, to.Address)
+	if cause, known := causeOf(err); known {
 		if cause == "" && to.UDPBlocked {
 			return client.CauseUDP
 		}
 		return cause
 	}
-	soon, cancel := context.WithTimeout(ctx, dialTime)
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	if err := w.connect(soon, to.Address); err != nil {
-		if cause, told := causeOf(err); told {
+	if err := p.connect(dialCtx, to.Address); err != nil {
+		if cause, known := causeOf(err); known {
 			return cause
 		}
 		return client.CauseSilent
 	}
-	if cause, told := causeOf(w.check(inSmallPackets(ctx), to.ID, to.Address)); told && cause == "" {
+	if cause, known := causeOf(p.check(withSmallPackets(ctx), to.ID, to.Address)); known && cause == "" {
 		return client.CauseLarge
 	}
 	if to.Live {
-		return "" // it answers other requests, and is only slow
+		return "" // the peer responds to other requests, so it is only slow
 	}
 	return client.CauseHangs
 }
 
-// causeOf returns the cause of err, and whether it is known: a timeout has many causes.
-func causeOf(err error) (cause client.Cause, told bool) {
+// causeOf classifies the error of a probe. The cause is "" if the peer responded. known is false
+// for errors that have many possible causes, such as timeouts.
+func causeOf(err error) (cause client.Cause, known bool) {
 	if _, answered := errors.AsType[*remoteError](err); err == nil || answered {
 		return "", true
 	}
@@ -178,7 +195,7 @@ func causeOf(err error) (cause client.Cause, told bool) {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return client.CauseRefused, true
 	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EADDRNOTAVAIL):
-		// The system has sent nothing.
+		// The kernel did not send any packet.
 		return client.CauseNoNetwork, true
 	case errors.Is(err, syscall.EHOSTUNREACH):
 		return client.CauseNoRoute, true
@@ -191,95 +208,102 @@ func causeOf(err error) (cause client.Cause, told bool) {
 	case isExpired && expired.Reason == x509.Expired:
 		return client.CauseClock, true
 	case errors.Is(err, secret.ErrOtherSecret), isNetwork && failed.Op == "remote error":
-		// The other side rejected this node's proof.
+		// One side rejected the other's certificate. "remote error" is a TLS alert from the peer.
 		return client.CauseSecret, true
 	}
 	return "", false
 }
 
-// recordResult records the result of a probe.
-func (w *LinkProber) recordResult(to membership.Neighbour, found client.Cause, now time.Time) {
-	w.mu.Lock()
-	one := w.linkTo(to.ID)
-	before := one.cause
-	if found == "" || found == one.lastCause {
-		one.cause = found
+// recordResult stores the result of a probe, and logs changes of the reported cause.
+func (p *LinkProber) recordResult(to membership.Neighbour, found client.Cause, now time.Time) {
+	p.mu.Lock()
+	state := p.linkTo(to.ID)
+	before := state.cause
+	if found == "" || found == state.lastCause {
+		state.cause = found
 	}
-	one.probing = false
-	one.probed = to
-	one.probedAt = now
-	one.lastCause = found
+	state.probing = false
+	state.probed = to
+	state.probedAt = now
+	state.lastCause = found
 	if found != "" && found != client.CauseLarge && found != client.CauseUDP {
-		one.back = "" // outdated, because the node does not answer any more
+		state.back = "" // stale, because the peer no longer responds
 	}
-	cause := one.cause
-	trouble := one.trouble(to.ID)
-	w.mu.Unlock()
+	cause := state.cause
+	trouble := state.trouble(to.ID)
+	p.mu.Unlock()
 	switch {
 	case cause == before:
 	case cause == "":
-		w.logger.Info("node is reachable again", "node", to.Name, "address", to.Address)
+		p.logger.Info("node is reachable again", "node", to.Name, "address", to.Address)
 	default:
-		w.logger.Warn("node is unreachable", "node", to.Name, "address", to.Address, "why", verdict.Why(trouble, cause))
+		p.logger.Warn("node is unreachable",
+			"node", to.Name, "address", to.Address, "why", verdict.Why(trouble, cause))
 	}
 }
 
-// RecordBack records why node id cannot reach this one, according to its answer.
-func (w *LinkProber) RecordBack(id, back string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if one := w.links[id]; one != nil {
-		one.back = client.Cause(back)
+// RecordBack records the reason that node id has reported for being unable to reach this node.
+func (p *LinkProber) RecordBack(id, back string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if state := p.links[id]; state != nil {
+		state.back = client.Cause(back)
 	}
 }
 
-// recordSource records the address from which a request of node id came, and returns why this node
-// cannot reach it.
-func (w *LinkProber) recordSource(id, from string) client.Cause {
+// recordSource records the remote address of a request from node id. It returns the reason why this
+// node cannot reach that peer, or "" if none is known.
+func (p *LinkProber) recordSource(id, from string) client.Cause {
 	host, _, _ := net.SplitHostPort(from)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	one := w.links[id]
-	if one == nil {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state := p.links[id]
+	if state == nil {
 		return ""
 	}
-	one.source = host
-	return one.current()
+	state.source = host
+	return state.current()
 }
 
-// current returns the cause, or "" if the node has changed its address or come back since.
-func (o *linkState) current() client.Cause {
-	if o.probed.Address != o.to.Address || o.to.Live && !o.probed.Live {
+// current returns the reported cause, or "" if the peer has changed its address or become live
+// since the last probe.
+func (s *linkState) current() client.Cause {
+	if s.probed.Address != s.to.Address || s.to.Live && !s.probed.Live {
 		return ""
 	}
-	return o.cause
+	return s.cause
 }
 
-// trouble returns the state of the link to node id for clients.
-func (o *linkState) trouble(id string) client.Trouble {
-	t := client.Trouble{ID: id, Name: o.to.Name, Address: o.to.Address, Cause: o.current(), Back: o.back}
-	host, _, _ := net.SplitHostPort(o.to.Address)
-	if said, came := net.ParseIP(host), net.ParseIP(o.source); said != nil && came != nil && !said.Equal(came) {
-		t.Source = o.source
+// trouble returns the state of the link in the form of the client API. It includes the source
+// address only if that differs from the advertised one, which suggests NAT or a misconfiguration.
+func (s *linkState) trouble(id string) client.Trouble {
+	t := client.Trouble{ID: id, Name: s.to.Name, Address: s.to.Address, Cause: s.current(), Back: s.back}
+	host, _, _ := net.SplitHostPort(s.to.Address)
+	advertised := net.ParseIP(host)
+	source := net.ParseIP(s.source)
+	if advertised != nil && source != nil && !advertised.Equal(source) {
+		t.Source = s.source
 	}
 	return t
 }
 
-// Troubles returns the links with problems, in order of the names of the other nodes.
-func (w *LinkProber) Troubles() (all []client.Trouble) {
-	neighbours := w.neighbours()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, to := range neighbours { // the last probe may have been of a node that was forgotten since
-		one := w.links[to.ID]
-		if one == nil {
+// Troubles returns the links that have problems, sorted by peer name.
+func (p *LinkProber) Troubles() (all []client.Trouble) {
+	neighbours := p.neighbours()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, to := range neighbours { // p.links may still hold peers that have been forgotten
+		state := p.links[to.ID]
+		if state == nil {
 			continue
 		}
-		one.to = to // it may have come back since
-		if one.current() != "" || one.back != "" {
-			all = append(all, one.trouble(to.ID))
+		state.to = to // the peer may have recovered since the last probe
+		if state.current() != "" || state.back != "" {
+			all = append(all, state.trouble(to.ID))
 		}
 	}
-	slices.SortFunc(all, func(a, b client.Trouble) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(all, func(a, b client.Trouble) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
 	return all
 }

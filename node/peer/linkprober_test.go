@@ -34,9 +34,9 @@ func neighboursOf(n int) (all []membership.Neighbour) {
 }
 
 // newTestWays returns ways to all on which ask and connect end as given.
-func newTestWays(all *[]membership.Neighbour, ask func(small bool) error, connect error) *LinkProber {
+func newTestWays(all *[]membership.Neighbour, invoke func(small bool) error, connect error) *LinkProber {
 	w := NewLinkProber(func() []membership.Neighbour { return *all }, func(ctx context.Context, _, _ string) error {
-		return ask(areSmall(ctx))
+		return invoke(usesSmallPackets(ctx))
 	}, hclog.NewNullLogger())
 	w.connect = func(context.Context, string) error { return connect }
 	return w
@@ -47,7 +47,7 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 	always := func(err error) func(bool) error { return func(bool) error { return err } }
 	network := func(op string, err error) error { return fmt.Errorf("post: %w", &net.OpError{Op: op, Err: err}) }
 	for name, row := range map[string]struct {
-		ask     func(small bool) error
+		invoke  func(small bool) error
 		connect error
 		deaf    bool
 		want    client.Cause // of a node that is not live
@@ -75,7 +75,7 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 		"an old release":            {always(fmt.Errorf("%w: commit e7419cd", web.ErrProtocol)), nil, false, client.CauseRelease},
 		"something new of Go's TLS": {always(errors.New("tls: what is this")), nil, false, client.CauseHangs},
 	} {
-		w := newTestWays(new([]membership.Neighbour), row.ask, row.connect)
+		w := newTestWays(new([]membership.Neighbour), row.invoke, row.connect)
 		if got := w.probeLink(t.Context(), membership.Neighbour{UDPBlocked: row.deaf}); got != row.want {
 			t.Errorf("%s: got %q, want %q", name, got, row.want)
 		}

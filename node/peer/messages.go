@@ -16,70 +16,86 @@ import (
 )
 
 const (
-	// maxPeerBody is the maximal size in bytes of a question or answer with values. Several values
-	// together have at most batchBytes. Memory is allocated only for what has arrived. --max-value
-	// applies to clients only: a value that one node has accepted must reach all, including those
-	// with a lower limit.
+	// maxPeerBody is the maximum size in bytes of a request or response that contains values. Such
+	// a body holds either one large value or several that total at most batchBytes. Memory is
+	// allocated only as data arrives. --max-value does not apply here, because a value that one
+	// node has accepted must reach all nodes, including those with a lower limit.
 	maxPeerBody = replication.MaxValue + 2<<20
-	// maxState is the same for what has no values, but grows with the cluster or its age: a seen set
-	// with many gaps, or the state of a roster.
+	// maxState is the maximum size of a body that has no values but grows with the size or age of
+	// the cluster, such as a seen set with many gaps or a roster state.
 	maxState = 64 << 20
-	// maxQuestion is the same for a question with neither. The largest are lists of keys to look up.
-	maxQuestion = 2 << 20
-	// maxErrorText is the length of the longest text that goes along with an error.
+	// maxRequest is the maximum size of any other request. The largest are lists of keys to look
+	// up.
+	maxRequest = 2 << 20
+	// maxErrorText is the length to which error messages are truncated.
 	maxErrorText = 512
 )
 
-// message describes one kind of request between nodes: what is asked, and what the answer is.
+// message describes one RPC, with request type Q and response type A. The Client and the Server
+// both work from this description.
 type message[Q, A any] struct {
-	op           string // the end of its path, and its name on pipelines
-	codeQuestion func(*codec, *Q)
-	maxQuestion  int64 // bytes
-	codeAnswer   func(*codec, *A)
-	maxAnswer    int64 // bytes
-	pool         sync.Pool
+	op           string // the last element of the URL path, and the op in pipeline frames
+	codeRequest  func(*codec, *Q)
+	maxRequest   int64 // bytes
+	codeResponse func(*codec, *A)
+	maxResponse  int64     // bytes
+	pool         sync.Pool // of *exchange[Q, A]
 }
 
 func newMessage[Q, A any](
-	op string, codeQuestion func(*codec, *Q), maxQuestion int64, codeAnswer func(*codec, *A), maxAnswer int64,
+	op string, codeRequest func(*codec, *Q), maxRequest int64, codeResponse func(*codec, *A), maxResponse int64,
 ) *message[Q, A] {
-	return &message[Q, A]{op: op, codeQuestion: codeQuestion, maxQuestion: maxQuestion, codeAnswer: codeAnswer, maxAnswer: maxAnswer}
+	return &message[Q, A]{
+		op:           op,
+		codeRequest:  codeRequest,
+		maxRequest:   maxRequest,
+		codeResponse: codeResponse,
+		maxResponse:  maxResponse,
+	}
 }
 
-// The requests between nodes. Their bytes stay as they are, see testdata/wire.txt. With status 200
-// an answer is as described here, with any other an error. Then the state of the answering node's
-// roster follows; it is empty if the asking node has the same.
+// These are the RPCs between nodes. Their encoding must not change; testdata/wire.txt pins it.
+//
+// A response with status 200 starts with the value described here, and any other response starts
+// with an error (see codeError). The responder's roster state follows in both cases. It is empty if
+// the requester already has the same state.
 var (
+	// opWrite stores records, opLookup returns the metadata of keys, and opFetch returns one
+	// record.
 	opWrite  = newMessage("write", codeWrites, maxPeerBody, codeOutcomes, maxState)
-	opLookup = newMessage("lookup", codeKeys, maxQuestion, codeOutcomes, maxState)
-	opFetch  = newMessage("fetch", codeKey, maxQuestion, codeRecord, maxPeerBody)
-	// opFence has replication.PromiseRequests, which conditional writes need. For a key without a
-	// record the outcome is not-found.
-	opFence    = newMessage("fence", codeFences, maxQuestion, codeOutcomes, maxState)
-	opPull     = newMessage("pull", codePullRequest, maxState, codePull, maxState)
-	opPage     = newMessage("page", codePageRequest, maxQuestion, codePage, maxPeerBody)
+	opLookup = newMessage("lookup", codeKeys, maxRequest, codeOutcomes, maxState)
+	opFetch  = newMessage("fetch", codeKey, maxRequest, codeRecord, maxPeerBody)
+	// opPromise requests the promises for conditional writes. For a key without a record, a granted
+	// promise has the outcome replication.ErrNotFound.
+	opPromise = newMessage("fence", codePromises, maxRequest, codeOutcomes, maxState)
+	// opPull starts a catch-up pull, and opPage returns its records page by page.
+	opPull = newMessage("pull", codePullRequest, maxState, codePull, maxState)
+	opPage = newMessage("page", codePageRequest, maxRequest, codePage, maxPeerBody)
+	// opExchange exchanges the replication status of two nodes.
 	opExchange = newMessage("exchange", codeStatus, maxState, codeStatus, maxState)
-	// Only nodes of commit 9b1b01d send opBuckets and opContents, to compare records by key.
-	opBuckets  = newMessage("buckets", codeNothing, maxQuestion, codeBuckets, maxState)
-	opContents = newMessage("contents", codeBucketNumbers, maxQuestion, codeHeld, maxState)
-	opRange    = newMessage("range", codeSpan, maxQuestion, codeStretch, maxState)
-	opMembers  = newMessage("members", codeNothing, maxQuestion, codeMembers, maxState)
-	// opReported requests what other nodes have reported about themselves. Nodes of commit 8d16b80
-	// do not know it.
-	opReported = newMessage("reported", codeNothing, maxQuestion, codeReported, maxState)
-	// opConsent carries messages between memberships, from any node to any other.
-	opConsent = newMessage("consent", codeBytes, maxState, codeBytes, maxState)
+	// Only 1.0.0 nodes send opBuckets and opContents, to compare records by key.
+	opBuckets  = newMessage("buckets", codeNothing, maxRequest, codeBuckets, maxState)
+	opContents = newMessage("contents", codeBucketNumbers, maxRequest, codeHeld, maxState)
+	// opRange lists a range of keys with their metadata.
+	opRange = newMessage("range", codeSpan, maxRequest, codeStretch, maxState)
+	// opMembers returns the peer's view of the cluster.
+	opMembers = newMessage("members", codeNothing, maxRequest, codeMembers, maxState)
+	// opReported returns the seen sets that other nodes have reported to the peer. Releases before
+	// 1.0.0 do not support it.
+	opReported = newMessage("reported", codeNothing, maxRequest, codeReported, maxState)
+	// opMembership carries membership messages. Unlike the other ops, it is accepted from any node.
+	opMembership = newMessage("consent", codeBytes, maxState, codeBytes, maxState)
 )
 
-// exchange is a question and its answer, and what codes them. The functions of a message have it
-// allocated, so it comes from a pool.
+// exchange holds the request, the response and the codec of one RPC. They escape to the heap
+// because the coding functions are called indirectly, so exchanges are pooled.
 type exchange[Q, A any] struct {
 	codec
-	question Q
-	answer   A
+	req  Q
+	resp A
 }
 
-// newExchange returns a zero exchange. The caller must give it to release.
+// newExchange returns a zeroed exchange. The caller must pass it to release.
 func (m *message[Q, A]) newExchange() *exchange[Q, A] {
 	if e, pooled := m.pool.Get().(*exchange[Q, A]); pooled {
 		return e
@@ -92,7 +108,7 @@ func (m *message[Q, A]) release(e *exchange[Q, A]) {
 	m.pool.Put(e)
 }
 
-// nothing is the question of messages that need none.
+// nothing is the request type of RPCs without arguments.
 type nothing struct{}
 
 func codeNothing(*codec, *nothing) {}
@@ -110,14 +126,15 @@ func keysSize(keys []string) int {
 	return size
 }
 
-// codeState codes whether a record is deleted, and when it expires if it does.
-func codeState(c *codec, deleted *bool, ends *int64) {
-	expires := *ends != 0
+// codeState encodes or decodes a record's deletion flag and optional expiry time.
+func codeState(c *codec, deleted *bool, expiresAt *int64) {
+	expires := *expiresAt != 0
 	codeFlags(c, deleted, &expires)
 	if !expires {
 		return
 	}
-	if codeNumber(c, ends, math.MaxInt64); *ends == 0 {
+	codeNumber(c, expiresAt, math.MaxInt64)
+	if *expiresAt == 0 {
 		c.fail("expiry flag without an expiry time")
 	}
 }
@@ -139,13 +156,14 @@ func codeRecord(c *codec, r *replication.Record) {
 	c.check(r.ValidForAll)
 }
 
-// writes are records to write.
+// writes is the request type of opWrite.
 type writes struct {
-	calls [][]replication.Record // those of several calls, while writing
-	all   []replication.Record   // after reading
+	calls [][]replication.Record // when encoding: the records of each call in the batch
+	all   []replication.Record   // after decoding: all records
 }
 
-// codeWrites codes one list. It copies no records, because there are many.
+// codeWrites encodes or decodes one flat list of records. It encodes directly from the calls, to
+// avoid copying their records into a single slice.
 func codeWrites(c *codec, w *writes) {
 	if !c.writing {
 		codeRecords(c, &w.all)
@@ -166,8 +184,8 @@ func codeWrites(c *codec, w *writes) {
 	}
 }
 
-// codeContentType codes a content type. Those of a message are mostly the same, and then share
-// their memory.
+// codeContentType encodes or decodes a content type. The records in a message usually have the same
+// one, so the decoder reuses the previous string when it matches.
 func codeContentType(c *codec, text *string) {
 	if c.writing {
 		codeText(c, text, replication.MaxContentType)
@@ -183,14 +201,15 @@ func codeRecords(c *codec, records *[]replication.Record) {
 	codeList(c, records, minRecord, codeRecord)
 }
 
+// These encoded sizes, in bytes, are used to size buffers and to reject impossible list lengths.
 const (
-	maxNumber = 10 // bytes that codeNumber writes
-	minHeld   = 1 + 1 + version.Size + 1
-	minRecord = minHeld + 1 + 1
-	usualMeta = version.Size + 1 + maxNumber // without an expiry
+	maxNumber = 10                           // longest uvarint
+	minHeld   = 1 + 1 + version.Size + 1     // shortest key, version and flags
+	minRecord = minHeld + 1 + 1              // plus an empty content type and value
+	usualMeta = version.Size + 1 + maxNumber // metadata without an expiry time
 )
 
-// recordSize returns the size of a record in its binary form, or a little more.
+// recordSize returns an upper bound for the encoded size of a record.
 func recordSize(r *replication.Record) int {
 	return minRecord + 3*maxNumber + len(r.Key) + len(r.ContentType) + len(r.Value)
 }
@@ -205,13 +224,15 @@ func recordsSize(records []replication.Record) int {
 
 func keySize(key string) int { return 2 + len(key) }
 
-func fenceSize(f replication.PromiseRequest) int { return minHeld + len(f.Key) }
+func promiseSize(f replication.PromiseRequest) int { return minHeld + len(f.Key) }
 
-// codeError codes an error, or nil: the name of its kind, and its text if there is a name.
+// codeError encodes or decodes an error as its wire name followed by its message. A nil error is an
+// empty name without a message.
 func codeError(c *codec, err *error) {
 	var name, text string
 	if c.writing && *err != nil {
-		name, text = web.WireName(*err), (*err).Error()
+		name = web.WireName(*err)
+		text = (*err).Error()
 		text = text[:min(len(text), maxErrorText)]
 	}
 	codeText(c, &name, maxErrorText)
@@ -224,14 +245,15 @@ func codeError(c *codec, err *error) {
 	}
 }
 
-// encodeError returns the answer for an error. update is what the asking node lacks of the roster.
+// encodeError returns the body of an error response, including the roster update.
 func encodeError(err error, update []byte) []byte {
 	c := codec{writing: true}
 	codeError(&c, &err)
 	return appendText(c.data, update)
 }
 
-// remoteError is an error of another node: it is what it was there, by errors.Is.
+// remoteError is an error that a peer returned. It wraps the local sentinel with the same wire
+// name, so that errors.Is works across nodes.
 type remoteError struct {
 	text  string
 	cause error
@@ -248,7 +270,7 @@ func newRemoteError(name, text string) error {
 // Error implements error.
 func (e *remoteError) Error() string { return e.text }
 
-// Unwrap is for errors.Is and errors.As.
+// Unwrap returns the local equivalent of the peer's error.
 func (e *remoteError) Unwrap() error { return e.cause }
 
 func codeOutcome(c *codec, o *replication.Outcome) {
@@ -261,20 +283,20 @@ func codeOutcome(c *codec, o *replication.Outcome) {
 	}
 }
 
-// codeOutcomes codes one outcome for each record or key, in their order.
+// codeOutcomes encodes or decodes one outcome per record or key, in the order of the request.
 func codeOutcomes(c *codec, outcomes *[]replication.Outcome) {
 	c.grow(maxNumber + len(*outcomes)*(1+usualMeta))
 	codeList(c, outcomes, 2, codeOutcome)
 }
 
-func codeFence(c *codec, f *replication.PromiseRequest) {
+func codePromise(c *codec, f *replication.PromiseRequest) {
 	codeKey(c, &f.Key)
 	codeVersion(c, &f.Version)
 	codeFlags(c, &f.Queues, &f.Releases)
 }
 
-func codeFences(c *codec, fences *[]replication.PromiseRequest) {
-	codeList(c, fences, minHeld, codeFence)
+func codePromises(c *codec, promises *[]replication.PromiseRequest) {
+	codeList(c, promises, minHeld, codePromise)
 }
 
 func codeStatus(c *codec, s *replication.Status) {
@@ -307,10 +329,10 @@ func codeStatus(c *codec, s *replication.Status) {
 	}
 }
 
-// pullRequest asks for a pull.
+// pullRequest is the request type of opPull.
 type pullRequest struct {
-	seen   *seen.Set // of the asking node
-	roster []byte    // the state of its roster
+	seen   *seen.Set // the requester's seen set
+	roster []byte    // the requester's roster state
 }
 
 func codePullRequest(c *codec, r *pullRequest) {
@@ -325,7 +347,7 @@ func codePull(c *codec, p *replication.Pull) {
 	codeSeen(c, &p.Collected)
 }
 
-// pageRequest asks for the records of a pull from a number on.
+// pageRequest requests the records of a pull, starting at position from.
 type pageRequest struct{ pull, from uint64 }
 
 func codePageRequest(c *codec, r *pageRequest) {
@@ -339,7 +361,7 @@ func codePage(c *codec, p *replication.Page) {
 	codeRecords(c, &p.Records)
 }
 
-// codeBuckets codes the digests of all buckets.
+// codeBuckets encodes or decodes the digests of all buckets.
 func codeBuckets(c *codec, buckets *[]uint64) {
 	if !c.writing {
 		*buckets = make([]uint64, replication.DigestBuckets)
@@ -361,7 +383,7 @@ func codeHeld(c *codec, held *[]replication.Held) {
 	})
 }
 
-// codeSpan codes a span of keys, which may be invalid.
+// codeSpan encodes or decodes a key range. It checks only the lengths and the limit.
 func codeSpan(c *codec, s *replication.Span) {
 	codeText(c, &s.Prefix, replication.MaxKeyBytes)
 	codeText(c, &s.After, replication.MaxKeyBytes)
@@ -376,7 +398,7 @@ func codeStretch(c *codec, s *replication.Stretch) {
 	})
 }
 
-// codeMembers codes what GET /-/members answers.
+// codeMembers encodes or decodes a cluster view, in the JSON form that GET /-/members returns.
 func codeMembers(c *codec, m *client.Members) {
 	var line []byte
 	if c.writing {

@@ -143,14 +143,14 @@ func TestANodeThatRefusesPipelinesIsAskedByRequests(t *testing.T) {
 	p := newPiping(t, nil)
 	p.refused.Store(true)
 	p.lookUp(t)
-	pipe := p.asking.pipeFor(idB, opLookup.op)
+	pipe := p.asking.slotFor(idB, opLookup.op)
 	next := func(in time.Duration) {
 		pipe.mu.Lock()
 		defer pipe.mu.Unlock()
-		if pipe.without.IsZero() {
+		if pipe.retryAt.IsZero() {
 			t.Error("the next one is offered at once")
 		}
-		pipe.without = time.Now().Add(in)
+		pipe.retryAt = time.Now().Add(in)
 	}
 	next(time.Hour)
 	for range 2 {
@@ -338,7 +338,7 @@ func TestAQuestionThatArrivesAsANodeEndsIsAnswered(t *testing.T) {
 		synctest.Wait() // it reads no more
 		close(answer)
 		got, err := io.ReadAll(here)
-		if err != nil || len(got) < answerHead || binary.BigEndian.Uint64(got[4:]) != 7 {
+		if err != nil || len(got) < responseHeaderSize || binary.BigEndian.Uint64(got[4:]) != 7 {
 			t.Errorf("got %q, %v, want the answer to question 7", got, err)
 		}
 	})
@@ -368,28 +368,28 @@ func TestALateAnswerEndsTheUseOfAPipeline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		defer there.Close()
-		l := &pipeline{conn: here, asked: make(map[uint64]pendingQuestion)}
-		go l.readAnswers(bufio.NewReader(here))
+		l := &pipeline{conn: here, pending: make(map[uint64]pendingRequest)}
+		go l.readResponses(bufio.NewReader(here))
 		go io.Copy(io.Discard, there)
 		ctx, cancel := context.WithTimeout(t.Context(), batchTimeout)
 		defer cancel()
 		failed := make(chan error, 1)
 		go func() {
-			_, _, err := l.ask(ctx, opLookup.op, "s1", nil)
+			_, _, err := l.roundTrip(ctx, opLookup.op, "s1", nil)
 			failed <- err
 		}()
-		time.Sleep(lateAnswer - 1)
-		if !l.isUsable(terms{}) {
+		time.Sleep(pipelineLateAfter - 1)
+		if !l.isUsable(pipelineParams{}) {
 			t.Error("before an answer is late: not fit")
 		}
 		time.Sleep(time.Nanosecond)
-		if l.isUsable(terms{}) {
+		if l.isUsable(pipelineParams{}) {
 			t.Error("with a late answer: fit for more")
 		}
 		if err := <-failed; !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the late one: got %v, want to be waited for until its deadline", err)
 		}
-		if l.isUsable(terms{}) { // else question after question would be sent where none arrives
+		if l.isUsable(pipelineParams{}) { // else question after question would be sent where none arrives
 			t.Error("fit for more once the late one was given up")
 		}
 	})
@@ -445,7 +445,7 @@ func FuzzPipeline(f *testing.F) {
 		there.Close()
 		running.Wait()
 		for len(answers) > 0 {
-			if len(answers) < answerHead || uint32(len(answers)-4) < binary.BigEndian.Uint32(answers) {
+			if len(answers) < responseHeaderSize || uint32(len(answers)-4) < binary.BigEndian.Uint32(answers) {
 				t.Fatalf("half an answer: %x", answers)
 			}
 			answers = answers[4+binary.BigEndian.Uint32(answers):]
@@ -461,14 +461,14 @@ func FuzzPipelineAnswers(f *testing.F) {
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		here, there := net.Pipe()
-		l := &pipeline{conn: here, asked: make(map[uint64]pendingQuestion)}
-		q := pendingQuestion{time.Now(), make(chan pipeReply, 1)}
-		if _, err := l.addQuestion(q); err != nil {
+		l := &pipeline{conn: here, pending: make(map[uint64]pendingRequest)}
+		q := pendingRequest{time.Now(), make(chan pipeReply, 1)}
+		if _, err := l.addPending(q); err != nil {
 			t.Fatal(err)
 		}
-		l.readAnswers(bufio.NewReader(bytes.NewReader(sent)))
+		l.readResponses(bufio.NewReader(bytes.NewReader(sent)))
 		there.Close()
-		if a := <-q.answer; a.err == nil && len(a.body) > len(sent) {
+		if a := <-q.resp; a.err == nil && len(a.body) > len(sent) {
 			t.Errorf("an answer of %d bytes came of %d", len(a.body), len(sent))
 		}
 	})
@@ -477,7 +477,7 @@ func FuzzPipelineAnswers(f *testing.F) {
 // TestClosingEndsAPipelineThatIsJustBegun: it is nobody's yet when Close looks for what there is to end.
 func TestClosingEndsAPipelineThatIsJustBegun(t *testing.T) {
 	p := newPiping(t, nil)
-	l, err := p.asking.openPipeline(t.Context(), idB, terms{p.address, p.asking.Hello(), nil})
+	l, err := p.asking.openPipeline(t.Context(), idB, pipelineParams{p.address, p.asking.Hello(), nil})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -528,11 +528,11 @@ func (c *halfWritten) Close() error {
 func TestNothingFollowsHalfAFrame(t *testing.T) {
 	for range 20 {
 		c := new(halfWritten)
-		l := &pipeline{conn: c, asked: make(map[uint64]pendingQuestion)}
+		l := &pipeline{conn: c, pending: make(map[uint64]pendingRequest)}
 		var asking sync.WaitGroup
 		for range 4 {
 			asking.Go(func() {
-				if _, _, err := l.ask(t.Context(), opWrite.op, "s1", []byte("body")); !errors.Is(err, errNoPipeline) {
+				if _, _, err := l.roundTrip(t.Context(), opWrite.op, "s1", []byte("body")); !errors.Is(err, errNoPipeline) {
 					t.Errorf("got %v, want errNoPipeline", err)
 				}
 			})

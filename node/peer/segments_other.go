@@ -4,6 +4,6 @@ package peer
 
 import "syscall"
 
-// limitSegments does nothing, because this system does not support it. A link that only delivers
-// small packets then looks like a node that hangs.
+// limitSegments does nothing, because this platform cannot limit the segment size. A link that
+// drops large packets is then diagnosed as a hung node.
 func limitSegments(syscall.RawConn, int) error { return nil }

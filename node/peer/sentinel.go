@@ -2,11 +2,11 @@ package peer
 
 import "context"
 
-// opSentinel carries the messages of package sentinel. Releases before 1.2.0 do not know it.
-var opSentinel = newMessage("sentinel", codeBytes, maxQuestion, codeBytes, maxQuestion)
+// opSentinel carries the messages of package sentinel. Releases before 1.2.0 do not support it.
+var opSentinel = newMessage("sentinel", codeBytes, maxRequest, codeBytes, maxRequest)
 
 // SendSentinel sends a message to ServerConfig.Sentinel on node id and returns the response. The
 // message may arrive twice.
 func (p *Client) SendSentinel(ctx context.Context, id string, message []byte) ([]byte, error) {
-	return ask(ctx, p, opSentinel, id, message)
+	return invoke(ctx, p, opSentinel, id, message)
 }

@@ -19,9 +19,9 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// replica carries out the requests of other nodes.
+// replica is the local replica, which executes the requests of peers.
 type replica interface {
-	HandlePromises(fences []replication.PromiseRequest) []replication.Outcome
+	HandlePromises(promises []replication.PromiseRequest) []replication.Outcome
 	Write(records []replication.Record) []replication.Outcome
 	Lookup(key string) (replication.Meta, error)
 	Fetch(key string) (replication.Record, error)
@@ -29,49 +29,51 @@ type replica interface {
 	Buckets() []uint64
 	Contents(buckets []int) []replication.Held
 	Range(span replication.Span) (replication.Stretch, error)
-	// OpenPull and NextPage let other nodes pull what they lack.
+	// OpenPull and NextPage serve catch-up: they let a peer pull the records that it is missing.
 	OpenPull(from string, theirs *seen.Set) (replication.Pull, error)
 	NextPage(pull, from uint64) (replication.Page, error)
 }
 
-// rosterServer is this node's copy of the roster, as a Server uses it.
+// rosterServer is the part of the membership that a Server uses.
 type rosterServer interface {
 	Roster
 	// Admit returns an error if the node may not send requests: membership.ErrRemoved,
 	// ErrOtherCluster or ErrDuplicateID.
 	Admit(ctx context.Context, hello membership.Hello) error
-	// HandleMessage answers a message between memberships, which may arrive twice, and decides
-	// itself which nodes may send it.
+	// HandleMessage responds to a membership message, which may arrive twice. It does its own
+	// checks of the sender.
 	HandleMessage(ctx context.Context, hello membership.Hello, message []byte) ([]byte, error)
 }
 
 // ServerConfig configures a Server. All fields except the last one are required.
 type ServerConfig struct {
-	Self    string // the node id
+	Self    string // this node's ID
 	Replica replica
 	Roster  rosterServer
 	Clock   *version.Clock
-	// Exchange gets the status of another node and returns that of this one.
+	// Exchange receives the replication status of a peer and returns this node's status.
 	Exchange func(from string, theirs replication.Status) replication.Status
 	// Sentinel responds to a message that another node has sent with Client.SendSentinel.
 	Sentinel func(ctx context.Context, message []byte) ([]byte, error)
-	// View returns the cluster as this node sees it.
+	// View returns this node's view of the cluster.
 	View func() client.Members
-	// Between limits the memory for bodies between nodes.
+	// Between limits the memory used by the bodies of peer requests and responses.
 	Between *web.Limiter
-	// Ways knows why this node and others cannot reach each other.
+	// Ways receives the source address of each HTTP request, and supplies the Snakes-Trouble
+	// header.
 	Ways *LinkProber
-	// Log gets a line per request on a pipeline at debug level, and one per failure at warn or
-	// error.
+	// Log receives a line for each pipeline request: at debug level normally, and at warn or error
+	// level for failures.
 	Log hclog.Logger
 
-	// PeerOf returns the id that the sender of a connection has proven, or an error. It is nil
-	// without a secret; no proof is required then.
+	// PeerOf returns the node ID that was authenticated on a connection, or an error. It is nil if
+	// the cluster has no secret, in which case peers are not authenticated.
 	PeerOf func(*tls.ConnectionState) (id string, err error)
 }
 
-// Server answers requests of other nodes. It only starts goroutines for requests on pipelines. It
-// is safe for concurrent use.
+// Server handles the requests of peers. It does not listen itself: Routes registers its handlers
+// with the node's HTTP server. It starts goroutines only for pipeline requests. A Server is safe
+// for concurrent use.
 type Server struct {
 	ServerConfig
 	handlers map[string]handler // by op
@@ -80,201 +82,217 @@ type Server struct {
 
 // NewServer returns a Server. The caller must call End and Close.
 func NewServer(config ServerConfig) *Server {
-	a := &Server{ServerConfig: config, handlers: make(map[string]handler)}
+	s := &Server{ServerConfig: config, handlers: make(map[string]handler)}
 	r := config.Replica
-	a.conns = make(map[net.Conn]struct{})
-	handle(a, opWrite, func(w writes) ([]replication.Outcome, error) { return r.Write(w.all), nil })
-	handle(a, opLookup, a.lookUp)
-	handle(a, opFence, func(fences []replication.PromiseRequest) ([]replication.Outcome, error) {
-		return r.HandlePromises(fences), nil
+	s.conns = make(map[net.Conn]struct{})
+	handle(s, opWrite, func(w writes) ([]replication.Outcome, error) { return r.Write(w.all), nil })
+	handle(s, opLookup, s.lookUp)
+	handle(s, opPromise, func(promises []replication.PromiseRequest) ([]replication.Outcome, error) {
+		return r.HandlePromises(promises), nil
 	})
-	handle(a, opFetch, r.Fetch)
-	handleFrom(a, opPull, a.openPull)
-	handle(a, opPage, func(p pageRequest) (replication.Page, error) { return r.NextPage(p.pull, p.from) })
-	handleFrom(a, opExchange, func(_ context.Context, from membership.Hello, theirs replication.Status) (replication.Status, error) {
-		a.Clock.Observe(theirs.Clock)
-		return a.Exchange(from.ID, theirs), nil
+	handle(s, opFetch, r.Fetch)
+	handleFrom(s, opPull, s.openPull)
+	handle(s, opPage, func(p pageRequest) (replication.Page, error) { return r.NextPage(p.pull, p.from) })
+	handleFrom(s, opExchange, func(
+		_ context.Context, from membership.Hello, theirs replication.Status,
+	) (replication.Status, error) {
+		s.Clock.Observe(theirs.Clock)
+		return s.Exchange(from.ID, theirs), nil
 	})
-	handle(a, opReported, func(nothing) ([]replication.Reported, error) { return r.Reported(), nil })
-	handle(a, opBuckets, func(nothing) ([]uint64, error) { return r.Buckets(), nil })
-	handle(a, opContents, func(buckets []int) ([]replication.Held, error) { return r.Contents(buckets), nil })
-	handle(a, opRange, r.Range)
-	handle(a, opMembers, func(nothing) (client.Members, error) { return a.View(), nil })
-	handleFrom(a, opConsent, a.handleConsent)
-	handleFrom(a, opSentinel, func(ctx context.Context, _ membership.Hello, message []byte) ([]byte, error) {
-		return a.Sentinel(ctx, message)
+	handle(s, opReported, func(nothing) ([]replication.Reported, error) { return r.Reported(), nil })
+	handle(s, opBuckets, func(nothing) ([]uint64, error) { return r.Buckets(), nil })
+	handle(s, opContents, func(buckets []int) ([]replication.Held, error) { return r.Contents(buckets), nil })
+	handle(s, opRange, r.Range)
+	handle(s, opMembers, func(nothing) (client.Members, error) { return s.View(), nil })
+	handleFrom(s, opMembership, s.handleMembership)
+	handleFrom(s, opSentinel, func(ctx context.Context, _ membership.Hello, message []byte) ([]byte, error) {
+		return s.Sentinel(ctx, message)
 	})
-	return a
+	return s
 }
 
-// handler answers one kind of request.
+// handler handles one op, over HTTP or on a pipeline.
 type handler struct {
-	// answer returns the body of the answer to body.
-	answer  func(ctx context.Context, from membership.Hello, body []byte) ([]byte, error)
+	// respond decodes and executes a request, and returns the encoded response.
+	respond func(ctx context.Context, from membership.Hello, body []byte) ([]byte, error)
 	maxBody int64
-	// anyNode: the request may come from any node, and answer decides what it gets. Others only
-	// come from members of the same cluster, and their answers include what this node knows about
-	// the roster.
+	// anyNode is set if any node may send the request, in which case respond must check the sender
+	// itself. Otherwise Roster.Admit checks the sender, and the response carries the roster state.
 	anyNode bool
 }
 
-// handle registers what answers a message.
-func handle[Q, A any](a *Server, m *message[Q, A], answer func(question Q) (A, error)) {
-	handleFrom(a, m, func(_ context.Context, _ membership.Hello, question Q) (A, error) { return answer(question) })
+// handle registers fn as the handler of m.
+func handle[Q, A any](s *Server, m *message[Q, A], fn func(req Q) (A, error)) {
+	handleFrom(s, m, func(_ context.Context, _ membership.Hello, req Q) (A, error) {
+		return fn(req)
+	})
 }
 
-// handleFrom is handle for an answer that depends on the asking node.
-func handleFrom[Q, A any](a *Server, m *message[Q, A], answer func(ctx context.Context, from membership.Hello, question Q) (A, error)) {
-	a.handlers[m.op] = handler{func(ctx context.Context, from membership.Hello, body []byte) ([]byte, error) {
+// handleFrom is like handle, for handlers that need the context or the sender.
+func handleFrom[Q, A any](
+	s *Server, m *message[Q, A], fn func(ctx context.Context, from membership.Hello, req Q) (A, error),
+) {
+	respond := func(ctx context.Context, from membership.Hello, body []byte) ([]byte, error) {
 		e := m.newExchange()
 		defer m.release(e)
 		e.codec = codec{data: body}
-		m.codeQuestion(&e.codec, &e.question)
+		m.codeRequest(&e.codec, &e.req)
 		err := e.checkEnd()
 		if err == nil {
-			e.answer, err = answer(ctx, from, e.question)
+			e.resp, err = fn(ctx, from, e.req)
 		}
 		if err != nil {
 			return nil, err
 		}
 		e.codec = codec{writing: true}
-		m.codeAnswer(&e.codec, &e.answer)
+		m.codeResponse(&e.codec, &e.resp)
 		return e.data, nil
-	}, m.maxQuestion, m.op == opConsent.op}
+	}
+	s.handlers[m.op] = handler{respond: respond, maxBody: m.maxRequest, anyNode: m.op == opMembership.op}
 }
 
-// Routes registers the routes for other nodes. Guard checks them, and their role means nothing.
-func (a *Server) Routes(route web.HandleFunc) {
-	route(web.PeerPath+pipelineOp, token.Admin, a.servePipeline, http.MethodGet)
-	for op, h := range a.handlers {
-		route(web.PeerPath+op, token.Admin, a.serve(h), http.MethodPost)
+// Routes registers the routes under web.PeerPath. Their token role is ignored, because Guard
+// authenticates these requests.
+func (s *Server) Routes(route web.HandleFunc) {
+	route(web.PeerPath+pipelineOp, token.Admin, s.servePipeline, http.MethodGet)
+	for op, h := range s.handlers {
+		route(web.PeerPath+op, token.Admin, s.serve(h), http.MethodPost)
 	}
 }
 
-// rosterUpdate returns what this node knows about the roster, or nil if stamp stands for the same
-// knowledge.
-func (a *Server) rosterUpdate(stamp string) []byte {
-	if a.Roster.Stamp() == stamp {
+// rosterUpdate returns this node's roster state, or nil if the peer's stamp shows that it has the
+// same state.
+func (s *Server) rosterUpdate(stamp string) []byte {
+	if s.Roster.Stamp() == stamp {
 		return nil
 	}
-	return a.Roster.State()
+	return s.Roster.State()
 }
 
-// serve returns the handler for requests by HTTP.
-func (a *Server) serve(h handler) web.Handler {
+// serve adapts h to HTTP.
+func (s *Server) serve(h handler) web.Handler {
 	return func(w *web.Response, r *http.Request) error {
-		from, admitted, err := a.admitPeer(w, r, h.anyNode)
+		from, admitted, err := s.admitPeer(w, r, h.anyNode)
 		if err != nil || !admitted {
 			return err
 		}
-		// Longer than for clients, because a member has a limited number of requests, and no other
-		// node can answer them.
+		// Peers wait longer for memory than clients do. Each peer has a bounded number of requests
+		// in flight, and unlike a client it cannot fail over to another node.
 		w.MaxWait = replication.DefaultTimeout
-		body, err := w.Body(r, h.maxBody, a.Between)
-		var answer []byte
+		body, err := w.Body(r, h.maxBody, s.Between)
+		var resp []byte
 		if err == nil {
-			answer, err = h.answer(r.Context(), from, body)
+			resp, err = h.respond(r.Context(), from, body)
 		}
 		if err == nil {
-			err = w.ReserveMemory(r.Context(), a.Between, int64(len(answer)))
+			err = w.ReserveMemory(r.Context(), s.Between, int64(len(resp)))
 		}
-		// Only now, so that the answer includes every change that this node has accepted before.
+		// Read the roster after handling the request, so that the response includes every change
+		// that this node accepted before the request took effect.
 		var update []byte
 		if !h.anyNode {
-			update = a.rosterUpdate(r.Header.Get(headerRoster))
+			update = s.rosterUpdate(r.Header.Get(headerRoster))
 		}
 		if err != nil {
-			a.failPeer(w, r, update, err)
+			s.failPeer(w, r, update, err)
 			return nil
 		}
-		return w.Send(http.StatusOK, peerType, appendText(answer, update))
+		return w.Send(http.StatusOK, peerType, appendText(resp, update))
 	}
 }
 
-// admitPeer returns the node that has sent a request. If the node may not, admitPeer answers the
-// request and returns false. It returns an error if the request is not from a node.
-func (a *Server) admitPeer(w *web.Response, r *http.Request, anyNode bool) (from membership.Hello, admitted bool, err error) {
+// admitPeer checks the headers of a request and returns its sender. If the sender is not admitted,
+// admitPeer sends the error response itself and returns false. It returns an error only if the
+// request does not come from a node at all.
+func (s *Server) admitPeer(
+	w *web.Response, r *http.Request, anyNode bool,
+) (from membership.Hello, admitted bool, err error) {
 	if r.Header.Get(headerProtocol) == "" {
-		return from, false, web.Errorf(web.ErrBadHeader, "This path is for requests between nodes, which must have a %s header.", headerProtocol)
+		return from, false, web.Errorf(web.ErrBadHeader,
+			"This path is for requests between nodes, which must have a %s header.", headerProtocol)
 	}
 	w.Header().Set(headerProtocol, protocol)
-	w.Header().Set(headerFrom, a.Self)
+	w.Header().Set(headerFrom, s.Self)
 	w.Header().Set(headerFormat, ownFormat)
-	if from, err = a.parseSender(r.Header); err == nil {
+	from, err = s.parseSender(r.Header)
+	if err == nil {
 		err = checkFormat(r.Header)
 	}
 	if err == nil && !anyNode {
-		err = a.Roster.Admit(r.Context(), from)
+		err = s.Roster.Admit(r.Context(), from)
 	}
 	if err != nil {
-		a.failPeer(w, r, nil, err)
+		s.failPeer(w, r, nil, err)
 		return from, false, nil
 	}
-	if trouble := a.Ways.recordSource(from.ID, r.RemoteAddr); trouble != "" {
+	if trouble := s.Ways.recordSource(from.ID, r.RemoteAddr); trouble != "" {
 		w.Header().Set(headerTrouble, string(trouble))
 	}
 	w.PreventEviction()
 	return from, true, nil
 }
 
-// Guard returns an error if r does not come from the node that it names as its sender. It returns
-// nil if there is no secret to prove that with. Only the connection counts, not its content, so a
-// proxy cannot forward such requests.
-func (a *Server) Guard(w *web.Response, r *http.Request) error {
-	if a.PeerOf == nil {
+// Guard returns an error unless the TLS connection of r was authenticated as the node that r names
+// as its sender. A proxy therefore cannot forward peer requests. If the cluster has no secret,
+// Guard accepts every request.
+func (s *Server) Guard(w *web.Response, r *http.Request) error {
+	if s.PeerOf == nil {
 		return nil
 	}
-	id, err := a.PeerOf(r.TLS)
+	id, err := s.PeerOf(r.TLS)
 	if err == nil && id == r.Header.Get(headerFrom) {
 		return nil
 	}
-	// A node with a removed secret learns the reason on its next connection.
+	// If the peer's secret was revoked, the handshake of its next connection reports that.
 	w.Header().Set("Connection", "close")
-	return web.Errorf(web.ErrForbidden, "Paths under %s are restricted to nodes that authenticate with the cluster secret.", web.PeerPath)
+	return web.Errorf(web.ErrForbidden,
+		"Paths under %s are restricted to nodes that authenticate with the cluster secret.", web.PeerPath)
 }
 
-// failPeer answers a request of another node with an error.
-func (a *Server) failPeer(w *web.Response, r *http.Request, news []byte, err error) {
+// failPeer sends err and the roster update in the peer protocol's encoding.
+func (s *Server) failPeer(w *web.Response, r *http.Request, update []byte, err error) {
 	w.Err = err
-	w.SendEarly(r, web.Status(err), peerType, encodeError(err, news))
+	w.SendEarly(r, web.Status(err), peerType, encodeError(err, update))
 }
 
 // parseSender returns the sender of a request with these headers. It returns an error if the
 // request is for another node or uses an unknown protocol.
-func (a *Server) parseSender(h http.Header) (membership.Hello, error) {
+func (s *Server) parseSender(h http.Header) (membership.Hello, error) {
 	if theirs := h.Get(headerProtocol); theirs != protocol {
-		return membership.Hello{}, web.Errorf(web.ErrProtocol, "this node uses protocol %s, the requesting node %s", protocol, web.Truncate(theirs))
+		return membership.Hello{}, web.Errorf(web.ErrProtocol,
+			"this node uses protocol %s, the requesting node %s", protocol, web.Truncate(theirs))
 	}
-	// This comes before everything else: addresses are reused, and a write for another node must
-	// not count as one for this node.
-	if to := h.Get(headerTo); to != a.Self {
-		return membership.Hello{}, web.Errorf(web.ErrMisdirected, "this is node %s, not %s", a.Self, web.Truncate(to))
+	// Check the receiver first. Addresses are reused, and this node must not acknowledge a write
+	// that is meant for another node.
+	if to := h.Get(headerTo); to != s.Self {
+		return membership.Hello{}, web.Errorf(web.ErrMisdirected, "this is node %s, not %s", s.Self, web.Truncate(to))
 	}
 	return parseHello(h)
 }
 
-// lookUp answers each key separately, because damage to one says nothing about the others.
-func (a *Server) lookUp(keys []string) ([]replication.Outcome, error) {
+// lookUp returns a separate outcome for each key, so that one corrupt record does not fail the
+// whole batch.
+func (s *Server) lookUp(keys []string) ([]replication.Outcome, error) {
 	outcomes := make([]replication.Outcome, len(keys))
 	for i, key := range keys {
-		outcomes[i].Current, outcomes[i].Err = a.Replica.Lookup(key)
+		outcomes[i].Current, outcomes[i].Err = s.Replica.Lookup(key)
 	}
 	return outcomes, nil
 }
 
-func (a *Server) openPull(_ context.Context, from membership.Hello, r pullRequest) (replication.Pull, error) {
-	// The roster of the other node is sent on with this node's seen set. So every node that has
-	// that set knows all nodes from which the other one got records.
-	if err := a.Roster.Merge(r.roster); err != nil {
+func (s *Server) openPull(_ context.Context, from membership.Hello, r pullRequest) (replication.Pull, error) {
+	// Merge the peer's roster first, because it is passed on together with this node's seen set.
+	// Every node that receives the set then knows all nodes from which the peer got records.
+	if err := s.Roster.Merge(r.roster); err != nil {
 		return replication.Pull{}, fmt.Errorf("merge the requesting node's roster: %w", err)
 	}
-	return a.Replica.OpenPull(from.ID, r.seen)
+	return s.Replica.OpenPull(from.ID, r.seen)
 }
 
-func (a *Server) handleConsent(ctx context.Context, from membership.Hello, message []byte) ([]byte, error) {
-	answer, err := a.Roster.HandleMessage(ctx, from, message)
+func (s *Server) handleMembership(ctx context.Context, from membership.Hello, message []byte) ([]byte, error) {
+	resp, err := s.Roster.HandleMessage(ctx, from, message)
 	if errors.Is(err, membership.ErrBadMessage) {
 		err = fmt.Errorf("%w: %w", web.ErrBadMessage, err)
 	}
-	return answer, err
+	return resp, err
 }

@@ -20,19 +20,20 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// pipelineWidth is how many requests of a pipeline are handled at the same time; others wait in the
-// connection. Clients have fewer in progress.
+// pipelineWidth is the maximum number of requests that are handled concurrently on one pipeline.
+// Further requests wait in the socket buffer. A Client stays below this limit.
 const pipelineWidth = 64
 
-// pipelines has the pipelines that a Server answers. It is safe for concurrent use.
+// pipelines tracks a Server's open pipelines for shutdown, because net/http does not track hijacked
+// connections. It is safe for concurrent use.
 type pipelines struct {
-	mu      sync.Mutex // guards the fields below, and running against Add after Wait
+	mu      sync.Mutex // guards the fields below, and prevents running.Add after running.Wait
 	ending  bool
 	conns   map[net.Conn]struct{}
 	running sync.WaitGroup
 }
 
-// addConn adds a pipeline. It returns false after End or Close.
+// addConn registers a pipeline. It returns false after End or Close.
 func (p *pipelines) addConn(conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -51,9 +52,9 @@ func (p *pipelines) removeConn(conn net.Conn) {
 	p.running.Done()
 }
 
-// awaitUntil sets the deadline for the next read. After End it returns the same error as an
-// interrupted read.
-func (p *pipelines) awaitUntil(conn net.Conn, t time.Time) error {
+// setReadDeadline sets the deadline for the next read. After End, it keeps the expired deadline and
+// returns the error of an interrupted read.
+func (p *pipelines) setReadDeadline(conn net.Conn, t time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ending {
@@ -62,13 +63,13 @@ func (p *pipelines) awaitUntil(conn net.Conn, t time.Time) error {
 	return conn.SetReadDeadline(t)
 }
 
-// End lets each pipeline finish the requests that it has read, and accepts no others. The clients
-// send the remaining ones by HTTP.
+// End starts a graceful shutdown. Each pipeline finishes the requests that it has already read and
+// then closes. Clients resend the remaining requests over HTTP.
 func (p *pipelines) End() {
 	p.endAll(func(conn net.Conn) error { return conn.SetReadDeadline(time.Unix(1, 0)) })
 }
 
-// Close closes all pipelines at once.
+// Close closes all pipelines immediately.
 func (p *pipelines) Close() { p.endAll(net.Conn.Close) }
 
 func (p *pipelines) endAll(end func(net.Conn) error) {
@@ -76,15 +77,18 @@ func (p *pipelines) endAll(end func(net.Conn) error) {
 	defer p.mu.Unlock()
 	p.ending = true
 	for conn := range p.conns {
-		_ = end(conn) // fails if the connection is closed, as its handler does in the end
+		_ = end(conn) // fails only if the connection is already closed
 	}
 }
 
-// Await returns when all pipelines have ended, or when ctx does. In that case a goroutine remains
-// until they have.
+// Await waits until all pipelines have closed or ctx is done. In the latter case, it leaves behind
+// a goroutine that exits when the pipelines have closed.
 func (p *pipelines) Await(ctx context.Context) error {
 	ended := make(chan struct{})
-	go func() { p.running.Wait(); close(ended) }()
+	go func() {
+		p.running.Wait()
+		close(ended)
+	}()
 	select {
 	case <-ended:
 		return nil
@@ -93,34 +97,38 @@ func (p *pipelines) Await(ctx context.Context) error {
 	}
 }
 
-// servePipeline handles a request by upgrading its connection. Then it answers the requests that
-// the other node sends on it until either side closes it.
-func (a *Server) servePipeline(w *web.Response, r *http.Request) error {
-	from, known, err := a.admitPeer(w, r, false)
-	if err != nil || !known {
+// servePipeline upgrades the connection to a pipeline and serves it until either side closes it.
+func (s *Server) servePipeline(w *web.Response, r *http.Request) error {
+	from, admitted, err := s.admitPeer(w, r, false)
+	if err != nil || !admitted {
 		return err
 	}
 	if !strings.EqualFold(r.Header.Get("Connection"), "Upgrade") || r.Header.Get("Upgrade") != pipelineName {
-		return web.Errorf(web.ErrBadHeader, "This path requires the headers Connection: Upgrade and Upgrade: %s.", pipelineName)
+		return web.Errorf(web.ErrBadHeader,
+			"This path requires the headers Connection: Upgrade and Upgrade: %s.", pipelineName)
 	}
 	conn, buffered, err := w.Hijack()
 	if err != nil {
 		return web.Errorf(web.ErrUnsupported, "This connection cannot be upgraded.")
 	}
 	defer conn.Close()
-	if !a.pipelines.addConn(conn) {
+	if !s.pipelines.addConn(conn) {
 		return nil
 	}
-	defer a.pipelines.removeConn(conn)
-	head := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + pipelineName +
-		"\r\nContent-Type: " + peerType + "\r\n" + headerProtocol + ": " + protocol + "\r\n" + headerFrom + ": " + a.Self + "\r\n\r\n"
+	defer s.pipelines.removeConn(conn)
+	head := "HTTP/1.1 101 Switching Protocols\r\n" +
+		"Connection: Upgrade\r\n" +
+		"Upgrade: " + pipelineName + "\r\n" +
+		"Content-Type: " + peerType + "\r\n" +
+		headerProtocol + ": " + protocol + "\r\n" +
+		headerFrom + ": " + s.Self + "\r\n\r\n"
 	if _, err := io.WriteString(conn, head); err != nil {
 		return nil //nolint:nilerr // the other node is gone
 	}
 	observe := func(op string, status int, took time.Duration) hclog.Level {
 		return w.Observe(http.MethodPost, web.PeerPath+op, status, took)
 	}
-	p := &servedPipeline{Server: a, observe: observe, conn: conn, r: r, from: from}
+	p := &servedPipeline{Server: s, observe: observe, conn: conn, r: r, from: from}
 	p.serve(buffered.Reader)
 	return nil
 }
@@ -128,73 +136,76 @@ func (a *Server) servePipeline(w *web.Response, r *http.Request) error {
 // servedPipeline is the server's side of a pipeline.
 type servedPipeline struct {
 	*Server
-	// Counts a request, and returns the level for its log line.
+	// observe records a request in the metrics and returns the level for its log line.
 	observe func(op string, status int, took time.Duration) hclog.Level
 	conn    net.Conn
 	r       *http.Request // the request that was upgraded
 	from    membership.Hello
 
-	writing sync.Mutex // held while an answer is written
+	writing sync.Mutex // held while a response is written
 }
 
-// serve answers requests until the client closes the connection, breaks the protocol, or is no
-// longer admitted.
+// serve handles requests until the client closes the connection, violates the protocol or fails
+// authentication, or the server shuts down.
 func (p *servedPipeline) serve(reader *bufio.Reader) {
-	var answering sync.WaitGroup
-	defer answering.Wait()
-	// To a few goroutines, because growing the stack of a new one takes longer than many answers.
-	questions := make(chan question)
-	defer close(questions)
-	for width := 0; ; {
-		q, err := p.readQuestion(reader)
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	// Workers are started on demand and reused, because growing the stack of a new goroutine costs
+	// more than handling a typical request.
+	requests := make(chan requestFrame)
+	defer close(requests)
+	width := 0
+	for {
+		q, err := p.readRequest(reader)
 		if err != nil {
 			switch {
 			case errors.Is(err, web.ErrBadMessage):
 				p.Log.Warn("pipeline from another node closed", "node", p.from.ID, "error", err)
 			case !errors.Is(err, os.ErrDeadlineExceeded):
-				// The client is gone, and answers may take as long as a disk hangs.
+				// The client is gone. Close now, because the workers may be stuck on a hung disk.
 				_ = p.conn.Close()
 			}
 			return
 		}
-		// Check this for each request, because the client's secret may have been revoked, or the
-		// client removed.
+		// Authenticate every request, because the client's secret may have been revoked since the
+		// handshake. handleRequest checks whether the client has been removed.
 		if p.PeerOf != nil {
 			if id, err := p.PeerOf(p.r.TLS); err != nil || id != p.from.ID {
-				p.Between.Release(q.held)
+				p.Between.Release(q.reserved)
 				return
 			}
 		}
 		select {
-		case questions <- q:
+		case requests <- q:
 			continue
-		default: // all goroutines are busy
+		default: // all workers are busy
 		}
 		if width < pipelineWidth {
 			width++
-			answering.Go(func() {
-				for q := range questions {
-					p.answerQuestion(q)
+			workers.Go(func() {
+				for q := range requests {
+					p.serveRequest(q)
 				}
 			})
 		}
-		questions <- q
+		requests <- q
 	}
 }
 
-// question is a request on a pipeline. The goroutine that answers it owns its body.
-type question struct {
+// requestFrame is a request that was read from a pipeline. The worker that handles it owns its body
+// and releases its memory.
+type requestFrame struct {
 	tag       uint64
 	op, stamp string
 	body      []byte
-	held      int64 // memory taken from Between
-	err       error // set instead of body if there was not enough memory
+	reserved  int64 // bytes acquired from Between
+	err       error // set if there was no memory for the body, which was then discarded
 }
 
-// readQuestion reads the next request.
-func (p *servedPipeline) readQuestion(r *bufio.Reader) (q question, err error) {
+// readRequest reads the next request. It updates the read deadline only if it has to wait for data.
+func (p *servedPipeline) readRequest(r *bufio.Reader) (q requestFrame, err error) {
 	if r.Buffered() < 4+8 {
-		if err := p.pipelines.awaitUntil(p.conn, time.Now().Add(web.IdleTime)); err != nil {
+		if err := p.pipelines.setReadDeadline(p.conn, time.Now().Add(web.IdleTime)); err != nil {
 			return q, err
 		}
 	}
@@ -208,12 +219,14 @@ func (p *servedPipeline) readQuestion(r *bufio.Reader) (q question, err error) {
 		return q, web.Errorf(web.ErrBadMessage, "request of %d bytes", length)
 	}
 	if int64(r.Buffered()) < length {
-		if err := p.pipelines.awaitUntil(p.conn, time.Now().Add(web.ProgressTime)); err != nil {
+		if err := p.pipelines.setReadDeadline(p.conn, time.Now().Add(web.ProgressTime)); err != nil {
 			return q, err
 		}
 	}
 	if length > web.SmallBody {
-		if q.err = p.Between.Acquire(p.r.Context(), length); q.err != nil {
+		q.err = p.Between.Acquire(p.r.Context(), length)
+		if q.err != nil {
+			// Decode only the op and the stamp, which the error response needs.
 			head, err := r.Peek(2 + maxOp + 2 + maxStamp)
 			if err == nil {
 				q.decode(head)
@@ -221,21 +234,21 @@ func (p *servedPipeline) readQuestion(r *bufio.Reader) (q question, err error) {
 			}
 			return q, err
 		}
-		q.held = length
+		q.reserved = length
 	}
 	body := make([]byte, length)
 	if _, err := io.ReadFull(r, body); err != nil {
-		p.Between.Release(q.held)
+		p.Between.Release(q.reserved)
 		return q, err
 	}
 	if err = q.decode(body); err != nil {
-		p.Between.Release(q.held)
+		p.Between.Release(q.reserved)
 	}
 	return q, err
 }
 
-// decode reads a frame, or the beginning of one, after its tag.
-func (q *question) decode(frame []byte) error {
+// decode parses the part of a frame that follows the tag. The body may be truncated.
+func (q *requestFrame) decode(frame []byte) error {
 	c := codec{data: frame}
 	codeText(&c, &q.op, maxOp)
 	codeText(&c, &q.stamp, maxStamp)
@@ -243,36 +256,38 @@ func (q *question) decode(frame []byte) error {
 	return c.err
 }
 
-// answerQuestion handles a request and sends the answer.
-func (p *servedPipeline) answerQuestion(q question) {
-	defer p.Between.Release(q.held)
+// serveRequest handles a request and writes the response frame.
+func (p *servedPipeline) serveRequest(q requestFrame) {
+	defer p.Between.Release(q.reserved)
 	began := time.Now()
-	status, body, err := p.handleQuestion(q)
+	status, body, err := p.handleRequest(q)
 	took := time.Since(began)
 	if level := p.observe(q.op, status, took); level != hclog.NoLevel {
 		p.Log.Log(level, "request", "op", q.op, "from", p.from.ID, "status", status, "duration", took, "error", err)
 	}
-	if len(body) > maxFrame-(answerHead-4) {
-		status = statusAgain
+	if len(body) > maxFrame-(responseHeaderSize-4) {
+		status = statusUseHTTP
 		body = nil
 	}
-	frame := make([]byte, answerHead, answerHead+len(body))
-	binary.BigEndian.PutUint32(frame, uint32(answerHead-4+len(body)))
+	frame := make([]byte, responseHeaderSize, responseHeaderSize+len(body))
+	binary.BigEndian.PutUint32(frame, uint32(responseHeaderSize-4+len(body)))
 	binary.BigEndian.PutUint64(frame[4:], q.tag)
 	binary.BigEndian.PutUint16(frame[12:], uint16(status))
 	p.writing.Lock()
 	defer p.writing.Unlock()
 	if _, err := p.conn.Write(append(frame, body...)); err != nil {
-		_ = p.conn.Close() // because a part of the answer may have been sent
+		_ = p.conn.Close() // a partial frame may have been sent
 	}
 }
 
-// handleQuestion handles a request and returns the status and the body of the answer.
-func (p *servedPipeline) handleQuestion(q question) (status int, body []byte, err error) {
+// handleRequest executes a request and returns the status and body of the response.
+func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte, err error) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
 			p.Log.Error("panic in handler", "panic", panicked, "op", q.op, "stack", string(debug.Stack()))
-			status, body, err = http.StatusInternalServerError, encodeError(web.ErrInternal, nil), web.ErrInternal
+			status = http.StatusInternalServerError
+			body = encodeError(web.ErrInternal, nil)
+			err = web.ErrInternal
 		}
 	}()
 	ctx := p.r.Context()
@@ -280,13 +295,14 @@ func (p *servedPipeline) handleQuestion(q question) (status int, body []byte, er
 		return web.Status(err), encodeError(err, nil), err
 	}
 	h, known := p.handlers[q.op]
-	// Others have answers for which memory must be reserved first.
-	known = known && (q.op == opWrite.op || q.op == opLookup.op || q.op == opFence.op)
-	if err = q.err; err == nil && !known {
+	// Other ops are not allowed on pipelines, because their responses need a memory reservation.
+	known = known && (q.op == opWrite.op || q.op == opLookup.op || q.op == opPromise.op)
+	err = q.err
+	if err == nil && !known {
 		err = web.Errorf(web.ErrBadMessage, "unknown operation %.16q", q.op)
 	}
 	if err == nil {
-		body, err = h.answer(ctx, p.from, q.body)
+		body, err = h.respond(ctx, p.from, q.body)
 	}
 	if err != nil {
 		return web.Status(err), encodeError(err, p.rosterUpdate(q.stamp)), err

@@ -213,8 +213,8 @@ func TestMessagesHaveTheBytesOfPreview2(t *testing.T) {
 			_, err := p.asking.Exchange(ctx, idB, replication.Status{Origin: 0xa, Wall: time.Unix(3, 4), SeenHash: 77})
 			return err
 		},
-		"buckets":  func() error { _, err := ask(ctx, p.asking, opBuckets, idB, nothing{}); return err },
-		"contents": func() error { _, err := ask(ctx, p.asking, opContents, idB, []int{0, 4095}); return err },
+		"buckets":  func() error { _, err := invoke(ctx, p.asking, opBuckets, idB, nothing{}); return err },
+		"contents": func() error { _, err := invoke(ctx, p.asking, opContents, idB, []int{0, 4095}); return err },
 		"range": func() error {
 			_, err := p.asking.Range(ctx, idB, replication.Span{Prefix: "f", After: "foo", Limit: 1000})
 			return err
