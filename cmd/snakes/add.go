@@ -18,11 +18,15 @@ func (r *remoteCommands) newAddCommand() *cobra.Command {
 	var ttl timeToLive
 	cmd := &cobra.Command{
 		Use: "add KEY [N]", SuggestFor: []string{"incr", "increment", "count"}, Short: "Atomically add to a counter",
-		Long: `Atomically adds N to the integer stored under KEY and prints the result. N defaults to 1 and may be negative. A missing
-key counts as 0. Concurrent additions are all counted, whichever nodes they are sent to.
+		Long: `Atomically adds N to the integer stored under KEY and prints the result. N defaults to 1 and may be
+negative. A missing key counts as 0. Concurrent additions are all counted, whichever nodes they are
+sent to.
 
-An addition is never applied twice. If the response is lost, the command reports that the outcome is unknown.`,
-		Example: "  snakes add visits\n  snakes add stock -5\n  snakes add logins-ann --ttl 60s    # count logins per minute",
+An addition is never applied twice. If the response is lost, the command reports that the outcome is
+unknown.`,
+		Example: "  snakes add visits\n" +
+			"  snakes add stock -5\n" +
+			"  snakes add logins-ann --ttl 60s    # count logins per minute",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n := int64(1)
 			if len(args) > 1 {
@@ -52,18 +56,18 @@ An addition is never applied twice. If the response is lost, the command reports
 	return cmd
 }
 
-// minus is the sign that people copy from texts, and that does not begin a flag.
+// minus is the Unicode minus sign. Unlike a hyphen, it does not start a flag.
 const minus = "\u2212"
 
 var negative = regexp.MustCompile("^-[0-9]+$")
 
-// protectNegatives returns a copy of args, with another minus before the numbers of 'snakes add', which
-// would be taken for flags.
+// protectNegatives returns a copy of args in which the negative numbers of 'snakes add' start with
+// minus, so that pflag does not parse them as flags.
 func protectNegatives(root *cobra.Command, args []string) []string {
-	args = append([]string{}, args...) // nil would mean the arguments of the process
+	args = append([]string{}, args...) // cobra replaces nil with os.Args
 	if cmd, _, err := root.Find(args); err == nil && cmd.Name() == "add" {
 		for i, arg := range args {
-			if negative.MatchString(arg) && args[i-1] != cmd.Name() { // there the KEY is missing
+			if negative.MatchString(arg) && args[i-1] != cmd.Name() { // a number in the KEY position is left alone
 				args[i] = minus + arg[1:]
 			}
 		}

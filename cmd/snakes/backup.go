@@ -18,18 +18,20 @@ import (
 func (r *remoteCommands) newBackupCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "backup FILE|-", Short: "Back up all keys to a file",
-		Long: `Writes all keys, values and tombstones of the running cluster to FILE, or to standard output with "-". The backup includes
-every write that a majority acknowledged before the backup started.
+		Long: `Writes all keys, values and tombstones of the running cluster to FILE, or to standard output with
+"-". The backup includes every write that a majority acknowledged before the backup started.
 
-The backup is verified as it is written. FILE appears only once it is complete and synced to disk, and only its owner can
-read it. The command asks for confirmation before it overwrites a file, unless --yes is given.
+The backup is verified as it is written. FILE appears only once it is complete and synced to disk,
+and only its owner can read it. The command asks for confirmation before it overwrites a file,
+unless --yes is given.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes backup monday.backup\n  snakes backup - | ssh elsewhere 'cat > monday.backup'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var target backupTarget = outputTarget{r.stdout}
 			if args[0] == "-" && isTerminal(r.stdout) {
-				return usageErrorf(cmd, "cannot write a backup to a terminal; specify a FILE or redirect standard output")
+				return usageErrorf(cmd,
+					"cannot write a backup to a terminal; specify a FILE or redirect standard output")
 			}
 			if args[0] != "-" {
 				var err error
@@ -48,8 +50,8 @@ read it. The command asks for confirmation before it overwrites a file, unless -
 func (r *remoteCommands) newVerifyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "verify FILE|-", Short: "Check that a backup file is complete and intact",
-		Long: `Reads a backup from FILE, or from standard input with "-", and prints a summary. Exits with 1 if the backup is truncated or
-corrupt. This command does not contact the cluster.`,
+		Long: `Reads a backup from FILE, or from standard input with "-", and prints a summary. Exits with 1 if the
+backup is truncated or corrupt. This command does not contact the cluster.`,
 		Example:     "  snakes verify monday.backup\n  snakes verify <(gunzip -c monday.backup.gz)",
 		Annotations: localWithFormats,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -71,16 +73,17 @@ func (r *remoteCommands) newRestoreCommand() *cobra.Command {
 	var options client.RestoreOptions
 	cmd := &cobra.Command{
 		Use: "restore FILE|-", Short: "Restore keys from a backup",
-		Long: `Merges a backup from FILE, or from standard input with "-", into the cluster at --server. Missing keys are restored with
-their original versions. Newer values are kept, and keys that were deleted after the backup stay deleted. It is safe to
-repeat a restore, for example after an interruption.
+		Long: `Merges a backup from FILE, or from standard input with "-", into the cluster at --server. Missing
+keys are restored with their original versions. Newer values are kept, and keys that were deleted
+after the backup stay deleted. It is safe to repeat a restore, for example after an interruption.
 
-Use --as-new to undo unwanted writes or deletes. It stores every value in the backup as a new write, which overwrites the
-current value. Keys that already have that value, and keys that are not in the backup, are not changed. --as-new asks for
-confirmation, unless --yes is given.
+Use --as-new to undo unwanted writes or deletes. It stores every value in the backup as a new write,
+which overwrites the current value. Keys that already have that value, and keys that are not in the
+backup, are not changed. --as-new asks for confirmation, unless --yes is given.
 
-A regular FILE is fully verified before anything is written. Standard input and pipes are verified during the restore, so
-if they are corrupt, the records before the corruption have already been restored.
+A regular FILE is fully verified before anything is written. Standard input and pipes are verified
+during the restore, so if they are corrupt, the records before the corruption have already been
+restored.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: `  snakes restore monday.backup --dry-run
@@ -97,10 +100,12 @@ if they are corrupt, the records before the corruption have already been restore
 				if err != nil {
 					return err
 				}
-				name = fmt.Sprintf("the backup of cluster %s taken at %s", printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
+				name = fmt.Sprintf("the backup of cluster %s taken at %s",
+					printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
 			}
 			if options.AsNew && !options.DryRun {
-				if err := r.confirm(cmd.Context(), "restore --as-new overwrites current values with the values in "+name+"."); err != nil {
+				warning := "restore --as-new overwrites current values with the values in " + name + "."
+				if err := r.confirm(cmd.Context(), warning); err != nil {
 					return err
 				}
 			}
@@ -109,7 +114,8 @@ if they are corrupt, the records before the corruption have already been restore
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "count the records that would be restored, without writing them")
+	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false,
+		"count the records that would be restored, without writing them")
 	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "store the values as new writes, overwriting current values")
 	return cmd
 }
@@ -122,7 +128,8 @@ type backupSummary struct {
 
 // String returns the summary in one line.
 func (s backupSummary) String() string {
-	return fmt.Sprintf("cluster %s, from %s, %s: %s, %s, %d bytes, digest %s", printable(s.Cluster), printable(s.Node), s.Time.UTC().Format(time.RFC3339),
+	return fmt.Sprintf("cluster %s, from %s, %s: %s, %s, %d bytes, digest %s",
+		printable(s.Cluster), printable(s.Node), s.Time.UTC().Format(time.RFC3339),
 		pluralize(s.Keys, "key"), pluralize(s.Deletions, "deletion"), s.Bytes, s.Digest)
 }
 
@@ -130,9 +137,11 @@ func (r *remoteCommands) printSummary(s backupSummary) error {
 	return r.printResult(s, s.String()+"\n")
 }
 
-// saveBackup writes a backup to target and verifies it meanwhile. It fails if nothing arrives for
-// idle.
-func (r *remoteCommands) saveBackup(ctx context.Context, c *client.Client, target backupTarget, idle time.Duration) error {
+// saveBackup writes a backup to target and verifies it as it arrives. It fails if the transfer
+// stalls for idle.
+func (r *remoteCommands) saveBackup(
+	ctx context.Context, c *client.Client, target backupTarget, idle time.Duration,
+) error {
 	timer := newIdleTimer(ctx, idle)
 	defer timer.stop()
 	body, receipt, err := c.Backup(timer.ctx)
@@ -171,7 +180,7 @@ type backupFile struct {
 	seeker io.Seeker // nil unless it is a regular file: Seek fails for a pipe
 }
 
-// openBackup opens the backup with a name, "-" for standard input.
+// openBackup opens the named file, or standard input if name is "-".
 func (r *remoteCommands) openBackup(name string) (*backupFile, error) {
 	if name == "-" {
 		return &backupFile{ReadCloser: io.NopCloser(r.stdin), name: "standard input"}, nil
@@ -194,12 +203,12 @@ func (r *remoteCommands) openBackup(name string) (*backupFile, error) {
 
 var errCompressed = errors.New("the file is compressed; pass it as <(gunzip -c FILE)")
 
-// verifyBackup reads a backup to its end, and then returns to its beginning if it can.
+// verifyBackup reads and verifies the whole backup, and then rewinds file if it is seekable.
 func (r *remoteCommands) verifyBackup(ctx context.Context, file *backupFile) (backupSummary, error) {
 	reader := &transferReader{Reader: file, progress: newProgress(r.stderr, "verify"), size: file.size}
 	summary, err := interruptible(ctx, func() (s backupSummary, err error) {
 		buffered := bufio.NewReader(reader)
-		// gzip, RFC 1952; Verify returns the error of Peek
+		// Detect gzip (RFC 1952). If Peek fails, Verify reports the same error.
 		if magic, _ := buffered.Peek(2); string(magic) == "\x1f\x8b" {
 			return s, errCompressed
 		}
@@ -219,14 +228,22 @@ func (r *remoteCommands) verifyBackup(ctx context.Context, file *backupFile) (ba
 	return summary, err
 }
 
-// restoreBackup sends a backup to the cluster and prints the result. It fails if the server accepts
-// nothing for idle.
-func (r *remoteCommands) restoreBackup(ctx context.Context, c *client.Client, file *backupFile, options client.RestoreOptions, idle time.Duration) error {
+// restoreBackup uploads a backup to the cluster and prints the result. It fails if the transfer
+// stalls for idle.
+func (r *remoteCommands) restoreBackup(
+	ctx context.Context, c *client.Client, file *backupFile, options client.RestoreOptions, idle time.Duration,
+) error {
 	timer := newIdleTimer(ctx, idle)
 	defer timer.stop()
-	reader := &transferReader{Reader: file, timer: timer, progress: newProgress(r.stderr, "restore"), size: file.size, upload: true}
+	reader := &transferReader{
+		Reader:   file,
+		timer:    timer,
+		progress: newProgress(r.stderr, "restore"),
+		size:     file.size,
+		upload:   true,
+	}
 	var body io.Reader = reader
-	// lets the client start again at the next server
+	// A seekable body lets the client fail over to the next server.
 	if file.seeker != nil {
 		body = struct {
 			io.Reader
@@ -251,7 +268,8 @@ func describeRestored(r client.Restored) string {
 		return fmt.Sprintf("%s %d of %s as new: %d unchanged, %s skipped", verb, r.Written, records,
 			r.Present, pluralize(r.Skipped, "deletion"))
 	}
-	text := fmt.Sprintf("%s %d of %s: %d already present, %d superseded by newer writes", verb, r.Written, records, r.Present, r.Newer)
+	text := fmt.Sprintf("%s %d of %s: %d already present, %d superseded by newer writes",
+		verb, r.Written, records, r.Present, r.Newer)
 	if r.Forgotten > 0 {
 		text += fmt.Sprintf(", %d deleted since the backup", r.Forgotten)
 	}

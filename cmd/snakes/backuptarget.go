@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -20,7 +19,7 @@ type backupTarget interface {
 	discard()
 }
 
-// outputTarget writes a backup to standard output, where it cannot be removed again.
+// outputTarget writes a backup to standard output, so discard cannot undo anything.
 type outputTarget struct{ io.Writer }
 
 func (outputTarget) commit() error { return nil }
@@ -39,7 +38,8 @@ func (r *remoteCommands) createFileTarget(ctx context.Context, path string) (bac
 	case err == nil && !info.Mode().IsRegular():
 		return nil, &usageError{path + " is not a regular file", "Specify a FILE, or - for standard output."}
 	case err == nil:
-		if err := r.confirm(ctx, fmt.Sprintf("%s already exists and will be replaced once the backup is complete.", path)); err != nil {
+		warning := path + " already exists and will be replaced once the backup is complete."
+		if err := r.confirm(ctx, warning); err != nil {
 			return nil, err
 		}
 		if path, err = filepath.EvalSymlinks(path); err != nil {

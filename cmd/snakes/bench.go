@@ -18,13 +18,13 @@ const (
 	// maxBenchKeys and maxBenchSize keep a typo from filling the disks of the members.
 	maxBenchKeys = 10_000_000
 	maxBenchSize = client.DefaultMaxValue
-	// benchWarmup is the part of a workload's time before the measurement: one tenth.
+	// benchWarmup divides the duration of a workload to give the unmeasured warm-up time.
 	benchWarmup = 10
-	// minDeleteTime is how long deleting the keys may take at least. The time of the run is added.
+	// minDeleteTime plus the duration of the run is the timeout for deleting the test keys.
 	minDeleteTime = time.Minute
 )
 
-// bench is one run of the command bench.
+// bench holds the state of one run of 'snakes bench'.
 type bench struct {
 	*remoteCommands
 	benchOptions
@@ -34,7 +34,7 @@ type bench struct {
 	prefix    string
 	keep      bool
 
-	// stored is the number of keys that may exist in the cluster: those with the numbers below it.
+	// stored is the number of test keys that may exist. They are numbered from 0.
 	stored uint64
 }
 
@@ -46,15 +46,18 @@ func (r *remoteCommands) newBenchCommand() *cobra.Command {
 	b.Size = 256
 	cmd := &cobra.Command{
 		Use: "bench", Short: "Measure the throughput and latency of a cluster",
-		Long: `Writes a set of test keys, runs each workload against them, and prints throughput and latency. By default it saturates the
-cluster, which slows down other clients; use --rate to limit the load. It asks for confirmation, unless --yes is given.
+		Long: `Writes a set of test keys, runs each workload against them, and prints throughput and latency. By
+default it saturates the cluster, which slows down other clients; use --rate to limit the load. It
+asks for confirmation, unless --yes is given.
 
-Test keys consist of --prefix and nine digits. Existing values under these keys are overwritten, and no other keys are
-touched. The test keys are deleted at the end, even after Ctrl-C, unless --keep is given.
+Test keys consist of --prefix and nine digits. Existing values under these keys are overwritten, and
+no other keys are touched. The test keys are deleted at the end, even after Ctrl-C, unless --keep is
+given.
 
-Without --rate, each connection waits for a response before it sends the next request. A stalled member then receives no
-requests, which makes tail latency look better than it is (coordinated omission). With --rate, requests are scheduled at
-fixed times and latency is measured from the scheduled time.`,
+Without --rate, each connection waits for a response before it sends the next request. A stalled
+member then receives no requests, which makes tail latency look better than it is (coordinated
+omission). With --rate, requests are scheduled at fixed times and latency is measured from the
+scheduled time.`,
 		Example: `  snakes bench
   snakes bench --workload put -w quorum --connections 1 --size 16KiB
   snakes bench --server http://a:9000,http://b:9000,http://c:9000 --rate 1000 --yes -o json`,
@@ -66,9 +69,11 @@ fixed times and latency is measured from the scheduled time.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&b.workloads, "workload", []string{"put", "get", "mix"}, "`LIST` of workloads: put, get, or mix (95% reads, mostly of a few hot keys)")
+	f.StringSliceVar(&b.workloads, "workload", []string{"put", "get", "mix"},
+		"`LIST` of workloads: put, get, or mix (95% reads, mostly of a few hot keys)")
 	f.IntVar(&b.Connections, "connections", 64, "`NUMBER` of connections, spread over the servers")
-	f.DurationVar(&b.duration, "duration", 10*time.Second, "`TIME` to run each workload; the first 10% is warm-up and is not measured")
+	f.DurationVar(&b.duration, "duration", 10*time.Second,
+		"`TIME` to run each workload; the first 10% is warm-up and is not measured")
 	f.Var((*byteSize)(&b.Size), "size", "size of each value")
 	f.IntVar(&b.Keys, "keys", 10_000, "`NUMBER` of keys")
 	f.BoolVar(&b.Fresh, "fresh", false, "write a new key with each put instead of overwriting existing keys")
@@ -80,7 +85,6 @@ fixed times and latency is measured from the scheduled time.`,
 	return cmd
 }
 
-// checkFlags returns an error if a flag has a wrong value.
 func (b *bench) checkFlags(cmd *cobra.Command) error {
 	if len(b.workloads) == 0 {
 		return usageErrorf(cmd, "--workload must not be empty")
@@ -93,7 +97,11 @@ func (b *bench) checkFlags(cmd *cobra.Command) error {
 	for _, flag := range []struct {
 		name         string
 		value, limit int64
-	}{{"connections", int64(b.Connections), load.MaxConnections}, {"keys", int64(b.Keys), maxBenchKeys}, {"size", b.Size, maxBenchSize}} {
+	}{
+		{"connections", int64(b.Connections), load.MaxConnections},
+		{"keys", int64(b.Keys), maxBenchKeys},
+		{"size", b.Size, maxBenchSize},
+	} {
 		if flag.value < 1 || flag.value > flag.limit {
 			return usageErrorf(cmd, "--%s %d must be between 1 and %d", flag.name, flag.value, flag.limit)
 		}
@@ -111,7 +119,8 @@ func (b *bench) checkFlags(cmd *cobra.Command) error {
 func (b *bench) runBench(ctx context.Context) error {
 	return b.sendRequest(ctx, func(limited context.Context, c *client.Client) error {
 		b.client = c
-		if b.Servers, _ = b.serversFlag(); len(b.Servers) == 0 { // the report names them as the user did
+		b.Servers, _ = b.serversFlag() // the report shows the servers as the user typed them
+		if len(b.Servers) == 0 {
 			b.Servers = c.Servers()
 		}
 		members, err := c.Members(limited)
@@ -121,7 +130,12 @@ func (b *bench) runBench(ctx context.Context) error {
 		if err := b.confirm(ctx, b.describeEffect(members)); err != nil {
 			return err
 		}
-		report := benchReport{Cluster: members.Cluster, Known: members.Known, Alive: members.Alive, benchOptions: b.benchOptions}
+		report := benchReport{
+			Cluster:      members.Cluster,
+			Known:        members.Known,
+			Alive:        members.Alive,
+			benchOptions: b.benchOptions,
+		}
 		start := time.Now()
 		err = b.runWorkloads(ctx, &report)
 		if b.stored > 0 && !b.keep {
@@ -137,7 +151,7 @@ func (b *bench) runBench(ctx context.Context) error {
 	})
 }
 
-// describeEffect returns what the run will do to the cluster, for the confirmation.
+// describeEffect describes the run for the confirmation prompt.
 func (b *bench) describeEffect(m client.Members) string {
 	pace := "at full speed"
 	keys := "overwrite and delete"
@@ -147,16 +161,24 @@ func (b *bench) describeEffect(m client.Members) string {
 	if b.keep {
 		keys = "overwrite"
 	}
-	return fmt.Sprintf("bench will load cluster %s (%s, %d alive) %s for %v.\nIt will %s keys that start with %s0.", m.Cluster, pluralize(m.Known, "member"), m.Alive, pace,
+	return fmt.Sprintf("bench will load cluster %s (%s, %d alive) %s for %v.\nIt will %s keys that start with %s0.",
+		m.Cluster, pluralize(m.Known, "member"), m.Alive, pace,
 		b.duration*time.Duration(len(b.workloads)), keys, b.prefix)
 }
 
-// newLoad returns the configuration that the loads of all workloads have in common.
+// newLoad returns the load configuration that all workloads share.
 func (b *bench) newLoad(op load.Op) load.Config {
 	return load.Config{
-		Servers: b.client.Servers(), Format: load.Snakes(b.ReadLevel, b.WriteLevel), Op: op, Prefix: b.prefix, Keys: load.Uniform(uint64(b.Keys)),
-		Value: load.Value(int(b.Size)), Connections: b.Connections, Token: b.token, RootCAs: b.rootCAs,
-		Timeout: cmp.Or(b.timeout, 24*time.Hour), // a load needs one; a day never passes
+		Servers:     b.client.Servers(),
+		Format:      load.Snakes(b.ReadLevel, b.WriteLevel),
+		Op:          op,
+		Prefix:      b.prefix,
+		Keys:        load.Uniform(uint64(b.Keys)),
+		Value:       load.Value(int(b.Size)),
+		Connections: b.Connections,
+		Token:       b.token,
+		RootCAs:     b.rootCAs,
+		Timeout:     cmp.Or(b.timeout, 24*time.Hour), // package load requires a timeout
 	}
 }
 
@@ -167,7 +189,9 @@ func (b *bench) runWorkloads(ctx context.Context, report *benchReport) error {
 	}
 	b.stored = uint64(b.Keys)
 	fill := b.newLoad(load.Put)
-	fill.Keys, fill.Requests, fill.Retry = nil, uint64(b.Keys), true
+	fill.Keys = nil
+	fill.Requests = uint64(b.Keys)
+	fill.Retry = true
 	if _, err := b.runLoad(ctx, "store", fill, 0); err != nil {
 		return err
 	}
@@ -191,13 +215,14 @@ func (b *bench) runWorkloads(ctx context.Context, report *benchReport) error {
 	return nil
 }
 
-// tryKey puts and gets one key. So a wrong read or write level ends the run with the same error as
-// in other commands.
+// tryKey writes and reads one key, so that an invalid consistency level fails with the same error
+// as in other commands.
 func (b *bench) tryKey(ctx context.Context) error {
 	limited, cancel := b.withTimeout(ctx)
 	defer cancel()
 	key := load.KeyName(b.prefix, 0)
-	if _, err := b.client.Put(limited, key, client.Value{Data: load.Value(int(b.Size))}, client.Level(b.WriteLevel)); err != nil {
+	value := client.Value{Data: load.Value(int(b.Size))}
+	if _, err := b.client.Put(limited, key, value, client.Level(b.WriteLevel)); err != nil {
 		return err
 	}
 	b.stored = 1
@@ -205,9 +230,11 @@ func (b *bench) tryKey(ctx context.Context) error {
 	return err
 }
 
-// runLoad runs a load for duration, or until all its requests are done if duration is 0. It returns
-// the result without that of the warmup.
-func (b *bench) runLoad(ctx context.Context, name string, cfg load.Config, duration time.Duration) (load.Result, error) {
+// runLoad runs a load for duration, or until all its requests are done if duration is 0. The result
+// excludes the warm-up.
+func (b *bench) runLoad(
+	ctx context.Context, name string, cfg load.Config, duration time.Duration,
+) (load.Result, error) {
 	l, err := load.Start(ctx, cfg)
 	if err != nil {
 		return load.Result{}, err
@@ -240,8 +267,7 @@ func (b *bench) runLoad(ctx context.Context, name string, cfg load.Config, durat
 	}
 }
 
-// deleteKeys deletes all keys of the run, also after an interrupt. The next interrupt ends the
-// process.
+// deleteKeys deletes all test keys, even after an interrupt. A second interrupt exits the process.
 func (b *bench) deleteKeys(ctx context.Context, limit time.Duration) error {
 	if ctx.Err() != nil {
 		fmt.Fprintln(b.stderr, "deleting the test keys; press Ctrl-C again to keep them")

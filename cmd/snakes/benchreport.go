@@ -25,7 +25,7 @@ type benchOptions struct {
 	Size        int64    `json:"size"`
 	Keys        int      `json:"keys"`
 	Fresh       bool     `json:"fresh"`
-	Rate        float64  `json:"rate"`        // 0: as fast as the cluster answers
+	Rate        float64  `json:"rate"`        // 0: unlimited
 	ReadLevel   string   `json:"read_level"`  // empty: the default
 	WriteLevel  string   `json:"write_level"` // empty: the default
 }
@@ -68,7 +68,8 @@ func (r benchReport) checkFailures() error {
 
 func (r benchReport) formatTable() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "cluster %s: %s, %d alive; %d connections, %d keys of %v", r.Cluster, pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, new(byteSize(r.Size)))
+	fmt.Fprintf(&b, "cluster %s: %s, %d alive; %d connections, %d keys of %v",
+		r.Cluster, pluralize(r.Known, "member"), r.Alive, r.Connections, r.Keys, new(byteSize(r.Size)))
 	if r.Rate > 0 {
 		fmt.Fprintf(&b, ", target rate %v requests/s", r.Rate)
 	}
@@ -76,7 +77,8 @@ func (r benchReport) formatTable() string {
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "WORKLOAD\tREQUESTS/S\tP50 MS\tP99 MS\tP99.9 MS\tMAX MS\tREQUESTS\tFAILED\t")
 	for _, x := range r.Results {
-		fmt.Fprintf(t, "%s\t%.0f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%d\t\n", x.Workload, x.PerSecond, x.P50, x.P99, x.P999, x.Max, x.Requests, x.Failures)
+		fmt.Fprintf(t, "%s\t%.0f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%d\t\n",
+			x.Workload, x.PerSecond, x.P50, x.P99, x.P999, x.Max, x.Requests, x.Failures)
 	}
 	_ = t.Flush() // writing to a buffer never fails
 	return b.String()

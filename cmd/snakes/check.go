@@ -22,16 +22,16 @@ import (
 const exitViolation = 8
 
 var (
-	// errViolation ends a check that found violations, after it has printed them.
+	// errViolation is returned after a check has printed the violations that it found.
 	errViolation = errors.New("the cluster violated its guarantees")
-	// errNotRecovered ends a check after which no majority serves.
+	// errNotRecovered is returned if no majority is available at the end of a check.
 	errNotRecovered = errors.New("the check is incomplete because no majority is available")
 )
 
-// maxWrongPrinted is how many wrong answers are printed. The report file has all operations.
+// maxWrongPrinted is the number of violations that are printed. The report file has all operations.
 const maxWrongPrinted = 3
 
-// checker is one run of the command check.
+// checker holds the state of one run of 'snakes check'.
 type checker struct {
 	*remoteCommands
 	duration     time.Duration
@@ -46,8 +46,8 @@ func (r *remoteCommands) newCheckCommand() *cobra.Command {
 	c := &checker{remoteCommands: r}
 	cmd := &cobra.Command{
 		Use: "check", Short: "Verify a cluster's guarantees while you inject faults",
-		Long: `Runs clients that write, read, delete, watch and lock keys on all servers while you inject faults such as power cuts,
-reboots and network partitions. At the end it verifies that:
+		Long: `Runs clients that write, read, delete, watch and lock keys on all servers while you inject faults
+such as power cuts, reboots and network partitions. At the end it verifies that:
 
   - no acknowledged write was lost
   - no read went back in time
@@ -56,19 +56,21 @@ reboots and network partitions. At the end it verifies that:
   - no watch missed a change
   - no request was rejected or timed out while a majority was available
 
-If it finds a violation, it prints the requests involved, saves the surrounding history to a file, and exits with 8.
+If it finds a violation, it prints the requests involved, saves the surrounding history to a file,
+and exits with 8.
 
-List all nodes in --server, because each node gets its own clients. The clients are active 20% of the time so that they
-barely affect other traffic; --load changes that share. All test keys start with "snakescheck". They are deleted at the
-end, even after Ctrl-C, unless a violation was found.
+List all nodes in --server, because each node gets its own clients. The clients are active 20% of
+the time so that they barely affect other traffic; --load changes that share. All test keys start
+with "snakescheck". They are deleted at the end, even after Ctrl-C, unless a violation was found.
 
-With --redis, some clients use Redis commands for sessions, counters and SET NX locks, and mix GETDEL, pipelines and WATCH
-with HTTP writes on the same keys. The check then also verifies that no session is lost, no such lock has two holders, and
-every acknowledged increment is applied exactly once. --server must point directly at the nodes, because HTTP proxies do
-not forward Redis commands.
+With --redis, some clients use Redis commands for sessions, counters and SET NX locks, and mix
+GETDEL, pipelines and WATCH with HTTP writes on the same keys. The check then also verifies that no
+session is lost, no such lock has two holders, and every acknowledged increment is applied exactly
+once. --server must point directly at the nodes, because HTTP proxies do not forward Redis commands.
 
-With --keep, every acknowledged write is also synced to a local file, so the check survives a power cut of this machine.
-Afterwards, --resume compares the file with the cluster and deletes the file if it finds no violation.`,
+With --keep, every acknowledged write is also synced to a local file, so the check survives a power
+cut of this machine. Afterwards, --resume compares the file with the cluster and deletes the file if
+it finds no violation.`,
 		Example: `  snakes check --server a:9000,b:9000,c:9000 --for 10m
   snakes check --server a:9000,b:9000,c:9000 --for 10m --keep written.txt
   snakes check --server a:9000,b:9000,c:9000 --resume written.txt
@@ -81,7 +83,8 @@ Afterwards, --resume compares the file with the cluster and deletes the file if 
 				return usageErrorf(cmd, "--load %d must be between 1 and 100", c.load)
 			}
 			if c.resume != "" && (c.keep != "" || c.redis || cmd.Flags().Changed("for")) {
-				return usageErrorf(cmd, "--resume verifies an earlier run and cannot be used with --keep, --for or --redis")
+				return usageErrorf(cmd,
+					"--resume verifies an earlier run and cannot be used with --keep, --for or --redis")
 			}
 			result, err := c.runCheck(cmd.Context())
 			if err != nil {
@@ -96,24 +99,31 @@ Afterwards, --resume compares the file with the cluster and deletes the file if 
 	f.BoolVar(&c.redis, "redis", false, "also test sessions, counters and locks over the Redis protocol")
 	f.StringVar(&c.keep, "keep", "", "record acknowledged writes in this new `FILE`, for --resume")
 	f.StringVar(&c.resume, "resume", "", "compare the cluster with the --keep `FILE` of an earlier run")
-	f.StringVar(&c.report, "report", "", "`FILE` for the request history around a violation (default snakes-check-TIME.jsonl)")
+	f.StringVar(&c.report, "report", "",
+		"`FILE` for the request history around a violation (default snakes-check-TIME.jsonl)")
 	return cmd
 }
 
-// runCheck runs a check, or compares the file of an earlier one. An interrupt ends the check as
-// --for does, and is no error.
+// runCheck runs a check, or resumes an earlier one. An interrupt finishes the check as if --for had
+// elapsed, and is not an error.
 func (c *checker) runCheck(ctx context.Context) (result check.Result, err error) {
 	err = c.withClient(ctx, func(all *client.Client) (err error) {
 		limited, cancel := c.withTimeout(ctx)
 		defer cancel()
 		cfg := check.Config{
-			Servers: all.Servers(), Token: c.token, RootCAs: c.rootCAs, Prefix: "snakescheck" + strings.ToLower(rand.Text()[:8]),
-			Load: c.load, Redis: c.redis, Keep: c.keep, Progress: c.showProgress,
+			Servers:  all.Servers(),
+			Token:    c.token,
+			RootCAs:  c.rootCAs,
+			Prefix:   "snakescheck" + strings.ToLower(rand.Text()[:8]),
+			Load:     c.load,
+			Redis:    c.redis,
+			Keep:     c.keep,
+			Progress: c.showProgress,
 		}
-		_, err = all.Delete(limited, cfg.Prefix, client.Default) // a token may be for reads only
+		_, err = all.Delete(limited, cfg.Prefix, client.Default) // fails early for a read-only token
 		answer, answered := errors.AsType[*client.Error](err)
 		if err != nil && (c.resume == "" || answered && answer.Status < http.StatusInternalServerError) {
-			return err // a cluster that does not serve yet is waited for with --resume
+			return err // --resume waits for an unavailable cluster instead
 		}
 		c.progress = newProgress(c.stderr, "check")
 		defer c.progress.clear()
@@ -135,7 +145,8 @@ func (c *checker) runCheck(ctx context.Context) (result check.Result, err error)
 
 func (c *checker) showProgress(p check.Progress) {
 	c.progress.draw(func() string {
-		line := fmt.Sprintf("%d operations, %d rejected, %d timed out, %d outages", p.Operations, p.Refused, p.Late, p.Outages)
+		line := fmt.Sprintf("%d operations, %d rejected, %d timed out, %d outages",
+			p.Operations, p.Refused, p.Late, p.Outages)
 		if len(p.Down) > 0 {
 			line += "; down: " + printable(strings.Join(p.Down, ", "))
 		}
@@ -146,8 +157,8 @@ func (c *checker) showProgress(p check.Progress) {
 	})
 }
 
-// reportResult saves the history if an answer was wrong, prints the result, and returns an error if
-// it is not good.
+// reportResult prints the result, and saves the history if there was a violation. It returns an
+// error unless the check passed.
 func (c *checker) reportResult(r check.Result) error {
 	path := ""
 	if len(r.Wrong) > 0 && r.History != nil { // there is none with --resume
@@ -184,8 +195,8 @@ func (c *checker) saveHistory(h *history.History) (string, error) {
 	return path, errors.Join(h.Save(file), file.Close())
 }
 
-// formatCheckResult returns a result as text. path is the report file, and kept that with the
-// acknowledged writes; both are empty if there is none.
+// formatCheckResult formats a result as text. path is the report file, and kept is the file of
+// acknowledged writes. Either may be empty.
 func formatCheckResult(r check.Result, path, kept string) string {
 	var text strings.Builder
 	counts := fmt.Sprintf("%d operations, %d outages seen.", r.Operations, r.Outages)
@@ -207,14 +218,17 @@ func formatCheckResult(r check.Result, path, kept string) string {
 	if path != "" {
 		fmt.Fprintf(&text, "\nThe request history is in %s. n0 is the first server, n1 the second, and so on.\n", path)
 	}
-	fmt.Fprintf(&text, "      %d requests were rejected and %d timed out after %v; the slowest response took %v.\n", r.Refused, r.Late,
+	fmt.Fprintf(&text, "      %d requests were rejected and %d timed out after %v; the slowest response took %v.\n",
+		r.Refused, r.Late,
 		history.Patience, r.Slowest.Round(time.Millisecond))
 	if r.Undecided > 0 {
 		fmt.Fprintf(&text, "      %d keys had too many concurrent requests to verify their order.\n", r.Undecided)
 	}
 	if r.LegacyRounds > 0 {
-		fmt.Fprintf(&text, "      In %d rounds, not all members were known to run release 1.2.0 or later. Those rounds allowed a\n"+
-			"      write to take effect twice, and did not check updates that race with plain writes.\n", r.LegacyRounds)
+		fmt.Fprintf(&text,
+			"      In %d rounds, not all members were known to run release 1.2.0 or later. Those rounds allowed a\n"+
+				"      write to take effect twice, and did not check updates that race with plain writes.\n",
+			r.LegacyRounds)
 	}
 	switch {
 	case !r.Recovered && len(r.Wrong) == 0 && kept != "":

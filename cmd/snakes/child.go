@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// Exit codes of commands that cannot be run or end by a signal, as shells define them.
+// Conventional shell exit codes for a command that cannot be run or is killed by a signal.
 const (
 	exitCannotRun = 126
 	exitNotFound  = 127
 	exitSignal    = 128 // plus the number of the signal
 )
 
-// childGraceTime is how long a child has at most to end after SIGTERM.
+// childGraceTime is the longest delay between SIGTERM and SIGKILL.
 const childGraceTime = 10 * time.Second
 
 // child is a command that lock or watch has started.
@@ -34,7 +34,7 @@ func (r *remoteCommands) startChild(cmd *exec.Cmd, ownGroup bool) (*child, error
 	c := &child{send: configureChild(cmd, ownGroup), done: make(chan error, 1)}
 	started := make(chan error)
 	go func() {
-		// On Linux, the child is killed when the thread ends that has started it.
+		// On Linux, the child is killed when the thread that started it exits.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
@@ -60,8 +60,8 @@ func (c *child) terminate(grace time.Duration) *time.Timer {
 	return time.AfterFunc(grace, func() { c.send(os.Kill) })
 }
 
-// exitOfChild turns the result of cmd.Wait into a *silentExit with the exit code that a shell would
-// return. Success and errors other than an exit code stay as they are.
+// exitOfChild converts the result of cmd.Wait to a *silentExit with the exit code that a shell
+// would return. It returns nil and other errors unchanged.
 func exitOfChild(err error) error {
 	e, ok := errors.AsType[*exec.ExitError](err)
 	if !ok {
@@ -73,9 +73,9 @@ func exitOfChild(err error) error {
 	return &silentExit{e.ExitCode()}
 }
 
-// extraEndSignals returns the signals that end a command with a child, in addition to SIGINT and
-// SIGTERM, which end every command.
-func extraEndSignals() []os.Signal {
+// extraStopSignals returns the signals, besides SIGINT and SIGTERM, that stop a command that has a
+// child process.
+func extraStopSignals() []os.Signal {
 	if signal.Ignored(syscall.SIGHUP) { // by nohup; signal.Notify would undo that
 		return []os.Signal{syscall.SIGQUIT}
 	}

@@ -6,12 +6,11 @@ import (
 	"syscall"
 )
 
-// configureChild prepares cmd, which is not started yet, and returns a function that sends it
-// signals.
+// configureChild prepares cmd before it is started, and returns a function that sends it signals.
 //
-// The kernel kills cmd when this process is killed, because nothing would renew its lock then, see
-// PR_SET_PDEATHSIG in prctl(2). Processes that cmd has started go on. With ownGroup signals also
-// reach these, but cmd cannot read from a terminal.
+// The kernel kills cmd if this process dies, because nothing would renew its lock; see
+// PR_SET_PDEATHSIG in prctl(2). The descendants of cmd keep running. With ownGroup, send also
+// signals the descendants, but cmd cannot read from a terminal.
 func configureChild(cmd *exec.Cmd, ownGroup bool) (send func(os.Signal)) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: ownGroup}
 	return func(s os.Signal) {
@@ -19,6 +18,6 @@ func configureChild(cmd *exec.Cmd, ownGroup bool) (send func(os.Signal)) {
 		if ownGroup {
 			pid = -pid
 		}
-		_ = syscall.Kill(pid, s.(syscall.Signal)) // fails if cmd has ended
+		_ = syscall.Kill(pid, s.(syscall.Signal)) // fails if cmd has exited
 	}
 }

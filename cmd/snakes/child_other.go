@@ -12,7 +12,7 @@ import (
 func configureChild(cmd *exec.Cmd, _ bool) (send func(os.Signal)) {
 	return func(s os.Signal) {
 		if cmd.Process.Signal(s) != nil {
-			_ = cmd.Process.Kill() // fails if cmd has ended
+			_ = cmd.Process.Kill() // fails if cmd has exited
 		}
 	}
 }

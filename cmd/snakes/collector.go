@@ -10,43 +10,45 @@ import (
 const (
 	// maxBallast is the size of the heap ballast, unless the memory limit is low.
 	maxBallast = 8 << 20
-	// minHeadroom is how much a node with a small heap may allocate between two garbage collections. The
-	// smallest heaps get less, because the GC percentage never exceeds 100.
+	// minHeadroom is how much a node with a small heap may allocate between two garbage
+	// collections. The smallest heaps get less, because the GC percentage never exceeds 100.
 	minHeadroom = 12 << 20
-	// percentStep is the granularity of the GC percentage, because each change briefly stops the process.
+	// percentStep is the granularity of the GC percentage, because each change briefly stops the
+	// process.
 	percentStep = 5
 )
 
 // tuneCollector makes garbage collection less frequent while the heap is small, and requests large
 // pages once it is large. It must be called once, after limitMemory.
 //
-// Go collects each time as much has been allocated as is in use (https://go.dev/doc/gc-guide). A busy
-// node with few keys would collect a dozen times a second, which takes a fifth of its CPU time. The
-// ballast prevents that: the collector counts it, but it is never touched, so it takes no physical
-// memory. As the heap grows, a lower GC percentage cancels the ballast, unless GOGC is set.
+// Go collects each time as much has been allocated as is in use (https://go.dev/doc/gc-guide). A
+// busy node with few keys would collect a dozen times a second, which takes a fifth of its CPU
+// time. The ballast prevents that: the collector counts it, but it is never touched, so it takes no
+// physical memory. As the heap grows, a lower GC percentage cancels the ballast, unless GOGC is
+// set.
 //
-// A high percentage without a ballast would also work while the heap is stable. But the percentage is
-// adjusted only some time after a collection, so a growing heap would overshoot.
+// A high percentage without a ballast would also work while the heap is stable. But the percentage
+// is adjusted only some time after a collection, so a growing heap would overshoot.
 func tuneCollector() {
 	limit := debug.SetMemoryLimit(-1) // a negative limit changes nothing
 	ballast := make([]byte, min(maxBallast, limit/64))
 	adjusts := os.Getenv("GOGC") == ""
-	largePages := canUseLargePages()
+	hugePages := canUseHugePages()
 	current := 100
 	afterEachCollection(func() {
 		if percent := gcPercent(liveHeap(), uint64(len(ballast))); adjusts && percent != current {
 			debug.SetGCPercent(percent)
 			current = percent
 		}
-		if largePages {
-			growHeapInLargePages()
+		if hugePages {
+			growHeapInHugePages()
 		}
 		runtime.KeepAlive(ballast)
 	})
 }
 
-// gcPercent returns the GC percentage that lets the heap grow by minHeadroom, or by its size without
-// the ballast if that is more. It is at most 100, Go's default. live includes the ballast.
+// gcPercent returns the GC percentage that lets the heap grow by minHeadroom, or by its size
+// without the ballast if that is more. It is at most 100, Go's default. live includes the ballast.
 func gcPercent(live, ballast uint64) int {
 	if live <= ballast {
 		return 100

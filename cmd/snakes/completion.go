@@ -12,8 +12,8 @@ var shells = []string{"bash", "zsh", "fish", "powershell"}
 func (r *remoteCommands) newCompletionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "completion " + strings.Join(shells, "|"), Short: "Generate a shell completion script",
-		Long: `Prints a script that completes commands, flags and flag values in the given shell. The script calls snakes each time you
-press Tab, so it does not need to be regenerated after an upgrade.`,
+		Long: `Prints a script that completes commands, flags and flag values in the given shell. The script calls
+snakes each time you press Tab, so it does not need to be regenerated after an upgrade.`,
 		Example: `  source <(snakes completion bash)
   snakes completion bash > /etc/bash_completion.d/snakes
   snakes completion zsh > "${fpath[1]}/_snakes"
@@ -31,23 +31,29 @@ press Tab, so it does not need to be regenerated after an upgrade.`,
 			case "powershell":
 				return cmd.Root().GenPowerShellCompletionWithDesc(r.stdout)
 			}
-			return usageErrorf(cmd, "unsupported shell %q; supported shells are %s", args[0], strings.Join(shells, ", "))
+			return usageErrorf(cmd, "unsupported shell %q; supported shells are %s",
+				args[0], strings.Join(shells, ", "))
 		},
 	}
 }
 
-// completeFlagValues makes shells complete the values of all flags of cmd and its subcommands that
-// take one of a few words.
+// completeFlagValues registers shell completions for the enumerated flags of cmd and its
+// subcommands.
 func completeFlagValues(cmd *cobra.Command) {
-	known := map[string][]string{"read-level": {"one", "quorum", "all"}, "write-level": {"one", "quorum", "all"}, "wait": {"ready", "alive="}}
+	known := map[string][]string{
+		"read-level":  {"one", "quorum", "all"},
+		"write-level": {"one", "quorum", "all"},
+		"wait":        {"ready", "alive="},
+	}
 	register := func(flag *pflag.Flag) {
 		words := known[flag.Name]
 		if c, ok := flag.Value.(*choice); ok {
 			words = c.words
 		}
 		if words != nil {
-			// It fails if a flag was registered before.
-			_ = cmd.RegisterFlagCompletionFunc(flag.Name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+			// Registration fails only if the flag is already registered.
+			complete := cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
+			_ = cmd.RegisterFlagCompletionFunc(flag.Name, complete)
 		}
 	}
 	cmd.Flags().VisitAll(register)

@@ -13,8 +13,8 @@ import (
 	"github.com/mattn/go-isatty"
 )
 
-// confirm tells the user what the command is about to do, and returns nil if the user agrees: by
-// --yes, or by an answer at the terminal.
+// confirm returns nil if the user accepts the action that what describes, either with --yes or at a
+// terminal prompt.
 func (r *remoteCommands) confirm(ctx context.Context, what string) error {
 	if r.yes {
 		return nil
@@ -30,7 +30,7 @@ func (r *remoteCommands) confirm(ctx context.Context, what string) error {
 	return err
 }
 
-// readYes reads a line and reports whether it says y or yes.
+// readYes reads a line and reports whether it is "y" or "yes".
 func readYes(ctx context.Context, in io.Reader) (bool, error) {
 	answer, err := interruptible(ctx, func() (string, error) { return bufio.NewReader(in).ReadString('\n') })
 	if errors.Is(err, errInterrupted) {

@@ -19,13 +19,17 @@ func (r *remoteCommands) newConflictsCommand() *cobra.Command {
 	var pick, level string
 	cmd := &cobra.Command{
 		Use: "conflicts [KEY [--pick ETAG]]", Short: "List or resolve conflicting values",
-		Long: `Lists the keys that have conflicting values. Each line shows when the conflict arose, the number of losing values, and the
-key. With KEY, it shows all values of that key, starting with the current one.
+		Long: `Lists the keys that have conflicting values. Each line shows when the conflict arose, the number of
+losing values, and the key. With KEY, it shows all values of that key, starting with the current
+one.
 
-With --pick, the value with the given ETAG becomes the current value and the others are discarded. Deletes that lost a
-conflict are listed too, and picking one deletes KEY. If the key has been written in the meantime, nothing is changed and
-the exit code is 6.`,
-		Example: "  snakes conflicts\n  snakes conflicts cart\n  snakes conflicts cart -o json | jq -r '.values[].value'\n" +
+With --pick, the value with the given ETAG becomes the current value and the others are discarded.
+Deletes that lost a conflict are listed too, and picking one deletes KEY. If the key has been
+written in the meantime, nothing is changed and the exit code is 6.`,
+		Example: "  snakes conflicts\n" +
+			"  snakes conflicts cart\n" +
+			"  snakes conflicts cart -o json | jq -r '.values[].value'\n" +
+			"" +
 			"  snakes conflicts cart --pick 18a4e2c07d1f9a00.0.9f3c2a1b00d4e5f6.1c",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			picks := cmd.Flags().Changed("pick")
@@ -33,7 +37,9 @@ the exit code is 6.`,
 				if picks {
 					return usageErrorf(cmd, "--pick requires a KEY")
 				}
-				return r.withClient(cmd.Context(), func(c *client.Client) error { return r.listConflicts(cmd.Context(), c) })
+				return r.withClient(cmd.Context(), func(c *client.Client) error {
+					return r.listConflicts(cmd.Context(), c)
+				})
 			}
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				all, err := c.Values(ctx, args[0])
@@ -87,7 +93,8 @@ func formatValues(all client.Values) string {
 		if v.Current {
 			state = "current"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n", strings.Trim(v.ETag, `"`), state, v.Written.Format(time.RFC3339), cmp.Or(v.Node, "-"), v.Size, excerptOf(v))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n",
+			strings.Trim(v.ETag, `"`), state, v.Written.Format(time.RFC3339), cmp.Or(v.Node, "-"), v.Size, excerptOf(v))
 	}
 	_ = t.Flush() // writing to a buffer never fails
 	return b.String()
@@ -96,7 +103,7 @@ func formatValues(all client.Values) string {
 // maxExcerpt is how many characters of a value a table shows.
 const maxExcerpt = 40
 
-// excerptOf returns the beginning of a value in one line, quoted if it has unprintable characters.
+// excerptOf returns a one-line excerpt of a value, quoted if it has unprintable characters.
 func excerptOf(v client.Existing) string {
 	value := v.Value()
 	if v.Deleted {

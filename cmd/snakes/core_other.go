@@ -2,4 +2,4 @@
 
 package main
 
-func disableCoreDumps() {} // there is no SIGABRT that would write them
+func disableCoreDumps() {} // this platform has no SIGABRT

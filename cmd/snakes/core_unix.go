@@ -4,7 +4,7 @@ package main
 
 import "syscall"
 
-// disableCoreDumps makes the kernel write no core file of this process.
+// disableCoreDumps disables core dumps of this process.
 func disableCoreDumps() {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_CORE, &limit) == nil {

@@ -14,26 +14,29 @@ func (r *remoteCommands) newDeleteCommand() *cobra.Command {
 	var condition client.Condition
 	var many client.PrefixDeletion
 	cmd := &cobra.Command{
-		Use: "delete KEY | --prefix PREFIX | --all", Short: "Delete a key, or all keys with a prefix", SuggestFor: []string{"del", "rm", "remove"},
-		Long: `Deletes a key. Deleting a key that does not exist succeeds. If --if-match does not match, nothing is deleted and the exit
-code is 6.
+		Use:        "delete KEY | --prefix PREFIX | --all",
+		Short:      "Delete a key, or all keys with a prefix",
+		SuggestFor: []string{"del", "rm", "remove"},
+		Long: `Deletes a key. Deleting a key that does not exist succeeds. If --if-match does not match, nothing is
+deleted and the exit code is 6.
 
-With --prefix or --all, it deletes all matching keys that exist when the command starts. Keys written after that are kept.
-It asks for confirmation, unless --yes is given, and prints the number of deleted keys. If it is interrupted, it prints a
---marker from which to resume.`,
+With --prefix or --all, it deletes all matching keys that exist when the command starts. Keys
+written after that are kept. It asks for confirmation, unless --yes is given, and prints the number
+of deleted keys. If it is interrupted, it prints a --marker from which to resume.`,
 		Example: "  snakes delete greeting\n  snakes delete greeting -w all\n  snakes delete --prefix user/",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("prefix") && !many.All {
 				return checkArguments("KEY")(cmd, args)
 			}
-			return refuseSingleKeyFlags(cmd, args)
+			return rejectSingleKeyFlags(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				var err error
-				if many.Prefix, err = encodeKeyArgument(cmd, many.Prefix, true); err != nil {
+				prefix, err := encodeKeyArgument(cmd, many.Prefix, true)
+				if err != nil {
 					return err
 				}
+				many.Prefix = prefix
 				return r.deleteMany(cmd, many)
 			}
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
@@ -46,13 +49,13 @@ It asks for confirmation, unless --yes is given, and prints the number of delete
 	addMatchFlag(cmd.Flags(), &condition)
 	cmd.Flags().StringVar(&many.Prefix, "prefix", "", "delete all keys that start with `TEXT`")
 	cmd.Flags().BoolVar(&many.All, "all", false, "delete all keys")
-	cmd.Flags().StringVar(&many.Marker, "marker", "", "resume an interrupted deletion from the `MARKER` that it printed")
+	cmd.Flags().StringVar(&many.Marker, "marker", "",
+		"resume an interrupted deletion from the `MARKER` that it printed")
 	return cmd
 }
 
-// refuseSingleKeyFlags returns an error if there are arguments or flags that do not go with
-// --prefix and --all.
-func refuseSingleKeyFlags(cmd *cobra.Command, args []string) error {
+// rejectSingleKeyFlags rejects the arguments and flags that conflict with --prefix and --all.
+func rejectSingleKeyFlags(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return usageErrorf(cmd, "--prefix and --all cannot be used with a KEY (got %q)", args[0])
 	}
@@ -64,7 +67,7 @@ func refuseSingleKeyFlags(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// deleteMany deletes many keys. Unless --timeout is given, it takes as long as it needs.
+// deleteMany runs a bulk delete. It has no timeout unless --timeout is given.
 func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeletion) error {
 	if !r.yes {
 		what, err := r.describeDeletion(cmd.Context(), many)
@@ -96,7 +99,7 @@ func (r *remoteCommands) deleteMany(cmd *cobra.Command, many client.PrefixDeleti
 	})
 }
 
-// describeDeletion says which keys of which cluster a deletion concerns.
+// describeDeletion describes a bulk delete for the confirmation prompt.
 func (r *remoteCommands) describeDeletion(ctx context.Context, many client.PrefixDeletion) (what string, err error) {
 	err = r.sendRequest(ctx, func(ctx context.Context, c *client.Client) error {
 		cluster, err := c.Members(ctx)
@@ -104,14 +107,16 @@ func (r *remoteCommands) describeDeletion(ctx context.Context, many client.Prefi
 			return err
 		}
 		if !many.All {
-			what = fmt.Sprintf("This deletes all keys that start with %s in cluster %s.", printable(many.Prefix), printable(cluster.Cluster))
+			what = fmt.Sprintf("This deletes all keys that start with %s in cluster %s.",
+				printable(many.Prefix), printable(cluster.Cluster))
 			return nil
 		}
-		keys := uint64(0) // a member that catches up has fewer
+		keys := uint64(0) // the maximum, because a member that is catching up has fewer
 		for _, m := range cluster.Members {
 			keys = max(keys, m.Keys)
 		}
-		what = fmt.Sprintf("This deletes everything in cluster %s: %s.", printable(cluster.Cluster), pluralize(keys, "key"))
+		what = fmt.Sprintf("This deletes everything in cluster %s: %s.",
+			printable(cluster.Cluster), pluralize(keys, "key"))
 		return nil
 	})
 	return what, err

@@ -23,12 +23,11 @@ import (
 const (
 	// maxDemoNodes keeps a typo from filling the machine with nodes.
 	maxDemoNodes = 20
-	// demoStartTimeout is how long the nodes may take to form a cluster: a hundred times what they
-	// need.
+	// demoStartTimeout is the timeout for forming the cluster, about 100 times the usual time.
 	demoStartTimeout = 30 * time.Second
 )
 
-// demo is one run of the command demo: several nodes in this process.
+// demo holds the state of one run of 'snakes demo', which runs several nodes in this process.
 type demo struct {
 	program
 	nodes    int
@@ -44,8 +43,9 @@ func newDemo(p program) *demo {
 func (d *demo) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "demo", Short: "Run a temporary cluster in one process",
-		Long: `Runs a cluster in one process, on consecutive ports starting at --port. If one of these ports is in use, it picks free
-ports instead. Every node serves the HTTP API, the Redis protocol and the web UI on its port.
+		Long: `Runs a cluster in one process, on consecutive ports starting at --port. If one of these ports is in
+use, it picks free ports instead. Every node serves the HTTP API, the Redis protocol and the web UI
+on its port.
 
 The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTERM.`,
 		Example:     "  snakes demo\n  snakes demo --nodes 5 -p 9100",
@@ -55,19 +55,21 @@ The data is stored in a temporary directory, which is deleted on Ctrl-C or SIGTE
 				return usageErrorf(cmd, "--nodes %d must be between 1 and %d", d.nodes, maxDemoNodes)
 			}
 			if d.port < 0 || d.port+d.nodes-1 > 65535 {
-				return usageErrorf(cmd, "--port %d is out of range: the ports of all %d nodes must be between 1 and 65535", d.port, d.nodes)
+				return usageErrorf(cmd,
+					"--port %d is out of range: the ports of all %d nodes must be between 1 and 65535", d.port, d.nodes)
 			}
 			return d.runDemo(cmd.Context(), cmd.Flags())
 		},
 	}
 	cmd.Flags().IntVar(&d.nodes, "nodes", 3, "`NUMBER` of nodes")
-	cmd.Flags().IntVarP(&d.port, "port", "p", node.DefaultPort, "`PORT` of the first node; 0 picks free ports for all nodes")
+	cmd.Flags().IntVarP(&d.port, "port", "p", node.DefaultPort,
+		"`PORT` of the first node; 0 picks free ports for all nodes")
 	cmd.Flags().Var(&d.keys, "keys", keysUsage)
 	cmd.Flags().Var(&d.logLevel, "log-level", "minimum level of log messages")
 	return cmd
 }
 
-// runDemo runs the nodes until ctx ends, which is no error, or until one of them fails.
+// runDemo runs the nodes until one of them fails or ctx is done. Cancellation is not an error.
 func (d *demo) runDemo(ctx context.Context, flags *pflag.FlagSet) (err error) {
 	d.bufferStderr()
 	dir, err := os.MkdirTemp("", "snakes-demo-")
@@ -124,8 +126,8 @@ func (d *demo) runDemo(ctx context.Context, flags *pflag.FlagSet) (err error) {
 	return nil
 }
 
-// choosePorts returns the ports from --port on. If one of them is taken, it returns only zeros,
-// which stand for free ports, and the reason.
+// choosePorts returns consecutive ports starting at --port. If one is in use, it returns the reason
+// and all zeros, which make the nodes pick free ports.
 func (d *demo) choosePorts() (ports []int, taken error) {
 	ports = make([]int, d.nodes)
 	if d.port == 0 {
@@ -176,11 +178,12 @@ func awaitCluster(ctx context.Context, addresses []string) error {
 		}
 		behind = views[first]
 	}
-	return errors.Join(fmt.Errorf("the cluster did not form: node %s sees %d of %d members after %v; run with --log-level info for details",
+	return errors.Join(fmt.Errorf("the cluster did not form: node %s sees %d of %d members after %v; "+
+		"run with --log-level info for details",
 		behind.Server, behind.Members.Known, len(addresses), demoStartTimeout), behind.Err)
 }
 
-// formatGuide returns which nodes run, the commands that would start them, and commands to try.
+// formatGuide returns the startup message, with equivalent node commands and requests to try.
 func (d *demo) formatGuide(dir string, addresses []string) string {
 	var b strings.Builder
 	last := len(addresses) - 1
@@ -192,7 +195,7 @@ func (d *demo) formatGuide(dir string, addresses []string) string {
 	}
 	fmt.Fprintf(&b, "%s, with temporary data in %s. Press Ctrl-C to stop.\n%s:\n\n", nodes, dir, commands)
 	for i, address := range addresses {
-		_, port, _ := net.SplitHostPort(address) // a node listens on it, so that it is valid
+		_, port, _ := net.SplitHostPort(address) // valid, because a node listens on it
 		fmt.Fprintf(&b, "  snakes -p %s -d data%s", port, port)
 		if i > 0 {
 			fmt.Fprintf(&b, " --join %s", addresses[i-1])

@@ -11,22 +11,26 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// drainPollInterval is how often the other members are asked whether they know of a drain.
+// drainPollInterval is how often the other members are polled during drain and undrain.
 const drainPollInterval = 100 * time.Millisecond
 
 func (r *remoteCommands) newDrainCommand() *cobra.Command {
 	var linger time.Duration
 	cmd := &cobra.Command{
 		Use: "drain", Short: "Move traffic away from a node before a restart",
-		Long: `Marks the node at --server as not ready, so that load balancers and the other members use other nodes, and waits until the
-other members have seen the change. Client connections and watches are closed so that they fail over. The node remains a
-member, stores replicated writes, and still serves any requests that reach it.
+		Long: `Marks the node at --server as not ready, so that load balancers and the other members use other
+nodes, and waits until the other members have seen the change. Client connections and watches are
+closed so that they fail over. The node remains a member, stores replicated writes, and still serves
+any requests that reach it.
 
-Load balancers notice a drain later than members do. --linger waits for them before the command returns, even if the node
-rejects the request. The drain lasts until the node restarts or you run 'snakes undrain'.
+Load balancers notice a drain later than members do. --linger waits for them before the command
+returns, even if the node rejects the request. The drain lasts until the node restarts or you run
+'snakes undrain'.
 
-Draining first is optional: SIGTERM also drains a node, but closes its port soon afterwards. No data is lost either way.`,
-		Example: "  snakes drain --server http://127.0.0.1:9001\n  snakes drain --server http://127.0.0.1:9001 && systemctl restart snakes",
+Draining first is optional: SIGTERM also drains a node, but closes its port soon afterwards. No data
+is lost either way.`,
+		Example: "  snakes drain --server http://127.0.0.1:9001\n" +
+			"  snakes drain --server http://127.0.0.1:9001 && systemctl restart snakes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.changeDrain(cmd, (*client.Client).Drain, "alive", linger)
 		},
@@ -38,7 +42,8 @@ Draining first is optional: SIGTERM also drains a node, but closes its port soon
 func (r *remoteCommands) newUndrainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "undrain", Short: "Return a drained node to service",
-		Long:    "Returns the node at --server to service and waits until the other members have seen the change. It has no effect on a node\nthat is not drained.",
+		Long: "Returns the node at --server to service and waits until the other members have seen the change. " +
+			"It has no effect on a node\nthat is not drained.",
 		Example: "  snakes undrain --server http://127.0.0.1:9001",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.changeDrain(cmd, (*client.Client).Undrain, "draining", 0)
@@ -46,10 +51,15 @@ func (r *remoteCommands) newUndrainCommand() *cobra.Command {
 	}
 }
 
-// changeDrain sends a request to the one node at --server, and waits until no member sees the node
-// in the state before any more. Then it waits for linger, also after an error: what stops the node
-// next may have told load balancers itself, as Kubernetes does.
-func (r *remoteCommands) changeDrain(cmd *cobra.Command, request func(*client.Client, context.Context) (client.Begun, error), before string, linger time.Duration) error {
+// changeDrain sends request to the single node at --server, and waits until no member sees the node
+// in the state before. It then sleeps for linger, even after an error, because the orchestrator may
+// have notified the load balancers itself, as Kubernetes does.
+func (r *remoteCommands) changeDrain(
+	cmd *cobra.Command,
+	request func(*client.Client, context.Context) (client.Begun, error),
+	before string,
+	linger time.Duration,
+) error {
 	if err := r.requireSingleServer(cmd); err != nil {
 		return err
 	}
@@ -58,7 +68,7 @@ func (r *remoteCommands) changeDrain(cmd *cobra.Command, request func(*client.Cl
 		if err != nil {
 			return err
 		}
-		if err := r.printBegun(begun); err != nil {
+		if err := r.printOperation(begun); err != nil {
 			return err
 		}
 		return awaitStateChange(ctx, c, begun.ID, before)
@@ -71,8 +81,7 @@ func (r *remoteCommands) changeDrain(cmd *cobra.Command, request func(*client.Cl
 	}
 }
 
-// awaitStateChange returns nil once no member that answers sees the member with id in the state
-// before.
+// awaitStateChange waits until no responding member sees the member id in the state before.
 func awaitStateChange(ctx context.Context, c *client.Client, id, before string) error {
 	var unaware []string
 	for range every(ctx, drainPollInterval) {

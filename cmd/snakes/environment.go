@@ -21,8 +21,8 @@ func variableOf(flag *pflag.Flag) string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag.Name, "-", "_"))
 }
 
-// setting returns an environment variable without quotes around it: container runtimes keep those
-// that a file of variables has. If a file has the value as its name, quotes included, they stay.
+// setting returns an environment variable without surrounding quotes, which container runtimes copy
+// verbatim from env files. The quotes are kept if the value names an existing file.
 func (p program) setting(name string) string {
 	value := p.getenv(name)
 	if _, err := os.Lstat(value); err == nil {
@@ -31,9 +31,9 @@ func (p program) setting(name string) string {
 	return textfile.Unquote(strings.TrimSpace(value))
 }
 
-// setFlagsFromEnvironment sets the flags that the command line left unset and that have an
-// environment variable, and returns the names of the variables that it used. It leaves out those
-// for which ignore returns true.
+// setFlagsFromEnvironment sets each flag that is not on the command line from its environment
+// variable, and returns the names of the variables used. It skips a variable if ignore returns
+// true.
 func (p program) setFlagsFromEnvironment(flags *pflag.FlagSet, ignore func(name, value string) bool) ([]string, error) {
 	var used []string
 	var errs []error
@@ -45,43 +45,51 @@ func (p program) setFlagsFromEnvironment(flags *pflag.FlagSet, ignore func(name,
 		}
 		used = append(used, name)
 		if err := flag.Value.Set(value); err != nil {
-			errs = append(errs, fmt.Errorf("%s=%q in the environment %s", name, value, describeValueError(flag, value, err)))
+			errs = append(errs,
+				fmt.Errorf("%s=%q in the environment %s", name, value, describeValueError(flag, value, err)))
 		}
 	})
 	if err := errors.Join(errs...); err != nil {
-		return nil, &usageError{problem: err.Error(), hint: "Correct or unset the variable, or override it with a command-line flag."}
+		return nil, &usageError{
+			problem: err.Error(),
+			hint:    "Correct or unset the variable, or override it with a command-line flag.",
+		}
 	}
 	return used, nil
 }
 
-// kubernetesVariables matches the variables by which Kubernetes describes services to containers.
+// kubernetesVariables matches the service discovery variables that Kubernetes sets in containers.
 var kubernetesVariables = regexp.MustCompile(`(^|_)(SERVICE_HOST|SERVICE_PORT|PORT(_[0-9]+_[A-Z]+)?)(_|$)`)
 
-// warnOfMisspeltVariables prints a warning for each variable that has no meaning but is spelled
-// nearly as one that has. A misspelt SNAKES_TOKEN_FILE would leave a node open to all clients.
+// warnOfMisspeltVariables warns about each unknown variable whose name resembles a known one. A
+// misspelt SNAKES_TOKEN_FILE would leave a node open to all clients.
 func (p program) warnOfMisspeltVariables(flags *pflag.FlagSet) {
 	known := []string{"SERVER", "TOKEN", "CACERT"}
-	flags.VisitAll(func(flag *pflag.Flag) { known = append(known, strings.TrimPrefix(variableOf(flag), variablePrefix)) })
+	flags.VisitAll(func(flag *pflag.Flag) {
+		known = append(known, strings.TrimPrefix(variableOf(flag), variablePrefix))
+	})
 	for _, setting := range p.environ {
 		variable, value, _ := strings.Cut(setting, "=")
 		name, ours := strings.CutPrefix(variable, variablePrefix)
 		if !ours || value == "" || slices.Contains(known, name) || kubernetesVariables.MatchString(name) {
 			continue
 		}
-		mistakes := 1
+		maxEdits := 1
 		if len(name) > 4 {
-			mistakes = 2
+			maxEdits = 2
 		}
-		similar := findSimilar(name, known, mistakes)
+		similar := findSimilar(name, known, maxEdits)
 		for _, other := range known {
-			if strings.HasPrefix(name, other+"_") || sortLetters(name) == sortLetters(other) { // SNAKES_DATA_DIR, SNAKES_JION
+			// These conditions match SNAKES_DATA_DIR and SNAKES_JION, for example.
+			if strings.HasPrefix(name, other+"_") || sortLetters(name) == sortLetters(other) {
 				similar = append(similar, other)
 			}
 		}
 		if len(similar) > 0 {
 			slices.Sort(similar)
 			names := strings.Join(slices.Compact(similar), " or "+variablePrefix)
-			fmt.Fprintf(p.stderr, "snakes: unknown environment variable %s is ignored. Did you mean %s%s?\n", variable, variablePrefix, names)
+			fmt.Fprintf(p.stderr, "snakes: unknown environment variable %s is ignored. Did you mean %s%s?\n",
+				variable, variablePrefix, names)
 		}
 	}
 }
@@ -92,10 +100,9 @@ func sortLetters(word string) string {
 	return string(letters)
 }
 
-// findSimilar returns the words of known that differ from name by at most that many mistakes, or
-// begin with it.
-func findSimilar(name string, known []string, mistakes int) []string {
-	speller := &cobra.Command{SuggestionsMinimumDistance: mistakes}
+// findSimilar returns the words in known that start with name or are within maxEdits of it.
+func findSimilar(name string, known []string, maxEdits int) []string {
+	speller := &cobra.Command{SuggestionsMinimumDistance: maxEdits}
 	for _, word := range known {
 		speller.AddCommand(&cobra.Command{Use: word, Run: func(*cobra.Command, []string) {}})
 	}

@@ -18,13 +18,14 @@ func (r *remoteCommands) newEventsCommand() *cobra.Command {
 	var follow, all bool
 	cmd := &cobra.Command{
 		Use: "events [-f|--all]", Short: "Show recent events of a node or of all members",
-		Long: `Prints the last 500 events since the node started, such as membership changes, catch-up, repairs, purged tombstones and
-disk failures. With -o json, each event is one line of JSON.
+		Long: `Prints the last 500 events since the node started, such as membership changes, catch-up, repairs,
+purged tombstones and disk failures. With -o json, each event is one line of JSON.
 
 With --all, it merges the events of all responding members, ordered by each member's own timestamps.
 
-With -f, it follows new events until Ctrl-C, even across a restart of the node. If the node does not respond for 5s, it
-switches to the next node in --server. It exits when no node has responded for 30s.`,
+With -f, it follows new events until Ctrl-C, even across a restart of the node. If the node does not
+respond for 5s, it switches to the next node in --server. It exits when no node has responded for
+30s.`,
 		Example: "  snakes events\n  snakes events --all\n  snakes events -f --server http://127.0.0.1:9001 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
@@ -33,9 +34,11 @@ switches to the next node in --server. It exits when no node has responded for 3
 			case all:
 				return r.sendRequest(cmd.Context(), r.printAllEvents)
 			case follow:
-				r.timeout = min(r.timeout, 0) // for ever; below zero it is refused
+				r.timeout = min(r.timeout, 0) // no timeout, but a negative one is still rejected
 			}
-			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error { return r.printEvents(c.Events(ctx, follow)) })
+			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+				return r.printEvents(c.Events(ctx, follow))
+			})
 		},
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "follow new events until Ctrl-C")
@@ -43,7 +46,7 @@ switches to the next node in --server. It exits when no node has responded for 3
 	return cmd
 }
 
-// printAllEvents prints the events of all members that answer, by time.
+// printAllEvents prints the events of all responding members in chronological order.
 func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) error {
 	views, err := c.Survey(ctx)
 	if err != nil {

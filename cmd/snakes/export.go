@@ -19,7 +19,8 @@ func (r *remoteCommands) newExportCommand() *cobra.Command {
 	slash := false
 	cmd := &cobra.Command{
 		Use: "export [PREFIX]", Short: "Export keys as JSON, CSV, .env, or for etcd or Consul",
-		Long: `Writes all keys, or those that start with PREFIX, and their values to standard output. --format is one of:
+		Long: `Writes all keys, or those that start with PREFIX, and their values to standard output. --format is
+one of:
 
   json     one line per key: {"key":"greeting","type":"text/plain; charset=utf-8","value":"hello"}
            Binary values use "base64" instead of "value", and "ends" is the expiry time.
@@ -31,12 +32,13 @@ func (r *remoteCommands) newExportCommand() *cobra.Command {
   env      variables for a shell or a .env file, without PREFIX: db/host becomes DB_HOST='a'
   csv      a table for spreadsheets, escaped so that no value is run as a formula
 
-An export is not a snapshot: keys written while it runs may or may not be included. To back up a cluster, use
-'snakes backup'. --timeout is an idle timeout for the transfer (default 30s).`,
+An export is not a snapshot: keys written while it runs may or may not be included. To back up a
+cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes export > keys.json\n  snakes export config/ --format consul | consul kv import -",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if slash && keyfile.Format(format.value) == keyfile.Consul {
-				return usageErrorf(cmd, "--slash cannot be used with --format consul, because Consul rejects keys that start with a slash")
+				return usageErrorf(cmd,
+					"--slash cannot be used with --format consul, because Consul rejects keys that start with a slash")
 			}
 			buffered := bufio.NewWriterSize(r.stdout, 64<<10)
 			e := &exporter{remoteCommands: r, out: keyfile.NewWriter(buffered, keyfile.Format(format.value))}
@@ -67,7 +69,7 @@ An export is not a snapshot: keys written while it runs may or may not be includ
 	return cmd
 }
 
-// exporter is one run of the command export.
+// exporter holds the state of one run of 'snakes export'.
 type exporter struct {
 	*remoteCommands
 	out        *keyfile.Writer
@@ -75,14 +77,15 @@ type exporter struct {
 	trimPrefix string // removed from the start of each key
 	isConsul   bool
 
-	large []string // keys whose values Consul does not take
+	large []string // keys whose values exceed Consul's limit
 }
 
-// exportKeys writes the keys that begin with prefix. It fails if no key arrives for idle.
+// exportKeys writes the keys that start with prefix. It fails if the transfer stalls for idle.
 func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix string, idle time.Duration) error {
 	timer := newIdleTimer(ctx, idle)
 	defer timer.stop()
-	for page, err := range c.Pages(timer.ctx, client.Span{Prefix: prefix, Limit: client.MaxPage, Values: true}, client.Default) {
+	span := client.Span{Prefix: prefix, Limit: client.MaxPage, Values: true}
+	for page, err := range c.Pages(timer.ctx, span, client.Default) {
 		if err != nil {
 			return timer.explain(err)
 		}
@@ -113,12 +116,16 @@ func (x *exporter) writeKey(key client.Key) error {
 		x.large = append(x.large, key.Key)
 	}
 	return x.out.Write(keyfile.Entry{
-		Key: x.keyPrefix + name, KeepSlash: x.keyPrefix == "", Value: key.Value.Data, Type: key.Value.ContentType, Ends: key.Ends,
+		Key:       x.keyPrefix + name,
+		KeepSlash: x.keyPrefix == "",
+		Value:     key.Value.Data,
+		Type:      key.Value.ContentType,
+		Ends:      key.Ends,
 	})
 }
 
-// trimName returns a name without prefix: app/db/host is db/host, by both app/ and app. A name that is
-// the whole prefix keeps its last part, because a setting needs a name.
+// trimName removes prefix from name. For example, app/db/host becomes db/host with either app/ or
+// app. If name equals prefix, its last segment is kept, because a setting needs a name.
 func trimName(name, prefix string) string {
 	switch {
 	case prefix == "" || strings.HasSuffix(prefix, "/"):
@@ -129,14 +136,15 @@ func trimName(name, prefix string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(name, prefix), "/")
 }
 
-// maxConsulValue is the largest value that Consul takes, unless its kv_max_value_size is higher
+// maxConsulValue is the default of Consul's kv_max_value_size
 // (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general).
 const maxConsulValue = 512 << 10
 
-// warnOfLosses prints what the formats of other programs cannot express.
+// warnOfLosses warns about data that the output format cannot represent.
 func (x *exporter) warnOfLosses() {
 	if len(x.large) > 0 {
-		fmt.Fprintf(x.stderr, "Consul rejects values above 512 KiB unless you raise its kv_max_value_size: %s\n", strings.Join(x.large, ", "))
+		fmt.Fprintf(x.stderr, "Consul rejects values above 512 KiB unless you raise its kv_max_value_size: %s\n",
+			strings.Join(x.large, ", "))
 	}
 	losses := x.out.Losses()
 	for _, loss := range []struct {
@@ -144,10 +152,17 @@ func (x *exporter) warnOfLosses() {
 		text  string
 	}{
 		{losses.TTLs, "values have a TTL, which this format cannot store, so they will not expire"},
-		{losses.Collections, "values are hashes, sets, sorted sets or lists, which this format stores as JSON strings; use --format json to preserve their type"},
+		{
+			losses.Collections,
+			"values are hashes, sets, sorted sets or lists, which this format stores as JSON strings; " +
+				"use --format json to preserve their type",
+		},
 		{losses.ContentTypes, "values have a content type, which this format cannot store"},
 		{losses.Names, "keys are renamed, because they are not valid variable names"},
-		{losses.Folders, "keys end with a slash and have an empty value, so an import treats them as folders and skips them"},
+		{
+			losses.Folders,
+			"keys end with a slash and have an empty value, so an import treats them as folders and skips them",
+		},
 	} {
 		if loss.count > 0 {
 			fmt.Fprintf(x.stderr, "%d of the %s\n", loss.count, loss.text)

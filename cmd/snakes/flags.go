@@ -17,7 +17,7 @@ import (
 	"github.com/protocol7/snakes/node/textfile"
 )
 
-// choice is a flag that takes one of a few words.
+// choice is a flag whose value must be one of a fixed set of words.
 type choice struct {
 	value string
 	words []string
@@ -26,7 +26,7 @@ type choice struct {
 // String implements pflag.Value. It returns the chosen word, or the default.
 func (c *choice) String() string { return c.value }
 
-// Type returns what stands for the value in the help.
+// Type implements pflag.Value. It returns the placeholder shown in the help.
 func (c *choice) Type() string { return strings.Join(c.words, "|") }
 
 // Set implements pflag.Value. It accepts one of the words and nothing else.
@@ -44,15 +44,16 @@ func newLogLevelFlag(value string) choice {
 
 const (
 	anyKeys   = "any"
-	keysUsage = "allowed keys: plain is ASCII letters and digits only, any also allows keys like user/ann@example.com (default: plain for HTTP clients, any for Redis clients)"
+	keysUsage = "allowed keys: plain is ASCII letters and digits only, any also allows keys like " +
+		"user/ann@example.com (default: plain for HTTP clients, any for Redis clients)"
 )
 
 // newKeysFlag returns the value of --keys. It starts empty, because the default differs from both
 // choices: see setKeys.
 func newKeysFlag() choice { return choice{"", []string{"plain", anyKeys}} }
 
-// setKeys sets which keys clients may put, from the flag --keys. variables are those of the environment
-// that have set flags.
+// setKeys sets the key policy in cfg from --keys. variables lists the environment variables that
+// were applied to flags.
 func setKeys(cfg *node.Config, flags *pflag.FlagSet, variables []string) {
 	flag := flags.Lookup("keys")
 	isGiven := flag.Changed || slices.Contains(variables, variableOf(flag))
@@ -60,8 +61,7 @@ func setKeys(cfg *node.Config, flags *pflag.FlagSet, variables []string) {
 	cfg.PlainKeys = isGiven && !cfg.AnyKeys
 }
 
-// timeToLive is a flag that takes the time after which a value expires. 0 means that it was not
-// given.
+// timeToLive is a flag that holds a TTL. Zero means unset.
 type timeToLive time.Duration
 
 // String implements pflag.Value.
@@ -72,7 +72,7 @@ func (t *timeToLive) String() string {
 	return time.Duration(*t).String()
 }
 
-// Type returns what stands for the value in the help.
+// Type implements pflag.Value.
 func (t *timeToLive) Type() string { return "TIME" }
 
 // Set implements pflag.Value.
@@ -94,7 +94,7 @@ func (t *lockTTL) Set(text string) error {
 	return nil
 }
 
-// timeOrWord is a timeToLive that also accepts a word, which stands for the time in means.
+// timeOrWord is a timeToLive that also accepts the keyword word, which selects the duration means.
 type timeOrWord struct {
 	timeToLive
 	word  string
@@ -120,7 +120,7 @@ type byteSize int64
 // default in the help.
 func (s *byteSize) String() string { return textfile.FormatSize(int64(*s)) }
 
-// Type returns what stands for the value in the help.
+// Type implements pflag.Value.
 func (s *byteSize) Type() string { return "SIZE" }
 
 // Set implements pflag.Value.
@@ -138,10 +138,10 @@ type byteLimit int64
 // String implements pflag.Value.
 func (l *byteLimit) String() string { return (*byteSize)(l).String() }
 
-// Type returns what stands for the value in the help.
+// Type implements pflag.Value.
 func (l *byteLimit) Type() string { return "SIZE" }
 
-// Set implements pflag.Value. It accepts what byteSize does, and 0.
+// Set implements pflag.Value.
 func (l *byteLimit) Set(text string) error {
 	if text == "0" {
 		*l = 0
@@ -178,7 +178,7 @@ func parseIntsAsDecimal(cmd *cobra.Command) {
 	}
 }
 
-// describeFlagError returns what is wrong with a flag on the command line.
+// describeFlagError returns a user-facing message for a flag parsing error.
 func describeFlagError(err error) string {
 	e, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
@@ -189,8 +189,8 @@ func describeFlagError(err error) string {
 	return fmt.Sprintf("--%s %q %s", flag.Name, value, describeValueError(flag, value, e.Unwrap()))
 }
 
-// suggestFlag returns what to do about a wrong flag on the command line. It names the flags of cmd
-// that the user may have meant.
+// suggestFlag returns a hint for a flag parsing error: similar flags of cmd, or a pointer to
+// --help.
 func suggestFlag(cmd *cobra.Command, err error) string {
 	var known, similar []string
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -199,9 +199,9 @@ func suggestFlag(cmd *cobra.Command, err error) string {
 		}
 	})
 	name, _, _ := strings.Cut(typedFlag(cmd, err), "=")
-	// Two swapped letters count as two mistakes.
-	for mistakes := 0; len(similar) == 0 && mistakes < min(3, len(name)-1); mistakes++ {
-		similar = findSimilar(name, known, mistakes)
+	// A transposition counts as two edits.
+	for maxEdits := 0; len(similar) == 0 && maxEdits < min(3, len(name)-1); maxEdits++ {
+		similar = findSimilar(name, known, maxEdits)
 	}
 	if len(similar) == 0 {
 		return fmt.Sprintf("Run '%s --help' for usage.", cmd.CommandPath())
@@ -209,8 +209,8 @@ func suggestFlag(cmd *cobra.Command, err error) string {
 	return fmt.Sprintf("Did you mean --%s?", strings.Join(similar, " or --"))
 }
 
-// typedFlag returns the name of the flag that the user typed, also if it had one dash and pflag
-// took its letters for several short flags. It is empty if err is about something else.
+// typedFlag returns the long flag name that the user typed, even if it had a single dash and pflag
+// parsed it as shorthands. It returns "" for unrelated errors.
 func typedFlag(cmd *cobra.Command, err error) string {
 	if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		// -server was read as -s, -e and so on
@@ -224,9 +224,9 @@ func typedFlag(cmd *cobra.Command, err error) string {
 	return ""
 }
 
-// describeValueError returns why a flag cannot have value, to follow the flag and the value in a
-// sentence. That is err for the types of flags in this file. For others, which return errors of
-// Go's parsers, it is in plain words.
+// describeValueError explains why value is invalid for flag, as the rest of a sentence that starts
+// with the flag and the value. It rewords the errors of the standard parsers. The flag types in
+// this file already return suitable errors.
 func describeValueError(flag *pflag.Flag, value string, err error) string {
 	switch flag.Value.Type() {
 	case "int":
@@ -245,9 +245,9 @@ func describeValueError(flag *pflag.Flag, value string, err error) string {
 	return err.Error()
 }
 
-// refuseEmptyFlags returns an error if a flag was given an empty text. An unset variable in a shell
-// script does that, and the command must not take it for the default.
-func refuseEmptyFlags(cmd *cobra.Command) (err error) {
+// rejectEmptyFlags rejects string flags with an empty value. Such a value usually comes from an
+// unset shell variable, and must not select the default.
+func rejectEmptyFlags(cmd *cobra.Command) (err error) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed && flag.Value.Type() == "string" && flag.Value.String() == "" {
 			err = usageErrorf(cmd, "--%s is empty; check for an unset shell variable", flag.Name)
@@ -256,7 +256,7 @@ func refuseEmptyFlags(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// splitLists returns the parts of lists that are separated by commas.
+// splitLists splits comma-separated lists and returns all their elements.
 func splitLists(lists []string) []string {
 	var parts []string
 	for _, list := range lists {

@@ -14,20 +14,23 @@ func (r *remoteCommands) newForgetCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use: "forget NAME-OR-ID [--force]", Short: "Permanently remove a dead member from the cluster",
-		Long: `Permanently removes a member that will not return. The member must be failed or stopped; a killed node is marked as failed
-after a few seconds. A majority of the members must be alive and caught up, and must agree to the removal. To remove a
-running node, use 'snakes leave' instead. The command asks for confirmation, unless --yes is given.
+		Long: `Permanently removes a member that will not return. The member must be failed or stopped; a killed
+node is marked as failed after a few seconds. A majority of the members must be alive and caught up,
+and must agree to the removal. To remove a running node, use 'snakes leave' instead. The command
+asks for confirmation, unless --yes is given.
 
---force removes the member without a majority. Use it only if the other members are permanently lost, never if they are
-merely unreachable. If they are still running, the cluster may split into two that continue independently.`,
+--force removes the member without a majority. Use it only if the other members are permanently
+lost, never if they are merely unreachable. If they are still running, the cluster may split into
+two that continue independently.`,
 		Example: "  snakes forget laptop-9002",
 		RunE:    func(cmd *cobra.Command, args []string) error { return r.forgetMember(cmd.Context(), args[0], force) },
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "remove the member without a majority; only if the other members are permanently lost")
+	cmd.Flags().BoolVar(&force, "force", false,
+		"remove the member without a majority; only if the other members are permanently lost")
 	return cmd
 }
 
-// forgetMember asks for confirmation and removes the member with a name or id.
+// forgetMember prompts for confirmation and removes the member with the given name or ID.
 func (r *remoteCommands) forgetMember(ctx context.Context, nameOrID string, force bool) error {
 	return r.withClient(ctx, func(c *client.Client) error {
 		members, err := r.fetchMembers(ctx, c)
@@ -39,7 +42,8 @@ func (r *remoteCommands) forgetMember(ctx context.Context, nameOrID string, forc
 			return err
 		}
 		if member.State == "alive" || member.State == "draining" {
-			return fmt.Errorf("%s is %s, and only failed or stopped members can be forgotten; to remove a running node: snakes leave --server %s",
+			return fmt.Errorf("%s is %s, and only failed or stopped members can be forgotten; "+
+				"to remove a running node: snakes leave --server %s",
 				member.Name, member.State, client.ServerURL(member.Address, members.TLS))
 		}
 		if err := r.confirm(ctx, describeForget(members, member, force)); err != nil {
@@ -47,7 +51,7 @@ func (r *remoteCommands) forgetMember(ctx context.Context, nameOrID string, forc
 		}
 		limited, cancel := r.withTimeout(ctx)
 		defer cancel()
-		// by id, because another member may have got the name meanwhile
+		// Use the ID, because another member may have taken the name in the meantime.
 		if err := c.Forget(limited, member.ID, force); err != nil {
 			return err
 		}
@@ -56,9 +60,10 @@ func (r *remoteCommands) forgetMember(ctx context.Context, nameOrID string, forc
 	})
 }
 
-// describeForget returns what forget will do, for the confirmation.
+// describeForget describes the removal for the confirmation prompt.
 func describeForget(members client.Members, member client.Member, force bool) string {
-	text := fmt.Sprintf("This permanently removes %s at %s (%s) from cluster %s.\nThe cluster has %s", member.Name, member.Address,
+	text := fmt.Sprintf("This permanently removes %s at %s (%s) from cluster %s.\nThe cluster has %s",
+		member.Name, member.Address,
 		member.State, members.Cluster, pluralize(members.Known, "member"))
 	switch {
 	case member.Learner:
@@ -69,12 +74,13 @@ func describeForget(members client.Members, member client.Member, force bool) st
 	}
 	text += "."
 	if force {
-		text += "\n--force does not require a majority. If other members are still running, the cluster may split in two."
+		text += "\n--force does not require a majority. If other members are still running, " +
+			"the cluster may split in two."
 	}
 	return text
 }
 
-// findMemberByNameOrID returns the one member with a name or id.
+// findMemberByNameOrID returns the matching member. It fails if the name is unknown or ambiguous.
 func findMemberByNameOrID(members client.Members, nameOrID string) (client.Member, error) {
 	if m := findMember(members, nameOrID); m.ID != "" {
 		return m, nil
@@ -89,9 +95,11 @@ func findMemberByNameOrID(members client.Members, nameOrID string) (client.Membe
 	}
 	switch len(ids) {
 	case 0:
-		return client.Member{}, fmt.Errorf("forget %q: no member has this name or id; 'snakes members' lists them", nameOrID)
+		return client.Member{}, fmt.Errorf("forget %q: no member has this name or id; 'snakes members' lists them",
+			nameOrID)
 	case 1:
 		return found, nil
 	}
-	return client.Member{}, fmt.Errorf("forget %q: several members have this name: %s; specify one by its id", nameOrID, strings.Join(ids, ", "))
+	return client.Member{}, fmt.Errorf("forget %q: several members have this name: %s; specify one by its id",
+		nameOrID, strings.Join(ids, ", "))
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// commandGroups has the commands in the order of the help of root: by what people want, and the most
-// common first. Commands that are in no group follow at the end.
+// commandGroups arranges the commands in the root help by task, with the most common first.
+// Unlisted commands are appended to the last group.
 var commandGroups = []struct{ title, names string }{
 	{"Keys", "get put delete keys add watch lock"},
 	{"Cluster", "status members events drain undrain leave forget recover"},
@@ -22,15 +22,15 @@ var commandGroups = []struct{ title, names string }{
 // commonFlags are the flags of a node that most nodes need.
 var commonFlags = strings.Fields("port data join secret-file token-file keys name")
 
-// Annotations of root with parts of its help.
+// Annotations of the root command that hold sections of its help.
 const (
 	commandList    = "commands"
 	commonFlagList = "common flags"
 	otherFlagList  = "other flags"
 )
 
-// describeRoot sets the help of root, with its commands in groups and its flags by how often they are
-// needed. root has all of them.
+// describeRoot sets the help of root, with its commands and flags in groups. It must be called
+// after all commands and flags have been added.
 func describeRoot(root *cobra.Command) {
 	common := pflag.NewFlagSet("common", pflag.ContinueOnError)
 	others := pflag.NewFlagSet("others", pflag.ContinueOnError)
@@ -50,7 +50,7 @@ func describeRoot(root *cobra.Command) {
 	root.SetUsageTemplate(usageTemplate)
 }
 
-// listCommands returns the commands of root by group, a line each.
+// listCommands lists the commands of root by group, one per line.
 func listCommands(root *cobra.Command) string {
 	groups := slices.Clone(commandGroups)
 	last := &groups[len(groups)-1]
@@ -74,9 +74,9 @@ func listCommands(root *cobra.Command) string {
 	return strings.TrimSpace(b.String())
 }
 
-// refuseUnknownHelpTopics makes 'snakes help NAME' fail if there is no such command. cobra would
+// rejectUnknownHelpTopics makes 'snakes help NAME' fail if there is no such command. cobra would
 // show the help of root.
-func refuseUnknownHelpTopics(root *cobra.Command) {
+func rejectUnknownHelpTopics(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"}) // exists since the line above
 	help.Args = func(_ *cobra.Command, args []string) error {
@@ -87,9 +87,9 @@ func refuseUnknownHelpTopics(root *cobra.Command) {
 	}
 }
 
-// usageTemplate is cobra's, but for the root command. That has its commands before its examples, and its
-// flags in three parts: those that most nodes need, the others, and those of all commands that ask a
-// node.
+// usageTemplate matches cobra's template, except for the root command. Its help shows the commands
+// before the examples, and divides the flags into common node flags, other node flags and client
+// flags.
 const usageTemplate = `Usage:
 {{- if .HasParent}}
   {{.UseLine}}

@@ -35,28 +35,35 @@ func (r *remoteCommands) newImportCommand() *cobra.Command {
 		Use: "import FILE|URL|-", Short: "Import keys from Redis, JSON, YAML, CSV, .env, etcd or Consul",
 		Long: `Stores all keys and values from FILE, or from standard input with "-". The supported formats are:
 
-  json    the output of 'snakes export', one line per key: {"key":"greeting","value":"hello"}, or an array of such objects
+  json    the output of 'snakes export', one line per key: {"key":"greeting","value":"hello"},
+          or an array of such objects
   etcd    the output of 'etcdctl get --prefix "" -w json'
   consul  the output of 'consul kv export' or 'consulate kv backup'
   tree    nested JSON or YAML: db: {host: a} becomes db/host
   env     a .env file with NAME=VALUE lines
   csv     a table with the columns key and value, and optionally ttl, as saved by a spreadsheet
 
-The format is detected from the content or from the extensions .yaml, .yml, .env and .csv. Otherwise, pass --format.
+The format is detected from the content or from the extensions .yaml, .yml, .env and .csv.
+Otherwise, pass --format.
 
-The whole file is validated before anything is written, and anything that is left out is reported. It is safe to repeat an
-interrupted import. A leading slash is removed from each key, unless 'snakes export' has marked it as part of the name:
-/app/name in etcd becomes app/name, at http://HOST:PORT/app/name. Keys with characters other than letters and digits
-require nodes that run with --keys any.
+The whole file is validated before anything is written, and anything that is left out is reported.
+It is safe to repeat an interrupted import. A leading slash is removed from each key, unless
+'snakes export' has marked it as part of the name: /app/name in etcd becomes app/name, at
+http://HOST:PORT/app/name. Keys with characters other than letters and digits require nodes that run
+with --keys any.
 
-With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the command copies the
-strings, hashes, sets, sorted sets and lists of a Redis or Valkey database, with their TTLs. The password can also be in
-REDISCLI_AUTH. This does not require --keys any. Each key that is skipped is listed, and the exit code is 1 if a key of a
-supported type could not be copied.
+With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the
+command copies the strings, hashes, sets, sorted sets and lists of a Redis or Valkey database, with
+their TTLs. The password can also be in REDISCLI_AUTH. This does not require --keys any. Each key
+that is skipped is listed, and the exit code is 1 if a key of a supported type could not be copied.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
-		Example: "  snakes import settings.yaml --prefix app/\n  etcdctl get --prefix \"\" -w json > keys.json\n  snakes import keys.json\n  consul kv export | snakes import - --if-absent\n  snakes import redis://redis.example.com:6379/1",
-		Args:    checkImportArguments,
+		Example: "  snakes import settings.yaml --prefix app/\n" +
+			"  etcdctl get --prefix \"\" -w json > keys.json\n" +
+			"  snakes import keys.json\n" +
+			"  consul kv export | snakes import - --if-absent\n" +
+			"  snakes import redis://redis.example.com:6379/1",
+		Args: checkImportArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.timeout = r.idleTimeout(cmd) // for each batch
 			if isRedisSource(args[0]) {
@@ -75,8 +82,8 @@ supported type could not be copied.
 	return cmd
 }
 
-// checkImportArguments checks the argument, and that the flags apply to it. Its errors do not quote a URL,
-// which may contain a password.
+// checkImportArguments checks the argument, and that the flags apply to it. Its errors do not quote
+// a URL, which may contain a password.
 func checkImportArguments(cmd *cobra.Command, args []string) error {
 	if len(args) > 1 && slices.ContainsFunc(args, redisimport.LooksLikeURL) {
 		return usageErrorf(cmd, "import takes one FILE or URL; put quotes around a URL that contains spaces")
@@ -125,7 +132,8 @@ func (r *remoteCommands) importFile(ctx context.Context, path string, options im
 	}
 	fmt.Fprintf(r.stderr, "would import %s\n", pluralize(i.keys, "key"))
 	if len(i.largest.Value) > node.DefaultMaxValue {
-		fmt.Fprintf(r.stderr, "the value of %s has %d bytes, which exceeds the default --max-value of the nodes\n", printable(i.largest.Key), len(i.largest.Value))
+		fmt.Fprintf(r.stderr, "the value of %s has %d bytes, which exceeds the default --max-value of the nodes\n",
+			printable(i.largest.Key), len(i.largest.Value))
 	}
 	return nil
 }

@@ -21,18 +21,19 @@ type importer struct {
 	fileName string // for messages
 
 	keys         uint64 // in the file, without the skipped keys
-	special      string // one of them that only nodes with --keys any take; empty if there is none
+	special      string // a key that requires --keys any, or empty
 	largest      keyfile.Entry
 	put, skipped uint64
 	progress     *progress
 	started      time.Time
 }
 
-// entries yields the entries of the file with their final names. It stops after an error in the file.
-func (i *importer) entries(yield func(stored, error) bool) {
+// entries yields the entries of the file with their final names. It stops after an error in the
+// file.
+func (i *importer) entries(yield func(importEntry, error) bool) {
 	for e, err := range i.file.Entries() {
 		if err != nil {
-			yield(stored{}, fmt.Errorf("%s: %w", i.fileName, err))
+			yield(importEntry{}, fmt.Errorf("%s: %w", i.fileName, err))
 			return
 		}
 		e.KeepSlash = e.KeepSlash || i.keepSlash
@@ -40,10 +41,11 @@ func (i *importer) entries(yield func(stored, error) bool) {
 			e.Key = i.prefix + e.Name()
 			e.KeepSlash = i.keepSlash
 		}
-		s := stored{Entry: e, line: i.file.Line()}
+		s := importEntry{Entry: e, line: i.file.Line()}
 		switch {
 		case e.Tag != "":
-			s.invalid = fmt.Errorf("the YAML tag %s is not supported; remove the tag to import the text after it", printable(e.Tag))
+			s.invalid = fmt.Errorf("the YAML tag %s is not supported; remove the tag to import the text after it",
+				printable(e.Tag))
 		case i.skipInvalid && time.Until(e.Ends) > client.MaxTTL: // checkFile rejects it otherwise
 			s.invalid = fmt.Errorf("it expires in more than %d days", client.MaxTTL/(24*time.Hour))
 		case !e.Folder:
@@ -55,8 +57,8 @@ func (i *importer) entries(yield func(stored, error) bool) {
 	}
 }
 
-// stored is an entry with the key that it gets.
-type stored struct {
+// importEntry is an entry of the file together with the key under which it is stored.
+type importEntry struct {
 	keyfile.Entry
 	key     string
 	line    int
@@ -95,14 +97,16 @@ func (i *importer) checkFile() error {
 		case known && other.spelling == e.Key:
 			return i.rejectAt(e.line, "%q is already set on line %d; expected each key once", e.Key, other.line)
 		case known:
-			return i.rejectAt(e.line, "%q and %q both map to the key %s; the first is on line %d", other.spelling, e.Key, e.key, other.line)
+			return i.rejectAt(e.line, "%q and %q both map to the key %s; the first is on line %d",
+				other.spelling, e.Key, e.key, other.line)
 		}
 		origins[e.key] = origin{e.Key, e.line}
 		hasValues = hasValues || len(e.Value) > 0
 		i.count(e)
 	}
 	if !hasValues && i.file.Format == keyfile.Etcd && i.keys > 0 {
-		return fmt.Errorf("%s: nothing was written: no key in the file has a value; export it without --keys-only", i.fileName)
+		return fmt.Errorf("%s: nothing was written: no key in the file has a value; export it without --keys-only",
+			i.fileName)
 	}
 	i.reportLosses(lost)
 	return i.reportInvalid(invalid)
@@ -112,7 +116,8 @@ func (i *importer) rejectAt(line int, format string, args ...any) error {
 	return fmt.Errorf("%s: line %d: nothing was written: %s", i.fileName, line, fmt.Sprintf(format, args...))
 }
 
-// reportLosses prints the notes of the file. lost has the number of entries for each of importLosses.
+// reportLosses prints the notes of the file. lost has the number of entries for each of
+// importLosses.
 func (i *importer) reportLosses(lost []int) {
 	for _, note := range i.file.Notes() {
 		fmt.Fprintf(i.stderr, "%s: %s\n", i.fileName, note)
@@ -124,8 +129,8 @@ func (i *importer) reportLosses(lost []int) {
 	}
 }
 
-// count takes an entry that will be imported into account, unless it has expired.
-func (i *importer) count(e stored) {
+// count adds an entry to the statistics of the import, unless it has expired.
+func (i *importer) count(e importEntry) {
 	if hasExpired(e.Entry) {
 		return
 	}
@@ -138,8 +143,8 @@ func (i *importer) count(e stored) {
 	}
 }
 
-// reportInvalid names what cannot be a key. It returns an error unless the user has said to leave that
-// out.
+// reportInvalid lists the invalid entries: as a warning with --skip-invalid, and otherwise as an
+// error.
 func (i *importer) reportInvalid(invalid []string) error {
 	if len(invalid) == 0 {
 		return nil
@@ -152,21 +157,32 @@ func (i *importer) reportInvalid(invalid []string) error {
 	return fmt.Errorf("nothing was written; pass --skip-invalid to skip these invalid keys:\n%s", text)
 }
 
-// importLosses are what of a file is lost, and of which entries.
+// importLosses lists the warnings about data that an import drops or changes. Each has a predicate
+// that selects the affected entries.
 var importLosses = []struct {
 	of   func(keyfile.Entry) bool
 	text string
 }{
-	{func(e keyfile.Entry) bool { return e.Name() != e.Key && !e.Folder }, "start with a slash, which is removed; pass --keep-slash to keep it"},
-	{looksEscaped, "look URL-encoded (like a%20b) or have empty path segments; access them with --name in commands, or name= instead of key= in requests"},
-	{func(e keyfile.Entry) bool { return e.Leased && !e.Folder }, "have a lease in etcd; the file has no expiry time, so they are imported without a TTL"},
+	{
+		func(e keyfile.Entry) bool { return e.Name() != e.Key && !e.Folder },
+		"start with a slash, which is removed; pass --keep-slash to keep it",
+	},
+	{
+		looksEscaped,
+		"look URL-encoded (like a%20b) or have empty path segments; " +
+			"access them with --name in commands, or name= instead of key= in requests",
+	},
+	{
+		func(e keyfile.Entry) bool { return e.Leased && !e.Folder },
+		"have a lease in etcd; the file has no expiry time, so they are imported without a TTL",
+	},
 	{func(e keyfile.Entry) bool { return e.Flagged && !e.Folder }, "have flags in Consul, which are not imported"},
 	{func(e keyfile.Entry) bool { return e.Folder }, "are empty folders in Consul, which are skipped"},
 	{hasExpired, "have expired since the export and are skipped"},
 }
 
-// looksEscaped reports whether commands take the name of an entry for that of another key, unless
-// the user gives --name.
+// looksEscaped reports whether commands would resolve the entry's name to a different key unless
+// --name is given.
 func looksEscaped(e keyfile.Entry) bool {
 	key, err := e.StoredKey()
 	return err == nil && !e.Folder && encodeKey(e.Name()) != key
@@ -174,8 +190,8 @@ func looksEscaped(e keyfile.Entry) bool {
 
 func hasExpired(e keyfile.Entry) bool { return !e.Ends.IsZero() && time.Until(e.Ends) < client.MinTTL }
 
-// checkNode returns an error if the node refuses keys or values like those of the file. Otherwise it
-// would store the others, and not the rest.
+// checkNode probes whether the node accepts the file's special keys and its largest value, so that
+// the import does not fail halfway.
 func (i *importer) checkNode(ctx context.Context, c *client.Client) error {
 	for _, e := range []keyfile.Entry{{Key: unusedKeyLike(i.special)}, i.largest} {
 		if e.Key == "" {
@@ -187,7 +203,8 @@ func (i *importer) checkNode(ctx context.Context, c *client.Client) error {
 		cancel()
 		switch {
 		case errors.Is(err, client.ErrTooLarge):
-			return fmt.Errorf("nothing was written: the value of %s has %d bytes; start the nodes with a larger --max-value: %w", e.Key, len(e.Value), err)
+			return fmt.Errorf("nothing was written: the value of %s has %d bytes; "+
+				"start the nodes with a larger --max-value: %w", e.Key, len(e.Value), err)
 		case !errors.Is(err, client.ErrPrecondition):
 			return fmt.Errorf("nothing was written: %w", err)
 		}
@@ -195,8 +212,9 @@ func (i *importer) checkNode(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// unusedKeyLike returns a key that does not exist and starts like key, or "" if key is empty. Nodes with
-// default flags accept any key that already exists, so a key from the file would prove nothing.
+// unusedKeyLike returns a key that does not exist and starts like key, or "" if key is empty. Nodes
+// with default flags accept any key that already exists, so a key from the file would prove
+// nothing.
 func unusedKeyLike(key string) string {
 	if key == "" {
 		return ""
@@ -208,12 +226,13 @@ func unusedKeyLike(key string) string {
 	return key + "~" + rand.Text()[:10]
 }
 
-// putKeys puts all keys, in batches, and prints how many.
+// putKeys writes all keys in batches and prints the counts.
 func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 	if err := i.checkNode(ctx, c); err != nil {
 		return err
 	}
-	i.started, i.progress = time.Now(), newProgress(i.stderr, "import")
+	i.started = time.Now()
+	i.progress = newProgress(i.stderr, "import")
 	defer i.progress.clear()
 	var batch []client.Operation
 	size := 0
@@ -228,7 +247,12 @@ func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 		if e.invalid != nil || e.Folder || !e.Ends.IsZero() && value.TTL < client.MinTTL {
 			continue
 		}
-		batch = append(batch, client.Operation{Method: http.MethodPut, Key: e.key, Value: value, Condition: client.Condition{Absent: i.ifAbsent}})
+		batch = append(batch, client.Operation{
+			Method:    http.MethodPut,
+			Key:       e.key,
+			Value:     value,
+			Condition: client.Condition{Absent: i.ifAbsent},
+		})
 		size += len(e.Value)
 		if len(batch) == client.MaxBatch || size > client.MaxBatchBytes {
 			if err := i.putBatch(ctx, c, batch); err != nil {
@@ -273,7 +297,8 @@ func (i *importer) putBatch(ctx context.Context, c *client.Client, batch []clien
 		failure = errInterrupted
 	}
 	if failure != nil { // keys of this batch may have been written despite the error
-		return fmt.Errorf("at least %d of %s were imported; repeat the import for the rest: %w", i.put, pluralize(i.keys, "key"), failure)
+		return fmt.Errorf("at least %d of %s were imported; repeat the import for the rest: %w",
+			i.put, pluralize(i.keys, "key"), failure)
 	}
 	return nil
 }

@@ -40,7 +40,8 @@ var redisFlags = []string{"database", "source-cacert", "source-cert", "source-ke
 
 func (o *redisOptions) addFlags(f *pflag.FlagSet) {
 	f.IntVar(&o.database, "database", 0, "`NUMBER` of the database to copy into (default: the same as in URL)")
-	f.StringVar(&o.caFile, "source-cacert", "", "`FILE` with additional CA certificates to trust for a rediss URL (default --cacert)")
+	f.StringVar(&o.caFile, "source-cacert", "",
+		"`FILE` with additional CA certificates to trust for a rediss URL (default --cacert)")
 	f.StringVar(&o.certFile, "source-cert", "", "`FILE` with a client certificate for a rediss URL")
 	f.StringVar(&o.keyFile, "source-key", "", "`FILE` with the key for --source-cert, if that file does not contain it")
 }
@@ -56,7 +57,8 @@ func (r *remoteCommands) importRedis(cmd *cobra.Command, rawURL string, options 
 		database = options.redis.database
 	}
 	if database < 0 || database > maxRedisDatabase {
-		return usageErrorf(cmd, "snakes has no database %d; pass --database with a number from 0 to %d", database, maxRedisDatabase)
+		return usageErrorf(cmd, "snakes has no database %d; pass --database with a number from 0 to %d",
+			database, maxRedisDatabase)
 	}
 	out := &redisReport{out: r.stderr, progress: newProgress(r.stderr, "import")}
 	return r.withClient(cmd.Context(), func(c *client.Client) error {
@@ -80,7 +82,8 @@ func (r *remoteCommands) importRedis(cmd *cobra.Command, rawURL string, options 
 		case counts.Copied == 0 || options.dryRun:
 			return err
 		}
-		return fmt.Errorf("at least %s imported; it is safe to repeat the import: %w", verdict.Count(int(counts.Copied), "key was", "keys were"), err)
+		return fmt.Errorf("at least %s imported; it is safe to repeat the import: %w",
+			verdict.Count(int(counts.Copied), "key was", "keys were"), err)
 	})
 }
 
@@ -157,7 +160,8 @@ func (p *redisReport) printSkipped(name, reason string) {
 	fmt.Fprintf(p.out, "skipped %.200q: %s\n", name, printable(reason))
 }
 
-// runWithProgress runs the copy, and shows a progress bar on a terminal or prints a line from time to time.
+// runWithProgress runs the copy, and shows a progress bar on a terminal or prints a line from time
+// to time.
 func (p *redisReport) runWithProgress(ctx context.Context, copier *redisimport.Copier) error {
 	done := make(chan error, 1)
 	go func() { done <- copier.Run(ctx) }()
@@ -172,7 +176,8 @@ func (p *redisReport) runWithProgress(ctx context.Context, copier *redisimport.C
 		case <-ticker.C:
 			p.printProgress(copier.Counts().Total(), copier.Keys, time.Since(started))
 		case err := <-done:
-			if p.progress.clear(); err != nil && ctx.Err() != nil {
+			p.progress.clear()
+			if err != nil && ctx.Err() != nil {
 				return errInterrupted
 			}
 			return err
@@ -197,7 +202,8 @@ func (p *redisReport) printProgress(done uint64, total int64, elapsed time.Durat
 	}
 }
 
-// printSummary prints the counts. It returns an error for keys that the user could still get imported.
+// printSummary prints the counts. Without --skip-invalid, it returns an error if any key of a
+// supported type could not be imported.
 func (p *redisReport) printSummary(counts redisimport.Counts, options importOptions) error {
 	verb := "imported"
 	if options.dryRun {
@@ -213,7 +219,8 @@ func (p *redisReport) printSummary(counts redisimport.Counts, options importOpti
 	printCount(counts.Expired, "that expired or disappeared during the import")
 	printCount(counts.Unsupported, "of an unsupported type")
 	if counts.Failed > 0 && !options.skipInvalid {
-		return fmt.Errorf("%s could not be imported; fix the causes above and repeat the import, or pass --skip-invalid to accept this", pluralize(counts.Failed, "key"))
+		return fmt.Errorf("%s could not be imported; fix the causes above and repeat the import, "+
+			"or pass --skip-invalid to accept this", pluralize(counts.Failed, "key"))
 	}
 	printCount(counts.Failed, "that could not be imported")
 	return nil

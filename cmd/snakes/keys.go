@@ -17,16 +17,22 @@ func (r *remoteCommands) newGetCommand() *cobra.Command {
 	ttl := timeOrWord{word: "none"}
 	cmd := &cobra.Command{
 		Use: "get KEY", Short: "Print the value of a key",
-		Long: `Writes the value to standard output, byte for byte. On a terminal, a missing final newline is added. Exits with 3 if the key
-does not exist.
+		Long: `Writes the value to standard output, byte for byte. On a terminal, a missing final newline is added.
+Exits with 3 if the key does not exist.
 
-With -o json, it prints one line with the value and its ETag, which you can pass to 'snakes put --if-match'.`,
-		Example: "  snakes get greeting\n  snakes get logo -r 1 > logo.png\n  snakes get session42 --ttl 30m\n  snakes get greeting -o json | jq -r .etag",
+With -o json, it prints one line with the value and its ETag, which you can pass to
+'snakes put --if-match'.`,
+		Example: "  snakes get greeting\n" +
+			"  snakes get logo -r 1 > logo.png\n" +
+			"  snakes get session42 --ttl 30m\n" +
+			"  snakes get greeting -o json | jq -r .etag",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				if cmd.Flags().Changed("ttl") {
 					c = c.Session() // so that Get returns the renewed value or a newer one
-					if err := r.warnOfMissing(c.SetTTL(ctx, args[0], time.Duration(ttl.timeToLive), client.Condition{}, client.Default)); err != nil {
+					receipt, err := c.SetTTL(ctx, args[0], time.Duration(ttl.timeToLive), client.Condition{},
+						client.Default)
+					if err := r.warnOfMissing(receipt, err); err != nil {
 						return err
 					}
 				}
@@ -59,13 +65,16 @@ func (r *remoteCommands) newPutCommand() *cobra.Command {
 	ttl := timeOrWord{word: "keep", means: client.KeepTTL}
 	cmd := &cobra.Command{
 		Use: "put KEY [VALUE|-]", SuggestFor: []string{"set"}, Short: "Store a value under a key",
-		Long: `Stores VALUE under KEY, replacing any existing value. Put "--" before a VALUE that starts with a dash.
+		Long: `Stores VALUE under KEY, replacing any existing value. Put "--" before a VALUE that starts with a
+dash.
 
-If VALUE is "-" or omitted, the value is read from standard input, up to 256 MiB, before anything is sent. Empty input is
-only accepted with "-", so that an unset variable in a script cannot erase a value.
+If VALUE is "-" or omitted, the value is read from standard input, up to 256 MiB, before anything is
+sent. Empty input is only accepted with "-", so that an unset variable in a script cannot erase a
+value.
 
---if-match and --if-absent make the write conditional (compare-and-swap). If the condition fails, nothing is written and the
-exit code is 6. With --ttl keep, a missing key is not created and the exit code is 3.
+--if-match and --if-absent make the write conditional (compare-and-swap). If the condition fails,
+nothing is written and the exit code is 6. With --ttl keep, a missing key is not created and the
+exit code is 3.
 
 With -o json, it prints one line with the ETag of the new value.`,
 		Example: `  snakes put greeting "hello there"
@@ -86,40 +95,52 @@ With -o json, it prints one line with the ETag of the new value.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&contentType, "content-type", "", "media `TYPE` to return with the value (default text/plain; charset=utf-8)")
-	cmd.Flags().Var(&ttl, "ttl", "TTL of the value, such as 90s, 30m, 12h or 7d; keep preserves the current expiry time (default: no TTL)")
+	cmd.Flags().StringVar(&contentType, "content-type", "",
+		"media `TYPE` to return with the value (default text/plain; charset=utf-8)")
+	cmd.Flags().Var(&ttl, "ttl",
+		"TTL of the value, such as 90s, 30m, 12h or 7d; keep preserves the current expiry time (default: no TTL)")
 	addLevelFlag(cmd.Flags(), &level, "write-level", "w", "store a write")
 	addMatchFlag(cmd.Flags(), &condition)
 	cmd.Flags().BoolVar(&condition.Absent, "if-absent", false, "write only if the key does not exist")
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return &usageError{describeFlagError(err), suggestFlag(cmd, err) + ` Put "--" before a VALUE that starts with a dash.`}
+		return &usageError{
+			describeFlagError(err),
+			suggestFlag(cmd, err) + ` Put "--" before a VALUE that starts with a dash.`,
+		}
 	})
 	return cmd
 }
 
-// readValue returns the value in args, which has the arguments after the key, or reads it from
-// standard input.
+// readValue returns the VALUE argument, or reads the value from standard input. args holds the
+// arguments after the key.
 func (r *remoteCommands) readValue(ctx context.Context, args []string) ([]byte, error) {
 	if len(args) > 0 && args[0] != "-" {
 		return []byte(args[0]), nil
 	}
 	if isTerminal(r.stdin) {
-		fmt.Fprintln(r.stderr, "Reading the value from standard input. Press Ctrl-D on an empty line to finish, or Ctrl-C to cancel.")
+		fmt.Fprintln(r.stderr,
+			"Reading the value from standard input. Press Ctrl-D on an empty line to finish, or Ctrl-C to cancel.")
 	}
 	data, err := readInput(ctx, r.stdin, "standard input", client.DefaultMaxValue)
 	if err == nil && len(data) == 0 && len(args) == 0 {
-		return nil, &usageError{"nothing was written: no VALUE was given and standard input is empty", "To store an empty value: snakes put KEY ''"}
+		return nil, &usageError{
+			"nothing was written: no VALUE was given and standard input is empty",
+			"To store an empty value: snakes put KEY ''",
+		}
 	}
 	return data, err
 }
 
 func addMatchFlag(f *pflag.FlagSet, condition *client.Condition) {
-	f.StringVar(&condition.ETag, "if-match", "", "proceed only if the value still has this `ETAG`, as printed by 'snakes get -o json'")
+	f.StringVar(&condition.ETag, "if-match", "",
+		"proceed only if the value still has this `ETAG`, as printed by 'snakes get -o json'")
 }
 
-// addLevelFlag adds a flag for how many members must do something before the request succeeds.
+// addLevelFlag adds a consistency level flag. what completes "how many members must" in its help.
 func addLevelFlag(f *pflag.FlagSet, level *string, name, short, what string) {
-	f.StringVarP(level, name, short, "", "consistency level, or how many members must "+what+": a `NUMBER`, one, quorum or all (default: 3 if available, and at least a majority)")
+	f.StringVarP(level, name, short, "",
+		"consistency level, or how many members must "+what+
+			": a `NUMBER`, one, quorum or all (default: 3 if available, and at least a majority)")
 }
 
 // printWritten reports the result of a write: with -o json the new version of the key, and on
@@ -131,8 +152,8 @@ func (r *remoteCommands) printWritten(key string, receipt client.Receipt, err er
 	return r.printVersion(key, receipt, nil)
 }
 
-// printVersion prints the version of a key as JSON, and its value unless that is nil. The fields
-// have the names that they have in lists of keys.
+// printVersion prints the version of a key as JSON, and its value unless that is nil. The field
+// names match those of key listings.
 func (r *remoteCommands) printVersion(key string, receipt client.Receipt, value *client.Value) error {
 	return r.printJSON(struct {
 		Key     string    `json:"key"`
@@ -146,7 +167,8 @@ func (r *remoteCommands) printVersion(key string, receipt client.Receipt, value 
 // warnOfMissing prints which members did not take part in a write that succeeded. It returns err.
 func (r *remoteCommands) warnOfMissing(receipt client.Receipt, err error) error {
 	if err == nil && len(receipt.Missing) > 0 {
-		fmt.Fprintf(r.stderr, "acknowledged by %d of %d members; missing: %s\n", receipt.Acks, receipt.N, strings.Join(receipt.Missing, ", "))
+		fmt.Fprintf(r.stderr, "acknowledged by %d of %d members; missing: %s\n",
+			receipt.Acks, receipt.N, strings.Join(receipt.Missing, ", "))
 	}
 	return err
 }

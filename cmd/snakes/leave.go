@@ -13,27 +13,30 @@ import (
 )
 
 const (
-	// leavePollInterval is how often the members are asked whether a node has left.
+	// leavePollInterval is how often the members are polled while a node is leaving.
 	leavePollInterval = 200 * time.Millisecond
-	// leaveSilenceLimit is how long a leaving node may not answer before it counts as ended.
+	// leaveSilenceLimit is how long a leaving node may be unresponsive before it is assumed to have
+	// exited.
 	leaveSilenceLimit = 10 * time.Second
-	// leaveStartLimit is how long a node may take to start leaving, which its state shows. One that
-	// answers for longer in another state was restarted, and does not leave any more.
+	// leaveStartLimit is how long a node may report a state other than leaving. After that, it is
+	// assumed to have restarted, which cancels the leave.
 	leaveStartLimit = 5 * time.Second
 )
 
-// errOthersWithoutTLS says that a cluster is behind a gateway that terminates TLS for it.
-var errOthersWithoutTLS = errors.New("the other members were not queried: they do not use TLS, so the token would be sent unencrypted")
+// errOthersWithoutTLS is returned if the cluster is behind a gateway that terminates TLS.
+var errOthersWithoutTLS = errors.New("the other members were not queried: they do not use TLS, " +
+	"so the token would be sent unencrypted")
 
 func (r *remoteCommands) newLeaveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "leave", Short: "Permanently remove a running node from the cluster",
-		Long: `Permanently removes the node at --server from its cluster and waits until it has left. The node stops accepting writes,
-waits until the other members have all its data, leaves the cluster and exits. The command asks for confirmation, unless
---yes is given.
+		Long: `Permanently removes the node at --server from its cluster and waits until it has left. The node
+stops accepting writes, waits until the other members have all its data, leaves the cluster and
+exits. The command asks for confirmation, unless --yes is given.
 
-Ctrl-C only stops this command; the node continues to leave. To abort the leave, send SIGTERM to the node, which then
-remains a member. If you restart a node after it has left, it joins the cluster as a new member.`,
+Ctrl-C only stops this command; the node continues to leave. To abort the leave, send SIGTERM to the
+node, which then remains a member. If you restart a node after it has left, it joins the cluster as
+a new member.`,
 		Example: "  snakes leave --server http://127.0.0.1:9002",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := r.requireSingleServer(cmd); err != nil {
@@ -52,9 +55,11 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 			return err
 		}
 		if isJoining(members) {
-			return fmt.Errorf("%w: %s has not joined a cluster yet, so there is nothing to leave", client.ErrNotReady, members.Self)
+			return fmt.Errorf("%w: %s has not joined a cluster yet, so there is nothing to leave",
+				client.ErrNotReady, members.Self)
 		}
-		effect := fmt.Sprintf("This permanently removes %s at %s from cluster %s.\nThe cluster has %s and will have %d.",
+		effect := fmt.Sprintf("This permanently removes %s at %s from cluster %s.\n"+
+			"The cluster has %s and will have %d.",
 			members.Self, node.Servers()[0], members.Cluster, pluralize(members.Known, "member"), members.Known-1)
 		if err := r.confirm(ctx, effect); err != nil {
 			return err
@@ -79,27 +84,27 @@ func (r *remoteCommands) leaveCluster(ctx context.Context) error {
 	})
 }
 
-// isJoining reports whether the node that answered has reached no cluster yet.
+// isJoining reports whether the responding node has not joined a cluster yet.
 func isJoining(members client.Members) bool {
 	return findMember(members, members.SelfID).State == "joining"
 }
 
-// departure is a node that was told to leave.
+// departure tracks a node that has accepted a leave request.
 type departure struct {
 	*remoteCommands
 	leaving client.Begun
-	// asks at the address of the node, where another program may answer later
+	// node connects to the leaving node's address, where another process may respond later.
 	node         *client.Client
-	others       *client.Client // asks the other members; nil: they cannot be asked
+	others       *client.Client // connects to the other members; nil if that is not safe
 	silenceLimit time.Duration  // leaveSilenceLimit, except in tests
 	startLimit   time.Duration  // leaveStartLimit, except in tests
 }
 
-// await returns nil once another member no longer has the node in its list. It returns an error if
-// the node does not leave after all, or if it has ended and no other member can tell whether it
-// left.
+// await returns nil once another member no longer lists the node. It returns an error if the node
+// abandons the leave, or if it exits and no other member confirms that it has left.
 func (d *departure) await(ctx context.Context) error {
-	lastAnswer, lastLeaving := time.Now(), time.Now() // of the node, and when it last was leaving
+	lastAnswer := time.Now()  // when the node last responded
+	lastLeaving := time.Now() // when the node last reported that it was leaving
 	for range every(ctx, leavePollInterval) {
 		own, other, err := d.askMembers(ctx)
 		switch now := time.Now(); {
@@ -117,7 +122,8 @@ func (d *departure) await(ctx context.Context) error {
 			lastAnswer = now
 			lastLeaving = now
 		case now.Sub(lastLeaving) > d.startLimit:
-			return fmt.Errorf("%s did not leave: it was restarted and is still a member; run this command again to retry", d.leaving.Name)
+			return fmt.Errorf("%s did not leave: it was restarted and is still a member; "+
+				"run this command again to retry", d.leaving.Name)
 		default:
 			lastAnswer = now
 		}
@@ -126,31 +132,32 @@ func (d *departure) await(ctx context.Context) error {
 	return errInterrupted
 }
 
-// askMembers returns the answer of the node, nil if there is none, and that of another member,
-// unless err says why there is none.
+// askMembers returns the member lists of the leaving node and of another member. own is nil if the
+// node did not respond. err applies only to other.
 func (d *departure) askMembers(ctx context.Context) (own *client.Members, other client.Members, err error) {
 	answer, err := d.fetchMembers(ctx, d.node)
 	if err == nil && answer.SelfID == d.leaving.ID {
 		own = &answer
 	} else if err == nil && !isJoining(answer) {
-		return nil, answer, nil // behind a gateway, another member may answer at the address of the node
+		return nil, answer, nil // a gateway may route the node's address to another member
 	}
 	other, err = d.fetchMembers(ctx, d.others)
 	return own, other, err
 }
 
-// isLeaving reports whether the node that answered is leaving. It is in no state once it has left
-// and looks for members to tell.
+// isLeaving reports whether the responding node is leaving. A node that has left, and is still
+// trying to notify the members, no longer lists itself.
 func isLeaving(members *client.Members) bool {
 	state := findMember(*members, members.SelfID).State
 	return state == "draining" || state == ""
 }
 
-// explainExit returns the error for a node that has ended although no member said that it left.
-// other is the answer of another member, unless err says why there is none.
+// explainExit returns the error for a node that exited before any member confirmed that it had
+// left. other and err are the results of askMembers.
 func (d *departure) explainExit(other client.Members, err error) error {
 	if err != nil {
-		fmt.Fprintf(d.stderr, "%s has exited, but no other member responds to confirm that it has left\n", d.leaving.Name)
+		fmt.Fprintf(d.stderr, "%s has exited, but no other member responds to confirm that it has left\n",
+			d.leaving.Name)
 		return err
 	}
 	return fmt.Errorf("%s has exited but is still a member; start it, or forget it: snakes forget %s --server %s",

@@ -18,14 +18,18 @@ func (r *remoteCommands) newKeysCommand() *cobra.Command {
 	var long, values bool
 	cmd := &cobra.Command{
 		Use: "keys [PREFIX]", SuggestFor: []string{"ls", "list", "scan"}, Short: "List keys",
-		Long: `Prints all keys, or those that start with PREFIX, one per line in byte order. Keys are fetched in pages, so keys that are
-written or deleted during the listing may or may not appear.
+		Long: `Prints all keys, or those that start with PREFIX, one per line in byte order. Keys are fetched in
+pages, so keys that are written or deleted during the listing may or may not appear.
 
-With -l, each line also shows the write time, the size and any expiry time. With -o json, each page is one line of JSON with
-the version, size and write time of each value.
+With -l, each line also shows the write time, the size and any expiry time. With -o json, each page
+is one line of JSON with the version, size and write time of each value.
 
-With --delimiter /, it lists one level of a hierarchy. Keys that have another slash after PREFIX are grouped into folders.`,
-		Example: "  snakes keys user\n  snakes keys -l | sort\n  snakes keys | wc -l\n  snakes keys user/ --delimiter /",
+With --delimiter /, it lists one level of a hierarchy. Keys that have another slash after PREFIX are
+grouped into folders.`,
+		Example: "  snakes keys user\n" +
+			"  snakes keys -l | sort\n" +
+			"  snakes keys | wc -l\n" +
+			"  snakes keys user/ --delimiter /",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 0 {
 				return usageErrorf(cmd, "--limit %d must not be negative", limit)
@@ -33,7 +37,12 @@ With --delimiter /, it lists one level of a hierarchy. Keys that have another sl
 			if values && !r.wantsJSON() {
 				return usageErrorf(cmd, "--values requires -o json")
 			}
-			span := client.Span{Prefix: strings.Join(args, ""), Limit: client.MaxPage, Values: values, Delimiter: delimiter}
+			span := client.Span{
+				Prefix:    strings.Join(args, ""),
+				Limit:     client.MaxPage,
+				Values:    values,
+				Delimiter: delimiter,
+			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
 				return r.listKeys(cmd.Context(), c, span, client.Level(level), limit, long)
 			})
@@ -49,7 +58,9 @@ With --delimiter /, it lists one level of a hierarchy. Keys that have another sl
 
 // listKeys prints the pages from span on, at most limit keys and folders unless limit is 0.
 // --timeout applies to each page.
-func (r *remoteCommands) listKeys(ctx context.Context, c *client.Client, span client.Span, level client.Level, limit int, long bool) error {
+func (r *remoteCommands) listKeys(
+	ctx context.Context, c *client.Client, span client.Span, level client.Level, limit int, long bool,
+) error {
 	remaining := limit
 	listed := 0
 	for {
@@ -64,9 +75,11 @@ func (r *remoteCommands) listKeys(ctx context.Context, c *client.Client, span cl
 			return err
 		}
 		listed += len(page.Keys) + len(page.Folders)
-		if remaining = limit - listed; page.Next == "" || limit > 0 && remaining <= 0 {
+		remaining = limit - listed
+		if page.Next == "" || limit > 0 && remaining <= 0 {
 			if listed == 0 && strings.Contains(span.Prefix, "*") {
-				fmt.Fprintf(r.stderr, "no key starts with %s; PREFIX is not a pattern, so omit the *\n", printable(span.Prefix))
+				fmt.Fprintf(r.stderr, "no key starts with %s; PREFIX is not a pattern, so omit the *\n",
+					printable(span.Prefix))
 			}
 			return nil
 		}
@@ -74,7 +87,9 @@ func (r *remoteCommands) listKeys(ctx context.Context, c *client.Client, span cl
 	}
 }
 
-func (r *remoteCommands) fetchPage(ctx context.Context, c *client.Client, span client.Span, level client.Level) (client.Page, error) {
+func (r *remoteCommands) fetchPage(
+	ctx context.Context, c *client.Client, span client.Span, level client.Level,
+) (client.Page, error) {
 	limited, cancel := r.withTimeout(ctx)
 	defer cancel()
 	return c.Keys(limited, span, level)

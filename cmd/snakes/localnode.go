@@ -20,8 +20,8 @@ import (
 	"github.com/protocol7/snakes/node/verdict"
 )
 
-// Where the Debian package has the unit, the options and the data of the node of a machine, see
-// deploy/debian. Below root, which tests replace.
+// The systemd unit, options file and data directory of the Debian package; see deploy/debian. Paths
+// are relative to a root directory, which tests replace.
 const (
 	packageUnit    = "snakes.service"
 	packageOptions = "etc/default/snakes"
@@ -30,11 +30,11 @@ const (
 
 var unitDirectories = []string{"etc/systemd/system", "lib/systemd/system", "usr/lib/systemd/system"}
 
-// localNode is what this machine has of a node that does not answer.
+// localNode describes the traces that an unresponsive node has left on this machine.
 type localNode struct {
-	unit    string   // of systemd; empty if there is none
-	others  []string // addresses that the data directory or the options of the node name
-	refused string   // a data directory that belongs to another user, if no other was found
+	unit    string   // the systemd unit, or empty
+	others  []string // member addresses from the node's data directory and options
+	refused string   // an unreadable data directory; set only if no other had addresses
 	bind    string   // SNAKES_BIND of the node; empty if it is not set
 	port    string   // SNAKES_PORT of the node; empty if it is not set
 }
@@ -76,7 +76,7 @@ func (p program) findLocalNode(root string) (found localNode) {
 	return found
 }
 
-// readOptions returns the variables in a file of systemd's EnvironmentFile=, none if it cannot be read.
+// readOptions parses a systemd EnvironmentFile. An unreadable file yields an empty map.
 func readOptions(file string) map[string]string {
 	options := make(map[string]string)
 	text, _ := os.ReadFile(file) // without it, the node has its defaults
@@ -88,7 +88,7 @@ func readOptions(file string) map[string]string {
 	return options
 }
 
-// isLocal reports whether a server that did not answer is on this machine.
+// isLocal reports whether the URL server has a loopback host.
 func isLocal(server string) bool {
 	at, err := url.Parse(server)
 	if err != nil {
@@ -98,22 +98,22 @@ func isLocal(server string) bool {
 	return at.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// isRefused reports whether err says that no program listens at the address of a server.
+// isRefused reports whether err is a dial error other than a timeout or cancellation.
 func isRefused(err error) bool {
 	failed, ok := errors.AsType[*net.OpError](err)
 	return ok && failed.Op == "dial" && !failed.Timeout() && !errors.Is(err, context.Canceled)
 }
 
-// isLocalNodeSilent reports whether c asks only this machine, and got err because no node listens or
-// none answers in time. Other errors, such as a wrong certificate, come from a program that runs.
+// isLocalNodeSilent reports whether the only server of c is local and err is a refused connection
+// or a timeout. Other errors, such as an invalid certificate, come from a running server.
 func isLocalNodeSilent(c *client.Client, err error) bool {
 	return len(c.Servers()) == 1 && isLocal(c.Servers()[0]) && errors.Is(err, client.ErrUnreachable) &&
 		(isRefused(err) || errors.Is(err, context.DeadlineExceeded))
 }
 
-// explainLocalNode says on standard error what to do about the node of this machine, and shows what
-// the members say. server is the URL that gave the error cause. The members are asked in the same
-// way, with TLS or without.
+// explainLocalNode prints troubleshooting advice for the local node to standard error, followed by
+// the status according to the other members. server is the URL whose request failed with cause. The
+// members are contacted with the same URL scheme.
 func (r *remoteCommands) explainLocalNode(ctx context.Context, server string, cause error) error {
 	found := r.findLocalNode("/")
 	asked, err := url.Parse(server)
@@ -122,28 +122,36 @@ func (r *remoteCommands) explainLocalNode(ctx context.Context, server string, ca
 	}
 	switch elsewhere := found.address(asked); {
 	case !isRefused(cause):
-		fmt.Fprintf(r.stderr, "The request to %s timed out. If a node is running there, it is hung or overloaded. Check its log.\n", asked.Host)
+		fmt.Fprintf(r.stderr,
+			"The request to %s timed out. If a node is running there, it is hung or overloaded. Check its log.\n",
+			asked.Host)
 		if found.unit != "" {
 			fmt.Fprintf(r.stderr, "  $ sudo journalctl -u %s -n 50\n", found.unit)
 		}
 	case elsewhere != asked.Host && acceptsConnections(ctx, elsewhere):
 		ask := []verdict.Problem{{Command: "snakes status --server " + verdict.Quote(asked.Scheme+"://"+elsewhere)}}
 		r.completeCommands(ask)
-		fmt.Fprintf(r.stderr, "SNAKES_PORT or SNAKES_BIND sets a different address for the local node. Query it there:\n  $ %s\n", ask[0].Command)
+		fmt.Fprintf(r.stderr,
+			"SNAKES_PORT or SNAKES_BIND sets a different address for the local node. Query it there:\n  $ %s\n",
+			ask[0].Command)
 		return nil
 	default:
-		fmt.Fprintf(r.stderr, "No node is running at %s. If the local node uses a different port or address, pass it with --server.\n", asked.Host)
+		fmt.Fprintf(r.stderr,
+			"No node is running at %s. If the local node uses a different port or address, pass it with --server.\n",
+			asked.Host)
 		if found.unit != "" {
-			fmt.Fprintf(r.stderr, "Otherwise start it and check its log:\n  $ sudo systemctl start %s\n  $ sudo journalctl -u %s -n 50\n", found.unit, found.unit)
+			fmt.Fprintf(r.stderr, "Otherwise start it and check its log:\n  $ sudo systemctl start %s\n"+
+				"  $ sudo journalctl -u %s -n 50\n", found.unit, found.unit)
 		} else {
-			fmt.Fprintln(r.stderr, "Otherwise start it again. If it exited unexpectedly, the last lines of its output show why.")
+			fmt.Fprintln(r.stderr,
+				"Otherwise start it again. If it exited unexpectedly, the last lines of its output show why.")
 		}
 	}
-	return r.askKnownMembers(ctx, found, asked.Scheme)
+	return r.printKnownMembers(ctx, found, asked.Scheme)
 }
 
-// address returns the HOST:PORT at which the options have the node listen. What they leave open is
-// as in asked.
+// address returns the HOST:PORT on which the node is configured to listen. Unconfigured parts are
+// taken from asked.
 func (l localNode) address(asked *url.URL) string {
 	host := asked.Hostname()
 	if ip := net.ParseIP(l.bind); ip != nil && !ip.IsUnspecified() {
@@ -152,7 +160,7 @@ func (l localNode) address(asked *url.URL) string {
 	return net.JoinHostPort(host, cmp.Or(l.port, asked.Port()))
 }
 
-// acceptsConnections reports whether a program listens at an address of this machine.
+// acceptsConnections reports whether a TCP connection to address succeeds.
 func acceptsConnections(ctx context.Context, address string) bool {
 	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
 	if err == nil {
@@ -161,11 +169,12 @@ func acceptsConnections(ctx context.Context, address string) bool {
 	return err == nil
 }
 
-// askKnownMembers prints the status of the members that the node of this machine knew, or why each
-// of them gave none.
-func (r *remoteCommands) askKnownMembers(ctx context.Context, found localNode, scheme string) error {
+// printKnownMembers prints the cluster status from the members that the local node knew, or the
+// error of each member if none responds.
+func (r *remoteCommands) printKnownMembers(ctx context.Context, found localNode, scheme string) error {
 	if found.refused != "" {
-		fmt.Fprintf(r.stderr, "The member list is in %s, which belongs to another user. Try: sudo snakes status\n", found.refused)
+		fmt.Fprintf(r.stderr, "The member list is in %s, which belongs to another user. Try: sudo snakes status\n",
+			found.refused)
 	}
 	var servers []string
 	for _, address := range found.others {
@@ -194,8 +203,8 @@ func (r *remoteCommands) askKnownMembers(ctx context.Context, found localNode, s
 	return err
 }
 
-// surveyKnown surveys servers that the user did not name. Their addresses may be outdated, or they may
-// expect TLS, so only a server that has asked for a token as a snakes node does receives it.
+// surveyKnown surveys servers that the user did not name. Their addresses may be outdated, or they
+// may expect TLS, so only a server that has asked for a token as a snakes node does receives it.
 func (r *remoteCommands) surveyKnown(ctx context.Context, servers []string) ([]client.View, error) {
 	survey := func(servers []string, token string) ([]client.View, error) {
 		c, err := client.New(client.Config{Servers: servers, Token: token, RootCAs: r.rootCAs})

@@ -23,7 +23,7 @@ import (
 // exitNoLock is the exit code if the lock was not free in time, or was lost.
 const exitNoLock = 7
 
-// lockError says that the lock was not free in time, or was lost. Its exit code is exitNoLock.
+// lockError reports that a lock was not acquired in time, or was lost. Its exit code is exitNoLock.
 type lockError struct{ problem string }
 
 // Error implements error.
@@ -36,15 +36,18 @@ func (r *remoteCommands) newLockCommand() *cobra.Command {
 	holders := 1
 	cmd := &cobra.Command{
 		Use: "lock NAME [-- COMMAND [ARG]...]", Short: "Run a command while holding a lock",
-		Long: `Acquires the lock NAME, runs COMMAND while holding it, and exits with the exit code of COMMAND. Without a COMMAND, it holds
-the lock until Ctrl-C. The lock is stored in the key NAME, whose value records the holder and when it acquired the lock.
+		Long: `Acquires the lock NAME, runs COMMAND while holding it, and exits with the exit code of COMMAND.
+Without a COMMAND, it holds the lock until Ctrl-C. The lock is stored in the key NAME, whose value
+records the holder and when it acquired the lock.
 
-The lock is lost if it cannot be renewed within its TTL. COMMAND then receives SIGTERM, followed by SIGKILL, before another
-process can acquire the lock. A suspended machine cannot stop COMMAND in time, so COMMAND also gets a fencing token, which
-increases with each holder. A resource that COMMAND writes to should reject tokens lower than the highest it has seen.
+The lock is lost if it cannot be renewed within its TTL. COMMAND then receives SIGTERM, followed by
+SIGKILL, before another process can acquire the lock. A suspended machine cannot stop COMMAND in
+time, so COMMAND also gets a fencing token, which increases with each holder. A resource that
+COMMAND writes to should reject tokens lower than the highest it has seen.
 
-With --holders N, the lock is a semaphore that up to N processes can hold concurrently. All of them must pass the same N.
-Each holder gets a different place from 1 to N, and tokens increase separately for each place.
+With --holders N, the lock is a semaphore that up to N processes can hold concurrently. All of them
+must pass the same N. Each holder gets a different place from 1 to N, and tokens increase separately
+for each place.
 
 COMMAND receives these environment variables:
 
@@ -52,9 +55,9 @@ COMMAND receives these environment variables:
   SNAKES_LOCK_TOKEN  the fencing token
   SNAKES_LOCK_PLACE  the holder's place
 
---timeout limits the wait for the lock, including time during which no node responds (default: no limit). The exit code is
-7 if the lock is still held by others at the timeout or with -n, or if the lock was lost. If the cluster is unavailable,
-the exit codes are those of 'snakes put'.`,
+--timeout limits the wait for the lock, including time during which no node responds (default: no
+limit). The exit code is 7 if the lock is still held by others at the timeout or with -n, or if the
+lock was lost. If the cluster is unavailable, the exit codes are those of 'snakes put'.`,
 		Example: `  snakes lock backup -- ./nightly.sh
   snakes lock backup -n -- ./nightly.sh
   snakes lock backup --timeout 1m -- ./nightly.sh
@@ -62,7 +65,7 @@ the exit codes are those of 'snakes put'.`,
   snakes lock restart --list
   snakes lock leader`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if cmd.ArgsLenAtDash() == 0 { // or COMMAND would be taken for NAME
+			if cmd.ArgsLenAtDash() == 0 { // otherwise COMMAND would be parsed as NAME
 				return usageErrorf(cmd, `lock requires a NAME before "--"`)
 			}
 			return checkArguments("NAME")(cmd, args[:min(len(args), 1)])
@@ -77,7 +80,9 @@ the exit codes are those of 'snakes put'.`,
 			case list && len(command) > 0:
 				return usageErrorf(cmd, "--list cannot be used with a COMMAND")
 			case list:
-				return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error { return r.listLock(ctx, c, name) })
+				return r.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+					return r.listLock(ctx, c, name)
+				})
 			case holders < 1 || holders > client.MaxLockHolders:
 				return usageErrorf(cmd, "--holders %d must be between 1 and %d", holders, client.MaxLockHolders)
 			}
@@ -91,9 +96,13 @@ the exit codes are those of 'snakes put'.`,
 	cmd.Flags().IntVar(&holders, "holders", 1, "`NUMBER` of processes that can hold the lock concurrently")
 	cmd.Flags().Bool("name", false, "use NAME literally, even if it looks URL-encoded (like a%20b)")
 	cmd.Flags().BoolVar(&list, "list", false, "list the processes that hold the lock or wait for it")
-	cmd.Flags().BoolVarP(&noWait, "no-wait", "n", false, "exit immediately if the lock is held or the cluster is unavailable")
+	cmd.Flags().BoolVarP(&noWait, "no-wait", "n", false,
+		"exit immediately if the lock is held or the cluster is unavailable")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		return &usageError{describeFlagError(err), `Run 'snakes lock --help' for usage. Put "--" before a COMMAND that has flags.`}
+		return &usageError{
+			describeFlagError(err),
+			`Run 'snakes lock --help' for usage. Put "--" before a COMMAND that has flags.`,
+		}
 	})
 	return cmd
 }
@@ -104,14 +113,15 @@ func (r *remoteCommands) runWithLock(ctx context.Context, name string, cfg clien
 	signals := make(chan os.Signal, 8)
 	if len(command) > 0 {
 		cfg.Purpose = filepath.Base(command[0]) // without the arguments, which may be confidential
-		// Before the lock is acquired, because from then on no signal may end this process alone.
-		signal.Notify(signals, append(extraEndSignals(), os.Interrupt, syscall.SIGTERM)...)
+		// Catch signals before acquiring the lock, so that none can stop this process and leave the
+		// command running.
+		signal.Notify(signals, append(extraStopSignals(), os.Interrupt, syscall.SIGTERM)...)
 		defer signal.Stop(signals)
 	}
-	ctx, stop := signal.NotifyContext(ctx, extraEndSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, extraStopSignals()...)
 	defer stop()
-	// The result of the command counts also after a signal, when withClient returns errInterrupted for
-	// every error.
+	// After a signal, withClient replaces every error with errInterrupted. The command's result is
+	// kept separately, so that it still determines the exit code.
 	var result error
 	err := r.withClient(ctx, func(c *client.Client) error {
 		l, err := r.acquireLock(ctx, c, name, cfg)
@@ -138,12 +148,14 @@ func (r *remoteCommands) runWithLock(ctx context.Context, name string, cfg clien
 	return cmp.Or(err, result)
 }
 
-// acquireLock waits for a lock for --timeout. While it waits, it prints once which process has the
-// lock, and each time that the nodes stop answering.
-func (r *remoteCommands) acquireLock(ctx context.Context, c *client.Client, name string, cfg client.LockConfig) (*client.Lock, error) {
+// acquireLock waits up to --timeout for a lock. While it waits, it prints the first holder that it
+// sees, and each outage of the cluster.
+func (r *remoteCommands) acquireLock(
+	ctx context.Context, c *client.Client, name string, cfg client.LockConfig,
+) (*client.Lock, error) {
 	limited, cancel := r.withTimeout(ctx)
 	defer cancel()
-	firstHolder := "" // later holders change nothing for a process that waits
+	firstHolder := "" // later holders are not worth printing
 	cfg.Waits = func(holder string) {
 		if firstHolder == "" && !cfg.NoWait {
 			r.printWaiting("lock "+name, holder)
@@ -156,12 +168,14 @@ func (r *remoteCommands) acquireLock(ctx context.Context, c *client.Client, name
 		return l, err
 	}
 	if cfg.NoWait {
-		return nil, &lockError{fmt.Sprintf("lock %s is not free: %s", name, cmp.Or(firstHolder, "other processes are waiting for it"))}
+		return nil, &lockError{
+			fmt.Sprintf("lock %s is not free: %s", name, cmp.Or(firstHolder, "other processes are waiting for it")),
+		}
 	}
 	return nil, &lockError{fmt.Sprintf("lock %s was not free within --timeout %v", name, r.timeout)}
 }
 
-// listLock prints the processes that have a lock or wait for it.
+// listLock prints the processes that hold a lock or wait for it.
 func (r *remoteCommands) listLock(ctx context.Context, c *client.Client, name string) error {
 	list, err := c.ListLock(ctx, name)
 	if err != nil {
@@ -177,7 +191,7 @@ func (r *remoteCommands) listLock(ctx context.Context, c *client.Client, name st
 			purpose = " for " + p.Purpose
 		}
 		process := fmt.Sprintf("process %d at %s", p.PID, p.Host)
-		if p.PID == 0 { // OpenTofu and Terraform do not tell it
+		if p.PID == 0 { // OpenTofu and Terraform do not record a PID
 			process = p.Host
 		}
 		fmt.Fprintf(&text, "%s since %s: %s%s\n", state, p.Since.UTC().Format(time.RFC3339), process, purpose)
@@ -191,7 +205,7 @@ func (r *remoteCommands) listLock(ctx context.Context, c *client.Client, name st
 	return r.printResult(list, text.String())
 }
 
-// holdLock returns when ctx ends or the lock is lost.
+// holdLock blocks until ctx is done or the lock is lost.
 func (r *remoteCommands) holdLock(ctx context.Context, l *client.Lock, name string) error {
 	fmt.Fprintf(r.stderr, "lock %s acquired with token %d; press Ctrl-C to release it\n", name, l.Token())
 	select {
@@ -204,12 +218,17 @@ func (r *remoteCommands) holdLock(ctx context.Context, l *client.Lock, name stri
 
 // runCommandWithLock runs a command and forwards signals to it. It terminates the command if the
 // lock is lost.
-func (r *remoteCommands) runCommandWithLock(l *client.Lock, name string, command []string, signals <-chan os.Signal) error {
+func (r *remoteCommands) runCommandWithLock(
+	l *client.Lock, name string, command []string, signals <-chan os.Signal,
+) error {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stdin = r.stdin
 	cmd.Stdout = r.stdout
 	cmd.Stderr = r.stderr
-	cmd.Env = append(slices.Clip(r.environ), "SNAKES_LOCK="+name, "SNAKES_LOCK_TOKEN="+strconv.FormatInt(l.Token(), 10), "SNAKES_LOCK_PLACE="+strconv.Itoa(l.Place()))
+	cmd.Env = append(slices.Clip(r.environ),
+		"SNAKES_LOCK="+name,
+		"SNAKES_LOCK_TOKEN="+strconv.FormatInt(l.Token(), 10),
+		"SNAKES_LOCK_PLACE="+strconv.Itoa(l.Place()))
 	atTerminal := isTerminal(r.stdin)
 	child, err := r.startChild(cmd, !atTerminal)
 	if err != nil {

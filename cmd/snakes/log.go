@@ -12,22 +12,21 @@ import (
 )
 
 const (
-	// maxLogLines is how many lines wait while standard error accepts none. A line has some hundred
-	// bytes.
+	// maxLogLines is the capacity of the log queue. A line is a few hundred bytes long.
 	maxLogLines = 1000
-	// logWriteWait is how long Write waits until its line is written. After one such wait, lines are
-	// queued without waiting until all are written.
+	// logWriteWait is how long Write waits until its line is written. After one such wait, lines
+	// are queued without waiting until all are written.
 	logWriteWait = 100 * time.Millisecond
-	// logFlushWait is how long the last lines have at the end of the process.
+	// logFlushWait is the timeout for flushing the queue at exit.
 	logFlushWait = time.Second
 )
 
-// logBuffer is the standard error of a process that runs nodes. The program that reads standard
-// error may hang or be gone, and the disk of a log file may be full or hang. Then lines are dropped
-// and counted, so that no node waits for its log.
+// logBuffer wraps standard error in a process that runs nodes, so that logging never blocks a node.
+// If the reader of standard error hangs or exits, or the log file's disk is full or hangs, lines
+// are dropped and counted.
 //
-// Otherwise Write returns when the line is written: so no line is missing before a crash, which the
-// Go runtime reports on standard error itself.
+// Normally Write returns only after the line has been written. This keeps the log complete up to a
+// crash, which the Go runtime reports directly on standard error.
 type logBuffer struct {
 	out     io.Writer
 	lines   chan logLine  // nil: the process runs no node
@@ -41,8 +40,8 @@ type logLine struct {
 	done chan struct{} // closed when the line was written or dropped
 }
 
-// startWriter starts the goroutine that writes to out, until stopWriter. From then on, writing to a
-// broken pipe returns an error instead of ending the process.
+// startWriter starts the goroutine that writes to out, until stopWriter. It also ignores SIGPIPE,
+// so that a broken pipe causes a write error instead of killing the process.
 func (l *logBuffer) startWriter(out io.Writer) {
 	signal.Ignore(syscall.SIGPIPE) // see package os/signal, SIGPIPE
 	l.out = out
@@ -61,7 +60,8 @@ func (l *logBuffer) writeLines() {
 			return
 		}
 		if dropped := l.dropped.Load(); dropped > reported {
-			if _, err := fmt.Fprintf(l.out, "snakes: dropped %d log lines because they could not be written\n", dropped-reported); err == nil {
+			const notice = "snakes: dropped %d log lines because they could not be written\n"
+			if _, err := fmt.Fprintf(l.out, notice, dropped-reported); err == nil {
 				reported = dropped
 			}
 		}
@@ -90,14 +90,14 @@ func (l *logBuffer) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// stopWriter waits for the last lines, logFlushWait at most, and ends the goroutine, unless a write
-// hangs. It must be called only once.
+// stopWriter flushes the queue and stops the goroutine, unless it is stuck in a write. It must be
+// called only once.
 func (l *logBuffer) stopWriter() {
 	l.flush()
 	close(l.closed)
 }
 
-// flush waits for the last lines, logFlushWait at most.
+// flush waits up to logFlushWait for the queued lines to be written.
 func (l *logBuffer) flush() {
 	last := logLine{done: make(chan struct{})}
 	select {

@@ -19,17 +19,24 @@ import (
 
 func main() {
 	runsNodes := len(os.Args) < 2 || strings.HasPrefix(os.Args[1], "-") || os.Args[1] == "demo"
-	if runsNodes { // all other commands end soon
+	if runsNodes { // the other commands are short-lived
 		raiseTimerSlack()
 	}
 	abortOnCrash()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // after the first signal, the next one ends the process at once
-	p := program{args: os.Args[1:], getenv: os.Getenv, environ: os.Environ(), stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}
+	context.AfterFunc(ctx, stop) // a second signal kills the process immediately
+	p := program{
+		args:    os.Args[1:],
+		getenv:  os.Getenv,
+		environ: os.Environ(),
+		stdin:   os.Stdin,
+		stdout:  os.Stdout,
+		stderr:  os.Stderr,
+	}
 	os.Exit(p.run(ctx))
 }
 
-// program is what one run of the command gets from outside.
+// program holds the arguments, environment and standard streams of one invocation.
 type program struct {
 	args           []string // without the command's name
 	getenv         func(name string) string
@@ -39,13 +46,13 @@ type program struct {
 	log            *logBuffer // replaces stderr in a process that runs nodes
 }
 
-// bufferStderr makes sure that no node waits when standard error does, see logBuffer.
+// bufferStderr routes standard error through p.log, so that logging cannot block a node.
 func (p *program) bufferStderr() {
 	p.log.startWriter(p.stderr)
 	p.stderr = p.log
 }
 
-// run executes the command line until ctx ends, and returns the exit code.
+// run executes the command line and returns the exit code. Cancelling ctx interrupts the command.
 func (p program) run(ctx context.Context) int {
 	p.log = new(logBuffer)
 	root, remote := p.newRootCommand()
@@ -68,8 +75,8 @@ func (p program) run(ctx context.Context) int {
 	return exitCode(err)
 }
 
-// newRootCommand returns the root command with all subcommands, and the flags of those that ask a
-// node.
+// newRootCommand returns the root command with all subcommands, and the shared state of the client
+// commands.
 func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 	remote := newRemoteCommands(p)
 	version := remote.newVersionCommand()
@@ -78,15 +85,17 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 	remote.addFlags(root.PersistentFlags())
 	runNode.flags.AddFlag(root.PersistentFlags().Lookup("token-file")) // a node uses it, too
 	root.AddCommand(
-		remote.newGetCommand(), remote.newPutCommand(), remote.newAddCommand(), remote.newDeleteCommand(), remote.newKeysCommand(),
-		remote.newWatchCommand(), remote.newLockCommand(), remote.newConflictsCommand(), remote.newInspectCommand(),
+		remote.newGetCommand(), remote.newPutCommand(), remote.newAddCommand(), remote.newDeleteCommand(),
+		remote.newKeysCommand(), remote.newWatchCommand(), remote.newLockCommand(),
+		remote.newConflictsCommand(), remote.newInspectCommand(),
 		remote.newStatusCommand(), remote.newHealthyCommand(), remote.newMembersCommand(), remote.newEventsCommand(),
 		remote.newBenchCommand(), remote.newCheckCommand(),
 		remote.newBackupCommand(), remote.newVerifyCommand(), remote.newRestoreCommand(),
 		remote.newImportCommand(), remote.newExportCommand(),
 		remote.newDrainCommand(), remote.newUndrainCommand(), remote.newLeaveCommand(), remote.newForgetCommand(),
 		remote.newRecoverCommand(),
-		newDemo(p).newCommand(), newSecretCommand(p), remote.newTokenCommand(), remote.newCompletionCommand(), remote.newManCommand(), version,
+		newDemo(p).newCommand(), newSecretCommand(p), remote.newTokenCommand(),
+		remote.newCompletionCommand(), remote.newManCommand(), version,
 	)
 	for _, cmd := range root.Commands() {
 		cmd.DisableFlagsInUseLine = true
@@ -101,14 +110,14 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 	parseIntsAsDecimal(root)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		p.warnOfMisspeltVariables(runNode.flags)
-		err := refuseEmptyFlags(cmd)
+		err := rejectEmptyFlags(cmd)
 		if used, isLocal := cmd.Annotations[local]; isLocal && err == nil {
-			err = refuseClientFlags(cmd, used)
+			err = rejectClientFlags(cmd, used)
 		}
 		return err
 	}
 	completeFlagValues(root)
-	refuseUnknownHelpTopics(root)
+	rejectUnknownHelpTopics(root)
 	describeRoot(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &usageError{describeFlagError(err), suggestFlag(cmd, err)}
@@ -120,12 +129,18 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 	return root, remote
 }
 
-// flagsForAdvice maps what nodes advise in error answers, such as parameters of requests, to the
-// flags and commands that do the same.
-var flagsForAdvice = strings.NewReplacer("?w=", "-w ", "?r=", "-r ", "?force=1", "--force", "If-None-Match: *", "--if-absent", "GET /-/conflicts/", "snakes conflicts ",
-	"send it as a header, Authorization: Bearer TOKEN", "pass it with --token-file FILE or in SNAKES_TOKEN")
+// flagsForAdvice translates the HTTP parameters and headers that error responses suggest into the
+// equivalent flags and commands.
+var flagsForAdvice = strings.NewReplacer(
+	"?w=", "-w ",
+	"?r=", "-r ",
+	"?force=1", "--force",
+	"If-None-Match: *", "--if-absent",
+	"GET /-/conflicts/", "snakes conflicts ",
+	"send it as a header, Authorization: Bearer TOKEN", "pass it with --token-file FILE or in SNAKES_TOKEN",
+)
 
-// errorText returns the text of err, in which the advice of a node names flags of this command.
+// errorText returns the message of err, with any advice from a node translated by flagsForAdvice.
 func errorText(err error) string {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return err.Error() + "\nTo trust the node's certificate, pass --cacert FILE."
@@ -139,13 +154,13 @@ func errorText(err error) string {
 	return strings.Replace(err.Error(), answer.Error(), translated.Error(), 1)
 }
 
-// usageError is a wrong command line or environment.
+// usageError reports an invalid command line or environment.
 type usageError struct {
 	problem string
-	hint    string // a line that says what to do; may be empty
+	hint    string // a suggested fix; may be empty
 }
 
-// Error returns the problem and, on a line of its own, the hint.
+// Error returns the problem, followed by the hint on a separate line.
 func (e *usageError) Error() string {
 	if e.hint == "" {
 		return e.problem
@@ -158,21 +173,21 @@ func usageErrorf(cmd *cobra.Command, format string, args ...any) error {
 	return &usageError{fmt.Sprintf(format, args...), fmt.Sprintf("Run '%s --help' for usage.", cmd.CommandPath())}
 }
 
-// silentExit ends a command with an exit code, after it has printed all there is to say.
+// silentExit sets the exit code of a command that has already printed its messages.
 type silentExit struct{ code int }
 
 // Error implements error. The text is never printed.
 func (e *silentExit) Error() string { return fmt.Sprintf("exit code %d", e.code) }
 
-// errInterrupted ends a client command on SIGTERM or Ctrl-C.
+// errInterrupted is returned by a client command after SIGTERM or Ctrl-C.
 var errInterrupted = errors.New("interrupted")
 
-// exitCodes are the exit codes of errors that scripts need to tell apart. The first match counts.
+// exitCodes maps errors to the exit codes that scripts can rely on. The first match applies.
 var exitCodes = []struct {
 	matches func(error) bool
 	code    int
 }{
-	{is(node.ErrFile), 1}, // not 2, after which supervisors give up: the file may come later
+	{is(node.ErrFile), 1}, // not 2, so that supervisors retry in case the file appears later
 	{isA[*usageError], 2},
 	{isA[*node.UsageError], 2},
 	{is(errInterrupted), 130},
@@ -203,8 +218,8 @@ func isA[E error](err error) bool {
 	return ok
 }
 
-// local is the annotation of commands that send no requests. Its value is the only flag for
-// requests that such a command has, too.
+// local is the annotation of commands that send no requests. Its value names the one client flag
+// that the command still accepts, if any.
 const local = "local"
 
 var (

@@ -14,8 +14,8 @@ import (
 func (r *remoteCommands) newManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "man DIRECTORY", Short: "Generate man pages",
-		Long: `Writes a man page for each command (snakes.1, snakes-get.1 and so on) to DIRECTORY. It creates the directory if necessary and
-overwrites existing pages.`,
+		Long: `Writes a man page for each command (snakes.1, snakes-get.1 and so on) to DIRECTORY. It creates the
+directory if necessary and overwrites existing pages.`,
 		Example:     "  snakes man /usr/local/share/man/man1\n  snakes man . && man ./snakes-status.1",
 		Annotations: localCommand,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,7 +46,7 @@ func visibleCommands(root *cobra.Command) []*cobra.Command {
 
 func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
-// exitStatus are the exit codes that doc.go lists.
+// exitStatus is the EXIT STATUS section of the man pages. It must match the list in doc.go.
 const exitStatus = `0  success
 1  an error that is not listed below
 2  invalid command line or environment
@@ -62,7 +62,8 @@ const exitStatus = `0  success
 func formatPage(cmd *cobra.Command) []byte {
 	var b bytes.Buffer
 	name := pageName(cmd)
-	fmt.Fprintf(&b, ".TH %s 1 \"\" %s \"snakes\"\n", quoteRoff(strings.ToUpper(name)), quoteRoff("snakes "+releaseName()))
+	fmt.Fprintf(&b, ".TH %s 1 \"\" %s \"snakes\"\n",
+		quoteRoff(strings.ToUpper(name)), quoteRoff("snakes "+releaseName()))
 	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", escapeRoff(name), escapeRoff(strings.ToLower(cmd.Short[:1])+cmd.Short[1:]))
 	b.WriteString(".SH SYNOPSIS\n")
 	if cmd.HasParent() {
@@ -124,7 +125,11 @@ func formatParagraphs(text string) string {
 	for line := range strings.SplitSeq(text, "\n") {
 		if is := strings.HasPrefix(line, " "); is != indented {
 			indented = is
-			b.WriteString(map[bool]string{true: ".nf\n", false: ".fi\n"}[is])
+			if indented {
+				b.WriteString(".nf\n")
+			} else {
+				b.WriteString(".fi\n")
+			}
 		}
 		if line == "" {
 			b.WriteString(".PP\n")
@@ -138,7 +143,7 @@ func formatParagraphs(text string) string {
 	return b.String()
 }
 
-// escapeRoff escapes text so that roff takes nothing in it for a command, and so that dashes can be
+// escapeRoff escapes text so that roff interprets no commands in it, and so that dashes can be
 // copied from the page.
 func escapeRoff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(text)

@@ -11,18 +11,18 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// membersPollInterval is how often members --watch asks.
+// membersPollInterval is the refresh interval of 'snakes members --watch'.
 const membersPollInterval = time.Second
 
 func (r *remoteCommands) newMembersCommand() *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
 		Use: "members [--watch]", Short: "Show the members of the cluster",
-		Long: `Shows the members of the cluster as seen by the responding node, which is marked with *. To query all members, use
-'snakes status'.
+		Long: `Shows the members of the cluster as seen by the responding node, which is marked with *. To query
+all members, use 'snakes status'.
 
-With --watch, it runs until Ctrl-C. On a terminal, the table refreshes every second. In a file or pipe, the table is printed
-again whenever something other than a timing or a counter changes.`,
+With --watch, it runs until Ctrl-C. On a terminal, the table refreshes every second. In a file or
+pipe, the table is printed again whenever something other than a timing or a counter changes.`,
 		Example: "  snakes members\n  snakes members --watch\n  snakes members -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !watch {
@@ -47,8 +47,8 @@ func (r *remoteCommands) membersPath() string {
 // clearScreen moves the cursor of a terminal to the top left corner and clears the screen.
 const clearScreen = "\x1b[H\x1b[2J"
 
-// watchMembers prints the members until ctx ends. If servers stop answering later, it prints the
-// error and goes on.
+// watchMembers prints the members until ctx is done. If the first request fails, it returns the
+// error. Later errors are printed, and polling continues.
 func (r *remoteCommands) watchMembers(ctx context.Context, c *client.Client) error {
 	terminal := !r.wantsJSON() && isTerminal(r.stdout)
 	shown := "" // the state or the error that was printed last
@@ -74,9 +74,11 @@ func (r *remoteCommands) watchMembers(ctx context.Context, c *client.Client) err
 	return errInterrupted
 }
 
-// fetchTableAndState returns the members as the command prints them, and their state without the
-// numbers that change all the time. The table is worth printing again when state changes.
-func (r *remoteCommands) fetchTableAndState(ctx context.Context, c *client.Client) (table []byte, state string, err error) {
+// fetchTableAndState returns the output of the command, and a fingerprint of the member list that
+// excludes timings and counters. The table is printed again when the fingerprint changes.
+func (r *remoteCommands) fetchTableAndState(
+	ctx context.Context, c *client.Client,
+) (table []byte, state string, err error) {
 	limited, cancel := r.withTimeout(ctx)
 	defer cancel()
 	members, err := c.Members(limited)

@@ -11,17 +11,17 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// minReserve is what Go's memory limit leaves for the kernel's share of the process, such as inodes and
-// socket buffers, and for the heap exceeding the limit during a collection.
+// minReserve is the headroom above Go's memory limit. It covers kernel memory charged to the
+// process, such as inodes and socket buffers, and heap overshoot during a collection.
 const minReserve = 32_000_000
 
 // goMemoryLimit returns nine tenths of memory, or as little as three quarters to leave minReserve.
 func goMemoryLimit(memory uint64) uint64 { return memory - max(memory/10, min(minReserve, memory/4)) }
 
-// limitMemory derives Go's memory limit from what the control group or the machine has, or from
-// MemoryHigh= of the systemd unit, above which the kernel slows the process down. Near the
-// limit, garbage is collected more often, before the kernel would kill the process. GOMEMLIMIT
-// overrides it. root has proc and sys below it: it is "/", except in tests.
+// limitMemory derives Go's memory limit from the cgroup limit or the machine's memory, or from
+// systemd's MemoryHigh= if that is lower. Near the limit, Go collects garbage more often, which
+// keeps the kernel from throttling or killing the process. GOMEMLIMIT overrides the limit. root is
+// the parent of proc and sys, and is "/" except in tests.
 func limitMemory(root string, logger hclog.Logger) {
 	most := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
 	available := func() (uint64, error) {
@@ -37,9 +37,9 @@ func limitMemory(root string, logger hclog.Logger) {
 	}
 }
 
-// findMemoryHigh returns the least memory.high of the control group of this process and those above
-// it. memlimit knows only memory.max. groups is the file with the control groups of this process,
-// and root where their hierarchy is mounted, see the kernel's Documentation/admin-guide/cgroup-v2.rst.
+// findMemoryHigh returns the lowest memory.high of this process's cgroup and its ancestors, because
+// memlimit reads only memory.max. groups is the path of /proc/self/cgroup, and root is the mount
+// point of the hierarchy. See the kernel's Documentation/admin-guide/cgroup-v2.rst.
 func findMemoryHigh(groups, root string) (high uint64, found bool) {
 	text, err := os.ReadFile(groups)
 	if err != nil {
@@ -51,9 +51,10 @@ func findMemoryHigh(groups, root string) (high uint64, found bool) {
 			continue
 		}
 		for group = path.Join("/", group); ; group = path.Dir(group) {
-			// There is no file in the root, and none without the memory controller.
+			// The file is missing in the root cgroup, and without the memory controller.
 			limit, _ := os.ReadFile(filepath.Join(root, group, "memory.high"))
-			if bytes, err := strconv.ParseUint(strings.TrimSpace(string(limit)), 10, 64); err == nil && (!found || bytes < high) { // not "max"
+			bytes, err := strconv.ParseUint(strings.TrimSpace(string(limit)), 10, 64) // fails for "max"
+			if err == nil && (!found || bytes < high) {
 				high = bytes
 				found = true
 			}

@@ -27,7 +27,7 @@ type nodeCommand struct {
 	logFormat choice
 	keys      choice
 	level     choice         // the default consistency level
-	flags     *pflag.FlagSet // those with an environment variable
+	flags     *pflag.FlagSet // the flags that have an environment variable
 }
 
 func newNodeCommand(p program) *nodeCommand {
@@ -44,13 +44,14 @@ func (n *nodeCommand) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "snakes",
 		Short: "A replicated key-value store",
-		Long: `A replicated key-value store that serves HTTP and the Redis protocol. Without a command, snakes runs a node until SIGTERM or
-Ctrl-C. Every node accepts reads and writes, and a new node can join through the address of any member.`,
+		Long: `A replicated key-value store that serves HTTP and the Redis protocol. Without a command, snakes runs
+a node until SIGTERM or Ctrl-C. Every node accepts reads and writes, and a new node can join through
+the address of any member.`,
 		Example: `  snakes                                           node 1: port 9000, ./data
   snakes -p 9001 -d data2 --join 127.0.0.1:9000    node 2
   snakes put greeting "hello there"
   snakes get greeting --server http://127.0.0.1:9001`,
-		Args:                       n.refuseArguments,
+		Args:                       n.rejectArguments,
 		RunE:                       n.runNode,
 		SilenceErrors:              true,
 		SilenceUsage:               true,
@@ -68,51 +69,75 @@ Ctrl-C. Every node accepts reads and writes, and a new node can join through the
 func (n *nodeCommand) addNetworkFlags() {
 	f := n.flags
 	f.IntVarP(&n.cfg.Port, "port", "p", node.DefaultPort, "TCP and UDP `PORT`; 0 picks a free one and prints it")
-	f.StringArrayVar(&n.cfg.Join, "join", nil, "`ADDRESS` of a member to join: host, host:port, http://host:port or [v6]:port, or mdns to discover nodes on the local network; repeatable or comma-separated")
-	f.StringVar(&n.cfg.Bind, "bind", "", "`ADDRESS` to listen on (default 127.0.0.1, or all interfaces with --secret-file; without a secret, non-loopback addresses require --insecure)")
-	f.StringVar(&n.cfg.Advertise, "advertise", "", "`HOST[:PORT]` that other nodes use to reach this node, or an interface such as eth0 (default: the listen address, or the address at which other nodes reach it)")
-	f.StringVar(&n.cfg.Name, "name", "", "human-readable `NAME` of the node: a-z, 0-9, dot and dash (default HOST-PORT)")
-	f.StringVar(&n.cfg.Cluster, "cluster", node.DefaultCluster, "`NAME` of the cluster; nodes with a different cluster name cannot join")
-	f.IntVar(&n.cfg.ClusterSize, "cluster-size", 0, "intended `NUMBER` of members, at least 3: new nodes replace members that are down, and surplus members are removed when they go down")
-	f.Var(&n.level, "default-consistency", "consistency level of HTTP requests without r or w, and of Redis writes; quorum does not wait for a distant node")
-	f.StringVar(&n.cfg.SecretFile, "secret-file", "", "`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; reloaded when it changes")
-	f.StringVar(&n.cfg.TLSCert, "tls-cert", "", "`FILE` with the TLS certificate (PEM), which makes TLS mandatory for clients; reloaded when it changes")
+	f.StringArrayVar(&n.cfg.Join, "join", nil, "`ADDRESS` of a member to join: host, host:port, http://host:port or "+
+		"[v6]:port, or mdns to discover nodes on the local network; repeatable or comma-separated")
+	f.StringVar(&n.cfg.Bind, "bind", "", "`ADDRESS` to listen on (default 127.0.0.1, or all interfaces with "+
+		"--secret-file; without a secret, non-loopback addresses require --insecure)")
+	f.StringVar(&n.cfg.Advertise, "advertise", "",
+		"`HOST[:PORT]` that other nodes use to reach this node, or an interface such as eth0 (default: "+
+			"the listen address, or the address at which other nodes reach it)")
+	f.StringVar(&n.cfg.Name, "name", "",
+		"human-readable `NAME` of the node: a-z, 0-9, dot and dash (default HOST-PORT)")
+	f.StringVar(&n.cfg.Cluster, "cluster", node.DefaultCluster,
+		"`NAME` of the cluster; nodes with a different cluster name cannot join")
+	f.IntVar(&n.cfg.ClusterSize, "cluster-size", 0,
+		"intended `NUMBER` of members, at least 3: new nodes replace members that are down, "+
+			"and surplus members are removed when they go down")
+	f.Var(&n.level, "default-consistency", "consistency level of HTTP requests without r or w, and of Redis writes; "+
+		"quorum does not wait for a distant node")
+	f.StringVar(&n.cfg.SecretFile, "secret-file", "",
+		"`FILE` with the shared cluster secret, which authenticates and encrypts traffic between nodes; "+
+			"reloaded when it changes")
+	f.StringVar(&n.cfg.TLSCert, "tls-cert", "",
+		"`FILE` with the TLS certificate (PEM), which makes TLS mandatory for clients; reloaded when it changes")
 	f.StringVar(&n.cfg.TLSKey, "tls-key", "", "`FILE` with the private key for --tls-cert")
-	f.StringArrayVar(&n.cfg.AllowOrigins, "allow-origin", nil, "`ORIGIN` that may access keys from a browser (CORS), such as https://app.example.com; repeatable or comma-separated")
+	f.StringArrayVar(&n.cfg.AllowOrigins, "allow-origin", nil,
+		"`ORIGIN` that may access keys from a browser (CORS), such as https://app.example.com; "+
+			"repeatable or comma-separated")
 	f.BoolVar(&n.cfg.Insecure, "insecure", false, "allow listening on the network without authentication or encryption")
-	f.BoolVar(&n.cfg.OpenToClients, "open-to-clients", false, "silence the warning that any client can read and write keys without a token")
+	f.BoolVar(&n.cfg.OpenToClients, "open-to-clients", false,
+		"silence the warning that any client can read and write keys without a token")
 }
 
-// addStorageFlags adds the flags for what the node stores and for how long.
+// addStorageFlags adds the flags for storage and retention.
 func (n *nodeCommand) addStorageFlags() {
 	f := n.flags
 	f.StringVarP(&n.cfg.Data, "data", "d", node.DefaultData, "data `DIRECTORY`; each node needs its own")
 	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value", "maximum size of a value")
 	f.Var(&n.keys, "keys", keysUsage)
-	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size", "size of the value cache (default 1/16 of the available memory)")
-	f.Var((*byteLimit)(&n.cfg.SyncLimit), "sync-limit", "maximum bytes per second to fetch while catching up; 0 means no limit")
-	f.Var((*timeToLive)(&n.cfg.ConflictAge), "keep-conflicts", "how long to keep conflicting values, such as 12h or 7d (default 30d)")
-	f.DurationVar(&n.cfg.TombstoneAge, "tombstone-age", node.DefaultTombstoneAge, "how long to keep the tombstone of a deleted key once every node has it")
+	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size",
+		"size of the value cache (default 1/16 of the available memory)")
+	f.Var((*byteLimit)(&n.cfg.SyncLimit), "sync-limit",
+		"maximum bytes per second to fetch while catching up; 0 means no limit")
+	f.Var((*timeToLive)(&n.cfg.ConflictAge), "keep-conflicts",
+		"how long to keep conflicting values, such as 12h or 7d (default 30d)")
+	f.DurationVar(&n.cfg.TombstoneAge, "tombstone-age", node.DefaultTombstoneAge,
+		"how long to keep the tombstone of a deleted key once every node has it")
 	f.Var((*byteSize)(&n.cfg.CheckpointBytes), "checkpoint-size", "amount of journal data written between checkpoints")
 	for _, name := range []string{"tombstone-age", "checkpoint-size"} {
-		_ = f.MarkHidden(name) // the flag exists; only tests should need another value
+		_ = f.MarkHidden(name) // only tests need to change these flags
 	}
 }
 
-// addProcessFlags adds the flags for how the process ends and what it logs.
+// addProcessFlags adds the flags for shutdown, removal and logging.
 func (n *nodeCommand) addProcessFlags() {
 	f := n.flags
-	f.DurationVar(&n.cfg.DrainTimeout, "drain-timeout", node.DefaultDrainTimeout, "`TIME` that a graceful shutdown waits for requests in progress, such as 500ms or 10s")
-	f.Var((*timeToLive)(&n.cfg.ForgetAfter), "forget-after", "automatically forget a member that has been failed for this long, such as 24h; at least three members are kept (default never)")
-	f.BoolVar(&n.cfg.WaitAfterLeave, "wait-after-leave", false, "after 'snakes leave', wait for SIGTERM instead of exiting, for supervisors that always restart the process")
-	f.BoolVar(&n.cfg.NoRejoin, "no-rejoin", false, "after 'snakes leave', do not rejoin the cluster on later starts; the log explains how to rejoin")
+	f.DurationVar(&n.cfg.DrainTimeout, "drain-timeout", node.DefaultDrainTimeout,
+		"`TIME` that a graceful shutdown waits for requests in progress, such as 500ms or 10s")
+	f.Var((*timeToLive)(&n.cfg.ForgetAfter), "forget-after",
+		"automatically forget a member that has been failed for this long, such as 24h; "+
+			"at least three members are kept (default never)")
+	f.BoolVar(&n.cfg.WaitAfterLeave, "wait-after-leave", false,
+		"after 'snakes leave', wait for SIGTERM instead of exiting, for supervisors that always restart the process")
+	f.BoolVar(&n.cfg.NoRejoin, "no-rejoin", false,
+		"after 'snakes leave', do not rejoin the cluster on later starts; the log explains how to rejoin")
 	f.Var(&n.logLevel, "log-level", "minimum level of log messages")
 	f.Var(&n.logFormat, "log-format", "log format")
 }
 
-// refuseArguments returns an error if there are arguments: the root command takes none. If they
-// look like addresses, the error says how to join these.
-func (n *nodeCommand) refuseArguments(cmd *cobra.Command, args []string) error {
+// rejectArguments rejects positional arguments to the root command. If they look like addresses,
+// the error suggests --join.
+func (n *nodeCommand) rejectArguments(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 0:
 		return nil
@@ -122,15 +147,17 @@ func (n *nodeCommand) refuseArguments(cmd *cobra.Command, args []string) error {
 	return unknownCommandError(cmd, args[0])
 }
 
-// unknownCommandError returns the error for a command that does not exist. It names the commands of
-// root that the user may have meant.
+// unknownCommandError returns the error for an unknown command, with suggestions.
 func unknownCommandError(root *cobra.Command, name string) error {
 	if slices.Contains([]string{"run", "serve", "server", "start", "node"}, name) {
-		return &usageError{fmt.Sprintf("unknown command %q: to run a node, run snakes without a command", name), "Run 'snakes --help' for the node flags."}
+		return &usageError{
+			fmt.Sprintf("unknown command %q: to run a node, run snakes without a command", name),
+			"Run 'snakes --help' for the node flags.",
+		}
 	}
 	similar := root.SuggestionsFor(name)
 	for _, cmd := range root.Commands() {
-		// same meaning, which counts more than a similar spelling
+		// A synonym takes precedence over a similar spelling.
 		if slices.Contains(cmd.SuggestFor, name) {
 			similar = []string{cmd.Name()}
 		}
@@ -142,7 +169,7 @@ func unknownCommandError(root *cobra.Command, name string) error {
 	return &usageError{fmt.Sprintf("unknown command %q", name), hint}
 }
 
-// commandLineWithJoin returns the command line of the user with --join before each of addresses.
+// commandLineWithJoin returns the user's command line with --join inserted before each address.
 func (n *nodeCommand) commandLineWithJoin(addresses []string) string {
 	line := []string{"snakes"}
 	for _, word := range n.args {
@@ -158,7 +185,7 @@ func (n *nodeCommand) commandLineWithJoin(addresses []string) string {
 }
 
 func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
-	if err := refuseClientFlags(cmd, "token-file"); err != nil {
+	if err := rejectClientFlags(cmd, "token-file"); err != nil {
 		return err
 	}
 	n.bufferStderr()
@@ -185,14 +212,14 @@ func (n *nodeCommand) runNode(cmd *cobra.Command, _ []string) error {
 	return err
 }
 
-// handlesHangup reports whether SIGHUP makes the node read its files again. Otherwise the signal
-// ends the process, as when its terminal is closed.
+// handlesHangup reports whether SIGHUP makes the node reload its files. Otherwise the signal stops
+// the process, for example when its terminal is closed.
 func handlesHangup(cfg node.Config) bool {
 	return cfg.SecretFile != "" || cfg.TLSCert != "" || cfg.Notify != nil || !hasTerminal()
 }
 
-// explainStartError adds to the error of a node what the user can do about it. variables are the
-// environment variables that the node used.
+// explainStartError appends a suggested fix to a node's error. variables lists the environment
+// variables that the node used.
 func explainStartError(err error, data string, variables []string) error {
 	if _, ok := errors.AsType[*disk.InUseError](err); ok {
 		return fmt.Errorf("%w\nTo run another node on this machine, give it its own directory: -d DIRECTORY", err)
@@ -201,7 +228,8 @@ func explainStartError(err error, data string, variables []string) error {
 		return fmt.Errorf("%w\nAnother node or process is using this port. Choose a free port with -p PORT", err)
 	}
 	if errors.Is(err, disk.ErrBadContent) {
-		return fmt.Errorf("%w\nIf other members have the data, move %s aside and start the node with the same --name and with --join; otherwise restore a backup", err, data)
+		return fmt.Errorf("%w\nIf other members have the data, move %s aside and start the node with the same "+
+			"--name and with --join; otherwise restore a backup", err, data)
 	}
 	if _, ok := errors.AsType[*node.UsageError](err); ok && len(variables) > 0 {
 		return fmt.Errorf("%w\nThese environment variables are also in effect: %s", err, strings.Join(variables, ", "))
@@ -226,13 +254,16 @@ func (n *nodeCommand) buildConfig() (node.Config, []string, error) {
 	cfg := n.cfg
 	cfg.DefaultQuorum = n.level.value == "quorum"
 	setKeys(&cfg, n.flags, used)
-	cfg.TokenFile, _ = n.flags.GetString("token-file")           // it is shared with the commands that ask a node; only tests lack it
-	cfg.DrainTimeout = cmp.Or(cfg.DrainTimeout, time.Nanosecond) // the user wants no wait; zero would mean the default
+	// --token-file is shared with the client commands, and is missing only in tests.
+	cfg.TokenFile, _ = n.flags.GetString("token-file")
+	// On the command line, zero means no wait. In node.Config, it selects the default.
+	cfg.DrainTimeout = cmp.Or(cfg.DrainTimeout, time.Nanosecond)
 	cfg.Version = releaseName()
 	cfg.Logger = newLogger(n.program, n.logLevel.value, n.logFormat.value)
 	cfg.Output = n.stderr
 	if kubernetesPort != "" {
-		cfg.Logger.Warn("ignoring an environment variable set by a kubernetes service", "variable", "SNAKES_PORT", "value", kubernetesPort)
+		cfg.Logger.Warn("ignoring an environment variable set by a kubernetes service", "variable", "SNAKES_PORT",
+			"value", kubernetesPort)
 	}
 	return cfg, used, nil
 }

@@ -12,47 +12,49 @@ import (
 )
 
 const (
-	// minLargeHeap is the heap size from which on large pages are used. They bring no measurable gain
-	// below.
+	// minLargeHeap is the smallest heap that uses huge pages. Smaller heaps gain nothing
+	// measurable.
 	minLargeHeap = 64 << 20
-	// largeHeapShare is the part of the memory limit up to which large pages are used. When Go returns
-	// a part of a large page, the kernel may fill it again (khugepaged/max_ptes_none), and a node with
-	// little memory must not run out of it because of that.
+	// largeHeapShare divides the memory limit to give the largest heap that uses huge pages. When
+	// Go releases part of a huge page, the kernel may refill it (khugepaged/max_ptes_none), which
+	// must not exhaust the memory of a small node.
 	largeHeapShare = 4
-	// largePageSize is the size on most machines. With larger ones the kernel uses what fits.
-	largePageSize = 2 << 20
+	// hugePageSize is the huge page size of most machines. With a larger size, the kernel uses the
+	// pages that fit in the range.
+	hugePageSize = 2 << 20
 )
 
-// canUseLargePages reports whether no limit counts memory that is allocated but not used yet, see
-// proc_sys_vm(5) and getrlimit(2). growHeapInLargePages allocates more of it than Go would.
-func canUseLargePages() bool {
-	overcommit, _ := os.ReadFile("/proc/sys/vm/overcommit_memory") // exists wherever large pages do
+// canUseHugePages reports whether untouched memory is free of charge: overcommit is allowed and
+// the address space is unlimited; see proc_sys_vm(5) and getrlimit(2). growHeapInHugePages
+// reserves more such memory than Go would.
+func canUseHugePages() bool {
+	overcommit, _ := os.ReadFile("/proc/sys/vm/overcommit_memory") // exists wherever huge pages do
 	var space unix.Rlimit
 	err := unix.Getrlimit(unix.RLIMIT_AS, &space)
 	return err == nil && space.Cur == unix.RLIM_INFINITY && !strings.HasPrefix(string(overcommit), "2")
 }
 
-// growHeapInLargePages makes Linux use large pages for the heap where it grows. Linux does that for
-// all programs where /sys/kernel/mm/transparent_hugepage/enabled is "always". A node with many keys
-// reads memory at random addresses, and with small pages the processor often has to read page tables
-// from memory, too. With a million keys a node serves a fifth to a quarter more with large pages.
+// growHeapInHugePages requests transparent huge pages for the next growth of the heap, as Linux
+// does for every process if /sys/kernel/mm/transparent_hugepage/enabled is "always". A node with
+// many keys accesses memory randomly, which causes many TLB misses with small pages. With a million
+// keys, huge pages increase throughput by 20% to 25%.
 //
-// Go's runtime requests none for the heap, but each garbage collection sets a goal for its size. If
-// the heap lacks the free space to reach that goal, this function allocates all that is missing as one
-// object, which is garbage afterwards.
-func growHeapInLargePages() {
+// The Go runtime does not request huge pages for the heap, but each collection sets a heap goal. If
+// the free space is not enough to reach that goal, this function allocates the remainder as one
+// temporary object and calls madvise on it.
+func growHeapInHugePages() {
 	missing := missingHeap()
 	if missing == 0 {
 		return
 	}
-	// Without this, the object would count as in use, and the next goal would be higher.
+	// Suspend collection, because a live object would raise the next goal.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	var object strings.Builder // does not set its memory to zero, so that no page of it is touched
+	var object strings.Builder // does not zero its memory, so no page is touched
 	object.Grow(missing)
 	object.WriteByte(0)
 	start := uintptr(unsafe.Pointer(unsafe.StringData(object.String())))
-	first := start &^ (largePageSize - 1)
-	// the node works without, too
+	first := start &^ (hugePageSize - 1)
+	// Errors are ignored, because huge pages are only an optimization.
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, first, start+uintptr(object.Cap())-first, unix.MADV_HUGEPAGE)
 	runtime.KeepAlive(&object)
 }

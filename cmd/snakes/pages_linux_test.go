@@ -37,7 +37,7 @@ func TestALargeHeapGrowsInLargePages(t *testing.T) {
 		debug.SetMemoryLimit(largeHeapShare * minLargeHeap)
 		live := bytes.Repeat([]byte{1}, minLargeHeap)
 		runtime.GC()
-		growHeapInLargePages()
+		growHeapInHugePages()
 		if asked, _ := largePagesNear(t, &live[0]); asked > 0 {
 			t.Errorf("large pages were asked for %d bytes, want none", asked)
 		}

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// progress is a line on a terminal that shows how far a task is. Without a terminal it prints
-// nothing.
+// progress draws a progress line on a terminal. Without a terminal it prints nothing.
 type progress struct {
 	out     io.Writer // nil: no terminal
 	name    string
@@ -32,8 +31,8 @@ func (p *progress) showBytes(bytes int64, perSecond float64) {
 	p.draw(func() string { return fmt.Sprintf("%-7.7s %d bytes %9.0f/s", p.name, bytes, perSecond) })
 }
 
-// draw replaces the line, at most five times a second. The terminal does not wrap it (DECAWM):
-// where it is too narrow, each new line would leave a part of the last one behind.
+// draw redraws the line, at most five times a second. It disables line wrapping (DECAWM), which
+// would leave fragments behind on a narrow terminal.
 func (p *progress) draw(line func() string) {
 	if p.out == nil || time.Since(p.printed) < 200*time.Millisecond {
 		return
@@ -49,11 +48,12 @@ func (p *progress) clear() {
 	}
 }
 
-// formatBar returns a progress bar of less than 80 characters. It begins with what a narrow terminal
-// has to show.
+// formatBar returns a progress bar of less than 80 characters. The name and percentage come first,
+// so that they are visible on a narrow terminal.
 func formatBar(name string, done, perSecond float64) string {
 	const width = 40
 	done = min(max(done, 0), 1)
 	full := int(done * width)
-	return fmt.Sprintf("%-7.7s %3.0f %% [%s%s] %9.0f/s", name, 100*done, strings.Repeat("#", full), strings.Repeat(".", width-full), perSecond)
+	return fmt.Sprintf("%-7.7s %3.0f %% [%s%s] %9.0f/s",
+		name, 100*done, strings.Repeat("#", full), strings.Repeat(".", width-full), perSecond)
 }

@@ -14,33 +14,35 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// maxQueuedKeys is how many keys wait for their command, with their values in memory. When there
-// are so many, the reactor accepts no more events, and the server sends later ones when it does.
+// maxQueuedKeys limits the number of keys that wait for their command, because their values are
+// held in memory. At the limit, the reactor stops reading events, which applies backpressure to the
+// server.
 const maxQueuedKeys = 100
 
-// reactor runs a command for each change of the watched keys. For one key it runs one command at a
-// time; meanwhile only the newest state of the key waits.
+// reactor runs a command for each change to the watched keys. At most one command runs per key, and
+// changes that arrive in the meantime are coalesced to the newest.
 type reactor struct {
-	*watcher // changesOnly ends when the current state is complete
+	*watcher // changesOnly is cleared once the initial state is complete
 	command  []string
 
-	keys  map[string]*keyState // the key of a watch of a single one is always there
+	keys  map[string]*keyState // always contains the key of a single-key watch
 	queue []string             // keys that wait for their command, in order
-	// A reset makes earlier events void, and the current state of all keys that have a value follows.
+	// A reset invalidates earlier events, and is followed by the current state of all existing
+	// keys.
 	wasReset         bool
-	notSeenSince     map[string]bool // those of keys without an event since the last reset
-	running, started int             // commands
+	notSeenSince     map[string]bool // known keys that have had no event since the last reset
+	running, started int             // numbers of commands
 	results          chan commandResult
 }
 
 // keyState is what the reactor knows about a key.
 type keyState struct {
 	latest  client.Event  // without the value
-	next    *client.Event // waits for its command; nil: none
-	running bool          // a command
+	next    *client.Event // the pending event, or nil
+	running bool          // whether the key's command is running
 }
 
-// commandResult reports the end of a command. err is not nil if the command cannot be run.
+// commandResult reports that a command has finished. err is set only if it could not be started.
 type commandResult struct {
 	key string
 	err error
@@ -54,7 +56,7 @@ func newReactor(w *watcher, command []string) *reactor {
 	return r
 }
 
-// runCommands runs commands until the watch ends, and then ends those that still run.
+// runCommands runs commands until the watch stops, and then terminates any that are still running.
 func (r *reactor) runCommands(ctx context.Context, c *client.Client, what client.Watch) error {
 	what.Values = true
 	what.Complete = true
@@ -72,8 +74,8 @@ func (r *reactor) runCommands(ctx context.Context, c *client.Client, what client
 	return err
 }
 
-// handleEvents starts commands until limit is reached, one of them cannot be run, or the watch
-// ends.
+// handleEvents dispatches events until --limit is reached, a command cannot be started, or the
+// watch stops.
 func (r *reactor) handleEvents(ctx context.Context, events <-chan client.Event, end <-chan error) error {
 	for {
 		for r.running < r.parallel && len(r.queue) > 0 && (r.limit == 0 || r.started < r.limit) {
@@ -101,9 +103,11 @@ func (r *reactor) handleEvents(ctx context.Context, events <-chan client.Event, 
 	}
 }
 
-// forwardEvents sends the events of a watch to events, except outages, which it prints. It returns
-// the error that ends the watch.
-func (r *reactor) forwardEvents(ctx context.Context, watch iter.Seq2[client.Event, error], events chan<- client.Event) error {
+// forwardEvents sends the events of a watch to events, except for outages, which it prints. It
+// returns the watch's final error.
+func (r *reactor) forwardEvents(
+	ctx context.Context, watch iter.Seq2[client.Event, error], events chan<- client.Event,
+) error {
 	for e, err := range watch {
 		if err != nil {
 			return err
@@ -132,7 +136,7 @@ func (r *reactor) handleEvent(e client.Event) {
 			r.notSeenSince[key] = true
 		}
 	case client.Complete:
-		for key := range r.notSeenSince { // it is not part of the current state, so that it has no value
+		for key := range r.notSeenSince { // absent from the current state, so it was deleted
 			r.handleChange(client.Event{Type: client.Deleted, Key: key})
 		}
 		r.changesOnly = false
@@ -145,7 +149,7 @@ func (r *reactor) handleChange(e client.Event) {
 	k := r.keys[e.Key]
 	if k == nil {
 		if e.Type == client.Deleted && r.wasReset {
-			return // it had no value before, either
+			return // the key did not exist before either
 		}
 		k = new(keyState)
 		r.keys[e.Key] = k
@@ -187,18 +191,21 @@ func (r *reactor) handleResult(key string) {
 	}
 }
 
-// runCommand runs the command with the value of an event as standard input, and terminates it when
-// ctx ends. It returns an error only if the command cannot be run. If the command fails, runCommand
-// prints that.
+// runCommand runs the command with the event's value on standard input, and terminates it when ctx
+// is done. It returns an error only if the command cannot be started. Other failures are printed.
 func (r *reactor) runCommand(ctx context.Context, e client.Event) error {
 	cmd := exec.Command(r.command[0], r.command[1:]...)
 	cmd.Stdout = r.stdout
 	cmd.Stderr = r.stderr
-	if cmd.Stdin = bytes.NewReader(nil); e.Value != nil {
+	cmd.Stdin = bytes.NewReader(nil)
+	if e.Value != nil {
 		cmd.Stdin = bytes.NewReader(e.Value.Data)
 	}
-	cmd.Env = append(slices.Clip(r.environ), "SNAKES_WATCH_KEY="+e.Key, "SNAKES_WATCH_EVENT="+string(e.Type), "SNAKES_WATCH_ETAG="+e.ETag)
-	// a process that the command left in the background may keep its input open
+	cmd.Env = append(slices.Clip(r.environ),
+		"SNAKES_WATCH_KEY="+e.Key,
+		"SNAKES_WATCH_EVENT="+string(e.Type),
+		"SNAKES_WATCH_ETAG="+e.ETag)
+	// A background process of the command may keep standard input open.
 	cmd.WaitDelay = time.Second
 	child, err := r.startChild(cmd, true)
 	if err != nil {

@@ -11,14 +11,18 @@ import (
 func (r *remoteCommands) newRecoverCommand() *cobra.Command {
 	var acceptLoss bool
 	cmd := &cobra.Command{
-		Use: "recover --accept-loss", Aliases: []string{"repair"}, Short: "Accept data loss so that a node can serve again",
-		Long: `Lets the node at --server continue with only the data of the live members. Use it when a node cannot finish syncing because
-the members that it needs are permanently lost. If those members can return, start them instead.
+		Use:     "recover --accept-loss",
+		Aliases: []string{"repair"},
+		Short:   "Accept data loss so that a node can serve again",
+		Long: `Lets the node at --server continue with only the data of the live members. Use it when a node cannot
+finish syncing because the members that it needs are permanently lost. If those members can return,
+start them instead.
 
-Data that only the lost members had is gone: acknowledged writes may be undone, and deleted keys may reappear.
+Data that only the lost members had is gone: acknowledged writes may be undone, and deleted keys may
+reappear.
 
-On a node that is already synced, the command only clears the 'snakes status' warning that writes may be missing because
-part of the journal is unreadable.`,
+On a node that is already synced, the command only clears the 'snakes status' warning that writes
+may be missing because part of the journal is unreadable.`,
 		Example: "  snakes recover --accept-loss --server http://127.0.0.1:9001",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := r.requireSingleServer(cmd); err != nil {
@@ -31,7 +35,8 @@ part of the journal is unreadable.`,
 				}
 			}
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
-				effect := fmt.Sprintf("The node at %s will continue without the data that only dead members have. That data will be lost.", c.Servers()[0])
+				effect := fmt.Sprintf("The node at %s will continue without the data that only dead members have. "+
+					"That data will be lost.", c.Servers()[0])
 				if err := r.confirm(cmd.Context(), effect); err != nil {
 					return err
 				}
@@ -41,7 +46,7 @@ part of the journal is unreadable.`,
 				if err != nil {
 					return err
 				}
-				return r.printBegun(begun)
+				return r.printOperation(begun)
 			})
 		},
 	}

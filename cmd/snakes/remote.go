@@ -36,29 +36,33 @@ type remoteCommands struct {
 	tokenFile string
 	caFile    string
 
-	// What the nodes need to see and show, set by withClient.
+	// The client's credentials and trust roots, set by withClient.
 	token   string         // empty: none
-	rootCAs *x509.CertPool // nil: those of the system
+	rootCAs *x509.CertPool // nil: the system roots
 }
 
 func newRemoteCommands(p program) *remoteCommands {
 	return &remoteCommands{program: p, output: choice{"table", []string{"table", "json"}}}
 }
 
-// addFlags adds the shared flags, which may stand before or after the name of a command.
+// addFlags adds the client flags, which may appear before or after the command name.
 func (r *remoteCommands) addFlags(f *pflag.FlagSet) {
-	f.StringArrayVar(&r.servers, "server", nil, "`URL[,URL]` of the nodes to contact, with failover to the next if one does not respond (default $SNAKES_SERVER or "+client.DefaultServer+")")
+	f.StringArrayVar(&r.servers, "server", nil,
+		"`URL[,URL]` of the nodes to contact, with failover to the next if one does not respond (default "+
+			"$SNAKES_SERVER or "+client.DefaultServer+")")
 	f.VarP(&r.output, "output", "o", "output format; json prints the API response unchanged")
 	f.DurationVar(&r.timeout, "timeout", 5*time.Second, "request timeout, as a `TIME` such as 10s; 0 means no timeout")
 	f.Lookup("timeout").DefValue = "5s, unless the command's help states otherwise" // only for the help
-	f.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token to send (default $SNAKES_TOKEN or $SNAKES_TOKEN_FILE); for a node, the tokens that it accepts")
-	f.StringVar(&r.caFile, "cacert", "", "`FILE` with CA certificates to trust for https servers instead of the system roots (default $SNAKES_CACERT)")
+	f.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token to send (default $SNAKES_TOKEN or "+
+		"$SNAKES_TOKEN_FILE); for a node, the tokens that it accepts")
+	f.StringVar(&r.caFile, "cacert", "",
+		"`FILE` with CA certificates to trust for https servers instead of the system roots (default $SNAKES_CACERT)")
 	f.BoolVar(&r.yes, "yes", false, "skip confirmation prompts")
 }
 
-// refuseClientFlags returns an error if a shared flag is set other than the one that cmd uses.
-func refuseClientFlags(cmd *cobra.Command, used string) (err error) {
-	// VisitAll, because Visit misses flags that were set through another set: cobra makes its own.
+// rejectClientFlags returns an error if any client flag other than used is set.
+func rejectClientFlags(cmd *cobra.Command, used string) (err error) {
+	// Visit would miss the flags that were set through cobra's merged flag set.
 	cmd.Root().PersistentFlags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed && flag.Name != used {
 			err = usageErrorf(cmd, "--%s only applies to commands that send requests to a node", flag.Name)
@@ -67,7 +71,7 @@ func refuseClientFlags(cmd *cobra.Command, used string) (err error) {
 	return err
 }
 
-// serversFlag returns the servers that the user named, if any, and where they were named.
+// serversFlag returns the configured servers, if any, and the flag or variable that they came from.
 func (r *remoteCommands) serversFlag() (servers []string, source string) {
 	if env := r.setting("SNAKES_SERVER"); len(r.servers) == 0 && env != "" {
 		return splitLists([]string{env}), "SNAKES_SERVER in the environment"
@@ -75,16 +79,19 @@ func (r *remoteCommands) serversFlag() (servers []string, source string) {
 	return splitLists(r.servers), "--server"
 }
 
-// requireSingleServer returns an error if the user named several servers. It is for commands that
-// concern one node and must not go to the next one.
+// requireSingleServer returns an error if several servers are configured. Commands that act on one
+// node call it, because they must not fail over.
 func (r *remoteCommands) requireSingleServer(cmd *cobra.Command) error {
 	if servers, source := r.serversFlag(); len(servers) > 1 {
-		return &usageError{fmt.Sprintf("%s lists %d nodes, but %s applies to a single node", source, len(servers), cmd.Name()), "Select the node with --server URL."}
+		return &usageError{
+			fmt.Sprintf("%s lists %d nodes, but %s applies to a single node", source, len(servers), cmd.Name()),
+			"Select the node with --server URL.",
+		}
 	}
 	return nil
 }
 
-// sendRequest calls f with a client of the servers that the user named. The context of f ends after
+// sendRequest calls f with a client for the configured servers and a context that expires after
 // --timeout.
 func (r *remoteCommands) sendRequest(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	return r.withClient(ctx, func(c *client.Client) error {
@@ -94,15 +101,17 @@ func (r *remoteCommands) sendRequest(ctx context.Context, f func(context.Context
 	})
 }
 
-// withClient calls f with a client of the servers that the user named. It is for commands that send
-// several requests: f limits the wait for each answer itself.
+// withClient calls f with a client for the configured servers. It is for commands that send several
+// requests, so f must apply the timeout to each request itself.
 func (r *remoteCommands) withClient(ctx context.Context, f func(*client.Client) error) error {
 	servers, source := r.serversFlag()
 	var err error
-	if r.token, err = r.readToken(); err != nil {
+	r.token, err = r.readToken()
+	if err != nil {
 		return err
 	}
-	if r.rootCAs, err = r.readRootCAs(); err != nil {
+	r.rootCAs, err = r.readRootCAs()
+	if err != nil {
 		return err
 	}
 	c, err := client.New(client.Config{Servers: servers, Token: r.token, RootCAs: r.rootCAs})
@@ -117,14 +126,14 @@ func (r *remoteCommands) withClient(ctx context.Context, f func(*client.Client) 
 		r.skipFrozenServers(ctx, c)
 	}
 	err = f(c)
-	if err != nil && ctx.Err() != nil && !errors.Is(err, errInterrupted) { // f may say what it has done
+	if err != nil && ctx.Err() != nil && !errors.Is(err, errInterrupted) { // keep a wrapped error's details
 		return errInterrupted
 	}
 	return err
 }
 
-// skipFrozenServers makes c start at a server that responds. A write cannot leave a frozen server once it
-// has been sent there.
+// skipFrozenServers makes c start at a server that responds. A write cannot leave a frozen server
+// once it has been sent there.
 func (r *remoteCommands) skipFrozenServers(ctx context.Context, c *client.Client) {
 	limit := time.Duration(len(c.Servers())) * time.Second
 	if r.timeout > 0 {
@@ -142,7 +151,7 @@ func (r *remoteCommands) checkTimeout() error {
 	return nil
 }
 
-// withTimeout returns a context that ends after --timeout. It is for one answer.
+// withTimeout returns a context for one request, which expires after --timeout.
 func (r *remoteCommands) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if r.timeout == 0 {
 		return context.WithCancel(ctx)
@@ -150,7 +159,7 @@ func (r *remoteCommands) withTimeout(ctx context.Context) (context.Context, cont
 	return context.WithTimeoutCause(ctx, r.timeout, timeoutError(r.timeout))
 }
 
-// every yields at once and then after each interval, until ctx ends.
+// every yields immediately and then after each interval, until ctx is done.
 func every(ctx context.Context, interval time.Duration) iter.Seq[struct{}] {
 	return func(yield func(struct{}) bool) {
 		for ctx.Err() == nil && yield(struct{}{}) {
@@ -162,7 +171,7 @@ func every(ctx context.Context, interval time.Duration) iter.Seq[struct{}] {
 	}
 }
 
-// printWaiting says on standard error what the command waits for, and why that takes time.
+// printWaiting prints to standard error what the command is waiting for, and why.
 func (r *remoteCommands) printWaiting(what, why string) {
 	fmt.Fprintf(r.stderr, "waiting for %s: %s\n", what, why)
 }
@@ -179,7 +188,10 @@ func (r *remoteCommands) readToken() (string, error) {
 	if file == "" {
 		text := strings.TrimSpace(r.getenv("SNAKES_TOKEN")) // the nodes remove quotes
 		if strings.ContainsFunc(text, unicode.IsControl) {
-			return "", &usageError{"SNAKES_TOKEN in the environment contains a line break or another control character", ""}
+			return "", &usageError{
+				"SNAKES_TOKEN in the environment contains a line break or another control character",
+				"",
+			}
 		}
 		return token.Extract(text), nil
 	}
@@ -190,7 +202,7 @@ func (r *remoteCommands) readToken() (string, error) {
 	return text, nil
 }
 
-// readRootCAs returns the certificate authorities to trust, nil for those of the system.
+// readRootCAs returns the certificate authorities to trust, or nil for the system roots.
 func (r *remoteCommands) readRootCAs() (*x509.CertPool, error) {
 	file := r.caFile
 	source := "--cacert"
@@ -212,10 +224,10 @@ func (r *remoteCommands) readRootCAs() (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// timeoutError is the cause of a context that ended after --timeout.
+// timeoutError is the cause of a context that expired after --timeout.
 type timeoutError time.Duration
 
-// Error names the flag with which the user can wait longer.
+// Error implements error.
 func (e timeoutError) Error() string {
 	return fmt.Sprintf("no response within --timeout %v", time.Duration(e))
 }
@@ -223,8 +235,8 @@ func (e timeoutError) Error() string {
 // Is makes errors.Is(err, context.DeadlineExceeded) true, as it is without a cause.
 func (timeoutError) Is(target error) bool { return target == context.DeadlineExceeded }
 
-// encodeKey returns how a key is spelled in URLs. The user may have spelled text so already; then
-// it is returned as it is. For 'snakes watch --key' the node does the same.
+// encodeKey URL-encodes a key. Text that is already in canonical encoded form is returned
+// unchanged. The node applies the same rule to its key parameter.
 func encodeKey(text string) string {
 	if plain, err := url.PathUnescape(text); err == nil && client.SpellKey(plain) == text {
 		return text
@@ -244,20 +256,20 @@ func addNameFlag(cmd *cobra.Command) {
 
 // encodeKeyArgument returns the URL-encoded form of a KEY or PREFIX argument.
 func encodeKeyArgument(cmd *cobra.Command, text string, isPrefix bool) (string, error) {
-	isName, _ := cmd.Flags().GetBool("name") // the commands without the flag take only escapes
+	isName, _ := cmd.Flags().GetBool("name") // false for commands without --name
 	switch {
 	case isName && isPrefix:
 		return client.SpellPrefix(text)
 	case isName:
 		return client.SpellName(text)
-	case isPrefix: // the node spells it
+	case isPrefix: // the node encodes it
 		return text, nil
 	}
 	return encodeKey(text), nil
 }
 
-// checkArguments returns a check for the arguments that usage describes, such as "KEY [VALUE|-]".
-// Flags may follow there. The check replaces a KEY or PREFIX by how it is spelled in URLs.
+// checkArguments returns a validator for the arguments in usage, such as "KEY [VALUE|-]". Flags in
+// usage are ignored. The validator also URL-encodes a KEY or PREFIX argument in place.
 func checkArguments(usage string) cobra.PositionalArgs {
 	words := strings.Fields(usage)
 	isFlag := func(word string) bool { return strings.HasPrefix(strings.TrimLeft(word, "["), "-") }
@@ -273,13 +285,17 @@ func checkArguments(usage string) cobra.PositionalArgs {
 		case len(args) < required:
 			return usageErrorf(cmd, "%s requires a %s", cmd.Name(), words[len(args)])
 		case len(args) > len(words) && len(words) > 0 && words[len(words)-1] == "[VALUE|-]":
-			return &usageError{fmt.Sprintf("%s: unexpected argument %q", cmd.Name(), args[len(words)]), "Put quotes around a VALUE that contains spaces."}
+			return &usageError{
+				fmt.Sprintf("%s: unexpected argument %q", cmd.Name(), args[len(words)]),
+				"Put quotes around a VALUE that contains spaces.",
+			}
 		case len(args) > len(words):
 			return usageErrorf(cmd, "%s: unexpected argument %q", cmd.Name(), args[len(words)])
 		case len(args) > 0 && args[0] == "":
 			return usageErrorf(cmd, "%s must not be empty", strings.Trim(words[0], "[]"))
 		case len(args) > 0 && slices.Contains([]string{"KEY", "PREFIX"}, strings.Trim(words[0], "[]")):
-			args[0], err = encodeKeyArgument(cmd, args[0], strings.Contains(words[0], "PREFIX")) // cobra passes the same slice to the command
+			// cobra passes the same slice to the command.
+			args[0], err = encodeKeyArgument(cmd, args[0], strings.Contains(words[0], "PREFIX"))
 		}
 		return err
 	}
@@ -288,8 +304,8 @@ func checkArguments(usage string) cobra.PositionalArgs {
 // wantsJSON reports whether the user gave -o json.
 func (r *remoteCommands) wantsJSON() bool { return r.output.value == "json" }
 
-// printResult prints text, or with -o json what it describes: the answer of a node as it came, or
-// another value as one line.
+// printResult prints text, or result with -o json. A []byte result is a response body and is
+// printed unchanged. Any other result is encoded as one line of JSON.
 func (r *remoteCommands) printResult(result any, text string) error {
 	answer, isAnswer := result.([]byte)
 	switch {
@@ -301,7 +317,7 @@ func (r *remoteCommands) printResult(result any, text string) error {
 	return r.printJSON(result)
 }
 
-// printResponse prints what a node answers to a GET request for path.
+// printResponse prints the body of the response to a GET request for path.
 func (r *remoteCommands) printResponse(ctx context.Context, c *client.Client, path string) error {
 	answer, err := c.Raw(ctx, path)
 	if err != nil {
@@ -310,8 +326,9 @@ func (r *remoteCommands) printResponse(ctx context.Context, c *client.Client, pa
 	return r.print(answer)
 }
 
-// printBegun prints what a node has begun to do, and with -o json also its answer.
-func (r *remoteCommands) printBegun(begun client.Begun) error {
+// printOperation reports an operation that a node has started. With -o json, it also prints the
+// response.
+func (r *remoteCommands) printOperation(begun client.Begun) error {
 	fmt.Fprintf(r.stderr, "%s: %s\n", begun.Name, begun.Detail)
 	if r.wantsJSON() {
 		return r.print(begun.Body)
@@ -336,22 +353,23 @@ func (r *remoteCommands) print(data []byte) error {
 	return nil
 }
 
-// readInput reads a file or standard input to its end, limit bytes at most. name is for errors.
+// readInput reads all of in, and fails if it is longer than limit bytes. name is used in errors.
 func readInput(ctx context.Context, in io.Reader, name string, limit int64) ([]byte, error) {
 	data, err := interruptible(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(in, limit+1)) })
 	switch {
 	case errors.Is(err, errInterrupted):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("read %s: %w", name, cmp.Or(errors.Unwrap(err), err)) // the outer one has a name, too
+		// unwrap to avoid repeating the name
+		return nil, fmt.Errorf("read %s: %w", name, cmp.Or(errors.Unwrap(err), err))
 	case int64(len(data)) > limit:
 		return nil, fmt.Errorf("%w: %s has more than %d bytes", client.ErrTooLarge, name, limit)
 	}
 	return data, nil
 }
 
-// interruptible returns what read returns, or errInterrupted if ctx ends before. Nothing can
-// interrupt a read of standard input: it then goes on in the background until the process ends.
+// interruptible returns the result of read, or errInterrupted if ctx is done first. A read from
+// standard input cannot be cancelled, so it continues in the background until the process exits.
 func interruptible[T any](ctx context.Context, read func() (T, error)) (T, error) {
 	type result struct {
 		value T

@@ -14,15 +14,14 @@ import (
 	"github.com/protocol7/snakes/node"
 )
 
-// hiddenDirs are the directories that snakes.service does not see, by the setting that hides them.
+// hiddenDirs maps the directories that snakes.service cannot see to the settings that hide them.
 var hiddenDirs = map[string]string{
 	"/home": "ProtectHome", "/root": "ProtectHome", "/run/user": "ProtectHome",
 	"/tmp": "PrivateTmp", "/var/tmp": "PrivateTmp",
 }
 
-// explainSandbox returns what the sandbox of a unit of systemd may have to do with err, and how to
-// change that. It returns "" for other errors. Without a supervisor, only the owner of the data can be
-// wrong.
+// explainSandbox returns a suggested fix if the systemd sandbox may have caused err, and otherwise
+// "". Without a supervisor, it only checks for a permission error on the data directory.
 func (p program) explainSandbox(err error, cfg node.Config) string {
 	const edit = `run "systemctl edit snakes" and, under [Service], add`
 	isDenied := errors.Is(err, syscall.EACCES) && !strings.Contains(err.Error(), "bind: ")
@@ -33,7 +32,8 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 		return ""
 	}
 	if errors.Is(err, syscall.EROFS) {
-		return fmt.Sprintf("snakes.service can only write to /var/lib/snakes. Mount your disk there, or %s: ReadWritePaths=%s", edit, cfg.Data)
+		return fmt.Sprintf("snakes.service can only write to /var/lib/snakes. "+
+			"Mount your disk there, or %s: ReadWritePaths=%s", edit, cfg.Data)
 	}
 	if errors.Is(err, syscall.EACCES) && strings.Contains(err.Error(), "bind: ") {
 		return fmt.Sprintf("Ports below 1024 need a capability: %s both AmbientCapabilities=CAP_NET_BIND_SERVICE "+
@@ -50,7 +50,8 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 	}
 	for dir, setting := range hiddenDirs {
 		if strings.HasPrefix(filepath.Clean(path), dir+"/") {
-			return fmt.Sprintf("snakes.service cannot access %s (%s=yes). Move the data or file to %s.", dir, setting, place)
+			return fmt.Sprintf("snakes.service cannot access %s (%s=yes). Move the data or file to %s.",
+				dir, setting, place)
 		}
 	}
 	if isDenied {
@@ -59,8 +60,8 @@ func (p program) explainSandbox(err error, cfg node.Config) string {
 	return ""
 }
 
-// adviseOwner says how to let the user of this process use a file or directory. In a container, the user
-// may have a number and no name.
+// adviseOwner suggests a command that gives this process's user access to path. In a container, the
+// user may have only a numeric ID.
 func adviseOwner(path string) string {
 	self := fmt.Sprintf("%d:%d", os.Getuid(), os.Getgid())
 	if known, err := user.LookupId(strconv.Itoa(os.Getuid())); err == nil {
@@ -72,5 +73,6 @@ func adviseOwner(path string) string {
 	} else if err == nil && !info.IsDir() {
 		chown = "chown"
 	}
-	return fmt.Sprintf("The node runs as the user %s, which needs access to this path: %s %s %s", strings.TrimSuffix(self, ":"), chown, self, path)
+	return fmt.Sprintf("The node runs as the user %s, which needs access to this path: %s %s %s",
+		strings.TrimSuffix(self, ":"), chown, self, path)
 }

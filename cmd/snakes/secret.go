@@ -16,14 +16,15 @@ func newSecretCommand(p program) *cobra.Command {
 	var tokens string
 	cmd := &cobra.Command{
 		Use: "secret [FILE]", Short: "Generate or rotate the cluster secret",
-		Long: `Generates a cluster secret and prints it, or writes it to a new FILE that only its owner can read. Only nodes that have the
-same --secret-file can join the cluster.
+		Long: `Generates a cluster secret and prints it, or writes it to a new FILE that only its owner can read.
+Only nodes that have the same --secret-file can join the cluster.
 
-The secret does not authenticate clients. With --tokens, the command also creates a file for --token-file that contains one
-admin token. Without a token file, any client can read and write all keys.
+The secret does not authenticate clients. With --tokens, the command also creates a file for
+--token-file that contains one admin token. Without a token file, any client can read and write all
+keys.
 
-To rotate the secret without downtime, change FILE in three steps. After each step, copy FILE to all nodes and wait until
-'snakes events' shows that every node has reloaded it.
+To rotate the secret without downtime, change FILE in three steps. After each step, copy FILE to all
+nodes and wait until 'snakes events' shows that every node has reloaded it.
 
   1. --add          adds a new secret, which nodes then accept
   2. --use-added    makes nodes use the new secret while they still accept the old one
@@ -38,7 +39,8 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case add && use || add && drop || use && drop:
-				return usageErrorf(cmd, "--add, --use-added and --drop-unused cannot be used together: after each step, wait until all nodes have reloaded the file")
+				return usageErrorf(cmd, "--add, --use-added and --drop-unused cannot be used together: "+
+					"after each step, wait until all nodes have reloaded the file")
 			case (add || use || drop) && len(args) == 0:
 				return usageErrorf(cmd, "--add, --use-added and --drop-unused require a FILE")
 			case tokens != "" && (add || use || drop || len(args) == 0):
@@ -46,7 +48,8 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 			case add:
 				return p.changeSecrets(args[0], secret.Add, "has a new secret on its last line")
 			case use:
-				return p.changeSecrets(args[0], secret.UseLast, "now has the newest secret on its first line, which makes it the active secret")
+				return p.changeSecrets(args[0], secret.UseLast,
+					"now has the newest secret on its first line, which makes it the active secret")
 			case drop:
 				return p.changeSecrets(args[0], secret.KeepFirst, "now contains only the active secret")
 			case len(args) == 0:
@@ -63,8 +66,8 @@ FILE keeps its owner and mode, so that the nodes can still read it.`,
 	return cmd
 }
 
-// createSecret writes a secret to a new file at path, and a token for admins to a new one at tokens,
-// unless that is empty.
+// createSecret writes a cluster secret to the new file path. Unless tokens is empty, it also writes
+// an admin token to the new file tokens.
 func (p program) createSecret(path, tokens string) error {
 	if tokens != "" {
 		if err := secret.CreateFile(tokens, "admin "+secret.Generate()+"\n"); err != nil {
@@ -80,14 +83,16 @@ func (p program) createSecret(path, tokens string) error {
 	}
 	switch {
 	case err == nil && tokens != "":
-		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s and an admin token to %s; copy both to all nodes and start each with --secret-file %[1]s --token-file %[2]s\n", path, tokens)
+		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s and an admin token to %s; "+
+			"copy both to all nodes and start each with --secret-file %[1]s --token-file %[2]s\n", path, tokens)
 	case err == nil:
-		fmt.Fprintf(p.stderr, "wrote a cluster secret to %s; copy it to all nodes and start each with --secret-file %s\n", path, path)
+		fmt.Fprintf(p.stderr,
+			"wrote a cluster secret to %s; copy it to all nodes and start each with --secret-file %s\n", path, path)
 	}
 	return err
 }
 
-// changeSecrets changes the secret file at path, and prints what it is like then.
+// changeSecrets applies change to the secret file at path, and prints result if it succeeds.
 func (p program) changeSecrets(path string, change func(path string) error, result string) error {
 	err := change(path)
 	if err == nil {

@@ -10,22 +10,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timerSlack is how much later than a timer says the kernel may wake a node.
+// timerSlack is how long the kernel may delay a node's timers.
 const timerSlack = time.Millisecond
 
-// raiseTimerSlack executes this program again in the same process, with timerSlack. It returns if
-// it cannot do so, and the process then goes on without.
+// raiseTimerSlack re-executes the program with the timer slack set to timerSlack. If that fails, it
+// returns and the process continues unchanged.
 //
-// The reason is a thread of Go's runtime that looks every 20 µs for system calls that take long
-// (sysmon in runtime/proc.go). With the default slack of 50 µs it wakes up thousands of times a
-// second, which is a fifth of the processor time of a busy node. Threads inherit the slack of the
-// thread that created them, and that thread exists before main runs. But the slack survives
-// execve(2), see prctl(2).
+// The Go runtime's monitor thread (sysmon in runtime/proc.go) polls for slow system calls every 20
+// µs. With the default slack of 50 µs, it wakes thousands of times a second and uses a fifth of a
+// busy node's CPU time. A thread inherits its slack from its creator, and sysmon starts before
+// main. The slack does survive execve(2), however; see prctl(2).
 //
-// With a single processor, that thread is what lets other goroutines run while one waits for the
-// disk, so that it must not be late: then raiseTimerSlack changes nothing.
+// With a single CPU, raiseTimerSlack does nothing. There, sysmon must not be late, because it lets
+// other goroutines run while one waits for the disk.
 //
-// It must come first in main, because signals that the process has already received would be lost.
+// It must be called first in main, because signals that were already received would be lost.
 func raiseTimerSlack() {
 	if runtime.GOMAXPROCS(0) == 1 {
 		return
@@ -41,8 +40,8 @@ func raiseTimerSlack() {
 		err = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)
 	}
 	if err == nil {
-		_ = syscall.Exec(path, os.Args, os.Environ()) // it returns only if it fails,
-		// after it lowered the limit that Go had raised
+		// Exec returns only if it fails, and has then reset the file limit that Go raised.
+		_ = syscall.Exec(path, os.Args, os.Environ())
 		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files)
 	}
 }
@@ -54,10 +53,10 @@ func setTimerSlack() bool {
 	if err != nil || before == 0 || time.Duration(before) >= timerSlack { // real-time threads have 0
 		return false
 	}
-	// the next call shows the result
+	// The following call checks the result.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0)
 	now, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	// else the program would execute itself forever
+	// If the slack had not changed, the program would re-execute itself forever.
 	return err == nil && time.Duration(now) == timerSlack
 }
 

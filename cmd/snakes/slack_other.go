@@ -2,10 +2,11 @@
 
 package main
 
-// raiseTimerSlack does nothing: only on Linux can a process say how late its timers may be.
+// raiseTimerSlack does nothing, because timer slack is specific to Linux.
 func raiseTimerSlack() {}
 
-// canUseLargePages returns false: only Linux is known to provide them to processes without privileges.
-func canUseLargePages() bool { return false }
+// canUseHugePages returns false: only Linux is known to provide them to processes without
+// privileges.
+func canUseHugePages() bool { return false }
 
-func growHeapInLargePages() {}
+func growHeapInHugePages() {}

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// statusPollInterval is how often --wait asks the nodes.
+	// statusPollInterval is how often --wait polls the nodes.
 	statusPollInterval = 200 * time.Millisecond
 	// defaultStatusWait is how long --wait waits if --timeout is not given.
 	defaultStatusWait = time.Minute
@@ -33,8 +33,8 @@ func (r *remoteCommands) newStatusCommand() *cobra.Command {
 	var quiet bool
 	cmd := &cobra.Command{
 		Use: "status [--wait ready|alive=N] [-q]", Short: "Show whether the cluster is healthy, and what to do if not",
-		Long: `Queries the nodes at --server and all members that they know, and prints the state of the cluster: a verdict, a table of
-the members, and a suggested command for each problem. The verdict is one of:
+		Long: `Queries the nodes at --server and all members that they know, and prints the state of the cluster: a
+verdict, a table of the members, and a suggested command for each problem. The verdict is one of:
 
   OK         all members are healthy
   INSECURE   all members are healthy, but anyone on the network can read and write all keys
@@ -42,17 +42,23 @@ the members, and a suggested command for each problem. The verdict is one of:
   SPLIT      network partition: some running members cannot reach each other
   NO WRITES  no responding node accepts writes; the summary states whether reads succeed
 
-Problems that do not affect the verdict are labelled WARNING or NOTE. With -o json, each problem has a stable code.
+Problems that do not affect the verdict are labelled WARNING or NOTE. With -o json, each problem has
+a stable code.
 
-The exit code is 0 for OK and INSECURE, 1 for DEGRADED and SPLIT, 4 for NO WRITES, and 5 if no server responds.
+The exit code is 0 for OK and INSECURE, 1 for DEGRADED and SPLIT, 4 for NO WRITES, and 5 if no
+server responds.
 
-With --wait, the command polls until a condition holds. "ready" waits until every member is alive and ready, and
-"alive=3" waits until every responding node sees at least 3 members alive. The exit code is then 0, or 4 if --timeout
-(default 1m) expires first.
+With --wait, the command polls until a condition holds. "ready" waits until every member is alive
+and ready, and "alive=3" waits until every responding node sees at least 3 members alive. The exit
+code is then 0, or 4 if --timeout (default 1m) expires first.
 
-With -q, the command is a readiness check for the node at --server. It prints nothing and exits with 0 if the node is
-ready, 4 if it is not, and 5 if it does not respond. A node can be ready while other members are down.`,
-		Example: "  snakes status\n  snakes status -q || echo not ready\n  snakes status --wait ready --timeout 2m\n  snakes status -o json | jq .verdict",
+With -q, the command is a readiness check for the node at --server. It prints nothing and exits with
+0 if the node is ready, 4 if it is not, and 5 if it does not respond. A node can be ready while
+other members are down.`,
+		Example: "  snakes status\n" +
+			"  snakes status -q || echo not ready\n" +
+			"  snakes status --wait ready --timeout 2m\n" +
+			"  snakes status -o json | jq .verdict",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case quiet && wait != "":
@@ -88,8 +94,8 @@ func (r *remoteCommands) checkReady(ctx context.Context) error {
 	return r.probe(ctx, "/-/ready", &tls.Config{RootCAs: authorities})
 }
 
-// exitSilently turns the error answer of a node, or that none answered, into a *silentExit. It
-// returns other errors as they are: they are about the command line.
+// exitSilently converts an error response or an unreachable server to a *silentExit. Other errors
+// concern the command line, and are returned unchanged.
 func exitSilently(err error) error {
 	if _, answered := errors.AsType[*client.Error](err); answered {
 		return &silentExit{4}
@@ -100,14 +106,14 @@ func exitSilently(err error) error {
 	return err
 }
 
-// statusReport is what status prints with -o json.
+// statusReport is the output of 'snakes status -o json'.
 type statusReport struct {
 	verdict.Verdict
-	// Views are the answers of all nodes, sorted by name.
+	// Views holds the responses of all nodes, sorted by name.
 	Views []nodeView `json:"views"`
 }
 
-// nodeView is the answer of one node: Members, which is that of GET /-/members, or Error.
+// nodeView is one node's response to GET /-/members, or the error of that request.
 type nodeView struct {
 	ID      string          `json:"id"`
 	Server  string          `json:"server"`
@@ -159,8 +165,8 @@ func (r *remoteCommands) printStatus(views []client.View) (verdict.Word, error) 
 	return report.Word, r.printResult(report, formatStatus(report, now))
 }
 
-// completeCommands adds the flags that the user has given to the command lines that ask a node, so that
-// they work as they are printed.
+// completeCommands adds the user's --token-file and --cacert flags to the suggested commands, so
+// that they work as printed.
 func (r *remoteCommands) completeCommands(problems []verdict.Problem) {
 	flags := ""
 	curlFlags := ""
@@ -180,7 +186,8 @@ func (r *remoteCommands) completeCommands(problems []verdict.Problem) {
 		}
 	}
 	for i := range problems {
-		if complete(&problems[i].Command); problems[i].LastResort != nil {
+		complete(&problems[i].Command)
+		if problems[i].LastResort != nil {
 			complete(&problems[i].LastResort.Command)
 		}
 	}
@@ -203,7 +210,7 @@ func parseWaitCondition(text string) (waitCondition, error) {
 	return nil, fmt.Errorf("--wait %q must be ready or alive=N, where N is a positive integer", text)
 }
 
-// allReady reports whether every node that answers is ready and sees every member alive.
+// allReady reports whether every responding node is ready and sees every member alive.
 func allReady(views []client.View) bool {
 	isMissing := func(m client.Member) bool {
 		return !m.Learner && m.State != "joining" && (m.State != "alive" || !m.Synced)
@@ -213,7 +220,7 @@ func allReady(views []client.View) bool {
 	})
 }
 
-// everyResponse reports whether at least one node answered and condition holds for all answers.
+// everyResponse reports whether at least one node responded and condition holds for all responses.
 func everyResponse(views []client.View, condition func(m *client.Members) bool) bool {
 	answered := false
 	for _, v := range views {
@@ -228,16 +235,15 @@ func everyResponse(views []client.View, condition func(m *client.Members) bool) 
 	return answered
 }
 
-// awaitStatus asks all nodes until reached returns true, and prints the status then. If ctx ends
-// before, it prints the last status and returns a *silentExit. wait is the condition as the user
-// wrote it.
+// awaitStatus polls all nodes until reached returns true, and then prints the status. On timeout,
+// it prints the last status and returns a *silentExit. wait is the value of --wait.
 func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait string, reached waitCondition) error {
 	var last []client.View
 	var lastErr error
 	for range every(ctx, statusPollInterval) {
 		views, err := c.Survey(ctx)
 		if ctx.Err() != nil {
-			break // the nodes had no time to answer
+			break // the requests were cut short
 		}
 		if err == nil && reached(views) {
 			_, err := r.printStatus(views)
@@ -264,12 +270,13 @@ func (r *remoteCommands) awaitStatus(ctx context.Context, c *client.Client, wait
 	return &silentExit{4}
 }
 
-// isPermanent reports whether retrying cannot fix err: the token or the certificate is wrong, or the
-// server is not a snakes node.
+// isPermanent reports whether retrying cannot fix err: the token or the certificate is wrong, or
+// the server is not a snakes node.
 func isPermanent(err error) bool {
 	answer, isAnswer := errors.AsType[*client.Error](err)
 	_, isCertificate := errors.AsType[*tls.CertificateVerificationError](err)
-	return isCertificate || isAnswer && answer.Status >= 400 && answer.Status < 500 && answer.Status != http.StatusTooManyRequests
+	return isCertificate || isAnswer && answer.Status >= 400 && answer.Status < 500 &&
+		answer.Status != http.StatusTooManyRequests
 }
 
 // formatStatus returns a status as text: the verdict, a table of the members, and the problems.
@@ -282,14 +289,16 @@ func formatStatus(report statusReport, now time.Time) string {
 		problems = problems[1:]
 	}
 	if keys := countConflicts(report.Views); keys > 0 {
-		fmt.Fprintf(&b, "%s conflicting values; list them with 'snakes conflicts'\n", verdict.Count(keys, "key has", "keys have"))
+		fmt.Fprintf(&b, "%s conflicting values; list them with 'snakes conflicts'\n",
+			verdict.Count(keys, "key has", "keys have"))
 	}
 	b.WriteString("\n")
 	cluster := bestView(report.Views)
 	if cluster == nil {
 		return b.String()
 	}
-	fmt.Fprintf(&b, "cluster %s: %s, %d alive, quorum %d", cluster.Cluster, pluralize(cluster.Known, "member"), cluster.Alive, cluster.Quorum)
+	fmt.Fprintf(&b, "cluster %s: %s, %d alive, quorum %d",
+		cluster.Cluster, pluralize(cluster.Known, "member"), cluster.Alive, cluster.Quorum)
 	switch {
 	case cluster.OpenToClients:
 		b.WriteString(", open to clients")
@@ -316,7 +325,7 @@ func writeAdvice(w io.Writer, p verdict.Problem) {
 	}
 }
 
-// countConflicts returns how many keys have conflicting values: the most that a node reports.
+// countConflicts returns the highest number of conflicting keys that any node reports.
 func countConflicts(views []nodeView) int {
 	keys := 0
 	for _, v := range views {
@@ -327,8 +336,8 @@ func countConflicts(views []nodeView) int {
 	return keys
 }
 
-// bestView returns the answer of the first node that accepts writes, or else the first answer. It
-// is nil if no node answered.
+// bestView returns the response of the first writable node, or else the first response. It returns
+// nil if no node responded.
 func bestView(views []nodeView) *client.Members {
 	var best *client.Members
 	for _, v := range views {
@@ -341,7 +350,7 @@ func bestView(views []nodeView) *client.Members {
 
 func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 	members := make(map[string]client.Member)   // by id
-	answers := make(map[string]*client.Members) // the answer of each member, by its id
+	answers := make(map[string]*client.Members) // each member's response, by ID
 	for _, v := range views {
 		if v.Members == nil {
 			continue
@@ -357,7 +366,8 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 	skewOf := measureSkews(views)
 	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
 	printRow := func(cells ...string) { fmt.Fprintln(t, strings.Join(cells, "\t")) }
-	printRow("NAME", "ADDRESS", "STATE", "FOR", "READY", "WRITES", "SEES", "KEYS", "BEHIND", "BLOCKS", "SKEW", "DISK", "VERSION")
+	printRow("NAME", "ADDRESS", "STATE", "FOR", "READY", "WRITES", "SEES", "KEYS", "BEHIND", "BLOCKS", "SKEW", "DISK",
+		"VERSION")
 	byName := func(a, b client.Member) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) }
 	for _, m := range slices.SortedFunc(maps.Values(members), byName) {
 		ready := "-"
@@ -365,18 +375,20 @@ func writeMemberTable(b io.Writer, views []nodeView, now time.Time) {
 		sees := "-"
 		disk := "-"
 		if own := answers[m.ID]; own != nil {
-			ready, writes = yesOrNo(len(own.Unready) == 0), yesOrNo(own.Writable)
-			sees, disk = fmt.Sprintf("%d/%d", own.Alive, own.Known), formatDisk(own.Disk)
+			ready = yesOrNo(len(own.Unready) == 0)
+			writes = yesOrNo(own.Writable)
+			sees = fmt.Sprintf("%d/%d", own.Alive, own.Known)
+			disk = formatDisk(own.Disk)
 		}
-		printRow(m.Name, m.Address, formatState(m), verdict.Ago(now.Sub(m.Since)), ready, writes, sees, fmt.Sprint(m.Keys),
+		printRow(m.Name, m.Address, formatState(m), verdict.Ago(now.Sub(m.Since)), ready, writes, sees,
+			fmt.Sprint(m.Keys),
 			fmt.Sprint(m.Behind), fmt.Sprint(m.Blocks), skewOf(m.ID), disk, m.Version)
 	}
 	_ = t.Flush() // writing to a buffer never fails
 }
 
-// mergeMember combines what two nodes report of a member. What the member reports of itself has
-// priority; of what others measure, the worst value counts. isOwn says that m is the member's own
-// report.
+// mergeMember combines two reports about a member. isOwn means that m comes from the member itself,
+// and so takes precedence. For the figures that peers measure, the worst value wins.
 func mergeMember(before, m client.Member, isOwn bool) client.Member {
 	merged := before
 	if isOwn {
@@ -387,10 +399,10 @@ func mergeMember(before, m client.Member, isOwn bool) client.Member {
 	return merged
 }
 
-// measureSkews returns how far the clock of each live member is from the median of all, as text, so that
-// one wrong clock looks like one.
+// measureSkews returns a function that formats a live member's clock offset from the median. With
+// the median as reference, a single wrong clock stands out.
 func measureSkews(views []nodeView) func(id string) string {
-	skews := make(map[string]float64) // in milliseconds, from the clock of the node that measured
+	skews := make(map[string]float64) // in milliseconds, relative to the reporting node
 	if m := bestView(views); m != nil {
 		for _, other := range m.Members {
 			if other.State != "failed" && other.State != "stopped" {
@@ -408,7 +420,7 @@ func measureSkews(views []nodeView) func(id string) string {
 	}
 }
 
-// formatSkew returns a difference of clocks for people, such as "-1.5ms" or "7m0s".
+// formatSkew formats a clock offset, such as "-1.5ms" or "7m0s".
 func formatSkew(d time.Duration) string {
 	if d.Abs() < time.Second {
 		return fmt.Sprintf("%.1fms", d.Seconds()*1000)

@@ -16,7 +16,10 @@ func (n *nodeCommand) notifySupervisor(cfg *node.Config) error {
 	}
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
-		return &usageError{fmt.Sprintf("invalid watchdog settings: %v", err), "systemd sets WATCHDOG_USEC and WATCHDOG_PID, see sd_watchdog_enabled(3)."}
+		return &usageError{
+			fmt.Sprintf("invalid watchdog settings: %v", err),
+			"systemd sets WATCHDOG_USEC and WATCHDOG_PID, see sd_watchdog_enabled(3).",
+		}
 	}
 	cfg.Watchdog = interval
 	cfg.Notify = func(state string) error {

@@ -14,8 +14,8 @@ func pluralize[N int | uint64](n N, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// printable returns text with a space in place of each unprintable character. Text from servers may
-// have some that control the terminal.
+// printable replaces each unprintable character with a space, because text from a server may
+// contain terminal control sequences.
 func printable(text string) string {
 	return strings.Map(func(c rune) rune {
 		if strconv.IsPrint(c) {

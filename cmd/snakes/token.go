@@ -29,18 +29,20 @@ func (r *remoteCommands) newTokenCommand() *cobra.Command {
 	t := &tokenCommand{remoteCommands: r}
 	cmd := &cobra.Command{
 		Use: "token add|list|remove [NAME]", Short: "Add, list or remove access tokens",
-		Long: `Edits the token file of the nodes. The file is given by --token-file or SNAKES_TOKEN_FILE, or else is the one that
-/etc/default/snakes names. It keeps its owner, mode and comments. After a change, copy it to all nodes, which reload it
-without a restart.
+		Long: `Edits the token file of the nodes. The file is given by --token-file or SNAKES_TOKEN_FILE, or else
+is the one that /etc/default/snakes names. It keeps its owner, mode and comments. After a change,
+copy it to all nodes, which reload it without a restart.
 
   add NAME     generates a token for the application NAME, appends it to the file and prints it
   list         shows the name, role, scope and size limit of each token, but not the token itself
   remove NAME  revokes a token
 
---db and --prefix restrict a token to a Redis database or to the keys with a prefix. --max-size limits the disk space that
-those keys may use. A monitor token can read metrics and status, but no keys.
+--db and --prefix restrict a token to a Redis database or to the keys with a prefix. --max-size
+limits the disk space that those keys may use. A monitor token can read metrics and status, but no
+keys.
 
-To rotate a token, add another one with the same name, switch the application to it, and remove the old one with --line.`,
+To rotate a token, add another one with the same name, switch the application to it, and remove the
+old one with --line.`,
 		Example: `  snakes token add shop --db 1 --max-size 2GiB --token-file tokens.txt
   snakes token add web --role read --prefix config/web/ --token-file tokens.txt
   snakes token add prometheus --role monitor --token-file tokens.txt
@@ -54,7 +56,8 @@ To rotate a token, add another one with the same name, switch the application to
 	cmd.Flags().StringVar(&t.role, "role", "write", "the `ROLE` of the new token: monitor, read, write or admin")
 	cmd.Flags().String("db", "", "restrict the new token to the Redis database with this `NUMBER`, from 1 to 9999")
 	cmd.Flags().String("prefix", "", "restrict the new token to keys that start with this `TEXT`")
-	cmd.Flags().String("max-size", "", "reject writes that add data once the token's keys use this `SIZE` on disk, such as 2GiB")
+	cmd.Flags().String("max-size", "",
+		"reject writes that add data once the token's keys use this `SIZE` on disk, such as 2GiB")
 	cmd.Flags().IntVar(&t.line, "line", 0, "remove the token on the line with this `NUMBER`, as shown by list")
 	return cmd
 }
@@ -74,7 +77,8 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 	case action == "list" && names > 0:
 		return usageErrorf(cmd, "list takes no arguments; pass the file with --token-file")
 	case action == "add" && names != 1:
-		return usageErrorf(cmd, "add takes one argument, the NAME of the application; pass everything else as flags, such as --db 1")
+		return usageErrorf(cmd,
+			"add takes one argument, the NAME of the application; pass everything else as flags, such as --db 1")
 	case action == "remove" && (names > 1 || names == 0 && !cmd.Flags().Changed("line")):
 		return usageErrorf(cmd, "remove takes the NAME of a token, --line NUMBER, or both")
 	}
@@ -82,7 +86,8 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 }
 
 func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
-	path := cmp.Or(t.tokenFile, t.setting("SNAKES_TOKEN_FILE"), readOptions(filepath.Join("/", packageOptions))["SNAKES_TOKEN_FILE"])
+	path := cmp.Or(t.tokenFile, t.setting("SNAKES_TOKEN_FILE"),
+		readOptions(filepath.Join("/", packageOptions))["SNAKES_TOKEN_FILE"])
 	name := strings.Join(args[1:], "")
 	switch {
 	case path == "":
@@ -131,19 +136,23 @@ func (t *tokenCommand) remove(path, name string) error {
 		var lines []string
 		for _, e := range entries {
 			if (name == "" || e.Name == name) && (t.line == 0 && name != "" || e.Line == t.line) {
-				removed, lines = e, append(lines, strconv.Itoa(e.Line))
+				removed = e
+				lines = append(lines, strconv.Itoa(e.Line))
 			}
 		}
 		switch len(lines) {
 		case 0: // the name is not repeated, because it may be a token
-			return 0, fmt.Errorf("no token matches; to see the names and lines, run: snakes token list --token-file %s", path)
+			return 0, fmt.Errorf("no token matches; to see the names and lines, run: snakes token list --token-file %s",
+				path)
 		case 1:
 			return removed.Line, nil
 		}
-		return 0, fmt.Errorf("the tokens on lines %s are all named %s; select one with --line", strings.Join(lines, ", "), name)
+		return 0, fmt.Errorf("the tokens on lines %s are all named %s; select one with --line",
+			strings.Join(lines, ", "), name)
 	})
 	if err == nil {
-		fmt.Fprintf(t.stderr, "removed %s (line %d) from %s; copy it to all nodes, which reload it without a restart\n", removed.Label(), removed.Line, path)
+		fmt.Fprintf(t.stderr, "removed %s (line %d) from %s; copy it to all nodes, which reload it without a restart\n",
+			removed.Label(), removed.Line, path)
 	}
 	return err
 }
@@ -165,7 +174,7 @@ func (t *tokenCommand) list(path string) error {
 	return table.Flush()
 }
 
-// describeScope returns which keys a token reaches.
+// describeScope describes the keys that a token can access.
 func describeScope(g token.Grant) string {
 	switch {
 	case g.Role < token.Read:

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// defaultIdleTimeout is how long a transfer may stand still if --timeout is not given. A node waits
-// for missing data before it starts a backup, and for slow members between two batches.
+// defaultIdleTimeout is how long a transfer may stall if --timeout is not given. It is generous,
+// because a node catches up before it starts a backup, and waits for slow members between batches.
 const defaultIdleTimeout = 30 * time.Second
 
-// idleTimeout returns how long a transfer may stand still; 0 means for ever.
+// idleTimeout returns how long a transfer may stall. Zero means no limit.
 func (r *remoteCommands) idleTimeout(cmd *cobra.Command) time.Duration {
 	if !cmd.Flags().Changed("timeout") {
 		return defaultIdleTimeout
@@ -22,10 +22,10 @@ func (r *remoteCommands) idleTimeout(cmd *cobra.Command) time.Duration {
 	return r.timeout
 }
 
-// idleTimer ends a context when a transfer has stood still for too long.
+// idleTimer cancels a context when a transfer has stalled for too long.
 type idleTimer struct {
 	ctx   context.Context
-	stop  func() // must be called at the end
+	stop  func() // must be called to release the timer
 	limit time.Duration
 	timer *time.Timer // nil: no limit
 }
@@ -36,26 +36,29 @@ func newIdleTimer(ctx context.Context, limit time.Duration) *idleTimer {
 	t := &idleTimer{ctx: ctx, limit: limit, stop: func() { cancel(nil) }}
 	if limit > 0 {
 		t.timer = time.AfterFunc(limit, func() { cancel(idleError(limit)) })
-		t.stop = func() { t.timer.Stop(); cancel(nil) }
+		t.stop = func() {
+			t.timer.Stop()
+			cancel(nil)
+		}
 	}
 	return t
 }
 
-// restart starts the time again, because something was transferred.
+// restart resets the timer after the transfer has made progress.
 func (t *idleTimer) restart() {
 	if t != nil && t.timer != nil {
 		t.timer.Reset(t.limit)
 	}
 }
 
-// pause stops the time until restart.
+// pause stops the timer until the next restart.
 func (t *idleTimer) pause() {
 	if t != nil && t.timer != nil {
 		t.timer.Stop()
 	}
 }
 
-// explain returns err, and adds the reason if it is this timer.
+// explain returns err, annotated with the timeout if the timer has fired.
 func (t *idleTimer) explain(err error) error {
 	if cause, ok := errors.AsType[idleError](context.Cause(t.ctx)); ok {
 		return fmt.Errorf("%w: %w", err, cause)
@@ -63,10 +66,10 @@ func (t *idleTimer) explain(err error) error {
 	return err
 }
 
-// idleError is the cause of a context that an idleTimer has ended.
+// idleError is the cause of a context that an idleTimer has cancelled.
 type idleError time.Duration
 
-// Error names the flag with which the user can wait longer.
+// Error implements error.
 func (e idleError) Error() string {
 	return fmt.Sprintf("the transfer stalled for %v; increase --timeout to wait longer", time.Duration(e))
 }
@@ -77,8 +80,8 @@ type transferReader struct {
 	timer    *idleTimer // may be nil
 	progress *progress
 	size     int64 // 0: unknown
-	// upload means that the data is read from this machine to be sent. The timer then stands still
-	// while the data is read, because that says nothing about the server.
+	// upload means that the data comes from a local source. The timer is then paused during reads,
+	// because a slow source does not indicate a stalled server.
 	upload bool
 
 	start time.Time

@@ -11,17 +11,17 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// version is the release. Builds of releases set it: go build -ldflags "-X main.version=1.0.0".
+// version is the release number. Release builds set it with -ldflags "-X main.version=1.0.0".
 var version string
 
-// maxReleaseBytes is the longest release that nodes send to each other.
+// maxReleaseBytes is the maximum length of the version string that nodes exchange.
 const maxReleaseBytes = 32
 
 // build describes what the program was built from.
 type build struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision"` // of the source; empty if the build did not record it
-	Modified bool   `json:"modified"` // the source had changes that were not committed
+	Modified bool   `json:"modified"` // the source had uncommitted changes
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 }
@@ -44,12 +44,12 @@ func readBuild() build {
 	return b
 }
 
-// pseudoVersion matches a module version between releases. It ends with a time and 12 digits of a
-// revision, of which 7 are enough for people.
+// pseudoVersion matches the timestamp and 12-digit revision at the end of a module pseudo-version.
+// The group keeps 7 digits of the revision.
 var pseudoVersion = regexp.MustCompile(`([.-][0-9]{14}-[0-9a-f]{7})[0-9a-f]{5}$`)
 
-// releaseOfModule returns the release of a program whose main module has a version, as with
-// "go install MODULE@latest".
+// releaseOfModule derives the release number from the main module's version, which "go install
+// MODULE@latest" records.
 func releaseOfModule(module string) string {
 	release := pseudoVersion.ReplaceAllString(strings.TrimPrefix(module, "v"), "$1")
 	if release == "" || release == "(devel)" || len(release) > maxReleaseBytes {
@@ -58,7 +58,7 @@ func releaseOfModule(module string) string {
 	return release
 }
 
-// releaseName returns the release that other nodes and people see.
+// releaseName returns the version string that is shown to users and other nodes.
 func releaseName() string { return readBuild().Version }
 
 // String returns the line that 'snakes version' prints.
@@ -78,7 +78,8 @@ func (b build) String() string {
 func (r *remoteCommands) newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print version and build information",
-		Long:        "Prints the version, source revision, Go version and platform. With -o json, it prints them as JSON.",
+		Long: "Prints the version, source revision, Go version and platform. " +
+			"With -o json, it prints them as JSON.",
 		Example:     "  snakes version\n  snakes version -o json",
 		Annotations: localWithFormats,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -87,7 +88,7 @@ func (r *remoteCommands) newVersionCommand() *cobra.Command {
 	}
 }
 
-// addVersionFlag makes root with --version do what the command version does.
+// addVersionFlag adds --version to root, as an equivalent of the version command.
 func addVersionFlag(root, version *cobra.Command) {
 	given := root.Flags().Bool("version", false, "print version and build information")
 	run := root.RunE
@@ -95,7 +96,7 @@ func addVersionFlag(root, version *cobra.Command) {
 		if !*given {
 			return run(cmd, args)
 		}
-		if err := refuseClientFlags(cmd, "output"); err != nil {
+		if err := rejectClientFlags(cmd, "output"); err != nil {
 			return err
 		}
 		return version.RunE(cmd, args)

@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// watcher is one run of the command watch.
+// watcher holds the state of one run of 'snakes watch'.
 type watcher struct {
 	*remoteCommands
 	key, marker string
@@ -25,26 +25,34 @@ type watcher struct {
 func (r *remoteCommands) newWatchCommand() *cobra.Command {
 	w := &watcher{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use: "watch [PREFIX | --key KEY] [-- COMMAND [ARG]...]", Short: "Print changes to keys, or run a command on each change",
-		Long: `Prints "put KEY VERSION" or "delete KEY VERSION" for each change to KEY, to the keys that start with PREFIX, or to all keys.
-Rapid changes to one key may be coalesced, but the last line for a key always shows its current state. After a line
-"reset REASON", discard the earlier lines: the current state follows.
+		Use:   "watch [PREFIX | --key KEY] [-- COMMAND [ARG]...]",
+		Short: "Print changes to keys, or run a command on each change",
+		Long: `Prints "put KEY VERSION" or "delete KEY VERSION" for each change to KEY, to the keys that start with
+PREFIX, or to all keys. Rapid changes to one key may be coalesced, but the last line for a key
+always shows its current state. After a line "reset REASON", discard the earlier lines: the current
+state follows.
 
-If a node fails, the watch fails over to the next node and resumes at the same position. It exits when no node has
-responded for --timeout. The default is 5s at startup and 30s afterwards, or no limit with a COMMAND.
+If a node fails, the watch fails over to the next node and resumes at the same position. It exits
+when no node has responded for --timeout. The default is 5s at startup and 30s afterwards, or no
+limit with a COMMAND.
 
-With -o json, each line includes a marker. Pass it to --from to resume on any node. --from 0 prints the current state first.
+With -o json, each line includes a marker. Pass it to --from to resume on any node. --from 0 prints
+the current state first.
 
-COMMAND runs once for each key at startup, unless --changes-only is given, and again after each change. It never runs
-concurrently for the same key: if the key changes meanwhile, COMMAND runs again with the newest value. If COMMAND fails,
-the watch reports the failure and continues. When the watch exits, it terminates COMMAND.
+COMMAND runs once for each key at startup, unless --changes-only is given, and again after each
+change. It never runs concurrently for the same key: if the key changes meanwhile, COMMAND runs
+again with the newest value. If COMMAND fails, the watch reports the failure and continues. When the
+watch exits, it terminates COMMAND.
 
 COMMAND receives the value on standard input, and these environment variables:
 
   SNAKES_WATCH_EVENT  put, or delete if the key does not exist
   SNAKES_WATCH_KEY    the key
   SNAKES_WATCH_ETAG   the version`,
-		Example: "  snakes watch user\n  snakes watch --from 0 -o json\n  snakes watch --key motd -- tee /etc/motd\n  snakes watch site/ --changes-only -- ./reload.sh",
+		Example: "  snakes watch user\n" +
+			"  snakes watch --from 0 -o json\n" +
+			"  snakes watch --key motd -- tee /etc/motd\n" +
+			"  snakes watch site/ --changes-only -- ./reload.sh",
 		Args: func(cmd *cobra.Command, args []string) error {
 			prefix, _ := splitAtDash(cmd, args)
 			return checkArguments("[PREFIX]")(cmd, prefix)
@@ -52,13 +60,17 @@ COMMAND receives the value on standard input, and these environment variables:
 		RunE: w.runWatch,
 	}
 	cmd.Flags().StringVar(&w.key, "key", "", "watch only this `KEY`")
-	cmd.Flags().StringVar(&w.marker, "from", "", "`MARKER` to resume from; 0 prints the current state first (default: only new changes; 0 with a COMMAND)")
+	cmd.Flags().StringVar(&w.marker, "from", "",
+		"`MARKER` to resume from; 0 prints the current state first (default: only new changes; 0 with a COMMAND)")
 	cmd.Flags().IntVar(&w.limit, "limit", 0, "exit after this `NUMBER` of changes; 0 means never")
 	cmd.Flags().BoolVar(&w.changesOnly, "changes-only", false, "do not run COMMAND for the current state at startup")
 	cmd.Flags().IntVar(&w.parallel, "parallel", 4, "maximum `NUMBER` of keys for which COMMAND runs concurrently")
 	cmd.Flags().BoolVar(&w.values, "values", false, "with -o json, include the values")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		return &usageError{describeFlagError(err), `Run 'snakes watch --help' for usage. Put "--" before a COMMAND that has flags.`}
+		return &usageError{
+			describeFlagError(err),
+			`Run 'snakes watch --help' for usage. Put "--" before a COMMAND that has flags.`,
+		}
 	})
 	return cmd
 }
@@ -81,15 +93,24 @@ func (w *watcher) runWatch(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if w.key != "" {
-		var err error
-		if w.key, err = encodeKeyArgument(cmd, w.key, false); err != nil {
+		key, err := encodeKeyArgument(cmd, w.key, false)
+		if err != nil {
 			return err
 		}
+		w.key = key
 	}
-	what := client.Watch{Key: w.key, Prefix: strings.Join(prefix, ""), Marker: w.marker, Values: w.values, Complete: true}
+	what := client.Watch{
+		Key:      w.key,
+		Prefix:   strings.Join(prefix, ""),
+		Marker:   w.marker,
+		Values:   w.values,
+		Complete: true,
+	}
 	switch timeoutGiven := cmd.Flags().Changed("timeout"); {
 	case w.timeout == 0 || len(command) > 0 && !timeoutGiven:
-		what.First, what.Patience = -1, -1 // never give up
+		// Retry forever.
+		what.First = -1
+		what.Patience = -1
 	case timeoutGiven:
 		what.First = w.timeout
 		what.Patience = w.timeout
@@ -97,10 +118,12 @@ func (w *watcher) runWatch(cmd *cobra.Command, args []string) error {
 		what.First = w.timeout
 	}
 	if len(command) == 0 {
-		return w.withClient(cmd.Context(), func(c *client.Client) error { return w.printChanges(cmd.Context(), c, what) })
+		return w.withClient(cmd.Context(), func(c *client.Client) error {
+			return w.printChanges(cmd.Context(), c, what)
+		})
 	}
 	what.Marker = cmp.Or(w.marker, client.Beginning)
-	ctx, stop := signal.NotifyContext(cmd.Context(), extraEndSignals()...)
+	ctx, stop := signal.NotifyContext(cmd.Context(), extraStopSignals()...)
 	defer stop()
 	return w.withClient(ctx, func(c *client.Client) error { return newReactor(w, command).runCommands(ctx, c, what) })
 }
@@ -119,7 +142,7 @@ func (w *watcher) checkFlags(cmd *cobra.Command, hasCommand bool) error {
 	return nil
 }
 
-// printChanges prints events until ctx ends, or until there were as many changes as --limit says.
+// printChanges prints events until ctx is done or --limit changes have been printed.
 func (w *watcher) printChanges(ctx context.Context, c *client.Client, what client.Watch) error {
 	changes := 0
 	for e, err := range c.Watch(ctx, what) {
