@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication/version"
 )
 
@@ -37,7 +37,7 @@ func newAsking(id string, from func() string, addresses func(id string) (string,
 	return peer.NewClient(peer.ClientConfig{
 		Hello:     func() membership.Hello { return membership.Hello{ID: id, ClusterID: "c1", Address: from(), Origin: 1} },
 		Addresses: addresses, Roster: idleRoster{}, Clock: version.NewClock(nil, version.Timestamp{}), Identity: identity,
-		Waiting: 64 << 20, Between: web.NewLimiter(128 << 20), Logger: hclog.New(&hclog.LoggerOptions{Output: log}),
+		Waiting: 64 << 20, Between: backpressure.NewLimiter(128 << 20), Logger: hclog.New(&hclog.LoggerOptions{Output: log}),
 	})
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -179,7 +180,7 @@ func newBenchNode(b *testing.B, id, dir string, source *benchNode) *benchNode {
 		b.Fatal(err)
 	}
 	answers := peer.NewServer(peer.ServerConfig{
-		Self: id, Replica: n.Replica, Exchange: n.Monitor.Answer, Roster: idleRoster{}, Clock: clock, Between: web.NewLimiter(128 << 20),
+		Self: id, Replica: n.Replica, Exchange: n.Monitor.Answer, Roster: idleRoster{}, Clock: clock, Between: backpressure.NewLimiter(128 << 20),
 		Ways: new(peer.LinkProber), Log: hclog.NewNullLogger(),
 	})
 	n.address = benchServe(b, web.NewMux(web.Config{}, answers.Routes), &n.bytes)

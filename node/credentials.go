@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
@@ -114,12 +115,12 @@ func (n *Node) useSecrets(secrets secret.Set) error {
 // newListener returns a listener for HTTP connections to the port of this node, and for TLS
 // connections if there is a secret. Several listeners share the connections. Those that speak the
 // Redis protocol go to serveRedis.
-func (n *Node) newListener(serveRedis func(*web.Conn)) net.Listener {
+func (n *Node) newListener(serveRedis func(*clientconn.Conn)) net.Listener {
 	var config *tls.Config
 	if n.identity != nil {
 		config = n.newTLSConfig()
 	}
-	return web.SplitHTTP(n.connections.Listen(n.transport.Requests(), config, n.logger.Named("http")), serveRedis)
+	return clientconn.SplitHTTP(n.connections.Listen(n.transport.Requests(), config, n.logger.Named("http")), serveRedis)
 }
 
 // newTLSConfig returns the configuration for accepting other nodes and clients. ALPN distinguishes

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/web"
@@ -194,8 +195,8 @@ func TestARequestReachesTheNodeThatItIsMeantFor(t *testing.T) {
 				t.Errorf("%s: got %v, want the answer of the node", host, err)
 			}
 			before := a.transport.Stats().Requests
-			if _, err := p.Reported(t.Context(), stranger); !errors.Is(err, web.ErrMisdirected) || !errors.Is(err, secret.ErrOtherNode) {
-				t.Errorf("%s: asked for another node: got %v, want %v", host, err, web.ErrMisdirected)
+			if _, err := p.Reported(t.Context(), stranger); !errors.Is(err, errkind.ErrMisdirected) || !errors.Is(err, secret.ErrOtherNode) {
+				t.Errorf("%s: asked for another node: got %v, want %v", host, err, errkind.ErrMisdirected)
 			}
 			await(t, "connection of its own for what is meant for another node", func() bool { return a.transport.Stats().Requests > before })
 		}
@@ -233,8 +234,8 @@ func TestANodeThatCannotProveItselfIsLoggedOnce(t *testing.T) {
 	}
 	// The other way round.
 	p = plainPeers(t, nil, map[string]string{other.id: other.Address()}, &log)
-	if _, err := p.Reported(t.Context(), other.id); !errors.Is(err, web.ErrBadMessage) {
-		t.Errorf("a node with a secret, asked without: got %v, want %v", err, web.ErrBadMessage)
+	if _, err := p.Reported(t.Context(), other.id); !errors.Is(err, errkind.ErrBadMessage) {
+		t.Errorf("a node with a secret, asked without: got %v, want %v", err, errkind.ErrBadMessage)
 	}
 }
 

@@ -18,7 +18,7 @@
 //   - drained: the node has asked clients and members to prefer other nodes.
 //   - archive: data that is no longer valid and was set aside. See disk.Archive.
 //   - limiter: a bound on the number or the memory of requests in flight. Further requests wait;
-//     see web.Limiter.
+//     see backpressure.Limiter.
 //   - vital request: a request for the state of a node, or a request between nodes.
 //
 // # Goroutines

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
 // Drain directs clients and other members away from this node until Undrain or a restart. It
@@ -27,7 +27,7 @@ func (n *Node) Undrain() error {
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()
 	if n.isLeaving.Load() {
-		return web.ErrLeaving
+		return errkind.ErrLeaving
 	}
 	if n.isDrained.Swap(false) {
 		n.logger.Info("undrained: clients and members may use this node again")

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
 // A node that is drained takes part in everything that it is needed for, and says that others are to be chosen.
@@ -82,8 +82,8 @@ func TestDrainAndLeaveDoNotUndoEachOther(t *testing.T) {
 	a := run(t, Config{Name: "a"})
 	awaitStates(t, "1: alive", a)
 	a.isLeaving.Store(true)
-	if err := a.Undrain(); err != web.ErrLeaving {
-		t.Errorf("undrain of a node that leaves: got %v, want %v", err, web.ErrLeaving)
+	if err := a.Undrain(); err != errkind.ErrLeaving {
+		t.Errorf("undrain of a node that leaves: got %v, want %v", err, errkind.ErrLeaving)
 	}
 	if err := a.Drain(); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/page"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/redis"
@@ -77,7 +79,7 @@ func (n *Node) newRedisServer() *redis.Server {
 
 // checkSpace returns an error if full disks or a full index would reject a new value of key.
 func (n *Node) checkSpace(key string) error {
-	if err := n.replication.Writable(); web.LacksOnlySpace(err) {
+	if err := n.replication.Writable(); errkind.LacksOnlySpace(err) {
 		return err
 	}
 	return n.index.admit(key, false)
@@ -106,9 +108,9 @@ func (n *Node) hasMajority() bool {
 }
 
 // refuseRedis returns a function that answers clients of the Redis protocol with the error of reject.
-func (n *Node) refuseRedis(reject func() error) func(*web.Conn) {
+func (n *Node) refuseRedis(reject func() error) func(*clientconn.Conn) {
 	lookupToken := n.newGuard().LookupToken
-	return func(c *web.Conn) { redis.ServeOutside(c, reject(), lookupToken) }
+	return func(c *clientconn.Conn) { redis.ServeOutside(c, reject(), lookupToken) }
 }
 
 // checkRequest returns an error if r must not reach its handler.

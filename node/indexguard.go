@@ -9,8 +9,8 @@ import (
 
 	"github.com/protocol7/snakes/disk/index"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/metrics"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -56,15 +56,15 @@ func (g *indexGuard) update(view *replication.View) (isFull bool) {
 	isFull = m.Used >= g.limit
 	for _, member := range view.Others {
 		if member.Live && member.Disk == replication.MemoryFull {
-			p.full = web.Errorf(replication.ErrMemoryFull, "Member %s has no memory for new keys. %s", member.Name, advice)
+			p.full = errkind.Errorf(replication.ErrMemoryFull, "Member %s has no memory for new keys. %s", member.Name, advice)
 		}
 	}
 	if isFull {
-		p.full = web.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys: %d keys and %d tombstones have reached the limit of %s. %s",
+		p.full = errkind.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys: %d keys and %d tombstones have reached the limit of %s. %s",
 			m.Entries-m.Tombstones, m.Tombstones, mebibytes(g.limit), advice)
 	}
 	if m.Used+m.Reusable >= g.limit+g.limit/reserveFraction {
-		p.exhausted = web.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys or their tombstones: its index takes %s, "+
+		p.exhausted = errkind.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys or their tombstones: its index takes %s, "+
 			"of which %s can be reused only by keys of about the same length as the removed keys. Add memory, or restart the node to free that part.",
 			mebibytes(m.Used+m.Reusable), mebibytes(m.Reusable))
 	}

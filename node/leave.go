@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/verdict"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -31,21 +31,21 @@ func (n *Node) Leave() error {
 	self, _ := s.Member(n.id)
 	switch live, majority := s.Alive(), replication.Majority(s.Known()); {
 	case !s.Joined():
-		return web.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot leave.")
+		return errkind.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot leave.")
 	case !self.Counted:
 		return membership.ErrNotMember
 	case s.Known() == 1:
 		return membership.ErrLastMember
 	case live < majority:
 		missed := &replication.QuorumError{Op: "leave", Need: majority, Alive: live, Known: s.Known(), Written: replication.WrittenNo}
-		return web.Errorf(missed, "%d of %s must agree before this node can leave, but only %s alive. Retry when more members are alive.",
+		return errkind.Errorf(missed, "%d of %s must agree before this node can leave, but only %s alive. Retry when more members are alive.",
 			majority, verdict.Count(s.Known(), "member", "members"), verdict.Count(live, "is", "are"))
 	case !n.replication.Syncer.Synced():
-		return web.Errorf(replication.ErrNotReady, "This node cannot leave until it has caught up. Retry when it is ready, or stop it and then forget it.")
+		return errkind.Errorf(replication.ErrNotReady, "This node cannot leave until it has caught up. Retry when it is ready, or stop it and then forget it.")
 	case !n.isMerged.Load():
-		return web.Errorf(replication.ErrNotReady, "This node is still replicating its archived data. Retry when it is ready.")
+		return errkind.Errorf(replication.ErrNotReady, "This node is still replicating its archived data. Retry when it is ready.")
 	case live-1 < replication.Majority(s.Known()-1):
-		return web.Errorf(membership.ErrTooFewStay, "Of the %s that would remain, %s alive, which is too few for any write. "+
+		return errkind.Errorf(membership.ErrTooFewStay, "Of the %s that would remain, %s alive, which is too few for any write. "+
 			"Start the other members, or forget any that are permanently lost, and then retry.",
 			verdict.Count(s.Known()-1, "member", "members"), verdict.Count(live-1, "is", "are"))
 	}
@@ -64,7 +64,7 @@ func (n *Node) AcceptLoss() error {
 		return replication.ErrNotReady
 	case n.replication.Syncer.Synced():
 		if loss := n.store.Loss(); loss.ID == "" || loss.Accepted {
-			return web.ErrSynced
+			return errkind.ErrSynced
 		}
 		n.logger.Warn("loss accepted: the unreadable part of the journal")
 		return n.store.AcceptLoss()
@@ -89,7 +89,7 @@ func (n *Node) runLeave(ctx context.Context) {
 		}
 		n.replication.Replica.Thaw()
 		n.logger.Error("cannot leave the cluster; accepting writes again", "error", err)
-		n.leaveError.Store(new(web.Detail(err)))
+		n.leaveError.Store(new(errkind.Detail(err)))
 		n.cancelLeave()
 	}
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/protocol7/snakes/membership/transport"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/sentinel"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/page"
@@ -64,8 +66,8 @@ type Node struct {
 
 	budget      memoryBudget
 	index       *indexGuard
-	peerBodies  *web.Limiter // of the memory for bodies between nodes
-	connections *web.ConnLimiter
+	peerBodies  *backpressure.Limiter // of the memory for bodies between nodes
+	connections *clientconn.Limiter
 
 	*credentials
 	identity *secret.Identity // for TLS with other nodes; nil if there is no secret
@@ -123,7 +125,7 @@ func newNode(cfg Config) *Node {
 	n := &Node{
 		cfg: cfg, logger: newDedupLogger(cfg.Logger, log), events: log, origin: 1 + rand.Uint64N(math.MaxUint64), port: cfg.Port, metrics: metrics.New(cfg.Version),
 		rollbacks: make(chan error, 1), leaveRequests: make(chan struct{}, 1), credentials: new(credentials),
-		budget: budget, peerBodies: web.NewLimiter(budget.bodyBytes), connections: web.NewConnLimiter(),
+		budget: budget, peerBodies: backpressure.NewLimiter(budget.bodyBytes), connections: clientconn.NewLimiter(),
 	}
 	n.secrets.Store(new(secret.Set))
 	return n

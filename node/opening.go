@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -77,5 +78,5 @@ func (r *startReporter) newHandler() http.Handler {
 }
 
 func (r *startReporter) reject() error {
-	return web.Errorf(web.ErrStarting, "This node is starting, and has read %s. Retry, or use another member.", *r.progress.Load())
+	return errkind.Errorf(errkind.ErrStarting, "This node is starting, and has read %s. Retry, or use another member.", *r.progress.Load())
 }

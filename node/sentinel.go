@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sentinel"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // newElector returns this node's part in choosing the master for Sentinel clients.
@@ -42,7 +42,7 @@ func (n *Node) sentinelHealth() sentinel.Health {
 func (n *Node) handleSentinelMessage(ctx context.Context, message []byte) ([]byte, error) {
 	response, err := n.elector.HandleMessage(ctx, message)
 	if errors.Is(err, sentinel.ErrBadMessage) {
-		err = fmt.Errorf("%w: %w", web.ErrBadMessage, err)
+		err = fmt.Errorf("%w: %w", errkind.ErrBadMessage, err)
 	}
 	return response, err
 }

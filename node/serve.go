@@ -11,6 +11,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -144,7 +145,7 @@ func (n *Node) serveOutside(ctx context.Context, check, activity string) (err er
 	if err := outside.listen(ctx, n.id); err != nil {
 		return err
 	}
-	rejection := web.Errorf(replication.ErrClosed, "This node %s. Use another member.", activity)
+	rejection := errkind.Errorf(replication.ErrClosed, "This node %s. Use another member.", activity)
 	reject := func() error { return rejection }
 	server := web.NewServer(outside.newOutsideHandler(check, reject, func() error { return fmt.Errorf("this node %s", activity) }), cfg.Logger.Named("http"))
 	served := server.Start(outside.newListener(outside.refuseRedis(reject)))

@@ -16,7 +16,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -374,7 +374,7 @@ func TestWhoCannotLeaveOrNeedsNoRepairIsToldWhy(t *testing.T) {
 		t.Errorf("the last member: got %v, want ErrLastMember", err)
 	}
 	await(t, "synced", alone.replication.Syncer.Synced)
-	if err := alone.AcceptLoss(); !errors.Is(err, web.ErrSynced) {
+	if err := alone.AcceptLoss(); !errors.Is(err, errkind.ErrSynced) {
 		t.Errorf("repair of a synced node: got %v, want errSynced", err)
 	}
 	if got := alone.ask(t, "PUT", "/foo", "bar"); got != "201" {

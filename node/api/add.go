@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -49,7 +50,7 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 	case stays:
 		return refused
 	case errors.Is(err, replication.ErrBadLevel):
-		return web.Errorf(web.ErrBadParameter, "Adding to a counter requires at least a majority of the members. Omit w, or set it to quorum, all or a larger number.")
+		return errkind.Errorf(errkind.ErrBadParameter, "Adding to a counter requires at least a majority of the members. Omit w, or set it to quorum, all or a larger number.")
 	case err != nil:
 		return err
 	}
@@ -63,7 +64,7 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (more addition, err error) {
 	if text, limited := args.lookup("ttl"); limited {
 		if more.ttl, err = client.ParseTTL(text); err != nil {
-			return more, web.Errorf(web.ErrBadParameter, "ttl %v, not %q. Omit it to keep the current TTL.", err, web.Truncate(text))
+			return more, errkind.Errorf(errkind.ErrBadParameter, "ttl %v, not %q. Omit it to keep the current TTL.", err, web.Truncate(text))
 		}
 	}
 	text, present := args.lookup("add")
@@ -75,11 +76,11 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (m
 	more.number, err = strconv.ParseInt(text, 10, 64)
 	switch {
 	case err != nil:
-		return more, web.Errorf(web.ErrBadParameter, "add must be an integer from %d to %d, such as 1 or -5, not %q.", math.MinInt64, math.MaxInt64, web.Truncate(text))
+		return more, errkind.Errorf(errkind.ErrBadParameter, "add must be an integer from %d to %d, such as 1 or -5, not %q.", math.MinInt64, math.MaxInt64, web.Truncate(text))
 	case r.ContentLength != 0:
-		return more, web.Errorf(web.ErrBadParameter, "A request with add must not have a body. Pass the amount in the add parameter only. Nothing was written.")
+		return more, errkind.Errorf(errkind.ErrBadParameter, "A request with add must not have a body. Pass the amount in the add parameter only. Nothing was written.")
 	case r.Header["If-Match"] != nil || r.Header["If-None-Match"] != nil:
-		return more, web.Errorf(web.ErrUnsupported, "add is atomic and does not support conditions. Omit If-Match and If-None-Match.")
+		return more, errkind.Errorf(errkind.ErrUnsupported, "add is atomic and does not support conditions. Omit If-Match and If-None-Match.")
 	}
 	return more, nil
 }
@@ -90,11 +91,11 @@ func (m addition) addTo(current replication.Record) (next replication.Record, er
 	if current.Version.IsZero() || current.Deleted {
 		current = replication.Record{ContentType: web.PlainText}
 	} else if number, err = strconv.ParseInt(string(bytes.TrimSpace(current.Value)), 10, 64); err != nil {
-		return next, web.Errorf(web.ErrNoNumber, "The value of this key is not an integer from %d to %d. It was not changed.", math.MinInt64, math.MaxInt64)
+		return next, errkind.Errorf(errkind.ErrNotANumber, "The value of this key is not an integer from %d to %d. It was not changed.", math.MinInt64, math.MaxInt64)
 	}
 	sum := number + m.number
 	if (sum > number) != (m.number > 0) && m.number != 0 {
-		return next, web.Errorf(web.ErrNoNumber, "The value is %d, and the sum would overflow a 64-bit integer. The value was not changed.", number)
+		return next, errkind.Errorf(errkind.ErrNotANumber, "The value is %d, and the sum would overflow a 64-bit integer. The value was not changed.", number)
 	}
 	current.Value = strconv.AppendInt(nil, sum, 10)
 	return current, nil

@@ -13,10 +13,10 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/marker"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
@@ -31,7 +31,7 @@ const defaultHeartbeat = 15 * time.Second
 // instance for a disk that hangs. Writes have a limit of their own, so that those to a slow disk
 // delay no reads.
 //
-// Other requests wait for a web.Limiter, and fail with web.ErrOverloaded if that takes too long.
+// Other requests wait for a backpressure.Limiter, and fail with errkind.ErrOverloaded if that takes too long.
 // Without it, a coordinator with too much to do would spend its time on answers that come too late.
 const (
 	maxReads  = 512
@@ -240,19 +240,19 @@ type shared struct {
 	// openDeletion is the last one that was answered with a marker.
 	openDeletion atomic.Pointer[openDeletion]
 	// readLimiter and writeLimiter limit the requests for keys that run at a time.
-	readLimiter, writeLimiter *web.Limiter
+	readLimiter, writeLimiter *backpressure.Limiter
 	// requestMemory and responseMemory limit the memory for bodies.
-	requestMemory, responseMemory *web.Limiter
+	requestMemory, responseMemory *backpressure.Limiter
 }
 
 // New returns the API of a node. Its Routes are for a web.Mux.
 func New(config Config) *API {
 	config.Heartbeat = cmp.Or(config.Heartbeat, defaultHeartbeat)
 	a := &API{Config: config, shared: &shared{
-		readLimiter:    web.NewRequestLimiter(maxReads, config.MaxBodyBytes),
-		writeLimiter:   web.NewRequestLimiter(maxWrites, config.MaxWriteBytes).WithSlowStart(),
-		requestMemory:  web.NewLimiter(config.MaxBodyBytes),
-		responseMemory: web.NewLimiter(config.MaxBodyBytes),
+		readLimiter:    backpressure.NewRequestLimiter(maxReads, config.MaxBodyBytes),
+		writeLimiter:   backpressure.NewRequestLimiter(maxWrites, config.MaxWriteBytes).WithSlowStart(),
+		requestMemory:  backpressure.NewLimiter(config.MaxBodyBytes),
+		responseMemory: backpressure.NewLimiter(config.MaxBodyBytes),
 	}}
 	a.unrestricted = a
 	a.views.Quotas = config.Quotas
@@ -262,6 +262,6 @@ func New(config Config) *API {
 }
 
 // Limits returns the limits that requests for keys have in common, in whatever protocol they come.
-func (a *API) Limits() web.Limits {
-	return web.Limits{Reads: a.readLimiter, Writes: a.writeLimiter, Requests: a.requestMemory, Responses: a.responseMemory}
+func (a *API) Limits() backpressure.Limits {
+	return backpressure.Limits{Reads: a.readLimiter, Writes: a.writeLimiter, Requests: a.requestMemory, Responses: a.responseMemory}
 }

@@ -13,6 +13,9 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -84,7 +87,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	options := replication.RestoreOptions{DryRun: args.hasAny("dry-run"), AsNew: args.hasAny("as-new")}
 	// Any other content type is accepted.
 	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); refuseForm(mediaType) != nil {
-		return web.Errorf(web.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the backup file as the raw body: curl --data-binary @FILE URL")
+		return errkind.Errorf(errkind.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the backup file as the raw body: curl --data-binary @FILE URL")
 	}
 	restore, err := a.Coordinator.Restore(r.Context(), options)
 	if err != nil {
@@ -100,11 +103,11 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	switch {
 	case err == nil:
 	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrFormat):
-		return web.Errorf(web.ErrBadBackup, "%v. %s", err, describeCounts(options, counts))
+		return errkind.Errorf(errkind.ErrBadBackup, "%v. %s", err, describeCounts(options, counts))
 	case errors.Is(in.Err, os.ErrDeadlineExceeded):
-		return web.Errorf(web.ErrTimeout, "The upload timed out: neither %d more bytes nor the end of the backup arrived within %v. %s", web.ProgressBytes, web.ProgressTime, describeCounts(options, counts))
+		return errkind.Errorf(errkind.ErrTimeout, "The upload timed out: neither %d more bytes nor the end of the backup arrived within %v. %s", clientconn.ProgressBytes, clientconn.ProgressTime, describeCounts(options, counts))
 	case in.Err != nil:
-		return web.Errorf(web.ErrBadHeader, "The request body was truncated. %s", describeCounts(options, counts))
+		return errkind.Errorf(errkind.ErrBadHeader, "The request body was truncated. %s", describeCounts(options, counts))
 	default:
 		return err
 	}
@@ -115,7 +118,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		"cluster", header.Cluster, "time", header.Time, "written", counts.Written, "present", counts.Present,
 		"newer", counts.Newer, "forgotten", counts.Forgotten, "skipped", counts.Skipped, "dry_run", options.DryRun, "as_new", options.AsNew,
 	}
-	a.EventLog.Info("backup restored", web.AppendTokenName(fields, w.Grant)...)
+	a.EventLog.Info("backup restored", requestlog.AppendTokenName(fields, w.Grant)...)
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(client.Restored{
 		Cluster: header.Cluster, Node: header.Node, Time: header.Time,
 		Keys: trailer.Keys, Deletions: trailer.Deletions, Bytes: trailer.Bytes,

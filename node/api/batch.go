@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/web"
 )
@@ -32,8 +33,8 @@ const (
 
 // Errors for operations that were not begun, although they make sense.
 var (
-	errBatchTimeout = web.Errorf(web.ErrOverloaded, "The batch ran out of time, so this operation was not executed. Retry it later or on another member.")
-	errBatchFull    = web.Errorf(web.ErrTooLarge, "The values read by this batch exceed %d bytes in total, so this operation was not executed. "+
+	errBatchTimeout = errkind.Errorf(errkind.ErrOverloaded, "The batch ran out of time, so this operation was not executed. Retry it later or on another member.")
+	errBatchFull    = errkind.Errorf(errkind.ErrTooLarge, "The values read by this batch exceed %d bytes in total, so this operation was not executed. "+
 		"Retry it in another batch or as a separate request.", client.MaxBatchBytes)
 )
 
@@ -119,7 +120,7 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 // parseOperations reads a JSON array of operations, or a sequence of them.
 func parseOperations(body []byte) (all []operation, err error) {
 	refuse := func(why string) ([]operation, error) {
-		return nil, web.Errorf(web.ErrBadParameter, "Operation %d of the batch is invalid: %s. No operation was executed. "+
+		return nil, errkind.Errorf(errkind.ErrBadParameter, "Operation %d of the batch is invalid: %s. No operation was executed. "+
 			`Send a JSON array such as [{"put":"KEY","value":"TEXT"},{"get":"KEY"}]`,
 			len(all)+1, why)
 	}
@@ -144,7 +145,7 @@ func parseOperations(body []byte) (all []operation, err error) {
 			*cmp.Or(o.Get, o.Put, o.Delete), o.badName = spellName(*o.Name)
 		}
 		if len(all) == client.MaxBatch {
-			return nil, web.Errorf(web.ErrTooLarge, "A batch is limited to %d operations. No operation was executed.", client.MaxBatch)
+			return nil, errkind.Errorf(errkind.ErrTooLarge, "A batch is limited to %d operations. No operation was executed.", client.MaxBatch)
 		}
 		all = append(all, o)
 	}
@@ -258,7 +259,7 @@ func (a *API) runOperations(w *web.Response, r *http.Request, operations []opera
 					skipped = errBatchTimeout
 				}
 				answers[i] = a.runOperation(w, r, &operations[i], skipped)
-				if errors.Is(answers[i].Err, web.ErrOverloaded) {
+				if errors.Is(answers[i].Err, errkind.ErrOverloaded) {
 					skipped = answers[i].Err
 				}
 			}
@@ -318,7 +319,7 @@ func (a *API) findAboveLimit(operations []operation) []bool {
 // otherwise. The client then sends the whole batch to another node.
 func findCommonError(operations []operation, answers []*web.SubResponse) error {
 	for i, answer := range answers {
-		if answer.Err == nil || !web.IsRetryable(answer.Err, operations[i].Get == nil) {
+		if answer.Err == nil || !errkind.IsRetryable(answer.Err, operations[i].Get == nil) {
 			return nil
 		}
 	}

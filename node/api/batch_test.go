@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -283,7 +283,7 @@ func TestWhatFollowsOnAKeyIsNotDoneBeforeItsTurn(t *testing.T) {
 	}
 	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
 		if key == "b" {
-			return replication.Record{}, replication.Receipt{}, web.ErrOverloaded
+			return replication.Record{}, replication.Receipt{}, errkind.ErrOverloaded
 		}
 		return replication.Record{Version: someVersion(1), Value: []byte("v")}, replication.Receipt{}, nil
 	}

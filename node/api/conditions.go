@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -26,12 +27,12 @@ type precondition struct {
 func parseCondition(h http.Header) (c precondition, err error) {
 	// Beside If-Match, If-Unmodified-Since is ignored: section 13.1.4.
 	if _, present := h["If-Unmodified-Since"]; present && h["If-Match"] == nil {
-		return c, web.Errorf(web.ErrUnsupported, "If-Unmodified-Since is not supported on writes, because a value can change many times per second. "+
+		return c, errkind.Errorf(errkind.ErrUnsupported, "If-Unmodified-Since is not supported on writes, because a value can change many times per second. "+
 			"Use If-Match with the ETag.")
 	}
 	for _, name := range []string{"If-Match", "If-None-Match"} {
 		if headers := h[name]; headers != nil && skipCommas(strings.Join(headers, ",")) == "" {
-			return c, web.Errorf(web.ErrBadHeader, "%s contains no ETag. Send the ETag that you read, or *.", name)
+			return c, errkind.Errorf(errkind.ErrBadHeader, "%s contains no ETag. Send the ETag that you read, or *.", name)
 		}
 	}
 	c.match = h["If-Match"]
@@ -95,7 +96,7 @@ func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
 	failed, broken := errors.AsType[*replication.ConditionError](err)
 	switch {
 	case errors.Is(err, replication.ErrBadLevel):
-		return web.Errorf(web.ErrBadParameter, "A conditional write, or a write with keep, requires at least a majority of the members. "+
+		return errkind.Errorf(errkind.ErrBadParameter, "A conditional write, or a write with keep, requires at least a majority of the members. "+
 			"Omit w, or set it to quorum, all or a larger number.")
 	case !broken:
 		return err
@@ -111,14 +112,14 @@ func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
 	case tag == "" && c.match == nil: // as above
 		return replication.ErrNotFound
 	case c.settles: // a write with the ETag of the current value alone would not settle the conflict
-		return web.Errorf(web.ErrPrecondition, "The values of this key have changed since you read them. Nothing was written. "+
+		return errkind.Errorf(errkind.ErrPrecondition, "The values of this key have changed since you read them. Nothing was written. "+
 			"GET /-/conflicts/KEY returns the current values.")
 	case findForeignTag(c.match) != "":
-		return web.Errorf(web.ErrPrecondition, foreignTagDetail, findForeignTag(c.match), "written")
+		return errkind.Errorf(errkind.ErrPrecondition, foreignTagDetail, findForeignTag(c.match), "written")
 	case tag == "":
-		return web.Errorf(web.ErrPrecondition, "The key does not exist. Nothing was written. Use If-None-Match: * to create it.")
+		return errkind.Errorf(errkind.ErrPrecondition, "The key does not exist. Nothing was written. Use If-None-Match: * to create it.")
 	case c.match == nil:
-		return web.Errorf(web.ErrPrecondition, "The key already exists, with ETag %s. Nothing was written.", tag)
+		return errkind.Errorf(errkind.ErrPrecondition, "The key already exists, with ETag %s. Nothing was written.", tag)
 	}
-	return web.Errorf(web.ErrPrecondition, "The value has changed, and its ETag is now %s. Nothing was written. Read the value again and retry with the new ETag.", tag)
+	return errkind.Errorf(errkind.ErrPrecondition, "The value has changed, and its ETag is now %s. Nothing was written. Read the value again and retry with the new ETag.", tag)
 }

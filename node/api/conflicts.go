@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -40,7 +41,7 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 	page, receipt, err := a.Coordinator.ConflictsWithin(r.Context(), "", after, limit, args.level)
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrBadSpan) {
-		return web.Errorf(web.ErrBadParameter, "after must be the next field of the previous page, not %q.", web.Truncate(after))
+		return errkind.Errorf(errkind.ErrBadParameter, "after must be the next field of the previous page, not %q.", web.Truncate(after))
 	}
 	if err != nil {
 		return err
@@ -123,7 +124,7 @@ func (a *API) getConflictingValue(w *web.Response, r *http.Request, key, tag str
 	original, _, _ := cutTag(tag)
 	v, err := version.Parse(strings.Trim(original, `"`))
 	if err != nil {
-		return web.Errorf(web.ErrBadParameter, "etag must be the ETag of a conflicting value, not %q.", web.Truncate(tag))
+		return errkind.Errorf(errkind.ErrBadParameter, "etag must be the ETag of a conflicting value, not %q.", web.Truncate(tag))
 	}
 	var value replication.Loser
 	err = w.WithLimit(r.Context(), a.readLimiter, a.Coordinator.LargestLoser(key), func() error {
@@ -175,7 +176,7 @@ func (c precondition) settleConflict(ctx context.Context, to coordinator, key st
 		return receipt, err
 	}
 	if checksumVersions(conflicting) != c.conflicting {
-		return receipt, web.Errorf(web.ErrPrecondition, "The conflicting values of this key have changed since you read them. Nothing was written. "+
+		return receipt, errkind.Errorf(errkind.ErrPrecondition, "The conflicting values of this key have changed since you read them. Nothing was written. "+
 			"GET /-/conflicts/%s returns the current values.", key)
 	}
 	receipt, err = write()

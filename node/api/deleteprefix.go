@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -34,7 +36,7 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 	})
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrUnknownMarker) {
-		return web.Errorf(web.ErrBadParameter, "The marker is too old or belongs to another cluster. Omit it to delete all keys that currently match.")
+		return errkind.Errorf(errkind.ErrBadParameter, "The marker is too old or belongs to another cluster. Omit it to delete all keys that currently match.")
 	}
 	if err != nil {
 		return err
@@ -81,7 +83,7 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 // keys, or those that begin alike. grant and address describe the client.
 func LogDeletion(log hclog.Logger, keys int, all bool, grant token.Grant, address string) {
 	fields := []any{"keys", keys, "all", all, "role", grant.Role.String(), "address", address}
-	log.Info("many keys deleted", web.AppendTokenName(fields, grant)...)
+	log.Info("many keys deleted", requestlog.AppendTokenName(fields, grant)...)
 }
 
 // parseDeletion returns which keys the client wants to delete.
@@ -91,7 +93,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 	}
 	switch all := args.hasAny("all"); {
 	case all == (d.Prefix != ""):
-		return d, web.Errorf(web.ErrBadParameter, "Specify which keys to delete: either prefix=TEXT for the keys with that prefix, or all=1 for all keys.")
+		return d, errkind.Errorf(errkind.ErrBadParameter, "Specify which keys to delete: either prefix=TEXT for the keys with that prefix, or all=1 for all keys.")
 	case !all && a.PlainKeys:
 		if err := a.checkAccepted(d.Prefix); err != nil {
 			return d, err
@@ -99,7 +101,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 	}
 	if text, present := args.lookup("limit"); present {
 		if d.Limit, err = strconv.Atoi(text); err != nil || d.Limit < 1 {
-			return d, web.Errorf(web.ErrBadParameter, "limit must be a positive integer, not %q.", web.Truncate(text))
+			return d, errkind.Errorf(errkind.ErrBadParameter, "limit must be a positive integer, not %q.", web.Truncate(text))
 		}
 	}
 	d.Time = maxDeleteTime
@@ -107,7 +109,7 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 		after, began, _ := strings.Cut(text, ",") // no key has a comma
 		marker, err := a.markers.Parse(began)
 		if err != nil || checkPrefix(after) != nil {
-			return d, web.Errorf(web.ErrBadParameter, "marker must be the marker from the previous response, not %q.", web.Truncate(text))
+			return d, errkind.Errorf(errkind.ErrBadParameter, "marker must be the marker from the previous response, not %q.", web.Truncate(text))
 		}
 		d.After = after
 		d.Began = marker

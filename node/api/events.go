@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -16,7 +17,7 @@ import (
 func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error {
 	follow, _ := args.lookup("follow")
 	if follow != "" && follow != "0" && follow != "1" {
-		return web.Errorf(web.ErrBadParameter, "follow must be 0 (return past events only) or 1, not %q.", web.Truncate(follow))
+		return errkind.Errorf(errkind.ErrBadParameter, "follow must be 0 (return past events only) or 1, not %q.", web.Truncate(follow))
 	}
 	last := a.parseEventID(r.Header.Get(headerLastEvent))
 	s, ctx, done := w.Stream(r)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 )
@@ -39,14 +40,14 @@ var sameOrigin = http.NewCrossOriginProtection()
 // the headers. Requests between nodes have a second guard, in package peer.
 func (g *Guard) Check(w *web.Response, r *http.Request) error {
 	if g.TLS && r.TLS == nil {
-		return web.ErrPlain
+		return errkind.ErrPlainHTTP
 	}
 	if !g.isExpectedHost(r) {
-		return web.Errorf(web.ErrHost, "This node listens on loopback only and rejects the host name %q to prevent DNS rebinding. "+
+		return errkind.Errorf(errkind.ErrHost, "This node listens on loopback only and rejects the host name %q to prevent DNS rebinding. "+
 			"Connect to localhost, configure your local proxy to send localhost as the Host header, or start the node with --advertise and this name.", web.Truncate(r.Host))
 	}
 	if !g.allowsPage(w, r, r.Method) && sameOrigin.Check(r) != nil {
-		return web.Errorf(web.ErrForbidden, "Cross-origin request rejected. In a browser, only this node's web UI can make changes, "+
+		return errkind.Errorf(errkind.ErrForbidden, "Cross-origin request rejected. In a browser, only this node's web UI can make changes, "+
 			"and only origins listed in --allow-origin can change keys.")
 	}
 	if web.IsPeer(r) {
@@ -69,11 +70,11 @@ func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 		return nil
 	}
 	if g.senderOf(r) == web.SenderHidden {
-		return web.Errorf(web.ErrForbidden, "This node cannot distinguish login users from service accounts, "+
+		return errkind.Errorf(errkind.ErrForbidden, "This node cannot distinguish login users from service accounts, "+
 			"because it runs in a user namespace (systemd's PrivateUsers=, or a container). "+
 			"Send admin requests as root or as the node's user, or start the node with --token-file and send an admin token.")
 	}
-	return web.Errorf(web.ErrForbidden, "Admin requests, which change the cluster or copy all its data, "+
+	return errkind.Errorf(errkind.ErrForbidden, "Admin requests, which change the cluster or copy all its data, "+
 		"are accepted only from this machine and not through a proxy. "+
 		"Send the request to localhost on the node's machine as root, the node's user or a login user, "+
 		"or start the node with --token-file and send an admin token.")
@@ -157,16 +158,16 @@ func refuseToken(w *web.Response, r *http.Request, need token.Role) error {
 	case role == token.None && IsPage(r):
 		// The browser asks for a password then, and sends it with all requests of the page.
 		w.Header().Set("WWW-Authenticate", `Basic realm="snakes: any name, and a token as the password", charset="UTF-8"`)
-		return web.Errorf(web.ErrUnauthorized, "This page requires a token. Enter it as the password, with any user name.")
+		return errkind.Errorf(errkind.ErrUnauthorized, "This page requires a token. Enter it as the password, with any user name.")
 	case !present:
 		w.Header().Set("WWW-Authenticate", challenge)
-		return web.Errorf(web.ErrUnauthorized, "This request requires a token: send it as a header, Authorization: Bearer TOKEN.")
+		return errkind.Errorf(errkind.ErrUnauthorized, "This request requires a token: send it as a header, Authorization: Bearer TOKEN.")
 	case role == token.None:
 		w.Header().Set("WWW-Authenticate", challenge+`, error="invalid_token"`)
-		return web.Errorf(web.ErrUnauthorized, "The token is not valid on this node.")
+		return errkind.Errorf(errkind.ErrUnauthorized, "The token is not valid on this node.")
 	}
 	w.Header().Set("WWW-Authenticate", challenge+`, error="insufficient_scope"`)
-	return web.Errorf(web.ErrForbidden, "This request requires a token with the %s role, but the token has the %s role.", need, role)
+	return errkind.Errorf(errkind.ErrForbidden, "This request requires a token with the %s role, but the token has the %s role.", need, role)
 }
 
 // tokenOf returns the token of r. For the operator's page alone, it may be the password of basic

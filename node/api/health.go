@@ -10,6 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/verdict"
@@ -27,8 +28,8 @@ func sendHealthy(w *web.Response) error {
 // node that is not ready logs no failure for it.
 func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 	var remarks []string
-	if err := a.Coordinator.Writable(); web.LacksOnlySpace(err) {
-		remarks = append(remarks, fmt.Sprintf("new data is rejected: %v", web.PublicWriteError(err)))
+	if err := a.Coordinator.Writable(); errkind.LacksOnlySpace(err) {
+		remarks = append(remarks, fmt.Sprintf("new data is rejected: %v", errkind.PublicWriteError(err)))
 	}
 	if of, percent := a.diskStatus().Scarce(); of != "" {
 		remarks = append(remarks, fmt.Sprintf("nearly full: the disk has %d%% of its %s left", percent, of))
@@ -145,10 +146,10 @@ func (a *API) readinessChecks() []check {
 func (a *API) writeChecks() []check {
 	err := a.Coordinator.Writable()
 	disk := replication.DiskOf(a.Store.Writable())
-	if web.LacksOnlySpace(err) && (disk == "" || disk == replication.DiskFull) {
+	if errkind.LacksOnlySpace(err) && (disk == "" || disk == replication.DiskFull) {
 		return []check{{"reads and deletes available", nil}}
 	}
-	return []check{{"disk writable", a.checkDisk()}, {"default write level reachable", web.PublicWriteError(err)}}
+	return []check{{"disk writable", a.checkDisk()}, {"default write level reachable", errkind.PublicWriteError(err)}}
 }
 
 // checkSynced returns what this node lacks of the data that it should have, or nil.

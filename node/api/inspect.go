@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -76,7 +77,7 @@ func describeReplica(found replication.Copy) client.Replica {
 		answer.Checksum = fmt.Sprintf("%08x", found.Checksum)
 	}
 	if found.Err != nil {
-		answer.Error = web.PublicCause(found.Err)
+		answer.Error = errkind.PublicCause(found.Err)
 	}
 	return answer
 }

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -47,21 +48,21 @@ func checkKey(key string) error {
 	case err == nil && !replication.OwnKey(key):
 		return nil
 	case err == nil, key+"/" == replication.OwnPrefix:
-		return web.Errorf(replication.ErrBadKey, "Keys that start with %s are reserved for the node.", replication.OwnPrefix)
+		return errkind.Errorf(replication.ErrBadKey, "Keys that start with %s are reserved for the node.", replication.OwnPrefix)
 	case key == "", len(key) > replication.MaxKeyBytes:
-		return web.Errorf(replication.ErrBadKey, "A key must have 1 to %d characters, but this key has %d.", replication.MaxKeyBytes, len(key))
+		return errkind.Errorf(replication.ErrBadKey, "A key must have 1 to %d characters, but this key has %d.", replication.MaxKeyBytes, len(key))
 	}
 	text, err := url.PathUnescape(key)
 	if err != nil {
 		text = key
 	}
 	if spelled := client.SpellKey(text); replication.ValidKey(spelled) == nil {
-		return web.Errorf(replication.ErrBadKey, "This key must be URL-encoded as %s, not %q.", spelled, key)
+		return errkind.Errorf(replication.ErrBadKey, "This key must be URL-encoded as %s, not %q.", spelled, key)
 	}
 	if rest := strings.TrimPrefix(key, "/"); rest != key && replication.ValidKey(rest) == nil {
-		return web.Errorf(replication.ErrBadKey, "A key must not start with a slash; use %s", rest)
+		return errkind.Errorf(replication.ErrBadKey, "A key must not start with a slash; use %s", rest)
 	}
-	return web.Errorf(replication.ErrBadKey, "A key must not have an empty, . or .. segment between slashes, but %q does.", key)
+	return errkind.Errorf(replication.ErrBadKey, "A key must not have an empty, . or .. segment between slashes, but %q does.", key)
 }
 
 // checkAccepted returns an error if HTTP clients of this node may not create key. They can still
@@ -71,7 +72,7 @@ func (a *API) checkAccepted(key string) error {
 	if a.AnyKeys || replication.PlainKey(key) || len(key) > replication.MaxKeyBytes {
 		return nil
 	}
-	return web.Errorf(replication.ErrBadKey, "A key must be 1 to %d ASCII letters and digits, not %q. To allow other characters, start the node with --keys any.",
+	return errkind.Errorf(replication.ErrBadKey, "A key must be 1 to %d ASCII letters and digits, not %q. To allow other characters, start the node with --keys any.",
 		replication.MaxKeyBytes, key)
 }
 
@@ -112,7 +113,7 @@ func (g arguments) parseKey() (string, error) {
 	case !isNamed:
 		return spellTyped(key), nil
 	case key != "":
-		return "", web.Errorf(web.ErrBadParameter, "key and name are mutually exclusive. Send only one of them, or leave key empty.")
+		return "", errkind.Errorf(errkind.ErrBadParameter, "key and name are mutually exclusive. Send only one of them, or leave key empty.")
 	}
 	return spellName(name)
 }
@@ -121,7 +122,7 @@ func (g arguments) parseKey() (string, error) {
 func spellName(name string) (string, error) {
 	key, err := client.SpellName(name)
 	if err != nil {
-		return "", web.Errorf(replication.ErrBadKey, nameTooLong, replication.MaxKeyBytes)
+		return "", errkind.Errorf(replication.ErrBadKey, nameTooLong, replication.MaxKeyBytes)
 	}
 	return key, nil
 }
@@ -175,11 +176,11 @@ func parseKeyPrefix(args arguments) (string, error) {
 		return parsePrefix(args, "prefix")
 	}
 	if _, both := args.lookup("prefix"); both {
-		return "", web.Errorf(web.ErrBadParameter, "prefix and name-prefix are mutually exclusive. Send only one of them.")
+		return "", errkind.Errorf(errkind.ErrBadParameter, "prefix and name-prefix are mutually exclusive. Send only one of them.")
 	}
 	spelled, err := client.SpellPrefix(prefix)
 	if err != nil {
-		return "", web.Errorf(web.ErrBadParameter, nameTooLong, replication.MaxKeyBytes)
+		return "", errkind.Errorf(errkind.ErrBadParameter, nameTooLong, replication.MaxKeyBytes)
 	}
 	return spelled, nil
 }
@@ -189,13 +190,13 @@ func parsePrefix(args arguments, name string) (string, error) {
 	sent, _ := args.lookup(name)
 	text := spellTyped(sent)
 	if checkPrefix(text) != nil && text != "/" && checkPrefix(strings.TrimPrefix(text, "/")) == nil {
-		return "", web.Errorf(web.ErrBadParameter, "A key must not start with a slash; use %s=%s", name, web.Truncate(text[1:]))
+		return "", errkind.Errorf(errkind.ErrBadParameter, "A key must not start with a slash; use %s=%s", name, web.Truncate(text[1:]))
 	}
 	if checkPrefix(text) != nil {
-		return "", web.Errorf(web.ErrBadParameter, "%s must be a key prefix of at most %d characters, not %q.", name, replication.MaxKeyBytes, web.Truncate(sent))
+		return "", errkind.Errorf(errkind.ErrBadParameter, "%s must be a key prefix of at most %d characters, not %q.", name, replication.MaxKeyBytes, web.Truncate(sent))
 	}
 	if replication.OwnKey(text) {
-		return "", web.Errorf(web.ErrBadParameter, "%s must not be %s, which is reserved for the node.", name, web.Truncate(text))
+		return "", errkind.Errorf(errkind.ErrBadParameter, "%s must not be %s, which is reserved for the node.", name, web.Truncate(text))
 	}
 	return text, nil
 }

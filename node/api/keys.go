@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -132,12 +133,12 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 	a.setExpires(w, record.Ends)
 	if match := r.Header["If-Match"]; match != nil && !matchesTag(match, tag, true) {
 		if matchesTag(match, tag, false) {
-			return web.Errorf(web.ErrPrecondition, weakTagDetail)
+			return errkind.Errorf(errkind.ErrPrecondition, weakTagDetail)
 		}
 		if strange := findForeignTag(match); strange != "" {
-			return web.Errorf(web.ErrPrecondition, foreignTagDetail, strange, "read")
+			return errkind.Errorf(errkind.ErrPrecondition, foreignTagDetail, strange, "read")
 		}
-		return web.Errorf(web.ErrPrecondition, "The value of this key has ETag %s, which does not match If-Match.", tag)
+		return errkind.Errorf(errkind.ErrPrecondition, "The value of this key has ETag %s, which does not match If-Match.", tag)
 	}
 	setSpelling(w, r, "Content-Location", key)
 	if matchesTag(r.Header["If-None-Match"], tag, false) {
@@ -201,12 +202,12 @@ func (a *API) readValue(
 // encoding, which readers would get without a hint.
 func checkContentHeaders(h http.Header) error {
 	if _, present := h["Content-Range"]; present { // RFC 9110, section 14.4
-		return web.Errorf(web.ErrBadHeader, "Content-Range is not supported, because a PUT replaces the whole value. Send the whole value without that header.")
+		return errkind.Errorf(errkind.ErrBadHeader, "Content-Range is not supported, because a PUT replaces the whole value. Send the whole value without that header.")
 	}
 	for _, text := range h["Content-Encoding"] {
 		for coding := range strings.SplitSeq(text, ",") {
 			if coding = strings.TrimSpace(coding); coding != "" && !strings.EqualFold(coding, "identity") {
-				return web.Errorf(web.ErrUnsupported, "Content-Encoding %q is not supported, because it is not stored with the value. "+
+				return errkind.Errorf(errkind.ErrUnsupported, "Content-Encoding %q is not supported, because it is not stored with the value. "+
 					"Send the value as readers should receive it, or describe its format in Content-Type.", web.Truncate(coding))
 			}
 		}
@@ -225,14 +226,14 @@ func parseContentType(h http.Header) (string, error) {
 	case len(sent) == 0 || len(sent) == 1 && sent[0] == "":
 		return web.PlainText, nil
 	case len(sent) > 1:
-		return "", web.Errorf(web.ErrBadHeader, "The request has %d Content-Type headers. Send only one.", len(sent))
+		return "", errkind.Errorf(errkind.ErrBadHeader, "The request has %d Content-Type headers. Send only one.", len(sent))
 	}
 	text := sent[0]
 	if text == formType { // curl -d sends this for any data
 		return web.PlainText, nil
 	}
 	if len(text) > backup.MaxContentType {
-		return "", web.Errorf(web.ErrBadHeader, "Content-Type has %d characters, but the limit is %d.", len(text), backup.MaxContentType)
+		return "", errkind.Errorf(errkind.ErrBadHeader, "Content-Type has %d characters, but the limit is %d.", len(text), backup.MaxContentType)
 	}
 	mediaType, _, err := mime.ParseMediaType(text)
 	if errors.Is(err, mime.ErrInvalidMediaParameter) && unquotedParameters.MatchString(text) {
@@ -240,7 +241,7 @@ func parseContentType(h http.Header) (string, error) {
 	}
 	switch {
 	case err != nil || !strings.Contains(mediaType, "/") || !web.IsPrintable(text):
-		return "", web.Errorf(web.ErrBadHeader, "Content-Type %q is not a valid media type. Send a type such as text/plain, or omit the header.", web.Truncate(text))
+		return "", errkind.Errorf(errkind.ErrBadHeader, "Content-Type %q is not a valid media type. Send a type such as text/plain, or omit the header.", web.Truncate(text))
 	case mediaType == formType:
 		return web.PlainText, nil // as above, with parameters
 	}
@@ -253,7 +254,7 @@ func refuseForm(mediaType string) error {
 	if mediaType != "multipart/form-data" {
 		return nil
 	}
-	return web.Errorf(web.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the file as the raw body: curl -T FILE URL")
+	return errkind.Errorf(errkind.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the file as the raw body: curl -T FILE URL")
 }
 
 // setVersionHeaders tells the client which version it has written or read, and returns its ETag.

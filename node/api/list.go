@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -36,7 +37,7 @@ func parseListQuery(args arguments) (q listQuery, err error) {
 	}
 	var present bool
 	if q.delimiter, present = args.lookup("delimiter"); present && !areDelimiters(q.delimiter) {
-		return q, web.Errorf(web.ErrBadParameter, "delimiter must be a separator that can occur in keys, such as a slash, or several separated by commas, not %q.", web.Truncate(q.delimiter))
+		return q, errkind.Errorf(errkind.ErrBadParameter, "delimiter must be a separator that can occur in keys, such as a slash, or several separated by commas, not %q.", web.Truncate(q.delimiter))
 	}
 	return q, nil
 }
@@ -99,7 +100,7 @@ func parseLimit(args arguments) (int, error) {
 	}
 	limit, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || limit < 1 || limit > replication.MaxSpan {
-		return 0, web.Errorf(web.ErrBadParameter, "limit must be an integer from 1 to %d, not %q.", replication.MaxSpan, web.Truncate(text))
+		return 0, errkind.Errorf(errkind.ErrBadParameter, "limit must be an integer from 1 to %d, not %q.", replication.MaxSpan, web.Truncate(text))
 	}
 	return int(limit), nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -26,7 +27,7 @@ func (a *API) setLogLevel(w *web.Response, r *http.Request, _ arguments) error {
 	}
 	level := strings.ToLower(strings.TrimSpace(string(body)))
 	if !slices.Contains(logLevels, level) {
-		return web.Errorf(web.ErrBadParameter, "The body must be a log level: %s.", strings.Join(logLevels, ", "))
+		return errkind.Errorf(errkind.ErrBadParameter, "The body must be a log level: %s.", strings.Join(logLevels, ", "))
 	}
 	before := a.Log.GetLevel()
 	a.Log.SetLevel(hclog.LevelFromString(level))

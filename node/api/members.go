@@ -14,6 +14,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -22,7 +23,7 @@ import (
 func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error {
 	format, present := args.lookup("format")
 	if present && format != "text" {
-		return web.Errorf(web.ErrBadParameter, "format must be text, or omitted for JSON, not %q.", web.Truncate(format))
+		return errkind.Errorf(errkind.ErrBadParameter, "format must be text, or omitted for JSON, not %q.", web.Truncate(format))
 	}
 	if present {
 		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.View()))
@@ -216,16 +217,16 @@ func (a *API) forgetMember(w *web.Response, r *http.Request, args arguments) err
 // Forget removes a member that is not alive; with force, also without a majority.
 func (a *API) Forget(ctx context.Context, nameOrID string, force bool) error {
 	if !a.Cluster.Snapshot().Joined() {
-		return web.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot forget a member. "+
+		return errkind.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot forget a member. "+
 			"Send the request to a cluster member; snakes status lists the members.")
 	}
 	err := a.Cluster.Forget(ctx, nameOrID, force)
 	switch {
 	case errors.Is(err, membership.ErrMemberAlive) && a.isSilent(nameOrID):
 		// The text of ErrMemberAlive asks to stop the member, which may have happened already.
-		return web.ErrMaybeAlive
+		return errkind.ErrMaybeAlive
 	case errors.Is(err, membership.ErrLastMember):
-		return web.Errorf(err, "This is the last member of the cluster, and this node cannot replace it because it has not caught up. "+
+		return errkind.Errorf(err, "This is the last member of the cluster, and this node cannot replace it because it has not caught up. "+
 			"Send the request to a node that has caught up. "+
 			"If there is none, let this node continue with its current data and then retry: snakes recover --accept-loss")
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/node/web/webtest"
@@ -29,7 +30,7 @@ func TestMetricsAreTextAndTakeNoParameters(t *testing.T) {
 func TestEachRouteIsCountedUnderItsOwnPath(t *testing.T) {
 	counted := metrics.New("")
 	n := webtest.Start(t, web.NewServer(web.NewMux(web.Config{
-		Metrics: counted, Guard: func(*web.Response, *http.Request) error { return web.ErrForbidden },
+		Metrics: counted, Guard: func(*web.Response, *http.Request) error { return errkind.ErrForbidden },
 	}, new(API).Routes), nil).Server, nil)
 	for i := range routes {
 		r := &routes[i]

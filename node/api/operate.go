@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -15,12 +16,12 @@ type operations interface {
 	// or ErrNotMember, or *replication.QuorumError if no majority could agree now.
 	Leave() error
 	// Drain makes clients and other members choose other nodes, until a restart or Undrain. It may
-	// be repeated. Undrain returns web.ErrLeaving if the node is leaving.
+	// be repeated. Undrain returns errkind.ErrLeaving if the node is leaving.
 	Drain() error
 	Undrain() error
 	// AcceptLoss lets a node that is not synced go on with what the live members have. On a synced
 	// node it records that an operator knows what the journal has lost. Errors:
-	// replication.ErrNotReady, web.ErrSynced.
+	// replication.ErrNotReady, errkind.ErrSynced.
 	AcceptLoss() error
 }
 
@@ -54,7 +55,7 @@ func (a *API) leaveCluster(w *web.Response, r *http.Request, _ arguments) error 
 
 func (a *API) repairNode(w *web.Response, r *http.Request, args arguments) error {
 	if accepted, _ := args.lookup("accept-loss"); accepted != "1" {
-		return web.Errorf(web.ErrBadParameter, "A repair requires ?accept-loss=1. This node then counts as synced once it has the data of the live "+
+		return errkind.Errorf(errkind.ErrBadParameter, "A repair requires ?accept-loss=1. This node then counts as synced once it has the data of the live "+
 			"members, and data that only other members had is lost. Use this only if those members will never return.")
 	}
 	before := a.Store.Stats().Lost

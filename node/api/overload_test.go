@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -28,7 +28,7 @@ func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
 		return replication.Receipt{Version: someVersion(1), N: 1, Acks: 1}, nil
 	}
 	a := New(config.Config)
-	a.writeLimiter = web.NewRequestLimiter(maxWrites, 1<<30) // as after some writes
+	a.writeLimiter = backpressure.NewRequestLimiter(maxWrites, 1<<30) // as after some writes
 	n := startAPI(t, config, a)
 	var statuses [600]atomic.Int64
 	var clients sync.WaitGroup
@@ -74,7 +74,7 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 	config, coordinator := fakes()
 	large := strings.Repeat("x", 1<<20)
 	a := New(config.Config)
-	a.requestMemory, a.responseMemory = web.NewLimiter(1<<20), web.NewLimiter(1<<20)
+	a.requestMemory, a.responseMemory = backpressure.NewLimiter(1<<20), backpressure.NewLimiter(1<<20)
 	n := startAPI(t, config, a)
 
 	puts, hang := make(chan string, 10), make(chan struct{})
@@ -107,7 +107,7 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 	if a := chunked.Answer("PUT"); a.StatusCode != 503 || a.Code(t) != "overloaded" {
 		t.Errorf("chunks without memory: got %d %s, want 503 overloaded", a.StatusCode, a.Text)
 	}
-	if a := n.Ask("PUT", "/small", large[:web.SmallBody]); a.StatusCode != 201 {
+	if a := n.Ask("PUT", "/small", large[:backpressure.SmallBody]); a.StatusCode != 201 {
 		t.Errorf("small one: got %d, want 201", a.StatusCode)
 	}
 	wantPut(t, puts, "small")
@@ -142,7 +142,7 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 	config, coordinator := fakes()
 	a := New(config.Config)
-	a.readLimiter, a.responseMemory = web.NewRequestLimiter(3, 3), web.NewLimiter(1<<20)
+	a.readLimiter, a.responseMemory = backpressure.NewRequestLimiter(3, 3), backpressure.NewLimiter(1<<20)
 	if err := a.responseMemory.Acquire(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +176,7 @@ func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 func TestConflictingValuesWaitForMemory(t *testing.T) {
 	config, coordinator := fakes()
 	a := New(config.Config)
-	a.readLimiter = web.NewRequestLimiter(maxReads, 64<<20)
+	a.readLimiter = backpressure.NewRequestLimiter(maxReads, 64<<20)
 	if err := a.readLimiter.Acquire(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}

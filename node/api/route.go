@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -92,13 +93,13 @@ func (a *API) NotFound(r *http.Request, allow string) error {
 	switch {
 	case path == "/" && (r.Method == http.MethodPut || r.Method == http.MethodDelete): // a key is missing
 	case allow != "" && r.Method == http.MethodPost && !strings.HasPrefix(path, "/-/"): // curl -d or -F
-		return web.Errorf(web.ErrMethod, "This path allows %s. To store a file, use curl -T FILE URL. To store text, use curl -X PUT -d TEXT URL", allow)
+		return errkind.Errorf(errkind.ErrMethod, "This path allows %s. To store a file, use curl -T FILE URL. To store text, use curl -X PUT -d TEXT URL", allow)
 	case allow != "":
-		return web.Errorf(web.ErrMethod, "This path allows %s.", allow)
+		return errkind.Errorf(errkind.ErrMethod, "This path allows %s.", allow)
 	case web.IsPeer(r):
-		return web.Errorf(web.ErrNoResource, "This path does not exist.")
+		return errkind.Errorf(errkind.ErrNoResource, "This path does not exist.")
 	case strings.HasPrefix(path, "/-/"):
-		return web.Errorf(web.ErrNoResource, "This path does not exist. GET /-/ lists the available endpoints.")
+		return errkind.Errorf(errkind.ErrNoResource, "This path does not exist. GET /-/ lists the available endpoints.")
 	}
 	return checkKey(keyFromPath(r, "/"))
 }
@@ -218,7 +219,7 @@ func (g arguments) hasAny(names ...string) bool {
 // parseFlag checks a parameter that can only be 1, see hasAny.
 func parseFlag(name, text string, _ *arguments) error {
 	if text != "1" {
-		return web.Errorf(web.ErrBadParameter, "%s must be 1 or omitted, not %q.", name, web.Truncate(text))
+		return errkind.Errorf(errkind.ErrBadParameter, "%s must be 1 or omitted, not %q.", name, web.Truncate(text))
 	}
 	return nil
 }
@@ -226,7 +227,7 @@ func parseFlag(name, text string, _ *arguments) error {
 // parseLevel reads a consistency level.
 func parseLevel(name, text string, into *arguments) (err error) {
 	if into.level, err = replication.ParseLevel(text); err != nil {
-		return web.Errorf(web.ErrBadParameter, "%s must be one, quorum, all or a positive integer of at most 9 digits, not %q.", name, web.Truncate(text))
+		return errkind.Errorf(errkind.ErrBadParameter, "%s must be one, quorum, all or a positive integer of at most 9 digits, not %q.", name, web.Truncate(text))
 	}
 	return nil
 }

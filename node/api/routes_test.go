@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/node/web/webtest"
@@ -31,7 +32,7 @@ func TestEachRouteNeedsTheRoleOfItsDescription(t *testing.T) {
 	var need token.Role
 	n := webtest.Start(t, web.NewServer(web.NewMux(web.Config{Guard: func(w *web.Response, r *http.Request) error {
 		pattern, need = w.Pattern, w.RequiredRole(r.Method, r)
-		return web.ErrForbidden
+		return errkind.ErrForbidden
 	}}, new(API).Routes), nil).Server, nil)
 	if len(routes) < 20 {
 		t.Fatalf("got %d routes", len(routes))

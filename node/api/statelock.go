@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -40,7 +41,7 @@ func (a *API) lockState(w *web.Response, r *http.Request, args arguments) error 
 	}
 	id := lockID(body)
 	if id == "" {
-		return web.Errorf(web.ErrBadParameter, "LOCK is for OpenTofu and Terraform state, and its body must be JSON with an ID field. "+
+		return errkind.Errorf(errkind.ErrBadParameter, "LOCK is for OpenTofu and Terraform state, and its body must be JSON with an ID field. "+
 			"For other locks, use 'snakes lock'.")
 	}
 	lock, err := a.updateLock(w, r, args.key, func(lock []byte) (next []byte) {
@@ -64,7 +65,7 @@ func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) erro
 			return err
 		}
 		if id = lockID(body); id == "" && len(body) > 0 { // a body in chunks may be empty
-			return web.Errorf(web.ErrBadParameter, "The body of UNLOCK must be JSON with an ID field. To force-unlock, send no body.")
+			return errkind.Errorf(errkind.ErrBadParameter, "The body of UNLOCK must be JSON with an ID field. To force-unlock, send no body.")
 		}
 	}
 	lock, err := a.updateLock(w, r, args.key, func(lock []byte) (next []byte) {

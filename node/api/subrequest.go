@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -24,7 +25,7 @@ func (a *API) ReadForm(w *web.Response, r *http.Request, limit int64) (url.Value
 	}
 	fields, err := url.ParseQuery(string(body))
 	if err != nil {
-		return nil, web.Errorf(web.ErrBadParameter, "The body is not a valid form.")
+		return nil, errkind.Errorf(errkind.ErrBadParameter, "The body is not a valid form.")
 	}
 	return fields, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -21,18 +22,18 @@ func parseTTL(args arguments, condition precondition) (ttl time.Duration, renews
 	value, renews := args.lookup("value")
 	switch {
 	case renews && value != keep:
-		return 0, false, web.Errorf(web.ErrBadParameter, "value must be keep or omitted, not %q. Send the value in the request body.", web.Truncate(value))
+		return 0, false, errkind.Errorf(errkind.ErrBadParameter, "value must be keep or omitted, not %q. Send the value in the request body.", web.Truncate(value))
 	case !limited:
 		return 0, renews, nil
 	case text != keep:
 		if ttl, err = client.ParseTTL(text); err != nil {
-			err = web.Errorf(web.ErrBadParameter, "ttl %v, or keep, not %q. Omit it to store a value that does not expire.", err, web.Truncate(text))
+			err = errkind.Errorf(errkind.ErrBadParameter, "ttl %v, or keep, not %q. Omit it to store a value that does not expire.", err, web.Truncate(text))
 		}
 		return ttl, renews, err
 	case renews:
-		return 0, false, web.Errorf(web.ErrBadParameter, "value=keep with ttl=keep would change nothing. Send only one of them.")
+		return 0, false, errkind.Errorf(errkind.ErrBadParameter, "value=keep with ttl=keep would change nothing. Send only one of them.")
 	case matchesTag(condition.noneMatch, "", false) && !condition.settles:
-		return 0, false, web.Errorf(web.ErrBadParameter, "ttl=keep requires an existing value, but If-None-Match: * requires that there is none. "+
+		return 0, false, errkind.Errorf(errkind.ErrBadParameter, "ttl=keep requires an existing value, but If-None-Match: * requires that there is none. "+
 			"Set ttl to a duration.")
 	}
 	return replication.KeepTTL, false, nil
@@ -43,7 +44,7 @@ func (a *API) renewValue(
 	w *web.Response, r *http.Request, condition precondition, ttl time.Duration, key string, level replication.Level,
 ) (receipt replication.Receipt, err error) {
 	if r.ContentLength != 0 {
-		return receipt, web.Errorf(web.ErrBadParameter, "value=keep keeps the current value, so the request must not have a body. "+
+		return receipt, errkind.Errorf(errkind.ErrBadParameter, "value=keep keeps the current value, so the request must not have a body. "+
 			"Omit either value=keep or the body. Nothing was written.")
 	}
 	var noTime error

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -102,7 +103,7 @@ func (s *watchStream) addValueEvent(ctx context.Context, c replication.Held, id 
 		return nil
 	}
 	memory := int64(0)
-	if local.Size > web.SmallBody {
+	if local.Size > backpressure.SmallBody {
 		memory = valueCopies * local.Size
 	}
 	if c.Deleted || local.Size > maxValueBytes || memory > 0 && s.api.responseMemory.Acquire(ctx, memory) != nil {
@@ -122,7 +123,7 @@ func (s *watchStream) addValueEvent(ctx context.Context, c replication.Held, id 
 	default:
 		s.AddEvent(string(client.Put), id, valueEvent{newEvent(c.Key, record.Version), contentOf(record)})
 	}
-	if len(s.EventText) > web.SmallBody {
+	if len(s.EventText) > backpressure.SmallBody {
 		return s.Flush()
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -33,7 +34,7 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 	}
 	defer a.watches.Add(-1)
 	if a.watches.Add(1) > a.MaxWatches {
-		return web.Errorf(web.ErrOverloaded, "This node has reached its limit of %d watches, which depends on its memory. Retry later or on another member.", a.MaxWatches)
+		return errkind.Errorf(errkind.ErrOverloaded, "This node has reached its limit of %d watches, which depends on its memory. Retry later or on another member.", a.MaxWatches)
 	}
 	watch, err := a.Changes.Watch(scope, from)
 	if err != nil {
@@ -58,7 +59,7 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 func parseScope(args arguments) (scope replication.Scope, err error) {
 	switch hasKey, hasPrefix := args.hasAny("key", "name"), args.hasAny("prefix", "name-prefix"); {
 	case hasKey && hasPrefix:
-		return scope, web.Errorf(web.ErrBadParameter, "key and prefix are mutually exclusive. Send only one of them.")
+		return scope, errkind.Errorf(errkind.ErrBadParameter, "key and prefix are mutually exclusive. Send only one of them.")
 	case hasKey:
 		scope.Exact = true
 		if scope.Prefix, err = args.parseKey(); err == nil {
@@ -78,7 +79,7 @@ func (a *API) parseMarker(h http.Header) (replication.Marker, error) {
 	}
 	m, err := a.markers.Parse(text)
 	if err != nil {
-		return nil, web.Errorf(web.ErrBadHeader, "%s %q is not a watch marker. Send a marker exactly as you received it, "+
+		return nil, errkind.Errorf(errkind.ErrBadHeader, "%s %q is not a watch marker. Send a marker exactly as you received it, "+
 			"send 0 to get the current state first, or omit the header to get only new changes.", headerLastEvent, web.Truncate(text))
 	}
 	return m, nil

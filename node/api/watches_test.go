@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
@@ -100,7 +101,7 @@ func bytesOfAWatch(t *testing.T, watches int) int {
 	config, _ := fakes()
 	replica := newReplica(t)
 	config.Changes, config.Stall = replica, time.Minute
-	limiter := web.NewConnLimiter()
+	limiter := clientconn.NewLimiter()
 	n := webtest.Start(t, web.NewServer(newSite(config), config.Log).Server, func(l net.Listener) net.Listener {
 		return limiter.Listen(l, nil, hclog.NewNullLogger())
 	})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/verdict"
 	"github.com/protocol7/snakes/node/web"
 )
@@ -67,7 +68,7 @@ func serveAsset(w *web.Response, r *http.Request) error {
 			return w.Send(http.StatusOK, a.contentType, a.content)
 		}
 	}
-	return web.Errorf(web.ErrNoResource, "This path does not exist. The web UI is at %s.", api.PagePath)
+	return errkind.Errorf(errkind.ErrNoResource, "This path does not exist. The web UI is at %s.", api.PagePath)
 }
 
 // assetPath returns the path of the asset that templates call name.

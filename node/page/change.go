@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -145,7 +146,7 @@ func (p *Page) submitValue(w *web.Response, r *http.Request) error {
 	}
 	query, err := v.Draft.query()
 	if err := cmp.Or(keyErr, err, v.Draft.checkCollection()); err != nil {
-		return p.showUnsaved(w, r, v, http.StatusBadRequest, "Nothing was saved. "+web.Detail(err))
+		return p.showUnsaved(w, r, v, http.StatusBadRequest, "Nothing was saved. "+errkind.Detail(err))
 	}
 	return p.saveDraft(w, r, v, key, query)
 }
@@ -179,12 +180,12 @@ func (p *Page) saveDraft(w *web.Response, r *http.Request, v valuePage, key stri
 	put := p.api.SendSubRequest(w, r, http.MethodPut, "/"+key+"?"+query.Encode(), d.headers(), []byte(d.Text))
 	defer put.Close()
 	switch {
-	case errors.Is(put.Err, web.ErrPrecondition):
+	case errors.Is(put.Err, errkind.ErrPrecondition):
 		return p.showChanged(w, r, key, d)
-	case put.Err != nil && put.Status >= http.StatusInternalServerError && !web.IsRetryable(put.Err, true):
-		return p.showUnsaved(w, r, v, put.Status, "Your change may or may not have been saved, and is still in the form below. "+web.Detail(put.Err))
+	case put.Err != nil && put.Status >= http.StatusInternalServerError && !errkind.IsRetryable(put.Err, true):
+		return p.showUnsaved(w, r, v, put.Status, "Your change may or may not have been saved, and is still in the form below. "+errkind.Detail(put.Err))
 	case put.Err != nil:
-		return p.showUnsaved(w, r, v, put.Status, "Your change was not saved, but is still in the form below. "+web.Detail(put.Err))
+		return p.showUnsaved(w, r, v, put.Status, "Your change was not saved, but is still in the form below. "+errkind.Detail(put.Err))
 	case !d.KeepsValue:
 		return p.showSaved(w, key, newValue(put, []byte(d.Text), d.Type))
 	}
@@ -212,7 +213,7 @@ func (p *Page) showChanged(w *web.Response, r *http.Request, key string, d *draf
 	v.Current = current
 	v.ShowBoth = current != nil && !d.KeepsValue
 	if err != nil { // the draft keeps its ETag, so saving again leads here again
-		v.Error = "This value was changed since you opened it, so your change was not saved. The current value cannot be read: " + web.Detail(err)
+		v.Error = "This value was changed since you opened it, so your change was not saved. The current value cannot be read: " + errkind.Detail(err)
 		return v.send(w, http.StatusPreconditionFailed)
 	}
 	if isConflictETag(d.ETag) {

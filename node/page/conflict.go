@@ -10,6 +10,7 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -70,7 +71,7 @@ func (p *Page) pickValue(w *web.Response, r *http.Request, key string, fields ur
 	}
 	put := p.api.SendSubRequest(w, r, http.MethodPut, target, header, picked.Body)
 	defer put.Close()
-	if errors.Is(put.Err, web.ErrPrecondition) && p.hasValue(w, r, key, picked) {
+	if errors.Is(put.Err, errkind.ErrPrecondition) && p.hasValue(w, r, key, picked) {
 		return p.showResolved(w, key)
 	}
 	if put.Err != nil {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -55,7 +56,7 @@ func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
 	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, http.Header{"If-Match": {fields.Get("etag")}}, nil)
 	defer deleted.Close()
 	// A key that is already gone fails the condition, or is a bad key if --keys does not allow creating it.
-	if isChanged := errors.Is(deleted.Err, web.ErrPrecondition); isChanged || errors.Is(deleted.Err, replication.ErrBadKey) {
+	if isChanged := errors.Is(deleted.Err, errkind.ErrPrecondition); isChanged || errors.Is(deleted.Err, replication.ErrBadKey) {
 		switch current, err := p.readValue(w, r, key); {
 		case err != nil:
 			return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -79,7 +80,7 @@ func (d *draft) checkCollection() error {
 		return nil
 	}
 	if _, err := collection.Decode(of, []byte(d.Text)); err != nil {
-		return web.Errorf(web.ErrBadParameter, "The text is %v.", err)
+		return errkind.Errorf(errkind.ErrBadParameter, "The text is %v.", err)
 	}
 	return nil
 }
@@ -92,13 +93,13 @@ func (d *draft) query() (url.Values, error) {
 	}
 	switch ttl := strings.ToLower(strings.Join(strings.Fields(d.TTL), "")); {
 	case ttl == "" && d.KeepsValue:
-		return nil, web.Errorf(web.ErrBadParameter, "Enter a TTL such as 30m, or %s to remove the TTL.", noTTL)
+		return nil, errkind.Errorf(errkind.ErrBadParameter, "Enter a TTL such as 30m, or %s to remove the TTL.", noTTL)
 	case ttl == "" && d.Expires:
 		query.Set("ttl", "keep")
 	case ttl != "" && ttl != noTTL:
 		duration, err := client.ParseTTL(ttl)
 		if err != nil {
-			return nil, web.Errorf(web.ErrBadParameter, "The TTL %v, or %s, not %q.", err, noTTL, web.Truncate(d.TTL))
+			return nil, errkind.Errorf(errkind.ErrBadParameter, "The TTL %v, or %s, not %q.", err, noTTL, web.Truncate(d.TTL))
 		}
 		query.Set("ttl", duration.String())
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 )
@@ -34,7 +35,7 @@ func (p *Page) showEvents(w *web.Response, r *http.Request) error {
 		list.OnlyProblems, list.Events = true, slices.DeleteFunc(list.Events, func(e events.Event) bool { return e.Level == "info" })
 	case "":
 	default:
-		return web.Errorf(web.ErrBadParameter, "level must be warn or omitted, not %q.", web.Truncate(level))
+		return errkind.Errorf(errkind.ErrBadParameter, "level must be warn or omitted, not %q.", web.Truncate(level))
 	}
 	list.Command = p.command("events")
 	return sendPage(w, http.StatusOK, "eventlog", list)

@@ -15,6 +15,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 )
@@ -66,7 +67,7 @@ func (at position) FirstPage(flat bool) position { return position{Prefix: at.Pr
 func parsePosition(parameters map[string]string) (position, error) {
 	database, err := strconv.Atoi(cmp.Or(parameters["db"], "0"))
 	if err != nil || database < 0 || database > maxDatabase {
-		return position{}, web.Errorf(web.ErrBadParameter, "db must be a number from 0 to %d, not %q.", maxDatabase, web.Truncate(parameters["db"]))
+		return position{}, errkind.Errorf(errkind.ErrBadParameter, "db must be a number from 0 to %d, not %q.", maxDatabase, web.Truncate(parameters["db"]))
 	}
 	typed := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
 	return position{parsePrefix(databasePrefix(database) + typed), parameters["after"], parameters["flat"] != ""}, nil
@@ -144,7 +145,7 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 	}
 	page, status, err := p.fetchKeys(w, r, at)
 	if err != nil {
-		list.Error = web.Detail(err)
+		list.Error = errkind.Detail(err)
 		return list, status
 	}
 	list.Command = p.command("keys -l")

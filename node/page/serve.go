@@ -8,6 +8,7 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
@@ -64,7 +65,7 @@ func (p *Page) showPage(w *web.Response, r *http.Request) error {
 func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
 	if err != nil {
-		return lookup{Inspection: client.Inspection{Key: web.Truncate(key)}, Error: web.Detail(err)}
+		return lookup{Inspection: client.Inspection{Key: web.Truncate(key)}, Error: errkind.Detail(err)}
 	}
 	slices.SortStableFunc(found.Replicas, func(a, b client.Replica) int { return strings.Compare(a.Name, b.Name) })
 	return lookup{Inspection: found, Conflict: p.findConflict(w, r, found.Key)}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/verdict"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // errPending is the error of a view that was requested for the first time just now.
@@ -119,7 +119,7 @@ func (p *Page) fetchViews(ctx context.Context, own client.Members) []client.View
 			v.Members = cached.members
 			byTLS = cached.members.TLS
 		case cached.err != nil:
-			v.Err = fmt.Errorf("no response: %s", web.PublicCause(cached.err))
+			v.Err = fmt.Errorf("no response: %s", errkind.PublicCause(cached.err))
 		case found:
 			v.Err = errPending
 		default:

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -72,7 +74,7 @@ func newFar(t *testing.T, id string) *far {
 func askerFor(t *testing.T, nodes map[string]*far) *Client {
 	t.Helper()
 	p := NewClient(ClientConfig{
-		Waiting: 64 << 20, Between: web.NewLimiter(128 << 20),
+		Waiting: 64 << 20, Between: backpressure.NewLimiter(128 << 20),
 		Hello: func() membership.Hello {
 			return membership.Hello{ID: idA, ClusterID: "c1", Address: "127.0.0.1:9000", Origin: 0xa}
 		},
@@ -254,11 +256,11 @@ func TestAnAnswerThatMakesNoSenseIsAnErrorForTheWholeBatch(t *testing.T) {
 		link := p.asking.newLink(idB)
 		ctx := within(t, 10*time.Second)
 		writes, err := link.writes.send(ctx, [][]replication.Record{{recordOf(1)}, {recordOf(2)}, {recordOf(3)}})
-		if writes != nil || !errors.Is(err, web.ErrBadMessage) {
+		if writes != nil || !errors.Is(err, errkind.ErrBadMessage) {
 			t.Errorf("%s: writes got %v, %v, want errBadMessage", name, writes, err)
 		}
 		lookups, err := link.lookups.send(ctx, []string{"a", "b", "c"})
-		if lookups != nil || !errors.Is(err, web.ErrBadMessage) {
+		if lookups != nil || !errors.Is(err, errkind.ErrBadMessage) {
 			t.Errorf("%s: look-ups got %v, %v, want errBadMessage", name, lookups, err)
 		}
 	}

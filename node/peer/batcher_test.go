@@ -15,7 +15,7 @@ import (
 	"time"
 	"weak"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -457,7 +457,7 @@ func TestANodeIsSilentWhileItAnswersNothing(t *testing.T) {
 		answer(errLost)
 		want("one was lost since", third, true)
 		begin()
-		answer(&remoteError{cause: web.ErrInternal})
+		answer(&remoteError{cause: errkind.ErrInternal})
 		want("the node has answered with an error", third, false)
 		calls.Go(func() { p.Write(context.Background(), idB, nil) })
 		synctest.Wait()

@@ -17,6 +17,8 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -46,7 +48,7 @@ type ClientConfig struct {
 	// batcher.
 	Waiting int64
 	// Between limits the memory used by HTTP response bodies from peers, in bytes.
-	Between *web.Limiter
+	Between *backpressure.Limiter
 	// Logger receives warnings about peers. By default they are discarded.
 	Logger hclog.Logger
 	// OnRequest, if not nil, is called after each request. err is nil if the peer responded, even
@@ -291,7 +293,7 @@ func (p *Client) Identify(ctx context.Context, address string) (string, error) {
 	id := response.Header.Get(headerFrom)
 	if !isHexadecimal(id) || len(id) != 32 {
 		return "", fmt.Errorf("%w: status %d is not a valid response from a node",
-			web.ErrBadMessage, response.StatusCode)
+			errkind.ErrBadMessage, response.StatusCode)
 	}
 	return id, nil
 }

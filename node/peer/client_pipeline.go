@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -346,7 +347,7 @@ func (l *pipeline) readResponses(r *bufio.Reader) {
 		tag := binary.BigEndian.Uint64(head[4:])
 		status := binary.BigEndian.Uint16(head[12:])
 		if length < responseHeaderSize-4 || length > maxFrame {
-			l.closeWithError(fmt.Errorf("%w: response of %d bytes", web.ErrBadMessage, length))
+			l.closeWithError(fmt.Errorf("%w: response of %d bytes", errkind.ErrBadMessage, length))
 			return
 		}
 		_, _ = r.Discard(responseHeaderSize) // cannot fail after Peek

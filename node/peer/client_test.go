@@ -1,6 +1,7 @@
 package peer
 
 import (
+	stdcmp "cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,17 +15,15 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
-	"github.com/protocol7/snakes/node/web"
-	"github.com/protocol7/snakes/node/web/webtest"
-
-	stdcmp "cmp"
-
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
+	"pgregory.net/rapid"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
@@ -66,8 +65,8 @@ type pair struct {
 	answer  func(from string, theirs replication.Status) replication.Status // to an exchange
 	roster  *fakeRoster
 	offers  *fakeOffers
-	address string       // of B
-	room    *web.Limiter // of B, between nodes
+	address string                // of B
+	room    *backpressure.Limiter // of B, between nodes
 }
 
 // asker returns the asking side of node A, to which B is known under address.
@@ -84,7 +83,7 @@ func asker(t *testing.T, address string) *pair {
 // askerOf returns the asking side of node A, to which B alone is known.
 func askerOf(address func() string, news RosterUser, clock *version.Clock) *Client {
 	return NewClient(ClientConfig{
-		Waiting: 64 << 20, Between: web.NewLimiter(128 << 20),
+		Waiting: 64 << 20, Between: backpressure.NewLimiter(128 << 20),
 		Hello: func() membership.Hello {
 			return membership.Hello{ID: idA, ClusterID: "c1", Address: "127.0.0.1:9000", Origin: 0xa}
 		},
@@ -102,7 +101,7 @@ func newPair(t *testing.T) *pair {
 	p.replica, p.roster = config.Replica.(*fakeReplica), config.Roster.(*fakeRoster)
 	p.offers = p.replica.fakeOffers
 	config.Exchange = func(from string, theirs replication.Status) replication.Status { return p.answer(from, theirs) }
-	p.room = web.NewLimiter(1 << 20)
+	p.room = backpressure.NewLimiter(1 << 20)
 	config.Between = p.room
 	server := httptest.NewUnstartedServer(nil)
 	server.Config = web.NewServer(newAnswering(config), nil).Server
@@ -122,9 +121,9 @@ func within(t *testing.T, d time.Duration) context.Context {
 func TestLargeAnswersToOtherNodesTakeTheirRoom(t *testing.T) {
 	p := newPair(t)
 	p.replica.fetch = func(key string) (replication.Record, error) {
-		return replication.Record{Key: key, Version: someVersion(1), Value: make([]byte, len(key)*web.SmallBody)}, nil
+		return replication.Record{Key: key, Version: someVersion(1), Value: make([]byte, len(key)*backpressure.SmallBody)}, nil
 	}
-	const others = 1<<20 - web.SmallBody // have the rest
+	const others = 1<<20 - backpressure.SmallBody // have the rest
 	if err := p.room.Acquire(t.Context(), others); err != nil {
 		t.Fatal(err)
 	}
@@ -252,7 +251,7 @@ func TestPeerRequestsCarryWhatTheReplicaAnswers(t *testing.T) {
 	if got, err := invoke(ctx, p.asking, opContents, idB, []int{0, 4095}); err != nil || !slices.Equal(got, held) {
 		t.Errorf("contents: got %v, %v, want %v", got, err, held)
 	}
-	if _, err := invoke(ctx, p.asking, opContents, idB, []int{replication.DigestBuckets}); !errors.Is(err, web.ErrBadMessage) {
+	if _, err := invoke(ctx, p.asking, opContents, idB, []int{replication.DigestBuckets}); !errors.Is(err, errkind.ErrBadMessage) {
 		t.Errorf("contents of a bucket that there is not: got %v, want errBadMessage", err)
 	}
 
@@ -529,24 +528,24 @@ func TestAPeerThatAnswersNonsenseIsAnError(t *testing.T) {
 	}{
 		{"nothing", "", nil},
 		{"no HTTP", "220 smtp ready\r\n", nil},
-		{"HTML", "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 4\r\n\r\n<ok>", web.ErrBadMessage},
-		{"HTML in our protocol", "HTTP/1.1 200 OK\r\nSnakes-Protocol: 1\r\nSnakes-From: " + idB + "\r\nContent-Type: text/html\r\nContent-Length: 4\r\n\r\n<ok>", web.ErrBadMessage},
-		{"redirect", "HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\nContent-Length: 0\r\n\r\n", web.ErrBadMessage},
-		{"other protocol", message(strings.Replace(head, "Protocol: 1", "Protocol: 2", 1), good), web.ErrProtocol},
-		{"commit e7419cd", message(strings.Replace(head, "Snakes-Format: 2\r\n", "", 1), good), web.ErrProtocol},
-		{"other node", message(strings.Replace(head, idB, idC, 1), good), web.ErrMisdirected},
-		{"no node", message(strings.Replace(head, idB, "", 1), good), web.ErrMisdirected},
-		{"empty", message(head, nil), web.ErrBadMessage},
-		{"short", message(head, good[:20]), web.ErrBadMessage},
-		{"no outcomes", message(head, appendText(encode(codeOutcomes, nil), "")), web.ErrBadMessage},
-		{"too many outcomes", message(head, appendText(encode(codeOutcomes, []replication.Outcome{outcome, outcome}), "")), web.ErrBadMessage},
-		{"more outcomes than bytes", message(head, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01}), web.ErrBadMessage},
-		{"an outcome of another length", message(head, slices.Concat([]byte{1, 200}, good[2:])), web.ErrBadMessage},
-		{"long", message(head, append(slices.Clone(good), 0)), web.ErrBadMessage},
+		{"HTML", "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 4\r\n\r\n<ok>", errkind.ErrBadMessage},
+		{"HTML in our protocol", "HTTP/1.1 200 OK\r\nSnakes-Protocol: 1\r\nSnakes-From: " + idB + "\r\nContent-Type: text/html\r\nContent-Length: 4\r\n\r\n<ok>", errkind.ErrBadMessage},
+		{"redirect", "HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\nContent-Length: 0\r\n\r\n", errkind.ErrBadMessage},
+		{"other protocol", message(strings.Replace(head, "Protocol: 1", "Protocol: 2", 1), good), errkind.ErrProtocol},
+		{"commit e7419cd", message(strings.Replace(head, "Snakes-Format: 2\r\n", "", 1), good), errkind.ErrProtocol},
+		{"other node", message(strings.Replace(head, idB, idC, 1), good), errkind.ErrMisdirected},
+		{"no node", message(strings.Replace(head, idB, "", 1), good), errkind.ErrMisdirected},
+		{"empty", message(head, nil), errkind.ErrBadMessage},
+		{"short", message(head, good[:20]), errkind.ErrBadMessage},
+		{"no outcomes", message(head, appendText(encode(codeOutcomes, nil), "")), errkind.ErrBadMessage},
+		{"too many outcomes", message(head, appendText(encode(codeOutcomes, []replication.Outcome{outcome, outcome}), "")), errkind.ErrBadMessage},
+		{"more outcomes than bytes", message(head, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01}), errkind.ErrBadMessage},
+		{"an outcome of another length", message(head, slices.Concat([]byte{1, 200}, good[2:])), errkind.ErrBadMessage},
+		{"long", message(head, append(slices.Clone(good), 0)), errkind.ErrBadMessage},
 		{"cut", message(head, good)[:len(message(head, good))-5], io.ErrUnexpectedEOF},
-		{"length beyond all limits", head + "Content-Length: 9999999999999\r\n\r\n", web.ErrTooLarge},
-		{"error without a kind", message(strings.Replace(head, "200 OK", "500 X", 1), []byte{0, 0, 0}), web.ErrBadMessage},
-		{"error that is none", message(strings.Replace(head, "200 OK", "404 X", 1), []byte("not found")), web.ErrBadMessage},
+		{"length beyond all limits", head + "Content-Length: 9999999999999\r\n\r\n", errkind.ErrTooLarge},
+		{"error without a kind", message(strings.Replace(head, "200 OK", "500 X", 1), []byte{0, 0, 0}), errkind.ErrBadMessage},
+		{"error that is none", message(strings.Replace(head, "200 OK", "404 X", 1), []byte("not found")), errkind.ErrBadMessage},
 		{"endless headers", "HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", 2*web.MaxHeader), nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -600,13 +599,13 @@ func TestAnAnswerAboutAnotherMatterIsAnError(t *testing.T) {
 	ctx := within(t, 10*time.Second)
 	record := replication.Record{Key: "foo", Version: someVersion(1)}
 	p.replica.fetch = func(string) (replication.Record, error) { return record, nil }
-	if _, err := p.asking.Fetch(ctx, idB, "bar"); !errors.Is(err, web.ErrBadMessage) {
+	if _, err := p.asking.Fetch(ctx, idB, "bar"); !errors.Is(err, errkind.ErrBadMessage) {
 		t.Errorf("record of another key: got %v, want errBadMessage", err)
 	}
 	p.replica.write = func([]replication.Record) []replication.Outcome {
 		return []replication.Outcome{{Current: record.Meta()}}
 	}
-	if _, err := p.asking.Write(ctx, idB, []replication.Record{record, record}); !errors.Is(err, web.ErrBadMessage) {
+	if _, err := p.asking.Write(ctx, idB, []replication.Record{record, record}); !errors.Is(err, errkind.ErrBadMessage) {
 		t.Errorf("one outcome of two records: got %v, want errBadMessage", err)
 	}
 }

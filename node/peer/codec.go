@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
@@ -47,7 +47,7 @@ func (c *codec) fail(format string, args ...any) {
 		return
 	}
 	if c.err == nil {
-		c.err = fmt.Errorf("%w: %s", web.ErrBadMessage, fmt.Sprintf(format, args...))
+		c.err = fmt.Errorf("%w: %s", errkind.ErrBadMessage, fmt.Sprintf(format, args...))
 	}
 	c.data = nil
 }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
@@ -142,14 +143,14 @@ func TestMessagesReadBackAsTheyWereWritten(t *testing.T) {
 func TestMessagesCutShortOrTooLongAreErrors(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := encode(codeRecords, rapid.SliceOfN(drawRecord, 1, 3).Draw(t, "records"))
-		if _, err := decode(codeRecords, b[:rapid.IntRange(0, len(b)-1).Draw(t, "length")]); !errors.Is(err, web.ErrBadMessage) {
+		if _, err := decode(codeRecords, b[:rapid.IntRange(0, len(b)-1).Draw(t, "length")]); !errors.Is(err, errkind.ErrBadMessage) {
 			t.Fatalf("cut short: got %v, want ErrBadMessage", err)
 		}
-		if _, err := decode(codeRecords, append(b, 0)); !errors.Is(err, web.ErrBadMessage) {
+		if _, err := decode(codeRecords, append(b, 0)); !errors.Is(err, errkind.ErrBadMessage) {
 			t.Fatalf("a byte too many: got %v, want ErrBadMessage", err)
 		}
 		s := encode(codeStatus, drawStatus.Draw(t, "status"))
-		if _, err := decode(codeStatus, s[:rapid.IntRange(0, len(s)-1).Draw(t, "length")]); !errors.Is(err, web.ErrBadMessage) {
+		if _, err := decode(codeStatus, s[:rapid.IntRange(0, len(s)-1).Draw(t, "length")]); !errors.Is(err, errkind.ErrBadMessage) {
 			t.Fatalf("status cut short: got %v, want ErrBadMessage", err)
 		}
 	})
@@ -175,7 +176,7 @@ func TestRecordsThatNoNodeWritesAreErrors(t *testing.T) {
 	} {
 		r := good
 		change(&r)
-		if _, err := decode(codeRecord, encode(codeRecord, r)); !errors.Is(err, web.ErrBadMessage) {
+		if _, err := decode(codeRecord, encode(codeRecord, r)); !errors.Is(err, errkind.ErrBadMessage) {
 			t.Errorf("%s: got %v, want ErrBadMessage", name, err)
 		}
 	}
@@ -185,7 +186,7 @@ func TestASeenSetOtherThanAnnouncedIsAnError(t *testing.T) {
 	set := new(seen.Set)
 	set.Add(version.Dot{Origin: 1, Counter: 2})
 	b := encode(codeStatus, replication.Status{Seen: set, SeenHash: set.Checksum() + 1})
-	if _, err := decode(codeStatus, b); !errors.Is(err, web.ErrBadMessage) {
+	if _, err := decode(codeStatus, b); !errors.Is(err, errkind.ErrBadMessage) {
 		t.Errorf("got %v, want ErrBadMessage", err)
 	}
 }
@@ -248,7 +249,7 @@ func TestErrorsKeepTheirIdentityFromOneNodeToAnother(t *testing.T) {
 		replication.ErrBadKey, replication.ErrNotFound, replication.ErrDamaged, replication.ErrReadOnly, replication.ErrDiskFull,
 		replication.ErrNotReady, replication.ErrClosed,
 		membership.ErrMinority, membership.ErrRemoved, membership.ErrOtherCluster, membership.ErrDuplicateID,
-		web.ErrProtocol, web.ErrMisdirected, web.ErrBadMessage, web.ErrTooLarge,
+		errkind.ErrProtocol, errkind.ErrMisdirected, errkind.ErrBadMessage, errkind.ErrTooLarge,
 	}
 	for _, want := range all {
 		sent := fmt.Errorf("doing something: %w", want)
@@ -263,11 +264,11 @@ func TestErrorsKeepTheirIdentityFromOneNodeToAnother(t *testing.T) {
 		}
 	}
 	for _, sent := range []error{errors.New("open /data: no such file"), &replication.QuorumError{}, &membership.AmbiguousError{}} {
-		if got, _ := decode(codeError, encode(codeError, sent)); web.WireName(got) != web.WireName(web.ErrInternal) {
+		if got, _ := decode(codeError, encode(codeError, sent)); errkind.WireName(got) != errkind.WireName(errkind.ErrInternal) {
 			t.Errorf("%v: got %v at the other end, want an internal error", sent, got)
 		}
 	}
-	if got, _ := decode(codeError, appendText(appendText(nil, "of a later release"), "text")); !errors.Is(got, web.ErrInternal) || got.Error() != "text" {
+	if got, _ := decode(codeError, appendText(appendText(nil, "of a later release"), "text")); !errors.Is(got, errkind.ErrInternal) || got.Error() != "text" {
 		t.Errorf("unknown kind: got %v, want an internal error with its text", got)
 	}
 }

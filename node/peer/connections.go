@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -138,7 +139,7 @@ func (c *connections) dial(ctx context.Context, host string) (net.Conn, error) {
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = tcp.Close() // nothing was sent on it
 		if errors.Is(err, secret.ErrOtherNode) {
-			return nil, fmt.Errorf("%w: %w", web.ErrMisdirected, err)
+			return nil, fmt.Errorf("%w: %w", errkind.ErrMisdirected, err)
 		}
 		c.logAuthFailure(ctx, id, address, err)
 		return nil, fmt.Errorf("authenticate as nodes of the same cluster: %w", err)

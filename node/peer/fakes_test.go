@@ -9,6 +9,7 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
@@ -107,7 +108,7 @@ func someVersion(n uint64) version.Version {
 func fakes() ServerConfig {
 	return ServerConfig{
 		Self: idA, View: func() client.Members { return client.Members{SelfID: idA, Members: []client.Member{}} },
-		Between: web.NewLimiter(128 << 20), Clock: version.NewClock(nil, version.Timestamp{}), Log: hclog.NewNullLogger(), Ways: new(LinkProber),
+		Between: backpressure.NewLimiter(128 << 20), Clock: version.NewClock(nil, version.Timestamp{}), Log: hclog.NewNullLogger(), Ways: new(LinkProber),
 		Replica: &fakeReplica{
 			fakeOffers: &fakeOffers{
 				open: func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, nil },

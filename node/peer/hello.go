@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -42,7 +43,7 @@ func checkFormat(h http.Header) error {
 	if h.Get(headerFormat) == "" {
 		return fmt.Errorf(
 			"%w: node %.40s runs preview 1 (commit e7419cd); upgrade it to preview 2 (commit 8d16b80) first",
-			web.ErrProtocol, h.Get(headerFrom))
+			errkind.ErrProtocol, h.Get(headerFrom))
 	}
 	return nil
 }
@@ -71,18 +72,18 @@ func setHello(h http.Header, hello membership.Hello) {
 func parseHello(h http.Header) (membership.Hello, error) {
 	hello := membership.Hello{ID: h.Get(headerFrom), ClusterID: h.Get(headerCluster), Address: h.Get(headerAddress)}
 	if !isHexadecimal(hello.ID) || len(hello.ID) != 32 {
-		return hello, web.Errorf(web.ErrBadHeader, "%s is not a node id", headerFrom)
+		return hello, errkind.Errorf(errkind.ErrBadHeader, "%s is not a node id", headerFrom)
 	}
 	if !isHexadecimal(hello.ClusterID) || len(hello.ClusterID) > 64 {
-		return hello, web.Errorf(web.ErrBadHeader, "%s is not a cluster id", headerCluster)
+		return hello, errkind.Errorf(errkind.ErrBadHeader, "%s is not a cluster id", headerCluster)
 	}
 	_, _, err := net.SplitHostPort(hello.Address)
 	if err != nil || len(hello.Address) > 300 || !web.IsPrintable(hello.Address) {
-		return hello, web.Errorf(web.ErrBadHeader, "%s is not HOST:PORT", headerAddress)
+		return hello, errkind.Errorf(errkind.ErrBadHeader, "%s is not HOST:PORT", headerAddress)
 	}
 	origin, err := strconv.ParseUint(h.Get(headerOrigin), 16, 64)
 	if err != nil || origin == 0 {
-		return hello, web.Errorf(web.ErrBadHeader, "%s is not an origin", headerOrigin)
+		return hello, errkind.Errorf(errkind.ErrBadHeader, "%s is not an origin", headerOrigin)
 	}
 	hello.Origin = origin
 	return hello, nil
@@ -97,14 +98,14 @@ func checkResponder(response *http.Response, id string) error {
 	contentType := response.Header.Get("Content-Type")
 	switch from := response.Header.Get(headerFrom); {
 	case theirs == "" && response.StatusCode == http.StatusNotFound:
-		return fmt.Errorf("%w: %w", web.ErrBadMessage, replication.ErrUnknownRequest)
+		return fmt.Errorf("%w: %w", errkind.ErrBadMessage, replication.ErrUnknownRequest)
 	case theirs == "" || contentType != peerType && theirs == protocol:
 		return fmt.Errorf("%w: status %d with %.80q is not a valid response from a node",
-			web.ErrBadMessage, response.StatusCode, contentType)
+			errkind.ErrBadMessage, response.StatusCode, contentType)
 	case theirs != protocol:
-		return fmt.Errorf("%w: this node uses protocol %s, the other node %.20s", web.ErrProtocol, protocol, theirs)
+		return fmt.Errorf("%w: this node uses protocol %s, the other node %.20s", errkind.ErrProtocol, protocol, theirs)
 	case from != id:
-		return fmt.Errorf("%w: node %.40q responds at that address", web.ErrMisdirected, from)
+		return fmt.Errorf("%w: node %.40q responds at that address", errkind.ErrMisdirected, from)
 	}
 	return nil
 }

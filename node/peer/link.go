@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -53,7 +53,7 @@ func (p *Client) newLink(id string) *link {
 	fetch := func(ctx context.Context, keys []string) ([]replication.Record, error) {
 		record, err := invoke(ctx, p, opFetch, id, keys[0])
 		if err == nil && record.Key != keys[0] {
-			err = fmt.Errorf("%w: node %s sent the record of another key", web.ErrBadMessage, id)
+			err = fmt.Errorf("%w: node %s sent the record of another key", errkind.ErrBadMessage, id)
 		}
 		return []replication.Record{record}, err
 	}
@@ -116,7 +116,7 @@ func invokeForOutcomes[Q any](
 	outcomes, err := invoke(ctx, p, m, id, req)
 	if err == nil && len(outcomes) != n {
 		return nil, fmt.Errorf("%s at node %s: %w: got %d outcomes, want %d",
-			m.op, id, web.ErrBadMessage, len(outcomes), n)
+			m.op, id, errkind.ErrBadMessage, len(outcomes), n)
 	}
 	return outcomes, err
 }

@@ -16,10 +16,10 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/node/secret"
 	"github.com/protocol7/snakes/node/verdict"
-	"github.com/protocol7/snakes/node/web"
 )
 
 const (
@@ -199,11 +199,11 @@ func causeOf(err error) (cause client.Cause, known bool) {
 		return client.CauseNoNetwork, true
 	case errors.Is(err, syscall.EHOSTUNREACH):
 		return client.CauseNoRoute, true
-	case errors.Is(err, web.ErrMisdirected):
+	case errors.Is(err, errkind.ErrMisdirected):
 		return client.CauseOtherNode, true
-	case errors.Is(err, web.ErrProtocol):
+	case errors.Is(err, errkind.ErrProtocol):
 		return client.CauseRelease, true
-	case errors.Is(err, web.ErrBadMessage), errors.Is(err, secret.ErrNoNode):
+	case errors.Is(err, errkind.ErrBadMessage), errors.Is(err, secret.ErrNoNode):
 		return client.CauseNotSnakes, true
 	case isExpired && expired.Reason == x509.Expired:
 		return client.CauseClock, true

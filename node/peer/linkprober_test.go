@@ -19,8 +19,8 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/secret"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // neighboursOf returns n that are live.
@@ -54,7 +54,7 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 	}{
 		"an answer":         {always(nil), nil, false, ""},
 		"no UDP":            {always(nil), nil, true, client.CauseUDP},
-		"an old node's no":  {always(&remoteError{"that makes no sense", web.ErrBadMessage}), nil, false, ""},
+		"an old node's no":  {always(&remoteError{"that makes no sense", errkind.ErrBadMessage}), nil, false, ""},
 		"its process ended": {always(network("dial", os.NewSyscallError("connect", syscall.ECONNREFUSED))), nil, false, client.CauseRefused},
 		"no route":          {always(network("dial", syscall.EHOSTUNREACH)), nil, false, client.CauseNoRoute},
 		"no address yet":    {always(network("dial", syscall.ENETUNREACH)), nil, false, client.CauseNoNetwork},
@@ -70,9 +70,9 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 		"another secret":            {always(fmt.Errorf("prove: %w", secret.ErrOtherSecret)), nil, false, client.CauseSecret},
 		"it has another secret":     {always(network("remote error", errors.New("tls: bad certificate"))), nil, false, client.CauseSecret},
 		"clocks":                    {always(fmt.Errorf("hours apart: %w", x509.CertificateInvalidError{Reason: x509.Expired})), nil, false, client.CauseClock},
-		"another node":              {always(fmt.Errorf("%w: node b", web.ErrMisdirected)), nil, false, client.CauseOtherNode},
-		"a web server":              {always(fmt.Errorf("%w: status 404", web.ErrBadMessage)), nil, false, client.CauseNotSnakes},
-		"an old release":            {always(fmt.Errorf("%w: commit e7419cd", web.ErrProtocol)), nil, false, client.CauseRelease},
+		"another node":              {always(fmt.Errorf("%w: node b", errkind.ErrMisdirected)), nil, false, client.CauseOtherNode},
+		"a web server":              {always(fmt.Errorf("%w: status 404", errkind.ErrBadMessage)), nil, false, client.CauseNotSnakes},
+		"an old release":            {always(fmt.Errorf("%w: commit e7419cd", errkind.ErrProtocol)), nil, false, client.CauseRelease},
 		"something new of Go's TLS": {always(errors.New("tls: what is this")), nil, false, client.CauseHangs},
 	} {
 		w := newTestWays(new([]membership.Neighbour), row.invoke, row.connect)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/seen"
@@ -231,7 +232,7 @@ func promiseSize(f replication.PromiseRequest) int { return minHeld + len(f.Key)
 func codeError(c *codec, err *error) {
 	var name, text string
 	if c.writing && *err != nil {
-		name = web.WireName(*err)
+		name = errkind.WireName(*err)
 		text = (*err).Error()
 		text = text[:min(len(text), maxErrorText)]
 	}
@@ -260,7 +261,7 @@ type remoteError struct {
 }
 
 func newRemoteError(name, text string) error {
-	e := &remoteError{text, web.ErrorByWireName(name)}
+	e := &remoteError{text, errkind.ErrorByWireName(name)}
 	if errors.Is(e.cause, replication.ErrFenced) {
 		e.cause = replication.ParseFenced(text)
 	}

@@ -21,6 +21,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -397,13 +399,13 @@ func TestALateAnswerEndsTheUseOfAPipeline(t *testing.T) {
 
 // A question that finds no room is refused; those after it are served.
 func TestAFullNodeRefusesOnItsPipelineToo(t *testing.T) {
-	room := web.NewLimiter(web.SmallBody + 1)
+	room := backpressure.NewLimiter(backpressure.SmallBody + 1)
 	p := newPiping(t, func(config *ServerConfig) { config.Between = room })
 	if err := room.Acquire(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	large := recordOf(1)
-	large.Value = make([]byte, 2*web.SmallBody)
+	large.Value = make([]byte, 2*backpressure.SmallBody)
 	if _, err := p.asking.Write(t.Context(), idB, []replication.Record{large}); !errors.Is(err, replication.ErrNotSent) {
 		t.Errorf("got %v, want an error that wraps ErrNotSent", err)
 	}
@@ -546,14 +548,14 @@ func TestNothingFollowsHalfAFrame(t *testing.T) {
 
 // TestWhatABrokenQuestionHeldIsGivenBack: else a few of them would leave no room for anybody.
 func TestWhatABrokenQuestionHeldIsGivenBack(t *testing.T) {
-	large := make([]byte, 2*web.SmallBody)
+	large := make([]byte, 2*backpressure.SmallBody)
 	for name, sent := range map[string][]byte{
 		"op too long":   questionFrame(1, strings.Repeat("x", maxOp+1), "s1", large),
-		"ends early":    questionFrame(1, opWrite.op, "s1", large)[:web.SmallBody],
+		"ends early":    questionFrame(1, opWrite.op, "s1", large)[:backpressure.SmallBody],
 		"unknown op":    questionFrame(1, "nothing", "s1", large),
 		"without proof": questionFrame(1, opWrite.op, "s1", large),
 	} {
-		room := web.NewLimiter(1 << 20)
+		room := backpressure.NewLimiter(1 << 20)
 		config := fakes()
 		config.Between = room
 		if name == "without proof" {
@@ -615,7 +617,7 @@ func TestARefusalOfTheSecondTryDoesNotSayThatNothingWasSent(t *testing.T) {
 	var full atomic.Bool
 	p.roster.admit = func(membership.Hello) error {
 		if full.Load() {
-			return web.ErrOverloaded
+			return errkind.ErrOverloaded
 		}
 		return nil
 	}

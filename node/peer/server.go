@@ -12,6 +12,8 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -58,7 +60,7 @@ type ServerConfig struct {
 	// View returns this node's view of the cluster.
 	View func() client.Members
 	// Between limits the memory used by the bodies of peer requests and responses.
-	Between *web.Limiter
+	Between *backpressure.Limiter
 	// Ways receives the source address of each HTTP request, and supplies the Snakes-Trouble
 	// header.
 	Ways *LinkProber
@@ -208,7 +210,7 @@ func (s *Server) admitPeer(
 	w *web.Response, r *http.Request, anyNode bool,
 ) (from membership.Hello, admitted bool, err error) {
 	if r.Header.Get(headerProtocol) == "" {
-		return from, false, web.Errorf(web.ErrBadHeader,
+		return from, false, errkind.Errorf(errkind.ErrBadHeader,
 			"This path is for requests between nodes, which must have a %s header.", headerProtocol)
 	}
 	w.Header().Set(headerProtocol, protocol)
@@ -245,7 +247,7 @@ func (s *Server) Guard(w *web.Response, r *http.Request) error {
 	}
 	// If the peer's secret was revoked, the handshake of its next connection reports that.
 	w.Header().Set("Connection", "close")
-	return web.Errorf(web.ErrForbidden,
+	return errkind.Errorf(errkind.ErrForbidden,
 		"Paths under %s are restricted to nodes that authenticate with the cluster secret.", web.PeerPath)
 }
 
@@ -259,13 +261,13 @@ func (s *Server) failPeer(w *web.Response, r *http.Request, update []byte, err e
 // request is for another node or uses an unknown protocol.
 func (s *Server) parseSender(h http.Header) (membership.Hello, error) {
 	if theirs := h.Get(headerProtocol); theirs != protocol {
-		return membership.Hello{}, web.Errorf(web.ErrProtocol,
+		return membership.Hello{}, errkind.Errorf(errkind.ErrProtocol,
 			"this node uses protocol %s, the requesting node %s", protocol, web.Truncate(theirs))
 	}
 	// Check the receiver first. Addresses are reused, and this node must not acknowledge a write
 	// that is meant for another node.
 	if to := h.Get(headerTo); to != s.Self {
-		return membership.Hello{}, web.Errorf(web.ErrMisdirected, "this is node %s, not %s", s.Self, web.Truncate(to))
+		return membership.Hello{}, errkind.Errorf(errkind.ErrMisdirected, "this is node %s, not %s", s.Self, web.Truncate(to))
 	}
 	return parseHello(h)
 }
@@ -292,7 +294,7 @@ func (s *Server) openPull(_ context.Context, from membership.Hello, r pullReques
 func (s *Server) handleMembership(ctx context.Context, from membership.Hello, message []byte) ([]byte, error) {
 	resp, err := s.Roster.HandleMessage(ctx, from, message)
 	if errors.Is(err, membership.ErrBadMessage) {
-		err = fmt.Errorf("%w: %w", web.ErrBadMessage, err)
+		err = fmt.Errorf("%w: %w", errkind.ErrBadMessage, err)
 	}
 	return resp, err
 }

@@ -17,6 +17,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -104,12 +107,12 @@ func (s *Server) servePipeline(w *web.Response, r *http.Request) error {
 		return err
 	}
 	if !strings.EqualFold(r.Header.Get("Connection"), "Upgrade") || r.Header.Get("Upgrade") != pipelineName {
-		return web.Errorf(web.ErrBadHeader,
+		return errkind.Errorf(errkind.ErrBadHeader,
 			"This path requires the headers Connection: Upgrade and Upgrade: %s.", pipelineName)
 	}
 	conn, buffered, err := w.Hijack()
 	if err != nil {
-		return web.Errorf(web.ErrUnsupported, "This connection cannot be upgraded.")
+		return errkind.Errorf(errkind.ErrUnsupported, "This connection cannot be upgraded.")
 	}
 	defer conn.Close()
 	if !s.pipelines.addConn(conn) {
@@ -159,7 +162,7 @@ func (p *servedPipeline) serve(reader *bufio.Reader) {
 		q, err := p.readRequest(reader)
 		if err != nil {
 			switch {
-			case errors.Is(err, web.ErrBadMessage):
+			case errors.Is(err, errkind.ErrBadMessage):
 				p.Log.Warn("pipeline from another node closed", "node", p.from.ID, "error", err)
 			case !errors.Is(err, os.ErrDeadlineExceeded):
 				// The client is gone. Close now, because the workers may be stuck on a hung disk.
@@ -216,14 +219,14 @@ func (p *servedPipeline) readRequest(r *bufio.Reader) (q requestFrame, err error
 	q.tag = binary.BigEndian.Uint64(head[4:])
 	length := int64(binary.BigEndian.Uint32(head[:])) - 8
 	if length < 0 || length > maxFrame {
-		return q, web.Errorf(web.ErrBadMessage, "request of %d bytes", length)
+		return q, errkind.Errorf(errkind.ErrBadMessage, "request of %d bytes", length)
 	}
 	if int64(r.Buffered()) < length {
-		if err := p.pipelines.setReadDeadline(p.conn, time.Now().Add(web.ProgressTime)); err != nil {
+		if err := p.pipelines.setReadDeadline(p.conn, time.Now().Add(clientconn.ProgressTime)); err != nil {
 			return q, err
 		}
 	}
-	if length > web.SmallBody {
+	if length > backpressure.SmallBody {
 		q.err = p.Between.Acquire(p.r.Context(), length)
 		if q.err != nil {
 			// Decode only the op and the stamp, which the error response needs.
@@ -286,8 +289,8 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 		if panicked := recover(); panicked != nil {
 			p.Log.Error("panic in handler", "panic", panicked, "op", q.op, "stack", string(debug.Stack()))
 			status = http.StatusInternalServerError
-			body = encodeError(web.ErrInternal, nil)
-			err = web.ErrInternal
+			body = encodeError(errkind.ErrInternal, nil)
+			err = errkind.ErrInternal
 		}
 	}()
 	ctx := p.r.Context()
@@ -299,7 +302,7 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 	known = known && (q.op == opWrite.op || q.op == opLookup.op || q.op == opPromise.op)
 	err = q.err
 	if err == nil && !known {
-		err = web.Errorf(web.ErrBadMessage, "unknown operation %.16q", q.op)
+		err = errkind.Errorf(errkind.ErrBadMessage, "unknown operation %.16q", q.op)
 	}
 	if err == nil {
 		body, err = h.respond(ctx, p.from, q.body)

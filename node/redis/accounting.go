@@ -6,11 +6,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/slowlog"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -55,7 +55,7 @@ func (s *session) account(c *call, reply resp.Reply) {
 			s.addToSlowLog(c)
 		}
 	}
-	if reply.IsFailure || c.trace.Took > web.SlowRequest || s.isDebug {
+	if reply.IsFailure || c.trace.Took > requestlog.SlowRequest || s.isDebug {
 		s.logCommand(c, reply)
 	}
 }
@@ -124,13 +124,13 @@ func (s *session) logCommand(c *call, reply resp.Reply) {
 	level := hclog.Debug
 	switch {
 	case reply.IsFailure && s.server.failedLines.Allow(time.Now()),
-		c.trace.Took > web.SlowRequest && isTimed(c.cmd) && s.server.slowLines.Allow(time.Now()):
+		c.trace.Took > requestlog.SlowRequest && isTimed(c.cmd) && s.server.slowLines.Allow(time.Now()):
 		level = hclog.Warn
 	case !s.isDebug:
 		return
 	}
 	fields := []any{"command", c.name, "duration", c.trace.Took, "db", c.database, "client", s.client.Addr}
-	fields = web.AppendTokenName(fields, s.client.Grant)
+	fields = requestlog.AppendTokenName(fields, s.client.Grant)
 	if s.client.Name != "" {
 		fields = append(fields, "client_name", s.client.Name)
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -61,7 +61,7 @@ func TestExecAbortsAfterRejectedWatch(t *testing.T) {
 func TestTTLStartsWhenTheWriteIsApplied(t *testing.T) {
 	c := newCluster()
 	var waited atomic.Int64
-	var limits web.Limits
+	var limits backpressure.Limits
 	n := c.start(t, func(config *Config) {
 		limits = config.Limits
 		config.Now = func() (time.Time, bool) { return time.Now().Add(time.Duration(waited.Load())), true }

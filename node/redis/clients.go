@@ -7,11 +7,11 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/slowlog"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // presence is the part of a session's state that changes often and that other goroutines read.
@@ -121,7 +121,7 @@ func (a activity) Kill(ids []int64) (killed int) {
 	}
 	if killed > 0 {
 		fields := []any{"clients", killed, "address", self.client.Addr}
-		server.config.EventLog.Info("redis clients killed", web.AppendTokenName(fields, self.client.Grant)...)
+		server.config.EventLog.Info("redis clients killed", requestlog.AppendTokenName(fields, self.client.Grant)...)
 	}
 	return killed
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -46,7 +46,7 @@ func TestCollectionsAreStoredAsJSON(t *testing.T) {
 	client.want("scan 0 type HASH", `["0" ["h"]]`, "scan 0 type string", `["0" []]`, "scan 0 type stream", `["0" []]`)
 
 	client.want("set s x keepttl", "OK", "lpop l 2", `["a" "a"]`, "exists l", "0")
-	c.wantRecord(t, "s", web.PlainText, "x")
+	c.wantRecord(t, "s", wire.PlainText, "x")
 	client.want("set s y", "OK", "del s", "1", "sadd s a", "1") // one blind write
 	c.wantRecord(t, "s", "application/json; redis=set", `["a"]`)
 }

@@ -2,7 +2,7 @@
 // keys. The package is internal to a node and may change with it.
 //
 //	server := redis.New(config)
-//	served := web.NewServer(mux, logger).Start(web.SplitHTTP(listener, server.Serve))
+//	served := web.NewServer(mux, logger).Start(clientconn.SplitHTTP(listener, server.Serve))
 //
 // # Structure
 //

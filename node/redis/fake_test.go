@@ -19,9 +19,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -255,8 +256,8 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 	config := Config{
 		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Store: c,
 		Now: func() (time.Time, bool) { return time.Now(), true }, ToWall: toWall, FromWall: func(wall int64) int64 { return 2*wall - toWall(wall) }, Ready: func() error { return nil }, Members: func() int { return 3 }, MaxValue: 1 << 20,
-		Limits: web.Limits{
-			Reads: web.NewRequestLimiter(512, 64<<20), Writes: web.NewRequestLimiter(512, 64<<20), Requests: web.NewLimiter(64 << 20), Responses: web.NewLimiter(64 << 20),
+		Limits: backpressure.Limits{
+			Reads: backpressure.NewRequestLimiter(512, 64<<20), Writes: backpressure.NewRequestLimiter(512, 64<<20), Requests: backpressure.NewLimiter(64 << 20), Responses: backpressure.NewLimiter(64 << 20),
 		},
 		OnOverload: func() {}, Metrics: m.NewCommands([]string{"get", "set"}), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
 	}
@@ -279,14 +280,14 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 			if err != nil {
 				return
 			}
-			n.Serve(&web.Conn{Conn: accepted})
+			n.Serve(&clientconn.Conn{Conn: accepted})
 		}
 	}()
 	t.Cleanup(func() {
 		_ = n.listener.Close()
 		n.Close()
 		n.running.Wait()
-		for name, l := range map[string]*web.Limiter{"reads": config.Limits.Reads, "writes": config.Limits.Writes, "requests": config.Limits.Requests, "responses": config.Limits.Responses} {
+		for name, l := range map[string]*backpressure.Limiter{"reads": config.Limits.Reads, "writes": config.Limits.Writes, "requests": config.Limits.Requests, "responses": config.Limits.Responses} {
 			if err := l.Acquire(context.Background(), 64<<20); err != nil {
 				t.Errorf("%s: not fully released: %v", name, err)
 			}

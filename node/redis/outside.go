@@ -3,12 +3,12 @@ package redis
 import (
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // ServeOutside serves a connection to a node that is in no cluster, for example while it loads its data.
@@ -16,7 +16,7 @@ import (
 //
 // Some libraries treat an error from a Sentinel as final instead of trying the next one. SENTINEL
 // therefore gets no reply, and an AUTH before it succeeds if the token is valid.
-func ServeOutside(c *web.Conn, err error, lookupToken func(text string) token.Grant) {
+func ServeOutside(c *clientconn.Conn, err error, lookupToken func(text string) token.Grant) {
 	go func() { // ends after lateLifetime and the time for the client to disconnect
 		_ = c.SetReadDeadline(time.Now().Add(lateLifetime)) // fails only on a closed connection
 		in := resp.NewReader(c, resp.Limits{Value: resp.SmallWord, Command: resp.SmallWord})

@@ -9,9 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/seed"
 )
@@ -150,7 +151,7 @@ func TestSplitPipelineIsNotRetryable(t *testing.T) {
 			return nil
 		}
 		client.send("incr b")
-		return web.ErrOverloaded
+		return errkind.ErrOverloaded
 	})
 	client.send("incr none")
 	if first, second := client.reply(), client.reply(); !strings.HasPrefix(first, "-ERR this command had no effect") || second != "1" {
@@ -309,7 +310,7 @@ func TestValuesKeepTheirTypeWhileTheyAreTheSame(t *testing.T) {
 		t.Fatal(err)
 	}
 	client := c.start(t, nil).dial()
-	for _, row := range [][3]string{{"expire a 100", "1", "application/json"}, {"append a x", "3", web.PlainText}, {`set a "\xff"`, "OK", "application/octet-stream"}} {
+	for _, row := range [][3]string{{"expire a 100", "1", "application/json"}, {"append a x", "3", wire.PlainText}, {`set a "\xff"`, "OK", "application/octet-stream"}} {
 		client.want(row[0], row[1])
 		if got := c.records["a"].ContentType; got != row[2] {
 			t.Errorf("after %s: got %s, want %s", row[0], got, row[2])

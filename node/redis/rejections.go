@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 )
 
 const (
@@ -57,7 +57,7 @@ func (l *rejectionLog) record(name string, reply resp.Reply, from *command.Clien
 			"command", name, "code", incompatibilities[i], "count", count,
 			"client", from.Addr, "client_name", from.Name, "library", from.Library, "db", from.Database,
 		}
-		l.log.Warn("redis command rejected", web.AppendTokenName(fields, from.Grant)...)
+		l.log.Warn("redis command rejected", requestlog.AppendTokenName(fields, from.Grant)...)
 	}
 }
 

@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/sentinel"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -151,7 +152,7 @@ func TestStartingNodeSendsSentinelClientsElsewhere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ServeOutside(&web.Conn{Conn: accepted}, web.ErrStarting, lookupToken)
+		ServeOutside(&clientconn.Conn{Conn: accepted}, errkind.ErrStarting, lookupToken)
 		client.send(lines)
 		for _, want := range replies {
 			if got := client.reply(); !strings.HasPrefix(got, want) {

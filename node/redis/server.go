@@ -10,6 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
@@ -21,7 +24,6 @@ import (
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/script"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // minCommandLimit limits the size of a command or transaction, unless values may be larger. It is enough
@@ -79,7 +81,7 @@ type Config struct {
 	// PlainKeys restricts keys to letters and digits.
 	PlainKeys bool
 	// Limits are shared with HTTP requests. OnOverload is called whenever they reject a command.
-	Limits     web.Limits
+	Limits     backpressure.Limits
 	OnOverload func()
 	Metrics    *metrics.Commands
 	Log        hclog.Logger
@@ -94,7 +96,7 @@ type Server struct {
 
 	config     Config
 	views      access.Views[*view]
-	decoding   *web.Limiter // the memory for decoded collections
+	decoding   *backpressure.Limiter // the memory for decoded collections
 	scripts    *script.Engine
 	rejections rejectionLog
 	watcher    masterWatcher
@@ -102,7 +104,7 @@ type Server struct {
 	slowLog    *slowlog.Log
 	blocked    atomic.Int64 // sessions in WAIT or WAITAOF
 
-	failedLines, slowLines web.LineLimiter
+	failedLines, slowLines requestlog.LineLimiter
 
 	mu       sync.Mutex // guards the fields below
 	lastID   int64
@@ -117,7 +119,7 @@ func New(config Config) *Server {
 	s := &Server{
 		Metrics:    config.Metrics,
 		config:     config,
-		decoding:   web.NewLimiter(config.Limits.Responses.Size() / 2),
+		decoding:   backpressure.NewLimiter(config.Limits.Responses.Size() / 2),
 		scripts:    script.New(script.Config{Log: config.Log}),
 		rejections: rejectionLog{log: config.Log},
 		watcher:    masterWatcher{config: &config.Sentinel, subscribers: make(map[*session]*subscriber)},
@@ -152,7 +154,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 	}
 }
 
-func (s *Server) limit(l *web.Limiter) admission.Limit {
+func (s *Server) limit(l *backpressure.Limiter) admission.Limit {
 	return admission.Limit{Limiter: l, OnOverload: s.config.OnOverload}
 }
 
@@ -167,10 +169,10 @@ func (s *Server) grantOf(text string) token.Grant {
 func (s *Server) maxCommand() int64 { return max(minCommandLimit, 2*s.config.MaxValue) }
 
 // Refuse replies with err, whatever the client has requested, and closes c. It does not block.
-func Refuse(c *web.Conn, err error) { transport.Refuse(c, errreply.ForRead(err)) }
+func Refuse(c *clientconn.Conn, err error) { transport.Refuse(c, errreply.ForRead(err)) }
 
 // Serve serves c in a new goroutine, and closes it when the connection ends.
-func (s *Server) Serve(c *web.Conn) {
+func (s *Server) Serve(c *clientconn.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {

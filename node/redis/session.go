@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -54,7 +54,7 @@ type session struct {
 	cancel   context.CancelFunc
 }
 
-func newSession(server *Server, raw *web.Conn, id int64) *session {
+func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	requests := server.limit(server.config.Limits.Requests)
 	limits := resp.Limits{Value: max(server.config.MaxValue, keyspace.MaxName), Command: server.maxCommand()}
 	grant := server.grantOf("")

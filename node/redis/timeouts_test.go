@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
 )
 
 func TestAbandonedTransactionReleasesItsMemory(t *testing.T) {
@@ -18,8 +19,8 @@ func TestAbandonedTransactionReleasesItsMemory(t *testing.T) {
 	large.want("multi", "OK", "set a "+strings.Repeat("x", 60_000), "QUEUED")
 	began := time.Now()
 	large.wantEnd()
-	if took := time.Since(began); took < web.ProgressTime-time.Second {
-		t.Errorf("it ended after %v, want %v", took, web.ProgressTime)
+	if took := time.Since(began); took < clientconn.ProgressTime-time.Second {
+		t.Errorf("it ended after %v, want %v", took, clientconn.ProgressTime)
 	}
 	small.want("exec", "[1]")
 }
@@ -27,10 +28,10 @@ func TestAbandonedTransactionReleasesItsMemory(t *testing.T) {
 func TestSharedLimitsApply(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
-	var limits web.Limits
+	var limits backpressure.Limits
 	client := c.start(t, func(c *Config) { limits = c.Limits }).dial()
 	client.want("set a "+strings.Repeat("x", 60_000), "OK")
-	for limit, sent := range map[*web.Limiter]string{limits.Requests: "*3\r\n$3\r\nset\r\n$1\r\na\r\n$50000\r\n" + strings.Repeat("y", 50_000), limits.Responses: "get a", limits.Reads: "get a", limits.Writes: "incr b"} {
+	for limit, sent := range map[*backpressure.Limiter]string{limits.Requests: "*3\r\n$3\r\nset\r\n$1\r\na\r\n$50000\r\n" + strings.Repeat("y", 50_000), limits.Responses: "get a", limits.Reads: "get a", limits.Writes: "incr b"} {
 		if err := limit.Acquire(t.Context(), 64<<20); err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/test/seed"
 )
@@ -56,8 +56,8 @@ func TestOversizedValueIsRejectedWithoutDisconnect(t *testing.T) {
 func TestALargeCommandDoesNotWaitForItsOwnMemory(t *testing.T) {
 	t.Parallel()
 	client := newCluster().start(t, func(c *Config) {
-		c.Limits.Requests = web.NewLimiter(512 << 10)
-		c.Limits.Requests.Downstream = web.NewLimiter(1)
+		c.Limits.Requests = backpressure.NewLimiter(512 << 10)
+		c.Limits.Requests.Downstream = backpressure.NewLimiter(1)
 	}).dial()
 	value := strings.Repeat("x", 60_000)
 	client.want("set a "+value+" ex 60", "OK")
@@ -69,7 +69,7 @@ func TestMutedRepliesTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	refused := 0
 	client := newCluster().start(t, func(c *Config) {
-		c.Limits.Responses, c.OnOverload = web.NewLimiter(4<<20), func() { refused++ }
+		c.Limits.Responses, c.OnOverload = backpressure.NewLimiter(4<<20), func() { refused++ }
 	}).dial()
 	client.want("set a "+strings.Repeat("x", 60_000), "OK")
 	client.send("client reply off")

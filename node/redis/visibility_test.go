@@ -12,11 +12,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -270,7 +270,7 @@ func TestFailedCommandsAreLoggedWithoutKeysOrValues(t *testing.T) {
 
 // newIdleSession returns a session that no goroutine serves.
 func newIdleSession(n *node) *session {
-	return newSession(n.Server, &web.Conn{Conn: n.dial().Conn}, 0)
+	return newSession(n.Server, &clientconn.Conn{Conn: n.dial().Conn}, 0)
 }
 
 func TestSlowCommandsAreLoggedAtALimitedRate(t *testing.T) {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -8,14 +9,13 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
 const (
-	// ProgressTime is how long a client may take for the next ProgressBytes of a body, or for the
-	// rest of it: 6.4 KiB a second, which the slowest line manages. A limit on pauses alone would
-	// let a client hold a connection for hours with a byte every few seconds.
-	ProgressTime  = 10 * time.Second
-	ProgressBytes = 64 << 10
 	// drainBytes limits how much of a refused body is read, drainTime how long its client may take
 	// for the next ProgressBytes. That is enough to finish sending and read the answer, even if
 	// thousands do so at a time, and too little to keep the node busy.
@@ -24,10 +24,7 @@ const (
 	// maxWaitForBody is how long a client waits for memory that sent "Expect: 100-continue". After
 	// a second curl and Go send the body all the same (CURLOPT_EXPECT_100_TIMEOUT_MS,
 	// http.DefaultTransport).
-	maxWaitForBody = maxWait * 3 / 4
-	// SmallBody is the largest body that needs no reservation, and how much is allocated before
-	// the first byte of a larger one has arrived.
-	SmallBody = 16 << 10
+	maxWaitForBody = backpressure.MaxWait * 3 / 4
 )
 
 // Body reads the whole body of r, at most limit bytes. The caller owns the result. A body above
@@ -36,9 +33,9 @@ const (
 // Errors: errLengthRequired if r does not say how long its body is. ErrTooLarge if it is longer
 // than limit; if Content-Length says so, nothing is read. ErrBadHeader if it ended early.
 // ErrTimeout if the client was slower than ProgressTime allows. ErrOverloaded if l has no memory.
-func (w *Response) Body(r *http.Request, limit int64, l *Limiter) ([]byte, error) {
+func (w *Response) Body(r *http.Request, limit int64, l *backpressure.Limiter) ([]byte, error) {
 	tooLarge := func() error {
-		return Errorf(ErrTooLarge, "The body exceeds this node's limit of %d bytes.", limit)
+		return errkind.Errorf(errkind.ErrTooLarge, "The body exceeds this node's limit of %d bytes.", limit)
 	}
 	if read, ok := r.Body.(readBody); ok {
 		if int64(len(read.data)) > limit {
@@ -47,12 +44,12 @@ func (w *Response) Body(r *http.Request, limit int64, l *Limiter) ([]byte, error
 		return read.data, nil
 	}
 	if r.ContentLength == 0 && r.Header.Get("Content-Length") == "" {
-		return nil, Errorf(errLengthRequired, "Send a Content-Length header or use chunked encoding. For an empty value, send Content-Length: 0.")
+		return nil, errkind.Errorf(errkind.ErrLengthRequired, "Send a Content-Length header or use chunked encoding. For an empty value, send Content-Length: 0.")
 	}
-	w.conn.setWaiting(time.Now())
-	defer w.conn.setWorking()
+	w.conn.SetWaiting(time.Now())
+	defer w.conn.SetWorking()
 	reserve := func(n int64) error { return w.ReserveMemory(r.Context(), l, n) }
-	if r.ContentLength > SmallBody && r.ContentLength <= limit && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
+	if r.ContentLength > backpressure.SmallBody && r.ContentLength <= limit && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
 		// The first Read makes net/http ask for the body, so the memory comes before.
 		w.MaxWait = maxWaitForBody
 		if err := reserve(r.ContentLength); err != nil {
@@ -67,21 +64,21 @@ func (w *Response) Body(r *http.Request, limit int64, l *Limiter) ([]byte, error
 		// request.
 		w.clearReadDeadline()
 		return body, w.checkAbandoned(r) // a disconnect shows only after the end of the body
-	case errors.Is(err, ErrOverloaded):
+	case errors.Is(err, errkind.ErrOverloaded):
 		return nil, err
-	case errors.Is(err, ErrTooLarge):
+	case errors.Is(err, errkind.ErrTooLarge):
 		return nil, tooLarge()
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, Errorf(ErrTimeout, "The upload timed out: neither %d more bytes nor the end of the body arrived within %v. Nothing was written.", ProgressBytes, ProgressTime)
+		return nil, errkind.Errorf(errkind.ErrTimeout, "The upload timed out: neither %d more bytes nor the end of the body arrived within %v. Nothing was written.", clientconn.ProgressBytes, clientconn.ProgressTime)
 	default:
-		return nil, Errorf(ErrBadHeader, "The body is shorter than its Content-Length, or its chunked encoding is invalid. Nothing was written.")
+		return nil, errkind.Errorf(errkind.ErrBadHeader, "The body is shorter than its Content-Length, or its chunked encoding is invalid. Nothing was written.")
 	}
 }
 
 // reservation is memory acquired from a Limiter. The zero value is none.
 type reservation struct {
 	bytes int64
-	from  *Limiter
+	from  *backpressure.Limiter
 }
 
 // release gives the memory back. Further calls do nothing.
@@ -95,15 +92,15 @@ func (m *reservation) release() {
 // ReserveMemory acquires n bytes from l until the request is answered. It does nothing for
 // SmallBody or less, nor for a request that has a reservation already: the memory of its body is
 // free again when the answer needs some.
-func (w *Response) ReserveMemory(ctx context.Context, l *Limiter, n int64) error {
-	if n <= SmallBody || w.memory.from != nil {
+func (w *Response) ReserveMemory(ctx context.Context, l *backpressure.Limiter, n int64) error {
+	if n <= backpressure.SmallBody || w.memory.from != nil {
 		return nil
 	}
 	if err := w.acquire(ctx, l, n); err != nil {
 		return err
 	}
 	w.memory = reservation{n, l}
-	w.MaxWait = max(w.MaxWait, 2*maxWait) // refusing it later would waste what has been sent
+	w.MaxWait = max(w.MaxWait, 2*backpressure.MaxWait) // refusing it later would waste what has been sent
 	return nil
 }
 
@@ -115,18 +112,18 @@ func (w *Response) ReserveMemory(ctx context.Context, l *Limiter, n int64) error
 // nil, with the most that it may need. An error of reserve is returned as it is.
 func ReadBounded(src io.Reader, size, limit int64, reserve func(int64) error) ([]byte, error) {
 	if size > limit {
-		return nil, ErrTooLarge
+		return nil, errkind.ErrTooLarge
 	}
 	start := int64(512)
 	most := limit
 	if size >= 0 {
-		start = min(size, SmallBody)
+		start = min(size, backpressure.SmallBody)
 		most = size
 	}
 	b := make([]byte, 0, start)
 	for int64(len(b)) != size {
 		if len(b) == cap(b) {
-			if reserve != nil && len(b) >= SmallBody {
+			if reserve != nil && len(b) >= backpressure.SmallBody {
 				if err := reserve(most); err != nil {
 					return nil, err
 				}
@@ -137,7 +134,7 @@ func ReadBounded(src io.Reader, size, limit int64, reserve func(int64) error) ([
 		n, err := src.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]
 		if int64(len(b)) > limit {
-			return nil, ErrTooLarge
+			return nil, errkind.ErrTooLarge
 		}
 		if err == io.EOF && size < 0 {
 			return b, nil
@@ -168,11 +165,11 @@ func growBuffer(b []byte, size int64) []byte {
 // end was reached.
 func (w *Response) drainBody(body io.Reader) bool {
 	control := http.NewResponseController(w.ResponseWriter)
-	for left := int64(drainBytes); left > 0; left -= ProgressBytes {
+	for left := int64(drainBytes); left > 0; left -= clientconn.ProgressBytes {
 		if control.SetReadDeadline(time.Now().Add(drainTime)) != nil {
 			return false
 		}
-		if _, err := io.CopyN(io.Discard, body, ProgressBytes); err != nil {
+		if _, err := io.CopyN(io.Discard, body, clientconn.ProgressBytes); err != nil {
 			// A client that sent "Expect: 100-continue" may have left without sending the body. Any
 			// other error means that the client is too slow; it has had its answer.
 			return err == io.EOF || err == io.ErrUnexpectedEOF
@@ -184,9 +181,23 @@ func (w *Response) drainBody(body io.Reader) bool {
 // extendReadDeadline gives the client ProgressTime from now on. It can fail only without a
 // connection, as in tests of handlers.
 func (w *Response) extendReadDeadline() {
-	_ = http.NewResponseController(w.ResponseWriter).SetReadDeadline(time.Now().Add(ProgressTime))
+	_ = http.NewResponseController(w.ResponseWriter).SetReadDeadline(time.Now().Add(clientconn.ProgressTime))
 }
 
 func (w *Response) clearReadDeadline() {
 	_ = http.NewResponseController(w.ResponseWriter).SetReadDeadline(time.Time{}) // as above
+}
+
+// acquire is l.Acquire with the time that this request may wait.
+func (w *Response) acquire(ctx context.Context, l *backpressure.Limiter, n int64) error {
+	return l.AcquireWithin(ctx, n, cmp.Or(w.MaxWait, backpressure.MaxWait))
+}
+
+// WithLimit calls do once l admits a request with a value of so many bytes.
+func (w *Response) WithLimit(ctx context.Context, l *backpressure.Limiter, value int64, do func() error) error {
+	if err := w.acquire(ctx, l, value); err != nil {
+		return err
+	}
+	defer l.Release(value)
+	return do()
 }

@@ -14,6 +14,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web/webtest"
 )
 
@@ -226,7 +229,7 @@ func TestReadBoundedReadsAllOrNothing(t *testing.T) {
 		got, err := ReadBounded(src, size, limit, nil)
 		switch {
 		case size > limit || size < 0 && int64(len(content)) > limit:
-			if !errors.Is(err, ErrTooLarge) {
+			if !errors.Is(err, errkind.ErrTooLarge) {
 				t.Fatalf("%d bytes, size %d, limit %d: got %v, want ErrTooLarge", len(content), size, limit, err)
 			}
 		case size > int64(len(content)):
@@ -254,7 +257,7 @@ func TestReadBoundedTrustsNoLengthWithMemory(t *testing.T) {
 		if _, err := ReadBounded(src, size, 1<<30, nil); !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Fatalf("got %v, want unexpected EOF", err)
 		}
-		if largest > 3*arrived+SmallBody {
+		if largest > 3*arrived+backpressure.SmallBody {
 			t.Errorf("size %d: %d bytes waited for while %d had arrived", size, largest, arrived)
 		}
 	}
@@ -277,12 +280,12 @@ func TestABodyThatMakesProgressGetsMoreTimeAndOneThatTricklesDoesNot(t *testing.
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.RequestURI, r.ContentLength = "/foo", 3*ProgressBytes+1
+	r.RequestURI, r.ContentLength = "/foo", 3*clientconn.ProgressBytes+1
 	var w *deadlineWriter
-	for _, atOnce := range []int{ProgressBytes, ProgressBytes / 8, 1} {
+	for _, atOnce := range []int{clientconn.ProgressBytes, clientconn.ProgressBytes / 8, 1} {
 		deadlines = nil
 		w = &deadlineWriter{header: http.Header{}, deadlines: &deadlines}
-		slow := strings.NewReader(strings.Repeat("x", 3*ProgressBytes+1))
+		slow := strings.NewReader(strings.Repeat("x", 3*clientconn.ProgressBytes+1))
 		r.Body = io.NopCloser(readerFunc(func(p []byte) (int, error) { return slow.Read(p[:min(len(p), atOnce)]) }))
 		site.ServeHTTP(w, r)
 		// The first, and one after each 64 KiB; what comes in larger pieces may need one less.

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/clientconn"
 )
 
 // defaultStallTimeout is how long a client may take nothing of a stream or a backup.
@@ -43,7 +45,7 @@ func (b *BodyWriter) Write(data []byte) (written int, err error) {
 			break
 		}
 		var n int
-		n, b.Err = b.w.Write(data[written:min(len(data), written+writeChunk)])
+		n, b.Err = b.w.Write(data[written:min(len(data), written+clientconn.WriteChunk)])
 		written += n
 	}
 	return written, b.Err
@@ -78,10 +80,10 @@ func (b *BodyReader) ClearDeadline() { b.w.clearReadDeadline() }
 
 // Read implements io.Reader.
 func (b *BodyReader) Read(p []byte) (int, error) {
-	if b.isExpired || b.arrived >= ProgressBytes {
+	if b.isExpired || b.arrived >= clientconn.ProgressBytes {
 		b.w.extendReadDeadline()
 		if b.isWaiting {
-			b.w.conn.setWaiting(time.Now())
+			b.w.conn.SetWaiting(time.Now())
 		}
 		b.isExpired = false
 		b.arrived = 0

@@ -9,7 +9,7 @@
 //			return w.Send(http.StatusOK, web.PlainText, []byte("healthy\n"))
 //		}, http.MethodGet)
 //	})
-//	served := web.NewServer(mux, logger).Start(web.NewConnLimiter().Listen(listener, nil, logger))
+//	served := web.NewServer(mux, logger).Start(clientconn.NewLimiter().Listen(listener, nil, logger))
 //
 // [SplitHTTP] hands off connections that speak another protocol. The connection limits still apply
 // to them.

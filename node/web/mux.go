@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/replication"
@@ -58,7 +60,7 @@ type Mux struct {
 	Requests *metrics.HTTP
 	// Refused is how many requests ended with ErrOverloaded.
 	Refused   atomic.Uint64
-	slowLines LineLimiter
+	slowLines requestlog.LineLimiter
 }
 
 // NewMux returns a Mux with the routes of several packages, each of which registers its own. The
@@ -89,9 +91,9 @@ func NewMux(config Config, routes ...func(HandleFunc)) *Mux {
 
 func notFound(_ *http.Request, allow string) error {
 	if allow == "" {
-		return Errorf(ErrNoResource, "This path does not exist.")
+		return errkind.Errorf(errkind.ErrNoResource, "This path does not exist.")
 	}
-	return Errorf(ErrMethod, "This path allows %s.", allow)
+	return errkind.Errorf(errkind.ErrMethod, "This path allows %s.", allow)
 }
 
 // ServeHTTP implements http.Handler.
@@ -110,8 +112,8 @@ func (m *Mux) Respond(rw http.ResponseWriter, r *http.Request, h Handler) {
 	w.Set("Snakes-Node", m.Name())
 	// Otherwise caches may serve an answer with Last-Modified again without asking.
 	w.Set("Cache-Control", "no-cache")
-	w.conn, _ = r.Context().Value(serverConnKey{}).(*serverConn)
-	if (m.Drained() || w.conn.isAboveLimit()) && !IsPeer(r) {
+	w.conn = connOf(r)
+	if (m.Drained() || w.conn.IsAboveLimit()) && !IsPeer(r) {
 		w.Set("Connection", "close") // load balancers open the next connection at another node
 	}
 	if m.AllowOrigin != nil && m.AllowOrigin(w, r) {
@@ -124,8 +126,8 @@ func (m *Mux) Respond(rw http.ResponseWriter, r *http.Request, h Handler) {
 
 // serveRequest has the handler of its route answer r, if r may pass.
 func (m *Mux) serveRequest(w *Response, r *http.Request) error {
-	if w.conn.isAboveLimit() && !IsVital(r) {
-		return Errorf(ErrOverloaded, "This node has reached its connection limit. Retry later or on another member.")
+	if w.conn.IsAboveLimit() && !IsVital(r) {
+		return errkind.Errorf(errkind.ErrOverloaded, "This node has reached its connection limit. Retry later or on another member.")
 	}
 	if m.Guard != nil {
 		if err := m.Guard(w, r); err != nil {
@@ -144,7 +146,7 @@ func (w *Response) checkAbandoned(r *http.Request) error {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions || IsPeer(r) {
 		return nil
 	}
-	return w.conn.checkAbandoned()
+	return w.conn.CheckAbandoned()
 }
 
 // finishRequest releases what the request has reserved, turns a panic into an answer, and logs the
@@ -161,28 +163,27 @@ func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 		if w.status != 0 {
 			panic(http.ErrAbortHandler) // the client must not take half an answer for the whole
 		}
-		m.sendError(w, r, ErrInternal)
+		m.sendError(w, r, errkind.ErrInternal)
 	}
 }
 
 // sendError answers r with the problem for err. Nothing may have been written to w before.
 func (m *Mux) sendError(w *Response, r *http.Request, err error) {
-	k := kindOf(err)
 	w.Err = err
-	w.Quiet = r.Context().Err() != nil || IsExpected(err) // the client may have left
-	if errors.Is(err, ErrOverloaded) {
+	w.Quiet = r.Context().Err() != nil || errkind.IsExpected(err) // the client may have left
+	if errors.Is(err, errkind.ErrOverloaded) {
 		m.CountOverload()
 	}
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		w.SetAcks(e.Receipt)
 	}
-	if IsRetryable(err, r.Method != http.MethodGet && r.Method != http.MethodHead) {
+	if errkind.IsRetryable(err, r.Method != http.MethodGet && r.Method != http.MethodHead) {
 		w.Header().Set("Retry-After", "1")
 	}
-	if errors.Is(err, ErrPlain) {
+	if errors.Is(err, errkind.ErrPlainHTTP) {
 		// The client has the wrong scheme and expects no JSON. It gets the text of net/http.
 		w.Header().Set("Connection", "close")
-		w.SendEarly(r, k.status, PlainText, []byte(k.detail+"\n"))
+		w.SendEarly(r, Status(err), PlainText, []byte(errkind.Detail(err)+"\n"))
 		return
 	}
 	p := newProblem(err, r.Method)
@@ -191,14 +192,7 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	if m.RenderError != nil && m.RenderError(w, r, p) {
 		return
 	}
-	w.SendEarly(r, k.status, "application/problem+json", EncodeLine(p))
-}
-
-// IsExpected reports whether err needs no warning in the log, whatever its status: the client has reached
-// its size limit, or the node is starting or stopping. Overload is logged by CountOverload, because a
-// line for each request would add to the load.
-func IsExpected(err error) bool {
-	return errors.Is(err, ErrQuota) || errors.Is(err, replication.ErrClosed) || errors.Is(err, ErrStarting) || errors.Is(err, ErrOverloaded)
+	w.SendEarly(r, p.Status, "application/problem+json", EncodeLine(p))
 }
 
 // CountOverload counts a request that was refused with ErrOverloaded, in whatever protocol it came.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/web/webtest"
 	"github.com/protocol7/snakes/replication"
@@ -131,22 +132,6 @@ func TestHeadersBeyondTheLimitAreRefused(t *testing.T) {
 	}
 }
 
-func TestFewLinesASecondSayThatRequestsAreSlow(t *testing.T) {
-	var r LineLimiter
-	at := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
-	for second := range 3 {
-		admitted := 0
-		for range 1000 {
-			if r.Allow(at.Add(time.Duration(second) * time.Second)) {
-				admitted++
-			}
-		}
-		if admitted != maxSlowLines {
-			t.Errorf("second %d: %d lines, want %d", second, admitted, maxSlowLines)
-		}
-	}
-}
-
 func TestSlowRequestsAreWarnedOf(t *testing.T) {
 	out, log := webtest.Log(hclog.Info)
 	site := new(shelf).site(Config{Log: log})
@@ -154,7 +139,7 @@ func TestSlowRequestsAreWarnedOf(t *testing.T) {
 		took  time.Duration
 		quiet bool
 		want  int
-	}{{SlowRequest + time.Second, false, 1}, {SlowRequest + time.Second, true, 0}, {SlowRequest / 2, false, 0}} {
+	}{{requestlog.SlowRequest + time.Second, false, 1}, {requestlog.SlowRequest + time.Second, true, 0}, {requestlog.SlowRequest / 2, false, 0}} {
 		site.logRequest(&Response{status: 200, Quiet: row.quiet}, httptest.NewRequest("GET", "/foo", nil), time.Now().Add(-row.took))
 		if got := out.Take(t); len(got) != row.want || row.want == 1 && (got[0]["@level"] != "warn" || got[0]["path"] != nil) {
 			t.Errorf("%v, quiet: %t: got %v, want %d lines without the path", row.took, row.quiet, got, row.want)

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
 // PeerPath is the beginning of all paths for requests between nodes.
@@ -53,17 +55,17 @@ func ParseQuery(r *http.Request, known ...string) (map[string]string, error) {
 		name, nameErr := url.QueryUnescape(name)
 		value, valueErr := url.QueryUnescape(value)
 		if nameErr != nil || valueErr != nil {
-			return nil, Errorf(ErrBadParameter, "The query string contains an invalid percent-encoding.")
+			return nil, errkind.Errorf(errkind.ErrBadParameter, "The query string contains an invalid percent-encoding.")
 		}
 		if _, repeated := values[name]; repeated {
-			return nil, Errorf(ErrBadParameter, "The parameter %q is given more than once.", Truncate(name))
+			return nil, errkind.Errorf(errkind.ErrBadParameter, "The parameter %q is given more than once.", Truncate(name))
 		}
 		if !slices.Contains(known, name) {
 			hint := ""
 			if len(known) > 0 {
 				hint = "; supported parameters: " + strings.Join(known, ", ")
 			}
-			return nil, Errorf(ErrBadParameter, "Unknown parameter %q for %s on this path%s.", Truncate(name), r.Method, hint)
+			return nil, errkind.Errorf(errkind.ErrBadParameter, "Unknown parameter %q for %s on this path%s.", Truncate(name), r.Method, hint)
 		}
 		values[name] = value
 	}
@@ -81,4 +83,13 @@ func Truncate(s string) string {
 // IsPrintable reports whether s is printable ASCII, blanks included.
 func IsPrintable(s string) bool {
 	return !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c > '~' })
+}
+
+// vitalPaths answer how a node is doing.
+var vitalPaths = []string{"/-/healthy", "/-/ready", "/-/members", "/-/metrics"}
+
+// IsVital reports whether r is served however many connections there are: it comes from another
+// node, or asks how this one is doing.
+func IsVital(r *http.Request) bool {
+	return IsPeer(r) || r.Method == http.MethodGet && slices.Contains(vitalPaths, Path(r)) || r.Method == http.MethodOptions && Path(r) == "/"
 }

@@ -5,20 +5,13 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
-)
-
-const (
-	// SlowRequest is how long a request or a Redis command may take without a warning.
-	SlowRequest = time.Second
-	// maxSlowLines is how many slow requests are logged in a second. Under load all are slow.
-	maxSlowLines = 10
 )
 
 func (m *Mux) logRequest(w *Response, r *http.Request, started time.Time) {
@@ -31,7 +24,7 @@ func (m *Mux) logRequest(w *Response, r *http.Request, started time.Time) {
 		return
 	}
 	facts := []any{"method", r.Method, "status", w.status, "bytes", w.bytes, "duration", took, "request_id", w.ID}
-	facts = AppendTokenName(facts, w.Grant)
+	facts = requestlog.AppendTokenName(facts, w.Grant)
 	if m.Log.IsDebug() { // keys may be private
 		facts = append(facts, "path", Path(r))
 	}
@@ -39,14 +32,6 @@ func (m *Mux) logRequest(w *Response, r *http.Request, started time.Time) {
 		facts = append(facts, "error", w.Err)
 	}
 	m.Log.Log(level, "request", facts...)
-}
-
-// AppendTokenName appends the name of a client's token to the fields of a log line, if it has one.
-func AppendTokenName(fields []any, g token.Grant) []any {
-	if g.Name == "" {
-		return fields
-	}
-	return append(fields, "token", g.Name)
 }
 
 // countClient counts a client's request under its token. Requests that succeed without a token, such as
@@ -74,7 +59,7 @@ func (m *Mux) countRequest(method, pattern string, status int, took time.Duratio
 	case status == http.StatusInternalServerError:
 		level = hclog.Error
 	case quiet:
-	case status > http.StatusInternalServerError, took > SlowRequest && m.slowLines.Allow(time.Now()):
+	case status > http.StatusInternalServerError, took > requestlog.SlowRequest && m.slowLines.Allow(time.Now()):
 		level = hclog.Warn
 	}
 	// The null logger has NoLevel.
@@ -82,18 +67,6 @@ func (m *Mux) countRequest(method, pattern string, status int, took time.Duratio
 		return hclog.NoLevel
 	}
 	return level
-}
-
-// LineLimiter allows ten log lines per second. The zero value is ready, and safe for concurrent use.
-type LineLimiter struct{ second, written atomic.Int64 }
-
-// Allow reports whether one more line may be written now. At the end of a second, concurrent calls
-// may be counted in the wrong one.
-func (l *LineLimiter) Allow(now time.Time) bool {
-	if second := now.Unix(); l.second.Swap(second) != second {
-		l.written.Store(0)
-	}
-	return l.written.Add(1) <= maxSlowLines
 }
 
 // requestID returns the request id that the client sent, if it can stand in a log, or a new one.

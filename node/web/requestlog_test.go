@@ -5,10 +5,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -17,7 +17,7 @@ import (
 func TestRequestsAreLoggedAndCountedUnderTheTokenName(t *testing.T) {
 	var logged strings.Builder
 	m := NewMux(Config{Log: hclog.New(&hclog.LoggerOptions{Output: &logged})})
-	for _, err := range []error{nil, replication.ErrNotFound, ErrPrecondition, ErrForbidden, replication.ErrNotReady} {
+	for _, err := range []error{nil, replication.ErrNotFound, errkind.ErrPrecondition, errkind.ErrForbidden, replication.ErrNotReady} {
 		m.Respond(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/key", nil), func(w *Response, _ *http.Request) error {
 			w.Grant = token.Grant{Role: token.Read, Name: "shop"}
 			return err
@@ -28,16 +28,5 @@ func TestRequestsAreLoggedAndCountedUnderTheTokenName(t *testing.T) {
 	}
 	if got := logged.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "token=shop") {
 		t.Errorf("want one warning with the name of the token, got\n%s", got)
-	}
-}
-
-func TestAConnectionIsIdleOnlyWhileTheNodeWaitsForIt(t *testing.T) {
-	c := &Conn{counted: new(serverConn)}
-	c.counted.setWaiting(time.Now().Add(-time.Hour))
-	if got := c.Idle(); got < time.Hour {
-		t.Errorf("waiting: got %v, want an hour", got)
-	}
-	if c.SetWorking(); c.Idle() != 0 {
-		t.Errorf("working: got %v, want 0", c.Idle())
 	}
 }

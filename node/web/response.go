@@ -11,12 +11,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
 
 // PlainText is the content type of answers in text, and of values that were put without one.
-const PlainText = "text/plain; charset=utf-8"
+const PlainText = wire.PlainText
 
 // Response is an http.ResponseWriter that also has what the request log and error answers need.
 type Response struct {
@@ -37,8 +39,8 @@ type Response struct {
 	MaxWait time.Duration
 
 	mux    *Mux
-	conn   *serverConn // nil in tests of handlers
-	status int         // 0 until the header is sent
+	conn   *clientconn.Tracked // nil in tests of handlers
+	status int                 // 0 until the header is sent
 	bytes  int64
 	memory reservation
 	// values are those of the headers from Set. Answers with a value need no more than this.
@@ -117,7 +119,7 @@ func (w *Response) SendEarly(r *http.Request, status int, contentType string, bo
 	if !drains || control.Flush() != nil {
 		return
 	}
-	w.conn.setWaiting(time.Now())
+	w.conn.SetWaiting(time.Now())
 	if !w.drainBody(r.Body) {
 		// If little is left, net/http keeps the connection and takes the rest for the next request
 		// (body.Close in net/http/transfer.go). Behind a proxy, the sender of that text could so
@@ -139,11 +141,7 @@ func (w *Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 
 // PreventEviction keeps the connection open when there are too many, because a member of the
 // cluster uses it.
-func (w *Response) PreventEviction() {
-	if w.conn != nil {
-		w.conn.fromPeer.Store(true)
-	}
-}
+func (w *Response) PreventEviction() { w.conn.PreventEviction() }
 
 // Observe counts a request that came on the connection after Hijack, and returns the level at which
 // to log it, or hclog.NoLevel.

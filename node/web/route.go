@@ -9,6 +9,7 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 )
 
@@ -116,7 +117,7 @@ func (w *Response) Serve(r *http.Request) error {
 	methods := []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete, http.MethodOptions}
 	allow := strings.Join(slices.DeleteFunc(methods, func(method string) bool { return routes[method].handler == nil }), ", ")
 	err := w.mux.NotFound(r, allow)
-	if errors.Is(err, ErrMethod) {
+	if errors.Is(err, errkind.ErrMethod) {
 		w.Header().Set("Allow", allow)
 	}
 	return err

@@ -26,7 +26,7 @@ const (
 // SenderOf returns the sender of r, whose address is one of this machine. It asks the kernel once
 // for each connection.
 func SenderOf(r *http.Request) Sender {
-	c, _ := r.Context().Value(serverConnKey{}).(*serverConn)
+	c, _ := r.Context().Value(connStateKey{}).(*connState)
 	if c == nil {
 		return findSender(r)
 	}

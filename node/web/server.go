@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/internal/clientconn"
 )
 
 const (
-	// headerTime is how long a client may take to send the headers of a request.
-	headerTime = 10 * time.Second
 	// IdleTime is how long a connection between nodes may wait for its next request. Nodes of 1.0.0
 	// close theirs then.
 	IdleTime = 2 * time.Minute
@@ -43,13 +43,13 @@ func NewServer(handler http.Handler, log hclog.Logger) *Server {
 	s := &Server{stopped: make(chan struct{})}
 	s.Server = &http.Server{
 		Handler:           handler,
-		ReadHeaderTimeout: headerTime,
+		ReadHeaderTimeout: clientconn.HeaderTime,
 		IdleTimeout:       clientIdleTime,
 		MaxHeaderBytes:    MaxHeader,
 		ErrorLog:          cmp.Or(log, hclog.NewNullLogger()).StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
 		// So the handler answers "OPTIONS *", too.
 		DisableGeneralOptionsHandler: true,
-		ConnContext:                  withServerConn,
+		ConnContext:                  withConnState,
 		ConnState: func(c net.Conn, state http.ConnState) {
 			switch trackState(c, state); state {
 			case http.StateNew:

@@ -1,11 +1,11 @@
 package web
 
 import (
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web/webtest"
 )
@@ -55,7 +55,7 @@ func (s *shelf) onPut(w *Response, r *http.Request) error {
 	if limit == 0 {
 		limit = 1 << 20
 	}
-	value, err := w.Body(r, limit, NewLimiter(1<<30))
+	value, err := w.Body(r, limit, backpressure.NewLimiter(1<<30))
 	if err != nil {
 		return err
 	}
@@ -74,19 +74,4 @@ func (s *shelf) site(config Config) *Mux {
 func start(t *testing.T, s *shelf, config Config) *webtest.Node {
 	t.Helper()
 	return webtest.Start(t, NewServer(s.site(config), config.Log).Server, nil)
-}
-
-// startBehind is start with a limit on connections.
-func startBehind(t *testing.T, d *ConnLimiter, s *shelf) *webtest.Node {
-	t.Helper()
-	t.Cleanup(func() {
-		if open, _ := d.Stats(); open != 0 {
-			t.Errorf("%d connections are still counted", open)
-		}
-	})
-	config := Config{AllowOrigin: func(w *Response, _ *http.Request) bool {
-		w.Set("Access-Control-Allow-Origin", "*")
-		return false
-	}}
-	return webtest.Start(t, NewServer(s.site(config), nil).Server, func(l net.Listener) net.Listener { return d.Listen(l, nil, nil) })
 }

@@ -6,10 +6,6 @@ import (
 	"sync"
 )
 
-// streamBuffer is how many bytes the kernel keeps for a client that reads a stream. Without a limit
-// it may keep 4 MiB for each slow one.
-const streamBuffer = 64 << 10
-
 // Streams ends the streams of a node: those that are open when it is drained, and all when it
 // stops. Safe for concurrent use.
 type Streams struct {
@@ -80,22 +76,12 @@ type Stream struct {
 // Stream begins a stream. ctx ends when the client leaves, its token is revoked or the node ends the
 // stream. The caller must call done at the end.
 func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done func()) {
-	w.conn.limitSendBuffer()
+	w.conn.LimitSendBuffer()
 	w.BeginLong("text/event-stream")
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := w.mux.OnShutdown(cancel)
 	stopRevoke := w.Grant.OnRevoke(cancel)
 	return &Stream{out: w.Writer()}, ctx, func() { stop(); stopRevoke(); cancel() }
-}
-
-// limitSendBuffer makes the kernel keep at most streamBuffer bytes for the client; c may be nil.
-func (c *serverConn) limitSendBuffer() {
-	if c == nil {
-		return
-	}
-	if tcp, ok := c.Conn.(interface{ SetWriteBuffer(bytes int) error }); ok {
-		_ = tcp.SetWriteBuffer(streamBuffer) // if it fails, the stream works and takes more memory
-	}
 }
 
 // Flush sends what was added. An error means that the client has left, or has taken nothing for

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"io"
 	"net/http"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
 // SubResponse is the answer to a request that is a part of another one, such as an operation of a
@@ -28,7 +30,7 @@ func (w *Response) ServeSubRequest(r *http.Request, body []byte, h Handler) (s *
 	r.ContentLength = int64(len(body))
 	defer func() {
 		if recover() != nil { // the handler has panicked, maybe in the middle of its answer
-			s = &SubResponse{header: make(http.Header), Err: ErrInternal}
+			s = &SubResponse{header: make(http.Header), Err: errkind.ErrInternal}
 			w.mux.Respond(s, r, func(*Response, *http.Request) error { return s.Err })
 		}
 	}()

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -19,7 +19,7 @@ type Policy struct {
 // there is to check.
 func IsUnrestricted(g token.Grant) bool { return g.ReachesAll() && g.MaxSize == 0 }
 
-// CheckRead returns an error that wraps [web.ErrForbidden] unless the token may read key.
+// CheckRead returns an error that wraps [errkind.ErrForbidden] unless the token may read key.
 func (p *Policy) CheckRead(key string) error {
 	if !p.Grant.Reaches(key) {
 		return p.Forbidden()
@@ -27,17 +27,17 @@ func (p *Policy) CheckRead(key string) error {
 	return nil
 }
 
-// CheckWrite returns an error that wraps [web.ErrForbidden] unless the token may change key. It ignores
+// CheckWrite returns an error that wraps [errkind.ErrForbidden] unless the token may change key. It ignores
 // the size limit; see [Policy.Admit].
 func (p *Policy) CheckWrite(key string) error {
 	if err := p.CheckRead(key); err != nil || p.Grant.Role >= token.Write {
 		return err
 	}
-	return web.Errorf(web.ErrForbidden, "%s cannot change keys, because it has the %s role.", p.subject(), p.Grant.Role)
+	return errkind.Errorf(errkind.ErrForbidden, "%s cannot change keys, because it has the %s role.", p.subject(), p.Grant.Role)
 }
 
 // Narrow returns the prefix of the keys that start with prefix and are in the scope. The error wraps
-// [web.ErrForbidden] if no key can be both.
+// [errkind.ErrForbidden] if no key can be both.
 func (p *Policy) Narrow(prefix string) (string, error) {
 	if strings.HasPrefix(p.Grant.Prefix, prefix) {
 		prefix = p.Grant.Prefix
@@ -56,11 +56,11 @@ func (p *Policy) Forbidden() error {
 	g := p.Grant
 	switch database := g.Database(); {
 	case g.Role < token.Read:
-		return web.Errorf(web.ErrForbidden, "%s cannot access keys, because it has the %s role.", p.subject(), g.Role)
+		return errkind.Errorf(errkind.ErrForbidden, "%s cannot access keys, because it has the %s role.", p.subject(), g.Role)
 	case database != 0:
-		return web.Errorf(web.ErrForbidden, "%s can access only keys that start with %s, which are in Redis database %d.", p.subject(), g.Prefix, database)
+		return errkind.Errorf(errkind.ErrForbidden, "%s can access only keys that start with %s, which are in Redis database %d.", p.subject(), g.Prefix, database)
 	}
-	return web.Errorf(web.ErrForbidden, "%s can access only keys that start with %s", p.subject(), g.Prefix)
+	return errkind.Errorf(errkind.ErrForbidden, "%s can access only keys that start with %s", p.subject(), g.Prefix)
 }
 
 // subject returns the start of a sentence about the token.

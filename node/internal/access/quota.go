@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/textfile"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -114,7 +114,7 @@ func (r Reservation) Release() {
 }
 
 // Admit checks a write that replaces the value of key with one of the given size. The error wraps
-// [web.ErrForbidden] or [web.ErrQuota].
+// [errkind.ErrForbidden] or [errkind.ErrQuota].
 func (p *Policy) Admit(key string, size int) (Reservation, error) {
 	if err := p.CheckWrite(key); err != nil || p.meter == nil {
 		return Reservation{}, err
@@ -127,7 +127,7 @@ func (p *Policy) Admit(key string, size int) (Reservation, error) {
 }
 
 // Update runs update, which must pass its argument to the coordinator, and checks each record that
-// change returns. The error wraps [web.ErrForbidden] or [web.ErrQuota], or is that of update.
+// change returns. The error wraps [errkind.ErrForbidden] or [errkind.ErrQuota], or is that of update.
 func (p *Policy) Update(key string, change Change, update func(Change) (replication.Receipt, error)) (replication.Receipt, error) {
 	if err := p.CheckWrite(key); err != nil {
 		return replication.Receipt{}, err
@@ -172,9 +172,9 @@ func (p *Policy) reserve(growth int64) (Reservation, error) {
 		p.meter.log.Warn("rejecting writes that exceed the size limit of a token", "token", p.Grant.Label(), "max_size", limit)
 	}
 	if growth > p.Grant.MaxSize {
-		return Reservation{}, web.Errorf(web.ErrQuota, "%s is limited to max-size=%s, and this value alone needs more disk space. Raise the limit in the token file.",
+		return Reservation{}, errkind.Errorf(errkind.ErrQuota, "%s is limited to max-size=%s, and this value alone needs more disk space. Raise the limit in the token file.",
 			p.subject(), limit)
 	}
-	return Reservation{}, web.Errorf(web.ErrQuota, "%s has reached its limit of max-size=%s, so it cannot add data. Delete keys, or raise the limit in the token file.",
+	return Reservation{}, errkind.Errorf(errkind.ErrQuota, "%s has reached its limit of max-size=%s, so it cannot add data. Delete keys, or raise the limit in the token file.",
 		p.subject(), limit)
 }

@@ -2,6 +2,9 @@ package wire
 
 import "encoding/json"
 
+// PlainText is the content type of text responses, and of values that were stored without a type.
+const PlainText = "text/plain; charset=utf-8"
+
 // TypePrefix is what the Type of a Problem begins with. The code of the error follows.
 const TypePrefix = "urn:snakes:error:"
 

@@ -3,12 +3,12 @@ package admission
 import (
 	"context"
 
-	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 )
 
 // Limit is a limiter that all clients of a node share. It is safe for concurrent use.
 type Limit struct {
-	*web.Limiter
+	*backpressure.Limiter
 	// OnOverload is called whenever Admit fails.
 	OnOverload func()
 }

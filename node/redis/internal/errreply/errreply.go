@@ -3,10 +3,10 @@ package errreply
 import (
 	"bytes"
 	"errors"
-	"net/http"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -33,32 +33,32 @@ func For(err error, isWrite bool) resp.Reply {
 	}
 	code := "TRYAGAIN"
 	switch {
-	case errors.Is(err, web.ErrForbidden):
+	case errors.Is(err, errkind.ErrForbidden):
 		code = "NOPERM"
-	case errors.Is(err, web.ErrQuota), errors.Is(err, replication.ErrMemoryFull):
+	case errors.Is(err, errkind.ErrQuota), errors.Is(err, replication.ErrMemoryFull):
 		code = "OOM"
-	case !web.IsRetryable(err, isWrite):
+	case !errkind.IsRetryable(err, isWrite):
 		code = "ERR"
-	case errors.Is(err, web.ErrStarting), errors.Is(err, replication.ErrClosed):
+	case errors.Is(err, errkind.ErrStarting), errors.Is(err, replication.ErrClosed):
 		code = "LOADING" // another node can serve the command
 	}
 	reply := resp.Errorf("%s %s", code, Describe(err))
-	reply.IsFailure = web.Status(err) >= http.StatusInternalServerError && !web.IsExpected(err)
+	reply.IsFailure = errkind.Of(err).Class.IsServerError() && !errkind.IsExpected(err)
 	return reply
 }
 
 // Describe returns the message for err, without advice that applies only to HTTP.
 func Describe(err error) string {
-	if errors.Is(err, replication.ErrNotReady) && !errors.Is(err, web.ErrAbandoned) {
+	if errors.Is(err, replication.ErrNotReady) && !errors.Is(err, clientconn.ErrAbandoned) {
 		return "This node has not joined its cluster or is still catching up. Retry, or use another node."
 	}
-	return web.DetailWithoutLevel(err)
+	return errkind.DetailWithoutLevel(err)
 }
 
-// MayHaveTakenEffect is [web.MayHaveTakenEffect] extended to [Error].
+// MayHaveTakenEffect is [errkind.MayHaveTakenEffect] extended to [Error].
 func MayHaveTakenEffect(err error) bool {
 	_, isRejection := errors.AsType[Error](err)
-	return !isRejection && web.MayHaveTakenEffect(err)
+	return !isRejection && errkind.MayHaveTakenEffect(err)
 }
 
 // IsRetryable reports whether client libraries retry a command after this reply.

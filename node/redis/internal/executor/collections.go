@@ -3,9 +3,9 @@ package executor
 import (
 	"slices"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/command"
-	"github.com/protocol7/snakes/node/web"
 )
 
 const (
@@ -56,7 +56,7 @@ func (e *Executor) estimateReply(t *task, step Step, size int64) int64 {
 func (e *Executor) coverReplies(tasks []*task) {
 	b := &e.replies
 	used := b.used.Load()
-	if used <= max(web.SmallBody, b.memory.Held()) || !slices.ContainsFunc(tasks, func(t *task) bool { return t.decodes }) {
+	if used <= max(backpressure.SmallBody, b.memory.Held()) || !slices.ContainsFunc(tasks, func(t *task) bool { return t.decodes }) {
 		return
 	}
 	b.memory.ShrinkTo(0) // the limit admits more than its size only to a connection that holds nothing

@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -70,7 +70,7 @@ func (c *Config) recordOf(entry, before *command.Entry, current replication.Reco
 	if len(next.Value) <= resp.SmallWord {
 		next.Value = bytes.Clone(next.Value) // it may point into the connection's read buffer
 	}
-	if next.ContentType = web.PlainText; !utf8.Valid(next.Value) {
+	if next.ContentType = wire.PlainText; !utf8.Valid(next.Value) {
 		next.ContentType = "application/octet-stream"
 	}
 	return next

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -201,12 +201,12 @@ func (e *Executor) ReadCached(key string, apply command.ApplyFunc, args [][]byte
 	}
 	started := time.Now()
 	record, known := e.Coordinator.Recall(key)
-	if !known || buffered+len(record.Value) > web.SmallBody { // larger replies need a reservation
+	if !known || buffered+len(record.Value) > backpressure.SmallBody { // larger replies need a reservation
 		return reply, false
 	}
 	entry := e.entryOf(record)
 	reply = apply(&entry, args, e.Clock.Wall())
-	if reply.Items != nil && replySize(reply) > web.SmallBody { // it can repeat the members of a collection
+	if reply.Items != nil && replySize(reply) > backpressure.SmallBody { // it can repeat the members of a collection
 		return resp.Reply{}, false
 	}
 	elapsed := time.Since(started)

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 )
 
 const (
@@ -40,7 +40,7 @@ func (b *replyBudget) reserve(expected int64) error {
 	switch {
 	case expected > b.limit:
 		return b.errTooLarge()
-	case total <= max(web.SmallBody, b.memory.Held()):
+	case total <= max(backpressure.SmallBody, b.memory.Held()):
 		return nil
 	}
 	return b.memory.Grow(total - b.memory.Held())

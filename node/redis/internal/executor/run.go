@@ -3,14 +3,13 @@ package executor
 import (
 	"context"
 	"errors"
-	"net/http"
 	"runtime/debug"
 	"sync"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -44,7 +43,7 @@ func (e *Executor) Run() {
 	elapsed := time.Since(started)
 	e.stageCount++
 	for _, t := range tasks {
-		failed := t.err != nil && web.Status(t.err) >= http.StatusInternalServerError
+		failed := t.err != nil && errkind.Of(t.err).Class.IsServerError()
 		for range t.steps {
 			e.Metrics.Observe(t.writes, failed, elapsed)
 		}
@@ -93,7 +92,7 @@ func (e *Executor) separateIfRejected(t *task) {
 	if t.err == nil || len(t.steps) == 1 || e.transaction != nil || t.mayHaveWritten() {
 		return
 	}
-	if web.Status(t.err) != http.StatusInsufficientStorage && !errors.Is(t.err, e.replies.errTooLarge()) {
+	if errkind.Of(t.err).Class != errkind.NoSpace && !errors.Is(t.err, e.replies.errTooLarge()) {
 		return
 	}
 	for i := range t.steps {
@@ -112,7 +111,7 @@ func (e *Executor) separateIfRejected(t *task) {
 func (e *Executor) failOnPanic(tasks ...*task) {
 	if value := recover(); value != nil {
 		e.OnPanic(value, debug.Stack())
-		failAll(tasks, web.ErrInternal)
+		failAll(tasks, errkind.ErrInternal)
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 )
 
 const (
@@ -34,8 +34,8 @@ type Handler interface {
 
 // Conn is a Redis connection. Only Push, Idle, Drain and Abort are safe for concurrent use.
 type Conn struct {
-	raw     *web.Conn
-	socket  *web.Socket // set while serveSocket runs
+	raw     *clientconn.Conn
+	socket  *clientconn.Socket // set while serveSocket runs
 	handler Handler
 
 	in        *resp.Reader
@@ -55,7 +55,7 @@ type Conn struct {
 }
 
 // New returns a Conn that reserves the memory for commands from requests.
-func New(raw *web.Conn, limits resp.Limits, requests admission.Limit) *Conn {
+func New(raw *clientconn.Conn, limits resp.Limits, requests admission.Limit) *Conn {
 	c := &Conn{raw: raw, requests: requests.NewReservation()}
 	c.readAhead.memory = requests.NewReservation()
 	c.in = resp.NewReader(readerFunc(c.read), limits)
@@ -64,7 +64,7 @@ func New(raw *web.Conn, limits resp.Limits, requests admission.Limit) *Conn {
 }
 
 // Refuse sends reply, whatever the client has requested, and closes raw. It does not block.
-func Refuse(raw *web.Conn, reply resp.Reply) {
+func Refuse(raw *clientconn.Conn, reply resp.Reply) {
 	go func() { // ends after lingerTime
 		_, _ = raw.Write(resp.Append(nil, reply, 2)) // fails if the client has disconnected
 		linger(raw)
@@ -73,7 +73,7 @@ func Refuse(raw *web.Conn, reply resp.Reply) {
 
 // linger closes raw once the client has closed its side, or after lingerTime. Closing with unread
 // commands would send a reset, and the client could lose the last replies.
-func linger(raw *web.Conn) {
+func linger(raw *clientconn.Conn) {
 	if raw.CloseWrite() == nil && raw.SetReadDeadline(time.Now().Add(lingerTime)) == nil {
 		_, _ = io.CopyN(io.Discard, raw, 64<<20) // any error also ends the wait
 	}
@@ -107,7 +107,7 @@ func (c *Conn) serveSocket() {
 	if !c.deadline.IsZero() {
 		return
 	}
-	c.raw.ServeSocket(func(socket *web.Socket) (isDone bool) {
+	c.raw.ServeSocket(func(socket *clientconn.Socket) (isDone bool) {
 		c.socket = socket
 		defer func() { c.socket = nil }()
 		for {
@@ -120,7 +120,7 @@ func (c *Conn) serveSocket() {
 			c.releaseReplies()
 			c.raw.SetWaiting()
 			if err := c.in.Fill(); err != nil {
-				return !errors.Is(err, web.ErrNothingArrived)
+				return !errors.Is(err, clientconn.ErrNothingArrived)
 			}
 			if !c.raw.SetWorking() {
 				c.closing = true // evicted: the client may resend these commands elsewhere
@@ -138,8 +138,8 @@ func (c *Conn) await() bool {
 	}
 	c.requests.ShrinkTo(c.in.Reserved())
 	switch holdsMemory := c.holdsMemory(); {
-	case holdsMemory && (c.deadline.IsZero() || c.received >= web.ProgressBytes):
-		c.setDeadline(time.Now().Add(web.ProgressTime))
+	case holdsMemory && (c.deadline.IsZero() || c.received >= clientconn.ProgressBytes):
+		c.setDeadline(time.Now().Add(clientconn.ProgressTime))
 	case !holdsMemory && !c.deadline.IsZero():
 		c.setDeadline(time.Time{})
 	}

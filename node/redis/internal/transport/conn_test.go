@@ -9,9 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 )
 
 // echo replies to each command with its name.
@@ -57,7 +58,7 @@ func connect(t *testing.T, hideSocket bool) (*Conn, net.Conn) {
 	if hideSocket {
 		accepted = wrapped{accepted}
 	}
-	return New(&web.Conn{Conn: accepted}, resp.Limits{Value: 1 << 20, Command: 1 << 20}, admission.Limit{Limiter: web.NewLimiter(64 << 20)}), client
+	return New(&clientconn.Conn{Conn: accepted}, resp.Limits{Value: 1 << 20, Command: 1 << 20}, admission.Limit{Limiter: backpressure.NewLimiter(64 << 20)}), client
 }
 
 func message(n int) resp.Reply {

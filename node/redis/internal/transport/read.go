@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/redis/internal/admission"
-	"github.com/protocol7/snakes/node/web"
 )
 
 const (
@@ -88,7 +88,7 @@ func (r *readAhead) read(p []byte) int {
 }
 
 // fill reads from raw until it runs out of memory, or is woken up with stop set.
-func (r *readAhead) fill(raw *web.Conn, stop *atomic.Bool) {
+func (r *readAhead) fill(raw *clientconn.Conn, stop *atomic.Bool) {
 	buffer := make([]byte, readAheadStep)
 	for r.memory.Held() < maxReadAhead && r.memory.TryGrow(readAheadStep) {
 		for left := readAheadStep; left > 0; {

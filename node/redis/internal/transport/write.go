@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/redis/resp"
-	"github.com/protocol7/snakes/node/web"
 )
 
 const (
@@ -71,7 +71,7 @@ func (c *Conn) send() error {
 		c.wake()
 		reading.Wait()
 		c.restoreDeadline()
-		c.received = web.ProgressBytes // the time spent writing does not count against the client
+		c.received = clientconn.ProgressBytes // the time spent writing does not count against the client
 	}
 	return err
 }

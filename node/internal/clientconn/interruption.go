@@ -1,4 +1,4 @@
-package web
+package clientconn
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -28,7 +29,7 @@ const (
 )
 
 // ErrAbandoned rejects a write that a client may have given up on and repeated elsewhere.
-var ErrAbandoned = Errorf(replication.ErrNotReady,
+var ErrAbandoned = errkind.Errorf(replication.ErrNotReady,
 	"This node was paused or unreachable, and the client has closed its side of the connection since. Nothing was written. Retry the write.")
 
 // Interruptions detects when this process was paused or lost its majority. Clients time out during such
@@ -144,9 +145,9 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// checkAbandoned returns ErrAbandoned if a write on c must not start. c may be nil. At other times than
+// CheckAbandoned returns ErrAbandoned if a write on c must not start. c may be nil. At other times than
 // after an interruption it accepts a client that has closed its side, which may be waiting for the reply.
-func (c *serverConn) checkAbandoned() error {
+func (c *Tracked) CheckAbandoned() error {
 	if c == nil {
 		return nil
 	}
@@ -165,4 +166,4 @@ func (c *serverConn) checkAbandoned() error {
 
 // CheckAbandoned returns ErrAbandoned if the client has disconnected after an interruption, see
 // [Interruptions]. Call it immediately before a write starts. It may block briefly.
-func (c *Conn) CheckAbandoned() error { return c.counted.checkAbandoned() }
+func (c *Conn) CheckAbandoned() error { return c.tracked.CheckAbandoned() }

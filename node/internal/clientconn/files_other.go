@@ -1,6 +1,6 @@
 //go:build !unix
 
-package web
+package clientconn
 
 // openFiles returns how many files and connections this process may open. There is no such limit
 // here.

@@ -1,4 +1,4 @@
-package web
+package clientconn
 
 import (
 	"crypto/tls"
@@ -12,10 +12,10 @@ import (
 	"github.com/protocol7/snakes/membership/transport"
 )
 
-// listener accepts connections, with TLS or without, within the limits of a ConnLimiter.
+// listener accepts connections, with TLS or without, within the limits of a Limiter.
 type listener struct {
 	net.Listener
-	limiter *ConnLimiter
+	limiter *Limiter
 	config  *tls.Config // nil: TLS is not accepted
 	logger  hclog.Logger
 	closed  chan struct{}
@@ -24,7 +24,7 @@ type listener struct {
 
 // Listen returns a listener that accepts the connections of inner within the limits of l. If config
 // is not nil, connections that begin with a TLS handshake use TLS.
-func (l *ConnLimiter) Listen(inner net.Listener, config *tls.Config, logger hclog.Logger) net.Listener {
+func (l *Limiter) Listen(inner net.Listener, config *tls.Config, logger hclog.Logger) net.Listener {
 	closed := make(chan struct{})
 	return listener{Listener: inner, limiter: l, config: config, logger: logger, closed: closed, close: sync.OnceFunc(func() { close(closed) })}
 }
@@ -58,11 +58,11 @@ type tlsConn struct {
 	logger hclog.Logger
 }
 
-// ConnectionState completes the handshake, within headerTime, and returns its result. net/http
+// ConnectionState completes the handshake, within HeaderTime, and returns its result. net/http
 // calls it once, before it reads, in the goroutine of the connection, and gives the result to
 // handlers as Request.TLS. If the handshake failed, the next read returns why.
 func (c *tlsConn) ConnectionState() tls.ConnectionState {
-	_ = c.SetDeadline(time.Now().Add(headerTime)) // it fails on a closed connection
+	_ = c.SetDeadline(time.Now().Add(HeaderTime)) // it fails on a closed connection
 	if err := c.Handshake(); err != nil {
 		c.logger.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
 	}

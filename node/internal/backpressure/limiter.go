@@ -1,17 +1,21 @@
-package web
+package backpressure
 
 import (
-	"cmp"
 	"container/list"
 	"context"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
-// maxWait is how long a request waits for a Limiter. A burst is served late; under lasting overload
+// MaxWait is how long a request waits for a Limiter. A burst is served late; under lasting overload
 // requests are refused long before their clients give up.
-const maxWait = time.Second
+const MaxWait = time.Second
+
+// SmallBody is the size of the largest request or response that needs no memory from a Limiter.
+const SmallBody = 16 << 10
 
 // Limiter is a weighted semaphore that is fair and can adapt its limit. It admits requests in the
 // order in which they came. A single request is always admitted, however large it is. Safe for
@@ -78,10 +82,10 @@ func (l *Limiter) WithSlowStart() *Limiter {
 	return l
 }
 
-// Acquire waits until a request of cost n is admitted, for maxWait at most. After that it returns
+// Acquire waits until a request of cost n is admitted, for MaxWait at most. After that it returns
 // ErrOverloaded, or the error of ctx if that ends first. The caller releases the same n.
 func (l *Limiter) Acquire(ctx context.Context, n int64) error {
-	return l.acquireWithin(ctx, n, maxWait)
+	return l.AcquireWithin(ctx, n, MaxWait)
 }
 
 // Extend is Acquire for a request that already holds memory and needs more to be read completely. It is
@@ -120,7 +124,8 @@ func (l *Limiter) hasRoom(n int64) bool {
 	return l.used == 0 || l.used+n <= limit
 }
 
-func (l *Limiter) acquireWithin(ctx context.Context, n int64, wait time.Duration) error {
+// AcquireWithin is like Acquire, but waits for the given time.
+func (l *Limiter) AcquireWithin(ctx context.Context, n int64, wait time.Duration) error {
 	if l.tryAcquire(n) {
 		return nil
 	}
@@ -130,7 +135,7 @@ func (l *Limiter) acquireWithin(ctx context.Context, n int64, wait time.Duration
 	element := l.waiters.PushBack(w)
 	l.admitWaiters()
 	l.mu.Unlock()
-	err := ErrOverloaded
+	err := errkind.ErrOverloaded
 	select {
 	case <-w.admitted:
 		return nil
@@ -204,18 +209,4 @@ func (l *Limiter) Observe(n int64, began time.Time) {
 		l.hasWaited = l.waiters.Len() > 0
 		l.admitWaiters()
 	}
-}
-
-// acquire is l.Acquire with the time that this request may wait.
-func (w *Response) acquire(ctx context.Context, l *Limiter, n int64) error {
-	return l.acquireWithin(ctx, n, cmp.Or(w.MaxWait, maxWait))
-}
-
-// WithLimit calls do once l admits a request with a value of so many bytes.
-func (w *Response) WithLimit(ctx context.Context, l *Limiter, value int64, do func() error) error {
-	if err := w.acquire(ctx, l, value); err != nil {
-		return err
-	}
-	defer l.Release(value)
-	return do()
 }

@@ -1,8 +1,7 @@
-package web
+package errkind
 
 import (
 	"errors"
-	"net/http"
 	"slices"
 
 	"github.com/protocol7/snakes/membership"
@@ -31,5 +30,12 @@ func MayHaveTakenEffect(err error) bool {
 //
 // Many clients retry automatically after Retry-After or TRYAGAIN, so only such a request gets them.
 func IsRetryable(err error, isWrite bool) bool {
-	return Status(err) == http.StatusServiceUnavailable && (!isWrite || !MayHaveTakenEffect(err))
+	return Of(err).Class == Unavailable && (!isWrite || !MayHaveTakenEffect(err))
+}
+
+// IsExpected reports whether err needs no warning in the log, whatever its status: the client has reached
+// its size limit, or the node is starting or stopping. Overload is logged by CountOverload, because a
+// line for each request would add to the load.
+func IsExpected(err error) bool {
+	return errors.Is(err, ErrQuota) || errors.Is(err, replication.ErrClosed) || errors.Is(err, ErrStarting) || errors.Is(err, ErrOverloaded)
 }

@@ -1,4 +1,4 @@
-package web
+package clientconn
 
 import (
 	"bytes"
@@ -10,37 +10,37 @@ import (
 	"time"
 )
 
-// Conn is a connection whose client speaks another protocol than HTTP. The ConnLimiter counts it
+// Conn is a connection whose client speaks another protocol than HTTP. The Limiter counts it
 // like all others: it may close a connection that keeps the node waiting, to make room for others.
 type Conn struct {
 	net.Conn
 	// HasTLS: what is sent and received is encrypted.
 	HasTLS bool
 
-	counted *serverConn // nil if no ConnLimiter counts it
-	begun   []byte      // what has arrived and was not read yet
+	tracked *Tracked // nil if no Limiter counts it
+	begun   []byte   // what has arrived and was not read yet
 }
 
 // SetWaiting notes that from now on the node waits for the client.
-func (c *Conn) SetWaiting() { c.counted.setWaiting(time.Now()) }
+func (c *Conn) SetWaiting() { c.tracked.SetWaiting(time.Now()) }
 
-// SetWorking notes that from now on the client waits for the node. It returns false if the ConnLimiter
+// SetWorking notes that from now on the client waits for the node. It returns false if the Limiter
 // has closed the connection before. What has arrived must then have no effect, because the client may
 // send it again elsewhere. Otherwise the connection stays open while the node works.
-func (c *Conn) SetWorking() (isOpen bool) { return c.counted.setWorking() }
+func (c *Conn) SetWorking() (isOpen bool) { return c.tracked.SetWorking() }
 
 // Idle returns how long the node has been waiting for the client, which is 0 while it works. Any goroutine
 // may call it.
 func (c *Conn) Idle() time.Duration {
-	if c.counted == nil {
+	if c.tracked == nil {
 		return 0
 	}
-	return time.Duration(max(0, sinceStart(time.Now())-c.counted.waitingSince.Load()))
+	return time.Duration(max(0, sinceStart(time.Now())-c.tracked.waitingSince.Load()))
 }
 
 // IsAboveLimit reports whether there were too many connections when this one was accepted. It is to
 // get that as its answer, and to be closed.
-func (c *Conn) IsAboveLimit() bool { return c.counted.isAboveLimit() }
+func (c *Conn) IsAboveLimit() bool { return c.tracked.IsAboveLimit() }
 
 // CloseWrite tells the client that nothing more will come. It can still read what was sent.
 func (c *Conn) CloseWrite() error {
@@ -112,7 +112,7 @@ func (c *splitConn) Read(p []byte) (int, error) {
 		return c.Conn.Read(p)
 	}
 	// A connection pool may complete the TLS handshake long before its first command, so the timeout for
-	// request headers starts with the first byte. Until then only the ConnLimiter closes the connection.
+	// request headers starts with the first byte. Until then only the Limiter closes the connection.
 	_, hasTLS := c.Conn.(*tlsConn)
 	if hasTLS {
 		_ = c.Conn.SetReadDeadline(time.Time{}) // fails only on a closed connection
@@ -120,7 +120,7 @@ func (c *splitConn) Read(p []byte) (int, error) {
 	for n := 0; ; {
 		more, err := c.Conn.Read(p[n:])
 		if hasTLS && n == 0 && more > 0 {
-			_ = c.Conn.SetReadDeadline(time.Now().Add(headerTime)) // as above
+			_ = c.Conn.SetReadDeadline(time.Now().Add(HeaderTime)) // as above
 		}
 		n += more
 		var isKnown bool
@@ -129,7 +129,7 @@ func (c *splitConn) Read(p []byte) (int, error) {
 		case isKnown && !c.isHTTP:
 			c.isTaken.Store(true)
 			_ = c.Conn.SetReadDeadline(time.Time{}) // that of net/http for a request; it fails on a closed connection
-			c.takeOver(&Conn{Conn: c.Conn, HasTLS: hasTLS, counted: serverConnOf(c.Conn), begun: bytes.Clone(p[:n])})
+			c.takeOver(&Conn{Conn: c.Conn, HasTLS: hasTLS, tracked: TrackedOf(c.Conn), begun: bytes.Clone(p[:n])})
 			return 0, io.EOF
 		case isKnown, err != nil:
 			return n, err

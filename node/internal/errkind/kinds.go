@@ -1,4 +1,4 @@
-package web
+package errkind
 
 import (
 	"context"
@@ -21,14 +21,14 @@ var (
 	ErrHost           = errors.New("host not allowed")
 	ErrMethod         = errors.New("method not allowed")
 	ErrTimeout        = errors.New("timeout")
-	errLengthRequired = errors.New("length required")
+	ErrLengthRequired = errors.New("length required")
 	ErrTooLarge       = errors.New("too large")
 	ErrMisdirected    = errors.New("request was meant for another node")
 	ErrProtocol       = errors.New("incompatible peer protocol")
 	ErrPrecondition   = errors.New("precondition failed")
-	ErrNoNumber       = errors.New("not a number")
+	ErrNotANumber     = errors.New("not a number")
 	ErrUnsupported    = errors.New("unsupported")
-	ErrPlain          = errors.New("plain HTTP on a TLS port")
+	ErrPlainHTTP      = errors.New("plain HTTP on a TLS port")
 	ErrInternal       = errors.New("internal error")
 	ErrStarting       = errors.New("node is starting")
 	ErrBadBackup      = errors.New("backup is incomplete or corrupt")
@@ -48,8 +48,8 @@ var (
 // nodes it counts as a request that was not sent: it had no effect, and the node has not failed.
 var ErrOverloaded = fmt.Errorf("overloaded: %w", replication.ErrNotSent)
 
-// errorKind says how one kind of error is answered.
-type errorKind struct {
+// Kind says how one kind of error is answered.
+type Kind struct {
 	// matches reports whether an error is of this kind. The first kind that matches counts.
 	matches func(error) bool
 	// wireName stands for the kind in messages between nodes. The receiver turns it into cause, so
@@ -57,110 +57,113 @@ type errorKind struct {
 	wireName string
 	cause    error
 
-	status int
-	code   string
-	title  string
+	// Class determines the reply in each protocol.
+	Class Class
+	// Code is the stable, machine-readable name that clients see. Kinds can share one.
+	Code string
+	// Title is a short summary for people.
+	Title string
 	// detail is the text for clients if the error brings none. Its own text may hold file paths.
 	detail string
 }
 
 // kinds is the one table from errors to answers. Package peer reads it in the other direction.
-var kinds = []errorKind{
+var kinds = []Kind{
 	// If disks kept a write from its quorum, the answer says so rather than that too few took part.
-	newKind(replication.ErrDiskFull, "disk-full", 507, "disk-full", "Disk full",
+	newKind(replication.ErrDiskFull, "disk-full", NoSpace, "disk-full", "Disk full",
 		"This node has no disk space for the write. Free some space or delete keys.").withQuorumRule(isFull),
-	newKind(replication.ErrMemoryFull, "memory-full", 507, "memory-full", "Memory full",
+	newKind(replication.ErrMemoryFull, "memory-full", NoSpace, "memory-full", "Memory full",
 		"A member has no memory for new keys. Add memory or delete keys."),
-	newKind(replication.ErrReadOnly, "read-only", 503, "not-ready", "Node is read-only",
+	newKind(replication.ErrReadOnly, "read-only", Unavailable, "not-ready", "Node is read-only",
 		"This node had a disk error and rejects writes until it is restarted. Send the request to another member.").withQuorumRule(isReadOnly),
 	{
 		matches: isType[*replication.QuorumError], wireName: "quorum", cause: ErrInternal,
-		status: 503, code: "quorum", title: "Quorum not met",
+		Class: Unavailable, Code: "quorum", Title: "Quorum not met",
 	},
 	{
 		matches: isType[*membership.AmbiguousError], wireName: "ambiguous", cause: ErrInternal,
-		status: 409, code: "conflict", title: "Ambiguous member name",
+		Class: Conflict, Code: "conflict", Title: "Ambiguous member name",
 	},
-	newKind(replication.ErrNotReady, "joining", 503, "not-ready", "Node is joining",
+	newKind(replication.ErrNotReady, "joining", Unavailable, "not-ready", "Node is joining",
 		"This node has not reached its cluster or has not caught up yet. Retry, or use another member. With r=1 and w=1, it serves requests from its local data."),
-	newKind(replication.ErrBehind, "behind", 503, "not-ready", "Node is behind",
+	newKind(replication.ErrBehind, "behind", Unavailable, "not-ready", "Node is behind",
 		"This node is waiting for writes that other members have. Retry, or use another member."),
-	newKind(ErrStarting, "starting", 503, "not-ready", "Node is starting", "This node is still loading its data. Retry, or use another member."),
-	newKind(replication.ErrClosed, "stopping", 503, "not-ready", "Node is stopping", "This node is shutting down. Use another member."),
-	newKind(replication.ErrBadSpan, "bad-span", 400, "bad-parameter", "Bad parameter",
+	newKind(ErrStarting, "starting", Unavailable, "not-ready", "Node is starting", "This node is still loading its data. Retry, or use another member."),
+	newKind(replication.ErrClosed, "stopping", Unavailable, "not-ready", "Node is stopping", "This node is shutting down. Use another member."),
+	newKind(replication.ErrBadSpan, "bad-span", Invalid, "bad-parameter", "Bad parameter",
 		"prefix and after must be valid key prefixes, and a page must have 1 to 1000 keys."),
-	newKind(replication.ErrBadKey, "bad-key", 400, "bad-key", "Bad key", "The key is invalid."),
-	newKind(replication.ErrNotFound, "not-found", 404, "not-found", "Not found", "The key does not exist."),
-	newKind(replication.ErrDamaged, "damaged", 500, "internal", "Record damaged",
+	newKind(replication.ErrBadKey, "bad-key", Invalid, "bad-key", "Bad key", "The key is invalid."),
+	newKind(replication.ErrNotFound, "not-found", NotFound, "not-found", "Not found", "The key does not exist."),
+	newKind(replication.ErrDamaged, "damaged", Internal, "internal", "Record damaged",
 		"The record of this key is corrupt on this node. Read it from another member."),
-	newKind(replication.ErrFenced, "fenced", 503, "not-ready", "Key is being written", "Another client is making a conditional write to this key. Retry the request."),
-	newKind(replication.ErrTimeless, "timeless", 503, "not-ready", "Cluster time is unknown",
+	newKind(replication.ErrFenced, "fenced", Unavailable, "not-ready", "Key is being written", "Another client is making a conditional write to this key. Retry the request."),
+	newKind(replication.ErrTimeless, "timeless", Unavailable, "not-ready", "Cluster time is unknown",
 		"This node cannot determine which values have expired. "+
 			"Since its machine booted, it has reached no other member, or only a member whose clock differs. "+
 			"Retry in a second, and synchronize the clocks if the error persists. Nothing was written."),
-	newKind(replication.ErrPullGone, "pull-gone", 410, "not-found", "Pull is gone", "The pull was closed. Start a new pull."),
-	newKind(membership.ErrUnknownMember, "unknown-member", 404, "not-found", "No such member",
+	newKind(replication.ErrPullGone, "pull-gone", Gone, "not-found", "Pull is gone", "The pull was closed. Start a new pull."),
+	newKind(membership.ErrUnknownMember, "unknown-member", NotFound, "not-found", "No such member",
 		"No member has this name or id. GET /-/members lists the members."),
-	newKind(membership.ErrMemberAlive, "member-alive", 409, "conflict", "Member is alive",
+	newKind(membership.ErrMemberAlive, "member-alive", Conflict, "conflict", "Member is alive",
 		"A live member cannot be forgotten. Stop it first."),
-	newKind(ErrMaybeAlive, "maybe-alive", 409, "conflict", "Member may be alive",
+	newKind(ErrMaybeAlive, "maybe-alive", Conflict, "conflict", "Member may be alive",
 		"This member is not responding, but has not been marked as failed yet. Retry in a few seconds, when GET /-/members shows it as failed."),
-	newKind(membership.ErrLastMember, "last-member", 409, "conflict", "Last member",
+	newKind(membership.ErrLastMember, "last-member", Conflict, "conflict", "Last member",
 		"This is the only member, so no other member can take over its data. Stop the node instead. To start a new cluster, use an empty data directory."),
-	newKind(membership.ErrTooFewStay, "too-few-stay", 409, "conflict", "Too few members would remain",
+	newKind(membership.ErrTooFewStay, "too-few-stay", Conflict, "conflict", "Too few members would remain",
 		"Too few of the remaining members are alive for any write to succeed. Start the other members, or forget any that are permanently lost, and then retry."),
-	newKind(membership.ErrNotMember, "not-member", 409, "conflict", "Not a member yet",
+	newKind(membership.ErrNotMember, "not-member", Conflict, "conflict", "Not a member yet",
 		"This node is still catching up and is not a member yet, so it cannot leave. Stop it, then forget it by sending DELETE /-/members/NAME to a member."),
-	newKind(ErrLeaving, "leaving", 409, "conflict", "Node is leaving", "This node is leaving its cluster. To cancel that, stop the node."),
-	newKind(ErrSynced, "synced", 409, "conflict", "Node is synced", "This node has all its data, so there is nothing to repair."),
-	newKind(membership.ErrNotSynced, "not-synced", 503, "not-ready", "Member is catching up",
+	newKind(ErrLeaving, "leaving", Conflict, "conflict", "Node is leaving", "This node is leaving its cluster. To cancel that, stop the node."),
+	newKind(ErrSynced, "synced", Conflict, "conflict", "Node is synced", "This node has all its data, so there is nothing to repair."),
+	newKind(membership.ErrNotSynced, "not-synced", Unavailable, "not-ready", "Member is catching up",
 		"This member must catch up before it can take part in membership changes. Retry when GET /-/ready succeeds, or use another member."),
-	newKind(membership.ErrNotSpared, "not-spared", 409, "conflict", "Members are behind",
+	newKind(membership.ErrNotSpared, "not-spared", Conflict, "conflict", "Members are behind",
 		"The remaining members are still fetching writes that they missed, and could lose some of them without this member. Nothing was changed. "+
 			"Retry when GET /-/members shows that no member is behind, or use ?force=1 if the missing writes are permanently lost."),
-	newKind(membership.ErrMinority, "minority", 409, "conflict", "No majority of members",
+	newKind(membership.ErrMinority, "minority", Conflict, "conflict", "No majority of members",
 		"A majority of the members must accept this change, but fewer are live. Nothing was changed. "+
 			"Retry when more members are alive, or use ?force=1 if they will never return."),
-	newKind(membership.ErrNoMajority, "no-majority", 409, "conflict", "No majority of members",
+	newKind(membership.ErrNoMajority, "no-majority", Conflict, "conflict", "No majority of members",
 		"A majority of the members did not accept this change in time, but it may still take effect. "+
 			"Retry when more members are alive, or use ?force=1 if they will never return."),
-	newKind(membership.ErrRemoved, "removed", 410, "removed", "Node was removed",
+	newKind(membership.ErrRemoved, "removed", Gone, "removed", "Node was removed",
 		"The requesting node was removed from this cluster and can rejoin only with a new id."),
-	newKind(membership.ErrOtherCluster, "other-cluster", 421, "misdirected", "Wrong cluster", "This node belongs to another cluster."),
-	newKind(membership.ErrDuplicateID, "twin", 409, "conflict", "Node id is taken", "Another live process has the same node id."),
+	newKind(membership.ErrOtherCluster, "other-cluster", Misdirected, "misdirected", "Wrong cluster", "This node belongs to another cluster."),
+	newKind(membership.ErrDuplicateID, "twin", Conflict, "conflict", "Node id is taken", "Another live process has the same node id."),
 
-	newKind(ErrBadParameter, "bad-parameter", 400, "bad-parameter", "Bad parameter", ""),
-	newKind(ErrBadBackup, "bad-backup", 400, "bad-backup", "Invalid backup", ""),
-	newKind(ErrBadHeader, "bad-header", 400, "bad-header", "Bad header", ""),
-	newKind(ErrBadMessage, "bad-message", 400, "bad-message", "Bad message between nodes", ""),
-	newKind(ErrProtocol, "protocol", 400, "bad-header", "Incompatible peer protocol", ""),
-	newKind(ErrNoResource, "no-resource", 404, "not-found", "Not found", ""),
-	newKind(ErrUnauthorized, "unauthorized", 401, "unauthorized", "Unauthorized", ""),
-	newKind(ErrHost, "host", 421, "misdirected", "Host not allowed", ""),
-	newKind(ErrForbidden, "forbidden", 403, "forbidden", "Forbidden", ""),
-	newKind(ErrQuota, "quota", 507, "quota-exceeded", "Quota exceeded", ""),
-	newKind(ErrMethod, "method", 405, "method-not-allowed", "Method not allowed", ""),
-	newKind(ErrTimeout, "timeout", 408, "timeout", "Timeout", ""),
-	newKind(errLengthRequired, "length-required", 411, "length-required", "Length required", ""),
-	newKind(ErrPlain, "plain", 400, "bad-header", "Plain HTTP", "Client sent an HTTP request to an HTTPS server."),
-	newKind(ErrTooLarge, "too-large", 413, "too-large", "Too large", ""),
-	newKind(ErrMisdirected, "misdirected", 421, "misdirected", "Misdirected", ""),
-	newKind(ErrOverloaded, "overloaded", 503, "overloaded", "Node is overloaded",
+	newKind(ErrBadParameter, "bad-parameter", Invalid, "bad-parameter", "Bad parameter", ""),
+	newKind(ErrBadBackup, "bad-backup", Invalid, "bad-backup", "Invalid backup", ""),
+	newKind(ErrBadHeader, "bad-header", Invalid, "bad-header", "Bad header", ""),
+	newKind(ErrBadMessage, "bad-message", Invalid, "bad-message", "Bad message between nodes", ""),
+	newKind(ErrProtocol, "protocol", Invalid, "bad-header", "Incompatible peer protocol", ""),
+	newKind(ErrNoResource, "no-resource", NotFound, "not-found", "Not found", ""),
+	newKind(ErrUnauthorized, "unauthorized", Unauthenticated, "unauthorized", "Unauthorized", ""),
+	newKind(ErrHost, "host", Misdirected, "misdirected", "Host not allowed", ""),
+	newKind(ErrForbidden, "forbidden", Forbidden, "forbidden", "Forbidden", ""),
+	newKind(ErrQuota, "quota", NoSpace, "quota-exceeded", "Quota exceeded", ""),
+	newKind(ErrMethod, "method", BadMethod, "method-not-allowed", "Method not allowed", ""),
+	newKind(ErrTimeout, "timeout", Timeout, "timeout", "Timeout", ""),
+	newKind(ErrLengthRequired, "length-required", LengthRequired, "length-required", "Length required", ""),
+	newKind(ErrPlainHTTP, "plain", Invalid, "bad-header", "Plain HTTP", "Client sent an HTTP request to an HTTPS server."),
+	newKind(ErrTooLarge, "too-large", TooLarge, "too-large", "Too large", ""),
+	newKind(ErrMisdirected, "misdirected", Misdirected, "misdirected", "Misdirected", ""),
+	newKind(ErrOverloaded, "overloaded", Unavailable, "overloaded", "Node is overloaded",
 		"This node is overloaded and did not execute the request. Retry later or on another member."),
-	newKind(ErrPrecondition, "precondition", 412, "precondition-failed", "Precondition failed", ""),
-	newKind(ErrNoNumber, "no-number", 409, "conflict", "Not a number", ""),
-	newKind(ErrUnsupported, "unsupported", 501, "unsupported", "Unsupported", ""),
-	newKind(context.Canceled, "canceled", 408, "timeout", "Request canceled", "The request was canceled before it completed. Retry it."),
-	newKind(context.DeadlineExceeded, "deadline", 503, "not-ready", "Request timed out", "The request timed out on the node. Retry it."),
+	newKind(ErrPrecondition, "precondition", PreconditionFailed, "precondition-failed", "Precondition failed", ""),
+	newKind(ErrNotANumber, "no-number", Conflict, "conflict", "Not a number", ""),
+	newKind(ErrUnsupported, "unsupported", Unsupported, "unsupported", "Unsupported", ""),
+	newKind(context.Canceled, "canceled", Timeout, "timeout", "Request canceled", "The request was canceled before it completed. Retry it."),
+	newKind(context.DeadlineExceeded, "deadline", Unavailable, "not-ready", "Request timed out", "The request timed out on the node. Retry it."),
 }
 
 // internal is the kind of all errors that no row of kinds matches.
-var internal = newKind(ErrInternal, "internal", 500, "internal", "Internal error",
+var internal = newKind(ErrInternal, "internal", Internal, "internal", "Internal error",
 	"An internal error occurred. For details, search the node's log for this request id.")
 
-func newKind(cause error, wireName string, status int, code, title, detail string) errorKind {
+func newKind(cause error, wireName string, class Class, code, title, detail string) Kind {
 	matches := func(err error) bool { return errors.Is(err, cause) }
-	return errorKind{matches: matches, wireName: wireName, cause: cause, status: status, code: code, title: title, detail: detail}
+	return Kind{matches: matches, wireName: wireName, cause: cause, Class: class, Code: code, Title: title, detail: detail}
 }
 
 func isType[E error](err error) bool {
@@ -169,7 +172,7 @@ func isType[E error](err error) bool {
 }
 
 // withQuorumRule returns k with a rule that alone decides which quorum errors are of this kind.
-func (k errorKind) withQuorumRule(matches func(*replication.QuorumError) bool) errorKind {
+func (k Kind) withQuorumRule(matches func(*replication.QuorumError) bool) Kind {
 	others := k.matches
 	k.matches = func(err error) bool {
 		if e, ok := errors.AsType[*replication.QuorumError](err); ok {
@@ -180,8 +183,8 @@ func (k errorKind) withQuorumRule(matches func(*replication.QuorumError) bool) e
 	return k
 }
 
-// kindOf returns the kind of err, which is not nil.
-func kindOf(err error) errorKind {
+// Of returns the kind of err, which is not nil.
+func Of(err error) Kind {
 	for _, k := range kinds {
 		if k.matches(err) {
 			return k
@@ -190,11 +193,8 @@ func kindOf(err error) errorKind {
 	return internal
 }
 
-// Status returns the HTTP status of the answer for err.
-func Status(err error) int { return kindOf(err).status }
-
 // WireName returns the name of err's kind in messages between nodes, see ErrorByWireName.
-func WireName(err error) string { return kindOf(err).wireName }
+func WireName(err error) string { return Of(err).wireName }
 
 // ErrorByWireName returns the error for a kind that another node has named; ErrInternal if this
 // release does not know the kind.

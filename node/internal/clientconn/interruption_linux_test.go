@@ -1,4 +1,4 @@
-package web
+package clientconn
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
 func TestAPauseAffectsOnlyOlderConnectionsAndOnlyForAWhile(t *testing.T) {
@@ -77,8 +79,8 @@ func TestOnlyAClientThatHungUpAfterAnInterruptionIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	limiter := NewConnLimiter()
-	connect := func() (*net.TCPConn, *serverConn) {
+	limiter := NewLimiter()
+	connect := func() (*net.TCPConn, *Tracked) {
 		client, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -99,14 +101,14 @@ func TestOnlyAClientThatHungUpAfterAnInterruptionIsRejected(t *testing.T) {
 	if err := client.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	if err := gone.checkAbandoned(); err != nil {
+	if err := gone.CheckAbandoned(); err != nil {
 		t.Errorf("half-closed in normal operation: got %v, want nil", err)
 	}
 	limiter.Interruptions.recordOutage(time.Now(), time.Minute, true)
-	if err := gone.checkAbandoned(); !errors.Is(err, ErrAbandoned) || !IsRetryable(err, true) {
+	if err := gone.CheckAbandoned(); !errors.Is(err, ErrAbandoned) || !errkind.IsRetryable(err, true) {
 		t.Errorf("closed after an outage: got %v, want a retryable ErrAbandoned", err)
 	}
-	if err := waiting.checkAbandoned(); err != nil {
+	if err := waiting.CheckAbandoned(); err != nil {
 		t.Errorf("still connected after an outage: got %v, want nil", err)
 	}
 }

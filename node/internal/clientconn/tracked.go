@@ -1,22 +1,27 @@
-package web
+package clientconn
 
 import (
-	"context"
 	"math"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
+	// HeaderTime is how long a client may take for a TLS handshake, and for the headers of a request.
+	HeaderTime = 10 * time.Second
+	// ProgressTime is how long a client may take for the next ProgressBytes of a body, or for the
+	// rest of it: 6.4 KiB a second, which the slowest line manages. A limit on pauses alone would
+	// let a client hold a connection for hours with a byte every few seconds.
+	ProgressTime  = 10 * time.Second
+	ProgressBytes = 64 << 10
 	// writeTimeout is how long a client may take nothing of an answer. In practice it is 25 to 30
 	// s, because the deadline moves only every writeTimeoutRenewal.
 	writeTimeout        = 30 * time.Second
 	writeTimeoutRenewal = 5 * time.Second
-	// writeChunk is the size of the pieces in which large answers are written, each with its time.
-	writeChunk = 64 << 10
+	// WriteChunk is the size of the pieces in which large answers are written, each with its time.
+	WriteChunk = 64 << 10
 )
 
 const (
@@ -26,11 +31,11 @@ const (
 	isEvicted = notWaiting - 1
 )
 
-// serverConn is a connection for HTTP that a ConnLimiter counts. The methods that set its state
+// Tracked is a connection for HTTP that a Limiter counts. The methods that set its state
 // take no lock.
-type serverConn struct {
+type Tracked struct {
 	net.Conn
-	limiter  *ConnLimiter
+	limiter  *Limiter
 	accepted time.Time
 	// checkedFor is the last interruption after which a write has waited for the client to hang up.
 	checkedFor atomic.Uint64
@@ -42,9 +47,6 @@ type serverConn struct {
 	waitingSince atomic.Int64
 	removeOnce   sync.Once
 
-	findSenderOnce sync.Once // guards sender, see SenderOf
-	sender         Sender
-
 	// hasDeadline: a handler has set a write deadline of its own. Otherwise Write moves the
 	// deadline at renewAt, see sinceStart; 0: at once. Writes come one at a time, but handlers may
 	// set deadlines meanwhile.
@@ -52,47 +54,47 @@ type serverConn struct {
 	renewAt     atomic.Int64
 }
 
-// setWaiting notes that the node waits for the client since then; c may be nil.
-func (c *serverConn) setWaiting(since time.Time) {
+// SetWaiting notes that the node waits for the client since then; c may be nil.
+func (c *Tracked) SetWaiting(since time.Time) {
 	if c != nil {
 		c.waitingSince.Store(sinceStart(since))
 	}
 }
 
-// setWorking notes that the client waits for the node; c may be nil. It returns false if the
+// SetWorking notes that the client waits for the node; c may be nil. It returns false if the
 // connection was closed before, to make room for another one.
-func (c *serverConn) setWorking() (isOpen bool) {
+func (c *Tracked) SetWorking() (isOpen bool) {
 	return c == nil || c.waitingSince.Swap(notWaiting) != isEvicted
 }
 
 // Close closes the connection and makes room for another one. Further calls do nothing more.
-func (c *serverConn) Close() error {
+func (c *Tracked) Close() error {
 	err := c.Conn.Close()
 	c.removeOnce.Do(func() { c.limiter.removeConn(c) })
 	return err
 }
 
 // CloseWrite lets net/http send an answer to its end before it closes the connection.
-func (c *serverConn) CloseWrite() error {
+func (c *Tracked) CloseWrite() error {
 	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }
 
 // Write fails if the client takes nothing for writeTimeout, unless a handler has set another
 // deadline. Meanwhile the client keeps the node waiting.
-func (c *serverConn) Write(p []byte) (n int, err error) {
+func (c *Tracked) Write(p []byte) (n int, err error) {
 	if c.waitingSince.Load() == notWaiting {
-		defer c.setWorking()
+		defer c.SetWorking()
 	}
 	for {
 		now := time.Now()
-		c.setWaiting(now)
+		c.SetWaiting(now)
 		if at := c.renewAt.Load(); !c.hasDeadline.Load() && (at == 0 || sinceStart(now) >= at) {
 			if err := c.Conn.SetWriteDeadline(now.Add(writeTimeout)); err != nil {
 				return n, err
 			}
 			c.renewAt.Store(sinceStart(now.Add(writeTimeoutRenewal)))
 		}
-		wrote, err := c.Conn.Write(p[n:min(len(p), n+writeChunk)])
+		wrote, err := c.Conn.Write(p[n:min(len(p), n+WriteChunk)])
 		n += wrote
 		if err != nil || n == len(p) {
 			return n, err
@@ -101,7 +103,7 @@ func (c *serverConn) Write(p []byte) (n int, err error) {
 }
 
 // SetWriteDeadline limits later writes. The zero time restores the usual limit of writeTimeout.
-func (c *serverConn) SetWriteDeadline(t time.Time) error {
+func (c *Tracked) SetWriteDeadline(t time.Time) error {
 	if c.hasDeadline.Store(!t.IsZero()); t.IsZero() {
 		return nil // net/http does this after each request; the next Write moves the deadline if needed
 	}
@@ -110,42 +112,45 @@ func (c *serverConn) SetWriteDeadline(t time.Time) error {
 }
 
 // SetDeadline implements net.Conn.
-func (c *serverConn) SetDeadline(t time.Time) error {
+func (c *Tracked) SetDeadline(t time.Time) error {
 	if err := c.Conn.SetReadDeadline(t); err != nil {
 		return err
 	}
 	return c.SetWriteDeadline(t)
 }
 
-// serverConnKey is the key of the *serverConn in the context of a request.
-type serverConnKey struct{}
-
-// serverConnOf returns the serverConn behind c, nil if no ConnLimiter counts c.
-func serverConnOf(c net.Conn) *serverConn {
+// TrackedOf returns the Tracked behind c, nil if no Limiter counts c.
+func TrackedOf(c net.Conn) *Tracked {
 	for {
 		outer, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {
-			counted, _ := c.(*serverConn)
-			return counted
+			tracked, _ := c.(*Tracked)
+			return tracked
 		}
 		c = outer.NetConn()
 	}
 }
 
-// withServerConn is an http.Server.ConnContext.
-func withServerConn(ctx context.Context, c net.Conn) context.Context {
-	if counted := serverConnOf(c); counted != nil {
-		return context.WithValue(ctx, serverConnKey{}, counted)
+// IsAboveLimit reports whether c, which may be nil, was accepted above the limit. It gets one answer.
+func (c *Tracked) IsAboveLimit() bool { return c != nil && c.aboveLimit }
+
+// streamBuffer is how many bytes the kernel keeps for a client that reads a stream. Without a limit
+// it may keep 4 MiB for each slow one.
+const streamBuffer = 64 << 10
+
+// LimitSendBuffer makes the kernel keep at most streamBuffer bytes for the client; c may be nil.
+func (c *Tracked) LimitSendBuffer() {
+	if c == nil {
+		return
 	}
-	return ctx
+	if tcp, ok := c.Conn.(interface{ SetWriteBuffer(bytes int) error }); ok {
+		_ = tcp.SetWriteBuffer(streamBuffer) // if it fails, the stream works and takes more memory
+	}
 }
 
-// trackState notes whether the node or the client has to act next. It is for http.Server.ConnState.
-func trackState(c net.Conn, s http.ConnState) {
-	switch s {
-	case http.StateActive:
-		serverConnOf(c).setWorking()
-	case http.StateIdle:
-		serverConnOf(c).setWaiting(time.Now())
+// PreventEviction keeps the connection open even if there are too many. c may be nil.
+func (c *Tracked) PreventEviction() {
+	if c != nil {
+		c.fromPeer.Store(true)
 	}
 }

@@ -1,4 +1,4 @@
-package web
+package clientconn
 
 import (
 	"net"
@@ -12,15 +12,15 @@ import (
 // those that do nothing.
 func TestConnectionsAreNotMeasuredByTheWallClock(t *testing.T) {
 	for _, set := range []time.Duration{-time.Hour, time.Hour} {
-		d := newConnLimiter(connLimits{Connections: 1})
+		d := newLimiter(connLimits{Connections: 1})
 		here, _ := net.Pipe()
 		c, _ := d.tryAdd(here)
-		c.setWaiting(clock.Moved(time.Now(), -set)) // then the clock is set
+		c.SetWaiting(clock.Moved(time.Now(), -set)) // then the clock is set
 		d.evictIdle()
 		if open, _ := d.Stats(); open != 1 {
 			t.Errorf("with the clock set by %v, a connection has to make way that has just come", set)
 		}
-		c.setWaiting(clock.Moved(time.Now().Add(-2*evictableAfter), -set))
+		c.SetWaiting(clock.Moved(time.Now().Add(-2*evictableAfter), -set))
 		d.evictIdle()
 		if open, _ := d.Stats(); open != 0 {
 			t.Errorf("with the clock set by %v, a connection that keeps the node waiting makes no way", set)

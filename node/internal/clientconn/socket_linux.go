@@ -1,4 +1,4 @@
-package web
+package clientconn
 
 import (
 	"io"
@@ -23,8 +23,8 @@ type Socket struct{ fd uintptr }
 // is missed that arrives while serve runs.
 func (c *Conn) ServeSocket(serve func(*Socket) (isDone bool)) {
 	inner := c.Conn
-	if counted, ok := inner.(*serverConn); ok {
-		inner = counted.Conn
+	if tracked, ok := inner.(*Tracked); ok {
+		inner = tracked.Conn
 	}
 	tcp, ok := inner.(syscall.Conn)
 	if !ok || len(c.begun) > 0 {
@@ -56,6 +56,6 @@ func (s *Socket) Read(p []byte) (int, error) {
 // Write writes the beginning of p, and returns how much that is. If it is not all, the caller writes
 // the rest to the connection, which then waits, or returns an error that was the reason here.
 func (s *Socket) Write(p []byte) int {
-	n, _ := callSocket(syscall.SYS_WRITE, s.fd, p[:min(len(p), writeChunk)])
+	n, _ := callSocket(syscall.SYS_WRITE, s.fd, p[:min(len(p), WriteChunk)])
 	return max(0, n)
 }

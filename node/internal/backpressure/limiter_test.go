@@ -1,4 +1,4 @@
-package web
+package backpressure
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
 func TestLimiterAdmitsRequestsInTheirOrder(t *testing.T) {
@@ -45,8 +47,8 @@ func TestLimiterRefusesRequestsAfterMaxWait(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		if err := g.Acquire(t.Context(), 1); !errors.Is(err, ErrOverloaded) || time.Since(began) != maxWait {
-			t.Errorf("full: got %v after %v, want overloaded after %v", err, time.Since(began), maxWait)
+		if err := g.Acquire(t.Context(), 1); !errors.Is(err, errkind.ErrOverloaded) || time.Since(began) != MaxWait {
+			t.Errorf("full: got %v after %v, want overloaded after %v", err, time.Since(began), MaxWait)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Millisecond, cancel)

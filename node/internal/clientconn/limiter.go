@@ -1,9 +1,8 @@
-package web
+package clientconn
 
 import (
 	"cmp"
 	"net"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,32 +34,32 @@ func connLimitsFor(files int) connLimits {
 	return connLimits{Connections: connections, Spare: max(4, connections/16), Unclaimed: max(16, min(maxUnclaimed, files/8))}
 }
 
-// ConnLimiter bounds the number of connections for HTTP. Safe for concurrent use.
+// Limiter bounds the number of connections for HTTP. Safe for concurrent use.
 //
 // At the limit it closes the connections that have kept the node waiting longest, for a request,
 // for the rest of a body, or to take an answer. If there are none, Spare more connections are
 // accepted for one request each, which fails unless it is vital. All further ones wait.
-type ConnLimiter struct {
+type Limiter struct {
 	connLimits
 	// Interruptions tells the connections when they may carry abandoned writes.
 	Interruptions Interruptions
 
 	mu    sync.Mutex // guards conns and freed
-	conns map[*serverConn]struct{}
+	conns map[*Tracked]struct{}
 	freed chan struct{} // closed and replaced when a connection ends
 
 	evicted atomic.Uint64
 }
 
-// NewConnLimiter returns a ConnLimiter for as many connections as this process may open.
-func NewConnLimiter() *ConnLimiter { return newConnLimiter(connLimitsFor(openFiles())) }
+// NewLimiter returns a Limiter for as many connections as this process may open.
+func NewLimiter() *Limiter { return newLimiter(connLimitsFor(openFiles())) }
 
-func newConnLimiter(limits connLimits) *ConnLimiter {
-	return &ConnLimiter{connLimits: limits, conns: make(map[*serverConn]struct{}), freed: make(chan struct{})}
+func newLimiter(limits connLimits) *Limiter {
+	return &Limiter{connLimits: limits, conns: make(map[*Tracked]struct{}), freed: make(chan struct{})}
 }
 
 // waitAndAdd counts tcp once the limit allows it. It returns false if closed is closed before that.
-func (l *ConnLimiter) waitAndAdd(closed <-chan struct{}, tcp net.Conn) (*serverConn, bool) {
+func (l *Limiter) waitAndAdd(closed <-chan struct{}, tcp net.Conn) (*Tracked, bool) {
 	for {
 		c, freed := l.tryAdd(tcp)
 		if c != nil {
@@ -76,7 +75,7 @@ func (l *ConnLimiter) waitAndAdd(closed <-chan struct{}, tcp net.Conn) (*serverC
 }
 
 // tryAdd counts tcp, or returns nil and a channel that is closed when a connection ends.
-func (l *ConnLimiter) tryAdd(tcp net.Conn) (*serverConn, <-chan struct{}) {
+func (l *Limiter) tryAdd(tcp net.Conn) (*Tracked, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.conns) >= l.Connections {
@@ -85,18 +84,18 @@ func (l *ConnLimiter) tryAdd(tcp net.Conn) (*serverConn, <-chan struct{}) {
 	if len(l.conns) >= l.Connections+l.Spare {
 		return nil, l.freed
 	}
-	c := &serverConn{Conn: tcp, limiter: l, accepted: time.Now(), aboveLimit: len(l.conns) >= l.Connections}
-	c.setWaiting(c.accepted)
+	c := &Tracked{Conn: tcp, limiter: l, accepted: time.Now(), aboveLimit: len(l.conns) >= l.Connections}
+	c.SetWaiting(c.accepted)
 	l.conns[c] = struct{}{}
 	return c, nil
 }
 
 // evictIdle closes the connections that have kept the node waiting longest. It closes several at a
 // time, because finding them means looking at all connections. The caller holds l.mu.
-func (l *ConnLimiter) evictIdle() {
+func (l *Limiter) evictIdle() {
 	latest := sinceStart(time.Now()) - int64(evictableAfter)
 	type idleConn struct {
-		*serverConn
+		*Tracked
 		since int64
 	}
 	var idle []idleConn
@@ -108,14 +107,14 @@ func (l *ConnLimiter) evictIdle() {
 	slices.SortFunc(idle, func(a, b idleConn) int { return cmp.Compare(a.since, b.since) })
 	for _, c := range idle[:min(len(idle), 1+l.Connections/32)] {
 		if c.evict(c.since) {
-			delete(l.conns, c.serverConn)
+			delete(l.conns, c.Tracked)
 			l.evicted.Add(1)
 		}
 	}
 }
 
 // evict closes the connection, unless its client has sent something since it was found idle.
-func (c *serverConn) evict(since int64) bool {
+func (c *Tracked) evict(since int64) bool {
 	if !c.waitingSince.CompareAndSwap(since, isEvicted) {
 		return false
 	}
@@ -123,7 +122,7 @@ func (c *serverConn) evict(since int64) bool {
 	return true
 }
 
-func (l *ConnLimiter) removeConn(c *serverConn) {
+func (l *Limiter) removeConn(c *Tracked) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.conns, c)
@@ -132,20 +131,8 @@ func (l *ConnLimiter) removeConn(c *serverConn) {
 }
 
 // Stats returns the number of open connections, and how many were closed to make room for others.
-func (l *ConnLimiter) Stats() (open int, evicted uint64) {
+func (l *Limiter) Stats() (open int, evicted uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.conns), l.evicted.Load()
 }
-
-// vitalPaths answer how a node is doing.
-var vitalPaths = []string{"/-/healthy", "/-/ready", "/-/members", "/-/metrics"}
-
-// IsVital reports whether r is served however many connections there are: it comes from another
-// node, or asks how this one is doing.
-func IsVital(r *http.Request) bool {
-	return IsPeer(r) || r.Method == http.MethodGet && slices.Contains(vitalPaths, Path(r)) || r.Method == http.MethodOptions && Path(r) == "/"
-}
-
-// isAboveLimit reports whether c, which may be nil, was accepted above the limit. It gets one answer.
-func (c *serverConn) isAboveLimit() bool { return c != nil && c.aboveLimit }

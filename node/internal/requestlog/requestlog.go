@@ -1,0 +1,35 @@
+package requestlog
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/node/token"
+)
+
+const (
+	// SlowRequest is how long a request or a Redis command may take without a warning.
+	SlowRequest = time.Second
+	// maxSlowLines is how many slow requests are logged in a second. Under load all are slow.
+	maxSlowLines = 10
+)
+
+// AppendTokenName appends the name of a client's token to the fields of a log line, if it has one.
+func AppendTokenName(fields []any, g token.Grant) []any {
+	if g.Name == "" {
+		return fields
+	}
+	return append(fields, "token", g.Name)
+}
+
+// LineLimiter allows ten log lines per second. The zero value is ready, and safe for concurrent use.
+type LineLimiter struct{ second, written atomic.Int64 }
+
+// Allow reports whether one more line may be written now. At the end of a second, concurrent calls
+// may be counted in the wrong one.
+func (l *LineLimiter) Allow(now time.Time) bool {
+	if second := now.Unix(); l.second.Swap(second) != second {
+		l.written.Store(0)
+	}
+	return l.written.Add(1) <= maxSlowLines
+}
