@@ -33,20 +33,13 @@ func (r *running) dialRedis(t testing.TB) *redisClient {
 	return newRedisClient(t, conn, err)
 }
 
-// ask sends a line and returns the reply, which is the second line of a value.
+// ask sends an inline command and returns its reply, formatted by formatReply.
 func (c *redisClient) ask(line string) string {
 	c.t.Helper()
 	if _, err := io.WriteString(c, line+"\r\n"); err != nil {
 		c.t.Fatal(err)
 	}
-	reply, err := c.in.ReadString('\n')
-	if err == nil && reply[0] == '$' && reply[1] != '-' {
-		reply, err = c.in.ReadString('\n')
-	}
-	if err != nil {
-		c.t.Fatalf("%s: %v", line, err)
-	}
-	return strings.TrimSpace(reply)
+	return c.readReply()
 }
 
 func TestOneStoreHasTwoProtocolsOnOnePort(t *testing.T) {

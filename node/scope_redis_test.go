@@ -10,6 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/test/resptest"
 )
 
 // do sends a command and returns its reply. The elements of an array are joined by spaces.
@@ -23,27 +24,29 @@ func (c *redisClient) do(args ...string) string {
 
 func (c *redisClient) readReply() string {
 	c.t.Helper()
-	line, err := c.in.ReadString('\n')
+	r, err := resptest.Read(c.in)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	line = strings.TrimSpace(line)
-	n, _ := strconv.Atoi(line[1:]) // only used for lengths
+	return formatReply(r)
+}
+
+// formatReply returns the content of a bulk string, the elements of an array joined by spaces, or
+// else the reply's line on the wire.
+func formatReply(r resptest.Reply) string {
 	switch {
-	case line[0] == '*' && n >= 0:
-		items := make([]string, n)
-		for i := range items {
-			items[i] = c.readReply()
-		}
-		return strings.Join(items, " ")
-	case line[0] == '$' && n >= 0:
-		text := make([]byte, n+2)
-		if _, err := io.ReadFull(c.in, text); err != nil {
-			c.t.Fatal(err)
-		}
-		return string(text[:n])
+	case r.Null && r.Kind != '_':
+		return string(r.Kind) + "-1"
+	case r.Kind == '$':
+		return r.Text
+	case r.Items == nil:
+		return string(r.Kind) + r.Text
 	}
-	return line
+	items := make([]string, len(r.Items))
+	for i, item := range r.Items {
+		items[i] = formatReply(item)
+	}
+	return strings.Join(items, " ")
 }
 
 // want sends commands and checks their replies. steps alternates between a command and its reply, in

@@ -25,6 +25,7 @@ import (
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
+	"github.com/protocol7/snakes/test/resptest"
 )
 
 // cluster is an in-memory coordinator and store. It responds after a short random delay.
@@ -338,57 +339,46 @@ func (c *testClient) reply() string {
 	return text
 }
 
-// skip returns the first line of the next reply, and drops the rest of it.
+// skip is like reply for a value that is too large to compare. It returns the type and the text of
+// the reply, or the length in place of a bulk string.
 func (c *testClient) skip() string {
 	c.t.Helper()
-	line, err := c.in.ReadString('\n')
-	if strings.HasPrefix(line, "$") && err == nil {
-		length, _ := strconv.Atoi(strings.TrimSpace(line[1:]))
-		_, err = c.in.Discard(length + len("\r\n"))
-	}
-	if err != nil {
+	r, err := resptest.Read(c.in)
+	switch {
+	case err != nil:
 		c.t.Fatal(err)
+	case r.Null:
+		return "nil"
+	case r.Kind == '$':
+		return fmt.Sprint("$", len(r.Text))
 	}
-	return strings.TrimSpace(line)
+	return string(r.Kind) + r.Text
 }
 
 func (c *testClient) next() (string, error) {
-	line, err := c.in.ReadString('\n')
+	r, err := resptest.Read(c.in)
 	if err != nil {
 		return "", err
 	}
-	line = strings.TrimSuffix(line, "\r\n")
-	length, _ := strconv.Atoi(line[1:])
-	switch line[0] {
-	case '+', ':', ',', '#':
-		return line[1:], nil
-	case '-':
-		return line, nil
-	case '_':
-		return "nil", nil
-	case '$', '=':
-		if length < 0 {
-			return "nil", nil
-		}
-		value := make([]byte, length+2)
-		_, err := io.ReadFull(c.in, value)
-		return strconv.Quote(string(value[:length])), err
-	case '*', '%', '~', '>':
-		if length < 0 {
-			return "nil", nil
-		}
-		if line[0] == '%' {
-			length *= 2
-		}
-		items := make([]string, length)
-		for i := range items {
-			if items[i], err = c.next(); err != nil {
-				return "", err
-			}
-		}
-		return fmt.Sprint(items), nil
+	return formatLiteral(r), nil
+}
+
+func formatLiteral(r resptest.Reply) string {
+	switch {
+	case r.Null:
+		return "nil"
+	case r.Kind == '-':
+		return "-" + r.Text
+	case r.Kind == '$' || r.Kind == '=':
+		return strconv.Quote(r.Text)
+	case r.Items == nil:
+		return r.Text
 	}
-	return "", fmt.Errorf("%q is no reply", line)
+	items := make([]string, len(r.Items))
+	for i, item := range r.Items {
+		items[i] = formatLiteral(item)
+	}
+	return fmt.Sprint(items)
 }
 
 // want takes pairs of a command and its expected reply, and sends the commands as a pipeline. An

@@ -6,7 +6,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
+	"math"
 	"net"
 	"strconv"
 	"strings"
@@ -18,11 +18,14 @@ import (
 // appTimeout limits one round trip of an appClient.
 const appTimeout = time.Minute
 
+// appLimit keeps only the start of each value, so that the client spends no time copying values.
+var appLimit = redis.Limit{Item: 64, Total: math.MaxInt64}
+
 // appClient is the Redis connection that drives the application workloads, on snakes and on Valkey alike.
 // It pipelines commands and checks their replies without keeping the values.
 type appClient struct {
 	conn   net.Conn
-	reader *bufio.Reader
+	reader *redis.Reader
 	id     int
 	// awaitsReplicas makes each round trip with a write end with WAIT. Valkey's replicas report a write
 	// after they have synced it, and snakes replies to a write only then.
@@ -43,7 +46,8 @@ func dialApp(ctx context.Context, s *system, id int) (*appClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &appClient{conn: conn, reader: bufio.NewReaderSize(conn, 64<<10), id: id, awaitsReplicas: s.onePrimary}, nil
+	reader := redis.NewReader(bufio.NewReaderSize(conn, 64<<10))
+	return &appClient{conn: conn, reader: reader, id: id, awaitsReplicas: s.onePrimary}, nil
 }
 
 // add queues a command.
@@ -68,49 +72,21 @@ func (c *appClient) roundTrip() (r replies, err error) {
 		_, err = c.conn.Write(c.request)
 	}
 	for c.request = c.request[:0]; c.pending > 0 && err == nil; c.pending-- {
-		err = c.readReply(&r)
+		err = c.reader.Walk(appLimit, r.add)
 	}
 	return r, err
 }
 
-func (c *appClient) readReply(r *replies) error {
-	line, err := c.reader.ReadSlice('\n')
-	if err != nil {
-		return err
-	}
-	if len(line) < 3 {
-		return redis.ErrProtocol
-	}
-	kind := line[0]
-	text := line[1 : len(line)-2]
-	switch kind {
-	case '-':
-		return redis.Refusal(text)
-	case '+', ':':
-		r.addValue(text)
-		return nil
-	}
-	length, err := strconv.Atoi(string(text))
-	switch {
-	case err != nil || kind != '*' && kind != '$':
-		return fmt.Errorf("%w: %q", redis.ErrProtocol, line)
-	case length < 0:
+// add counts one element of a reply.
+func (r *replies) add(e redis.Element) error {
+	switch e.Kind {
+	case redis.Null:
 		return errors.New("a reply has no value")
-	case kind == '*':
-		for ; length > 0 && err == nil; length-- {
-			err = c.readReply(r)
+	case redis.Value:
+		r.values++
+		if r.values == 1 {
+			r.first = string(e.Text)
 		}
-		return err
 	}
-	if text, err = c.reader.Peek(min(length, 64)); err == nil {
-		r.addValue(text)
-		_, err = c.reader.Discard(length + 2)
-	}
-	return err
-}
-
-func (r *replies) addValue(text []byte) {
-	if r.values++; r.values == 1 {
-		r.first = string(text)
-	}
+	return nil
 }

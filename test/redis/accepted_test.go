@@ -48,15 +48,15 @@ var acceptedDifferences = sync.OnceValue(func() (differences []acceptedDifferenc
 
 // isAccepted reports whether two error replies differ only in text that differencesFile ignores.
 func isAccepted(got, want reply) bool {
-	if got.kind != '-' || want.kind != '-' {
+	if got.Kind != '-' || want.Kind != '-' {
 		return false
 	}
 	for _, d := range acceptedDifferences() {
 		for _, pattern := range d.ignore {
-			got.text, want.text = pattern.ReplaceAllString(got.text, ""), pattern.ReplaceAllString(want.text, "")
+			got.Text, want.Text = pattern.ReplaceAllString(got.Text, ""), pattern.ReplaceAllString(want.Text, "")
 		}
 	}
-	return got.text == want.text
+	return got.Text == want.Text
 }
 
 // checkAcceptedDifferences checks that every entry has a reason and an example whose replies still

@@ -144,13 +144,13 @@ func readsExpiry(r request) bool {
 
 // isSameExpiry reports whether two replies are the same TTL or expiry time, read at different moments.
 func isSameExpiry(r request, got, want reply) bool {
-	a, errA := strconv.ParseInt(got.text, 10, 64)
-	b, errB := strconv.ParseInt(want.text, 10, 64)
+	a, errA := strconv.ParseInt(got.Text, 10, 64)
+	b, errB := strconv.ParseInt(want.Text, 10, 64)
 	unit := time.Second
 	if r[0][0]|0x20 == 'p' {
 		unit = time.Millisecond
 	}
-	return readsExpiry(r) && got.kind == want.kind && errA == nil && errB == nil &&
+	return readsExpiry(r) && got.Kind == want.Kind && errA == nil && errB == nil &&
 		min(a, b) > 0 && max(a-b, b-a) < int64(expiryTolerance/unit)
 }
 

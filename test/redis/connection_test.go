@@ -4,15 +4,15 @@ package redis
 
 import (
 	"bufio"
-	"fmt"
-	"io"
 	"net"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/resptest"
 )
 
 // request is a command with its arguments.
@@ -27,21 +27,7 @@ func (r request) String() string {
 	return strings.Join(quoted, " ")
 }
 
-// reply is a reply as it appears on the wire. Client libraries hide differences between reply types,
-// so the test parses replies itself.
-type reply struct {
-	// kind is the first byte, such as '$'. A RESP2 null has the text "(null)".
-	kind  byte
-	text  string
-	items []reply
-}
-
-func (r reply) String() string {
-	if r.items != nil {
-		return fmt.Sprintf("%c%v", r.kind, r.items)
-	}
-	return fmt.Sprintf("%c%q", r.kind, r.text)
-}
+type reply = resptest.Reply
 
 // connection is a minimal client for RESP2 and RESP3.
 type connection struct {
@@ -61,10 +47,7 @@ func connect(t *testing.T, address string) *connection {
 func (c *connection) send(pipeline []request) []reply {
 	var out []byte
 	for _, r := range pipeline {
-		out = fmt.Appendf(out, "*%d\r\n", len(r))
-		for _, arg := range r {
-			out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(arg), arg)
-		}
+		out = redis.AppendCommand(out, r...)
 	}
 	cluster.Must(c.t, c.conn.SetDeadline(time.Now().Add(2*time.Minute)))
 	_, err := c.conn.Write(out)
@@ -81,24 +64,7 @@ func (c *connection) readAll(count int) []reply {
 }
 
 func (c *connection) read() reply {
-	line, err := c.in.ReadString('\n')
+	r, err := resptest.Read(c.in)
 	cluster.Must(c.t, err)
-	kind, text := line[0], strings.TrimSuffix(line[1:], "\r\n")
-	if !strings.ContainsRune("$=*~%", rune(kind)) {
-		return reply{kind: kind, text: text}
-	}
-	n, err := strconv.Atoi(text)
-	cluster.Must(c.t, err)
-	switch {
-	case n < 0:
-		return reply{kind: kind, text: "(null)"}
-	case kind == '%':
-		return reply{kind: kind, items: c.readAll(2 * n)}
-	case kind == '*' || kind == '~':
-		return reply{kind: kind, items: c.readAll(n)}
-	}
-	data := make([]byte, n+len("\r\n"))
-	_, err = io.ReadFull(c.in, data)
-	cluster.Must(c.t, err)
-	return reply{kind: kind, text: string(data[:n])}
+	return r
 }

@@ -97,7 +97,7 @@ func connectPair(t *testing.T, snakes, valkey string, protocol, database int) *p
 	p := &pair{t: t, snakes: connect(t, snakes), valkey: connect(t, valkey)}
 	for _, c := range []*connection{p.snakes, p.valkey} {
 		for _, r := range c.send([]request{{"HELLO", strconv.Itoa(protocol)}, {"SELECT", strconv.Itoa(database)}, {"FLUSHDB"}}) {
-			if r.kind == '-' {
+			if r.Kind == '-' {
 				t.Fatalf("set up the connection: %s", r)
 			}
 		}
@@ -113,7 +113,7 @@ func (p *pair) compare(pipeline []request) {
 	for i, r := range pipeline {
 		const maxHistory = 12
 		p.history = append(p.history[max(len(p.history)-maxHistory+1, 0):], r)
-		if len(r) > 1 && strings.HasPrefix(r[1], luaPrelude) && want[i].kind == '-' {
+		if len(r) > 1 && strings.HasPrefix(r[1], luaPrelude) && want[i].Kind == '-' {
 			p.t.Fatalf("the generator wrote a script that fails, and so compares nothing: %s\n%s", want[i], r[1])
 		}
 		if difference := findDifference(r, got[i], want[i]); difference != "" {
@@ -146,12 +146,12 @@ func (p *pair) compareState() {
 func findDifference(r request, got, want reply) string {
 	if isUnordered(r) {
 		byText := func(a, b reply) int { return strings.Compare(a.String(), b.String()) }
-		slices.SortFunc(got.items, byText)
-		slices.SortFunc(want.items, byText)
+		slices.SortFunc(got.Items, byText)
+		slices.SortFunc(want.Items, byText)
 	}
-	if got.kind == want.kind && len(got.items) == len(want.items) && got.text == want.text {
-		for i := range got.items {
-			if difference := findDifference(r, got.items[i], want.items[i]); difference != "" {
+	if got.Kind == want.Kind && got.Null == want.Null && len(got.Items) == len(want.Items) && got.Text == want.Text {
+		for i := range got.Items {
+			if difference := findDifference(r, got.Items[i], want.Items[i]); difference != "" {
 				return fmt.Sprintf("element %d: %s", i+1, difference)
 			}
 		}

@@ -30,7 +30,7 @@ func mustSend(c *connection, pipeline ...request) []reply {
 	c.t.Helper()
 	replies := c.send(pipeline)
 	for i, r := range replies {
-		if r.kind == '-' {
+		if r.Kind == '-' {
 			c.t.Fatalf("%.200s: %s", pipeline[i], r)
 		}
 	}
@@ -57,22 +57,22 @@ func describeKey(c *connection, key string) (content string, expires time.Time) 
 	read := map[string]request{
 		"string": {"GET", key}, "hash": {"HGETALL", key}, "set": {"SMEMBERS", key},
 		"zset": {"ZRANGE", key, "0", "-1", "WITHSCORES"}, "list": {"LRANGE", key, "0", "-1"}, "none": {"EXISTS", key},
-	}[replies[0].text]
+	}[replies[0].Text]
 	value := mustSend(c, read)[0]
-	parts := []string{value.text}
+	parts := []string{value.Text}
 	width := 1
 	if read[0] == "HGETALL" {
 		width = 2
 	}
-	for member := range slices.Chunk(value.items, width) {
+	for member := range slices.Chunk(value.Items, width) {
 		parts = append(parts, fmt.Sprint(member))
 	}
 	if read[0] == "HGETALL" || read[0] == "SMEMBERS" {
 		slices.Sort(parts)
 	}
-	milliseconds, err := strconv.ParseInt(replies[1].text, 10, 64)
+	milliseconds, err := strconv.ParseInt(replies[1].Text, 10, 64)
 	cluster.Must(c.t, err)
-	return replies[0].text + fmt.Sprintf("%q", parts), time.UnixMilli(milliseconds)
+	return replies[0].Text + fmt.Sprintf("%q", parts), time.UnixMilli(milliseconds)
 }
 
 func expectSameKeys(t *testing.T, source, target *connection, keys ...string) {
@@ -123,7 +123,7 @@ func TestImportCopiesAllTypesFromValkey(t *testing.T) {
 	url := "redis://" + valkey + "/2"
 
 	expectImport(t, n, []string{url, "--dry-run"}, 0, "would import 1509 keys\n")
-	if got := mustSend(target, request{"DBSIZE"})[0].text; got != "0" {
+	if got := mustSend(target, request{"DBSIZE"})[0].Text; got != "0" {
 		t.Fatalf("a dry run wrote %s keys", got)
 	}
 	expectImport(t, n, []string{url}, 0, "imported 1509 keys\n", `skipped "events": snakes does not support the type stream`,
@@ -143,7 +143,7 @@ func TestImportCopiesAllTypesFromValkey(t *testing.T) {
 	}
 
 	expectImport(t, n, []string{"redis://" + valkey, "--database", "2", "--prefix", "old:"}, 0, "imported 1 key\n")
-	if got := mustSend(target, request{"GET", "old:elsewhere"})[0].text; got != "1" {
+	if got := mustSend(target, request{"GET", "old:elsewhere"})[0].Text; got != "1" {
 		t.Errorf("got %q under the prefix, want 1", got)
 	}
 }
@@ -161,10 +161,10 @@ func TestImportSkipsKeysAboveTheLimitWithoutReadingThem(t *testing.T) {
 	expectImport(t, n, []string{url}, 1, "imported 1 key\n", "4 keys could not be imported", "the key is longer than",
 		`skipped "string": the string (bytes: 30000001) exceeds the nodes' --max-value`, `skipped "hash"`, `skipped "exceeds"`)
 	expectSameKeys(t, source, target, "fits")
-	if got := mustSend(target, request{"GET", "exceeds"})[0].text; got != "old" {
+	if got := mustSend(target, request{"GET", "exceeds"})[0].Text; got != "old" {
 		t.Errorf("a skipped key has changed to %.20q", got)
 	}
-	if stats := mustSend(source, request{"INFO", "commandstats"})[0].text; strings.Contains(stats, "cmdstat_get:") || strings.Contains(stats, "cmdstat_hgetall:") {
+	if stats := mustSend(source, request{"INFO", "commandstats"})[0].Text; strings.Contains(stats, "cmdstat_get:") || strings.Contains(stats, "cmdstat_hgetall:") {
 		t.Errorf("the import requested a huge value:\n%s", stats)
 	}
 	expectImport(t, n, []string{url, "--skip-invalid"}, 0, "skipped 4 keys that could not be imported")
@@ -243,7 +243,7 @@ func TestImportFailsOverWhenItsNodeIsKilled(t *testing.T) {
 		done <- err
 	}()
 	c.Await(time.Minute, "the import to start", func() error {
-		if got := target.send([]request{{"DBSIZE"}})[0]; got.text == "0" {
+		if got := target.send([]request{{"DBSIZE"}})[0]; got.Text == "0" {
 			return errors.New("no key yet")
 		}
 		return nil
@@ -254,7 +254,7 @@ func TestImportFailsOverWhenItsNodeIsKilled(t *testing.T) {
 		writes[i] = request{"LLEN", writes[i][1]}
 	}
 	for i, length := range mustSend(target, writes...) {
-		if length.text != "2" {
+		if length.Text != "2" {
 			t.Fatalf("list:%d has %s elements, want 2", i, length)
 		}
 	}

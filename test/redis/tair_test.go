@@ -5,7 +5,6 @@ package redis
 import (
 	"bufio"
 	"encoding/json"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/resptest"
 )
 
 // tairCommands are the commands on keys, strings, collections, transactions and scripts for which tair's suite has
@@ -78,7 +78,9 @@ func (c tairCase) run(t *testing.T, port int) {
 	for i, command := range append([]string{"flushall"}, c.Command...) {
 		_, err := conn.Write(redis.AppendCommand(nil, splitWords(command)...))
 		cluster.Must(t, err)
-		if got := readReply(t, replies); !cmp.Equal(got, want[i]) {
+		r, err := resptest.Read(replies)
+		cluster.Must(t, err)
+		if got := jsonValue(t, r); !cmp.Equal(got, want[i]) {
 			t.Fatalf("%s: got %#v, want %#v", command, got, want[i])
 		}
 	}
@@ -96,30 +98,24 @@ func splitWords(command string) (words []string) {
 	return words
 }
 
-// readReply returns a reply as package json decodes it in a case. An error keeps its leading "-".
-func readReply(t *testing.T, r *bufio.Reader) any {
-	line, err := r.ReadString('\n')
-	cluster.Must(t, err)
-	line = strings.TrimSuffix(line, "\r\n")
-	n, err := strconv.Atoi(line[1:])
-	switch kind := line[0]; {
-	case kind == '+':
-		return line[1:]
-	case kind == '-' || err != nil:
-		return line
-	case kind == ':':
-		return float64(n)
-	case n < 0:
+// jsonValue converts a reply to the form that package json decodes from a case. An error keeps its
+// leading "-".
+func jsonValue(t *testing.T, r reply) any {
+	switch {
+	case r.Null:
 		return nil
-	case kind == '$':
-		text := make([]byte, n+2)
-		_, err := io.ReadFull(r, text)
+	case r.Kind == '-':
+		return "-" + r.Text
+	case r.Kind == ':':
+		n, err := strconv.ParseInt(r.Text, 10, 64)
 		cluster.Must(t, err)
-		return string(text[:n])
+		return float64(n)
+	case r.Items == nil:
+		return r.Text
 	}
-	elements := make([]any, n)
-	for i := range elements {
-		elements[i] = readReply(t, r)
+	elements := make([]any, len(r.Items))
+	for i, item := range r.Items {
+		elements[i] = jsonValue(t, item)
 	}
 	return elements
 }

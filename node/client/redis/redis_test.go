@@ -20,7 +20,7 @@ func conversation(t *testing.T, text string) *Conn {
 	return NewConn(client)
 }
 
-func TestRepliesAreReadAsTheyCame(t *testing.T) {
+func TestReadReplyReturnsTheTextOfEachReply(t *testing.T) {
 	const refused = "-ERR no such command\r\n"
 	c := conversation(t, "+OK\r\n:17\r\n$4\r\na\r\nb\r\n$0\r\n\r\n$-1\r\n"+refused+"*2\r\n:1\r\n$1\r\n2\r\n*0\r\n*-1\r\n+OK\r\n")
 	for _, want := range []string{"OK", "17", "a\r\nb", "", "nil", "ERR no such command", "1 2 ", "nil", "nil", "OK"} {
@@ -41,10 +41,10 @@ func TestRepliesAreReadAsTheyCame(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoReplyIsAnError(t *testing.T) {
+func TestInvalidRepliesAreProtocolErrors(t *testing.T) {
 	for _, text := range []string{
 		"HTTP/1.1 400 Bad Request\r\n", "\r\n", "$x\r\n", "$-2\r\n", "$999999999999\r\n", "*999999999999\r\n", "+OK\n",
-		strings.Repeat("*1\r\n", 100), "+" + strings.Repeat("x", 100_000),
+		"$1\r\nab\r\n", strings.Repeat("*1\r\n", 100), "+" + strings.Repeat("x", 100_000),
 	} {
 		if got, err := conversation(t, text).ReadReply(); !errors.Is(err, ErrProtocol) {
 			t.Errorf("%.30q: got %q, %v", text, got, err)
@@ -52,6 +52,16 @@ func TestWhatIsNoReplyIsAnError(t *testing.T) {
 	}
 	if _, err := conversation(t, "$5\r\nhel").ReadReply(); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("half a value: got %v", err)
+	}
+}
+
+func TestAnErrorInAnArrayLeavesTheConnectionUsable(t *testing.T) {
+	c := conversation(t, "*2\r\n-ERR first\r\n:1\r\n+next\r\n")
+	if got, err := c.ReadReply(); !errors.Is(err, Refusal("ERR first")) {
+		t.Errorf("got %q, %v; want the error in the array", got, err)
+	}
+	if got, err := c.ReadReply(); string(got) != "next" || err != nil {
+		t.Errorf("got %q, %v; want the next reply", got, err)
 	}
 }
 

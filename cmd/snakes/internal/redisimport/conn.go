@@ -9,7 +9,12 @@ import (
 	"net"
 	"strconv"
 	"time"
+
+	"github.com/protocol7/snakes/node/client/redis"
 )
+
+// smallReply limits the replies that contain no values.
+var smallReply = redis.Limit{Item: 1 << 20, Total: 1 << 20}
 
 // dialTimeout limits the time to connect, including the TLS handshake.
 const dialTimeout = 5 * time.Second
@@ -17,7 +22,7 @@ const dialTimeout = 5 * time.Second
 // conn is a connection that speaks RESP2. It is not safe for concurrent use.
 type conn struct {
 	socket net.Conn
-	in     *bufio.Reader
+	in     *redis.Reader
 	out    *bufio.Writer
 	stop   func() bool // detaches the connection from its context
 }
@@ -58,7 +63,11 @@ func dial(ctx context.Context, e Endpoint, timeout time.Duration) (*conn, error)
 		return nil, err
 	}
 	idle := idleConn{socket, timeout}
-	c := &conn{socket: socket, in: bufio.NewReaderSize(idle, 16<<10), out: bufio.NewWriterSize(idle, 16<<10)}
+	c := &conn{
+		socket: socket,
+		in:     redis.NewReader(bufio.NewReaderSize(idle, 16<<10)),
+		out:    bufio.NewWriterSize(idle, 16<<10),
+	}
 	c.stop = context.AfterFunc(ctx, func() { _ = socket.Close() }) // the pending read reports the error
 	if err := c.authenticate(e); err != nil {
 		c.close()
@@ -74,23 +83,23 @@ func (c *conn) authenticate(e Endpoint) (err error) {
 	case e.Password != "":
 		_, err = c.do("AUTH", e.Password)
 	}
-	rejection, isRejected := errors.AsType[serverError](err)
+	rejection, isRejected := errors.AsType[redis.Refusal](err)
 	// The text of the reply is not reported, because "unknown command" quotes the arguments.
 	switch {
 	case !isRejected:
 		return err
-	case rejection.mentions("without any password configured"), rejection.mentions("no password is set"):
-		return serverError("ERR the server requires no password; remove it")
-	case rejection.mentions("max number of clients"):
-		return serverError("ERR max number of clients reached")
-	case rejection.mentions("TLS"):
-		return serverError("DENIED the server requires TLS")
-	case rejection.code() == "DENIED":
-		return serverError("DENIED the server runs in protected mode, and accepts only local connections")
-	case rejection.code() == "LOADING":
-		return serverError("LOADING the server is starting or shutting down")
+	case rejection.Contains("without any password configured"), rejection.Contains("no password is set"):
+		return redis.Refusal("ERR the server requires no password; remove it")
+	case rejection.Contains("max number of clients"):
+		return redis.Refusal("ERR max number of clients reached")
+	case rejection.Contains("TLS"):
+		return redis.Refusal("DENIED the server requires TLS")
+	case rejection.Code() == "DENIED":
+		return redis.Refusal("DENIED the server runs in protected mode, and accepts only local connections")
+	case rejection.Code() == "LOADING":
+		return redis.Refusal("LOADING the server is starting or shutting down")
 	}
-	return serverError("WRONGPASS the server rejected the credentials")
+	return redis.Refusal("WRONGPASS the server rejected the credentials")
 }
 
 func (c *conn) close() {
@@ -100,6 +109,7 @@ func (c *conn) close() {
 
 // send buffers a command. The next call of receive sends it, and reports any error.
 func (c *conn) send(args ...string) {
+	// The arguments are written one by one, so that a large value is not copied first.
 	c.writeHeader('*', len(args))
 	for _, arg := range args {
 		c.writeHeader('$', len(arg))
@@ -108,16 +118,19 @@ func (c *conn) send(args ...string) {
 	}
 }
 
-func (c *conn) writeHeader(kind byte, n int) {
-	_, _ = c.out.Write(append(strconv.AppendInt(append(c.out.AvailableBuffer(), kind), int64(n), 10), "\r\n"...))
+func (c *conn) writeHeader(marker byte, length int) {
+	header := append(c.out.AvailableBuffer(), marker)
+	header = strconv.AppendInt(header, int64(length), 10)
+	_, _ = c.out.Write(append(header, "\r\n"...))
 }
 
-// receive sends the buffered commands and returns the next reply, as [readReply] does.
-func (c *conn) receive(limit replyLimit) ([]string, error) {
+// receive sends the buffered commands and returns the next reply, as [redis.Reader.ReadStrings]
+// does.
+func (c *conn) receive(limit redis.Limit) ([]string, error) {
 	if err := c.out.Flush(); err != nil {
 		return nil, err
 	}
-	return readReply(c.in, limit)
+	return c.in.ReadStrings(limit)
 }
 
 // do sends a command and returns its reply, which must be small.
@@ -133,7 +146,7 @@ func (c *conn) receiveText() (string, error) {
 		return "", err
 	}
 	if len(items) != 1 {
-		return "", fmt.Errorf("%w: expected one item, not %d", errProtocol, len(items))
+		return "", fmt.Errorf("%w: expected one item, not %d", redis.ErrProtocol, len(items))
 	}
 	return items[0], nil
 }
@@ -146,7 +159,7 @@ func (c *conn) receiveInt() (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%w: expected an integer", errProtocol)
+		return 0, fmt.Errorf("%w: expected an integer", redis.ErrProtocol)
 	}
 	return n, nil
 }

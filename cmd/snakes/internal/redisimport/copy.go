@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// writers is the number of connections to the cluster. A connection has one transaction in flight at a
-	// time, so throughput for collections is this number divided by the write latency. More writes in
-	// flight also make the nodes' batches larger, which saves CPU time.
+	// writers is the number of connections to the cluster. A connection has one transaction in
+	// flight at a time, so throughput for collections is this number divided by the write latency.
+	// More writes in flight also make the nodes' batches larger, which saves CPU time.
 	writers = 256
 	// batchKeys and batchBytes limit a pipeline of strings.
 	batchKeys  = 64
 	batchBytes = 256 << 10
-	// bufferBytes limits the values that have been read and not yet written. A larger value is buffered alone.
+	// bufferBytes limits the values that have been read and not yet written. A larger value is
+	// buffered alone.
 	bufferBytes = 8 << 20
 	// itemOverhead is the memory that an item of a value needs in addition to its bytes.
 	itemOverhead = 32
@@ -53,14 +54,16 @@ type Copier struct {
 	tally    *tally
 }
 
-// Open connects to the source and checks the cluster. The caller must call Close. Cancelling ctx closes
-// the connection.
+// Open connects to the source and checks the cluster. The caller must call Close. Cancelling ctx
+// closes the connection.
 func Open(ctx context.Context, config Config) (_ *Copier, err error) {
 	c := &Copier{config: config, tally: &tally{onSkip: config.OnSkip}}
-	if c.source, err = connectSource(ctx, config.Source, config.Timeout); err != nil {
+	c.source, err = connectSource(ctx, config.Source, config.Timeout)
+	if err != nil {
 		return nil, explainConnection(config.Source, err)
 	}
-	if c.Keys, c.Notes, err = inspectSource(c.source, config.Source.Database); err != nil {
+	c.Keys, c.Notes, err = inspectSource(c.source, config.Source.Database)
+	if err != nil {
 		err = explainConnection(config.Source, err)
 	} else {
 		err = c.checkTarget(ctx)
@@ -87,7 +90,8 @@ func (c *Copier) checkTarget(ctx context.Context) error {
 	from := c.config.Source.Database
 	to := c.config.Targets[w.node].Database
 	if w.conn.socket.RemoteAddr().String() == c.source.socket.RemoteAddr().String() && (from == to || from == 0) {
-		return errors.New("the source is the node at --server, and contains the target database; pass the URL of the Redis server")
+		return errors.New("the source is the node at --server, and contains the target database; " +
+			"pass the URL of the Redis server")
 	}
 	return nil
 }
@@ -114,7 +118,7 @@ func (b *batch) add(r *record) {
 // Run copies all keys. It may be called once.
 func (c *Copier) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
-	defer context.AfterFunc(ctx, c.Close)() // ends the scan if a writer fails
+	defer context.AfterFunc(ctx, c.Close)() // stops the scan if a writer fails
 	batches := make(chan batch)
 	buffer := semaphore.NewWeighted(bufferBytes)
 	for range writers {
@@ -163,7 +167,8 @@ func (c *Copier) scan(submit func(batch) error) error {
 		if !r.isString() {
 			b = new(batch)
 		}
-		if b.add(r); r.isString() && len(b.records) < batchKeys && b.bytes < batchBytes {
+		b.add(r)
+		if r.isString() && len(b.records) < batchKeys && b.bytes < batchBytes {
 			return nil
 		}
 		return flush(b)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/client/redis"
 )
 
 // startServer runs a server that replies with the result of handle, or closes the connection if that
@@ -29,8 +30,8 @@ func startServer(t *testing.T, handle func(args []string) string) Endpoint {
 	})
 	serve := func(c net.Conn) {
 		defer c.Close()
-		for in := bufio.NewReader(c); ; {
-			args, err := readReply(in, smallReply)
+		for in := redis.NewReader(bufio.NewReader(c)); ; {
+			args, err := in.ReadStrings(smallReply)
 			if err != nil {
 				return
 			}

@@ -13,11 +13,11 @@
 //   - The source only receives commands that read. Each value is read with a single command, so it
 //     is consistent. The copy as a whole is not a snapshot.
 //   - Memory usage depends on the cluster's value size limit, not on the size of the source's keys.
-//     Redis client libraries cannot limit the size of a reply, so the package has its own reader.
+//     Common client libraries cannot limit the size of a reply, so it uses node/client/redis.
 //   - No error or note contains the password.
 //
 // # Failures
 //
-// A write that fails because a node is unreachable or has no quorum is retried on the next node, for up
-// to [Config].Timeout. Losing the connection to the source ends the copy.
+// A write that fails because a node is unreachable or has no quorum is retried on the next node,
+// for up to [Config].Timeout. Losing the connection to the source ends the copy.
 package redisimport

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/node/keyfile"
 )
 
@@ -15,7 +16,8 @@ const (
 	scanCount = "1000"
 	// maxName is the length of the longest key that nodes accept.
 	maxName = 64 << 10
-	// fetchBytes limits the estimated size of the values in one pipeline, which the source has to buffer.
+	// fetchBytes limits the estimated size of the values in one pipeline, which the source has to
+	// buffer.
 	fetchBytes = 4 << 20
 	// minMemberSize is the stored size of an empty member: its quotes and a comma.
 	minMemberSize = 3
@@ -25,7 +27,10 @@ const (
 )
 
 // scanLimit keeps one byte more of a name than nodes accept, to reveal that it is too long.
-var scanLimit = replyLimit{item: maxName + 1, total: 256 << 20}
+var scanLimit = redis.Limit{Item: maxName + 1, Total: 256 << 20}
+
+// keyErrorCodes are the errors from the source that affect only one key.
+var keyErrorCodes = []string{"NOPERM", "WRONGTYPE", "MOVED", "ASK"}
 
 // dataType has the commands for a type of value.
 type dataType struct {
@@ -42,7 +47,7 @@ var dataTypes = map[string]dataType{
 	"list":   {"LLEN", "LRANGE", "RPUSH", []string{"0", "-1"}},
 }
 
-// record is a key on its way from the source to the cluster.
+// record is a key that is being copied.
 type record struct {
 	name, kind string
 	length     int64     // of a string in bytes, or of a collection in members
@@ -67,7 +72,7 @@ func (s *scanner) run() error {
 		s.conn.send("SCAN", cursor, "COUNT", scanCount)
 		reply, err := s.conn.receive(scanLimit)
 		if err == nil && len(reply) == 0 {
-			err = errProtocol
+			err = redis.ErrProtocol
 		}
 		if err != nil {
 			return err
@@ -81,8 +86,8 @@ func (s *scanner) run() error {
 	}
 }
 
-// readPage reads the keys of one SCAN reply. It finds the values that are too large without requesting
-// them, because that would block the source and fill its memory.
+// readPage reads the keys of one SCAN reply. It finds the values that are too large without
+// requesting them, because that would block the source and fill its memory.
 func (s *scanner) readPage(names []string) (err error) {
 	var records []*record
 	for _, name := range names {
@@ -92,7 +97,12 @@ func (s *scanner) readPage(names []string) (err error) {
 			records = append(records, &record{name: name})
 		}
 	}
-	for _, st := range []step{{s.sendType, s.receiveType}, {s.sendLength, s.receiveLength}, {s.sendUsage, s.receiveUsage}} {
+	steps := []step{
+		{s.sendType, s.receiveType},
+		{s.sendLength, s.receiveLength},
+		{s.sendUsage, s.receiveUsage},
+	}
+	for _, st := range steps {
 		if records, err = s.pipeline(records, st); err != nil {
 			return err
 		}
@@ -104,7 +114,8 @@ func (s *scanner) readPage(names []string) (err error) {
 		}
 		// TTLs count from the request, because emit can delay reading the replies.
 		requested := time.Now()
-		if _, err := s.pipeline(records[:n], step{s.sendRead, func(r *record) error { return s.receiveValue(*r, requested) }}); err != nil {
+		receive := func(r *record) error { return s.receiveValue(*r, requested) }
+		if _, err := s.pipeline(records[:n], step{s.sendRead, receive}); err != nil {
 			return err
 		}
 		records = records[n:]
@@ -125,7 +136,7 @@ func (s *scanner) pipeline(records []*record, st step) (remaining []*record, err
 	}
 	for _, r := range records {
 		err := st.receive(r)
-		if rejection, ok := errors.AsType[serverError](err); ok && slices.Contains([]string{"NOPERM", "WRONGTYPE", "MOVED", "ASK"}, rejection.code()) {
+		if rejection, ok := errors.AsType[redis.Refusal](err); ok && slices.Contains(keyErrorCodes, rejection.Code()) {
 			err = failed("the source replied: %v", rejection)
 		}
 		switch o, isOutcome := errors.AsType[outcome](err); {
@@ -156,10 +167,12 @@ func (s *scanner) receiveType(r *record) (err error) {
 func (s *scanner) sendLength(r *record) { s.conn.send(dataTypes[r.kind].length, r.name) }
 
 func (s *scanner) receiveLength(r *record) (err error) {
-	if r.length, err = s.conn.receiveInt(); err != nil {
+	r.length, err = s.conn.receiveInt()
+	if err != nil {
 		return err
 	}
-	if r.size = r.length; !r.isString() {
+	r.size = r.length
+	if !r.isString() {
 		r.size *= minMemberSize
 	}
 	if r.size > s.maxValue {
@@ -174,21 +187,22 @@ func (s *scanner) sendUsage(r *record) {
 	}
 }
 
-// receiveUsage drops a collection with few but huge members. The threshold leaves a wide margin for the
-// overhead of the source's data structures.
+// receiveUsage drops a collection with few but huge members. The threshold leaves a wide margin for
+// the overhead of the source's data structures.
 func (s *scanner) receiveUsage(r *record) error {
 	if r.isString() {
 		return nil
 	}
 	reply, err := s.conn.receive(smallReply)
-	if _, isRejected := errors.AsType[serverError](err); isRejected {
+	if _, isRejected := errors.AsType[redis.Refusal](err); isRejected {
 		return nil // the source does not allow MEMORY; the limit on the reply still applies
 	}
 	if err != nil || len(reply) == 0 {
 		return err
 	}
 	usage, _ := strconv.ParseInt(reply[0], 10, 64) // it is only a hint
-	if r.size = max(r.size, usage); usage > 4*s.maxValue+256*r.length+1<<20 {
+	r.size = max(r.size, usage)
+	if usage > 4*s.maxValue+256*r.length+1<<20 {
 		return s.tooLarge(r)
 	}
 	return nil
@@ -200,21 +214,22 @@ func (s *scanner) sendRead(r *record) {
 	s.conn.send("PTTL", r.name)
 }
 
-// receiveValue emits a copy of a record with its value, so that the page does not keep the value in memory.
+// receiveValue emits a copy of a record with its value, so that the page does not keep the value in
+// memory.
 func (s *scanner) receiveValue(r record, requested time.Time) error {
 	limit := s.maxValue + 1
 	if r.kind == "zset" {
 		limit *= 4 // the source may format scores with more digits than a node does
 	}
-	items, err := s.conn.receive(replyLimit{item: limit, total: limit})
-	if _, isRejected := errors.AsType[serverError](err); err != nil && !isRejected && !errors.Is(err, errReplyTooLarge) {
+	items, err := s.conn.receive(redis.Limit{Item: limit, Total: limit})
+	if isBroken(err) && !errors.Is(err, redis.ErrTooLarge) {
 		return err
 	}
 	ttl, ttlErr := s.conn.receiveInt()
 	switch {
 	case ttlErr != nil:
 		return ttlErr
-	case errors.Is(err, errReplyTooLarge):
+	case errors.Is(err, redis.ErrTooLarge):
 		return s.tooLarge(&r)
 	case err != nil:
 		return err
@@ -225,14 +240,17 @@ func (s *scanner) receiveValue(r record, requested time.Time) error {
 	case ttl >= 0:
 		r.expires = requested.Add(time.Duration(ttl) * time.Millisecond)
 	}
-	// The size must be checked here, because a node would reject it only after deleting the old value.
-	if r.size, err = keyfile.StoredSize(r.kind, items); err != nil {
+	// The size must be checked here, because a node would reject it only after deleting the old
+	// value.
+	r.size, err = keyfile.StoredSize(r.kind, items)
+	if err != nil {
 		return failed("the source sent an invalid value: %v", err)
 	}
 	if r.size > s.maxValue {
 		return s.tooLarge(&r)
 	}
-	if r.items = items; r.kind == "zset" {
+	r.items = items
+	if r.kind == "zset" {
 		for pair := range slices.Chunk(items, 2) {
 			slices.Reverse(pair) // ZADD takes the score first
 		}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/protocol7/snakes/node/client/redis"
 )
 
 // connectSource connects to the source and selects its database.
@@ -29,19 +31,19 @@ func connectSource(ctx context.Context, e Endpoint, timeout time.Duration) (*con
 
 // explainConnection adds the likely remedy to an error from the first commands on the source.
 func explainConnection(e Endpoint, err error) error {
-	rejection, _ := errors.AsType[serverError](err)
+	rejection, _ := errors.AsType[redis.Refusal](err)
 	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, isNotTLS := errors.AsType[tls.RecordHeaderError](err)
 	operation, _ := errors.AsType[*net.OpError](err)
 	isClosed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	advice := ""
 	switch {
-	case rejection.code() == "NOAUTH":
+	case rejection.Code() == "NOAUTH":
 		advice = "put the password in the URL, as in redis://:PASSWORD@HOST, or in REDISCLI_AUTH"
 	case isUntrusted:
 		advice = "use the host name in the certificate, and pass --source-cacert FILE if it has a private CA"
 	case operation != nil && operation.Op == "dial":
-	case e.TLS == nil && (isClosed || errors.Is(err, errProtocol)):
+	case e.TLS == nil && (isClosed || errors.Is(err, redis.ErrProtocol)):
 		advice = "if the server requires TLS, use rediss://"
 	case e.TLS != nil && (isNotTLS || errors.Is(err, context.DeadlineExceeded)):
 		advice = "if the server does not use TLS, use redis://"
@@ -51,17 +53,21 @@ func explainConnection(e Endpoint, err error) error {
 	if advice != "" {
 		advice = "; " + advice
 	}
-	return fmt.Errorf("connect to %s: %v%s", e, err, advice) // not wrapped, because advice for nodes does not apply
+	// The error is not wrapped, because the command would add advice that applies only to nodes.
+	return fmt.Errorf("connect to %s: %v%s", e, err, advice)
 }
 
-// inspectSource returns the number of keys in the database, or 0 if it is unknown, and notes on data
-// that a copy leaves out.
+// inspectSource returns the number of keys in the database, or 0 if it is unknown, and notes on
+// data that a copy leaves out.
 func inspectSource(c *conn, database int) (keys int64, notes []string, err error) {
 	info, err := c.do("INFO")
-	rejection, isRejected := errors.AsType[serverError](err)
+	rejection, isRejected := errors.AsType[redis.Refusal](err)
 	switch {
-	case isRejected && (rejection.code() == "NOPERM" || rejection.mentions("unknown command")):
-		return 0, []string{"the source does not allow INFO, so other databases, other cluster shards and TTLs on hash fields cannot be reported; they are not copied"}, nil
+	case isRejected && (rejection.Code() == "NOPERM" || rejection.Contains("unknown command")):
+		return 0, []string{
+			"the source does not allow INFO, so other databases, " +
+				"other cluster shards and TTLs on hash fields cannot be reported; they are not copied",
+		}, nil
 	case err != nil:
 		return 0, nil, err
 	}
@@ -69,15 +75,19 @@ func inspectSource(c *conn, database int) (keys int64, notes []string, err error
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		switch number, err := strconv.Atoi(strings.TrimPrefix(name, "db")); {
 		case name == "cluster_enabled" && value == "1":
-			notes = append(notes, "the source is one node of a Redis Cluster, and only its keys are copied; repeat the import for each primary")
+			notes = append(notes, "the source is one node of a Redis Cluster, and only its keys are copied; "+
+				"repeat the import for each primary")
 		case err != nil:
 		case number != database:
-			notes = append(notes, fmt.Sprintf("database %d is not copied (keys: %d); to copy it, repeat the import with /%d in the URL", number, infoField(value, "keys"), number))
+			notes = append(notes, fmt.Sprintf("database %d is not copied (keys: %d); "+
+				"to copy it, repeat the import with /%d in the URL", number, infoField(value, "keys"), number))
 		default:
 			keys = infoField(value, "keys")
 			// Redis and Valkey have different names for the number of hashes with field TTLs.
-			if hashes := cmp.Or(infoField(value, "subexpiry"), infoField(value, "keys_with_volatile_items")); hashes > 0 {
-				notes = append(notes, fmt.Sprintf("%d of the hashes have TTLs on fields, which snakes does not support; the fields are copied and do not expire", hashes))
+			hashes := cmp.Or(infoField(value, "subexpiry"), infoField(value, "keys_with_volatile_items"))
+			if hashes > 0 {
+				notes = append(notes, fmt.Sprintf("%d of the hashes have TTLs on fields, "+
+					"which snakes does not support; the fields are copied and do not expire", hashes))
 			}
 		}
 	}

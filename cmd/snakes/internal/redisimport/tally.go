@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// Counts is the number of keys for each result. SCAN can return a key twice, which then counts twice.
+// Counts is the number of keys for each result. SCAN can return a key twice, which then counts
+// twice.
 type Counts struct {
 	Copied      uint64
 	Existing    uint64 // kept because of Config.IfAbsent
@@ -28,7 +29,7 @@ const (
 	resultFailed
 )
 
-// outcome is what finally happened to a key. It is an error so that a step can return it.
+// outcome is the final result for a key. It implements error so that a step can return it.
 type outcome struct {
 	result result
 	reason string // set if the key is reported individually

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/client/redis"
 )
 
 // retryPause is the time between two attempts to write a batch.
@@ -18,8 +19,8 @@ const retryPause = 100 * time.Millisecond
 // errChanged means that EXEC was aborted, because the key may have changed since WATCH.
 var errChanged = errors.New("the key keeps changing")
 
-// writer writes to the cluster through one connection, and fails over between the nodes. It is not safe
-// for concurrent use.
+// writer writes to the cluster through one connection, and fails over between the nodes. It is not
+// safe for concurrent use.
 type writer struct {
 	*Config
 	tally *tally
@@ -31,14 +32,16 @@ type writer struct {
 func (w *writer) connect(ctx context.Context) (err error) {
 	for range w.Targets {
 		target := w.Targets[w.node]
-		if w.conn, err = dial(ctx, target, w.Timeout); err == nil {
+		w.conn, err = dial(ctx, target, w.Timeout)
+		if err == nil {
 			_, err = w.conn.do("SELECT", strconv.Itoa(target.Database))
 		}
 		if err == nil {
 			return nil
 		}
 		w.failOver()
-		if err = fmt.Errorf("%s: %w", target.Address, err); !isTransient(err) {
+		err = fmt.Errorf("%s: %w", target.Address, err)
+		if !isTransient(err) {
 			break
 		}
 	}
@@ -65,13 +68,13 @@ func (w *writer) readMaxValue() (int64, error) {
 		return 0, err
 	}
 	if len(reply) != 2 {
-		return 0, errProtocol
+		return 0, redis.ErrProtocol
 	}
 	return strconv.ParseInt(reply[1], 10, 64)
 }
 
-// store writes a batch, which has either strings or one collection. It retries until each key has an
-// outcome, or until the cluster has been failing for the timeout.
+// store writes a batch, which has either strings or one collection. It retries until each key has
+// an outcome, or until the cluster has been failing for the timeout.
 func (w *writer) store(ctx context.Context, batch []*record) error {
 	var failingSince time.Time
 	for {
@@ -88,7 +91,8 @@ func (w *writer) store(ctx context.Context, batch []*record) error {
 				cause = err
 			}
 		}
-		if batch = retry; len(batch) == 0 {
+		batch = retry
+		if len(batch) == 0 {
 			return nil
 		}
 		// The first attempt does not count, because a hung node makes it use up the whole timeout.
@@ -119,8 +123,8 @@ func (w *writer) attempt(ctx context.Context, batch []*record) []error {
 	return []error{w.writeCollection(batch[0])}
 }
 
-// remainingTTL returns the TTL of r in milliseconds, or "" if it has none. The error is an outcome if r
-// has expired.
+// remainingTTL returns the TTL of r in milliseconds, or "" if it has none. The error is an outcome
+// if r has expired.
 func remainingTTL(r *record) (string, error) {
 	if r.expires.IsZero() {
 		return "", nil
@@ -137,7 +141,8 @@ func (w *writer) writeStrings(batch []*record) []error {
 	errs := make([]error, len(batch))
 	for i, r := range batch {
 		var ttl string
-		if ttl, errs[i] = remainingTTL(r); errs[i] != nil {
+		ttl, errs[i] = remainingTTL(r)
+		if errs[i] != nil {
 			continue
 		}
 		args := []string{"SET", w.Prefix + r.name, r.items[0]}
@@ -151,11 +156,13 @@ func (w *writer) writeStrings(batch []*record) []error {
 	}
 	var broken error
 	for i := range batch {
-		if errs[i] = cmp.Or(errs[i], broken); errs[i] != nil {
+		errs[i] = cmp.Or(errs[i], broken)
+		if errs[i] != nil {
 			continue
 		}
 		reply, err := w.conn.receive(smallReply)
-		if errs[i] = err; isBroken(err) {
+		errs[i] = err
+		if isBroken(err) {
 			broken = err
 		} else if err == nil && len(reply) == 0 {
 			errs[i] = outcome{result: resultExisting}
@@ -211,45 +218,48 @@ func (w *writer) doAll(commands ...[]string) (reply []string, first error) {
 
 // isBroken reports whether err leaves a connection unusable.
 func isBroken(err error) bool {
-	_, isReply := errors.AsType[serverError](err)
+	_, isReply := errors.AsType[redis.Refusal](err)
 	return err != nil && !isReply
 }
 
-// outcomeOf returns the outcome of a write, unless err is a problem of the cluster rather than the key.
+// outcomeOf returns the outcome of a write, unless err is a problem of the cluster rather than the
+// key.
 func outcomeOf(err error) (outcome, bool) {
 	if err == nil {
 		return outcome{result: resultCopied}, true
 	}
-	if rejection, ok := errors.AsType[serverError](err); ok && (rejection.code() == "TOOLARGE" || rejection.mentions("--keys plain")) {
+	rejection, _ := errors.AsType[redis.Refusal](err)
+	if rejection.Code() == "TOOLARGE" || rejection.Contains("--keys plain") {
 		return failed("the node replied: %v", rejection), true
 	}
 	return errors.AsType[outcome](err)
 }
 
-// isTransient reports whether another attempt may succeed. Nodes reply with ERR if the outcome of a write
-// is unknown.
+// isTransient reports whether another attempt may succeed. Nodes reply with ERR if the outcome of a
+// write is unknown.
 func isTransient(err error) bool {
-	rejection, isReply := errors.AsType[serverError](err)
-	return !isReply || slices.Contains([]string{"TRYAGAIN", "LOADING", "ERR"}, rejection.code()) &&
-		!rejection.mentions("unknown command") && !rejection.mentions("TLS")
+	rejection, isReply := errors.AsType[redis.Refusal](err)
+	return !isReply || slices.Contains([]string{"TRYAGAIN", "LOADING", "ERR"}, rejection.Code()) &&
+		!rejection.Contains("unknown command") && !rejection.Contains("TLS")
 }
 
 // explainTarget describes an error of the cluster, and wraps the matching error of package client.
 func explainTarget(err error) error {
-	rejection, isReply := errors.AsType[serverError](err)
-	switch code := rejection.code(); {
-	case errors.Is(err, errProtocol):
+	rejection, isReply := errors.AsType[redis.Refusal](err)
+	switch code := rejection.Code(); {
+	case errors.Is(err, redis.ErrProtocol):
 		return fmt.Errorf("%w; --server must be a node or a TCP load balancer, not an HTTP proxy", err)
 	case !isReply && !errors.Is(err, errChanged):
 		return fmt.Errorf("%w: %w", client.ErrUnreachable, err)
 	case code == "TRYAGAIN" || code == "LOADING":
 		return fmt.Errorf("%w: %w", client.ErrQuorum, err)
-	case rejection.mentions("TLS"):
+	case rejection.Contains("TLS"):
 		return fmt.Errorf("%w; use https:// in --server", err)
 	case code == "NOAUTH" || code == "WRONGPASS":
 		return fmt.Errorf("the node requires a valid token; pass it with --token-file FILE or in SNAKES_TOKEN: %w", err)
 	case code == "NOPERM":
-		return fmt.Errorf("the token does not allow the import; use a write token, and --database or --prefix to stay in its scope: %w", err)
+		return fmt.Errorf("the token does not allow the import; use a write token, "+
+			"and --database or --prefix to stay in its scope: %w", err)
 	}
 	return fmt.Errorf("write to the cluster: %w", err)
 }

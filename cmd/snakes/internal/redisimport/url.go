@@ -37,9 +37,9 @@ func LooksLikeURL(text string) bool { return urlStart.MatchString(text) }
 
 const urlForm = "redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]"
 
-// ParseURL parses a URL with the scheme redis, rediss, valkey or valkeys. As in redis-cli, credentials
-// without a colon are a password. Special characters in them may be URL-encoded or literal. Errors
-// do not quote the URL.
+// ParseURL parses a URL with the scheme redis, rediss, valkey or valkeys. As in redis-cli,
+// credentials without a colon are a password. Special characters in them may be URL-encoded or
+// literal. Errors do not quote the URL.
 func ParseURL(text string) (e Endpoint, err error) {
 	scheme, rest, _ := strings.Cut(strings.TrimSpace(text), "://")
 	switch strings.ToLower(scheme) {
@@ -49,16 +49,20 @@ func ParseURL(text string) (e Endpoint, err error) {
 	default:
 		return Endpoint{}, errors.New("the URL must start with redis://, or with rediss:// for TLS")
 	}
-	// Check this first, because an @ in the parameter would turn a part of the password into the host.
+	// Check this first, because an @ in the parameter would turn a part of the password into the
+	// host.
 	if strings.Contains(rest, "?password=") || strings.Contains(rest, "&password=") {
 		return Endpoint{}, errors.New("the URL has a password parameter; use the form " + urlForm)
 	}
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
 		user, password, hasUser := strings.Cut(rest[:at], ":")
 		if !hasUser {
-			user, password = "", user
+			password = user
+			user = ""
 		}
-		e.User, e.Password, rest = unescape(user), unescape(password), rest[at+1:]
+		e.User = unescape(user)
+		e.Password = unescape(password)
+		rest = rest[at+1:]
 	}
 	u, err := url.Parse("redis://" + rest)
 	if err != nil || u.Fragment != "" || strings.Contains(u.Hostname(), ":") && !strings.HasPrefix(u.Host, "[") {
@@ -69,7 +73,8 @@ func ParseURL(text string) (e Endpoint, err error) {
 		return Endpoint{}, errors.New("the port in the URL must be from 1 to 65535")
 	}
 	e.Address = net.JoinHostPort(cmp.Or(u.Hostname(), "127.0.0.1"), port)
-	if e.Database, err = parseDatabase(u); err != nil {
+	e.Database, err = parseDatabase(u)
+	if err != nil {
 		return Endpoint{}, err
 	}
 	return e, nil
