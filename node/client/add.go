@@ -19,8 +19,16 @@ import (
 // request, the error is [ErrUnreachable]. In that case, as with [WrittenUnknown], n may or may not
 // have been added. An [*Error] with the code "conflict" means that the value is not an integer or
 // that the sum would overflow 64 bits.
-func (c *Client) Add(ctx context.Context, key string, n int64, ttl time.Duration, level Level) (sum int64, receipt Receipt, err error) {
-	q := request{method: http.MethodPost, want: http.StatusOK, result: &sum, onlyOnce: true, query: url.Values{"add": {strconv.FormatInt(n, 10)}}}
+func (c *Client) Add(
+	ctx context.Context, key string, n int64, ttl time.Duration, level Level,
+) (sum int64, receipt Receipt, err error) {
+	q := request{
+		method:   http.MethodPost,
+		want:     http.StatusOK,
+		result:   &sum,
+		onlyOnce: true,
+		query:    url.Values{"add": {strconv.FormatInt(n, 10)}},
+	}
 	if ttl != 0 {
 		q.query.Set("ttl", formatTTL(ttl))
 	}

@@ -32,7 +32,7 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, Receipt, error) {
 		err = c.checkResponse(r, q)
 	case r.header.Get(nodeHeader) == "":
 		err = fmt.Errorf("%w: %s did not return a backup", ErrNotSnakes, r.request.URL.Redacted())
-		_ = r.stream.Close() // its content is of no interest
+		_ = r.stream.Close() // the body is not needed
 	}
 	if err != nil {
 		return nil, receipt, fmt.Errorf("backup: %w", err)
@@ -103,14 +103,20 @@ func (c *Client) Restore(ctx context.Context, body io.Reader, options RestoreOpt
 	}
 	var restored Restored
 	r, err := c.do(ctx, request{
-		verb: "restore", method: http.MethodPost, path: "/-/restore", query: query, stream: &stream{reader: body}, want: http.StatusOK, result: &restored,
-		header: http.Header{"Expect": {"100-continue"}}, // the node may reject it before the body is sent
+		verb:   "restore",
+		method: http.MethodPost,
+		path:   "/-/restore",
+		query:  query,
+		stream: &stream{reader: body},
+		want:   http.StatusOK,
+		result: &restored,
+		header: http.Header{"Expect": {"100-continue"}}, // lets the node reject the request early
 	})
 	restored.Body = r.body
 	return restored, err
 }
 
-// stream is a request body that is read while it is sent, to one server after the other.
+// stream is a request body that is not buffered in memory. It is sent to one server at a time.
 type stream struct {
 	reader io.Reader
 	last   *streamBody // the body of the last request
@@ -119,7 +125,7 @@ type stream struct {
 // streamBody is the body of one request. Closing it leaves the reader open.
 type streamBody struct {
 	io.Reader
-	isRead atomic.Bool   // some of it was read
+	isRead atomic.Bool   // set by the first Read
 	closed chan struct{} // closed when net/http no longer reads it
 	close  func()
 }
@@ -145,7 +151,8 @@ func (s *stream) newBody() io.ReadCloser {
 
 var errPartlyRead = errors.New("cannot retry, because part of the request body was already read")
 
-// rewind prepares the stream for another request, or returns why it cannot be sent again.
+// rewind prepares the stream for a retry. It fails if data that was already read cannot be read
+// again.
 func (s *stream) rewind(ctx context.Context) error {
 	select {
 	case <-s.last.closed: // net/http may still read the body after it has returned an error

@@ -74,7 +74,7 @@ func (c *Client) Batch(ctx context.Context, operations []Operation) ([]Result, e
 
 func (o Operation) isRead() bool { return cmp.Or(o.Method, http.MethodGet) == http.MethodGet }
 
-// doOperation does o in a request of its own.
+// doOperation executes o as a separate request.
 func (c *Client) doOperation(ctx context.Context, o Operation) (r Result) {
 	switch cmp.Or(o.Method, http.MethodGet) {
 	case http.MethodGet:
@@ -84,16 +84,17 @@ func (c *Client) doOperation(ctx context.Context, o Operation) (r Result) {
 	case http.MethodDelete:
 		r.Receipt, r.Err = c.DeleteIf(ctx, o.Key, o.Condition, o.Level)
 	default:
-		r.Err = fmt.Errorf("%w: the method for %s must be GET, PUT or DELETE, not %q", ErrBadRequest, quoteKey(o.Key), o.Method)
+		r.Err = fmt.Errorf("%w: the method for %s must be GET, PUT or DELETE, not %q",
+			ErrBadRequest, quoteKey(o.Key), o.Method)
 	}
 	return r
 }
 
 // encodeBatch returns a request body with as many of the operations as fit, and their number.
 //
-// In a session, a read that follows a write of its key may have to wait for the next batch. It
-// would have to name the write, but the ETag is not known yet. A quorum read after a quorum write
-// finds the write anyway.
+// In a session, the batch ends before a read of a key that the batch has written, because the read
+// must carry the ETag of the write, which is not known yet. A quorum read after a quorum write
+// needs no ETag and stays in the batch.
 func (c *Client) encodeBatch(operations []Operation) (body []byte, n int) {
 	body = []byte("[")
 	written := make(map[string]Level) // the keys written in this batch, if there is a session
@@ -108,17 +109,18 @@ func (c *Client) encodeBatch(operations []Operation) (body []byte, n int) {
 		if c.session != nil && !o.isRead() {
 			written[o.Key] = o.Level
 		}
-		body = append(append(body, encoded...), ',')
+		body = append(body, encoded...)
+		body = append(body, ',')
 		n++
 	}
 	body[len(body)-1] = ']'
 	return body, n
 }
 
-// isQuorum reports whether a read at level l finds every earlier write at such a level.
+// isQuorum reports whether l involves at least a majority, so that reads overlap earlier writes.
 func (l Level) isQuorum() bool { return l == Default || l == Quorum || l == All }
 
-// encodeOperation returns o as JSON, or nil if o needs a request of its own.
+// encodeOperation returns o as JSON, or nil if o must be sent as a separate request.
 func (c *Client) encodeOperation(o Operation) []byte {
 	if checkKey(o.Key) != nil || len(o.Value.Data) >= largeValue {
 		return nil
@@ -138,7 +140,8 @@ func (c *Client) encodeOperation(o Operation) []byte {
 		set("put", o.Key)
 		set("w", string(o.Level))
 		content := ContentOf(&o.Value)
-		if set("type", content.Type); content.Text != nil {
+		set("type", content.Type)
+		if content.Text != nil {
 			fields["value"] = *content.Text
 		} else {
 			fields["base64"] = content.Base64
@@ -169,7 +172,13 @@ func (c *Client) encodeOperation(o Operation) []byte {
 func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []byte, results []Result) {
 	var answers []operationResponse
 	q := request{
-		method: http.MethodPost, path: "/-/batch", body: body, want: http.StatusOK, result: &answers, isBulk: true, header: http.Header{"Content-Type": {"application/json"}},
+		method: http.MethodPost,
+		path:   "/-/batch",
+		body:   body,
+		want:   http.StatusOK,
+		result: &answers,
+		isBulk: true,
+		header: http.Header{"Content-Type": {"application/json"}},
 	}
 	if len(body) >= largeValue {
 		q.header.Set("Expect", "100-continue")
@@ -177,8 +186,9 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 	q.isReadOnly = !slices.ContainsFunc(operations, func(o Operation) bool { return !o.isRead() })
 	q.onlyOnce = !isRepeatable(operations)
 	r, err := c.do(ctx, q)
-	if e, ok := errors.AsType[*Error](err); ok && (e.Status == http.StatusForbidden || e.Status == http.StatusNotFound) {
-		for i, o := range operations { // a proxy may let only requests for keys pass
+	e, _ := errors.AsType[*Error](err)
+	if e != nil && (e.Status == http.StatusForbidden || e.Status == http.StatusNotFound) {
+		for i, o := range operations { // a proxy may allow only key paths
 			results[i] = c.doOperation(ctx, o)
 		}
 		return
@@ -193,7 +203,7 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 		return
 	}
 	var rejected []int                // indexes of operations that the node was too busy for
-	tooLarge := make(map[string]bool) // by key: a value did not fit, and later operations were not done
+	tooLarge := make(map[string]bool) // keys whose remaining operations the node skipped
 	for i, o := range operations {
 		if answers[i].Status == http.StatusRequestEntityTooLarge && (o.isRead() || tooLarge[o.Key]) {
 			tooLarge[o.Key] = true
@@ -224,7 +234,7 @@ func isRepeatable(operations []Operation) bool {
 	return true
 }
 
-// retryRejected does the rejected operations again, starting at the next server.
+// retryRejected retries the rejected operations, starting at the next server.
 func (c *Client) retryRejected(ctx context.Context, operations []Operation, rejected []int, results []Result) {
 	c.firstServer.Store(c.serverAfter(c.serversInOrder()[0]))
 	again := make([]Operation, len(rejected))
@@ -233,19 +243,20 @@ func (c *Client) retryRejected(ctx context.Context, operations []Operation, reje
 	}
 	done, _ := c.Batch(ctx, again) // each result has its error
 	for k, i := range rejected {
-		if done[k].Err == nil || !isWrittenUnknown(results[i].Err) { // a later rejection does not undo a lost attempt
+		// A second rejection must not hide that the first attempt may have been applied.
+		if done[k].Err == nil || !isWrittenUnknown(results[i].Err) {
 			results[i] = done[k]
 		}
 	}
 }
 
-// operationResponse is the response to one operation of a batch, with the value that it read.
+// operationResponse is the response to one operation of a batch, including any value that was read.
 type operationResponse struct {
 	wire.Result
 	Content
 }
 
-// parseResult returns the result of o, whose part of the response to the batch is answer.
+// parseResult converts answer, which is the part of the batch response for o, to a Result.
 func (c *Client) parseResult(o Operation, answer operationResponse, batch response) (r Result) {
 	header := make(http.Header)
 	for name, value := range map[string]string{
@@ -264,7 +275,8 @@ func (c *Client) parseResult(o Operation, answer operationResponse, batch respon
 		err = e
 		r.Err = fmt.Errorf("%s %s: %w", strings.ToLower(cmp.Or(o.Method, http.MethodGet)), quoteKey(o.Key), err)
 	} else if value := answer.Value(); value != nil {
-		r.Value, r.Value.Ends = *value, r.Receipt.Ends
+		r.Value = *value
+		r.Value.Ends = r.Receipt.Ends
 		if int64(len(value.Data)) > c.maxValue {
 			r.Value = Value{}
 			r.Err = fmt.Errorf("get %s: %w: the value exceeds %d bytes", quoteKey(o.Key), ErrTooLarge, c.maxValue)

@@ -24,12 +24,12 @@ const (
 )
 
 const (
-	// dialTimeout is how long a server may take to accept a connection. It allows for one lost
-	// packet, and after two dead machines there is still time for a third.
+	// dialTimeout is the connect timeout. It allows for one lost packet, but is short enough to
+	// reach a third server after two dead ones.
 	dialTimeout = 2 * time.Second
-	// loneHandshakeTimeout is how long the TLS handshake may take if there is only one server.
-	// Handshakes cost the server work, most of all when many clients reconnect at once. Clients
-	// that gave up early would only add to it.
+	// loneHandshakeTimeout is the TLS handshake timeout if there is only one server. Handshakes are
+	// expensive for the server, especially when many clients reconnect together, and early retries
+	// would add to that load.
 	loneHandshakeTimeout = 10 * time.Second
 )
 
@@ -39,9 +39,10 @@ type Config struct {
 	// is short for "http://host:port", and the default port is 9000. An empty list means
 	// DefaultServer.
 	Servers []string
-	// Discover makes the client also use the other members of the cluster, so that one server is enough
-	// for failover. The client fetches their addresses immediately and then every 10 s, until Close.
-	// Leave it off if the advertised addresses are unreachable, for example behind NAT or a proxy.
+	// Discover makes the client also use the other members of the cluster, so that one server is
+	// enough for failover. The client fetches their addresses immediately and then every 10 s,
+	// until Close. Leave it off if the advertised addresses are unreachable, for example behind NAT
+	// or a proxy.
 	Discover bool
 	// HTTPClient sends the requests. The client uses a copy that does not follow redirects. If nil,
 	// the client uses an HTTP client with a connect timeout of 2 s.
@@ -61,18 +62,22 @@ type Config struct {
 // Client is a client of one cluster. It is safe for concurrent use. The only goroutines that
 // outlive a call are those of net/http, one for each [Lock], and one for [Config].Discover.
 type Client struct {
-	servers       *serverList
-	token         string
-	http          http.Client
-	maxValue      int64
-	firstServer   atomic.Pointer[url.URL] // the server to try first: the one that responded last; nil if none has
-	session       *session                // what reads must not fall behind, see Session; nil if there is none
-	idleTimeout   time.Duration           // ends a call that receives nothing for so long; 0 means no limit, as Backup requires
-	stopDiscovery func()                  // nil unless this client discovers the members
+	servers  *serverList
+	token    string
+	http     http.Client
+	maxValue int64
+	// firstServer is tried first. It is the server that responded last, or nil if none has.
+	firstServer atomic.Pointer[url.URL]
+	// session is nil unless the client was created by Session.
+	session *session
+	// idleTimeout cancels a call that receives no data. Zero means no limit, which Backup requires.
+	idleTimeout time.Duration
+	// stopDiscovery is nil unless this client discovers the members.
+	stopDiscovery func()
 }
 
-// New returns a client without waiting for any server. The error lists all invalid settings, including
-// every server that is not a base URL.
+// New returns a client without waiting for any server. The error lists all invalid settings,
+// including every server that is not a base URL.
 func New(cfg Config) (*Client, error) {
 	if len(cfg.Servers) == 0 {
 		cfg.Servers = []string{DefaultServer}
@@ -120,8 +125,8 @@ func newTransport(cfg Config) *http.Transport {
 		ExpectContinueTimeout: time.Second, // for a node to reject a large body before it is sent
 		ForceAttemptHTTP2:     true,
 		MaxIdleConnsPerHost:   64,
-		IdleConnTimeout:       time.Minute, // nodes close idle connections after two
-		DisableCompression:    true,        // values are bytes, and only a known length can be checked
+		IdleConnTimeout:       time.Minute, // nodes close idle connections after two minutes
+		DisableCompression:    true,        // keeps Content-Length, which reveals truncation
 	}
 }
 
@@ -157,7 +162,7 @@ func ServerURL(address string, byTLS bool) string {
 func parseServer(server string) (*url.URL, error) {
 	text := server
 	hasScheme := strings.Contains(text, "://")
-	if ip, err := netip.ParseAddr(text); err == nil && ip.Is6() { // as --join of a node takes it
+	if ip, err := netip.ParseAddr(text); err == nil && ip.Is6() { // a bare IPv6 address, as --join accepts
 		text = "[" + text + "]"
 	}
 	if !hasScheme {

@@ -42,7 +42,9 @@ func (c Condition) applyTo(q *request) {
 // The write is never applied twice. If the connection is lost after a server has received the
 // request, the error is [ErrUnreachable]. In that case, as with [WrittenUnknown], read the key to
 // find out whether the value was written.
-func (c *Client) PutIf(ctx context.Context, key string, value Value, condition Condition, level Level) (Receipt, error) {
+func (c *Client) PutIf(
+	ctx context.Context, key string, value Value, condition Condition, level Level,
+) (Receipt, error) {
 	q := newPut(value)
 	condition.applyTo(&q)
 	return c.writeKey(ctx, "put", key, level, q)
@@ -56,8 +58,8 @@ func (c *Client) DeleteIf(ctx context.Context, key string, condition Condition, 
 	return c.writeKey(ctx, "delete", key, level, q)
 }
 
-// maxUpdatePause is the longest pause before an update is tried again that lost to another one.
-// With it, even a hundred clients of one key mostly do not collide.
+// maxUpdatePause caps the backoff of Update after a lost race. It is long enough that even a
+// hundred clients of one key rarely collide.
 const maxUpdatePause = time.Second
 
 // Update performs an atomic read-modify-write. It reads the value of key, calls change, and writes

@@ -70,7 +70,14 @@ func (c *Client) Conflicts(ctx context.Context, after string, limit int) (Confli
 		query.Set("limit", strconv.Itoa(limit))
 	}
 	var page Conflicts
-	r, err := c.do(ctx, request{verb: "list conflicts", method: http.MethodGet, path: "/-/conflicts", query: query, want: http.StatusOK, result: &page})
+	r, err := c.do(ctx, request{
+		verb:   "list conflicts",
+		method: http.MethodGet,
+		path:   "/-/conflicts",
+		query:  query,
+		want:   http.StatusOK,
+		result: &page,
+	})
 	page.Body = r.body
 	return page, err
 }
@@ -100,7 +107,13 @@ func (c *Client) AllConflicts(ctx context.Context) iter.Seq2[Conflict, error] {
 // conflicting values from newest to oldest.
 func (c *Client) Values(ctx context.Context, key string) (Values, error) {
 	var values Values
-	r, err := c.doFor(ctx, key, request{verb: "values of", method: http.MethodGet, path: "/-/conflicts/", want: http.StatusOK, result: &values})
+	r, err := c.doFor(ctx, key, request{
+		verb:   "values of",
+		method: http.MethodGet,
+		path:   "/-/conflicts/",
+		want:   http.StatusOK,
+		result: &values,
+	})
 	values.Body = r.body
 	return values, err
 }
@@ -109,7 +122,11 @@ func (c *Client) Values(ctx context.Context, key string) (Values, error) {
 // it no longer exists.
 func (c *Client) Lost(ctx context.Context, key, etag string) (Value, error) {
 	r, err := c.doFor(ctx, key, request{
-		verb: "conflicting value of", method: http.MethodGet, path: "/-/conflicts/", query: url.Values{"etag": {etag}}, want: http.StatusOK,
+		verb:   "conflicting value of",
+		method: http.MethodGet,
+		path:   "/-/conflicts/",
+		query:  url.Values{"etag": {etag}},
+		want:   http.StatusOK,
 	})
 	if err != nil {
 		return Value{}, err
@@ -128,7 +145,7 @@ func (c *Client) Pick(ctx context.Context, all Values, etag string, level Level)
 		if v.Deleted {
 			return c.DeleteIf(ctx, all.Key, Condition{ETag: all.ETag}, level)
 		}
-		value, err := c.readExisting(ctx, all.Key, v, level)
+		value, err := c.readConflictValue(ctx, all.Key, v, level)
 		if err != nil {
 			return Receipt{}, err
 		}
@@ -137,8 +154,9 @@ func (c *Client) Pick(ctx context.Context, all Values, etag string, level Level)
 	return Receipt{}, fmt.Errorf("pick a value of %s: %w: no value has ETag %s", quoteKey(all.Key), ErrNotFound, etag)
 }
 
-// readExisting returns v as it is to be written again.
-func (c *Client) readExisting(ctx context.Context, key string, v Existing, level Level) (value Value, err error) {
+// readConflictValue returns the data, content type and remaining TTL of v, fetching the data if
+// necessary.
+func (c *Client) readConflictValue(ctx context.Context, key string, v Existing, level Level) (value Value, err error) {
 	content := v.Value()
 	switch {
 	case content != nil:

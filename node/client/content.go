@@ -22,8 +22,8 @@ func ContentOf(v *Value) Content {
 	return Content{Type: v.ContentType, Text: new(string(v.Data))}
 }
 
-// isCompactText reports whether data is text that takes at most twice its size in JSON. Some
-// characters take two bytes there, and most control characters take six.
+// isCompactText reports whether data is valid UTF-8 that JSON escaping at most doubles in size.
+// Short escapes take two bytes, and other control characters take six.
 func isCompactText(data []byte) bool {
 	added := 0
 	for _, c := range data {

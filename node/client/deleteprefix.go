@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// deleteIdleTimeout is how long a node may delete keys before it responds. It takes at most 20 s,
-// unless members fail meanwhile.
+// deleteIdleTimeout is the timeout for one step of a bulk delete. A node responds within 20 s,
+// unless members fail in the meantime.
 const deleteIdleTimeout = 45 * time.Second
 
 // PrefixDeletion selects the keys to delete: either the keys that start with a non-empty Prefix, or
@@ -41,9 +41,9 @@ func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDele
 	patient := c.clone()
 	patient.idleTimeout = deleteIdleTimeout
 	total := PrefixDeleted{Marker: d.Marker}
-	// The first request deletes only one key, so that the marker arrives soon. Without a marker, a
-	// deletion with a lost response would start again after up to 20 s, and also delete what
-	// other clients wrote in that time.
+	// The first request deletes only one key, so that the marker arrives quickly. If a response
+	// were lost before then, the retry would start a new deletion up to 20 s later, and would also
+	// delete keys written in between.
 	for limit := 1; ; limit = 0 {
 		step, err := patient.deleteSome(ctx, d, total.Marker, limit)
 		if err != nil {
@@ -57,8 +57,10 @@ func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDele
 	}
 }
 
-// deleteSome has a node delete up to limit keys, or as many as it has time for if limit is 0.
-func (c *Client) deleteSome(ctx context.Context, d PrefixDeletion, marker string, limit int) (step PrefixDeleted, err error) {
+// deleteSome asks a node to delete up to limit keys, or as many as it has time for if limit is 0.
+func (c *Client) deleteSome(
+	ctx context.Context, d PrefixDeletion, marker string, limit int,
+) (step PrefixDeleted, err error) {
 	query := make(url.Values)
 	setNonEmpty(query, "prefix", d.Prefix)
 	setNonEmpty(query, "marker", marker)
@@ -69,7 +71,13 @@ func (c *Client) deleteSome(ctx context.Context, d PrefixDeletion, marker string
 		query.Set("limit", strconv.Itoa(limit))
 	}
 	_, err = c.do(ctx, request{
-		verb: "delete by prefix", method: http.MethodDelete, path: "/-/keys", query: query, want: http.StatusOK, result: &step, isBulk: true,
+		verb:   "delete by prefix",
+		method: http.MethodDelete,
+		path:   "/-/keys",
+		query:  query,
+		want:   http.StatusOK,
+		result: &step,
+		isBulk: true,
 	})
 	return step, err
 }

@@ -13,24 +13,27 @@ import (
 )
 
 const (
-	// discoveryInterval is how often a client refreshes the members, and discoveryRetry how soon it retries
-	// after a failure.
+	// discoveryInterval is how often a client refreshes the members, and discoveryRetry how soon it
+	// retries after a failure.
 	discoveryInterval = 10 * time.Second
 	discoveryRetry    = time.Second
 	// discoveryTimeout limits one refresh.
 	discoveryTimeout = 10 * time.Second
 )
 
-var errTokenInClear = errors.New("the servers use https but the members do not, so the token would be sent in clear text")
+var errTokenInClear = errors.New("the servers use https but the members do not, " +
+	"so the token would be sent in clear text")
 
 // serverList holds the servers of a client and of its sessions. It is safe for concurrent use.
 type serverList struct {
 	configured []*url.URL
-	// current starts with the configured servers. A server keeps its pointer while it is in the list.
+	// current starts with the configured servers. A server keeps its pointer while it is in the
+	// list.
 	current atomic.Pointer[[]*url.URL]
-	// discovered is closed after the first attempt to discover the members. It is nil without discovery.
+	// discovered is closed after the first attempt to discover the members. It is nil without
+	// discovery.
 	discovered chan struct{}
-	err        atomic.Pointer[error] // of the last attempt
+	err        atomic.Pointer[error] // the result of the last attempt
 }
 
 func newServerList(configured []*url.URL) *serverList {
@@ -42,8 +45,8 @@ func newServerList(configured []*url.URL) *serverList {
 // load returns the servers. The caller must not modify the slice.
 func (l *serverList) load() []*url.URL { return *l.current.Load() }
 
-// awaitDiscovery waits for the first attempt to discover the members, so that a client can fail over as
-// soon as one call has succeeded.
+// awaitDiscovery waits for the first attempt to discover the members, so that a client can fail
+// over as soon as one call has succeeded.
 func (l *serverList) awaitDiscovery(ctx context.Context) {
 	if l.discovered != nil {
 		select {
@@ -53,8 +56,8 @@ func (l *serverList) awaitDiscovery(ctx context.Context) {
 	}
 }
 
-// update replaces the discovered servers by the members in m, live ones first. A node without a majority
-// may know only some of the members, so its list only adds servers.
+// update replaces the discovered servers by the members in m, live ones first. A node without a
+// majority may know only some of the members, so its list only adds servers.
 func (l *serverList) update(m Members) {
 	old := l.load()
 	next := slices.Clone(l.configured)
@@ -115,7 +118,7 @@ func (c *Client) discover(ctx context.Context) (err error) {
 	defer cancel()
 	asking := c.withServers(c.serversInOrder()) // c itself would wait for this call
 	m, err := asking.Members(ctx)
-	if err == nil && !c.mayAskMembers(m.TLS) {
+	if err == nil && !c.canContactMembers(m.TLS) {
 		err = errTokenInClear
 	}
 	if err != nil {
@@ -130,9 +133,9 @@ func (c *Client) discover(ctx context.Context) (err error) {
 	return nil
 }
 
-// DiscoveryError returns why the last attempt to discover the members failed. It returns nil if that
-// attempt succeeded, if none has finished yet, or if [Config].Discover is not set. After a failure the
-// client continues with the servers that it knows.
+// DiscoveryError returns why the last attempt to discover the members failed. It returns nil if
+// that attempt succeeded, if none has finished yet, or if [Config].Discover is not set. After a
+// failure the client continues with the servers that it knows.
 func (c *Client) DiscoveryError() error {
 	if err := c.servers.err.Load(); err != nil {
 		return *err

@@ -4,12 +4,14 @@
 // the operator endpoints: members, events and administrative actions such as draining a node. Apart
 // from this module, it depends only on the standard library.
 //
-//	c, err := client.New(client.Config{Servers: []string{"http://127.0.0.1:9000", "http://127.0.0.1:9001"}})
+//	c, err := client.New(client.Config{Servers: []string{"127.0.0.1:9000", "127.0.0.1:9001"}})
 //	...
 //	_, err = c.Put(ctx, "greeting", client.Value{Data: []byte("hello")}, client.Quorum)
 //	value, _, err := c.Get(ctx, "greeting", client.Default)
 //	if errors.Is(err, client.ErrNotFound) { ... }
-//	_, err = c.Update(ctx, "counter", func(old *client.Value) (client.Value, error) { return plusOne(old), nil })
+//	_, err = c.Update(ctx, "counter", func(old *client.Value) (client.Value, error) {
+//		return plusOne(old), nil
+//	})
 //
 // # Terms
 //
@@ -19,8 +21,8 @@
 //     [Level].
 //
 // The client sends requests only to the configured servers. The exceptions are [Config].Discover,
-// [Client.Survey] and [Client.Others], which contact the members at their own addresses and send them the
-// token too.
+// [Client.Survey] and [Client.Others], which contact the members at their own addresses and send
+// them the token too.
 //
 // # Failover and retries
 //
@@ -36,14 +38,14 @@
 // Any other response is final, even an error, because a ready node speaks for the whole cluster.
 //
 // A read that receives no data for 500 ms is also sent to the next server, and the first complete
-// response wins.
-// A write is never in flight at two servers. If a server accepts a write and then hangs, the call waits
-// until its context is done, and the next call starts at another server. See also [Client.Connect].
+// response wins. A write is never in flight at two servers. If a server accepts a write and then
+// hangs, the call waits until its context is done, and the next call starts at another server. See
+// also [Client.Connect].
 //
-// Writes fail over in the four cases above. After a lost connection the client cannot know whether the write was
-// applied, so the next server may apply it a second time. The key then has the same value with a
-// new version, and this overwrites any value that another client wrote in between. If the next server
-// rejects the write, the error has [WrittenUnknown].
+// Writes fail over in the four cases above. After a lost connection the client cannot know whether
+// the write was applied, so the next server may apply it a second time. The key then has the same
+// value with a new version, and this overwrites any value that another client wrote in between. If
+// the next server rejects the write, the error has [WrittenUnknown].
 //
 // A conditional write is not retried once a server may have applied it, because the first attempt
 // would make the condition of the second fail.

@@ -35,11 +35,11 @@ var (
 	ErrNotReady = errors.New("not ready")
 	// ErrDiskFull means that the node is out of disk space. Reads and deletes may still work.
 	ErrDiskFull = errors.New("disk full")
-	// ErrMemoryFull means that a member has no memory for new keys. Existing keys can still be read,
-	// changed and deleted.
+	// ErrMemoryFull means that a member has no memory for new keys. Existing keys can still be
+	// read, changed and deleted.
 	ErrMemoryFull = errors.New("memory full")
-	// ErrQuota means that the token has reached its size limit, so the write was not executed. Reads,
-	// deletes and TTL changes still work.
+	// ErrQuota means that the token has reached its size limit, so the write was not executed.
+	// Reads, deletes and TTL changes still work.
 	ErrQuota = errors.New("quota exceeded")
 	// ErrUnreachable means that no server responded. The message states whether a write may have
 	// been executed.
@@ -50,9 +50,9 @@ var (
 
 // Values of [Error].Code that decide whether another server is tried.
 const (
-	codeNotReady   = "not-ready"  // the node joins, catches up or stops, or its disk has failed
+	codeNotReady   = "not-ready"  // joining, catching up, stopping, or disk failed
 	codeQuorum     = "quorum"     // the node reached too few members
-	codeOverloaded = "overloaded" // the node has too much to do, and did nothing
+	codeOverloaded = "overloaded" // the node shed the request without executing it
 )
 
 // Reasons for trying the next server although one has responded.
@@ -61,7 +61,7 @@ var (
 	errGateway  = errors.New("a gateway responded, but no node behind it did")
 )
 
-// sentinels has the sentinel error for each value of [Error].Code that has one.
+// sentinels maps values of [Error].Code to their sentinel errors.
 var sentinels = map[string]error{
 	"":                    ErrNotSnakes,
 	"bad-key":             ErrBadRequest,
@@ -103,8 +103,9 @@ type Error struct {
 	// Need, Alive, Known and Acks are set if Code is "quorum". They count the members that the
 	// consistency level requires, that are alive, that should exist, and that responded.
 	Need, Alive, Known, Acks int
-	// Written is set for writes if Code is "quorum", or if a gateway responded instead of a node. It is
-	// WrittenUnknown with any Code if the client sent the write more than once and lost a response.
+	// Written is set for writes if Code is "quorum", or if a gateway responded instead of a node.
+	// It is WrittenUnknown with any Code if the client sent the write more than once and lost a
+	// response.
 	Written Written
 	// Body is the raw response body, truncated to 64 KiB.
 	Body []byte
@@ -121,7 +122,7 @@ func (e *Error) Error() string {
 	switch {
 	case e.Code == "":
 		fmt.Fprintf(&b, " (status %d", e.Status)
-		if e.Detail != useTLS { // a node answers so, too
+		if e.Detail != useTLS { // this response can also come from a node
 			fmt.Fprintf(&b, "; %v", ErrNotSnakes)
 		}
 		b.WriteString(")")
@@ -137,12 +138,12 @@ func (e *Error) Is(target error) bool {
 	return found && target == sentinel
 }
 
-// useTLS is the detail of the answer of net/http to a request without TLS.
+// useTLS is the Detail of the error for a plain HTTP request to a TLS server.
 const useTLS = "this server requires TLS: use https://"
 
 const (
-	maxErrorBody  = 64 << 10 // how much of an error response is read; nodes send some hundred bytes
-	maxErrorQuote = 200      // how much of an error response is quoted that is not from a node
+	maxErrorBody  = 64 << 10 // bytes read from an error response
+	maxErrorQuote = 200      // bytes quoted from a response that is not from a node
 )
 
 // parseError returns the error that a response describes.
@@ -173,14 +174,13 @@ func parseError(status int, contentType string, body []byte) *Error {
 	e := &Error{Status: status, Title: cmp.Or(http.StatusText(status), "unknown status"), Body: body}
 	if strings.Contains(string(body), "HTTP request to an HTTPS server") { // the text of net/http
 		e.Detail = useTLS
-	} else if strings.HasPrefix(mediaType, "text/plain") { // the first lines of HTML pages say little
+	} else if strings.HasPrefix(mediaType, "text/plain") { // quoting HTML would not be useful
 		e.Detail = printable(string(body[:min(len(body), maxErrorQuote)]))
 	}
 	return e
 }
 
-// printable returns text without characters that could control a terminal, since any server may
-// have sent it.
+// printable removes control characters from text, which may come from an untrusted server.
 func printable(text string) string {
 	return strings.TrimSpace(strings.Map(func(c rune) rune {
 		switch {

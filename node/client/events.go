@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// eventsReturnTime is how long a lost node may be away before the events of another one are read.
-// It is enough for a restart.
-const eventsReturnTime = 5 * time.Second
+// eventsFailoverDelay is how long Events retries a lost node before it switches to another. It
+// allows for a restart.
+const eventsFailoverDelay = 5 * time.Second
 
 // Happening is an event from a node's log.
 type Happening struct {
@@ -47,7 +47,11 @@ func (c *Client) Events(ctx context.Context, follow bool) iter.Seq2[Happening, e
 			query.Set("follow", "0")
 		}
 		s := &eventStream{
-			client: c, isFinite: !follow, patience: DefaultPatience, returnTime: eventsReturnTime, maxLine: maxEventLine,
+			client:        c,
+			isFinite:      !follow,
+			patience:      DefaultPatience,
+			failoverDelay: eventsFailoverDelay,
+			maxLine:       maxEventLine,
 			newRequest: func(server *url.URL) request {
 				q := request{method: http.MethodGet, path: "/-/events", query: query, header: make(http.Header)}
 				if id := lastIDs[server]; id != "" {

@@ -19,8 +19,8 @@ const hedgeDelay = 500 * time.Millisecond
 // Connect finds a server that responds, and makes it the one that the next call tries first. Like a
 // read, it tries the next server after 500 ms.
 //
-// Calling Connect is optional. It helps a short-lived process whose first call is a write, because a
-// write stays with a frozen server that may have received it.
+// Calling Connect is optional. It helps a short-lived process whose first call is a write, because
+// a write stays with a frozen server that may have received it.
 func (c *Client) Connect(ctx context.Context) error {
 	if _, err := c.open(ctx, request{method: http.MethodGet, path: "/-/healthy"}); err != nil {
 		return fmt.Errorf("connect: %w", err)
@@ -35,7 +35,8 @@ func (c *Client) serversInOrder() []*url.URL {
 	return slices.Concat(servers[first:], servers[:first])
 }
 
-// serverAfter returns the server that follows the given one, which may have been removed from the list.
+// serverAfter returns the server that follows the given one, which may have been removed from the
+// list.
 func (c *Client) serverAfter(server *url.URL) *url.URL {
 	servers := c.servers.load()
 	return servers[(slices.Index(servers, server)+1)%len(servers)]
@@ -46,7 +47,8 @@ type attempt struct {
 	server   *url.URL
 	response *response // nil if the server did not respond completely
 	err      error     // nil if the response is final
-	// isAmbiguous is set if the server may have received the request on a connection that was then lost.
+	// isAmbiguous is set if the server may have received the request on a connection that was then
+	// lost.
 	isAmbiguous bool
 }
 
@@ -60,16 +62,22 @@ type failover struct {
 	hedge   *time.Timer // fires hedgeDelay after the last attempt started or data arrived
 
 	causes        []error
-	rejection     *response // the response to return if no other server does better
+	rejection     *response // returned if no other server gives a final response
 	isFromGateway bool      // the rejection is from a gateway, not from a node
 	maybeDone     bool      // a server may have executed the request
 }
 
-// open sends q to one server after another until a ready one responds. If the response has a stream,
-// the caller closes it.
+// open sends q to one server after another until a ready one responds. If the response has a
+// stream, the caller closes it.
 func (c *Client) open(ctx context.Context, q request) (response, error) {
 	c.servers.awaitDiscovery(ctx)
-	f := &failover{c: c, q: q, untried: c.serversInOrder(), running: make(map[*url.URL]context.CancelFunc), results: make(chan attempt)}
+	f := &failover{
+		c:       c,
+		q:       q,
+		untried: c.serversInOrder(),
+		running: make(map[*url.URL]context.CancelFunc),
+		results: make(chan attempt),
+	}
 	ctx, idle := withIdleTimeout(ctx, c.idleTimeout)
 	defer idle.stop()
 	f.hedge = time.NewTimer(hedgeDelay)
@@ -131,7 +139,9 @@ func (f *failover) startNext(ctx context.Context) {
 // try sends q to one server.
 func (c *Client) try(ctx context.Context, server *url.URL, q request) attempt {
 	var connections atomic.Int32
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections.Add(1) }})
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+		connections.Add(1)
+	}})
 	r, err := c.send(ctx, server, q)
 	if err != nil {
 		return attempt{server: server, err: err, isAmbiguous: connections.Load() > 0}
@@ -183,7 +193,7 @@ func (f *failover) result(ctx context.Context) (response, error) {
 	return response{}, fmt.Errorf("%w: %w", ErrUnreachable, err)
 }
 
-// cancelRunning ends the attempts that have lost the race, and waits for them.
+// cancelRunning cancels the remaining hedged attempts and waits for them.
 func (f *failover) cancelRunning() {
 	for _, cancel := range f.running {
 		cancel()
@@ -207,13 +217,12 @@ func (b cancelOnClose) Close() error {
 	return b.ReadCloser.Close()
 }
 
-// failoverReason returns why another server may serve q although this one responded, or nil if the
-// response r is final.
+// failoverReason returns why q should be retried on another server despite the response r, or nil
+// if r is final.
 //
-// Another server may serve q if the node of this one is not ready; if it reached too few members,
-// for instance because it has just started, and wrote nothing; if it was too busy for every
-// operation of a batch; or if a gateway reached no node. A request that must be done only once
-// stays with a server that may have done it.
+// The client fails over if the node is not ready, if it reached too few members and wrote nothing,
+// if it was too busy for every operation of a batch, or if a gateway reached no node. An onlyOnce
+// request does not fail over if it may have been executed.
 func failoverReason(r response, q request) error {
 	switch r.status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
@@ -224,10 +233,12 @@ func failoverReason(r response, q request) error {
 	isGateway := e.Code == "" && r.header.Get(nodeHeader) == ""
 	switch {
 	case q.onlyOnce && (e.Written == WrittenUnknown || isGateway):
-		return nil // gateways also respond with these codes for a node that hung up
+		return nil // a gateway sends the same status if the node hung up mid-request
 	case isGateway:
 		return fmt.Errorf("%w: status %d", errGateway, e.Status)
-	case e.Code == codeNotReady || e.Code == codeQuorum && e.Written != WrittenUnknown || e.Code == codeOverloaded && q.isBulk:
+	case e.Code == codeNotReady,
+		e.Code == codeQuorum && e.Written != WrittenUnknown,
+		e.Code == codeOverloaded && q.isBulk:
 		return errRejected
 	}
 	return nil

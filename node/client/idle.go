@@ -8,14 +8,15 @@ import (
 
 var errIdle = errors.New("timed out waiting for data")
 
-// idleTimer ends a context with errIdle unless data keeps arriving. nil never does.
+// idleTimer cancels a context with errIdle unless data keeps arriving. A nil timer never fires.
 type idleTimer struct {
 	*time.Timer
 	timeout time.Duration
 	cancel  context.CancelCauseFunc
 }
 
-// withIdleTimeout returns a context that ends after timeout without data. 0 means no limit.
+// withIdleTimeout returns a context that is canceled after timeout without data. Zero means no
+// limit.
 func withIdleTimeout(ctx context.Context, timeout time.Duration) (context.Context, *idleTimer) {
 	if timeout == 0 {
 		return ctx, nil
@@ -37,7 +38,7 @@ func (t *idleTimer) restart() {
 	}
 }
 
-// orIdleError returns errIdle if that ended ctx, and err otherwise.
+// orIdleError returns errIdle if that is why ctx was canceled, and err otherwise.
 func orIdleError(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); errors.Is(cause, errIdle) {
 		return cause

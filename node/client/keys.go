@@ -23,9 +23,8 @@ const (
 	All     Level = "all"    // every member that should exist
 )
 
-// largeValue is the size from which the client asks the node before it sends a value (Expect:
-// 100-continue). An overloaded node then rejects the value without wasting bandwidth and processor
-// time on it.
+// largeValue is the smallest value that is sent with "Expect: 100-continue", so that an overloaded
+// node can reject it without wasting bandwidth and CPU time.
 const largeValue = 64 << 10
 
 // Value is the value of a key.
@@ -86,7 +85,13 @@ func (c *Client) Put(ctx context.Context, key string, value Value, level Level) 
 }
 
 func newPut(value Value) request {
-	q := request{method: http.MethodPut, want: http.StatusCreated, body: value.Data, header: make(http.Header), query: make(url.Values)}
+	q := request{
+		method: http.MethodPut,
+		want:   http.StatusCreated,
+		body:   value.Data,
+		header: make(http.Header),
+		query:  make(url.Values),
+	}
 	if q.body == nil {
 		q.body = []byte{}
 	}
@@ -114,7 +119,7 @@ func (c *Client) writeKey(ctx context.Context, verb, key string, level Level, q 
 	return parseReceipt(r.header), err
 }
 
-// doKey sends q for key. levelName is the name of the parameter for level.
+// doKey sends q for key. levelName is the query parameter that carries level.
 func (c *Client) doKey(ctx context.Context, key, levelName string, level Level, q request) (response, error) {
 	if q.query == nil {
 		q.query = make(url.Values)
@@ -153,7 +158,8 @@ func parseReceipt(h http.Header) Receipt {
 	if err != nil {
 		return r
 	}
-	if r.N, err = strconv.Atoi(n); err != nil {
+	r.N, err = strconv.Atoi(n)
+	if err != nil {
 		return r
 	}
 	r.Acks = a

@@ -79,7 +79,15 @@ func (c *Client) Keys(ctx context.Context, span Span, level Level) (Page, error)
 		query.Set("values", "1")
 	}
 	var page Page
-	q := request{verb: "list keys", method: http.MethodGet, path: "/-/keys", query: query, want: http.StatusOK, result: &page, isBulk: true}
+	q := request{
+		verb:   "list keys",
+		method: http.MethodGet,
+		path:   "/-/keys",
+		query:  query,
+		want:   http.StatusOK,
+		result: &page,
+		isBulk: true,
+	}
 	r, err := c.do(ctx, q)
 	page.Receipt = parseReceipt(r.header)
 	page.Body = r.body
@@ -88,12 +96,13 @@ func (c *Client) Keys(ctx context.Context, span Span, level Level) (Page, error)
 		err = q.wrap(page.decodeValues())
 	}
 	if err == nil && !page.isAfter(span) {
-		err = q.wrap(fmt.Errorf("%w: the listing does not advance: the cursor after %s is %s", ErrNotSnakes, quoteKey(span.After), quoteKey(page.Next)))
+		err = q.wrap(fmt.Errorf("%w: the listing does not advance: the cursor after %s is %s",
+			ErrNotSnakes, quoteKey(span.After), quoteKey(page.Next)))
 	}
 	return page, err
 }
 
-// decodeValues sets the values of p.Keys, which have another form in the body.
+// decodeValues sets the values of p.Keys from their JSON representation in the body.
 func (p *Page) decodeValues() error {
 	var list struct {
 		Keys []Content `json:"keys"`
@@ -107,11 +116,14 @@ func (p *Page) decodeValues() error {
 	return nil
 }
 
-// isAfter reports whether the page, which was requested with span, brings the list forward. Where
-// many keys of a folder were deleted, pages end inside the folder before they list the folder
-// itself.
+// isAfter reports whether the page, which was requested with span, advances the listing. The cursor
+// may move back to the name of a folder: if many of its keys were deleted, earlier pages end inside
+// the folder before the folder itself is listed.
 func (p *Page) isAfter(span Span) bool {
-	return p.Next == "" || p.Next > span.After || span.Delimiter != "" && strings.HasPrefix(span.After, p.Next) && span.After != p.Next
+	if p.Next == "" || p.Next > span.After {
+		return true
+	}
+	return span.Delimiter != "" && strings.HasPrefix(span.After, p.Next) && span.After != p.Next
 }
 
 // Pages yields the page that span selects and all following pages, and stops after an error. Each

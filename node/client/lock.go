@@ -69,24 +69,24 @@ type Lock struct {
 	name    string
 	ttl     time.Duration
 	self    holder
-	holders int   // how many processes can have the lock
-	place   int   // the place of this one, from 1 on
-	token   int64 // that of the place
+	holders int   // the number of slots
+	place   int   // this process's slot, starting at 1
+	token   int64 // the fencing token of the slot
 	others  renewalTracker
 
-	cancel     context.CancelFunc // ends keepRenewed
+	cancel     context.CancelFunc // stops keepRenewed
 	background sync.WaitGroup
 	lost       chan struct{}
 
 	unlockSent atomic.Bool // Unlock has sent a write that frees the lock
-	isUnlocked atomic.Bool // such a write was done
+	isUnlocked atomic.Bool // such a write has succeeded
 
 	mu      sync.Mutex // guards renewed
-	renewed time.Time  // when the last write that is known to be done was sent
+	renewed time.Time  // when the last acknowledged write was sent
 }
 
-// holder is a process that has a lock or waits for it. Other processes use ID, Renewals and TTL;
-// the rest is for people.
+// holder is a process that holds a lock or waits for it. The algorithm uses ID, Renewals and TTL.
+// The other fields are informational.
 type holder struct {
 	ID       string    `json:"id"` // random, for one call of Client.Lock
 	Host     string    `json:"host"`
@@ -103,10 +103,11 @@ func (h *holder) String() string {
 	if h.Purpose != "" {
 		purpose = " for " + h.Purpose
 	}
-	return printable(fmt.Sprintf("held by process %d on %s%s since %s", h.PID, h.Host, purpose, h.Since.Local().Format(time.DateTime)))
+	return printable(fmt.Sprintf("held by process %d on %s%s since %s",
+		h.PID, h.Host, purpose, h.Since.Local().Format(time.DateTime)))
 }
 
-// startingNow returns h with the present as Since.
+// startingNow returns a copy of h with Since set to the current time.
 func (h holder) startingNow() *holder {
 	h.Since = time.Now().Round(time.Millisecond)
 	return &h
@@ -138,14 +139,23 @@ func (d *duration) UnmarshalText(text []byte) error {
 func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, error) {
 	cfg.TTL = cmp.Or(cfg.TTL, DefaultLockTTL)
 	if cfg.TTL < MinLockTTL || cfg.TTL > MaxLockTTL {
-		return nil, fmt.Errorf("%w: the lock TTL must be from %v to %v, not %v", ErrBadRequest, MinLockTTL, MaxLockTTL, cfg.TTL)
+		return nil, fmt.Errorf("%w: the lock TTL must be from %v to %v, not %v",
+			ErrBadRequest, MinLockTTL, MaxLockTTL, cfg.TTL)
 	}
 	holders := max(cfg.Holders, 1)
 	if cfg.Holders < 0 || holders > MaxLockHolders {
-		return nil, fmt.Errorf("%w: a lock must allow 1 to %d holders, not %d", ErrBadRequest, MaxLockHolders, cfg.Holders)
+		return nil, fmt.Errorf("%w: a lock must allow 1 to %d holders, not %d",
+			ErrBadRequest, MaxLockHolders, cfg.Holders)
 	}
-	host, _ := os.Hostname() // only for people
-	l := &Lock{client: c, name: name, ttl: cfg.TTL, lost: make(chan struct{}), holders: holders, others: make(renewalTracker)}
+	host, _ := os.Hostname() // only informational
+	l := &Lock{
+		client:  c,
+		name:    name,
+		ttl:     cfg.TTL,
+		lost:    make(chan struct{}),
+		holders: holders,
+		others:  make(renewalTracker),
+	}
 	l.self = holder{ID: rand.Text(), Host: host, PID: os.Getpid(), Purpose: cfg.Purpose, TTL: duration(cfg.TTL)}
 	if err := (&lockWaiter{Lock: l, cfg: cfg}).acquireLock(ctx); err != nil {
 		return nil, fmt.Errorf("lock %s: %w", name, err)
@@ -188,9 +198,12 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	if l.isUnlocked.Load() {
 		return nil
 	}
-	err := l.updateOwn(ctx, l.Until(), func(s *lockState) { l.unlockSent.Store(true); s.freePlace(l.self.ID) })
+	err := l.renewAndUpdate(ctx, l.Until(), func(s *lockState) {
+		l.unlockSent.Store(true)
+		s.freePlace(l.self.ID)
+	})
 	switch {
-	case err == nil, errors.Is(err, ErrLockLost) && l.unlockSent.Load(): // or the response was lost
+	case err == nil, errors.Is(err, ErrLockLost) && l.unlockSent.Load(): // an earlier attempt freed the lock
 		l.isUnlocked.Store(true)
 		return nil
 	case !time.Now().Before(l.Until()):
@@ -199,10 +212,10 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	return fmt.Errorf("unlock %s: %w", l.name, err)
 }
 
-// keepRenewed renews the lock until ctx ends or the lock is lost.
+// keepRenewed renews the lock until ctx is done or the lock is lost.
 func (l *Lock) keepRenewed(ctx context.Context) {
 	for sleep.For(ctx, time.Until(l.Until().Add(-l.ttl*2/3))) == nil {
-		if err := l.updateOwn(ctx, l.Until().Add(-l.ttl/4), func(*lockState) {}); err != nil {
+		if err := l.renewAndUpdate(ctx, l.Until().Add(-l.ttl/4), func(*lockState) {}); err != nil {
 			if ctx.Err() == nil {
 				close(l.lost)
 			}
@@ -211,9 +224,9 @@ func (l *Lock) keepRenewed(ctx context.Context) {
 	}
 }
 
-// updateOwn renews the lock and applies change to its state, and retries until deadline. The error
-// is ErrLockLost if this process no longer has the lock.
-func (l *Lock) updateOwn(ctx context.Context, deadline time.Time, change func(*lockState)) error {
+// renewAndUpdate renews the lock and applies change to its state, retrying until deadline. The
+// error is ErrLockLost if this process no longer holds the lock.
+func (l *Lock) renewAndUpdate(ctx context.Context, deadline time.Time, change func(*lockState)) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for {
@@ -241,8 +254,8 @@ func (l *Lock) updateOwn(ctx context.Context, deadline time.Time, change func(*l
 	}
 }
 
-// freeExpired frees the places of other holders that have lost the lock. This is up to the
-// remaining holders, because the value does not expire while one of them renews it.
+// freeExpired frees the slots of other holders whose TTL has elapsed. The remaining holders must do
+// this, because the key does not expire while any of them renews it.
 func (l *Lock) freeExpired(s *lockState) {
 	l.others.removeGone(s)
 	for _, p := range s.allPlaces() {
@@ -255,18 +268,18 @@ func (l *Lock) freeExpired(s *lockState) {
 	}
 }
 
-// lockTimeout is how long one update of a lock may take. When a node has failed, the others respond
-// within a second. That the server itself has failed is only noticed by waiting.
+// lockTimeout is the timeout for one update of a lock. If another node has failed, the server still
+// responds within a second. A failure of the server itself is detected only by this timeout.
 const lockTimeout = 2500 * time.Millisecond
 
-// lockExpiryDelay is how long at least the value of a lock exists after the TTL of its holder.
-// Waiting processes have taken the lock by then. If there are none, the value expires, so that the
-// lock is free for processes that come later. Nodes of commit 9b1b01d expire it by their clocks,
-// which must be wrong by less than this.
+// lockExpiryDelay is the minimum time for which a lock's key outlives the TTL of its holder.
+// Waiting processes take over before then. If there are none, the key expires, so that later
+// processes find the lock free. Nodes of release 1.0.0 expire keys by their own clocks, whose error
+// must be below this delay.
 const lockExpiryDelay = time.Minute
 
-// updateState applies change to the state of the lock by a conditional write. It returns the error
-// of change. After any other error the new state may have been written.
+// updateState applies change to the state of the lock with a conditional write. If change fails,
+// its error is returned. After any other error, the new state may have been written.
 func (l *Lock) updateState(ctx context.Context, change func(*lockState) error) error {
 	ctx, cancel := context.WithTimeout(ctx, min(lockTimeout, max(l.ttl/4, lockTimeout/2)))
 	defer cancel()

@@ -68,8 +68,7 @@ func (c *Client) ListLock(ctx context.Context, name string) (LockList, error) {
 	return list, nil
 }
 
-// parseStateLock parses the lock that OpenTofu or Terraform has for its state. It has no PID and no
-// Token.
+// parseStateLock parses an OpenTofu or Terraform state lock, which has no PID and no Token.
 func parseStateLock(text []byte) (p LockProcess, isState bool) {
 	var lock struct {
 		ID, Who, Operation string
@@ -78,7 +77,12 @@ func parseStateLock(text []byte) (p LockProcess, isState bool) {
 	if json.Unmarshal(text, &lock) != nil || lock.ID == "" || lock.Who == "" {
 		return p, false
 	}
-	return LockProcess{Host: printable(lock.Who), Purpose: printable(lock.Operation), Since: lock.Created, Place: 1}, true
+	return LockProcess{
+		Host:    printable(lock.Who),
+		Purpose: printable(lock.Operation),
+		Since:   lock.Created,
+		Place:   1,
+	}, true
 }
 
 func newLockProcess(h holder) LockProcess {

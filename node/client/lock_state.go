@@ -11,26 +11,27 @@ import (
 // MaxLockHolders is the maximum number of processes that can hold a lock concurrently.
 const MaxLockHolders = 100
 
-// maxWaiting is how many waiting processes the value of a lock lists.
+// maxWaiting is the maximum number of waiting processes that a lock's value lists.
 const maxWaiting = 20
 
-// lockState is the value of a lock. It remains when the lock is free, so that tokens rise.
+// lockState is the JSON value of a lock. It is kept while the lock is free, so that tokens keep
+// increasing.
 //
-// A lock for several holders has Places and no Token of its own. Clients of earlier releases, which
-// only know locks for one, therefore reject it.
+// A semaphore has Places and no top-level Token. Older clients, which support only a single holder,
+// therefore reject it.
 type lockState struct {
-	lockPlace // of a lock for one holder
+	lockPlace // the only slot of a single-holder lock
 	// Awaited is set if other processes have waited since the lock was last taken.
 	Awaited bool        `json:"awaited,omitempty"`
 	Places  []lockPlace `json:"places,omitempty"`
-	// Waiting has some of the processes that wait for a place. Each adds itself. The list is
-	// cleared when a place is taken, so that it does not keep processes that have ended.
+	// Waiting lists some of the waiting processes, each of which adds itself. It is cleared
+	// whenever a slot is acquired, so that processes that have exited do not stay in it.
 	Waiting []holder `json:"waiting,omitempty"`
 }
 
-// lockPlace is what one process at a time can have of a lock.
+// lockPlace is a slot of a lock, which one process at a time can hold.
 type lockPlace struct {
-	// Token is that of the holder, or of the last one.
+	// Token is the fencing token of the current or most recent holder.
 	Token  int64   `json:"token,omitempty"`
 	Holder *holder `json:"holder,omitempty"`
 }
@@ -63,16 +64,17 @@ func parseLockStateFor(holders int, text []byte) (lockState, error) {
 	case places == holders && (holders == 1) == (len(s.Places) == 0):
 		return s, nil
 	case len(s.Places) == 0 || holders == 1 || s.isHeld():
-		return lockState{}, fmt.Errorf("%w for %d holders, but a lock for %d; all clients must use the same number of holders", ErrNoLock, holders, places)
+		return lockState{}, fmt.Errorf("%w for %d holders, but a lock for %d; "+
+			"all clients must use the same number of holders", ErrNoLock, holders, places)
 	}
-	token := time.Now().UnixMicro() // or more, since tokens must not fall
+	token := time.Now().UnixMicro() // raised below if necessary, because tokens must never decrease
 	for _, p := range s.Places {
 		token = max(token, p.Token)
 	}
 	return lockState{Places: slices.Repeat([]lockPlace{{Token: token}}, holders)}, nil
 }
 
-// allPlaces returns all places. They point into s.
+// allPlaces returns pointers to all slots of s.
 func (s *lockState) allPlaces() []*lockPlace {
 	if len(s.Places) == 0 {
 		return []*lockPlace{&s.lockPlace}
@@ -84,8 +86,8 @@ func (s *lockState) allPlaces() []*lockPlace {
 	return all
 }
 
-// findPlace returns the place of the holder with this id and its number from 1 on, or nil if the
-// holder has none.
+// findPlace returns the slot of the holder id and its number, starting at 1. It returns nil if that
+// holder has no slot.
 func (s *lockState) findPlace(id string) (*lockPlace, int) {
 	for i, p := range s.allPlaces() {
 		if p.Holder != nil && p.Holder.ID == id {
@@ -99,7 +101,7 @@ func (s *lockState) isHeld() bool {
 	return slices.ContainsFunc(s.allPlaces(), func(p *lockPlace) bool { return p.Holder != nil })
 }
 
-// freePlace frees the place of the holder with this id, if it has one.
+// freePlace frees the slot of the holder id, if it has one.
 func (s *lockState) freePlace(id string) {
 	if p, _ := s.findPlace(id); p != nil {
 		p.Holder = nil
@@ -120,8 +122,8 @@ func (s *lockState) encodeValue() (Value, error) {
 	return v, err
 }
 
-// renewalTracker has the last renewal of each holder, by its ID. A holder that this process does
-// not see renewing for its TTL has lost the lock.
+// renewalTracker records the last renewal of each holder, by ID. A holder has lost the lock once
+// this process has observed no renewal for the holder's TTL.
 type renewalTracker map[string]renewal
 
 type renewal struct {
@@ -129,7 +131,7 @@ type renewal struct {
 	seen  time.Time // when this process first saw it
 }
 
-// removeGone removes holders that no longer have a place in s.
+// removeGone removes the holders that no longer have a slot in s.
 func (t renewalTracker) removeGone(s *lockState) {
 	maps.DeleteFunc(t, func(id string, _ renewal) bool {
 		p, _ := s.findPlace(id)

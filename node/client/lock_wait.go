@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// lockPause is the pause before a failed request is tried again. It doubles with each failure,
-	// up to maxLockPause.
+	// lockPause is the initial backoff after a failed request. It doubles with each failure, up to
+	// maxLockPause.
 	lockPause    = 50 * time.Millisecond
 	maxLockPause = 500 * time.Millisecond
-	// lockPrecedence is how long a process leaves a free lock to those that waited before it came.
+	// lockPrecedence is how long a newly arrived process leaves a free lock to earlier waiters.
 	lockPrecedence = 250 * time.Millisecond
 )
 
-// errReserved is an ErrNotFree for a lock that is free, but for which others have waited longer.
+// errReserved is an ErrNotFree for a free lock that is being left to earlier waiters.
 var errReserved = fmt.Errorf("%w: other clients have waited longer and go first", ErrNotFree)
 
 // lockWaiter is a process that waits for a lock.
@@ -28,13 +28,13 @@ type lockWaiter struct {
 	*Lock
 	cfg        LockConfig
 	hasRead    bool      // a server has returned the state of the lock
-	isTaking   bool      // the last write was to take the lock, not only to announce a wait
-	maybeTaken bool      // a write that takes the lock may have been done, or may still be
+	isTaking   bool      // the last write tried to acquire the lock, not just announce a wait
+	maybeTaken bool      // an acquiring write may have been applied, or may still be
 	hasWaited  bool      // this process need not leave a free lock to others
-	reason     error     // what prevented the lock, as far as known; nil if it was free
+	reason     error     // the last known obstacle; nil if the lock was free
 	nextExpiry time.Time // when the first holder loses the lock unless it renews
 
-	outageSince      time.Time // since when no server has served a request; zero if one has
+	outageSince      time.Time // the start of the current outage, or zero
 	isOutageReported bool      // LockConfig.Outage was called for this outage
 }
 
@@ -48,7 +48,7 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 			w.undoAcquire(context.WithoutCancel(ctx))
 		}
 	}()
-	var changes chan error // see watchKey; nil until this process watches the key
+	var changes chan error // fed by watchKey; nil until the watch starts
 	pause := lockPause
 	for {
 		err := w.tryOnce(ctx)
@@ -108,8 +108,8 @@ func isWrittenUnknown(err error) bool {
 	return ok && response.Written == WrittenUnknown
 }
 
-// isFinal reports whether acquireLock returns err although it could wait longer. While a gateway
-// reaches no node it may send any error, so ErrNotSnakes is only final before a node has responded.
+// isFinal reports whether acquireLock should return err instead of waiting. A gateway without a
+// backend may send any error, so ErrNotSnakes is final only if no node has responded yet.
 func (w *lockWaiter) isFinal(err error) bool {
 	switch {
 	case errors.Is(err, ErrNoLock), errors.Is(err, ErrBadRequest):
@@ -119,7 +119,8 @@ func (w *lockWaiter) isFinal(err error) bool {
 	case w.cfg.NoWait:
 		return !w.maybeTaken
 	}
-	return w.cfg.Outage == nil && !w.hasRead && errors.Is(err, ErrUnreachable) && !errors.Is(err, context.DeadlineExceeded)
+	return w.cfg.Outage == nil && !w.hasRead && errors.Is(err, ErrUnreachable) &&
+		!errors.Is(err, context.DeadlineExceeded)
 }
 
 // reportOutage calls LockConfig.Outage once an outage has lasted for outageDelay.
@@ -130,9 +131,13 @@ func (w *lockWaiter) reportOutage(err error) {
 	}
 }
 
-func (w *lockWaiter) endOutage() { w.outageSince, w.isOutageReported = time.Time{}, false }
+func (w *lockWaiter) endOutage() {
+	w.outageSince = time.Time{}
+	w.isOutageReported = false
+}
 
-// waitError says what prevented the lock until the context ended. It matches both errors.
+// waitError combines the reason why a lock was not acquired with the context's error. It matches
+// both.
 type waitError struct{ reason, ended error }
 
 // Error implements error.
@@ -141,10 +146,9 @@ func (e *waitError) Error() string { return e.reason.Error() }
 // Unwrap is for errors.Is and errors.As.
 func (e *waitError) Unwrap() []error { return []error{e.reason, e.ended} }
 
-// undoAcquire makes sure that this process does not have the lock after it has stopped waiting.
-// Nodes may still do a write that takes the lock, after the client has given up. So undoAcquire
-// writes the state in any case, even unchanged: the condition of the late write then no longer
-// holds.
+// undoAcquire makes sure that this process does not hold the lock after it has stopped waiting. A
+// node may still apply an acquiring write after the client has abandoned it. undoAcquire therefore
+// writes the state even if it is unchanged, which invalidates the condition of the late write.
 func (w *lockWaiter) undoAcquire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
@@ -154,14 +158,14 @@ func (w *lockWaiter) undoAcquire(ctx context.Context) {
 			return nil
 		})
 		if err == nil || isPermanent(err) || errors.Is(err, ErrNoLock) || sleep.For(ctx, lockPause) != nil {
-			return // after an error, the lock is free when its TTL is over
+			return // after an error, the lock is freed when its TTL elapses
 		}
 	}
 }
 
-// takePlace changes s so that this process has a place. If none is free, s lists the process as
-// waiting, and the error is ErrNotFree if s did so before. It is errReserved if the lock is left to
-// others.
+// takePlace assigns a slot in s to this process. If none is free, it registers the process as
+// waiting, or returns ErrNotFree if that changes nothing. It returns errReserved if the lock is
+// being left to earlier waiters.
 func (w *lockWaiter) takePlace(s *lockState) error {
 	w.hasRead = true
 	w.isTaking = false
@@ -192,8 +196,8 @@ func (w *lockWaiter) takePlace(s *lockState) error {
 	return nil
 }
 
-// findFreePlace returns a free place and its number, or else one that its holder has lost. If
-// there is none, it returns nil. It sets nextExpiry.
+// findFreePlace returns a free slot and its number, or else a slot whose holder has expired, or
+// else nil. It also sets nextExpiry.
 func (w *lockWaiter) findFreePlace(s *lockState) (free *lockPlace, number int) {
 	w.nextExpiry = time.Time{}
 	w.others.removeGone(s)
@@ -218,22 +222,22 @@ func (w *lockWaiter) findFreePlace(s *lockState) (free *lockPlace, number int) {
 	return free, number
 }
 
-// announceWaiting changes s to say that this process waits. The error is ErrNotFree if no change is
-// needed.
+// announceWaiting records in s that this process is waiting. The error is ErrNotFree if no change
+// is needed.
 func (w *lockWaiter) announceWaiting(s *lockState) error {
 	isListed := len(s.Places) == 0 || len(s.Waiting) >= maxWaiting ||
 		slices.ContainsFunc(s.Waiting, func(h holder) bool { return h.ID == w.self.ID })
 	if w.cfg.NoWait || s.Awaited && isListed {
 		return ErrNotFree
 	}
-	if s.Awaited = true; !isListed {
+	s.Awaited = true
+	if !isListed {
 		s.Waiting = append(s.Waiting, *w.self.startingNow())
 	}
 	return nil
 }
 
-// watchKey sends nil to changes when the key may have changed, and an error when the watch has
-// ended.
+// watchKey sends nil to changes whenever the key may have changed, and an error if the watch fails.
 func (w *lockWaiter) watchKey(ctx context.Context, changes chan error) {
 	for e, err := range w.client.Watch(ctx, Watch{Prefix: w.name, Patience: -1, Outages: true}) {
 		switch {

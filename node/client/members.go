@@ -18,8 +18,8 @@ type Members struct {
 	Quorum int `json:"quorum"`
 	// ClusterSize is the --cluster-size of the responding node, or 0 if it has none.
 	ClusterSize int `json:"cluster_size,omitempty"`
-	// Admitted is when the responding node became a member. It is nil if the node has restarted since
-	// then or runs a release before 1.2.0.
+	// Admitted is when the responding node became a member. It is nil if the node has restarted
+	// since then or runs a release before 1.2.0.
 	Admitted *time.Time `json:"admitted,omitempty"`
 	// Writable reports whether a put at the default consistency level would succeed now.
 	Writable bool `json:"writable"`
@@ -45,8 +45,8 @@ type Members struct {
 	// FileProblems lists errors in secret, token or certificate files that have changed since the
 	// responding node loaded them. The node cannot restart until they are fixed.
 	FileProblems []string `json:"file_problems,omitempty"`
-	// RedisRejections lists the Redis commands that the responding node has rejected in the last hour
-	// because they are unsupported or too large, newest first.
+	// RedisRejections lists the Redis commands that the responding node has rejected in the last
+	// hour because they are unsupported or too large, newest first.
 	RedisRejections []RedisRejection `json:"redis_rejections,omitempty"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node
 	// is ready.
@@ -56,8 +56,8 @@ type Members struct {
 	// Index is the memory that the responding node uses for keys and tombstones. It is zero for
 	// releases before 1.2.0.
 	Index Index `json:"index,omitzero"`
-	// ExpiryLag is how many seconds ago the oldest key expired that the responding node has not removed
-	// yet. Up to three seconds are normal.
+	// ExpiryLag is how many seconds ago the oldest key expired that the responding node has not
+	// removed yet. Up to three seconds are normal.
 	ExpiryLag float64 `json:"expiry_lag_seconds,omitempty"`
 	// ClockAlone reports whether the responding node has values with a TTL while its clock is not
 	// synchronized, for example by NTP.
@@ -85,6 +85,7 @@ type Members struct {
 
 // Lifetime is the validity period of a certificate.
 type Lifetime struct {
+	// Begins and Ends are the NotBefore and NotAfter times of the certificate.
 	Begins time.Time `json:"begins"`
 	Ends   time.Time `json:"ends"`
 }
@@ -227,8 +228,9 @@ type Member struct {
 	Disk string `json:"disk,omitempty"`
 	// MemoryFull is set while the node has no memory for new keys, so that all nodes reject them.
 	MemoryFull bool `json:"memory_full,omitempty"`
-	// Vacant is set if the member has been down for so long that tombstones are no longer kept for it.
-	// It still counts toward Known. When it returns, it copies all data again and gets a new ID.
+	// Vacant is set if the member has been down for so long that tombstones are no longer kept for
+	// it. It still counts toward Known. When it returns, it copies all data again and gets a new
+	// ID.
 	Vacant bool `json:"vacant,omitempty"`
 	// Learner is set if the node is still fetching data and does not count toward Known yet.
 	Learner bool `json:"learner,omitempty"`
@@ -275,14 +277,26 @@ type Replica struct {
 
 // Members returns the cluster as the responding node sees it.
 func (c *Client) Members(ctx context.Context) (m Members, err error) {
-	_, err = c.do(ctx, request{verb: "members", method: http.MethodGet, path: "/-/members", want: http.StatusOK, result: &m})
+	_, err = c.do(ctx, request{
+		verb:   "members",
+		method: http.MethodGet,
+		path:   "/-/members",
+		want:   http.StatusOK,
+		result: &m,
+	})
 	return m, err
 }
 
 // Inspect returns the state of key on every member without changing anything. It succeeds even if
 // no member has the key.
 func (c *Client) Inspect(ctx context.Context, key string) (found Inspection, err error) {
-	_, err = c.doFor(ctx, key, request{verb: "inspect", method: http.MethodGet, path: "/-/inspect/", want: http.StatusOK, result: &found})
+	_, err = c.doFor(ctx, key, request{
+		verb:   "inspect",
+		method: http.MethodGet,
+		path:   "/-/inspect/",
+		want:   http.StatusOK,
+		result: &found,
+	})
 	return found, err
 }
 

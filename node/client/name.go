@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// maxKey is the length of the longest key.
+// maxKey is the maximum length of a key.
 const maxKey = 255
 
 // SpellName encodes an arbitrary name, such as a key from another store, as a key. The name may be
@@ -19,26 +19,29 @@ const maxKey = 255
 // "\x01.", gets one more such byte.
 //
 // The error is [ErrBadRequest] if the key would exceed 255 characters.
-func SpellName(name string) (key string, err error) { return spellMarked(name, true) }
+func SpellName(name string) (key string, err error) { return encodeMarked(name, true) }
 
 // SpellPrefix returns the key prefix that matches the names starting with prefix. The exceptions
 // are the segments "." and ".." and a leading "-", which a partial segment does not match. Errors
 // are the same as for [SpellName].
-func SpellPrefix(prefix string) (string, error) { return spellMarked(prefix, false) }
+func SpellPrefix(prefix string) (string, error) { return encodeMarked(prefix, false) }
 
-// spellMarked returns the key for name, or the beginning of keys if name has no end yet.
-func spellMarked(name string, hasEnd bool) (key string, err error) {
-	if len(name) > maxKey { // the key is no shorter
-		return "", fmt.Errorf("%w: this name has %d bytes, but a key has at most %d characters", ErrBadRequest, len(name), maxKey)
+// encodeMarked encodes name as a key. If isComplete is false, name is a prefix, so its last segment
+// is not marked.
+func encodeMarked(name string, isComplete bool) (key string, err error) {
+	if len(name) > maxKey { // encoding never shortens a name
+		return "", fmt.Errorf("%w: this name has %d bytes, but a key has at most %d characters",
+			ErrBadRequest, len(name), maxKey)
 	}
 	parts := strings.Split(name, "/")
 	for i, part := range parts {
-		if isMarked(part, i == 0) && (hasEnd || i < len(parts)-1) {
+		if needsMark(part, i == 0) && (isComplete || i < len(parts)-1) {
 			parts[i] = mark + part
 		}
 	}
 	if key = SpellKey(strings.Join(parts, "/")); len(key) > maxKey {
-		return "", fmt.Errorf("%w: this name has %d characters when URL-encoded, but a key has at most %d", ErrBadRequest, len(key), maxKey)
+		return "", fmt.Errorf("%w: this name has %d characters when URL-encoded, but a key has at most %d",
+			ErrBadRequest, len(key), maxKey)
 	}
 	return key, nil
 }
@@ -51,20 +54,20 @@ func NameOf(key string) string {
 	}
 	parts := strings.Split(name, "/")
 	for i, part := range parts {
-		if rest, found := strings.CutPrefix(part, mark); found && isMarked(rest, i == 0) {
+		if rest, found := strings.CutPrefix(part, mark); found && needsMark(rest, i == 0) {
 			parts[i] = rest
 		}
 	}
 	return strings.Join(parts, "/")
 }
 
-// mark begins a part of a key that could not be one without it. It is no zero byte, because nginx
-// and Apache refuse paths with %00.
+// mark is prepended to a segment that would otherwise be invalid in a key. It is not a zero byte,
+// because nginx and Apache reject paths with %00.
 const mark = "\x01"
 
-// isMarked reports whether part of a name gets a mark in the key: without the marks that it has, it
-// cannot be part of a key.
-func isMarked(part string, isFirst bool) bool {
+// needsMark reports whether a segment of a name gets a mark in the key. That is the case if the
+// segment, ignoring any leading marks, is invalid in a key.
+func needsMark(part string, isFirst bool) bool {
 	switch strings.TrimLeft(part, mark) {
 	case "", ".", "..":
 		return true

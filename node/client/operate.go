@@ -57,7 +57,12 @@ func (c *Client) Repair(ctx context.Context) (Begun, error) {
 // "conflict" if the member is or may be alive, if the name is ambiguous, if there is no majority,
 // or, without force, if the remaining members have not caught up.
 func (c *Client) Forget(ctx context.Context, nameOrID string, force bool) error {
-	q := request{verb: "forget " + nameOrID, method: http.MethodDelete, path: "/-/members/" + url.PathEscape(nameOrID), want: http.StatusNoContent}
+	q := request{
+		verb:   "forget " + nameOrID,
+		method: http.MethodDelete,
+		path:   "/-/members/" + url.PathEscape(nameOrID),
+		want:   http.StatusNoContent,
+	}
 	if force {
 		q.query = url.Values{"force": {"1"}}
 	}
@@ -67,7 +72,14 @@ func (c *Client) Forget(ctx context.Context, nameOrID string, force bool) error 
 
 // startOperation is not retried after a lost connection, because that would affect a second node.
 func (c *Client) startOperation(ctx context.Context, verb, path string) (b Begun, err error) {
-	r, err := c.do(ctx, request{verb: verb, method: http.MethodPost, path: path, want: http.StatusAccepted, result: &b, onlyOnce: true})
+	r, err := c.do(ctx, request{
+		verb:     verb,
+		method:   http.MethodPost,
+		path:     path,
+		want:     http.StatusAccepted,
+		result:   &b,
+		onlyOnce: true,
+	})
 	b.Body = r.body
 	return b, err
 }

@@ -14,21 +14,21 @@ import (
 
 // request is a request that any server can serve.
 type request struct {
-	verb   string // what it does, for errors; empty if the caller of do names it there
-	key    string // the key that it is about, also for errors; empty if there is none
+	verb   string // names the operation in errors; empty if the caller adds that
+	key    string // names the key in errors; may be empty
 	method string
 	path   string // escaped
 	query  url.Values
 	body   []byte  // nil if there is none
 	stream *stream // a body that is too large for memory; nil if there is none
 	header http.Header
-	want   int // the status of success
-	result any // what the JSON of the response is decoded into; nil if it is not decoded
+	want   int // the expected status code
+	result any // the target for the JSON response; nil to skip decoding
 	// isBulk is set if the response may have several values. Its size is limited by the node rather
 	// than by Config.MaxValue.
 	isBulk bool
-	// onlyOnce is set if the request must not be done twice. It is not sent to another server if
-	// one may have done it.
+	// onlyOnce is set if the request must not be executed twice. It does not fail over once a
+	// server may have executed it.
 	onlyOnce bool
 	// isReadOnly is set if the request writes nothing although its method is not GET.
 	isReadOnly bool
@@ -40,7 +40,7 @@ type request struct {
 	onData func()
 }
 
-// wrap returns err with what q does, or nil.
+// wrap prefixes err with the verb and key of q. It returns nil if err is nil.
 func (q request) wrap(err error) error {
 	switch {
 	case err == nil || q.verb == "":
@@ -51,8 +51,8 @@ func (q request) wrap(err error) error {
 	return fmt.Errorf("%s %s: %w", q.verb, quoteKey(q.key), err)
 }
 
-// do sends q to one server after the other until one responds that is ready. With an *Error it also
-// returns the response.
+// do sends q with failover, checks the response and decodes it into q.result. The response is valid
+// even if the error is an *Error.
 func (c *Client) do(ctx context.Context, q request) (response, error) {
 	r, err := c.open(ctx, q)
 	if err == nil {
@@ -64,7 +64,7 @@ func (c *Client) do(ctx context.Context, q request) (response, error) {
 	return r, q.wrap(err)
 }
 
-// doFor is do for a request that is about key, with which its path ends.
+// doFor validates key, appends it to the path of q, and calls do.
 func (c *Client) doFor(ctx context.Context, key string, q request) (response, error) {
 	q.key = key
 	if err := checkKey(key); err != nil {
@@ -109,8 +109,8 @@ func (c *Client) send(ctx context.Context, server *url.URL, q request) (response
 	if c.token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	// This header with an empty list is not sent. It allows net/http to send the request again if
-	// an idle connection turns out to be closed.
+	// A header without values is not sent, but still allows net/http to retry the request if an
+	// idle connection turns out to be closed.
 	if !q.onlyOnce {
 		r.Header["Idempotency-Key"] = nil
 	}

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// nodeHeader has the name of the node that responds. Every node sets it, and no gateway does.
+// nodeHeader carries the name of the responding node. Every node sets it, and no gateway does.
 const nodeHeader = "Snakes-Node"
 
-// response is the response of a server.
+// response is an HTTP response from a server.
 type response struct {
 	status  int
 	header  http.Header

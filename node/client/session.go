@@ -11,8 +11,8 @@ import (
 // MaxSeen is the maximum number of writes that one read can be required to reflect.
 const MaxSeen = 100
 
-// session remembers which writes the reads of a client must not fall behind. It is safe for
-// concurrent use. A nil session remembers nothing.
+// session tracks the writes that a client's reads must reflect. It is safe for concurrent use. A
+// nil session tracks nothing.
 type session struct {
 	mu     sync.Mutex        // guards the fields below
 	shared string            // ETags from outside the session, separated by commas
@@ -38,7 +38,8 @@ func (c *Client) Session(etags ...string) *Client {
 	return s
 }
 
-// seenBy returns the parameter "seen" for a read of key: the writes that the node must have seen.
+// seenBy returns the "seen" parameter for a read of key, which lists the writes that it must
+// reflect.
 func (s *session) seenBy(key string) string {
 	if s == nil {
 		return ""
@@ -56,7 +57,7 @@ func (s *session) recordResult(key string, isRead bool, etag string, err error) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch latest, found := s.latest[key]; {
-	case isRead && errors.Is(err, ErrPrecondition): // the writes that the read named are lost
+	case isRead && errors.Is(err, ErrPrecondition): // the required writes are lost
 		s.shared = ""
 		delete(s.latest, key)
 	case err != nil && !errors.Is(err, ErrNotFound), etag == "":

@@ -13,7 +13,7 @@ import (
 // --keys any. The encoded key must not exceed 255 characters.
 func SpellKey(text string) string { return keyEscapes.Replace(url.QueryEscape(text)) }
 
-// keyEscapes turns the escapes of queries into those of keys. It is never changed.
+// keyEscapes converts query escaping to key escaping.
 var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/", "%3A", ":", "%40", "@")
 
 // checkKey returns an error if a URL with key in its path could mean something other than this key,
@@ -58,7 +58,7 @@ func KeyOf(parts ...string) string {
 func PartsOf(key string) []string {
 	parts := strings.Split(key, "/")
 	for i, part := range parts {
-		if text, err := url.PathUnescape(part); err == nil { // otherwise KeyOf did not make key
+		if text, err := url.PathUnescape(part); err == nil { // fails only if key is not from KeyOf
 			parts[i] = strings.NewReplacer("%2E", ".", "%2F", "/", "%25", "%").Replace(text)
 		}
 	}

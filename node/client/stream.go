@@ -20,52 +20,53 @@ const (
 	// DefaultPatience is the time for which a watch keeps retrying when no server responds.
 	DefaultPatience = 30 * time.Second
 
-	// streamOpenTimeout is how long a server may take to begin a stream.
+	// streamOpenTimeout is the timeout for the response headers of a stream.
 	streamOpenTimeout = 5 * time.Second
-	// streamIdleTimeout is how long a server may send nothing in a stream. Nodes send something
-	// every 15 s. If a slow one is given up by mistake, that costs one request.
+	// streamIdleTimeout is the idle timeout of a stream. Nodes send a heartbeat every 15 s.
+	// Dropping a server that is merely slow costs only one request.
 	streamIdleTimeout = 20 * time.Second
-	// outageDelay is how long no server has served a request before the caller is notified.
+	// outageDelay is how long an outage must last before the caller is notified.
 	outageDelay = time.Second
 	// roundPause is the pause between two rounds of trying all servers.
 	roundPause = 250 * time.Millisecond
-	// maxEventLine is the longest line of a stream, and maxValueLine that of one with values. These
-	// have at most 1 MiB, which JSON may double. The lines of nodes are shorter.
+	// maxEventLine limits the lines of a stream, and maxValueLine those of a stream with values. An
+	// inline value has at most 1 MiB, which JSON escaping may double.
 	maxEventLine = 256 << 10
 	maxValueLine = 3 << 20
-	// streamBuffer holds nearly all lines.
+	// streamBuffer is the read buffer size, which is enough for nearly all lines.
 	streamBuffer = 16 << 10
 )
 
-// eventStream is a stream of server-sent events that continues when servers are lost.
+// eventStream reads a stream of server-sent events, and resumes it on another server after a
+// failure.
 type eventStream struct {
 	client *Client
-	// newRequest returns the request that continues the stream at a server.
+	// newRequest returns the request that resumes the stream on a server.
 	newRequest func(server *url.URL) request
 	// handle receives an event and the name of the node that sent it, and reports whether to
 	// continue.
 	handle func(server *url.URL, node string, e serverEvent) (more bool, err error)
-	// patience is how long no server may respond after a loss is noticed, and firstPatience how
-	// long before the first response. Negative values mean for ever.
+	// patience is how long to retry after the stream is lost. firstPatience applies instead until
+	// the first response. Negative values mean no limit.
 	firstPatience, patience time.Duration
 	// onOutage, if not nil, is called with the reason when no server has responded for outageDelay.
 	// It is called once after each loss and reports whether to continue.
 	onOutage func(reason error) (more bool)
-	// returnTime is how long only a lost server itself is tried again, before others are.
-	returnTime time.Duration
-	// isFinite is set if the stream is complete when a server ends it.
+	// failoverDelay is how long to retry the lost server before failing over.
+	failoverDelay time.Duration
+	// isFinite is set if the stream is complete when a server closes it.
 	isFinite bool
 	maxLine  int
 }
 
-// run reads the stream until handle or onOutage wants no more, and returns nil then. Otherwise it
-// returns the error of ctx, or why it is no use to continue.
+// run reads the stream until it is complete, or until handle or onOutage returns false. Otherwise
+// it returns the error of ctx, a permanent error, or the reason for an outage that lasted too long.
 func (s *eventStream) run(ctx context.Context) error {
 	s.client.servers.awaitDiscovery(ctx)
 	server := s.client.serversInOrder()[0]
 	lost := time.Now()
 	patience := s.firstPatience
-	returnTime := time.Duration(0)
+	failoverDelay := time.Duration(0)
 	causes := make(map[*url.URL]error) // why each server has failed since the last response
 	hasBegun := false                  // a server has responded
 	isReported := false                // onOutage was called for the present outage
@@ -86,7 +87,7 @@ func (s *eventStream) run(ctx context.Context) error {
 			s.client.firstServer.Store(server)
 			lost = time.Now()
 			patience = s.patience
-			returnTime = s.returnTime
+			failoverDelay = s.failoverDelay
 			clear(causes)
 		default:
 			causes[server] = fmt.Errorf("%s: %w", server.Redacted(), err)
@@ -98,12 +99,13 @@ func (s *eventStream) run(ctx context.Context) error {
 				return reason
 			}
 			if s.onOutage != nil && !isReported && outage >= outageDelay {
-				if isReported = true; !s.onOutage(reason) {
+				isReported = true
+				if !s.onOutage(reason) {
 					return nil
 				}
 			}
 		}
-		if outage >= returnTime {
+		if outage >= failoverDelay {
 			server = s.client.serverAfter(server)
 			if attempt%len(servers) != 0 {
 				continue
@@ -127,7 +129,7 @@ func outageReason(servers []*url.URL, causes map[*url.URL]error) error {
 	return fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(all...))
 }
 
-// isPermanent reports whether trying again, later or at another server, would give the same error.
+// isPermanent reports whether a retry, later or on another server, would fail in the same way.
 func isPermanent(err error) bool {
 	if response, ok := errors.AsType[*Error](err); ok {
 		return response.Status < http.StatusInternalServerError
@@ -142,8 +144,8 @@ func isFromNode(err error) bool {
 	return ok && response.Code != ""
 }
 
-// readFrom reads the stream of one server until it ends. It reports whether the server sent any of
-// it. A nil error means that the stream is complete, or that handle wants no more.
+// readFrom reads the stream from one server, and reports whether the server opened it. A nil error
+// means that the stream is complete, or that handle returned false.
 func (s *eventStream) readFrom(ctx context.Context, server *url.URL) (hasResponded bool, err error) {
 	ctx, idle := withIdleTimeout(ctx, streamOpenTimeout)
 	defer idle.stop()
@@ -184,7 +186,7 @@ func (c *Client) openStream(ctx context.Context, server *url.URL, q request) (re
 	// Proxies may add a charset. After an error the media type is empty.
 	mediaType, _, _ := mime.ParseMediaType(r.header.Get("Content-Type"))
 	if r.header.Get(nodeHeader) == "" || mediaType != "text/event-stream" {
-		_ = r.stream.Close() // its content is of no interest
+		_ = r.stream.Close() // the body is not needed
 		return response{}, fmt.Errorf("%w: %s did not return an event stream", ErrNotSnakes, server.Redacted())
 	}
 	return r, nil
@@ -231,7 +233,8 @@ func readLongLine(lines *bufio.Reader, start []byte, maxLine int) (line []byte, 
 	line = bytes.Clone(start)
 	for len(line) < maxLine {
 		more, err := lines.ReadSlice('\n')
-		if line = append(line, more...); !errors.Is(err, bufio.ErrBufferFull) {
+		line = append(line, more...)
+		if !errors.Is(err, bufio.ErrBufferFull) {
 			return line, err
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// surveyTimeout is how long one node may take to list the members, which it has in memory.
+// surveyTimeout is the timeout for one node's member list. It is short, because nodes serve the
+// list from memory.
 const surveyTimeout = 2 * time.Second
 
 // View is the cluster as one node sees it.
@@ -55,7 +56,7 @@ func (c *Client) Survey(ctx context.Context) ([]View, error) {
 		return isDuplicate
 	})
 	byTLS := slices.ContainsFunc(views, func(v View) bool { return v.Members.TLS })
-	for from := 0; from < len(views) && c.mayAskMembers(byTLS); {
+	for from := 0; from < len(views) && c.canContactMembers(byTLS); {
 		added := addUnknownMembers(known, views[from:])
 		from = len(views)
 		views = append(views, fetchViews(added, func(m Member) View {
@@ -64,7 +65,8 @@ func (c *Client) Survey(ctx context.Context) ([]View, error) {
 			if v.Err == nil && v.ID != m.ID {
 				v = View{Err: fmt.Errorf("a different node responds at that address: %s", v.Members.Self)}
 			}
-			v.ID, v.Server = m.ID, server.String()
+			v.ID = m.ID
+			v.Server = server.String()
 			return v
 		})...)
 	}
@@ -84,16 +86,17 @@ func (c *Client) Others(m Members) *Client {
 			servers = append(servers, memberURL(other, m.TLS))
 		}
 	}
-	if len(servers) == 0 || !c.mayAskMembers(m.TLS) {
+	if len(servers) == 0 || !c.canContactMembers(m.TLS) {
 		return nil
 	}
 	return c.withServers(servers)
 }
 
-// mayAskMembers reports whether requests to the members' own addresses keep the token as safe as
-// requests to the servers do.
-func (c *Client) mayAskMembers(byTLS bool) bool {
-	return byTLS || c.token == "" || !slices.ContainsFunc(c.servers.configured, func(s *url.URL) bool { return s.Scheme == "https" })
+// canContactMembers reports whether requests to the members' own addresses keep the token as safe
+// as requests to the servers do.
+func (c *Client) canContactMembers(byTLS bool) bool {
+	usesTLS := func(s *url.URL) bool { return s.Scheme == "https" }
+	return byTLS || c.token == "" || !slices.ContainsFunc(c.servers.configured, usesTLS)
 }
 
 func memberURL(m Member, byTLS bool) *url.URL {
@@ -108,7 +111,8 @@ func (c *Client) withServers(servers []*url.URL) *Client {
 	return &Client{servers: newServerList(servers), token: c.token, http: c.http, maxValue: c.maxValue}
 }
 
-// clone returns a client that shares the servers, connections and configuration of c, but not its session.
+// clone returns a client that shares the servers, connections and configuration of c, but not its
+// session.
 func (c *Client) clone() *Client {
 	clone := &Client{servers: c.servers, token: c.token, http: c.http, maxValue: c.maxValue}
 	clone.firstServer.Store(c.firstServer.Load())
@@ -143,7 +147,8 @@ func addUnknownMembers(known map[string]bool, views []View) (added []Member) {
 	return added
 }
 
-// surveyError returns nil if any view has no error, and otherwise the most telling error.
+// surveyError returns nil if any view succeeded. Otherwise it returns an error from the views,
+// preferring error responses to connection failures.
 func surveyError(views []View) error {
 	var first error
 	for _, v := range views {
@@ -157,8 +162,9 @@ func surveyError(views []View) error {
 	return fmt.Errorf("query the members: %w", first)
 }
 
-// fetchMemberView is fetchView for the address of a member. If the member is not alive, another machine
-// may have its address by now, so the token is sent only after a snakes node has asked for it.
+// fetchMemberView is fetchView for the address of a member. If the member is not alive, another
+// machine may have its address by now, so the token is sent only after a snakes node has asked for
+// it.
 func (c *Client) fetchMemberView(ctx context.Context, m Member, server *url.URL) View {
 	if m.State != "alive" && c.token != "" && server.Scheme != "https" { // TLS verifies the server
 		anonymous := c.withServers(nil)
@@ -171,7 +177,7 @@ func (c *Client) fetchMemberView(ctx context.Context, m Member, server *url.URL)
 	return c.fetchView(ctx, server)
 }
 
-// fetchView asks one server for the members.
+// fetchView requests the member list from one server.
 func (c *Client) fetchView(ctx context.Context, server *url.URL) View {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
@@ -187,7 +193,7 @@ func (c *Client) fetchView(ctx context.Context, server *url.URL) View {
 	return v
 }
 
-// fetchViews calls fetch for all nodes at the same time and returns the views in their order.
+// fetchViews calls fetch for all nodes concurrently and returns the views in the same order.
 func fetchViews[T any](nodes []T, fetch func(T) View) []View {
 	views := make([]View, len(nodes))
 	var running sync.WaitGroup

@@ -21,7 +21,7 @@ const (
 // [ErrNotFound].
 const KeepTTL time.Duration = -1
 
-// formatTTL returns ttl as nodes parse it.
+// formatTTL formats ttl for the "ttl" parameter.
 func formatTTL(ttl time.Duration) string {
 	if ttl == KeepTTL {
 		return "keep"
@@ -35,7 +35,9 @@ func formatTTL(ttl time.Duration) string {
 //
 // The error is [ErrNotFound] if the key does not exist. condition, level and the other errors are
 // the same as for [Client.PutIf].
-func (c *Client) SetTTL(ctx context.Context, key string, ttl time.Duration, condition Condition, level Level) (Receipt, error) {
+func (c *Client) SetTTL(
+	ctx context.Context, key string, ttl time.Duration, condition Condition, level Level,
+) (Receipt, error) {
 	q := newPut(Value{TTL: ttl})
 	q.query.Set("value", "keep")
 	condition.applyTo(&q)

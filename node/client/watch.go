@@ -88,7 +88,11 @@ func (c *Client) Watch(ctx context.Context, watch Watch) iter.Seq2[Event, error]
 	return func(yield func(Event, error) bool) {
 		w := &watcher{Watch: watch, client: c, yield: yield, fetched: make(map[string]string)}
 		s := &eventStream{
-			client: c, newRequest: w.newRequest, firstPatience: watch.First, patience: watch.Patience, maxLine: maxEventLine,
+			client:        c,
+			newRequest:    w.newRequest,
+			firstPatience: watch.First,
+			patience:      watch.Patience,
+			maxLine:       maxEventLine,
 			handle: func(server *url.URL, _ string, e serverEvent) (more bool, err error) {
 				return w.handleEvent(ctx, server, e)
 			},
@@ -107,17 +111,17 @@ func (c *Client) Watch(ctx context.Context, watch Watch) iter.Seq2[Event, error]
 	}
 }
 
-// watcher turns the streams of one server after the other into the events of one watch.
+// watcher merges the streams from successive servers into the events of one watch.
 type watcher struct {
-	Watch  // Marker is that of the last event
+	Watch  // Marker is updated after each event
 	client *Client
 	yield  func(Event, error) bool
-	// fetched has, by key, the ETags of values and deletes that fetchValue returned and that are
-	// newer than the last event of the stream for the key.
+	// fetched maps a key to the ETag that fetchValue returned, as long as that is newer than the
+	// stream's last event for the key. Older events for the key are skipped.
 	fetched map[string]string
-	// Values could not be fetched from failingSince until lastFailure at least.
+	// failingSince and lastFailure delimit the current run of failures to fetch a value.
 	failingSince, lastFailure time.Time
-	err                       error // ends the watch although a server continues the stream
+	err                       error // a fatal error that did not come from the stream
 }
 
 func (w *watcher) newRequest(*url.URL) request {
@@ -156,7 +160,8 @@ func (w *watcher) handleEvent(ctx context.Context, server *url.URL, sent serverE
 		return true, nil
 	}
 	delete(w.fetched, e.Key)
-	if e.Event.Value = e.Content.Value(); w.Values && e.Event.Type == Put && e.Event.Value == nil {
+	e.Event.Value = e.Content.Value()
+	if w.Values && e.Event.Type == Put && e.Event.Value == nil {
 		if err := w.fetchValue(ctx, server, &e.Event); err != nil {
 			if w.Patience >= 0 && w.recordFailure() >= w.Patience && ctx.Err() == nil {
 				w.err = fmt.Errorf("get the value of %q: %w", e.Key, err)
@@ -165,7 +170,7 @@ func (w *watcher) handleEvent(ctx context.Context, server *url.URL, sent serverE
 			return false, err // a server will send the event again, since the marker is unchanged
 		}
 	}
-	w.Marker = cmp.Or(sent.id, w.Marker) // only now is everything before the marker complete
+	w.Marker = cmp.Or(sent.id, w.Marker) // advance only after the event is fully processed
 	e.Marker = w.Marker
 	if sent.name == "" && !(w.Complete && e.Event.Type == Complete) {
 		return true, nil // a heartbeat
@@ -173,7 +178,7 @@ func (w *watcher) handleEvent(ctx context.Context, server *url.URL, sent serverE
 	return w.yield(e.Event, nil), nil
 }
 
-// recordFailure records that a value could not be fetched, and returns how long this has been so
+// recordFailure records a failure to fetch a value, and returns how long fetches have been failing
 // for any key.
 func (w *watcher) recordFailure() time.Duration {
 	now := time.Now()
@@ -184,28 +189,28 @@ func (w *watcher) recordFailure() time.Duration {
 	return now.Sub(w.failingSince)
 }
 
-// unreadableTime is how long a watch tries to read a write that no server can read.
-const unreadableTime = 5 * time.Second
+// unreadableTimeout is how long a watch retries a write that no server can read.
+const unreadableTimeout = 5 * time.Second
 
-// fetchValue sets the value of an event that was sent without one, because the value is large or
-// the node could not read it. If the key has changed since, e becomes the newer value or the
-// delete. It never becomes an older one if the write can still be read, since the stream would not
-// correct that.
+// fetchValue fetches the value of an event that was sent without one, because the value is large or
+// the node could not read it. If the key has changed since, e is updated to the newer value or
+// delete. It never falls back to an older value while the write is readable, because the stream
+// would not correct that.
 func (w *watcher) fetchValue(ctx context.Context, server *url.URL, e *Event) error {
 	c := w.client.Session()
 	c.idleTimeout = streamIdleTimeout // the server may be frozen
 	c.firstServer.Store(server)       // this server has the write
 	value, receipt, err := c.Get(ctx, e.Key, Default)
 	if errors.Is(err, ErrNotFound) || err == nil && isOlder(receipt.ETag, e.ETag) {
-		// The members that took part may not have the write yet, so the second read names it. The
-		// first one does not: a node with a damaged copy gets the value from other members,
-		// but rejects reads that name a write.
+		// The replicas that responded may not have the write yet, so read again and require it. The
+		// first read does not require it, because a node with a corrupt copy can fetch the value
+		// from other members but rejects reads that require a specific write.
 		c.session.recordResult(e.Key, false, e.ETag, nil)
 		newValue, newReceipt, newErr := c.Get(ctx, e.Key, Default)
 		switch {
 		case errors.Is(newErr, ErrPrecondition): // no member has the write any more
-		case errors.Is(newErr, ErrBadRequest): // the node is older than preview 2, and cannot do this
-		case isUnavailable(newErr) && w.recordFailure() >= unreadableTime: // no member can read the write
+		case errors.Is(newErr, ErrBadRequest): // the format 1 preview does not support this
+		case isUnavailable(newErr) && w.recordFailure() >= unreadableTimeout: // no member can read the write
 		default:
 			value = newValue
 			receipt = newReceipt
@@ -227,7 +232,7 @@ func (w *watcher) fetchValue(ctx context.Context, server *url.URL, e *Event) err
 	return nil
 }
 
-// isUnavailable reports whether err is the response of a server that cannot serve the request now.
+// isUnavailable reports whether err is a response with a 5xx status.
 func isUnavailable(err error) bool {
 	response, ok := errors.AsType[*Error](err)
 	return ok && response.Status >= http.StatusInternalServerError
