@@ -339,20 +339,31 @@ func (c *testClient) reply() string {
 	return text
 }
 
-// skip is like reply for a value that is too large to compare. It returns the type and the text of
-// the reply, or the length in place of a bulk string.
+// skip is like reply for values that are too large to compare. It returns the length in place of
+// each bulk string, as in "$5" or "[$5 :1]".
 func (c *testClient) skip() string {
 	c.t.Helper()
 	r, err := resptest.Read(c.in)
-	switch {
-	case err != nil:
+	if err != nil {
 		c.t.Fatal(err)
+	}
+	return formatLengths(r)
+}
+
+func formatLengths(r resptest.Reply) string {
+	switch {
 	case r.Null:
 		return "nil"
 	case r.Kind == '$':
 		return fmt.Sprint("$", len(r.Text))
+	case r.Items == nil:
+		return string(r.Kind) + r.Text
 	}
-	return string(r.Kind) + r.Text
+	items := make([]string, len(r.Items))
+	for i, item := range r.Items {
+		items[i] = formatLengths(item)
+	}
+	return fmt.Sprint(items)
 }
 
 func (c *testClient) next() (string, error) {

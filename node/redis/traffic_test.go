@@ -95,7 +95,11 @@ func TestRepliesHaveALimit(t *testing.T) {
 	long := `eval "return string.rep('x', 30000000)" 0`
 	client.send(long, long, long, "multi", long, long, "exec", "multi", long, long, long, "exec")
 	x, tooMuch := "$30000000", "-ERR the reply would exceed 67108864 bytes; request less data at a time"
-	for i, want := range []string{x, x, x, "+OK", "+QUEUED", "+QUEUED", "*2", x, x, "+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", x, x, tooMuch} {
+	for i, want := range []string{
+		x, x, x,
+		"+OK", "+QUEUED", "+QUEUED", fmt.Sprint([]string{x, x}),
+		"+OK", "+QUEUED", "+QUEUED", "+QUEUED", fmt.Sprint([]string{x, x, tooMuch}),
+	} {
 		if got := client.skip(); got != want {
 			t.Fatalf("reply %d: got %s, want %s", i, got, want)
 		}
