@@ -131,7 +131,7 @@ func (n *Node) reloadAllFiles() {
 func (n *Node) remindOfExpiry(reminded time.Time) time.Time {
 	lifetime := n.certificateLifetime()
 	now := time.Now()
-	if lifetime == nil || !lifetime.EndsSoon(now) || now.Sub(reminded) < expiryReminderInterval {
+	if lifetime == nil || !lifetime.ExpiresSoon(now) || now.Sub(reminded) < expiryReminderInterval {
 		return reminded
 	}
 	n.logger.Warn("TLS certificate expires soon or has expired; replace the certificate file", "path", n.cfg.TLSCert, "until", lifetime.Ends)

@@ -165,7 +165,7 @@ func TestNoCommandReachesAKeyOutsideTheScope(t *testing.T) {
 	t.Parallel()
 	names := []string{"config/web/../k", "../10/k", "/../2/k"}
 	for _, key := range foreignKeys {
-		names = append(names, client.NameOf(key))
+		names = append(names, client.DecodeName(key))
 	}
 	forEachRestrictedToken(t, func(t *testing.T, n *sharedNode, text string, check func(request, response string)) {
 		n.dialAs(t, adminToken).want("config set slowlog-log-slower-than 0", "+OK", "get 2/k"+canary, canary, "config set slowlog-log-slower-than -1", "+OK")

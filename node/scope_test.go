@@ -244,7 +244,7 @@ func expand(example string) (requests []string, namesKey bool) {
 		keys = keys[:2] // pages are slow to render, and use the routes above
 	}
 	for _, key := range keys {
-		name := client.NameOf(key)
+		name := client.DecodeName(key)
 		overescaped := fmt.Sprintf("%%%02x%s", key[0], strings.ReplaceAll(key[1:], "%C3", "%c3"))
 		for _, path := range []string{key, overescaped} {
 			replacer := strings.NewReplacer("$PATH", path, "$KEY", url.QueryEscape(key), "$NAME", url.QueryEscape(name), "$RAW", key)

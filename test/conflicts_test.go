@@ -91,7 +91,7 @@ func TestConflictingValuesCanBeReadMergedAndPicked(t *testing.T) {
 	}
 	c.Await(time.Minute, "both values of each key on all nodes", func() error { return haveAll(c.Nodes()) })
 	t.Logf("all nodes tell all values %v after the end of the split", time.Since(healed).Round(time.Millisecond))
-	var deleted client.Existing
+	var deleted client.ConflictValue
 	c.Await(time.Minute, "the delete on all nodes", func() error {
 		for _, n := range c.Nodes() {
 			all, err := fetchValues(n, "deleted")

@@ -104,7 +104,7 @@ func formatValues(all client.Values) string {
 const maxExcerpt = 40
 
 // excerptOf returns a one-line excerpt of a value, quoted if it has unprintable characters.
-func excerptOf(v client.Existing) string {
+func excerptOf(v client.ConflictValue) string {
 	value := v.Value()
 	if v.Deleted {
 		return "(deleted)"

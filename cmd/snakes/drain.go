@@ -56,7 +56,7 @@ func (r *remoteCommands) newUndrainCommand() *cobra.Command {
 // have notified the load balancers itself, as Kubernetes does.
 func (r *remoteCommands) changeDrain(
 	cmd *cobra.Command,
-	request func(*client.Client, context.Context) (client.Begun, error),
+	request func(*client.Client, context.Context) (client.Accepted, error),
 	before string,
 	linger time.Duration,
 ) error {

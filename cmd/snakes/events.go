@@ -52,7 +52,7 @@ func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) e
 	if err != nil {
 		return err
 	}
-	var events []client.Happening
+	var events []client.LogEvent
 	for _, v := range views {
 		if v.Err != nil {
 			fmt.Fprintf(r.stderr, "%s is not responding: %v\n", v.Server, v.Err)
@@ -70,7 +70,7 @@ func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) e
 			events = append(events, event)
 		}
 	}
-	slices.SortStableFunc(events, func(a, b client.Happening) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(events, func(a, b client.LogEvent) int { return a.Time.Compare(b.Time) })
 	for _, event := range events {
 		if err := r.printResult(event, event.Node+" "+formatEvent(event)); err != nil {
 			return err
@@ -79,7 +79,7 @@ func (r *remoteCommands) printAllEvents(ctx context.Context, c *client.Client) e
 	return nil
 }
 
-func (r *remoteCommands) printEvents(events iter.Seq2[client.Happening, error]) error {
+func (r *remoteCommands) printEvents(events iter.Seq2[client.LogEvent, error]) error {
 	node := ""
 	for event, err := range events {
 		if err != nil {
@@ -96,7 +96,7 @@ func (r *remoteCommands) printEvents(events iter.Seq2[client.Happening, error]) 
 	return nil
 }
 
-func formatEvent(event client.Happening) string {
+func formatEvent(event client.LogEvent) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %-5s %s: %s", event.Time.UTC().Format(time.RFC3339), event.Level, event.Part, event.What)
 	for _, name := range slices.Sorted(maps.Keys(event.Facts)) {

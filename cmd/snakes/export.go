@@ -46,7 +46,7 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 				e.keyPrefix = "/"
 			}
 			if f := keyfile.Format(format.value); f == keyfile.Tree || f == keyfile.Env {
-				e.trimPrefix = client.NameOf(encodeKey(strings.Join(args, "")))
+				e.trimPrefix = client.DecodeName(encodeKey(strings.Join(args, "")))
 			}
 			e.isConsul = keyfile.Format(format.value) == keyfile.Consul
 			err := r.withClient(cmd.Context(), func(c *client.Client) error {
@@ -111,7 +111,7 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 }
 
 func (x *exporter) writeKey(key client.Key) error {
-	name := trimName(client.NameOf(key.Key), x.trimPrefix)
+	name := trimName(client.DecodeName(key.Key), x.trimPrefix)
 	if x.isConsul && len(key.Value.Data) > maxConsulValue {
 		x.large = append(x.large, key.Key)
 	}

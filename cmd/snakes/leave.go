@@ -92,7 +92,7 @@ func isJoining(members client.Members) bool {
 // departure tracks a node that has accepted a leave request.
 type departure struct {
 	*remoteCommands
-	leaving client.Begun
+	leaving client.Accepted
 	// node connects to the leaving node's address, where another process may respond later.
 	node         *client.Client
 	others       *client.Client // connects to the other members; nil if that is not safe

@@ -99,7 +99,7 @@ func TestLeaveSaysWhenItIsNotDone(t *testing.T) {
 		r := newRemoteCommands(program{getenv: func(string) string { return "" }, stderr: new(bytes.Buffer)})
 		r.timeout = time.Second
 		d := departure{
-			remoteCommands: r, leaving: client.Begun{ID: leavingID, Name: "c"}, node: clientOf(t, node), others: clientOf(t, row.other),
+			remoteCommands: r, leaving: client.Accepted{ID: leavingID, Name: "c"}, node: clientOf(t, node), others: clientOf(t, row.other),
 			silenceLimit: 300 * time.Millisecond, startLimit: 300 * time.Millisecond,
 		}
 		if err := d.await(t.Context()); err == nil || !strings.Contains(err.Error(), row.want) {

@@ -164,7 +164,7 @@ func (r *remoteCommands) acquireLock(
 	}
 	cfg.Outage = func(reason error) { r.printWaiting("lock "+name, errorText(reason)) }
 	l, err := c.Lock(limited, name, cfg)
-	if !errors.Is(err, client.ErrNotFree) {
+	if !errors.Is(err, client.ErrLockHeld) {
 		return l, err
 	}
 	if cfg.NoWait {

@@ -238,10 +238,10 @@ func (timeoutError) Is(target error) bool { return target == context.DeadlineExc
 // encodeKey URL-encodes a key. Text that is already in canonical encoded form is returned
 // unchanged. The node applies the same rule to its key parameter.
 func encodeKey(text string) string {
-	if plain, err := url.PathUnescape(text); err == nil && client.SpellKey(plain) == text {
+	if plain, err := url.PathUnescape(text); err == nil && client.EncodeKey(plain) == text {
 		return text
 	}
-	return client.SpellKey(text)
+	return client.EncodeKey(text)
 }
 
 // addNameFlag adds the flag --name to a command that takes a KEY or a PREFIX.
@@ -259,9 +259,9 @@ func encodeKeyArgument(cmd *cobra.Command, text string, isPrefix bool) (string, 
 	isName, _ := cmd.Flags().GetBool("name") // false for commands without --name
 	switch {
 	case isName && isPrefix:
-		return client.SpellPrefix(text)
+		return client.EncodePrefix(text)
 	case isName:
-		return client.SpellName(text)
+		return client.EncodeName(text)
 	case isPrefix: // the node encodes it
 		return text, nil
 	}
@@ -328,7 +328,7 @@ func (r *remoteCommands) printResponse(ctx context.Context, c *client.Client, pa
 
 // printOperation reports an operation that a node has started. With -o json, it also prints the
 // response.
-func (r *remoteCommands) printOperation(begun client.Begun) error {
+func (r *remoteCommands) printOperation(begun client.Accepted) error {
 	fmt.Fprintf(r.stderr, "%s: %s\n", begun.Name, begun.Detail)
 	if r.wantsJSON() {
 		return r.print(begun.Body)

@@ -27,7 +27,7 @@ func listValues(t *rapid.T, c *client.Client, prefix string) map[string]client.V
 	}
 	values := make(map[string]client.Value)
 	for _, key := range page.Keys {
-		values[client.NameOf(key.Key)] = client.Value{Data: key.Value.Data, ContentType: key.Value.ContentType, Ends: key.Ends}
+		values[client.DecodeName(key.Key)] = client.Value{Data: key.Value.Data, ContentType: key.Value.ContentType, Ends: key.Ends}
 	}
 	return values
 }
@@ -50,11 +50,11 @@ func TestExportThenImportReproducesTheKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		run++
 		prefix := fmt.Sprintf("%s%d:", rapid.SampledFrom([]string{"", "/", "//"}).Draw(t, "slashes"), run)
-		spelledPrefix, _ := client.SpellPrefix(prefix) // it is short enough
+		spelledPrefix, _ := client.EncodePrefix(prefix) // it is short enough
 		format := rapid.SampledFrom([]string{"json", "json", "csv", "etcd", "consul"}).Draw(t, "format")
 		var puts []client.Operation
 		for _, name := range rapid.SliceOfN(rapid.StringMatching(`(%20|[/. 'é]){0,4}a`), 1, 3).Draw(t, "names") {
-			key, _ := client.SpellName(prefix + name) // likewise
+			key, _ := client.EncodeName(prefix + name) // likewise
 			puts = append(puts, client.Operation{Method: http.MethodPut, Key: key, Value: client.Value{
 				Data:        rapid.SliceOfN(rapid.Byte(), 1, 5).Draw(t, "value"),
 				ContentType: rapid.SampledFrom([]string{"", "image/png", "application/json; redis=zset"}).Draw(t, "type"),

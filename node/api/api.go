@@ -193,7 +193,7 @@ type Config struct {
 	// Quotas measures the scopes of tokens. It is required if a token has a size limit.
 	Quotas *access.Quotas
 	// Troubles returns what keeps this node and others from reaching each other.
-	Troubles func() []client.Trouble
+	Troubles func() []client.LinkProblem
 	// Drained reports whether clients should choose other nodes.
 	Drained func() bool
 	// Merged says what is left to do before the other members have what only data that was set aside

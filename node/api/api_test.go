@@ -315,7 +315,7 @@ func fakes() (testConfig, *fakeCoordinator) {
 		Syncer:  fakeSyncer{}, Collector: fakeCollector{}, Operations: &fakeOperations{},
 		MaxBodyBytes: 128 << 20, MaxWriteBytes: 64 << 20, MaxWatches: 1000,
 		Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
-		Troubles: func() []client.Trouble { return nil }, Drained: func() bool { return false }, Merged: func() error { return nil },
+		Troubles: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, Merged: func() error { return nil },
 		Stays: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
 		ToWall: sameTime, FromWall: sameTime, ClockAlone: func() bool { return false },
 	}}, coordinator

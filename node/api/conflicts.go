@@ -87,10 +87,10 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 	if err != nil {
 		return client.Values{}, receipt, err
 	}
-	answer := client.Values{Key: key, ETag: formatAllValuesTag(current.Version, exists, conflicting), Values: []client.Existing{}}
+	answer := client.Values{Key: key, ETag: formatAllValuesTag(current.Version, exists, conflicting), Values: []client.ConflictValue{}}
 	left := maxValueBytes
 	add := func(l replication.Loser, isCurrent bool) {
-		v := client.Existing{
+		v := client.ConflictValue{
 			ETag: formatETag(l.Version), Current: isCurrent, Written: l.Version.Time().Truncate(time.Millisecond), Node: l.Node, Lost: l.Since,
 			Deleted: l.Deleted, Size: int64(len(l.Value)),
 		}

@@ -26,7 +26,7 @@ func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error 
 		kept, changed := a.Events.After(last)
 		for _, e := range kept {
 			last = e.Number
-			s.AddEvent("event", a.formatEventID(last), client.Happening{Time: e.Time.UTC(), Level: e.Level, Part: e.Part, What: e.What, Facts: e.Facts})
+			s.AddEvent("event", a.formatEventID(last), client.LogEvent{Time: e.Time.UTC(), Level: e.Level, Part: e.Part, What: e.What, Facts: e.Facts})
 		}
 		if s.Flush() != nil || follow == "0" {
 			break

@@ -55,7 +55,7 @@ func (a *API) describeTroubles() (all []string) {
 			all = append(all, fmt.Sprintf("this node cannot reach %s at %s: %s", t.Name, t.Address, verdict.Why(t, t.Cause)))
 		}
 		if t.Back != "" {
-			all = append(all, fmt.Sprintf("%s cannot reach this node at %s: %s", t.Name, self.Address, verdict.Why(client.Trouble{}, t.Back)))
+			all = append(all, fmt.Sprintf("%s cannot reach this node at %s: %s", t.Name, self.Address, verdict.Why(client.LinkProblem{}, t.Back)))
 		}
 	}
 	return all

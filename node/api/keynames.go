@@ -30,7 +30,7 @@ func keyFromPath(r *http.Request, prefix string) string {
 	if err != nil {
 		return name
 	}
-	return client.SpellKey(text)
+	return client.EncodeKey(text)
 }
 
 // setSpelling sets a header to the path of key, if the path of r spells the key in another way.
@@ -56,7 +56,7 @@ func checkKey(key string) error {
 	if err != nil {
 		text = key
 	}
-	if spelled := client.SpellKey(text); replication.ValidKey(spelled) == nil {
+	if spelled := client.EncodeKey(text); replication.ValidKey(spelled) == nil {
 		return errkind.Errorf(replication.ErrBadKey, "This key must be URL-encoded as %s, not %q.", spelled, key)
 	}
 	if rest := strings.TrimPrefix(key, "/"); rest != key && replication.ValidKey(rest) == nil {
@@ -120,7 +120,7 @@ func (g arguments) parseKey() (string, error) {
 
 // spellName returns the key for a name.
 func spellName(name string) (string, error) {
-	key, err := client.SpellName(name)
+	key, err := client.EncodeName(name)
 	if err != nil {
 		return "", errkind.Errorf(replication.ErrBadKey, nameTooLong, replication.MaxKeyBytes)
 	}
@@ -133,7 +133,7 @@ func nameOf(key string) string {
 	if !strings.Contains(key, "%") { // as nearly all
 		return ""
 	}
-	if name := client.NameOf(key); utf8.ValidString(name) {
+	if name := client.DecodeName(key); utf8.ValidString(name) {
 		return name
 	}
 	return ""
@@ -146,7 +146,7 @@ func checkPrefix(text string) error { return replication.Span{Prefix: text, Limi
 // blanks and umlauts, or paste a key from a query, which has lost one layer of escapes.
 func spellTyped(text string) string {
 	if checkPrefix(text) != nil {
-		return client.SpellKey(text)
+		return client.EncodeKey(text)
 	}
 	return text
 }
@@ -178,7 +178,7 @@ func parseKeyPrefix(args arguments) (string, error) {
 	if _, both := args.lookup("prefix"); both {
 		return "", errkind.Errorf(errkind.ErrBadParameter, "prefix and name-prefix are mutually exclusive. Send only one of them.")
 	}
-	spelled, err := client.SpellPrefix(prefix)
+	spelled, err := client.EncodePrefix(prefix)
 	if err != nil {
 		return "", errkind.Errorf(errkind.ErrBadParameter, nameTooLong, replication.MaxKeyBytes)
 	}

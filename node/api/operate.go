@@ -27,7 +27,7 @@ type operations interface {
 
 // sendBegun answers a request for something that goes on after the answer.
 func (a *API) sendBegun(w *web.Response, detail string) error {
-	return w.Send(http.StatusAccepted, "application/json", web.EncodeLine(client.Begun{ID: a.Self, Name: a.Name(), Detail: detail}))
+	return w.Send(http.StatusAccepted, "application/json", web.EncodeLine(client.Accepted{ID: a.Self, Name: a.Name(), Detail: detail}))
 }
 
 func (a *API) drainNode(w *web.Response, r *http.Request, _ arguments) error {

@@ -118,7 +118,7 @@ var (
 		{Status: http.StatusOK, Description: "this node is ready", Body: textBody},
 		{Status: http.StatusServiceUnavailable, Description: "this node is not ready; the body lists the failed checks", Body: textBody},
 	}
-	begunAnswers = []Answer{{Status: http.StatusAccepted, Description: "the operation has started", Body: jsonOf(client.Begun{})}}
+	begunAnswers = []Answer{{Status: http.StatusAccepted, Description: "the operation has started", Body: jsonOf(client.Accepted{})}}
 )
 
 func jsonOf(v any) *Content      { return &Content{Type: "application/json", Value: v} }
@@ -321,7 +321,7 @@ var nodeRoutes = []Route{
 		Name: "getEvents", Path: "/-/events", Methods: getMethods, Role: token.Monitor, Summary: "stream this node's events as server-sent events",
 		Description: "The stream starts with the last 500 events and continues with new events. It can be resumed until the node restarts.",
 		Query:       []Parameter{enumParameter("follow", "`0` closes the stream after the past events", "0", "1")}, Header: []Parameter{lastEventID},
-		Answers: okAnswer("a stream of events with JSON data", eventsOf(client.Happening{})), serve: (*API).getEvents,
+		Answers: okAnswer("a stream of events with JSON data", eventsOf(client.LogEvent{})), serve: (*API).getEvents,
 	},
 	{
 		Name: "getLogLevel", Path: "/-/log-level", Methods: getMethods, Role: token.Monitor, Summary: "get this node's log level",

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/wire"
 )
 
@@ -71,8 +72,22 @@ func (all schemas) structSchema(t reflect.Type) schema {
 	return schema{"type": "object", "properties": properties, "required": required}
 }
 
+// releasedSchemaNames keeps the schema names of Go types that have been renamed, because generated
+// clients derive their own type names from the OpenAPI document.
+var releasedSchemaNames = map[reflect.Type]string{
+	reflect.TypeFor[client.Accepted]():      "Begun",
+	reflect.TypeFor[client.ConflictValue](): "Existing",
+	reflect.TypeFor[client.LinkProblem]():   "Trouble",
+	reflect.TypeFor[client.LogEvent]():      "Happening",
+}
+
 // schemaName returns the name of a type in the document and the reference.
-func schemaName(t reflect.Type) string { return strings.ToUpper(t.Name()[:1]) + t.Name()[1:] }
+func schemaName(t reflect.Type) string {
+	if name, found := releasedSchemaNames[t]; found {
+		return name
+	}
+	return strings.ToUpper(t.Name()[:1]) + t.Name()[1:]
+}
 
 // field is a field of a JSON object.
 type field struct {

@@ -33,15 +33,15 @@ type Values struct {
 	Key string `json:"key"`
 	// ETag identifies this set of values. A write with it as [Condition].ETag resolves the conflict
 	// by replacing all of the values.
-	ETag   string     `json:"etag"`
-	Values []Existing `json:"values"`
+	ETag   string          `json:"etag"`
+	Values []ConflictValue `json:"values"`
 	// Body is the raw response body.
 	Body []byte `json:"-"`
 }
 
-// Existing is one of the [Values] of a key. Its Content is omitted if the values exceed 1 MiB in
-// total. Use [Client.Lost] to fetch it in that case.
-type Existing struct {
+// ConflictValue is one of the [Values] of a key. Its Content is omitted if the values exceed 1 MiB
+// in total. Use [Client.GetConflicting] to fetch it in that case.
+type ConflictValue struct {
 	// ETag identifies the version of the value.
 	ETag string `json:"etag"`
 	// Current is set for the value that Get returns.
@@ -118,9 +118,9 @@ func (c *Client) Values(ctx context.Context, key string) (Values, error) {
 	return values, err
 }
 
-// Lost returns the conflicting value of key that has the given ETag. The error is [ErrNotFound] if
-// it no longer exists.
-func (c *Client) Lost(ctx context.Context, key, etag string) (Value, error) {
+// GetConflicting returns the conflicting value of key that has the given ETag. The error is
+// [ErrNotFound] if it no longer exists.
+func (c *Client) GetConflicting(ctx context.Context, key, etag string) (Value, error) {
 	r, err := c.doFor(ctx, key, request{
 		verb:   "conflicting value of",
 		method: http.MethodGet,
@@ -156,7 +156,9 @@ func (c *Client) Pick(ctx context.Context, all Values, etag string, level Level)
 
 // readConflictValue returns the data, content type and remaining TTL of v, fetching the data if
 // necessary.
-func (c *Client) readConflictValue(ctx context.Context, key string, v Existing, level Level) (value Value, err error) {
+func (c *Client) readConflictValue(
+	ctx context.Context, key string, v ConflictValue, level Level,
+) (value Value, err error) {
 	content := v.Value()
 	switch {
 	case content != nil:
@@ -164,7 +166,7 @@ func (c *Client) readConflictValue(ctx context.Context, key string, v Existing, 
 	case v.Current:
 		value, _, err = c.Get(ctx, key, level)
 	default:
-		value, err = c.Lost(ctx, key, v.ETag)
+		value, err = c.GetConflicting(ctx, key, v.ETag)
 	}
 	if !v.Ends.IsZero() {
 		value.TTL = max(MinTTL, time.Until(v.Ends))

@@ -14,8 +14,8 @@ import (
 // allows for a restart.
 const eventsFailoverDelay = 5 * time.Second
 
-// Happening is an event from a node's log.
-type Happening struct {
+// LogEvent is an event from a node's log.
+type LogEvent struct {
 	// ID identifies the event within one run of the node's process.
 	ID   string    `json:"id,omitempty"`
 	Time time.Time `json:"time"`
@@ -39,8 +39,8 @@ type Happening struct {
 // If the client has several servers, Events may pick any of them and then stays with that server.
 // If the server is lost and does not return within 5 s, Events switches to the events of the next
 // server.
-func (c *Client) Events(ctx context.Context, follow bool) iter.Seq2[Happening, error] {
-	return func(yield func(Happening, error) bool) {
+func (c *Client) Events(ctx context.Context, follow bool) iter.Seq2[LogEvent, error] {
+	return func(yield func(LogEvent, error) bool) {
 		lastIDs := make(map[*url.URL]string) // the last event of each server, empty before the first
 		query := make(url.Values)
 		if !follow {
@@ -63,7 +63,7 @@ func (c *Client) Events(ctx context.Context, follow bool) iter.Seq2[Happening, e
 				if e.name == "" {
 					return true, nil // a heartbeat
 				}
-				var h Happening
+				var h LogEvent
 				if err := json.Unmarshal([]byte(e.data), &h); err != nil {
 					return false, fmt.Errorf("%w: event %s: %w", ErrNotSnakes, printable(e.id), err)
 				}
@@ -74,7 +74,7 @@ func (c *Client) Events(ctx context.Context, follow bool) iter.Seq2[Happening, e
 			},
 		}
 		if err := s.run(ctx); err != nil {
-			yield(Happening{}, fmt.Errorf("events: %w", err))
+			yield(LogEvent{}, fmt.Errorf("events: %w", err))
 		}
 	}
 }

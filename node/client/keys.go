@@ -60,7 +60,7 @@ type Receipt struct {
 }
 
 // Get returns the value of key. The caller owns the value. A key has 1 to 255 characters (see
-// [SpellKey]).
+// [EncodeKey]).
 //
 // The error is [ErrNotFound] if the key does not exist, [ErrTooLarge] if the value exceeds
 // [Config].MaxValue bytes, and [ErrQuorum] if fewer members responded than level requires. The
@@ -75,7 +75,7 @@ func (c *Client) Get(ctx context.Context, key string, level Level) (Value, Recei
 }
 
 // Put unconditionally sets the value of key. It neither modifies nor retains value. A key has 1 to
-// 255 characters (see [SpellKey]).
+// 255 characters (see [EncodeKey]).
 //
 // The error is [ErrTooLarge] if the value exceeds the node's limit, and [ErrQuorum] if fewer
 // members stored it than level requires. [Error].Written then reports whether any member may have

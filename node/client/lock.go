@@ -22,11 +22,11 @@ const (
 )
 
 var (
-	// ErrNotFree is returned by [Client.Lock] if another process holds the lock. It is returned
+	// ErrLockHeld is returned by [Client.Lock] if another process holds the lock. It is returned
 	// immediately with [LockConfig].NoWait, and otherwise when the context is done.
-	ErrNotFree = errors.New("the lock is held by another client")
-	// ErrNoLock is returned by [Client.Lock] if the key has a value that is not a lock.
-	ErrNoLock = errors.New("the key's value is not a lock")
+	ErrLockHeld = errors.New("the lock is held by another client")
+	// ErrNotLock is returned by [Client.Lock] if the key has a value that is not a lock.
+	ErrNotLock = errors.New("the key's value is not a lock")
 	// ErrLockLost is returned by [Lock.Unlock] if the lock had already been lost.
 	ErrLockLost = errors.New("the lock was lost")
 )
@@ -50,7 +50,7 @@ type LockConfig struct {
 	// for a second. Setting Outage also makes Lock wait if no server has ever responded. By default
 	// Lock fails in that case, because a wrong address would otherwise look like a busy lock.
 	Outage func(reason error)
-	// NoWait makes Lock return ErrNotFree immediately if another process holds the lock. Lock also
+	// NoWait makes Lock return ErrLockHeld immediately if another process holds the lock. Lock also
 	// returns any other error after which it has certainly not acquired the lock, and retries only
 	// if it may have acquired it.
 	NoWait bool
@@ -133,8 +133,8 @@ func (d *duration) UnmarshalText(text []byte) error {
 // once that holder's TTL has expired. Waiting processes acquire the lock in no particular order.
 //
 // When ctx is done, the error matches both the context's error and the reason why the lock was not
-// acquired: ErrNotFree, or an error from Get or PutIf such as ErrQuorum. Lock can also return
-// ErrNoLock, a permanent error from Get, PutIf or Watch, or ErrUnreachable if no server has ever
+// acquired: ErrLockHeld, or an error from Get or PutIf such as ErrQuorum. Lock can also return
+// ErrNotLock, a permanent error from Get, PutIf or Watch, or ErrUnreachable if no server has ever
 // responded (see [LockConfig].Outage).
 func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, error) {
 	cfg.TTL = cmp.Or(cfg.TTL, DefaultLockTTL)
@@ -248,7 +248,7 @@ func (l *Lock) renewAndUpdate(ctx context.Context, deadline time.Time, change fu
 			l.mu.Unlock()
 			return nil
 		}
-		if errors.Is(err, ErrLockLost) || errors.Is(err, ErrNoLock) || sleep.For(ctx, lockPause) != nil {
+		if errors.Is(err, ErrLockLost) || errors.Is(err, ErrNotLock) || sleep.For(ctx, lockPause) != nil {
 			return err
 		}
 	}

@@ -34,7 +34,7 @@ type LockList struct {
 }
 
 // ListLock returns the processes that hold or wait for the named lock. A holder that has died is
-// listed until its TTL expires. The error is [ErrNoLock] if the key's value is not a lock.
+// listed until its TTL expires. The error is [ErrNotLock] if the key's value is not a lock.
 func (c *Client) ListLock(ctx context.Context, name string) (LockList, error) {
 	list := LockList{Holders: []LockProcess{}, Waiting: []LockProcess{}}
 	value, _, err := c.Get(ctx, name, Default)

@@ -81,7 +81,7 @@ func TestALockForSeveralIsNoPlainLock(t *testing.T) {
 		t.Errorf("clients of before find the token %d, %v", before.Token, err)
 	}
 	for _, holders := range []int{1, 2, 4} {
-		if _, err := lockPlace(t, c, holders, time.Hour); !errors.Is(err, client.ErrNoLock) {
+		if _, err := lockPlace(t, c, holders, time.Hour); !errors.Is(err, client.ErrNotLock) {
 			t.Errorf("for %d holders: got %v", holders, err)
 		}
 	}
@@ -92,7 +92,7 @@ func TestALockForSeveralIsNoPlainLock(t *testing.T) {
 	}
 	unlock(t, fewer)
 	k.change(`{"token":7}`)
-	if _, err := lockPlace(t, c, 3, time.Hour); !errors.Is(err, client.ErrNoLock) {
+	if _, err := lockPlace(t, c, 3, time.Hour); !errors.Is(err, client.ErrNotLock) {
 		t.Errorf("a plain lock: got %v", err)
 	}
 }

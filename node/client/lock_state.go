@@ -45,16 +45,16 @@ func newLockState(holders int) lockState {
 	return lockState{Places: slices.Repeat([]lockPlace{first}, holders)}
 }
 
-// parseLockState parses the value of a lock. The error is ErrNoLock.
+// parseLockState parses the value of a lock. The error is ErrNotLock.
 func parseLockState(text []byte) (s lockState, err error) {
 	if json.Unmarshal(text, &s) != nil || (s.Token == 0) == (len(s.Places) == 0) {
-		return lockState{}, fmt.Errorf("%w; use another name", ErrNoLock)
+		return lockState{}, fmt.Errorf("%w; use another name", ErrNotLock)
 	}
 	return s, nil
 }
 
 // parseLockStateFor parses the value of a lock for the given number of holders. If the lock is
-// free, its number of places is adjusted. The error is ErrNoLock.
+// free, its number of places is adjusted. The error is ErrNotLock.
 func parseLockStateFor(holders int, text []byte) (lockState, error) {
 	s, err := parseLockState(text)
 	if err != nil {
@@ -65,7 +65,7 @@ func parseLockStateFor(holders int, text []byte) (lockState, error) {
 		return s, nil
 	case len(s.Places) == 0 || holders == 1 || s.isHeld():
 		return lockState{}, fmt.Errorf("%w for %d holders, but a lock for %d; "+
-			"all clients must use the same number of holders", ErrNoLock, holders, places)
+			"all clients must use the same number of holders", ErrNotLock, holders, places)
 	}
 	token := time.Now().UnixMicro() // raised below if necessary, because tokens must never decrease
 	for _, p := range s.Places {

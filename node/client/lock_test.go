@@ -280,7 +280,7 @@ func TestWhatIsNoLockIsLeftAlone(t *testing.T) {
 	k, c := newKey(t)
 	for _, value := range []string{"mine", "17", "{}", `{"token":"x"}`, `{"token":7,"holder":{"id":"a","ttl":"soon"}}`} {
 		k.change(value)
-		if _, err := c.Lock(t.Context(), "k", client.LockConfig{}); !errors.Is(err, client.ErrNoLock) || k.value != value {
+		if _, err := c.Lock(t.Context(), "k", client.LockConfig{}); !errors.Is(err, client.ErrNotLock) || k.value != value {
 			t.Errorf("%s: got %v, and %s", value, err, k.value)
 		}
 	}

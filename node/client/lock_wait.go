@@ -20,8 +20,8 @@ const (
 	lockPrecedence = 250 * time.Millisecond
 )
 
-// errReserved is an ErrNotFree for a free lock that is being left to earlier waiters.
-var errReserved = fmt.Errorf("%w: other clients have waited longer and go first", ErrNotFree)
+// errReserved is an ErrLockHeld for a free lock that is being left to earlier waiters.
+var errReserved = fmt.Errorf("%w: other clients have waited longer and go first", ErrLockHeld)
 
 // lockWaiter is a process that waits for a lock.
 type lockWaiter struct {
@@ -60,14 +60,14 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 		case errors.Is(err, errReserved):
 			w.endOutage()
 			pause = lockPrecedence
-		case errors.Is(err, ErrNotFree) && !w.cfg.NoWait:
+		case errors.Is(err, ErrLockHeld) && !w.cfg.NoWait:
 			w.endOutage()
 			pause = time.Until(w.nextExpiry)
 			if changes == nil {
 				changes = make(chan error, 1)
 				w.background.Go(func() { w.watchKey(watching, changes) })
 			}
-		case errors.Is(err, ErrNotFree), w.isFinal(err):
+		case errors.Is(err, ErrLockHeld), w.isFinal(err):
 			return err
 		case w.outageSince.IsZero():
 			w.outageSince = time.Now()
@@ -89,13 +89,13 @@ func (w *lockWaiter) acquireLock(ctx context.Context) (err error) {
 	}
 }
 
-// tryOnce takes the lock if it is free. Otherwise the error is ErrNotFree or errReserved. Other
+// tryOnce takes the lock if it is free. Otherwise the error is ErrLockHeld or errReserved. Other
 // errors are those of Client.Update.
 func (w *lockWaiter) tryOnce(ctx context.Context) error {
 	w.isTaking = false
 	err := w.updateState(ctx, w.takePlace)
 	if err == nil && !w.isTaking {
-		return ErrNotFree
+		return ErrLockHeld
 	}
 	if err != nil && w.isTaking && !(isFromNode(err) && !isWrittenUnknown(err)) {
 		w.maybeTaken = true
@@ -112,7 +112,7 @@ func isWrittenUnknown(err error) bool {
 // backend may send any error, so ErrNotSnakes is final only if no node has responded yet.
 func (w *lockWaiter) isFinal(err error) bool {
 	switch {
-	case errors.Is(err, ErrNoLock), errors.Is(err, ErrBadRequest):
+	case errors.Is(err, ErrNotLock), errors.Is(err, ErrBadRequest):
 		return true
 	case isPermanent(err):
 		return !w.hasRead || !errors.Is(err, ErrNotSnakes)
@@ -157,14 +157,14 @@ func (w *lockWaiter) undoAcquire(ctx context.Context) {
 			s.freePlace(w.self.ID)
 			return nil
 		})
-		if err == nil || isPermanent(err) || errors.Is(err, ErrNoLock) || sleep.For(ctx, lockPause) != nil {
+		if err == nil || isPermanent(err) || errors.Is(err, ErrNotLock) || sleep.For(ctx, lockPause) != nil {
 			return // after an error, the lock is freed when its TTL elapses
 		}
 	}
 }
 
 // takePlace assigns a slot in s to this process. If none is free, it registers the process as
-// waiting, or returns ErrNotFree if that changes nothing. It returns errReserved if the lock is
+// waiting, or returns ErrLockHeld if that changes nothing. It returns errReserved if the lock is
 // being left to earlier waiters.
 func (w *lockWaiter) takePlace(s *lockState) error {
 	w.hasRead = true
@@ -176,7 +176,7 @@ func (w *lockWaiter) takePlace(s *lockState) error {
 	switch {
 	case place == nil:
 		w.hasWaited = true
-		w.reason = ErrNotFree
+		w.reason = ErrLockHeld
 		return w.announceWaiting(s)
 	case place.Holder != nil && place.Holder.ID == w.self.ID: // taken before, but the response was lost
 		place.Holder.Renewals++
@@ -222,13 +222,13 @@ func (w *lockWaiter) findFreePlace(s *lockState) (free *lockPlace, number int) {
 	return free, number
 }
 
-// announceWaiting records in s that this process is waiting. The error is ErrNotFree if no change
+// announceWaiting records in s that this process is waiting. The error is ErrLockHeld if no change
 // is needed.
 func (w *lockWaiter) announceWaiting(s *lockState) error {
 	isListed := len(s.Places) == 0 || len(s.Waiting) >= maxWaiting ||
 		slices.ContainsFunc(s.Waiting, func(h holder) bool { return h.ID == w.self.ID })
 	if w.cfg.NoWait || s.Awaited && isListed {
-		return ErrNotFree
+		return ErrLockHeld
 	}
 	s.Awaited = true
 	if !isListed {

@@ -52,7 +52,7 @@ func TestLockSaysWhatWasInTheWay(t *testing.T) {
 		happens func(k *oneKey, m *machine)
 		want    error
 	}{
-		"another holder":  {func(k *oneKey, _ *machine) { k.change(held) }, client.ErrNotFree},
+		"another holder":  {func(k *oneKey, _ *machine) { k.change(held) }, client.ErrLockHeld},
 		"too few members": {func(k *oneKey, _ *machine) { k.refuses("quorum") }, client.ErrQuorum},
 		"too few members later": {func(k *oneKey, _ *machine) {
 			k.change(held)
@@ -71,7 +71,7 @@ func TestLockSaysWhatWasInTheWay(t *testing.T) {
 				brief, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()
 				_, err := c.Lock(brief, "k", client.LockConfig{})
-				if !errors.Is(err, row.want) || !errors.Is(err, context.DeadlineExceeded) || row.want != client.ErrNotFree && errors.Is(err, client.ErrNotFree) {
+				if !errors.Is(err, row.want) || !errors.Is(err, context.DeadlineExceeded) || row.want != client.ErrLockHeld && errors.Is(err, client.ErrLockHeld) {
 					t.Errorf("got %v, want %v and that the time is up", err, row.want)
 				}
 				time.Sleep(2 * time.Minute) // the server is back by then
@@ -119,7 +119,7 @@ func TestALockCanBeTriedOnce(t *testing.T) {
 	}{
 		"free":                  {func(*oneKey, *machine) {}, nil},
 		"left to who waited":    {func(k *oneKey, _ *machine) { k.change(`{"token":7,"awaited":true}`) }, nil},
-		"held":                  {func(k *oneKey, _ *machine) { k.change(held) }, client.ErrNotFree},
+		"held":                  {func(k *oneKey, _ *machine) { k.change(held) }, client.ErrLockHeld},
 		"no answer to the take": {func(k *oneKey, _ *machine) { k.hangsUp = true }, nil},
 		"too few members":       {func(k *oneKey, _ *machine) { k.refuses("quorum") }, client.ErrQuorum},
 		"no server":             {func(_ *oneKey, m *machine) { m.stop(); time.AfterFunc(time.Minute, m.start) }, client.ErrUnreachable},

@@ -74,7 +74,7 @@ type Members struct {
 	Members []Member `json:"members"`
 	// Troubles lists the nodes with which the responding node has connectivity problems in either
 	// direction.
-	Troubles []Trouble `json:"troubles,omitempty"`
+	Troubles []LinkProblem `json:"troubles,omitempty"`
 	// Unit is the systemd unit that runs the responding node. It is empty if there is none or the
 	// node runs a release before 1.1.0.
 	Unit string `json:"unit,omitempty"`
@@ -90,18 +90,18 @@ type Lifetime struct {
 	Ends   time.Time `json:"ends"`
 }
 
-// Left returns the fraction of the validity period that remains at the given time: 1 before its
-// start and 0 after its end.
-func (l Lifetime) Left(at time.Time) float64 {
+// Remaining returns the fraction of the validity period that remains at the given time: 1 before
+// its start and 0 after its end.
+func (l Lifetime) Remaining(at time.Time) float64 {
 	return min(1, max(0, l.Ends.Sub(at).Seconds()/max(1, l.Ends.Sub(l.Begins).Seconds())))
 }
 
-// EndsSoon reports whether less than a third of the validity period remains, in which case the
+// ExpiresSoon reports whether less than a third of the validity period remains, in which case the
 // certificate should be renewed.
-func (l Lifetime) EndsSoon(at time.Time) bool { return l.Left(at) < 1.0/3 }
+func (l Lifetime) ExpiresSoon(at time.Time) bool { return l.Remaining(at) < 1.0/3 }
 
-// Trouble is a connectivity problem between the responding node and another node.
-type Trouble struct {
+// LinkProblem is a connectivity problem between the responding node and another node.
+type LinkProblem struct {
 	// ID, Name and Address identify the other node.
 	ID      string `json:"id"`
 	Name    string `json:"name"`

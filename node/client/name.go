@@ -9,22 +9,22 @@ import (
 // maxKey is the maximum length of a key.
 const maxKey = 255
 
-// SpellName encodes an arbitrary name, such as a key from another store, as a key. The name may be
-// empty or contain any bytes. Different names always map to different keys, and [NameOf] is the
+// EncodeName encodes an arbitrary name, such as a key from another store, as a key. The name may be
+// empty or contain any bytes. Different names always map to different keys, and [DecodeName] is the
 // inverse.
 //
-// The result is normally the same as that of [SpellKey]. A slash-separated segment that would make
+// The result is normally the same as that of [EncodeKey]. A slash-separated segment that would make
 // the key invalid (an empty segment, ".", "..", or a leading "-") is prefixed with the byte 1, so
 // "page:https://a.b" becomes "page:https:/%01/a.b". A segment that already has this form, such as
 // "\x01.", gets one more such byte.
 //
 // The error is [ErrBadRequest] if the key would exceed 255 characters.
-func SpellName(name string) (key string, err error) { return encodeMarked(name, true) }
+func EncodeName(name string) (key string, err error) { return encodeMarked(name, true) }
 
-// SpellPrefix returns the key prefix that matches the names starting with prefix. The exceptions
+// EncodePrefix returns the key prefix that matches the names starting with prefix. The exceptions
 // are the segments "." and ".." and a leading "-", which a partial segment does not match. Errors
-// are the same as for [SpellName].
-func SpellPrefix(prefix string) (string, error) { return encodeMarked(prefix, false) }
+// are the same as for [EncodeName].
+func EncodePrefix(prefix string) (string, error) { return encodeMarked(prefix, false) }
 
 // encodeMarked encodes name as a key. If isComplete is false, name is a prefix, so its last segment
 // is not marked.
@@ -39,15 +39,15 @@ func encodeMarked(name string, isComplete bool) (key string, err error) {
 			parts[i] = mark + part
 		}
 	}
-	if key = SpellKey(strings.Join(parts, "/")); len(key) > maxKey {
+	if key = EncodeKey(strings.Join(parts, "/")); len(key) > maxKey {
 		return "", fmt.Errorf("%w: this name has %d characters when URL-encoded, but a key has at most %d",
 			ErrBadRequest, len(key), maxKey)
 	}
 	return key, nil
 }
 
-// NameOf is the inverse of [SpellName]. It returns an invalid key unchanged.
-func NameOf(key string) string {
+// DecodeName is the inverse of [EncodeName]. It returns an invalid key unchanged.
+func DecodeName(key string) string {
 	name, err := url.PathUnescape(key)
 	if err != nil {
 		return key

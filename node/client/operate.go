@@ -6,8 +6,8 @@ import (
 	"net/url"
 )
 
-// Begun is a node's acknowledgment that it has started an asynchronous operation.
-type Begun struct {
+// Accepted is a node's acknowledgment that it has started an asynchronous operation.
+type Accepted struct {
 	// ID and Name identify the node.
 	ID   string `json:"id"`
 	Name string `json:"name"`
@@ -25,27 +25,27 @@ type Begun struct {
 // after the response, [Members].Stays reports the reason.
 //
 // The request may go to any of the client's servers, so use a client with a single server.
-func (c *Client) Leave(ctx context.Context) (Begun, error) {
+func (c *Client) Leave(ctx context.Context) (Accepted, error) {
 	return c.startOperation(ctx, "leave", "/-/leave")
 }
 
 // Drain directs clients and other members away from a node until it restarts or [Client.Undrain] is
 // called. The node remains a member and still serves requests. The request may go to any of the
 // client's servers, so use a client with a single server.
-func (c *Client) Drain(ctx context.Context) (Begun, error) {
+func (c *Client) Drain(ctx context.Context) (Accepted, error) {
 	return c.startOperation(ctx, "drain", "/-/drain")
 }
 
 // Undrain puts a drained node back into service. The error is an [*Error] with the code "conflict"
 // if the node is leaving its cluster.
-func (c *Client) Undrain(ctx context.Context) (Begun, error) {
+func (c *Client) Undrain(ctx context.Context) (Accepted, error) {
 	return c.startOperation(ctx, "undrain", "/-/undrain")
 }
 
 // Repair makes a node that is not synced continue without the data that only unavailable members
 // have. That data is lost. The error is an [*Error] with the code "conflict" if the node is synced.
 // The request may go to any of the client's servers, so use a client with a single server.
-func (c *Client) Repair(ctx context.Context) (Begun, error) {
+func (c *Client) Repair(ctx context.Context) (Accepted, error) {
 	return c.startOperation(ctx, "recover", "/-/repair?accept-loss=1")
 }
 
@@ -71,7 +71,7 @@ func (c *Client) Forget(ctx context.Context, nameOrID string, force bool) error 
 }
 
 // startOperation is not retried after a lost connection, because that would affect a second node.
-func (c *Client) startOperation(ctx context.Context, verb, path string) (b Begun, err error) {
+func (c *Client) startOperation(ctx context.Context, verb, path string) (b Accepted, err error) {
 	r, err := c.do(ctx, request{
 		verb:     verb,
 		method:   http.MethodPost,

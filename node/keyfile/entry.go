@@ -68,9 +68,9 @@ func (e Entry) Name() string {
 // needsSlashMark reports whether a file must mark the entry to preserve its name.
 func (e Entry) needsSlashMark() bool { return e.KeepSlash && strings.HasPrefix(e.Key, "/") }
 
-// StoredKey returns the Name of an entry, encoded by [client.SpellName].
+// StoredKey returns the Name of an entry, encoded by [client.EncodeName].
 func (e Entry) StoredKey() (string, error) {
-	key, err := client.SpellName(e.Name())
+	key, err := client.EncodeName(e.Name())
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrBadKey, err)
 	}

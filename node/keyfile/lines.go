@@ -99,8 +99,8 @@ func hasOnlyBase64Values(array jsonValue) (found bool) {
 // unescapeKey returns the name of a key that is URL-encoded as in listings. Any other key is
 // returned unchanged.
 func unescapeKey(key string) string {
-	name := client.NameOf(key)
-	if spelled, err := client.SpellName(name); err == nil && spelled == key {
+	name := client.DecodeName(key)
+	if spelled, err := client.EncodeName(name); err == nil && spelled == key {
 		return name
 	}
 	return key
@@ -108,7 +108,7 @@ func unescapeKey(key string) string {
 
 // formatLine returns the line for an entry.
 func formatLine(e Entry) (string, error) {
-	key, err := client.SpellName(e.Key)
+	key, err := client.EncodeName(e.Key)
 	if err != nil {
 		return "", err
 	}

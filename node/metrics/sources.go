@@ -137,7 +137,7 @@ func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	w.writeGauge("clock_agrees", "1 if the wall clock is close to the median of the other members' clocks.", fromBool(s.Monitor.Skew() == nil))
 	if lifetime := s.Certificate(); lifetime != nil {
 		w.writeGauge("certificate_left_ratio", "Remaining fraction of the TLS certificate's validity period. Absent without a certificate.",
-			lifetime.Left(time.Now()))
+			lifetime.Remaining(time.Now()))
 	}
 	w.writeGauge("node_files_refused", "Configuration files that have changed and are invalid. The node cannot restart until they are fixed.",
 		float64(len(s.FileProblems())))

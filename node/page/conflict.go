@@ -22,7 +22,7 @@ type conflict struct {
 }
 
 // Excerpt returns the beginning of a value as lists show it.
-func (c *conflict) Excerpt(v client.Existing) string {
+func (c *conflict) Excerpt(v client.ConflictValue) string {
 	if v.Deleted {
 		return "(deleted)"
 	}

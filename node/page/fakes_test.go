@@ -128,7 +128,7 @@ func threeMembers() *node {
 		},
 		Store: store{}, Syncer: syncer{}, Collector: collector{}, Events: n.events, MaxBodyBytes: 1 << 20, MaxWriteBytes: 1 << 20,
 		Metrics: metrics.New(""), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
-		Troubles: func() []client.Trouble { return nil }, Drained: func() bool { return false }, Merged: func() error { return nil },
+		Troubles: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, Merged: func() error { return nil },
 		Stays: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
 		ToWall: sameTime, FromWall: sameTime, ClockAlone: func() bool { return false },
 	}

@@ -134,7 +134,7 @@ func TestADeleteReturnsToThePageOfTheList(t *testing.T) {
 func TestADisplayedNameLeadsBackToItsKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.OneOf(rapid.StringMatching(`(/|:|%|20|ö| |a|\.|\x01|\x{202e}|<){0,6}[aö% ]`), rapid.StringN(1, 20, -1)).Draw(t, "name")
-		key, err := client.SpellName(name)
+		key, err := client.EncodeName(name)
 		if err != nil || isKeyPrefix(name) && name != key { // such as "a/", whose key is a/%01
 			t.Skip()
 		}

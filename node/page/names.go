@@ -21,7 +21,7 @@ const maxDatabase = 9999
 // displayName returns a key, or a part of one, as its application spells it: "Jörg" for
 // "J%C3%B6rg". It keeps the URL-encoded form if the name would be invisible or ambiguous.
 func displayName(key string) string {
-	name := client.NameOf(key)
+	name := client.DecodeName(key)
 	isHidden := func(c rune) bool { return !unicode.IsPrint(c) || c == '%' }
 	if name == "" || name != strings.TrimSpace(name) || !utf8.ValidString(name) || strings.ContainsFunc(name, isHidden) {
 		return key
@@ -35,7 +35,7 @@ func isKeyPrefix(text string) bool { return replication.Span{Prefix: text, Limit
 func parseKey(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	if !isKeyPrefix(text) {
-		if key, err := client.SpellName(text); err == nil {
+		if key, err := client.EncodeName(text); err == nil {
 			text = key
 		}
 	}
@@ -46,7 +46,7 @@ func parseKey(text string) (string, error) {
 // listing reports the error.
 func parsePrefix(text string) string {
 	if !isKeyPrefix(text) {
-		if prefix, err := client.SpellPrefix(text); err == nil {
+		if prefix, err := client.EncodePrefix(text); err == nil {
 			return prefix
 		}
 	}

@@ -276,8 +276,8 @@ func (s *linkState) current() client.Cause {
 
 // trouble returns the state of the link in the form of the client API. It includes the source
 // address only if that differs from the advertised one, which suggests NAT or a misconfiguration.
-func (s *linkState) trouble(id string) client.Trouble {
-	t := client.Trouble{ID: id, Name: s.to.Name, Address: s.to.Address, Cause: s.current(), Back: s.back}
+func (s *linkState) trouble(id string) client.LinkProblem {
+	t := client.LinkProblem{ID: id, Name: s.to.Name, Address: s.to.Address, Cause: s.current(), Back: s.back}
 	host, _, _ := net.SplitHostPort(s.to.Address)
 	advertised := net.ParseIP(host)
 	source := net.ParseIP(s.source)
@@ -288,7 +288,7 @@ func (s *linkState) trouble(id string) client.Trouble {
 }
 
 // Troubles returns the links that have problems, sorted by peer name.
-func (p *LinkProber) Troubles() (all []client.Trouble) {
+func (p *LinkProber) Troubles() (all []client.LinkProblem) {
 	neighbours := p.neighbours()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -302,7 +302,7 @@ func (p *LinkProber) Troubles() (all []client.Trouble) {
 			all = append(all, state.trouble(to.ID))
 		}
 	}
-	slices.SortFunc(all, func(a, b client.Trouble) int {
+	slices.SortFunc(all, func(a, b client.LinkProblem) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	return all

@@ -117,7 +117,7 @@ func parseScope(attributes map[string]string) (scope string, err error) {
 	if decoded, err := url.PathUnescape(prefix); err == nil {
 		prefix = decoded
 	}
-	scope += client.SpellKey(prefix)
+	scope += client.EncodeKey(prefix)
 	if replication.ValidKey(scope+"0") != nil || replication.OwnKey(scope) {
 		return "", fmt.Errorf("prefix must be the start of a key: shorter than %d characters, not starting with / or -/, and without an empty, . or .. segment",
 			replication.MaxKeyBytes)

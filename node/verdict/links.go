@@ -98,7 +98,7 @@ func command(line string) func(host, url string) string {
 }
 
 // describe returns why the node named from does not reach the node to at url, and what to do.
-func (r remedy) describe(to client.Trouble, from, url string) (reason string, do Step) {
+func (r remedy) describe(to client.LinkProblem, from, url string) (reason string, do Step) {
 	host, port, _ := net.SplitHostPort(to.Address)
 	reason = r.reason
 	if to.Source != "" {
@@ -115,7 +115,7 @@ func findRemedy(cause client.Cause) remedy {
 }
 
 // Why returns in words why a node does not reach another one.
-func Why(to client.Trouble, cause client.Cause) string {
+func Why(to client.LinkProblem, cause client.Cause) string {
 	reason, _ := findRemedy(cause).describe(to, "", "")
 	return reason
 }
@@ -130,21 +130,21 @@ type linkDiagnosis struct {
 
 // brokenLink is a node that does not reach another one.
 type brokenLink struct {
-	from, to client.Trouble
+	from, to client.LinkProblem
 	cause    client.Cause
 }
 
 // brokenLinks returns the broken links that any node reports, each once.
 func (c *cluster) brokenLinks() []brokenLink {
 	found := make(map[string]brokenLink)
-	add := func(from, to client.Trouble, cause client.Cause) {
+	add := func(from, to client.LinkProblem, cause client.Cause) {
 		if cause != "" && !(cause == client.CauseOtherNode && c.isReplaced(to)) {
 			found[from.ID+to.ID+string(cause)] = brokenLink{from, to, cause}
 		}
 	}
 	for _, isSender := range []bool{false, true} { // the sender's own reports replace the others
 		for _, n := range c.responding {
-			self := client.Trouble{ID: n.id, Name: n.name(), Address: n.self.Address}
+			self := client.LinkProblem{ID: n.id, Name: n.name(), Address: n.self.Address}
 			for _, t := range n.view.Troubles {
 				if isSender {
 					add(self, t, t.Cause)
@@ -162,7 +162,7 @@ func (c *cluster) brokenLinks() []brokenLink {
 
 // isReplaced reports whether a node with the name and the address of t has taken its place. The members
 // forget t within seconds.
-func (c *cluster) isReplaced(t client.Trouble) bool {
+func (c *cluster) isReplaced(t client.LinkProblem) bool {
 	return slices.ContainsFunc(c.responding, func(n *node) bool {
 		return n.id != t.ID && n.name() == t.Name && n.self.Address == t.Address
 	})
@@ -170,9 +170,9 @@ func (c *cluster) isReplaced(t client.Trouble) bool {
 
 // fault is a cause at one node that breaks its links with others.
 type fault struct {
-	at       client.Trouble
+	at       client.LinkProblem
 	cause    client.Cause
-	from, to []client.Trouble // nodes that do not reach it, and nodes that it does not reach
+	from, to []client.LinkProblem // nodes that do not reach it, and nodes that it does not reach
 }
 
 // findFaults returns the faults that explain all broken links. Of the two nodes of a link, the
@@ -209,7 +209,7 @@ func (c *cluster) diagnose(f *fault) *linkDiagnosis {
 	to := f.at
 	var what string
 	if len(from) == 0 {
-		from = []client.Trouble{f.at}
+		from = []client.LinkProblem{f.at}
 		to = f.to[0]
 		what = fmt.Sprintf("%s cannot reach %s", c.linkLabel(f.at), joinNames(c.linkLabels(f.to)))
 	} else {
@@ -248,14 +248,14 @@ func (c *cluster) lacksMajority(n *node) bool {
 }
 
 // linkLabel is label for a node of a broken link, which may be unknown to the cluster.
-func (c *cluster) linkLabel(t client.Trouble) string {
+func (c *cluster) linkLabel(t client.LinkProblem) string {
 	if n := c.nodes[t.ID]; n != nil && len(n.by) > 0 {
 		return c.label(n)
 	}
 	return t.Name
 }
 
-func (c *cluster) linkLabels(nodes []client.Trouble) (labels []string) {
+func (c *cluster) linkLabels(nodes []client.LinkProblem) (labels []string) {
 	for _, t := range nodes {
 		labels = append(labels, c.linkLabel(t))
 	}

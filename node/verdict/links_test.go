@@ -12,9 +12,9 @@ import (
 
 // does not reach: who, whom, and why, as in "a>c silent".
 func withTroubles(all []client.View, troubles ...string) []client.View {
-	at := func(name string) client.Trouble {
+	at := func(name string) client.LinkProblem {
 		i := int(name[0] - 'a')
-		return client.Trouble{ID: all[i].ID, Name: name, Address: addressOf(i)}
+		return client.LinkProblem{ID: all[i].ID, Name: name, Address: addressOf(i)}
 	}
 	for _, line := range troubles {
 		who, cause, _ := strings.Cut(line, " ")
@@ -147,7 +147,7 @@ func TestVerdictSaysWhichNodesDoNotReachEachOtherWhereNamesAreEqual(t *testing.T
 }
 
 func TestEachCauseHasARemedy(t *testing.T) {
-	to := client.Trouble{ID: "1", Name: "c", Address: "[2001:db8::1]:9000", Source: "192.0.2.7"}
+	to := client.LinkProblem{ID: "1", Name: "c", Address: "[2001:db8::1]:9000", Source: "192.0.2.7"}
 	for cause, r := range remedies {
 		why, do := r.describe(to, "a", "http://[2001:db8::1]:9000")
 		if strings.ContainsAny(why+do.Do+do.Command, "{}") || !strings.Contains(why, "192.0.2.7") || do.Do == "" || do.Command == "" {

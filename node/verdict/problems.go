@@ -195,7 +195,7 @@ func (c *cluster) settingProblems() (problems []Problem) {
 func (c *cluster) certificateProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		lifetime := n.view.Certificate
-		if lifetime == nil || !lifetime.EndsSoon(c.now) {
+		if lifetime == nil || !lifetime.ExpiresSoon(c.now) {
 			continue
 		}
 		expiry := lifetime.Ends.UTC().Format(time.RFC3339)
@@ -204,7 +204,7 @@ func (c *cluster) certificateProblems() (problems []Problem) {
 			Do:      "Replace the certificate file; the node reloads it automatically. To show the current certificate:",
 			Command: "openssl s_client -connect " + Quote(n.self.Address) + " < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
 		}
-		if lifetime.Left(c.now) == 0 {
+		if lifetime.Remaining(c.now) == 0 {
 			p.Code = CodeCertificateExpired
 			p.Word = Degraded
 			p.What = fmt.Sprintf("The TLS certificate of %s expired at %s, so clients reject it.", c.label(n), expiry)

@@ -141,11 +141,11 @@ func (d *Database) list(span replication.Span, pattern []byte) (names [][]byte, 
 // keyPrefix returns a prefix of all keys whose names match pattern.
 func (d *Database) keyPrefix(pattern []byte) string {
 	name := d.prefix + glob.LiteralPrefix(pattern)
-	// SpellName escapes a segment such as "." only if it is complete, so such a last segment is dropped.
+	// EncodeName escapes a segment such as "." only if it is complete, so such a last segment is dropped.
 	if last := strings.LastIndexByte(name, '/') + 1; strings.Trim(name[last:], "\x01.-") == "" {
 		name = name[:last]
 	}
-	key, err := client.SpellName(name + "0")
+	key, err := client.EncodeName(name + "0")
 	if err != nil { // no key is that long, so choose a prefix that selects almost nothing
 		return strings.Repeat("0", replication.MaxKeyBytes-1)
 	}
@@ -154,7 +154,7 @@ func (d *Database) keyPrefix(pattern []byte) string {
 
 // match returns the name of a key in the database, and whether it matches pattern.
 func (d *Database) match(key string, pattern []byte) (name []byte, ok bool) {
-	text, ok := strings.CutPrefix(client.NameOf(key), d.prefix)
+	text, ok := strings.CutPrefix(client.DecodeName(key), d.prefix)
 	name = []byte(text)
 	return name, ok && (pattern == nil || glob.Match(pattern, name))
 }

@@ -61,12 +61,12 @@ func (d *Database) encode(name []byte) (string, error) {
 	case d.PlainKeys:
 		return "", errNotPlain
 	case !strings.Contains(full, "%") && replication.ValidKey(full) == nil && !replication.OwnKey(full):
-		return full, nil // needs no escaping, which SpellName is slower to find out
+		return full, nil // needs no escaping, which EncodeName is slower to find out
 	}
-	if key, err := client.SpellName(full); err == nil { // it fails only for a long name
+	if key, err := client.EncodeName(full); err == nil { // it fails only for a long name
 		return key, nil
 	}
-	return client.SpellName(shorten(full))
+	return client.EncodeName(shorten(full))
 }
 
 // shorten returns the shortened form of a name that is too long for a key.
@@ -74,7 +74,7 @@ func shorten(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	suffix := hashMarker + hex.EncodeToString(sum[:])
 	kept := sort.Search(min(len(name), replication.MaxKeyBytes), func(n int) bool {
-		_, err := client.SpellName(name[:n+1] + suffix)
+		_, err := client.EncodeName(name[:n+1] + suffix)
 		return err != nil
 	})
 	// Cut between characters, because clients may decode listed names as UTF-8.

@@ -50,7 +50,7 @@ func FuzzKey(f *testing.F) {
 		if utf8.ValidString(name) && !utf8.Valid(listed) {
 			t.Errorf("the listed name %q is not UTF-8", listed)
 		}
-		if spelled, err := client.SpellName(d.prefix + name); err == nil && spelled != key {
+		if spelled, err := client.EncodeName(d.prefix + name); err == nil && spelled != key {
 			t.Errorf("got %s, but HTTP uses %s", key, spelled)
 		}
 	})

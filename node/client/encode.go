@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// SpellKey URL-encodes text as a key. For example, "Jörg B." becomes "J%C3%B6rg%20B.". Slashes are
+// EncodeKey URL-encodes text as a key. For example, "Jörg B." becomes "J%C3%B6rg%20B.". Slashes are
 // not escaped, because they separate the segments of a key; use [KeyOf] for text that may contain
 // slashes. Nodes accept keys with characters other than letters and digits only if they run with
 // --keys any. The encoded key must not exceed 255 characters.
-func SpellKey(text string) string { return keyEscapes.Replace(url.QueryEscape(text)) }
+func EncodeKey(text string) string { return keyEscapes.Replace(url.QueryEscape(text)) }
 
 // keyEscapes converts query escaping to key escaping.
 var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/", "%3A", ":", "%40", "@")
@@ -23,7 +23,7 @@ func checkKey(key string) error {
 	if err != nil {
 		text = key
 	}
-	switch escaped := SpellKey(text); {
+	switch escaped := EncodeKey(text); {
 	case key == "":
 		return fmt.Errorf("%w: the key is empty", ErrBadRequest)
 	case escaped != key:
@@ -41,8 +41,8 @@ func checkKey(key string) error {
 // KeyOf joins parts into a key. The parts can be any non-empty strings, such as names chosen by
 // users. For example, KeyOf("user", "ann@example.com", "name") returns "user/ann@example.com/name".
 // Different parts always produce different keys: within a part, "/" becomes "%2F", "%" becomes
-// "%25", and the dots of "." and ".." are escaped. [SpellKey] then encodes the result. [PartsOf] is
-// the inverse.
+// "%25", and the dots of "." and ".." are escaped. [EncodeKey] then encodes the result. [PartsOf]
+// is the inverse.
 func KeyOf(parts ...string) string {
 	escaped := make([]string, len(parts))
 	for i, part := range parts {
@@ -51,7 +51,7 @@ func KeyOf(parts ...string) string {
 			escaped[i] = strings.ReplaceAll(part, ".", "%2E")
 		}
 	}
-	return SpellKey(strings.Join(escaped, "/"))
+	return EncodeKey(strings.Join(escaped, "/"))
 }
 
 // PartsOf is the inverse of [KeyOf].

@@ -17,7 +17,7 @@ func TestTextsAreSpelledAsKeys(t *testing.T) {
 	for text, want := range map[string]string{
 		"foo": "foo", "user/ann@example.com": "user/ann@example.com", "Jörg B.": "J%C3%B6rg%20B.", "a+b=c": "a%2Bb%3Dc", "50%": "50%25", "~a_b:c-d": "~a_b:c-d",
 	} {
-		if got := client.SpellKey(text); got != want || replication.ValidKey(got) != nil {
+		if got := client.EncodeKey(text); got != want || replication.ValidKey(got) != nil {
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}
