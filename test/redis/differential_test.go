@@ -45,6 +45,7 @@ func TestDifferential(t *testing.T) {
 		{"lexicographical ranges", 150, using(lexSyntax)},
 		{"lists", 300, using(listSyntax, keySyntax[:1])},
 		{"all types", 600, using(allSyntax)},
+		{"cmsgpack and struct", 200, (*generator).luaBinaryCalls},
 	} {
 		for _, protocol := range []int{2, 3} {
 			t.Run(fmt.Sprintf("%s/RESP%d", workload.name, protocol), func(t *testing.T) {

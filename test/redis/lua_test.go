@@ -252,6 +252,33 @@ var libraryGrammar = map[string][]string{
 	"bitop": strings.Fields("band bor bxor lshift rshift arshift rol ror"),
 	"order": {"nil", "function(a, b) return a % 3 < b % 3 end", "function(a, b) return a > b end", "function(a, b) return a <= b end"},
 
+	"binary": {
+		"cmsgpack.pack($packable)", "cmsgpack.pack($packable, $packable)", "cmsgpack.unpack(cmsgpack.pack($packable, $packable))",
+		"cmsgpack.unpack(cmsgpack.pack({a = $packable, b = $packable}))", "cmsgpack.unpack($bytes)", "cmsgpack.unpack_one($bytes, $int)",
+		"cmsgpack.unpack_limit($bytes, $int, $int)", "cmsgpack.unpack(cmsgpack.pack($packable):sub(1, $int))",
+		"struct.pack($format, $member, $member, $member)", "struct.pack($format, $member)", "struct.size($format)",
+		"struct.unpack($format, $bytes:rep(4))", "struct.unpack($format, $bytes:rep(4), $position)",
+		"(function(f) return struct.unpack(f, struct.pack(f, $member, $member, $member)) end)($format)",
+		"$codec()", "$codec($arg)", "$codec($arg, $arg)",
+	},
+	"codec": strings.Fields(`cmsgpack.pack cmsgpack.unpack cmsgpack.unpack_one cmsgpack.unpack_limit struct.pack
+		struct.unpack struct.size`),
+	"packable": {
+		"1", "$data", "$boundary", "$boundary - 1", "-$boundary", "-$boundary - 1", "nil", "false", "1/0", "{$packable}",
+		"{k = $packable}", "{[{}] = 1}", "('x'):rep($length)", "{('x'):rep($length % 1000):byte(1, -1)}",
+		"(function(t) t[1] = t return t end)({})",
+	},
+	"boundary": {"32", "128", "256", "32768", "65536", "2^31", "2^32", "2^53", "2^63"},
+	"length":   {"15", "16", "31", "32", "255", "256", "65535", "65536"},
+	"bytes":    {"('$byte')", "('$byte$byte$byte')", "('$byte$byte$byte$byte$byte$byte$byte$byte$byte')"},
+	"byte": strings.Fields(`\001 \000 \000 \002 \127 \128 \129 \144 \145 \146 \161 \192 \193 \194 \195 \196 \202 \203 \204 \205
+		\206 \207 \208 \209 \210 \211 \212 \217 \218 \219 \220 \221 \222 \223 \224 \255`),
+	"format":   {"'$option'", "'c0$option'", "'$layout$option$option'", "'$layout$option $option$layout$option'"},
+	"layout":   {"<", ">", ">", "", "!", "!2", ">!4", "!3"},
+	"option":   strings.Fields("b B h H l L T i I i1 I2 i3 I5 i8 I9 I16 i33 f d x s c Bc0 c3 c9999999999 y ?"),
+	"member":   {"1", "$int", "$scalar", "$subject", "$boundary", "-$boundary"},
+	"position": {"1", "0", "2", "3", "7", "100"},
+
 	"reply": {
 		"1", "$scalar", "$subject", "true", "false", "nil", "{}", "{$reply}", "{$reply, $reply, $reply}", "{ok = $text}",
 		"{err = $text}", "redis.error_reply($text)", "redis.status_reply($text)", "{double = $double}", "{big_number = '12'}",
@@ -263,11 +290,17 @@ var libraryGrammar = map[string][]string{
 }
 
 // luaLibraryCalls exercises the standard libraries and their error messages.
-func (g *generator) luaLibraryCalls() []request {
+func (g *generator) luaLibraryCalls() []request { return g.luaCalls("$call") }
+
+// luaBinaryCalls exercises cmsgpack and struct.
+func (g *generator) luaBinaryCalls() []request { return g.luaCalls("$binary") }
+
+// luaCalls returns a script that logs the results or errors of calls generated from a symbol.
+func (g *generator) luaCalls(symbol string) []request {
 	w := &luaWriter{generator: g, grammar: libraryGrammar}
 	source := luaPrelude
 	for range 20 {
-		source += w.expand("log(pcall(function() return id($call) end))\n", 6)
+		source += w.expand("log(pcall(function() return id("+symbol+") end))\n", 6)
 	}
 	return evalRequest(source + "return out")
 }

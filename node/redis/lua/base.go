@@ -27,6 +27,8 @@ func NewGlobals() *Table {
 	g.Set("math", mathLibrary())
 	g.Set("bit", library(bitFunctions))
 	g.Set("cjson", jsonLibrary())
+	g.Set("cmsgpack", library(msgpackFunctions))
+	g.Set("struct", library(structFunctions))
 	g.Set("os", library(map[string]func(Call) []Value{"clock": clock}))
 	g.meta = library(map[string]func(Call) []Value{
 		"__index": func(c Call) []Value { return one(c.global(c.text(1), c.site)) },

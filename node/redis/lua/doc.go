@@ -24,7 +24,7 @@
 // # Supported language
 //
 // The package implements the Lua 5.1 reference manual without coroutines and environments, the
-// library functions that have no effects outside the script, and the cjson and bit libraries that
-// Redis adds. Scripts cannot create global variables. Error messages match those of the C
-// implementation. Known differences are listed in test/redis/testdata/differences.txt.
+// library functions that have no effects outside the script, and the libraries that Redis adds:
+// cjson, cmsgpack, struct and bit. Scripts cannot create global variables. Error messages match those
+// of the C implementation. Known differences are listed in test/redis/testdata/differences.txt.
 package lua

@@ -77,6 +77,16 @@ var endlessScripts = []string{
 	"local t = {} for i = 1, 5000 do t[i] = '' end while true do table.concat(t) end",
 	"local t = {} for i = 1, 99 do t = setmetatable({}, {__index = t}) end while true do local v = t.x end",
 
+	// MessagePack and struct
+	"local s = ('\\145'):rep(999) while true do pcall(cmsgpack.unpack, s) end",
+	"local s = '\\222\\255\\255' .. ('\\1\\192'):rep(65535) while true do cmsgpack.unpack(s) end",
+	"local t = {} for i = 1, 1e4 do t[-i] = i end for i = 1, 1e4 do t[-i] = nil end while true do cmsgpack.pack(t) end",
+	"local f = (' '):rep(2e6) while true do struct.pack(f) end",
+	"local f = 'c' .. ('0'):rep(2e6) .. '1' while true do struct.size(f) end",
+	"local f = 'y' .. (' '):rep(3e6) while true do pcall(struct.unpack, f, '') end",
+	"local s = ('x'):rep(3e6) while true do pcall(struct.unpack, 's', s) end",
+	"local s = ('x'):rep(1e6) .. '\\0' while true do struct.unpack('s', s) end",
+
 	// JSON, compilation and commands
 	"local s = (' '):rep(2e6) .. '1' while true do cjson.decode(s) end",
 	"local s = ('1'):rep(5e5) while true do cjson.decode(s) end",
@@ -102,6 +112,14 @@ var greedyScripts = []string{
 	"local s, t = ('x'):rep(1e6), {} for i = 1, 100 do t[i] = s end return table.concat(t)",
 	"local t = {1} for i = 1, 40 do t = {t, t} end return cjson.encode(t)",
 	"return cjson.decode('[' .. ('{},'):rep(5e5) .. '1]')",
+	"local t = {1} for i = 1, 15 do t = {t, t, t, t} end return cmsgpack.pack(t)",
+	"return cmsgpack.unpack(('\\1'):rep(2e6))",
+	"return cmsgpack.unpack('\\221\\255\\255\\255\\255' .. ('\\144'):rep(2e6))",
+	"local s = ('x'):rep(1e6) return struct.pack('ssssss', s, s, s, s, s, s)",
+	"local s = ('b'):rep(1e6) return struct.unpack(s, s)",
+	keep("cmsgpack.pack(s)"),
+	keep("cmsgpack.unpack('\\129\\1\\144')"),
+	keep("struct.pack('I32', i)"),
 	"return loadstring(('x = y.z '):rep(1e5))",
 	"local t = {} for i = 1, 1e9 do t[-i] = i end",
 	keep("i"),
