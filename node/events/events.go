@@ -9,36 +9,36 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Kept is how many events a [Log] keeps.
+// Kept is the maximum number of events in a [Log].
 const Kept = 500
 
-// Event is a line of the log.
+// Event is a log line that was recorded as an event.
 type Event struct {
 	// Number identifies the event within its Log. The first is 1.
 	Number uint64
 	Time   time.Time
 	// Level is info, warn or error.
 	Level string
-	// Part is the part of the node that logged the event, such as "membership". What is the
-	// constant message.
+	// Part is the component that logged the event, such as "membership". What is the constant log
+	// message.
 	Part, What string
-	// Facts are the key/value pairs of the line. The map is shared and must not be changed.
+	// Facts are the key/value fields of the line. The map is shared and must not be modified.
 	Facts map[string]string
 }
 
 // Log keeps the latest events. It is safe for concurrent use.
 type Log struct {
-	mu      sync.Mutex // guards the fields below
-	kept    []Event    // by ascending number
-	last    uint64
-	changed chan struct{} // closed at the next event
+	mu      sync.Mutex    // guards the fields below
+	kept    []Event       // oldest first
+	last    uint64        // number of the latest event
+	changed chan struct{} // closed and replaced when an event is added
 }
 
-// New returns a log without events.
+// New returns an empty Log.
 func New() *Log { return &Log{changed: make(chan struct{})} }
 
-// After returns the events with numbers above number that are still kept, in ascending order.
-// changed is closed at the next event. The caller owns the slice.
+// After returns the retained events whose numbers are greater than number, oldest first. The caller
+// owns the slice. changed is closed when the next event is added.
 func (l *Log) After(number uint64) (events []Event, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,26 +51,27 @@ func (l *Log) After(number uint64) (events []Event, changed <-chan struct{}) {
 	return slices.Clone(l.kept[i:]), l.changed
 }
 
-// hiddenFacts are facts that may reveal something about the machine.
-var hiddenFacts = []string{"file", "path", "directory", "stack", "seeds"}
+// hiddenFields are omitted from events, because they may reveal details of the machine.
+var hiddenFields = []string{"file", "path", "directory", "stack", "seeds"}
 
-// debugEvents are the messages at level debug that are events.
+// debugEvents are the debug messages that are recorded as info events.
 var debugEvents = []string{"pull is complete"}
 
-// Add adds a line of the log as an event, and drops the oldest one if there are too many. Lines below
-// level info are no events, but for a few. facts are pairs as for hclog.
-func (l *Log) Add(part string, level hclog.Level, what string, facts ...[]any) {
-	if level == hclog.Debug && slices.Contains(debugEvents, what) {
+// Add records a log line as an event, dropping the oldest event if the Log is full. Lines below
+// level info are ignored, except for debugEvents. Each element of fields is a list of alternating
+// keys and values, as in hclog.
+func (l *Log) Add(part string, level hclog.Level, message string, fields ...[]any) {
+	if level == hclog.Debug && slices.Contains(debugEvents, message) {
 		level = hclog.Info
 	}
 	if level < hclog.Info || level > hclog.Error {
 		return
 	}
-	e := Event{Time: time.Now(), Level: level.String(), Part: part, What: what, Facts: make(map[string]string)}
-	for _, pairs := range facts {
+	e := Event{Time: time.Now(), Level: level.String(), Part: part, What: message, Facts: make(map[string]string)}
+	for _, pairs := range fields {
 		for i := 0; i+1 < len(pairs); i += 2 {
 			name := fmt.Sprint(pairs[i])
-			if !slices.Contains(hiddenFacts, name) && (name != "error" || part != "disk") {
+			if !slices.Contains(hiddenFields, name) && (name != "error" || part != "disk") {
 				e.Facts[name] = fmt.Sprint(pairs[i+1])
 			}
 		}

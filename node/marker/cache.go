@@ -8,37 +8,37 @@ import (
 )
 
 const (
-	// settledAfter is how long the gaps of an origin must not change before they count as
-	// permanent. A write that was lost on its way arrives within seconds, unless the only node that
-	// has it is away.
+	// settledAfter is how long the gaps of an origin must stay unchanged before they count as
+	// permanent. A write that was lost in transit arrives within seconds, unless the only node that
+	// has it is down.
 	settledAfter = time.Minute
-	// cacheSize is how many markers a Cache has.
+	// cacheSize is the number of markers in a Cache.
 	cacheSize = 16
 )
 
-// Cache writes and reads markers, and keeps the last ones. Watches that keep up all get the same
-// marker, and when a node fails, all its watches go on at other nodes from one of a few markers.
-// The zero Cache is ready to use. Safe for concurrent use.
+// Cache encodes and parses markers, and remembers the most recent ones. A small cache is enough
+// because all up-to-date watches share one marker, and the watches of a failed node resume from
+// only a few different markers. The zero Cache is ready to use. It is safe for concurrent use.
 type Cache struct {
-	mu      sync.Mutex // guards the fields below; other callers wait while a marker is written
+	mu      sync.Mutex // guards the fields below; held while a marker is encoded
 	entries [cacheSize]cacheEntry
 	next    int
-	// settled was delivered at least settledAfter ago. settling replaces it when it is as old; it
-	// was delivered at rotatedAt.
+	// settled is a delivered set that is at least settledAfter old. settling is the set that was
+	// delivered at rotatedAt, and replaces settled once it has reached that age.
 	settled, settling *seen.Set
 	rotatedAt         time.Time
 }
 
-// cacheEntry is a marker and its text. If this node wrote it, hash is that of the seen set.
+// cacheEntry is a marker and its text.
 type cacheEntry struct {
 	text    string
 	marker  *Marker
-	written bool
-	hash    uint64
+	written bool   // the marker was encoded by Text, not parsed
+	hash    uint64 // hash of the seen set; valid only if written is set
 }
 
-// Text returns the marker of the writes that were delivered. The cache keeps the set, which must
-// not be changed any more.
+// Text returns the marker for a set of delivered writes. The cache retains the set, so the caller
+// must not modify it afterwards.
 func (c *Cache) Text(delivered *seen.Set) string {
 	hash := delivered.Hash()
 	c.mu.Lock()
@@ -53,7 +53,7 @@ func (c *Cache) Text(delivered *seen.Set) string {
 	return text
 }
 
-// Parse is like the function Parse, but parses a marker that many clients send only once.
+// Parse is like the function Parse, but caches the result.
 func (c *Cache) Parse(text string) (*Marker, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,12 +69,14 @@ func (c *Cache) Parse(text string) (*Marker, error) {
 	return m, err
 }
 
-// addEntry replaces the oldest entry. The caller holds c.mu.
+// addEntry replaces the oldest entry. The caller must hold c.mu.
 func (c *Cache) addEntry(e cacheEntry) {
 	c.entries[c.next] = e
 	c.next = (c.next + 1) % cacheSize
 }
 
+// formatMarker returns the whole form if it fits in MaxLength, and otherwise the folded form. The
+// caller must hold c.mu.
 func (c *Cache) formatMarker(delivered *seen.Set) string {
 	origins := 0
 	for range delivered.All() {
@@ -83,7 +85,7 @@ func (c *Cache) formatMarker(delivered *seen.Set) string {
 	if origins == 0 {
 		return Beginning
 	}
-	if origins <= MaxLength/13 { // each has at least 10 bytes, which are 13 characters
+	if origins <= MaxLength/13 { // an origin takes at least 10 bytes, or 13 characters
 		if text := formatWhole(delivered); len(text) <= MaxLength {
 			return text
 		}
@@ -91,13 +93,14 @@ func (c *Cache) formatMarker(delivered *seen.Set) string {
 	if text := formatFolded(delivered, c.unsettledOrigins(delivered)); len(text) <= MaxLength {
 		return text
 	}
-	// So many writes are on their way that a client may have to begin again from this marker.
+	// The unsettled origins do not fit. Without them the marker may not be decodable, in which case
+	// the watch restarts from the beginning.
 	return formatFolded(delivered, new(seen.Set))
 }
 
-// unsettledOrigins returns the part of delivered with the origins whose gaps may still be filled. A
-// node that has filled some of them could not tell from a folded marker which ones the client
-// lacks.
+// unsettledOrigins returns the subset of delivered for the origins whose gaps may still be filled.
+// The folded table cannot represent them, because a node that has since filled some gaps could not
+// determine which of those writes the client is missing.
 func (c *Cache) unsettledOrigins(delivered *seen.Set) *seen.Set {
 	now := time.Now()
 	switch {
@@ -113,7 +116,7 @@ func (c *Cache) unsettledOrigins(delivered *seen.Set) *seen.Set {
 	unsettled := new(seen.Set)
 	for origin := range delivered.Gapped() {
 		if !delivered.Agrees(c.settled, origin) {
-			_ = unsettled.ParseCounters(origin, delivered.Counters(origin)) // it reads what Counters writes
+			_ = unsettled.ParseCounters(origin, delivered.Counters(origin)) // cannot fail on the output of Counters
 		}
 	}
 	return unsettled

@@ -3,9 +3,9 @@
 // seen set; see package seen.
 //
 // A marker travels in an HTTP header, which proxies limit to 8 KiB, but a seen set grows with every
-// process that has ever written. There are therefore two forms. The whole form contains the set
-// itself and is used as long as it fits. The folded form has the same length for any number of
-// origins, and a node can decode it only with the help of its own seen set. This works because a
+// process (origin) that has ever written. There are therefore two forms. The whole form contains
+// the set itself and is used as long as it fits. The folded form has the same length for any number
+// of origins, and a node can decode it only with the help of its own seen set. This works because a
 // node that is not behind has seen everything that was delivered, and because the two sets differ
 // in only a few origins.
 //
@@ -25,7 +25,7 @@
 //
 // The node then truncates each origin of its own set at the marker's last counter. Gaps below that
 // counter are the same in both sets, except for writes that were in flight. To cover those, the
-// marker includes in full the few origins whose gaps changed recently.
+// marker includes in full the few "unsettled" origins, whose gaps changed recently.
 //
 // # Invariants
 //

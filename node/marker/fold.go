@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// cells is the size of a table. Each origin is in as many cells as there are hashes, one in
-	// each part of the table.
+	// cells is the size of a table. The table has one partition per hash, and each origin maps to
+	// one cell in each partition.
 	cells        = 256
 	hashes       = 4
 	cellsPerHash = cells / hashes
@@ -16,20 +16,20 @@ const (
 	foldBytes = 8 + 8*cells
 )
 
-// foldedSet is a seen set, without the origins that the marker has in full. Only a node that has
-// seen all of it can read it.
+// foldedSet is a fixed-size digest of a seen set, excluding the unsettled origins. Only a node that
+// has seen every write in the set can decode it.
 type foldedSet struct {
-	hash uint64 // the Checksum of the set with all of its origins
+	hash uint64 // Checksum of the complete set, including unsettled origins
 	sums table
 }
 
-// table is an invertible Bloom lookup table, see the documentation of the package.
+// table is an invertible Bloom lookup table. See the package documentation.
 type table [cells]uint64
 
-// originCells is an origin with its last counter, and its cells in a table.
+// originCells holds an origin, its last counter and its position in a table.
 type originCells struct {
 	origin, last uint64
-	isReduced    bool   // last is lower than in the set of this node
+	isReduced    bool   // peeling has lowered last below this node's own counter
 	weight       uint64 // odd, so that it has an inverse modulo 2^64
 	cells        [hashes]uint8
 }
@@ -43,13 +43,15 @@ func newOriginCells(origin, last uint64) originCells {
 	return o
 }
 
-// addCounter adds n to the last counter of o in the table, modulo 2^64: -n subtracts n.
+// addCounter adds n to the counter of o in the table. Arithmetic is modulo 2^64, so passing -n
+// subtracts n.
 func (t *table) addCounter(o originCells, n uint64) {
 	for _, i := range o.cells {
 		t[i] += n * o.weight
 	}
 }
 
+// foldSeen folds the origins of set that do not occur in without.
 func foldSeen(set, without *seen.Set) *foldedSet {
 	f := &foldedSet{hash: set.Checksum()}
 	for origin, last := range set.All() {
@@ -60,11 +62,12 @@ func foldSeen(set, without *seen.Set) *foldedSet {
 	return f
 }
 
-// recoverSeen returns the set of which f was made, where unsettled has the origins that are not in
-// f. It returns nil if the set is not a part of known, or differs from it in too many origins.
+// recoverSeen reconstructs the folded set from this node's seen set, known, and the marker's
+// unsettled origins. It returns nil if the folded set is not a subset of known, or differs from it
+// in too many origins.
 func (f *foldedSet) recoverSeen(known, unsettled *seen.Set) *seen.Set {
 	var origins []originCells
-	var surplus table // of known
+	var surplus table // known minus the folded set
 	for origin, last := range known.All() {
 		if unsettled.Last(origin) == 0 {
 			o := newOriginCells(origin, last)
@@ -94,16 +97,17 @@ func (f *foldedSet) recoverSeen(known, unsettled *seen.Set) *seen.Set {
 	return set
 }
 
-// peelOrigins reduces the last counters of origins by their surplus in t, until t is empty. It
-// reports whether that worked. A table can hold at most as many origins as it has cells, so it ends
-// after as many rounds, whatever t has.
+// peelOrigins repeatedly finds a cell of t that has a single contributor, and subtracts that
+// surplus from the origin's last counter and from t. It reports whether t became empty. A table
+// cannot resolve more origins than it has cells, so the number of rounds is capped at cells, which
+// bounds the work for a forged marker.
 func (t *table) peelOrigins(origins []originCells) bool {
 	found := true
 	for round := 0; found && round < cells && *t != (table{}); round++ {
 		found = false
 		for i := range origins {
 			o := &origins[i]
-			inverse := uint64(0) // of the weight, computed when it is needed
+			inverse := uint64(0) // inverse of the weight, computed lazily
 			for _, cell := range o.cells {
 				if t[cell] == 0 {
 					continue
@@ -111,7 +115,7 @@ func (t *table) peelOrigins(origins []originCells) bool {
 				if inverse == 0 {
 					inverse = invertOdd(o.weight)
 				}
-				// If the cell has other origins, too, n is a random number of 64 bits.
+				// If other origins also contribute to the cell, n is a random 64-bit number.
 				if n := t[cell] * inverse; n <= o.last {
 					t.addCounter(*o, -n)
 					o.last -= n
@@ -124,8 +128,8 @@ func (t *table) peelOrigins(origins []originCells) bool {
 	return *t == table{}
 }
 
-// invertOdd returns the inverse of an odd x modulo 2^64 by Newton's method. Each step doubles the
-// number of correct bits, and x has three correct bits of its own inverse.
+// invertOdd returns the inverse of an odd x modulo 2^64, using Newton's method. x is its own
+// inverse in the lowest three bits, and each step doubles the number of correct bits.
 func invertOdd(x uint64) uint64 {
 	y := x
 	for range 5 {
@@ -151,7 +155,8 @@ func (f *foldedSet) appendTo(b []byte) []byte {
 	return b
 }
 
-// decodeFold returns the foldedSet at the beginning of b, nil if b is too short, and the rest of b.
+// decodeFold decodes the foldedSet at the start of b and returns the remaining bytes. The set is
+// nil if b is too short.
 func decodeFold(b []byte) (*foldedSet, []byte) {
 	if len(b) < foldBytes {
 		return nil, b

@@ -13,27 +13,28 @@ import (
 )
 
 const (
-	// Beginning is the marker of a client that has got nothing yet.
+	// Beginning is the marker of a client that has received nothing yet.
 	Beginning = "0"
-	// MaxLength is the length of the longest marker. With the name of its header it fits into 8
-	// KiB, the limit of nginx and others for a header line.
+	// MaxLength is the maximum length of a marker. Together with the header name, it fits in the 8
+	// KiB that nginx and other proxies allow for a header line.
 	MaxLength = 8000
-	// folded is the beginning of the folded form. No marker in the whole form has a dot. "3." is
-	// reserved for clusters in which no node has all keys.
-	folded = "2."
+	// foldedPrefix starts the folded form. The whole form never contains a dot. "3." is reserved
+	// for clusters in which no node has all keys.
+	foldedPrefix = "2."
 )
 
-// ErrInvalid is returned by Parse for text that is no marker, or only a part of one.
+// ErrInvalid is returned by Parse for a malformed or truncated marker.
 var ErrInvalid = errors.New("not a marker")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Marker stands for the writes that were delivered to a client. Safe for concurrent use.
+// Marker is a parsed marker, which represents the writes that were delivered to a client. It is
+// safe for concurrent use.
 type Marker struct {
-	// unsettled has some of the origins, fold all others.
+	// unsettled and fold are the two parts of the folded form. Each origin is in one of them.
 	unsettled *seen.Set
 	fold      *foldedSet
-	// delivered is the whole set; nil in the folded form until it was recovered.
+	// delivered is the complete set. For the folded form, it is nil until it has been recovered.
 	delivered atomic.Pointer[seen.Set]
 }
 
@@ -43,20 +44,22 @@ func newMarker(delivered *seen.Set) *Marker {
 	return m
 }
 
-// Parse reads a marker from its text. A marker in a form of a later release counts as Beginning, so
-// that the client gets everything again.
+// Parse parses a marker. A marker in the format of a future release is treated as Beginning, so
+// that the client receives everything again.
 func Parse(text string) (*Marker, error) {
-	if text == Beginning || isOfLaterForm(text) {
+	if text == Beginning || isFutureFormat(text) {
 		return newMarker(new(seen.Set)), nil
 	}
-	text, isFolded := strings.CutPrefix(text, folded)
+	text, isFolded := strings.CutPrefix(text, foldedPrefix)
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(b) <= 4 || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
 		return nil, ErrInvalid
 	}
 	var f *foldedSet
-	if b = b[4:]; isFolded {
-		if f, b = decodeFold(b); f == nil {
+	b = b[4:]
+	if isFolded {
+		f, b = decodeFold(b)
+		if f == nil {
 			return nil, ErrInvalid
 		}
 	}
@@ -70,40 +73,43 @@ func Parse(text string) (*Marker, error) {
 	return newMarker(set), nil
 }
 
-// isOfLaterForm reports whether text begins with a number above 2 and a dot.
-func isOfLaterForm(text string) bool {
+// isFutureFormat reports whether text starts with a number above 2 and a dot.
+func isFutureFormat(text string) bool {
 	form, _, found := strings.Cut(text, ".")
 	number, err := strconv.ParseUint(form, 10, 32)
 	return found && err == nil && number > 2
 }
 
-// Told returns the writes that were delivered, for a node that has seen those in known. It returns
-// nil if they cannot be recovered: the node has not seen all of them yet, or too many others since.
-// Neither set may be changed.
+// Told returns the set of delivered writes. known is this node's seen set. Told returns nil if a
+// folded marker cannot be decoded, because the node has not seen all delivered writes yet or too
+// many origins have written since. The result is shared and must not be modified, and known must
+// not be modified during the call.
 func (m *Marker) Told(known *seen.Set) *seen.Set {
 	delivered := m.delivered.Load()
 	if delivered == nil {
-		if delivered = m.fold.recoverSeen(known, m.unsettled); delivered != nil {
+		delivered = m.fold.recoverSeen(known, m.unsettled)
+		if delivered != nil {
 			m.delivered.Store(delivered)
 		}
 	}
 	return delivered
 }
 
-// formatWhole returns the whole form: the base64 of a CRC-32C and the set.
+// formatWhole returns the whole form, which is a CRC-32C followed by the set, in base64.
 func formatWhole(delivered *seen.Set) string {
 	b, _ := delivered.AppendBinary(make([]byte, 4)) // the error is always nil
 	return encodeText(b)
 }
 
-// formatFolded returns the folded form. unsettled, a part of delivered, is in it as it is.
+// formatFolded returns the folded form. unsettled must be a subset of delivered, and is included in
+// full.
 func formatFolded(delivered, unsettled *seen.Set) string {
 	b := foldSeen(delivered, unsettled).appendTo(make([]byte, 4))
 	b, _ = unsettled.AppendBinary(b) // the error is always nil
-	return folded + encodeText(b)
+	return foldedPrefix + encodeText(b)
 }
 
-// encodeText puts the checksum of b[4:] into the first four bytes, and returns b as text.
+// encodeText stores the checksum of b[4:] in the first four bytes of b, and returns b in base64.
 func encodeText(b []byte) string {
 	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
 	return base64.RawURLEncoding.EncodeToString(b)

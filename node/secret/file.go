@@ -11,24 +11,26 @@ import (
 	"github.com/protocol7/snakes/node/textfile"
 )
 
-// Read returns the secrets in the file at path. The error says what is wrong with the file, and
-// which command corrects it if there is one. It contains nothing from the file.
+// Read returns the secrets in the file at path. An error describes the problem and, if possible,
+// the command that fixes it. Errors never include the file's content.
 func Read(path string) (Set, error) {
 	return readValid(path, func([]byte, Set) error { return nil })
 }
 
-// Reread is [Read] for a running node that has the secrets in current. It rejects a line that
-// consists of one of these and another secret without a line end between them. Unless the node is
-// alone, Reread also rejects a file without any secret of current, since no other node could
-// connect to this one.
+// Reread is like [Read], for a running node that uses the secrets in current. It also rejects a
+// line in which a current secret and another secret are joined without a newline. Unless the node
+// is alone, it rejects a file that contains none of the current secrets, because no other node
+// could then connect to this one.
 func Reread(path string, current Set, alone bool) (Set, error) {
 	return readValid(path, func(text []byte, set Set) error {
 		if number := current.findJoined(text, set); number > 0 {
-			return fmt.Errorf("line %d contains a current secret followed by another secret; put each secret on its own line", number)
+			return fmt.Errorf(
+				"line %d contains a current secret followed by another secret; put each secret on its own line", number)
 		}
 		if !alone && !slices.ContainsFunc(set.all(), current.contains) {
 			return errors.New("it contains none of the current secrets, so no other node could connect to this node; " +
-				"add the new secret alongside the old secret first or, if all other nodes have only the new secret, restart this node")
+				"add the new secret alongside the old secret first or, if all other nodes have only the new secret, " +
+				"restart this node")
 		}
 		return nil
 	})
@@ -50,19 +52,19 @@ func readValid(path string, validate func(text []byte, set Set) error) (Set, err
 	return set, nil
 }
 
-// MaxFile is the size in bytes of the largest file that [ReadFile] reads.
+// MaxFile is the maximum size in bytes of a file that [ReadFile] accepts.
 const MaxFile = 256 << 10
 
-// ReadFile returns the content of a file with secrets of any kind, which only its owner may be able
-// to read. If other users can, the error has the command that corrects this. Files of more than
-// MaxFile bytes are errors, too.
+// ReadFile reads a file that contains credentials, such as secrets or tokens. It rejects a file
+// that users other than its owner can access, with an error that includes the command to fix that.
+// It also rejects files larger than MaxFile.
 func ReadFile(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	info, err := file.Stat() // of the open file, since another one may have its name by now
+	info, err := file.Stat() // check the open file, because path may have been replaced since
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +72,8 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
 	if problem := accessProblem(info); problem != "" {
-		return nil, fmt.Errorf("%s %s; run: chmod 600 %s (if that is not possible, mount it with mode 0400 or use a copy: install -m 600 %s COPY)", path, problem, path, path)
+		return nil, fmt.Errorf("%s %s; run: chmod 600 %s (if that is not possible, "+
+			"mount it with mode 0400 or use a copy: install -m 600 %s COPY)", path, problem, path, path)
 	}
 	text, err := io.ReadAll(io.LimitReader(file, MaxFile+1))
 	if err == nil && len(text) > MaxFile {
@@ -79,11 +82,11 @@ func ReadFile(path string) ([]byte, error) {
 	return text, err
 }
 
-// Create writes a new secret to a new file at path, see [CreateFile].
+// Create generates a secret and writes it to a new file at path. See [CreateFile].
 func Create(path string) error { return CreateFile(path, Generate()+"\n") }
 
-// CreateFile writes text to a new file at path that only its owner can read. It never overwrites: if
-// path exists, the error matches [fs.ErrExist].
+// CreateFile writes text to a new file at path that only its owner can read. It never overwrites:
+// if path exists, the error matches [fs.ErrExist].
 func CreateFile(path, text string) (err error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -103,8 +106,8 @@ func Add(path string) error {
 	return rewrite(path, func(lines [][]byte) ([][]byte, error) { return append(lines, []byte(Generate())), nil })
 }
 
-// UseLast makes the last secret in the file at path the first, which nodes use. It fails if there
-// is no other one.
+// UseLast moves the last secret in the file at path to the first line, which makes it the active
+// secret. It fails if the file has only one secret.
 func UseLast(path string) error {
 	return rewrite(path, func(lines [][]byte) ([][]byte, error) {
 		last := len(lines) - 1
@@ -115,19 +118,19 @@ func UseLast(path string) error {
 	})
 }
 
-// KeepFirst removes all secrets but the first, which nodes use, from the file at path.
+// KeepFirst removes all secrets except the active one from the file at path.
 func KeepFirst(path string) error {
 	return rewrite(path, func(lines [][]byte) ([][]byte, error) { return lines[:1], nil })
 }
 
-// rewrite changes the lines of the file at path, which has one at least. It does not change a file
-// that [Read] rejects.
+// rewrite replaces the lines of the file at path with the result of change, which receives at least
+// one line. It does not modify a file that [Read] rejects.
 //
-// It writes in place, which keeps the owner and the mode: a new file would belong to the user of
-// this process, and a node that runs as another one could not read it.
+// It writes in place to preserve the owner and the mode. A new file would belong to the current
+// user, and a node that runs as a different user could not read it.
 func rewrite(path string, change func(lines [][]byte) ([][]byte, error)) error {
 	var text []byte
-	if _, err := readValid(path, func(saved []byte, _ Set) error {
+	edit := func(saved []byte, _ Set) error {
 		var lines [][]byte
 		for _, line := range textfile.Lines(saved) {
 			lines = append(lines, line)
@@ -135,7 +138,8 @@ func rewrite(path string, change func(lines [][]byte) ([][]byte, error)) error {
 		lines, err := change(lines)
 		text = append(bytes.Join(lines, []byte("\n")), '\n')
 		return err
-	}); err != nil {
+	}
+	if _, err := readValid(path, edit); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -149,7 +153,8 @@ func rewrite(path string, change func(lines [][]byte) ([][]byte, error)) error {
 }
 
 // EditFile replaces the content of a file that [ReadFile] accepts with the result of change, unless
-// that fails. The file keeps its owner and mode. On Unix, concurrent calls take turns.
+// change fails. The file keeps its owner and mode. On Unix, concurrent calls are serialized with a
+// file lock.
 func EditFile(path string, change func(text []byte) ([]byte, error)) (err error) {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -163,14 +168,15 @@ func EditFile(path string, change func(text []byte) ([]byte, error)) (err error)
 	if err != nil {
 		return err
 	}
-	if text, err = change(text); err != nil {
+	text, err = change(text)
+	if err != nil {
 		return err
 	}
 	return overwrite(file, text)
 }
 
-// overwrite replaces the content of a file that has just been opened. It truncates the file last, so
-// that a node never finds it empty.
+// overwrite replaces the content of a newly opened file. It truncates the file only after writing,
+// so that a node never reads an empty file.
 func overwrite(file *os.File, text []byte) error {
 	if _, err := file.Write(text); err != nil {
 		return err

@@ -13,9 +13,9 @@ import (
 // lock waits for an exclusive lock on file, which lasts until the file is closed.
 func lock(file *os.File) error { return unix.Flock(int(file.Fd()), unix.LOCK_EX) }
 
-// accessProblem says which users other than the owner can access a file, or returns "". The group
-// may read a file of root: container platforms provide secrets in this way to processes of other
-// users, and these cannot change the mode.
+// accessProblem describes which users other than the owner can access a file, or returns "". A file
+// owned by root may be readable by its group, because container platforms provide secrets to
+// unprivileged processes that way, and those processes cannot change the mode.
 func accessProblem(info fs.FileInfo) string {
 	mode := info.Mode().Perm()
 	if owner, ok := info.Sys().(*syscall.Stat_t); ok && owner.Uid == 0 {

@@ -20,51 +20,53 @@ import (
 const Protocol = "snakes-peer/1"
 
 const (
-	lifetime    = 24 * time.Hour // for which a certificate is valid after it was made
-	renewalAge  = lifetime / 4   // at which a certificate is replaced
-	clockMargin = lifetime / 2   // for which it is valid before that, for clocks that are behind
+	lifetime    = 24 * time.Hour // how long a certificate is valid after it is issued
+	renewalAge  = lifetime / 4   // the age at which a certificate is replaced
+	clockMargin = lifetime / 2   // how far a certificate is backdated, for clocks that are behind
 )
 
 var (
-	// ErrOtherSecret is returned by the handshake with a node that uses a secret which is not
-	// accepted here, and by [Identity.Peer].
+	// ErrOtherSecret is returned by the handshake and by [Identity.Peer] if the peer uses a secret
+	// that this node does not accept.
 	ErrOtherSecret = errors.New("the peer uses a secret that this node does not accept")
-	// ErrOtherNode is returned by the handshake if another node than the expected one answers.
+	// ErrOtherNode is returned by the handshake if the peer is not the expected node.
 	ErrOtherNode = errors.New("a different node responded")
-	// ErrNoNode is returned by [Identity.Peer] if the peer has not proven to be a node.
+	// ErrNoNode is returned by the handshake and by [Identity.Peer] if the peer has not
+	// authenticated as a node.
 	ErrNoNode = errors.New("the peer did not authenticate as a node")
 )
 
-// Identity is the identity of a node in TLS with other nodes. It is safe for concurrent use.
+// Identity holds a node's credentials for mutual TLS with other nodes. It is safe for concurrent
+// use.
 type Identity struct {
 	nodeID, cluster string
 	now             func() time.Time
 	trust           atomic.Pointer[trust]
 }
 
-// trust is derived from one [Set].
+// trust holds the keys and certificates that are derived from one [Set].
 type trust struct {
-	// accepted has the authority of each secret, by the id of its key.
+	// accepted holds the certificate authority of each secret, indexed by key ID.
 	accepted map[string]*x509.CertPool
-	used     authority
-	own      atomic.Pointer[certificate] // of this node
+	used     authority                   // the authority of the active secret
+	own      atomic.Pointer[certificate] // this node's current certificate
 }
 
-// authority signs the certificates of all nodes that use one secret.
+// authority is the certificate authority for all nodes that use one secret.
 type authority struct {
 	certificate *x509.Certificate
 	key         ed25519.PrivateKey
 }
 
-// certificate is a certificate of this node. made has no monotonic time, since other nodes judge
-// the certificate by their wall clocks.
+// certificate is a certificate of this node. issued has no monotonic reading, because peers check
+// the validity against their wall clocks.
 type certificate struct {
 	tls.Certificate
-	made time.Time
+	issued time.Time
 }
 
-// NewIdentity returns the identity of the node with this id in the cluster with this name. secrets
-// must not be zero. now returns the time; nil means time.Now.
+// NewIdentity returns the identity of node nodeID in the named cluster. secrets must not be empty.
+// If now is nil, time.Now is used.
 func NewIdentity(secrets Set, cluster, nodeID string, now func() time.Time) (*Identity, error) {
 	if now == nil {
 		now = time.Now
@@ -73,8 +75,8 @@ func NewIdentity(secrets Set, cluster, nodeID string, now func() time.Time) (*Id
 	return i, i.Use(secrets)
 }
 
-// Use replaces the secrets of i. Connections stay open, but see [Identity.Peer]. After an error i
-// is unchanged.
+// Use replaces the secrets of i. Existing connections stay open, but [Identity.Peer] rejects those
+// that depend on a removed secret. On error, i is unchanged.
 func (i *Identity) Use(secrets Set) error {
 	if secrets.IsZero() {
 		return errors.New("no secret")
@@ -113,9 +115,12 @@ func newAuthority(secret pseudorandomKey, cluster string) (authority, error) {
 		Subject:      pkix.Name{CommonName: "snakes cluster " + cluster},
 		SubjectKeyId: id[:20],
 		NotBefore:    time.Unix(0, 0),
-		NotAfter:     time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC), // does not expire, RFC 5280
-		IsCA:         true, BasicConstraintsValid: true, MaxPathLenZero: true,
-		KeyUsage: x509.KeyUsageCertSign,
+		// RFC 5280 defines this date to mean that the certificate does not expire.
+		NotAfter:              time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		MaxPathLenZero:        true,
+		KeyUsage:              x509.KeyUsageCertSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
@@ -132,7 +137,8 @@ func (a authority) newCertificate(nodeID string, now time.Time) (*certificate, e
 		return nil, err
 	}
 	template := &x509.Certificate{
-		NotBefore: now.Add(-clockMargin), NotAfter: now.Add(lifetime),
+		NotBefore:   now.Add(-clockMargin),
+		NotAfter:    now.Add(lifetime),
 		URIs:        []*url.URL{{Scheme: "snakes", Opaque: "node:" + nodeID}},
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
@@ -144,11 +150,11 @@ func (a authority) newCertificate(nodeID string, now time.Time) (*certificate, e
 	return &certificate{tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, now.Round(0)}, nil
 }
 
-// currentCertificate returns the certificate of this node. It makes a new one if the last is old,
-// or if the clock was set back to before it. Two simultaneous calls may each make one; both are
-// valid.
+// currentCertificate returns this node's certificate. It issues a new one if the clock has moved by
+// renewalAge or more in either direction since the last one was issued. Concurrent calls may each
+// issue a certificate, all of which are valid.
 func (t *trust) currentCertificate(nodeID string, now time.Time) (*tls.Certificate, error) {
-	if c := t.own.Load(); c != nil && now.Sub(c.made).Abs() < renewalAge {
+	if c := t.own.Load(); c != nil && now.Sub(c.issued).Abs() < renewalAge {
 		return &c.Certificate, nil
 	}
 	c, err := t.used.newCertificate(nodeID, now)
@@ -159,8 +165,8 @@ func (t *trust) currentCertificate(nodeID string, now time.Time) (*tls.Certifica
 	return &c.Certificate, nil
 }
 
-// Server returns the TLS configuration for accepting other nodes. It serves all connections, and
-// [Identity.Use] applies to it.
+// Server returns the TLS configuration for accepting connections from other nodes. It can be shared
+// by all connections, and reflects later calls to [Identity.Use].
 func (i *Identity) Server() *tls.Config {
 	c := i.baseConfig(func(string) error { return nil })
 	c.ClientAuth = tls.RequireAnyClientCert // VerifyConnection verifies it
@@ -186,12 +192,13 @@ func (i *Identity) Client(nodeID string) *tls.Config {
 	return c
 }
 
-// baseConfig returns what both sides have in common. checkPeer returns an error to reject the peer.
+// baseConfig returns the settings that the client and the server share. checkPeer is called with
+// the verified node ID, and returns an error to reject the peer.
 func (i *Identity) baseConfig(checkPeer func(nodeID string) error) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		NextProtos: []string{Protocol},
-		// With a ticket, a node could return after its secret is no longer accepted.
+		// A session ticket would let a node reconnect after its secret has been removed.
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			id, err := i.verifyPeer(state)
@@ -215,7 +222,9 @@ func (i *Identity) verifyPeer(state tls.ConnectionState) (string, error) {
 	}
 	// Only the authority that the certificate names may have signed it. Peer relies on that.
 	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: authority, CurrentTime: i.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		Roots:       authority,
+		CurrentTime: i.now(),
+		KeyUsages:   []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	})
 	if expired, ok := errors.AsType[x509.CertificateInvalidError](err); ok && expired.Reason == x509.Expired {
 		return "", fmt.Errorf("the clocks of the two nodes are hours apart, or one of them has stopped: %w", err)
@@ -236,12 +245,14 @@ func parseNodeID(leaf *x509.Certificate) (string, error) {
 	return "", ErrNoNode
 }
 
-// Peer returns the node id of the peer of a connection that was made with the configuration from
-// [Identity.Server] or [Identity.Client]. state is nil for a connection without TLS. The error is
-// [ErrNoNode] for any other connection, and [ErrOtherSecret] if the secret of the peer is no longer
-// accepted.
+// Peer returns the node ID of the peer on a connection that was established with [Identity.Server]
+// or [Identity.Client]. state is nil for a connection without TLS. Peer returns [ErrNoNode] for any
+// other connection, and [ErrOtherSecret] if the peer's secret is no longer accepted.
 func (i *Identity) Peer(state *tls.ConnectionState) (string, error) {
-	if state == nil || !state.HandshakeComplete || state.NegotiatedProtocol != Protocol || len(state.PeerCertificates) != 1 {
+	if state == nil || !state.HandshakeComplete {
+		return "", ErrNoNode
+	}
+	if state.NegotiatedProtocol != Protocol || len(state.PeerCertificates) != 1 {
 		return "", ErrNoNode
 	}
 	leaf := state.PeerCertificates[0] // verified by verifyPeer

@@ -13,23 +13,24 @@ import (
 	"github.com/protocol7/snakes/node/textfile"
 )
 
+// Limits and sizes of secrets and keys.
 const (
-	MinBytes   = 16   // length of the shortest secret
-	MaxBytes   = 1024 // length of the longest secret
-	MaxSecrets = 16   // how many secrets a file may have
-	KeyBytes   = 32   // length of a key for gossip
+	MinBytes   = 16   // minimum length of a secret
+	MaxBytes   = 1024 // maximum length of a secret
+	MaxSecrets = 16   // maximum number of secrets in a file
+	KeyBytes   = 32   // length of a gossip key
 
-	maxSetBytes = MaxSecrets * (MaxBytes + 64) // size of the largest file with secrets
+	maxSetBytes = MaxSecrets * (MaxBytes + 64) // maximum size of a secret file
 )
 
 // salt separates these keys from those that other programs derive from the same secret.
 var salt = []byte("snakes 1")
 
-// Set is a list of accepted secrets, of which the first is used. The zero value has none. A Set is
-// immutable. fmt prints only how many secrets it has.
+// Set is an immutable list of accepted secrets, the first of which is the active one. The zero
+// value is empty. Formatting a Set with fmt prints only the number of secrets.
 type Set struct {
-	// secrets returns the secrets. It is a function because fmt prints the content of all other
-	// types: it does not call String for values in unexported fields.
+	// secrets is a function so that fmt cannot print the keys. For a Set in an unexported field,
+	// fmt does not call String, and would print the content of any other type.
 	secrets func() []pseudorandomKey
 	doubts  []string // see Doubts
 }
@@ -37,11 +38,11 @@ type Set struct {
 // pseudorandomKey is the key that HKDF has extracted from a secret. The secret itself is not kept.
 type pseudorandomKey string
 
-// ErrNone is wrapped by the error for a file without any line: a program may be about to write it.
+// ErrNone is wrapped by the error for an empty file, which another process may be about to write.
 var ErrNone = errors.New("it contains no secret")
 
-// Parse returns the secrets in text, one on each line. Any encoding that package textfile knows is
-// accepted. Empty and repeated lines are ignored. The error has the number of the invalid line but
+// Parse returns the secrets in text, one per line, in any encoding that package textfile supports.
+// Empty and duplicate lines are ignored. An error includes the number of the invalid line, but
 // never its text.
 func Parse(text []byte) (Set, error) {
 	text = textfile.Normalize(text)
@@ -70,37 +71,47 @@ func Parse(text []byte) (Set, error) {
 	return Set{func() []pseudorandomKey { return secrets }, findDoubts(text)}, nil
 }
 
-// findDoubts returns warnings about lines that are valid secrets but probably a mistake.
+// findDoubts returns warnings about lines that are valid secrets but probably unintended: quoted
+// lines, and a first line that looks like a heading.
 func findDoubts(text []byte) (doubts []string) {
-	title, isLikely := 0, false // the number of the first line, and whether it looks like a title
+	firstLine := 0
+	isHeading := false // the first line looks like a heading
 	for number, line := range textfile.Lines(text) {
 		if textfile.Unquote(string(line)) != string(line) {
-			doubts = append(doubts, fmt.Sprintf("line %d is quoted, and the quotes are part of the secret, so the files of all nodes must include them", number))
+			doubts = append(doubts,
+				fmt.Sprintf("line %d is quoted, and the quotes are part of the secret, "+
+					"so the files of all nodes must include them", number))
 		}
 		hasSpace := bytes.ContainsRune(line, ' ')
 		switch {
-		case title == 0:
-			title, isLikely = number, hasSpace || bytes.ContainsAny(line[len(line)-1:], ":]")
-		case isLikely && !hasSpace:
-			doubts = append(doubts, fmt.Sprintf("line %d is used as the active secret; if it is a heading, remove it on all nodes", title))
-			isLikely = false // one warning is enough
+		case firstLine == 0:
+			firstLine = number
+			isHeading = hasSpace || bytes.ContainsAny(line[len(line)-1:], ":]")
+		case isHeading && !hasSpace:
+			doubts = append(doubts, fmt.Sprintf(
+				"line %d is used as the active secret; if it is a heading, remove it on all nodes", firstLine))
+			isHeading = false // warn only once
 		}
 	}
 	return doubts
 }
 
-// validateLine returns an error if line is not a valid secret. Its text continues "line 1".
+// validateLine returns an error if line is not a valid secret. The message is worded to follow
+// "line N".
 func validateLine(line []byte) error {
 	switch {
-	case line[0] == '#': // comments are easy to guess
+	case line[0] == '#': // a comment would be an easily guessed secret
 		return errors.New("looks like a comment, but secret files do not support comments")
 	case bytes.IndexByte(line, 0) >= 0:
 		return errors.New("contains a zero byte, as UTF-16 text does; save the whole file in one encoding")
 	case len(line) < MinBytes:
-		return fmt.Errorf("has %d bytes, but a secret needs at least %d random bytes; to generate one, run: snakes secret", len(line), MinBytes)
+		return fmt.Errorf(
+			"has %d bytes, but a secret needs at least %d random bytes; to generate one, run: snakes secret",
+			len(line), MinBytes)
 	case len(line) > MaxBytes:
 		return fmt.Errorf("has %d bytes, but a secret can have at most %d", len(line), MaxBytes)
-	case bytes.ContainsFunc(line, func(c rune) bool { return c < ' ' || c > '~' }): // other characters differ between encodings
+	case bytes.ContainsFunc(line, func(c rune) bool { return c < ' ' || c > '~' }):
+		// Other characters could be encoded differently on different nodes.
 		return errors.New("contains a byte that is not printable ASCII")
 	}
 	return nil
@@ -116,11 +127,11 @@ func Generate() string {
 // IsZero reports whether s has no secrets.
 func (s Set) IsZero() bool { return s.secrets == nil }
 
-// Doubts returns warnings about probable mistakes in the file, with line numbers. The secrets are
-// valid.
+// Doubts returns warnings, with line numbers, about likely errors in the file. The secrets are
+// valid regardless.
 func (s Set) Doubts() []string { return s.doubts }
 
-// Len returns how many secrets there are.
+// Len returns the number of secrets.
 func (s Set) Len() int { return len(s.all()) }
 
 // Equal reports whether s and t have the same secrets in the same order.
@@ -128,10 +139,10 @@ func (s Set) Equal(t Set) bool {
 	return slices.Equal(s.all(), t.all())
 }
 
-// String returns how many secrets there are.
+// String returns the number of secrets, without revealing them.
 func (s Set) String() string { return fmt.Sprintf("%d secrets", s.Len()) }
 
-// GoString is String, for %#v.
+// GoString is like String, for the %#v verb.
 func (s Set) GoString() string { return s.String() }
 
 func (s Set) all() []pseudorandomKey {
@@ -144,9 +155,10 @@ func (s Set) all() []pseudorandomKey {
 // contains reports whether p is a secret of s.
 func (s Set) contains(p pseudorandomKey) bool { return slices.Contains(s.all(), p) }
 
-// findJoined returns the number of the first line of text that consists of a secret of s and
-// another one, or 0. Such a line results if a secret is appended to a file that does not end with a
-// line end. next has the secrets in text: those that also have a line of their own do not count.
+// findJoined returns the number of the first line of text that is a secret of s concatenated with
+// another secret, or 0. That happens when a secret is appended to a file without a final newline.
+// next holds the secrets parsed from text. A secret that also appears on a separate line is
+// ignored.
 func (s Set) findJoined(text []byte, next Set) int {
 	isMissing := func(part []byte) bool {
 		p, err := extractKey(part)
@@ -165,8 +177,8 @@ func (s Set) findJoined(text []byte, next Set) int {
 	return 0
 }
 
-// GossipKeys returns the keys for the gossip of a cluster, in the order of the secrets. Each has
-// KeyBytes bytes. The caller owns them.
+// GossipKeys returns the gossip encryption keys for a cluster, in the order of the secrets. Each
+// key has KeyBytes bytes. The caller owns the result.
 func (s Set) GossipKeys(cluster string) ([][]byte, error) {
 	var keys [][]byte
 	for _, secret := range s.all() {
@@ -185,7 +197,7 @@ func extractKey(secret []byte) (pseudorandomKey, error) {
 	return pseudorandomKey(key), err
 }
 
-// deriveKey returns 32 bytes for a purpose in a cluster. Neither name may contain a space.
+// deriveKey derives a 32-byte key for a purpose and a cluster. Neither name may contain a space.
 func (p pseudorandomKey) deriveKey(purpose, cluster string) ([]byte, error) {
 	return hkdf.Expand(sha256.New, []byte(p), "snakes 1 "+purpose+" "+cluster, 32)
 }
