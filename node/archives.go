@@ -14,15 +14,14 @@ import (
 )
 
 const (
-	syncCheckInterval = 250 * time.Millisecond // between two checks whether this node is synced
-	archiveRetryPause = 10 * time.Second       // before an archive is tried again after an error
-	maxArchiveRecords = 100                    // written at a time
-	maxArchiveBytes   = 1 << 20                // written at a time
+	syncCheckInterval = 250 * time.Millisecond // between checks of replication progress
+	archiveRetryPause = 10 * time.Second       // before retrying after an error
+	maxArchiveRecords = 100                    // per batch
+	maxArchiveBytes   = 1 << 20                // per batch
 )
 
-// mergeArchives merges the data that was archived and not merged yet, once this node is synced.
-// Archives are those of package disk. It returns when the other members have that data, too, or
-// when ctx ends.
+// mergeArchives waits until this node is synced, and then merges each unsettled disk.Archive into
+// the live data. It returns when the merged records are replicated or ctx is done.
 func (n *Node) mergeArchives(ctx context.Context) {
 	archives, err := n.findUnmerged()
 	for ; err != nil; archives, err = n.findUnmerged() {
@@ -41,7 +40,8 @@ func (n *Node) mergeArchives(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			n.logger.Warn("cannot merge archived data yet", "path", archive.Path, "error", err, "again_in", archiveRetryPause)
+			n.logger.Warn("cannot merge archived data yet",
+				"path", archive.Path, "error", err, "again_in", archiveRetryPause)
 			if sleep.For(ctx, archiveRetryPause) != nil {
 				return
 			}
@@ -50,7 +50,7 @@ func (n *Node) mergeArchives(ctx context.Context) {
 	n.isMerged.Store(true)
 }
 
-// findUnmerged returns the archives that are not merged yet, and sets isMerged accordingly.
+// findUnmerged returns the archives that have not been merged yet, and updates isMerged.
 func (n *Node) findUnmerged() ([]disk.Archive, error) {
 	archives, err := n.store.Archives()
 	if err != nil {
@@ -61,30 +61,31 @@ func (n *Node) findUnmerged() ([]disk.Archive, error) {
 	return archives, nil
 }
 
-// updateReasons returns a copy of archives, which are sorted from oldest to newest, with their
-// present reasons. All archives from before a removal of the node count as removed: the other
-// members have not waited for the node before they dropped tombstones, so none of its records may
-// be written again.
+// updateReasons returns a copy of archives, which must be sorted from oldest to newest, in which
+// every archive from before a removal of this node has reasonRemoved. After a removal, the other
+// members purge tombstones without waiting for this node, so rewriting any of its older records
+// could resurrect a deleted key.
 func updateReasons(archives []disk.Archive) []disk.Archive {
 	archives = slices.Clone(archives)
 	isRemoved := false
 	for i := range slices.Backward(archives) {
-		if isRemoved = isRemoved || archives[i].Reason == reasonRemoved; isRemoved {
+		isRemoved = isRemoved || archives[i].Reason == reasonRemoved
+		if isRemoved {
 			archives[i].Reason = reasonRemoved
 		}
 	}
 	return archives
 }
 
-// mergeArchive writes the records of an archive that no member has: those that are missing in the
-// seen set of this node, which is synced. If a newer value exists, the record becomes a conflicting
-// value.
+// mergeArchive writes the archived records that no member has. This node is synced, so those are
+// the records that are missing from its seen set. A record whose key has a newer value becomes a
+// conflicting value.
 //
-// The records of a removed node may be older than deletes that have no tombstone any more. So they
-// only ever become conflicting values.
+// The records of a removed node may predate deletes whose tombstones have been purged, so they
+// always become conflicting values.
 //
-// The archive is settled only when the others have all of that, see awaitCopies. So a node that is
-// restarted before waits for them again.
+// The archive is marked as settled only after awaitCopies succeeds. A node that restarts before
+// then waits for the copies again.
 func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 	var missing, damaged int
 	var batch []replication.Record
@@ -129,7 +130,9 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 	case archive.Reason != reasonRemoved:
 		n.logger.Warn("rewrote records that existed only in the archived data", fields...)
 	default:
-		n.logger.Warn("records that existed only in the archived data are kept as conflicting values; see snakes conflicts", fields...)
+		n.logger.Warn(
+			"records that existed only in the archived data are kept as conflicting values; see snakes conflicts",
+			fields...)
 	}
 	return nil
 }
@@ -146,9 +149,9 @@ func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) e
 	return nil
 }
 
-// awaitCopies returns nil once as many members have all that this node has now as a write at the
-// default level needs. The others pull it from this node, as they do with writes that they missed.
-// The error is that of ctx.
+// awaitCopies waits until everything that this node currently has is on as many members as a write
+// at the default consistency level requires. The other members pull the records as they would any
+// missed write. It returns an error only if ctx is done.
 func (n *Node) awaitCopies(ctx context.Context) error {
 	merged := n.replication.Replica.Seen()
 	for {
@@ -161,14 +164,17 @@ func (n *Node) awaitCopies(ctx context.Context) error {
 	}
 }
 
-// checkMerged returns what is left to do with data that was set aside, or nil.
+// checkMerged returns nil if all archives are merged, and otherwise an error that describes the
+// remaining work.
 func (n *Node) checkMerged() error {
 	if n.isMerged.Load() {
 		return nil
 	}
 	const what = "this node is still replicating its archived data to the other members"
 	if writes, _ := n.replication.Monitor.UnderReplicated(n.replication.Replica.Seen()); writes > 0 {
-		return fmt.Errorf("%s: %s still on too few members, and reads through other members may return 404 for those keys", what, verdict.Count(int(writes), "record is", "records are"))
+		return fmt.Errorf(
+			"%s: %s still on too few members, and reads through other members may return 404 for those keys",
+			what, verdict.Count(int(writes), "record is", "records are"))
 	}
 	return errors.New(what)
 }

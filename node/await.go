@@ -9,13 +9,14 @@ import (
 )
 
 const (
-	awaitInterval         = 500 * time.Millisecond // between two attempts
-	awaitReminderInterval = 30 * time.Second       // between two log lines about the same wait
+	awaitInterval         = 500 * time.Millisecond // between attempts
+	awaitReminderInterval = 30 * time.Second       // between log lines about the same wait
 )
 
-// awaitResource calls try until it succeeds. It waits for resources that may appear while a machine
-// starts: an address, an interface, a name server. It returns the first error if the node is not
-// run by Serve, or if mayAppear returns false. If ctx ends, it returns the error of ctx.
+// awaitResource calls try until it succeeds. It is for resources that may appear while the machine
+// boots, such as an address, an interface or a name server. It returns the error of try without
+// retrying if the node is not run by Serve or if mayAppear returns false. If ctx is done, it
+// returns ctx.Err().
 func (n *Node) awaitResource(ctx context.Context, try func() error, mayAppear func() bool) error {
 	var reminded time.Time
 	for {
@@ -26,7 +27,8 @@ func (n *Node) awaitResource(ctx context.Context, try func() error, mayAppear fu
 		if time.Since(reminded) >= awaitReminderInterval {
 			reminded = time.Now()
 			n.logger.Warn("a resource that the node needs is not available yet; waiting", "error", err)
-			n.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Waiting for a resource that is not available yet: %v", startExtension.Microseconds(), err))
+			n.notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=Waiting for a resource that is not available yet: %v",
+				startExtension.Microseconds(), err))
 		}
 		if sleep.For(ctx, awaitInterval) != nil {
 			return ctx.Err()

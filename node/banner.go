@@ -61,18 +61,24 @@ func (n *Node) printBanner() {
 // printWarnings warns of unauthenticated network access, and of an --insecure that has no effect.
 func (n *Node) printWarnings() {
 	if n.cfg.isExposed() {
-		fmt.Fprintf(n.cfg.Output, "WARNING: --insecure: any client that can connect to %s can read and write all keys.\n", n.address)
+		fmt.Fprintf(n.cfg.Output,
+			"WARNING: --insecure: any client that can connect to %s can read and write all keys.\n", n.address)
 	} else if n.cfg.Insecure {
-		fmt.Fprintf(n.cfg.Output, "NOTE: --insecure has no effect: this node listens on %s, which only this machine can reach. Add --bind 0.0.0.0 to listen on the network.\n", n.cfg.Bind)
+		fmt.Fprintf(n.cfg.Output,
+			"NOTE: --insecure has no effect: this node listens on %s, which only this machine can reach. "+
+				"Add --bind 0.0.0.0 to listen on the network.\n", n.cfg.Bind)
 	}
 	if n.cfg.isOpenToClients() && n.cfg.hasSecret() && !n.cfg.OpenToClients {
-		fmt.Fprintf(n.cfg.Output, "NOTE: the cluster secret only authenticates nodes. Any client that can connect to %s can read, write and delete all keys.\n"+
-			`  to require tokens:    (umask 077; echo "admin $(snakes secret)" > tokens.txt), then --token-file tokens.txt`+"\n"+
-			"  if that is intended:  --open-to-clients\n", n.address)
+		fmt.Fprintf(n.cfg.Output,
+			"NOTE: the cluster secret only authenticates nodes. "+
+				"Any client that can connect to %s can read, write and delete all keys.\n"+
+				`  to require tokens:    (umask 077; echo "admin $(snakes secret)" > tokens.txt), `+
+				"then --token-file tokens.txt\n"+
+				"  if that is intended:  --open-to-clients\n", n.address)
 	}
 }
 
-// sharedFlags returns the flags of this node that the next one needs, too.
+// sharedFlags returns the flags of this node that an additional node also needs.
 func (c Config) sharedFlags() (flags string) {
 	addIf := func(isNeeded bool, flag string) {
 		if isNeeded {
@@ -89,22 +95,23 @@ func (c Config) sharedFlags() (flags string) {
 	return flags
 }
 
-// describeWait returns the line of the banner about the members that the node needs before it
-// serves reads and writes at the default level, or "".
+// describeWait returns the banner line that lists the members that the node is waiting for before
+// it can serve requests at the default consistency level. It returns "" if the node is not waiting.
 func (n *Node) describeWait() string {
 	switch missing := n.missingQuorum(); {
 	case n.membership.Snapshot().Joined() && missing == nil:
 		return ""
 	case missing != nil:
-		return fmt.Sprintf("  waits for  %s, because reads and writes need %d of %d members", strings.Join(missing.Receipt.Missing, ", "), missing.Need, missing.Known)
+		return fmt.Sprintf("  waits for  %s, because reads and writes need %d of %d members",
+			strings.Join(missing.Receipt.Missing, ", "), missing.Need, missing.Known)
 	case len(n.cfg.Join) > 0:
 		return "  joining    " + strings.Join(n.cfg.Join, ",")
 	}
 	return "  joining    previously known members"
 }
 
-// missingQuorum returns which members are missing if too few are live for reads and writes. It
-// returns nil if enough are, or if the node is in no cluster.
+// missingQuorum returns an error that lists the missing members if too few are live for a quorum.
+// It returns nil if there is a quorum or the node has not joined a cluster.
 func (n *Node) missingQuorum() *replication.QuorumError {
 	s := n.membership.Snapshot()
 	e := &replication.QuorumError{Need: replication.Majority(s.Known()), Known: s.Known()}
@@ -125,13 +132,13 @@ func (n *Node) missingQuorum() *replication.QuorumError {
 }
 
 const (
-	adviceInterval = time.Second // between two checks
-	// minAdviceChecks is how many checks in a row must give the same advice. Members that start
-	// together need a moment.
+	adviceInterval = time.Second // between checks
+	// minAdviceChecks is the number of consecutive checks that must produce the same advice before
+	// it is logged. This avoids warnings while members that start together find each other.
 	minAdviceChecks = 3
 )
 
-// logAdvice logs warnings for operators who are new to clusters, until ctx ends.
+// logAdvice logs warnings about common setup problems until ctx is done.
 func (n *Node) logAdvice(ctx context.Context) {
 	logged := ""
 	last := ""
@@ -143,32 +150,37 @@ func (n *Node) logAdvice(ctx context.Context) {
 			isClockLogged = true
 		}
 		advice := n.currentAdvice()
-		if checks++; advice != last {
+		checks++
+		if advice != last {
 			last = advice
 			checks = 1
 		}
 		if checks < minAdviceChecks || advice == logged {
 			continue
 		}
-		if logged = advice; advice != "" {
+		logged = advice
+		if advice != "" {
 			n.logger.Warn(advice)
 		}
 	}
 }
 
-// currentAdvice returns what an operator should know now, or "".
+// currentAdvice returns the most important warning about the cluster's setup, or "".
 func (n *Node) currentAdvice() string {
 	if missing := n.missingQuorum(); missing != nil {
-		return fmt.Sprintf("reads and writes need %d of %d members; waiting for %s", missing.Need, missing.Known, strings.Join(missing.Receipt.Missing, ", "))
+		return fmt.Sprintf("reads and writes need %d of %d members; waiting for %s",
+			missing.Need, missing.Known, strings.Join(missing.Receipt.Missing, ", "))
 	}
 	s := n.membership.Snapshot()
 	for _, m := range s.Members {
 		if m.ID != n.id && m.Live && m.Name == shortenName(n.cfg.Name) {
-			return fmt.Sprintf("the node at %s is also named %s; restart one of the two with a different --name", m.Address, m.Name)
+			return fmt.Sprintf("the node at %s is also named %s; restart one of the two with a different --name",
+				m.Address, m.Name)
 		}
 	}
 	if s.Joined() && s.Known() == 2 {
-		return "this cluster has only two members, so reads and writes fail if either one stops; add a third member to tolerate one failure"
+		return "this cluster has only two members, so reads and writes fail if either one stops; " +
+			"add a third member to tolerate one failure"
 	}
 	return ""
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// reliesOnOwnClock reports whether there are values that expire while no program keeps this
-// machine's clock right. When all machines have been off, only their clocks tell for how long.
+// reliesOnOwnClock reports whether this node stores values with a TTL while the machine's clock is
+// not synchronised, for example by NTP. After all machines have been off, only their wall clocks
+// can tell how much time has passed.
 func (n *Node) reliesOnOwnClock() bool { return isUnsynchronised() && n.hasExpiringValues() }
 
-// hasExpiringValues reports whether this node has a value of a client with a time to live.
+// hasExpiringValues reports whether this node stores a client's value with a TTL.
 func (n *Node) hasExpiringValues() bool {
 	for key := range n.store.Ending(math.MaxInt64) {
 		if !replication.OwnKey(key) {

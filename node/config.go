@@ -33,12 +33,12 @@ const (
 	DefaultMaxValue     = 1 << 20
 	DefaultDrainTimeout = 10 * time.Second
 	DefaultTombstoneAge = replication.DefaultTombstoneAge
-	// DefaultCheckpointBytes is the same as in package disk.
+	// DefaultCheckpointBytes is the default of package disk.
 	DefaultCheckpointBytes = disk.DefaultCheckpointBytes
 )
 
-// minForgetAfter is the least [Config].ForgetAfter. A machine that crashed may take this long to
-// return.
+// minForgetAfter is the minimum [Config].ForgetAfter. A crashed machine may take this long to
+// reboot.
 const minForgetAfter = time.Minute
 
 // loopback is the default of [Config].Bind without a secret.
@@ -94,7 +94,8 @@ type Config struct {
 	Reload <-chan os.Signal
 	// Notify, if not nil, sends these sd_notify(3) messages to the process supervisor:
 	//
-	//   - "READY=1" once the node is listening and has looked for other members, even if it found none;
+	//   - "READY=1" once the node is listening and has looked for other members, even if it found
+	//     none;
 	//   - "STATUS=" with a human-readable status, whenever the status changes;
 	//   - "RELOADING=1", followed by "READY=1", for each signal on Reload;
 	//   - "STOPPING=1";
@@ -138,12 +139,12 @@ type Config struct {
 	// ForgetAfter is the time after which the other members automatically forget a failed member
 	// (see membership.Config). It must be at least a minute. Zero means never.
 	ForgetAfter time.Duration
-	// ClusterSize is the intended number of members, at least 3. New nodes then replace members that
-	// are down, and members that are down are removed while there are more than ClusterSize (see
-	// membership.Config). Zero means that every new node increases the number of members.
+	// ClusterSize is the intended number of members, at least 3. New nodes then replace members
+	// that are down, and members that are down are removed while there are more than ClusterSize
+	// (see membership.Config). Zero means that every new node increases the number of members.
 	ClusterSize int
-	// DefaultQuorum makes quorum the consistency level of the requests to this node that name none,
-	// over both HTTP and the Redis protocol.
+	// DefaultQuorum makes quorum the consistency level of requests to this node that do not specify
+	// one, over both HTTP and the Redis protocol.
 	DefaultQuorum bool
 	// ConflictAge is the retention time for conflicting values that this node detects. Zero means
 	// 30 days.
@@ -153,8 +154,8 @@ type Config struct {
 	// resurrect a deleted key.
 	TombstoneAge time.Duration
 	// CheckpointBytes is the number of journal bytes between checkpoints, at least
-	// disk.MinCheckpointBytes. Zero means DefaultCheckpointBytes, which is lowered to an eighth of the
-	// available memory. See disk.Config.
+	// disk.MinCheckpointBytes. Zero means DefaultCheckpointBytes, which is lowered to an eighth of
+	// the available memory. See disk.Config.
 	CheckpointBytes int64
 	// DrainTimeout limits the duration of a graceful shutdown. Zero means DefaultDrainTimeout. Two
 	// seconds, or half of the timeout if that is less, are reserved for notifying the other
@@ -181,7 +182,7 @@ func (c Config) hasSecret() bool { return c.SecretFile != "" }
 // isOpenToClients reports whether every client on the network can read and write keys.
 func (c Config) isOpenToClients() bool { return !isLoopback(c.Bind) && c.TokenFile == "" }
 
-// isExposed reports whether every program on the network can act as a node.
+// isExposed reports whether any process on the network can pose as a node.
 func (c Config) isExposed() bool { return !isLoopback(c.Bind) && !c.hasSecret() }
 
 // ErrFile is wrapped by a [UsageError] about a file that may become usable later: a secret or token
@@ -219,9 +220,12 @@ func (c Config) Validate() error {
 		}
 	}
 	addIf(c.Port < 0 || c.Port > 65535, "port %d must be between 0 and 65535", c.Port)
-	addIf(c.Name != "" && !namePattern.MatchString(c.Name), "name %q must be 1 to 253 characters from a-z, 0-9, dot and dash", c.Name)
-	addIf(!clusterPattern.MatchString(c.Cluster), "cluster name %q must be 1 to 63 characters from a-z, 0-9 and dash", c.Cluster)
-	addIf(c.MaxValue < 1 || c.MaxValue > backup.MaxValue, "maximum value size of %d bytes must be between 1 byte and %d MiB", c.MaxValue, backup.MaxValue>>20)
+	addIf(c.Name != "" && !namePattern.MatchString(c.Name),
+		"name %q must be 1 to 253 characters from a-z, 0-9, dot and dash", c.Name)
+	addIf(!clusterPattern.MatchString(c.Cluster), "cluster name %q must be 1 to 63 characters from a-z, 0-9 and dash",
+		c.Cluster)
+	addIf(c.MaxValue < 1 || c.MaxValue > backup.MaxValue,
+		"maximum value size of %d bytes must be between 1 byte and %d MiB", c.MaxValue, backup.MaxValue>>20)
 	addIf(c.TokenFile != "" && !c.hasSecret(),
 		"--token-file requires --secret-file: nodes need no token, so without a secret any client could pose as a node")
 	addIf((c.TLSCert == "") != (c.TLSKey == ""), "--tls-cert and --tls-key must be used together")
@@ -230,26 +234,32 @@ func (c Config) Validate() error {
 	origins, err := api.ParseOrigins(c.AllowOrigins)
 	addIf(err != nil, "--allow-origin: %v", err)
 	addIf(err == nil && origins.All() && c.TokenFile == "",
-		"--allow-origin '*' requires --token-file: without tokens, any web page opened by a user who can reach this node could read and change all keys")
+		"--allow-origin '*' requires --token-file: "+
+			"without tokens, any web page opened by a user who can reach this node could read and change all keys")
 	addIf(c.SyncLimit < 0, "sync limit of %d bytes per second is negative", c.SyncLimit)
 	addIf(c.CacheBytes < 0, "cache size of %d bytes is negative", c.CacheBytes)
 	addIf(c.ConflictAge < 0, "conflict age %v is negative", c.ConflictAge)
 	addIf(c.ForgetAfter != 0 && c.ForgetAfter < minForgetAfter,
-		"--forget-after %v is too short, because a member may still be restarting; use %v or more, such as 24h", c.ForgetAfter, minForgetAfter)
+		"--forget-after %v is too short, because a member may still be restarting; use %v or more, such as 24h",
+		c.ForgetAfter, minForgetAfter)
 	addIf(c.ClusterSize != 0 && c.ClusterSize < membership.MinMembers,
-		"--cluster-size %d is too small, because replacing a member requires a majority without it; use %d or more", c.ClusterSize, membership.MinMembers)
+		"--cluster-size %d is too small, because replacing a member requires a majority without it; use %d or more",
+		c.ClusterSize, membership.MinMembers)
 	addIf(c.TombstoneAge < 0, "tombstone age %v is negative", c.TombstoneAge)
-	addIf(c.CheckpointBytes < disk.MinCheckpointBytes, "checkpoint size of %d bytes is less than 1 MiB", c.CheckpointBytes)
-	addIf(c.Watchdog < 0 || c.Watchdog > 0 && c.Notify == nil, "watchdog interval %v is negative, or there is no supervisor to notify", c.Watchdog)
+	addIf(c.CheckpointBytes < disk.MinCheckpointBytes,
+		"checkpoint size of %d bytes is less than 1 MiB", c.CheckpointBytes)
+	addIf(c.Watchdog < 0 || c.Watchdog > 0 && c.Notify == nil,
+		"watchdog interval %v is negative, or there is no supervisor to notify", c.Watchdog)
 	addIf(c.DrainTimeout < 0, "drain timeout %v is negative", c.DrainTimeout)
 	addIf(len(c.Version) > 32, "version %q is longer than 32 bytes", c.Version)
-	if problems = append(problems, c.addressProblems()...); problems == nil {
+	problems = append(problems, c.addressProblems()...)
+	if problems == nil {
 		return nil
 	}
 	return &UsageError{Problems: problems}
 }
 
-// addressProblems returns the problems of the addresses of c.
+// addressProblems validates Bind, Advertise and Join.
 func (c Config) addressProblems() (problems []string) {
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	if _, err := netip.ParseAddr(c.Bind); err != nil && !strings.EqualFold(c.Bind, "localhost") {
@@ -262,7 +272,8 @@ func (c Config) addressProblems() (problems []string) {
 	if c.Advertise != "" {
 		address, err := parseAddress(c.Advertise, DefaultPort)
 		host, _, _ := net.SplitHostPort(address)
-		if ip, ipErr := netip.ParseAddr(host); err != nil {
+		ip, ipErr := netip.ParseAddr(host)
+		if err != nil {
 			addProblem("advertised address %v", err)
 		} else if ipErr == nil && ip.IsUnspecified() {
 			addProblem("advertised address %s is a wildcard address; advertise a specific address or a host name", host)
@@ -281,7 +292,8 @@ func (c Config) addressProblems() (problems []string) {
 		}
 	}
 	if host := advertisedHost(c); c.joinsNearby() && isLoopback(host) {
-		addProblem("mdns discovers nodes on other machines, which cannot reach this node at %s; add --bind 0.0.0.0%s", host, c.protectionFlag())
+		addProblem("mdns discovers nodes on other machines, which cannot reach this node at %s; add --bind 0.0.0.0%s",
+			host, c.protectionFlag())
 	}
 	if c.isExposed() && !c.Insecure {
 		addProblem("%s", c.suggestProtection())
@@ -289,7 +301,7 @@ func (c Config) addressProblems() (problems []string) {
 	return problems
 }
 
-// seedProblem returns why this node and the seed certainly cannot reach each other, or "".
+// seedProblem explains why this node and the seed cannot possibly reach each other, or returns "".
 func (c Config) seedProblem(seed string) string {
 	seedHost, _, _ := net.SplitHostPort(seed)
 	bind, bindErr := netip.ParseAddr(c.Bind)
@@ -309,15 +321,18 @@ func (c Config) seedProblem(seed string) string {
 		default:
 			other = "::" + c.protectionFlag()
 		}
-		return fmt.Sprintf("seed %s is %s, which a node listening on %s cannot reach; use --bind %s", seed, family, c.Bind, other)
+		return fmt.Sprintf("seed %s is %s, which a node listening on %s cannot reach; use --bind %s",
+			seed, family, c.Bind, other)
 	}
 	if host := advertisedHost(c); isLoopback(host) && isRemote(seedHost) {
-		return fmt.Sprintf("other machines cannot reach this node at %s, but %s is on another machine; add --bind or --advertise with a reachable address", host, seed)
+		return fmt.Sprintf("other machines cannot reach this node at %s, but %s is on another machine; "+
+			"add --bind or --advertise with a reachable address", host, seed)
 	}
 	return ""
 }
 
-// protectionFlag returns the flag that allows this node to listen on the network, to follow --bind.
+// protectionFlag returns the flag to suggest after --bind, so that the node may listen on the
+// network.
 func (c Config) protectionFlag() string {
 	switch {
 	case c.hasSecret():
@@ -328,7 +343,8 @@ func (c Config) protectionFlag() string {
 	return " --secret-file FILE"
 }
 
-// suggestProtection returns the command lines to use instead of listening without protection.
+// suggestProtection returns the error for an unprotected network address, with the command lines
+// that fix it.
 func (c Config) suggestProtection() string {
 	return fmt.Sprintf(`listening on %s without protection would let anyone on the network read and write all data
   for this machine only:            snakes -p %d
@@ -349,7 +365,7 @@ func (c Config) defaultBind() string {
 func (c Config) listenAddress() string {
 	host := c.Bind
 	if host == "::" {
-		host = "" // all addresses, also on machines without IPv6
+		host = "" // all addresses, even on machines without IPv6
 	}
 	return net.JoinHostPort(host, strconv.Itoa(c.Port))
 }
@@ -376,17 +392,20 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// mdns is the seed that stands for all nodes on the same network.
+// mdns is the special seed that discovers the nodes on the local network.
 const mdns = "mdns"
 
 // joinsNearby reports whether Join contains mdns.
 func (c Config) joinsNearby() bool {
-	return slices.ContainsFunc(strings.FieldsFunc(strings.Join(c.Join, ","), func(r rune) bool { return r == ',' || r == ' ' }), isMDNS)
+	isSeparator := func(r rune) bool { return r == ',' || r == ' ' }
+	seeds := strings.FieldsFunc(strings.Join(c.Join, ","), isSeparator)
+	return slices.ContainsFunc(seeds, isMDNS)
 }
 
 func isMDNS(seed string) bool { return strings.EqualFold(seed, mdns) }
 
-// Seeds returns the valid seeds in Join as HOST:PORT, without mdns. The error names the invalid ones.
+// Seeds returns the valid seeds in Join as HOST:PORT, excluding mdns. The error lists the invalid
+// seeds.
 func (c Config) Seeds() ([]string, error) {
 	var seeds []string
 	var errs []error
@@ -407,13 +426,14 @@ func (c Config) Seeds() ([]string, error) {
 	return seeds, errors.Join(errs...)
 }
 
-// parseAddress parses an address as people write it and returns HOST:PORT.
+// parseAddress accepts HOST, HOST:PORT, an HTTP URL or an IPv6 address, and returns HOST:PORT.
 func parseAddress(text string, defaultPort int) (string, error) {
 	invalid := fmt.Errorf("%q is not HOST, HOST:PORT, http://HOST:PORT or [IPv6]:PORT", text)
 	address := text
 	if scheme, rest, found := strings.Cut(text, "://"); found {
 		u, err := url.Parse(text)
-		if scheme != "http" && scheme != "https" || err != nil || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
+		isHTTP := scheme == "http" || scheme == "https"
+		if !isHTTP || err != nil || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
 			return "", invalid
 		}
 		address = strings.TrimSuffix(rest, "/")
@@ -449,7 +469,8 @@ func isLoopback(host string) bool {
 	return err == nil && ip.Unmap().IsLoopback() || strings.EqualFold(host, "localhost")
 }
 
-// isRemote reports whether host is certainly not on this machine. It returns false for names.
+// isRemote reports whether host is an IP address that this machine does not have. It returns false
+// for host names.
 func isRemote(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	if err != nil || ip.Unmap().IsLoopback() || ip.IsUnspecified() {
@@ -469,8 +490,8 @@ func isRemote(host string) bool {
 	return true
 }
 
-// advertisedHost returns the host at which others reach the node, or "" if that is only known once
-// the node listens.
+// advertisedHost returns the host at which other nodes reach this node, or "" if that is not known
+// until the node listens.
 func advertisedHost(c Config) string {
 	if c.Advertise != "" {
 		address, _ := parseAddress(c.Advertise, DefaultPort)
@@ -485,15 +506,17 @@ func advertisedHost(c Config) string {
 
 var invalidInName = regexp.MustCompile(`[^a-z0-9.-]+`)
 
-// shortenName returns name if it has at most 63 characters. Otherwise it returns its beginning and
-// its end with eight digits of its hash between them. Full names of pods in Kubernetes have up to
-// 253 characters, and those of one set differ only at the end.
+// shortenName limits name to 63 characters by replacing its middle with eight digits of its hash.
+// It keeps the end because the fully qualified names of Kubernetes pods, which have up to 253
+// characters, may differ only there.
 func shortenName(name string) string {
 	if len(name) <= 63 {
 		return name
 	}
 	hash := sha256.Sum256([]byte(name))
-	return fmt.Sprintf("%s-%x-%s", strings.TrimRight(name[:38], ".-"), hash[:4], strings.TrimLeft(name[len(name)-15:], ".-"))
+	head := strings.TrimRight(name[:38], ".-")
+	tail := strings.TrimLeft(name[len(name)-15:], ".-")
+	return fmt.Sprintf("%s-%x-%s", head, hash[:4], tail)
 }
 
 // nodeName returns the shortened Name, or HOST-PORT.

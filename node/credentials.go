@@ -19,8 +19,8 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// credentials has what was last loaded from the files with secrets. When Serve starts a node again
-// in the same process, the new node takes them over, and loads only files that change later.
+// credentials holds the most recently loaded secrets, tokens and certificate. When Serve restarts a
+// node within the process, the new node inherits them and reloads only files that change later.
 type credentials struct {
 	secrets     atomic.Pointer[secret.Set] // zero if there are none
 	tokens      atomic.Pointer[token.Set]  // nil if there are none
@@ -28,20 +28,21 @@ type credentials struct {
 	files       []*watchedFiles
 }
 
-// loadCredentials loads the configured files, unless an earlier node of this process has done so.
-// Its error is a [*UsageError].
+// loadCredentials loads the configured files, unless the credentials were inherited. It returns a
+// [*UsageError] on failure.
 //
-// It reads each file after its hash, so that reloadFiles finds a change in between. The functions
-// that load a file again log errors as the fact "file", which package events hides, because the
-// errors contain paths.
+// Each file is hashed before it is read, so that reloadFiles detects a change between the two
+// steps. The reload functions log their errors in the field "file", which package events hides,
+// because the errors contain paths.
 func (n *Node) loadCredentials() (err error) {
 	if n.files != nil {
 		return nil
 	}
 	if n.cfg.TLSCert != "" {
 		n.files = append(n.files, watchFiles(os.ReadFile, (*Node).reloadCertificate, n.cfg.TLSCert, n.cfg.TLSKey))
-		if n.certificate, err = web.LoadCertificate(n.cfg.TLSCert, n.cfg.TLSKey); err != nil {
-			return newFileError(err, true) // the two files are replaced one after the other
+		n.certificate, err = web.LoadCertificate(n.cfg.TLSCert, n.cfg.TLSKey)
+		if err != nil {
+			return newFileError(err, true) // the two files may be in the middle of being replaced
 		}
 	}
 	if n.cfg.TokenFile != "" {
@@ -56,14 +57,14 @@ func (n *Node) loadCredentials() (err error) {
 		if err != nil {
 			return newFileError(err, false)
 		}
-		n.logDoubts(n.logger, secrets)
+		n.logSecretWarnings(n.logger, secrets)
 		n.secrets.Store(&secrets)
 	}
 	return nil
 }
 
-// newFileError returns the error for a file of the configuration. If the file may yet come, the
-// error wraps [ErrFile]: it is missing, unreadable or empty, or mayChange.
+// newFileError wraps an error about a configuration file in a [*UsageError]. The result also wraps
+// [ErrFile] if a retry may succeed: the file is missing, unreadable or empty, or mayChange is set.
 func newFileError(err error, mayChange bool) error {
 	causes := []error{err}
 	_, isUnread := errors.AsType[*fs.PathError](err)
@@ -73,8 +74,8 @@ func newFileError(err error, mayChange bool) error {
 	return &UsageError{Problems: []string{err.Error()}, causes: causes}
 }
 
-// logDoubts logs probable mistakes in the secret file.
-func (n *Node) logDoubts(logger hclog.Logger, secrets secret.Set) {
+// logSecretWarnings logs likely errors in the secret file.
+func (n *Node) logSecretWarnings(logger hclog.Logger, secrets secret.Set) {
 	if doubts := strings.Join(secrets.Doubts(), "; "); doubts != "" {
 		logger.Warn("secret file has a line that may not be a secret", "file", n.cfg.SecretFile+": "+doubts)
 	}
@@ -95,7 +96,7 @@ func (n *Node) loadTokens() error {
 	return err
 }
 
-// useSecrets replaces the secrets of this node. Requests under way continue.
+// useSecrets replaces the secrets of this node. Requests in progress are not interrupted.
 func (n *Node) useSecrets(secrets secret.Set) error {
 	keys, err := secrets.GossipKeys(n.cfg.Cluster)
 	if err != nil {
@@ -112,15 +113,16 @@ func (n *Node) useSecrets(secrets secret.Set) error {
 	return nil
 }
 
-// newListener returns a listener for HTTP connections to the port of this node, and for TLS
-// connections if there is a secret. Several listeners share the connections. Those that speak the
-// Redis protocol go to serveRedis.
+// newListener returns a listener for the HTTP connections to this node's port, including TLS
+// connections if there is a secret. Connections that speak the Redis protocol are passed to
+// serveRedis instead. If several listeners exist, each connection goes to one of them.
 func (n *Node) newListener(serveRedis func(*clientconn.Conn)) net.Listener {
 	var config *tls.Config
 	if n.identity != nil {
 		config = n.newTLSConfig()
 	}
-	return clientconn.SplitHTTP(n.connections.Listen(n.transport.Requests(), config, n.logger.Named("http")), serveRedis)
+	return clientconn.SplitHTTP(n.connections.Listen(n.transport.Requests(), config, n.logger.Named("http")),
+		serveRedis)
 }
 
 // newTLSConfig returns the configuration for accepting other nodes and clients. ALPN distinguishes
@@ -142,5 +144,5 @@ func (n *Node) newTLSConfig() *tls.Config {
 	}}
 }
 
-// errNoClientTLS ends the handshake of a client if the node has no certificate for clients.
+// errNoClientTLS aborts a client's TLS handshake if the node has no certificate for clients.
 var errNoClientTLS = errors.New("this node uses TLS only for connections from other nodes")

@@ -14,30 +14,30 @@ import (
 )
 
 const (
-	repeatInterval = 30 * time.Second // between two lines about the same failure
-	maxFailures    = 1000             // that a history has at most
+	repeatInterval = 30 * time.Second // minimum time between lines about the same failure
+	maxFailures    = 1000             // maximum number of entries in a failureHistory
 )
 
-// dedupLogger is a logger that omits repetitions and keys. If a failure repeats, it writes one line
-// and later another one with the number of omitted lines. Keys are private to the users. At level
-// debug it omits nothing. What it writes becomes events of the node.
+// dedupLogger is a logger that suppresses repeated failures and redacts keys, which are user data.
+// A repeated warning or error is logged at most once per repeatInterval, with the number of
+// suppressed lines. At debug level nothing is suppressed or redacted. The lines that it writes are
+// also recorded as events.
 type dedupLogger struct {
 	hclog.Logger
-	history *failureHistory // nil if the logger only omits keys
-	events  *events.Log     // nil if its lines are no events
-	// part is the name and implied the fields of this logger, for the events. Logger has them, too,
-	// but does not tell them.
+	history *failureHistory // nil if the logger only redacts keys
+	events  *events.Log     // nil if lines are not recorded as events
+	// part and implied are this logger's name and implied fields, as they appear in events.
 	part    string
 	implied []any
 }
 
-// newDedupLogger returns a dedupLogger for log, from which all loggers of a node derive.
+// newDedupLogger wraps log in the root logger of a node.
 func newDedupLogger(log hclog.Logger, events *events.Log) *dedupLogger {
 	return &dedupLogger{Logger: log, history: newFailureHistory(), events: events, part: "node"}
 }
 
-// withFreshHistory returns a logger for the result of a request by an operator. It writes the
-// result even if the last one was the same.
+// withFreshHistory returns a logger that does not suppress lines that log has already written. It
+// is for the results of operator actions, which should be logged every time.
 func withFreshHistory(log hclog.Logger) hclog.Logger {
 	if d, ok := log.(*dedupLogger); ok {
 		fresh := *d
@@ -47,7 +47,7 @@ func withFreshHistory(log hclog.Logger) hclog.Logger {
 	return log
 }
 
-// failureHistory has the failures that were logged recently.
+// failureHistory tracks recently logged failures.
 type failureHistory struct {
 	now func() time.Time
 
@@ -60,12 +60,12 @@ func newFailureHistory() *failureHistory {
 }
 
 type loggedLine struct {
-	at      time.Time // when it was written last
-	omitted uint64    // how often it was omitted since then
+	at      time.Time // when the line was last written
+	omitted uint64    // number of repetitions suppressed since then
 }
 
-// shouldWrite reports whether to write line now, and how often it was omitted since it was written
-// last.
+// shouldWrite reports whether to write line now, and if so, how many repetitions were suppressed
+// since it was last written.
 func (h *failureHistory) shouldWrite(line string) (omitted uint64, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -85,9 +85,9 @@ func (h *failureHistory) shouldWrite(line string) (omitted uint64, ok bool) {
 	return omitted, true
 }
 
-// Two lines are about the same failure if their identityFields are equal, and their messageFields
-// are equal apart from numbers and quoted text. The numbers may be those of connections, which
-// always differ, and the quoted text may be anything that a client has sent.
+// Two lines describe the same failure if their identityFields are equal and their messageFields
+// differ only in numbers and quoted text. Numbers are ignored because they include ephemeral ports,
+// and quoted text because it may be arbitrary client input.
 var (
 	identityFields = []string{"node", "id", "method", "status", "awaited", "max_size", "token"}
 	messageFields  = []string{"error", "file", "line"}
@@ -162,14 +162,13 @@ func (d *dedupLogger) ResetNamed(name string) hclog.Logger {
 	return &dedupLogger{d.Logger.ResetNamed(name), d.history, d.events, name, d.implied}
 }
 
-// keyText matches keys in the text of a field: in the names of files, after the word "key", and in
-// the names of records with conflicting values. After "key", a word that begins with a slash is a
-// path and not a key.
+// keyText matches keys in the text of a field: in file names, after the word "key", and in the
+// names of conflict records. After "key", a word that starts with a slash is a path, not a key.
 var keyText = regexp.MustCompile(`(keys[/\\][0-9a-f]{2}[/\\])[^\s:"]+|` +
 	`(\bkey "?)[\w.~:@%-][\w.~:@%/-]*("?:)|(-/lost/)[\w.~:@%/-]*[\w.~@%-]`)
 
-// withoutKeys returns a copy of fields without the field "key", and with "..." for the keys in
-// other fields.
+// withoutKeys returns a copy of fields in which the field "key" is removed, and keys in other
+// fields are replaced with "...".
 func withoutKeys(fields []any) []any {
 	kept := make([]any, 0, len(fields)+2)
 	for i := 0; i+1 < len(fields); i += 2 {

@@ -9,21 +9,23 @@ import (
 )
 
 const (
-	diskStateInterval = 250 * time.Millisecond // between two checks whether the disk accepts writes
-	diskCheckInterval = time.Second            // between two checks of the disk itself
+	diskStateInterval = 250 * time.Millisecond // between updates of the gossiped disk state
+	diskCheckInterval = time.Second            // between checks of the disk itself
 )
 
-// checkDisk makes the store check the disk at intervals, until ctx ends. While the disk hangs, it
-// blocks.
+// checkDisk runs the store's disk check periodically until ctx is done. It blocks while the disk
+// hangs.
 func (n *Node) checkDisk(ctx context.Context) {
-	for n.store.Look(); sleep.For(ctx, diskCheckInterval) == nil; n.store.Look() {
+	n.store.Look()
+	for sleep.For(ctx, diskCheckInterval) == nil {
+		n.store.Look()
 	}
 }
 
-// publishDiskState tells the other members whether the disk accepts writes, until ctx ends. They
-// then do not rely on this node: if too few disks accept a write, it is rejected before any node
-// has it, and nothing waits for a disk that hangs. It also publishes whether there is memory for new
-// keys, because the gossiped metadata has no space for a field of its own.
+// publishDiskState gossips whether the disk accepts writes, until ctx is done. With this state,
+// coordinators avoid waiting for a hung disk, and reject a write before any node stores it if too
+// few disks would accept it. A full index is published in the same field, because the gossip
+// metadata has no space for another one.
 func (n *Node) publishDiskState(ctx context.Context) {
 	for {
 		state := replication.DiskOf(n.store.Writable())

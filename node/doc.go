@@ -16,7 +16,7 @@
 // # Terms
 //
 //   - drained: the node has asked clients and members to prefer other nodes.
-//   - archive: data that is no longer valid and was set aside. See disk.Archive.
+//   - archive: data that is no longer valid and was moved to a subdirectory. See disk.Archive.
 //   - limiter: a bound on the number or the memory of requests in flight. Further requests wait;
 //     see backpressure.Limiter.
 //   - vital request: a request for the state of a node, or a request between nodes.

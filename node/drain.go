@@ -16,7 +16,7 @@ func (n *Node) Drain() error {
 			n.logger.Info("drained: clients and members use other nodes, until a restart or undrain")
 		}
 		n.membership.SetDraining(true)
-		n.streams.End() // their clients continue at other nodes
+		n.streams.End() // their clients resume on other nodes
 		n.redis.EndConnections()
 	})
 	return nil
@@ -36,14 +36,14 @@ func (n *Node) Undrain() error {
 	return nil
 }
 
-// drainToLeave makes other members avoid this node, which is leaving.
+// drainToLeave makes the other members avoid this node while it leaves.
 func (n *Node) drainToLeave() {
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()
 	n.membership.SetDraining(true)
 }
 
-// cancelLeave makes the node an ordinary member again. If it was drained before, it stays so.
+// cancelLeave makes the node an ordinary member again. A node that was drained stays drained.
 func (n *Node) cancelLeave() {
 	n.drainMu.Lock()
 	defer n.drainMu.Unlock()

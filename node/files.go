@@ -16,22 +16,22 @@ import (
 )
 
 const (
-	fileInterval           = time.Second    // between two checks of the files
-	expiryReminderInterval = 24 * time.Hour // between two warnings about a certificate
+	fileInterval           = time.Second    // between checks of the files
+	expiryReminderInterval = 24 * time.Hour // between warnings about an expiring certificate
 )
 
-// watchedFiles are files that belong together and that the node loads again when their content
-// changes.
+// watchedFiles is a group of files, such as a certificate and its key, that the node reloads when
+// their content changes.
 //
-// It compares the content instead of the modification times. A secret mounted by Kubernetes changes
-// when a symbolic link gets another target, and a change of a file's mode does not change its time.
+// It compares content because modification times are unreliable: Kubernetes updates a mounted
+// secret by retargeting a symbolic link, and changing a file's mode does not change its time.
 type watchedFiles struct {
-	// hash returns a hash of the content, or of the errors if files cannot be read.
+	// hash returns a hash of the files' content and of any errors from reading them.
 	hash func() [sha256.Size]byte
-	// load makes the node use the content, and logs the result. It returns an error if a node
-	// would not start with that content.
+	// load applies the files to the node and logs the result. It returns an error if a node could
+	// not start with them.
 	load func(*Node, hclog.Logger) error
-	// failure is what load returned last, without directories; nil if that was no error.
+	// failure is the error of the last load, with directories removed from paths, or nil.
 	failure atomic.Pointer[string]
 	paths   []string
 
@@ -39,8 +39,10 @@ type watchedFiles struct {
 	last   [sha256.Size]byte // the hash at the last check
 }
 
-// watchFiles returns the files at paths, which the caller loads for the first time.
-func watchFiles(read func(path string) ([]byte, error), load func(*Node, hclog.Logger) error, paths ...string) *watchedFiles {
+// watchFiles starts tracking the files at paths. The caller does the initial load afterwards.
+func watchFiles(
+	read func(path string) ([]byte, error), load func(*Node, hclog.Logger) error, paths ...string,
+) *watchedFiles {
 	f := &watchedFiles{load: load, paths: paths, hash: func() (sum [sha256.Size]byte) {
 		hash := sha256.New()
 		for _, path := range paths {
@@ -55,8 +57,8 @@ func watchFiles(read func(path string) ([]byte, error), load func(*Node, hclog.L
 	return f
 }
 
-// hasChanged reports whether the files must be loaded again. It waits until two checks have found
-// the same content, because a program may still be writing the rest.
+// hasChanged reports whether the files need to be reloaded. It requires two consecutive checks to
+// find the same new content, so that a partly written file is not loaded.
 func (f *watchedFiles) hasChanged() bool {
 	now := f.hash()
 	isStable := now == f.last
@@ -64,7 +66,7 @@ func (f *watchedFiles) hasChanged() bool {
 	return isStable && now != f.loaded
 }
 
-// reload makes the node use the present content.
+// reload loads the files and records the result.
 func (f *watchedFiles) reload(n *Node, logger hclog.Logger) {
 	f.loaded = f.hash()
 	err := f.load(n, logger)
@@ -73,14 +75,14 @@ func (f *watchedFiles) reload(n *Node, logger hclog.Logger) {
 		return
 	}
 	text := err.Error()
-	for _, path := range f.paths { // which are not for all who may ask how this node is
+	for _, path := range f.paths { // clients can read the status, so hide the directories
 		text = strings.ReplaceAll(text, path, filepath.Base(path))
 	}
 	f.failure.Store(&text)
 }
 
-// fileProblems returns why files cannot be used that have changed since the node loaded them. With
-// them, the node would not start again.
+// fileProblems returns the errors of files that have changed and could not be reloaded. The node
+// would fail to restart with these files.
 func (n *Node) fileProblems() (problems []string) {
 	for _, f := range n.files {
 		if failure := f.failure.Load(); failure != nil {
@@ -90,8 +92,8 @@ func (n *Node) fileProblems() (problems []string) {
 	return problems
 }
 
-// reloadFiles loads files again when they change, and all of them at each signal from
-// Config.Reload, until ctx ends.
+// reloadFiles reloads files when they change, and all files on each signal from Config.Reload,
+// until ctx is done.
 func (n *Node) reloadFiles(ctx context.Context) {
 	var tick <-chan time.Time
 	if len(n.files) > 0 {
@@ -115,7 +117,7 @@ func (n *Node) reloadFiles(ctx context.Context) {
 	}
 }
 
-// reloadAllFiles loads all files again, whether they have changed or not.
+// reloadAllFiles reloads all files, whether or not they have changed.
 func (n *Node) reloadAllFiles() {
 	logger := withFreshHistory(n.logger)
 	if len(n.files) == 0 {
@@ -126,19 +128,21 @@ func (n *Node) reloadAllFiles() {
 	}
 }
 
-// remindOfExpiry logs that the certificate expires soon, unless it did so shortly before. reminded
-// is when it did so last, and it returns the new value.
+// remindOfExpiry warns if the certificate is about to expire, at most once per
+// expiryReminderInterval. It takes and returns the time of the last warning.
 func (n *Node) remindOfExpiry(reminded time.Time) time.Time {
 	lifetime := n.certificateLifetime()
 	now := time.Now()
 	if lifetime == nil || !lifetime.ExpiresSoon(now) || now.Sub(reminded) < expiryReminderInterval {
 		return reminded
 	}
-	n.logger.Warn("TLS certificate expires soon or has expired; replace the certificate file", "path", n.cfg.TLSCert, "until", lifetime.Ends)
+	n.logger.Warn("TLS certificate expires soon or has expired; replace the certificate file",
+		"path", n.cfg.TLSCert, "until", lifetime.Ends)
 	return now
 }
 
-// certificateLifetime returns the lifetime of the certificate for clients, or nil if there is none.
+// certificateLifetime returns the validity period of the certificate for clients, or nil if there
+// is none.
 func (n *Node) certificateLifetime() *client.Lifetime {
 	if n.certificate == nil {
 		return nil
@@ -170,14 +174,16 @@ func (n *Node) reloadSecrets(logger hclog.Logger) error {
 	secrets, err := secret.Reread(n.cfg.SecretFile, *n.secrets.Load(), n.isAlone())
 	if err != nil {
 		logger.Error(notLoaded, "file", err)
-		_, err = secret.Read(n.cfg.SecretFile) // a start accepts more, such as a new secret alone
+		// Report a problem only if a restart would fail too. A restart accepts more than a reload,
+		// such as a file that contains only a new secret.
+		_, err = secret.Read(n.cfg.SecretFile)
 		return err
 	}
 	if err := n.useSecrets(secrets); err != nil {
 		logger.Error(notLoaded, "file", err)
 		return err
 	}
-	n.logDoubts(logger, secrets)
+	n.logSecretWarnings(logger, secrets)
 	logger.Info("secret file loaded", "path", n.cfg.SecretFile, "secrets", secrets.Len())
 	return nil
 }

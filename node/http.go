@@ -26,17 +26,47 @@ func (n *Node) createServers(clock *version.Clock) {
 	log := n.cfg.Logger.Named("http")
 	n.streams = web.NewStreams()
 	n.api = api.New(api.Config{
-		Quotas: access.NewQuotas(n.store, n.logger.Named("http")),
-		Self:   n.id, Name: n.membership.Name, Guard: n.newGuard(), Protected: n.identity != nil, OpenToClients: n.cfg.isOpenToClients(), OpenConfirmed: n.cfg.OpenToClients,
-		MaxValue: n.cfg.MaxValue, AnyKeys: n.cfg.AnyKeys, PlainKeys: n.cfg.PlainKeys, MaxBodyBytes: n.budget.bodyBytes, MaxWriteBytes: n.budget.admittedBytes(n.cfg.MaxValue), MaxWatches: n.budget.watches,
-		Unit: findUnit(), Directory: n.directory(),
-		Coordinator: n.replication, Cluster: n.membership, Monitor: n.replication.Monitor, Store: n.store,
-		Syncer: n.replication.Syncer, Collector: n.replication.Collector, Operations: n, Changes: n.replication.Replica,
-		Metrics: n.metrics, Events: n.events, Origin: n.origin, Log: log, EventLog: n.logger.Named("http"),
-		Troubles: n.links.Troubles, Drained: n.isDrained.Load, Merged: n.checkMerged, Stays: n.stayReason, Certificate: n.certificateLifetime, FileProblems: n.fileProblems,
-		Index: n.index.status, ExpiryLag: n.replication.ExpiryLag,
-		ClockAlone: n.reliesOnOwnClock, ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall,
-		RedisRejections:  func() []client.RedisRejection { return n.redis.Rejections() }, // n.redis is created next
+		Quotas:        access.NewQuotas(n.store, n.logger.Named("http")),
+		Self:          n.id,
+		Name:          n.membership.Name,
+		Guard:         n.newGuard(),
+		Protected:     n.identity != nil,
+		OpenToClients: n.cfg.isOpenToClients(),
+		OpenConfirmed: n.cfg.OpenToClients,
+		MaxValue:      n.cfg.MaxValue,
+		AnyKeys:       n.cfg.AnyKeys,
+		PlainKeys:     n.cfg.PlainKeys,
+		MaxBodyBytes:  n.budget.bodyBytes,
+		MaxWriteBytes: n.budget.admittedBytes(n.cfg.MaxValue),
+		MaxWatches:    n.budget.watches,
+		Unit:          findUnit(),
+		Directory:     n.directory(),
+		Coordinator:   n.replication,
+		Cluster:       n.membership,
+		Monitor:       n.replication.Monitor,
+		Store:         n.store,
+		Syncer:        n.replication.Syncer,
+		Collector:     n.replication.Collector,
+		Operations:    n,
+		Changes:       n.replication.Replica,
+		Metrics:       n.metrics,
+		Events:        n.events,
+		Origin:        n.origin,
+		Log:           log,
+		EventLog:      n.logger.Named("http"),
+		Troubles:      n.links.Troubles,
+		Drained:       n.isDrained.Load,
+		Merged:        n.checkMerged,
+		Stays:         n.stayReason,
+		Certificate:   n.certificateLifetime,
+		FileProblems:  n.fileProblems,
+		Index:         n.index.status,
+		ExpiryLag:     n.replication.ExpiryLag,
+		ClockAlone:    n.reliesOnOwnClock,
+		ToWall:        n.replication.Replica.Time.ToWall,
+		FromWall:      n.replication.Replica.Time.FromWall,
+		// n.redis is created below, so these two callbacks must be closures.
+		RedisRejections:  func() []client.RedisRejection { return n.redis.Rejections() },
 		RedisConnections: func(viewer token.Grant) []api.RedisConnection { return n.redis.Clients(viewer) },
 	})
 	var grants func() []token.Grant
@@ -48,36 +78,74 @@ func (n *Node) createServers(clock *version.Clock) {
 	n.redis = n.newRedisServer()
 	n.page = page.New(n.api, n.peers.Members)
 	config := peer.ServerConfig{
-		Self: n.id, Replica: n.replication.Replica, Roster: n.membership, Exchange: n.replication.Monitor.Answer, Clock: clock,
-		Sentinel: n.handleSentinelMessage, View: n.api.View, Between: n.peerBodies, Ways: n.links, Log: log,
+		Self:     n.id,
+		Replica:  n.replication.Replica,
+		Roster:   n.membership,
+		Exchange: n.replication.Monitor.Answer,
+		Clock:    clock,
+		Sentinel: n.handleSentinelMessage,
+		View:     n.api.View,
+		Between:  n.peerBodies,
+		Ways:     n.links,
+		Log:      log,
 	}
 	if n.identity != nil {
 		config.PeerOf = n.identity.Peer
 	}
 	n.peerServer = peer.NewServer(config)
 	n.mux = web.NewMux(web.Config{
-		Name: n.membership.Name, AllowOrigin: n.api.AllowOrigin, Guard: n.checkRequest, NotFound: n.api.NotFound, RenderError: n.page.Show, Drained: n.isDrained.Load, OnShutdown: n.streams.OnEnd,
-		Metrics: n.metrics, OverloadLog: n.logger.Named("http"), Log: log,
+		Name:        n.membership.Name,
+		AllowOrigin: n.api.AllowOrigin,
+		Guard:       n.checkRequest,
+		NotFound:    n.api.NotFound,
+		RenderError: n.page.Show,
+		Drained:     n.isDrained.Load,
+		OnShutdown:  n.streams.OnEnd,
+		Metrics:     n.metrics,
+		OverloadLog: n.logger.Named("http"),
+		Log:         log,
 	}, n.api.Routes, n.peerServer.Routes, n.page.Routes)
-	n.server, n.stoppingServer = web.NewServer(n.mux, log), web.NewServer(oncePerConnection(n.serveWhileStopping), log)
+	n.server = web.NewServer(n.mux, log)
+	n.stoppingServer = web.NewServer(oncePerConnection(n.serveWhileStopping), log)
 }
 
-// newRedisServer returns the server for clients that speak the Redis protocol. They have the limits
-// and roles of those that speak HTTP.
+// newRedisServer returns the server for the Redis protocol. Redis clients share the limits and
+// roles of HTTP clients.
 func (n *Node) newRedisServer() *redis.Server {
 	return redis.New(redis.Config{
-		Name: n.membership.Name, Version: n.cfg.Version, Port: n.port,
-		Coordinator: n.replication, Store: n.store, Now: n.replication.Replica.ClusterTime,
-		ToWall: n.replication.Replica.Time.ToWall, FromWall: n.replication.Replica.Time.FromWall, Ready: n.api.Ready, Members: n.countLive,
-		CheckSpace: n.checkSpace,
-		TLS:        n.certificate != nil, LookupToken: n.api.LookupToken, Quotas: n.api.Quotas, MaxValue: n.cfg.MaxValue, PlainKeys: n.cfg.PlainKeys, Limits: n.api.Limits(), OnOverload: func() { n.mux.CountOverload() }, // which is created later
-		Sentinel: redis.SentinelConfig{MasterName: n.cfg.Cluster, Self: n.id, Master: n.elector.Master, Members: n.sentinelMembers},
+		Name:        n.membership.Name,
+		Version:     n.cfg.Version,
+		Port:        n.port,
+		Coordinator: n.replication,
+		Store:       n.store,
+		Now:         n.replication.Replica.ClusterTime,
+		ToWall:      n.replication.Replica.Time.ToWall,
+		FromWall:    n.replication.Replica.Time.FromWall,
+		Ready:       n.api.Ready,
+		Members:     n.countLive,
+		CheckSpace:  n.checkSpace,
+		TLS:         n.certificate != nil,
+		LookupToken: n.api.LookupToken,
+		Quotas:      n.api.Quotas,
+		MaxValue:    n.cfg.MaxValue,
+		PlainKeys:   n.cfg.PlainKeys,
+		Limits:      n.api.Limits(),
+		OnOverload:  func() { n.mux.CountOverload() }, // n.mux is created later
+		Sentinel: redis.SentinelConfig{
+			MasterName: n.cfg.Cluster,
+			Self:       n.id,
+			Master:     n.elector.Master,
+			Members:    n.sentinelMembers,
+		},
 
-		Metrics: n.metrics.NewCommands(command.Names()), Log: n.cfg.Logger.Named("redis"), EventLog: n.logger.Named("http"),
+		Metrics:  n.metrics.NewCommands(command.Names()),
+		Log:      n.cfg.Logger.Named("redis"),
+		EventLog: n.logger.Named("http"),
 	})
 }
 
-// checkSpace returns an error if full disks or a full index would reject a new value of key.
+// checkSpace returns an error if a write to key would be rejected because of full disks or a full
+// index.
 func (n *Node) checkSpace(key string) error {
 	if err := n.replication.Writable(); errkind.LacksOnlySpace(err) {
 		return err
@@ -85,7 +153,7 @@ func (n *Node) checkSpace(key string) error {
 	return n.index.admit(key, false)
 }
 
-// countLive returns how many members are live, this one included.
+// countLive returns the number of live members, including this node.
 func (n *Node) countLive() (count int) {
 	for _, m := range n.membership.Snapshot().Members {
 		if m.Live {
@@ -107,7 +175,7 @@ func (n *Node) hasMajority() bool {
 	return 2*live > s.Known()
 }
 
-// refuseRedis returns a function that answers clients of the Redis protocol with the error of reject.
+// refuseRedis returns a handler for Redis connections that replies with the error from reject.
 func (n *Node) refuseRedis(reject func() error) func(*clientconn.Conn) {
 	lookupToken := n.newGuard().LookupToken
 	return func(c *clientconn.Conn) { redis.ServeOutside(c, reject(), lookupToken) }
@@ -121,25 +189,31 @@ func (n *Node) checkRequest(w *web.Response, r *http.Request) error {
 	return n.peerServer.Guard(w, r)
 }
 
-// newGuard returns the guard for requests of clients.
+// newGuard returns the access control for client requests.
 func (n *Node) newGuard() api.Guard {
 	host, _, _ := net.SplitHostPort(n.address) // always valid
-	g := api.Guard{TLS: n.certificate != nil, Hosts: []string{strings.ToLower(host), n.name}, LoopbackOnly: isLoopback(n.cfg.Bind), Exposed: n.cfg.isExposed()}
+	g := api.Guard{
+		TLS:          n.certificate != nil,
+		Hosts:        []string{strings.ToLower(host), n.name},
+		LoopbackOnly: isLoopback(n.cfg.Bind),
+		Exposed:      n.cfg.isExposed(),
+	}
 	g.Origins, _ = api.ParseOrigins(n.cfg.AllowOrigins) // checked by Config.Validate
 	if machine, err := os.Hostname(); err == nil {
 		g.Hosts = append(g.Hosts, strings.ToLower(machine))
 	}
 	if n.cfg.TokenFile != "" {
-		g.LookupToken = func(text string) token.Grant { return n.tokens.Load().Lookup(text) } // that were loaded last
+		// Load the tokens for each lookup, so that reloads take effect.
+		g.LookupToken = func(text string) token.Grant { return n.tokens.Load().Lookup(text) }
 	}
 	return g
 }
 
-// serveWhileStopping serves new connections while the node stops. It only responds to requests for
-// the state of the node, and rejects all others.
+// serveWhileStopping serves new connections during shutdown. It responds to requests for the node's
+// state, and rejects all others.
 //
-// The port stays open until the members have been informed, which takes a second or more. If it
-// were closed before, the connections of clients would be reset, and they could not tell why.
+// The port stays open until the members have been notified, which can take a second or more. If it
+// were closed earlier, client connections would be reset without an explanation.
 func (n *Node) serveWhileStopping(rw http.ResponseWriter, r *http.Request) {
 	if web.IsVital(r) {
 		n.mux.ServeHTTP(rw, r)
@@ -148,9 +222,9 @@ func (n *Node) serveWhileStopping(rw http.ResponseWriter, r *http.Request) {
 	n.mux.Respond(rw, r, func(*web.Response, *http.Request) error { return replication.ErrClosed })
 }
 
-// newOutsideHandler returns the handler of a node that is in no cluster. It reports that the node
-// is healthy, and not ready because of check and reason. It rejects all other requests with the
-// error of reject, if the client has the role for them.
+// newOutsideHandler returns the handler for a node that is not running as part of a cluster. It
+// reports the node as healthy but not ready, with check as the failing readiness check and reason
+// as its message. All other authorized requests fail with the error from reject.
 func (n *Node) newOutsideHandler(check string, reject, reason func() error) http.Handler {
 	guard := n.newGuard()
 	rejectAll := func(handle web.HandleFunc) {
@@ -161,12 +235,16 @@ func (n *Node) newOutsideHandler(check string, reject, reason func() error) http
 		new(page.Page).Routes(register)
 	}
 	return oncePerConnection(web.NewMux(web.Config{
-		Name: func() string { return n.name }, AllowOrigin: guard.AllowOrigin, Guard: guard.Check, NotFound: func(*http.Request, string) error { return reject() }, Log: n.cfg.Logger.Named("http"),
+		Name:        func() string { return n.name },
+		AllowOrigin: guard.AllowOrigin,
+		Guard:       guard.Check,
+		NotFound:    func(*http.Request, string) error { return reject() },
+		Log:         n.cfg.Logger.Named("http"),
 	}, rejectAll, guard.RoutesWithoutCluster(check, reason)).ServeHTTP)
 }
 
-// oncePerConnection returns a handler that closes each connection after one response. It drops the
-// connections of other nodes, as if this node did not run.
+// oncePerConnection returns a handler that closes each connection after one response. It aborts
+// requests from other nodes, so that they treat this node as down.
 func oncePerConnection(h http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if web.IsPeer(r) {

@@ -15,21 +15,22 @@ import (
 )
 
 const (
-	// absentFraction is the part of the index limit, after live keys, that the tombstones for an absent
-	// member may take. The rest is for those that accumulate until the first ones are purged.
+	// absentFraction limits the tombstones that are kept for an absent member to a quarter of the
+	// index capacity that live keys leave free. The rest is for tombstones that accumulate until
+	// purging starts.
 	absentFraction = 4
-	// minAbsentFraction is the smallest part of the whole limit that they may take, so that a few
-	// deletes in a full cluster do not make a member copy all data again.
+	// minAbsentFraction sets a floor for that limit, as a fraction of the total capacity, so that a
+	// few deletes in a full cluster do not force a member to copy all data again.
 	minAbsentFraction = 64
-	// reserveFraction is the part of the limit by which the index may exceed it, for the tombstones of
-	// unknown keys and for the unused space of removed keys.
+	// reserveFraction is the fraction by which the index may exceed its limit, to hold tombstones
+	// of unknown keys and the unused space of removed keys.
 	reserveFraction = 4
 )
 
 // indexGuard keeps the index of keys and tombstones within its share of the memory. At the limit,
-// the node rejects clients' writes of new keys. Every node stores all keys and accepts whatever other
-// nodes replicate, so a member that is at its limit makes all nodes reject new keys. It is safe for
-// concurrent use.
+// the node rejects clients' writes of new keys. Every node stores all keys and accepts whatever
+// other nodes replicate, so a member that is at its limit makes all nodes reject new keys. It is
+// safe for concurrent use.
 type indexGuard struct {
 	limit int64 // bytes
 	store interface {
@@ -40,14 +41,14 @@ type indexGuard struct {
 	pressure atomic.Pointer[memoryPressure] // nil while all writes are admitted
 }
 
-// memoryPressure has the errors with which new keys are rejected. Either may be nil.
+// memoryPressure holds the errors with which new keys are rejected. Either may be nil.
 type memoryPressure struct {
-	full      error // for values
+	full      error // for new keys with a value
 	exhausted error // for any record, including a tombstone, that makes the index allocate memory
 }
 
-// update measures the index, and takes the state of the other members from view. It reports whether
-// this node is at its limit.
+// update recomputes the memory pressure from the local index and from the state of the other
+// members in view. It reports whether this node is at its limit.
 func (g *indexGuard) update(view *replication.View) (isFull bool) {
 	const advice = "Existing keys can still be read, changed and deleted. " +
 		"Add memory, or delete keys and wait until their tombstones are purged. For details, run: snakes status"
@@ -56,23 +57,27 @@ func (g *indexGuard) update(view *replication.View) (isFull bool) {
 	isFull = m.Used >= g.limit
 	for _, member := range view.Others {
 		if member.Live && member.Disk == replication.MemoryFull {
-			p.full = errkind.Errorf(replication.ErrMemoryFull, "Member %s has no memory for new keys. %s", member.Name, advice)
+			p.full = errkind.Errorf(replication.ErrMemoryFull, "Member %s has no memory for new keys. %s",
+				member.Name, advice)
 		}
 	}
 	if isFull {
-		p.full = errkind.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys: %d keys and %d tombstones have reached the limit of %s. %s",
+		p.full = errkind.Errorf(replication.ErrMemoryFull,
+			"This node has no memory for new keys: %d keys and %d tombstones have reached the limit of %s. %s",
 			m.Entries-m.Tombstones, m.Tombstones, mebibytes(g.limit), advice)
 	}
 	if m.Used+m.Reusable >= g.limit+g.limit/reserveFraction {
-		p.exhausted = errkind.Errorf(replication.ErrMemoryFull, "This node has no memory for new keys or their tombstones: its index takes %s, "+
-			"of which %s can be reused only by keys of about the same length as the removed keys. Add memory, or restart the node to free that part.",
+		p.exhausted = errkind.Errorf(replication.ErrMemoryFull,
+			"This node has no memory for new keys or their tombstones: its index takes %s, "+
+				"of which %s can be reused only by keys of about the same length as the removed keys. "+
+				"Add memory, or restart the node to free that part.",
 			mebibytes(m.Used+m.Reusable), mebibytes(m.Reusable))
 	}
 	g.setPressure(p)
 	return isFull
 }
 
-// setPressure publishes p, and logs when new keys begin or cease to be rejected.
+// setPressure publishes p, and logs when the node starts or stops rejecting new keys.
 func (g *indexGuard) setPressure(p memoryPressure) {
 	switch {
 	case p == memoryPressure{}:
@@ -90,7 +95,8 @@ func (g *indexGuard) admit(key string, deleted bool) error {
 	if p == nil {
 		return nil
 	}
-	switch isNew, allocates := g.store.IndexGrowth(key); {
+	isNew, allocates := g.store.IndexGrowth(key)
+	switch {
 	case isNew && !deleted && p.full != nil:
 		return p.full
 	case allocates:
@@ -107,15 +113,24 @@ func (g *indexGuard) tombstoneLimit() uint64 {
 	return uint64(max((capacity-int64(m.Entries-m.Tombstones))/absentFraction, capacity/minAbsentFraction))
 }
 
-// status returns the memory of the index as clients see it.
+// status returns the memory use of the index in the form of the client API.
 func (g *indexGuard) status() client.Index {
 	m := g.store.IndexMemory()
-	return client.Index{Used: uint64(m.Used), Reusable: uint64(m.Reusable), Limit: uint64(g.limit), Rejecting: g.pressure.Load() != nil}
+	return client.Index{
+		Used:      uint64(m.Used),
+		Reusable:  uint64(m.Reusable),
+		Limit:     uint64(g.limit),
+		Rejecting: g.pressure.Load() != nil,
+	}
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%d MiB", bytes>>20) }
 
 // readIndex returns the current values for metrics.Metrics.AddIndex.
 func (n *Node) readIndex() metrics.Index {
-	return metrics.Index{Index: n.index.status(), ExpiryBacklog: n.replication.ExpiryBacklog(), ExpiryLag: n.replication.ExpiryLag()}
+	return metrics.Index{
+		Index:         n.index.status(),
+		ExpiryBacklog: n.replication.ExpiryBacklog(),
+		ExpiryLag:     n.replication.ExpiryLag(),
+	}
 }

@@ -14,22 +14,25 @@ import (
 )
 
 const (
-	leaveTimeout = 10 * time.Second // for the other members in one attempt to leave
-	leavePause   = time.Second      // between two attempts
-	// maxLeaveAttempts is how many attempts in a row may fail because the other members could not
-	// serve without this node. It then stays. A member that missed one response is back by the next
-	// attempt. Until then, writes that need this node fail.
+	leaveTimeout = 10 * time.Second // for one attempt to leave
+	leavePause   = time.Second      // between attempts
+	// maxLeaveAttempts is the number of consecutive attempts that may fail with ErrTooFewStay
+	// before the leave is cancelled. It allows for a member that has only missed one response. It
+	// is low because writes that need this node fail in the meantime.
 	maxLeaveAttempts = 3
 )
 
-// Leave makes Run leave the cluster permanently and return. It implements api.Config.Operations.
+// Leave starts removing this node from the cluster permanently, after which Run returns. It does
+// not wait for the removal. It implements api.Config.Operations.
 func (n *Node) Leave() error {
 	if n.isLeaving.Load() {
 		return nil
 	}
 	s := n.membership.Snapshot()
 	self, _ := s.Member(n.id)
-	switch live, majority := s.Alive(), replication.Majority(s.Known()); {
+	live := s.Alive()
+	majority := replication.Majority(s.Known())
+	switch {
 	case !s.Joined():
 		return errkind.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot leave.")
 	case !self.Counted:
@@ -37,21 +40,31 @@ func (n *Node) Leave() error {
 	case s.Known() == 1:
 		return membership.ErrLastMember
 	case live < majority:
-		missed := &replication.QuorumError{Op: "leave", Need: majority, Alive: live, Known: s.Known(), Written: replication.WrittenNo}
-		return errkind.Errorf(missed, "%d of %s must agree before this node can leave, but only %s alive. Retry when more members are alive.",
+		missed := &replication.QuorumError{
+			Op:      "leave",
+			Need:    majority,
+			Alive:   live,
+			Known:   s.Known(),
+			Written: replication.WrittenNo,
+		}
+		return errkind.Errorf(missed,
+			"%d of %s must agree before this node can leave, but only %s alive. Retry when more members are alive.",
 			majority, verdict.Count(s.Known(), "member", "members"), verdict.Count(live, "is", "are"))
 	case !n.replication.Syncer.Synced():
-		return errkind.Errorf(replication.ErrNotReady, "This node cannot leave until it has caught up. Retry when it is ready, or stop it and then forget it.")
+		return errkind.Errorf(replication.ErrNotReady,
+			"This node cannot leave until it has caught up. Retry when it is ready, or stop it and then forget it.")
 	case !n.isMerged.Load():
-		return errkind.Errorf(replication.ErrNotReady, "This node is still replicating its archived data. Retry when it is ready.")
+		return errkind.Errorf(replication.ErrNotReady,
+			"This node is still replicating its archived data. Retry when it is ready.")
 	case live-1 < replication.Majority(s.Known()-1):
-		return errkind.Errorf(membership.ErrTooFewStay, "Of the %s that would remain, %s alive, which is too few for any write. "+
-			"Start the other members, or forget any that are permanently lost, and then retry.",
+		return errkind.Errorf(membership.ErrTooFewStay,
+			"Of the %s that would remain, %s alive, which is too few for any write. "+
+				"Start the other members, or forget any that are permanently lost, and then retry.",
 			verdict.Count(s.Known()-1, "member", "members"), verdict.Count(live-1, "is", "are"))
 	}
 	if n.isLeaving.CompareAndSwap(false, true) {
 		n.leaveError.Store(nil)
-		n.leaveRequests <- struct{}{} // never blocks: runLeave has received the last one
+		n.leaveRequests <- struct{}{} // never blocks, because runLeave has received the previous request
 	}
 	return nil
 }
@@ -74,8 +87,8 @@ func (n *Node) AcceptLoss() error {
 	return nil
 }
 
-// runLeave waits for a call of Leave and then leaves the cluster. It returns once the node has
-// left, which membership reports to awaitEnd, or when ctx ends.
+// runLeave waits for a call to Leave and then leaves the cluster. It returns when ctx is done or
+// the node has left, which the membership reports to awaitStop.
 func (n *Node) runLeave(ctx context.Context) {
 	for {
 		select {
@@ -94,8 +107,8 @@ func (n *Node) runLeave(ctx context.Context) {
 	}
 }
 
-// stayReason returns why this node has not left although Leave was called, or "" if it leaves or
-// was not asked to.
+// stayReason returns the reason why the last leave was cancelled. It returns "" while a leave is in
+// progress or if none was requested.
 func (n *Node) stayReason() string {
 	if reason := n.leaveError.Load(); reason != nil {
 		return *reason
@@ -103,16 +116,16 @@ func (n *Node) stayReason() string {
 	return ""
 }
 
-// leaveOrStay tries to leave until the node has left. It gives up with ErrLastMember if all others
-// have left before, with ErrTooFewStay if so many have failed that the rest could not serve, and if
-// ctx ends.
+// leaveOrStay retries until the node has left or ctx is done. It fails with ErrLastMember if all
+// other members have left first, and with ErrTooFewStay if the remaining live members could not
+// form a quorum.
 func (n *Node) leaveOrStay(ctx context.Context) error {
 	n.logger.Info("leaving the cluster permanently; waiting until the other members have all data")
-	// No other node might have the writes that this node accepts from now on.
+	// Stop accepting writes, because they might not reach another node before this one leaves.
 	n.replication.Replica.Freeze(fmt.Errorf("%w: this node is leaving the cluster", replication.ErrClosed))
 	n.drainToLeave()
 	n.isHandedOver.Store(false)
-	tooFew := 0 // attempts in a row that ended with ErrTooFewStay
+	tooFew := 0 // consecutive attempts that failed with ErrTooFewStay
 	for {
 		err := n.tryToLeave(ctx)
 		if errors.Is(err, membership.ErrTooFewStay) {
@@ -135,11 +148,11 @@ func (n *Node) tryToLeave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, leaveTimeout, fmt.Errorf("timed out after %v", leaveTimeout))
 	defer cancel()
 	s := n.membership.Snapshot()
-	// A node that no longer counts only has to inform the others. The last member has no others;
-	// Leave returns an error for it.
+	// A node that is no longer a member only has to notify the others. The last member has nobody
+	// to hand over to, and membership.Leave returns an error for it.
 	if self, _ := s.Member(n.id); self.Counted && s.Known() > 1 {
 		if err := n.membership.MayLeave(); err != nil {
-			return err // before the wait, which may be long, and in which this node accepts no writes
+			return err // fail before the wait, during which this node rejects writes
 		}
 		if err := n.replication.Monitor.AllHave(ctx); err != nil {
 			return fmt.Errorf("wait until the live members have all data: %w", context.Cause(ctx))

@@ -9,21 +9,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newUptime returns a function that returns for how long the machine is up, sleep included.
+// newUptime returns a function that returns the machine's uptime, including time spent suspended.
 func newUptime() func() time.Duration { return cacheUptime(time.Now, readUptime) }
 
-// readUptime asks the kernel for the uptime, see clock_gettime(2).
+// readUptime reads the uptime from the kernel. See clock_gettime(2).
 func readUptime() time.Duration {
 	var up unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &up); err != nil {
-		panic(err) // Linux has had it since 2.6.39
+		panic(err) // CLOCK_BOOTTIME has been available since Linux 2.6.39
 	}
 	return time.Duration(up.Nano())
 }
 
-// cacheUptime returns a function that returns what read does, in a tenth of the time: now needs no
-// system call. While the machine sleeps, its monotonic clock stands still and its wall clock goes
-// on. So the last reading counts as long as the two agree.
+// cacheUptime returns a function that is equivalent to read but about ten times faster, because now
+// needs no system call. It extrapolates from the last reading as long as the monotonic clock and
+// the wall clock have advanced equally. They diverge when the machine is suspended, which stops
+// only the monotonic clock.
 func cacheUptime(now func() time.Time, read func() time.Duration) func() time.Duration {
 	type reading struct {
 		at time.Time
@@ -40,23 +41,24 @@ func cacheUptime(now func() time.Time, read func() time.Duration) func() time.Du
 			}
 		}
 		up := read()
-		if now().Sub(at) < tolerance { // else this process was paused in between
+		if now().Sub(at) < tolerance { // otherwise the process was paused between the two readings
 			last.Store(&reading{at, up})
 		}
 		return up
 	}
 }
 
-// bootID returns the random number of this start of the machine, or "" (random(4)).
+// bootID returns the random ID of the current boot, or "" if it is unavailable. See random(4).
 func bootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, only the wall clock tells how long a node was down
+	// Without the ID, the node falls back to the wall clock to measure its downtime.
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return strings.TrimSpace(string(id))
 }
 
-// isUnsynchronised reports whether the kernel says that no program keeps the wall clock right. It
-// is false if the kernel says nothing. See adjtimex(2): without a mode it changes nothing, and needs
-// no capability.
+// isUnsynchronised reports whether the kernel marks the wall clock as unsynchronised. It returns
+// false if the state is unavailable. Without a mode, adjtimex(2) only reads the state and needs no
+// capability.
 func isUnsynchronised() bool { return saysUnsynchronised(unix.Adjtimex(new(unix.Timex))) }
 
-// saysUnsynchronised reports whether the results of adjtimex mean a clock that is not synchronised.
+// saysUnsynchronised reports whether the results of adjtimex indicate an unsynchronised clock.
 func saysUnsynchronised(state int, err error) bool { return err == nil && state == unix.TIME_ERROR }

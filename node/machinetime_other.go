@@ -4,8 +4,8 @@ package node
 
 import "time"
 
-// newUptime returns nil: the monotonic clock of the process has to do, which stands still while some
-// machines sleep.
+// newUptime returns nil, so the node falls back to the process's monotonic clock, which stops
+// during suspend on some systems.
 func newUptime() func() time.Duration { return nil }
 
 func bootID() string { return "" }

@@ -10,23 +10,23 @@ import (
 	"github.com/protocol7/snakes/node/api"
 )
 
-// memoryBudget limits what a node uses memory for, in bytes. The index, which indexLimit
-// bounds, and connections, which are limited in number, come on top.
+// memoryBudget divides a node's memory among its uses. It does not cover the index, which
+// indexLimit bounds, or connections, which are limited in number.
 type memoryBudget struct {
-	cacheBytes int64 // values that are in files, too
-	// bodyBytes is for bodies of requests by clients, the same again for responses to clients, and
-	// the same again for bodies between nodes.
+	cacheBytes int64 // size of the value cache
+	// bodyBytes applies separately to each of three pools: client request bodies, client response
+	// bodies, and bodies between nodes.
 	bodyBytes int64
-	// writeBytes is for values that wait for the store of this node, and the same again for each
-	// other node.
+	// writeBytes limits the values that are queued for the local store, and separately those that
+	// are queued for each peer.
 	writeBytes int64
-	watches    int64 // their number
+	watches    int64 // maximum number of watches
 }
 
-// Fractions of the memory, and upper limits above which more is of no use. They are small because
-// small machines run other programs, too, because the garbage collector needs as much again, and
-// because a value is in memory several times while it is written: as received, as in the journal,
-// and as sent to each other node.
+// Each budget is a fraction of the available memory, and some have a cap above which more memory
+// does not help. The fractions are small because small machines also run other programs, because
+// the garbage collector doubles the heap, and because a value exists in several copies while it is
+// written: as received, in the journal, and in the request to each peer.
 const (
 	cacheFraction = 16
 	bodyFraction  = 16
@@ -35,19 +35,19 @@ const (
 	dirtyFraction = 8 // for disk.Config.DirtyBytes
 	maxBodyBytes  = 128 << 20
 	maxWriteBytes = 64 << 20
-	// maxAdmittedBytes keeps the disks and links busy, which take 4 MiB at a time. Further writes would
-	// only queue, with several copies of their values.
+	// maxAdmittedBytes is enough to saturate the disks and the network, which process 4 MiB at a
+	// time. Additional writes would only queue, each with several copies of its value.
 	maxAdmittedBytes = 16 << 20
 )
 
-// admittedBytes returns how many bytes of writes are accepted from clients at a time. It does not exceed
-// writeBytes, so that accepted writes never wait for memory. Within that, it leaves space for other writes
-// next to one of the largest size.
+// admittedBytes returns the limit for the total size of client writes in progress. It never exceeds
+// writeBytes, so that admitted writes do not wait for memory. Within that bound, it leaves room for
+// other writes alongside a value of the maximum size.
 func (b memoryBudget) admittedBytes(maxValue int64) int64 {
 	return min(b.writeBytes, max(maxAdmittedBytes, 2*maxValue))
 }
 
-// divideMemory returns the budget for an amount of memory.
+// divideMemory returns the budget for the given number of bytes of memory.
 func divideMemory(memory int64) memoryBudget {
 	return memoryBudget{
 		cacheBytes: max(1, memory/cacheFraction), // 0 would mean the default of package disk
@@ -57,16 +57,16 @@ func divideMemory(memory int64) memoryBudget {
 	}
 }
 
-// baseBytes is about what a node without keys and clients needs.
+// baseBytes is the approximate memory use of a node without keys or clients.
 const baseBytes = 16 << 20
 
-// indexLimit returns how much of the memory the index of keys and tombstones may take. The rest is for
-// the budget, for garbage, and for the list of all keys that a joining node pulls. With long keys, that
-// list is nearly as large as the index.
+// indexLimit returns the number of bytes that the index of keys and tombstones may use. The rest of
+// the memory is for the budget, for garbage, and for the list of all keys that a joining node
+// pulls. With long keys, that list is nearly as large as the index.
 func indexLimit(memory int64) int64 { return max((memory-baseBytes)/5*2, memory/4) }
 
-// checkpointBytes lowers the default checkpoint size on a small machine, because a restart needs memory for
-// each value that was written since the last checkpoint.
+// checkpointBytes lowers the default checkpoint size on a small machine, because a restart needs
+// memory for every value that was written since the last checkpoint.
 func checkpointBytes(configured, memory int64) int64 {
 	if configured != DefaultCheckpointBytes {
 		return configured
@@ -80,12 +80,11 @@ func processBudget() memoryBudget { return divideMemory(processMemory()) }
 // processMemory returns the memory that this process may use.
 func processMemory() int64 {
 	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
-	return availableMemory(provider, debug.SetMemoryLimit(-1)) // negative: reads the limit
+	return availableMemory(provider, debug.SetMemoryLimit(-1)) // a negative argument only reads the limit
 }
 
-// availableMemory returns the memory of the control group or the machine, or limit, which is
-// GOMEMLIMIT, if that is less. If the first is unknown, it returns the memory for which the default
-// cache of package disk is meant.
+// availableMemory returns the memory of the cgroup or the machine, capped at limit (GOMEMLIMIT). If
+// provider fails, it assumes the amount that yields the default cache size of package disk.
 func availableMemory(provider memlimit.Provider, limit int64) int64 {
 	memory, err := provider()
 	if err != nil {

@@ -37,14 +37,14 @@ import (
 // Node is a snakes node. [Open] creates it, and [Node.Run] runs and closes it.
 type Node struct {
 	cfg    Config
-	logger hclog.Logger // that of cfg, for everything but requests; what it logs become events
+	logger hclog.Logger // for everything except requests; deduplicates lines and records them as events
 	events *events.Log
 
 	id, name string
-	address  string // where others reached this node when it was opened, see Address
-	origin   uint64 // a random number that identifies this process, not 0
+	address  string // the advertised address at startup; Address returns the current one
+	origin   uint64 // a random nonzero number that identifies the writes of this process
 	finder   *advertise.Finder
-	beacon   *nearby.Beacon // nil unless Config.Join has mdns
+	beacon   *nearby.Beacon // nil unless Config.Join contains mdns
 
 	metrics     *metrics.Metrics
 	links       *peer.LinkProber
@@ -56,17 +56,17 @@ type Node struct {
 	replication *replication.Node
 	elector     *sentinel.Elector
 
-	api            *api.API     // for clients
-	page           *page.Page   // for operators
-	peerServer     *peer.Server // for other nodes
-	mux            *web.Mux     // all of them
+	api            *api.API     // the HTTP API for clients
+	page           *page.Page   // the web UI
+	peerServer     *peer.Server // handles requests from other nodes
+	mux            *web.Mux     // routes requests to the three handlers above
 	server         *web.Server
-	redis          *redis.Server // for clients that speak the Redis protocol
-	stoppingServer *web.Server   // for new connections while the node stops, see serveWhileStopping
+	redis          *redis.Server // serves the Redis protocol
+	stoppingServer *web.Server   // serves new connections during shutdown; see serveWhileStopping
 
 	budget      memoryBudget
 	index       *indexGuard
-	peerBodies  *backpressure.Limiter // of the memory for bodies between nodes
+	peerBodies  *backpressure.Limiter // limits the memory for request and response bodies between nodes
 	connections *clientconn.Limiter
 
 	*credentials
@@ -75,29 +75,29 @@ type Node struct {
 	// rollbacks receives an error if the data of this node turns out to be an old copy.
 	rollbacks chan error
 
-	leaveRequests chan struct{}          // one element when the node must leave
-	isLeaving     atomic.Bool            // from then on, until the node has left or has to stay
-	leaveError    atomic.Pointer[string] // why it had to stay
-	isHandedOver  atomic.Bool            // the others have all data from before it began to leave
+	leaveRequests chan struct{}          // signals runLeave; has a buffer of one
+	isLeaving     atomic.Bool            // set from Leave until the node has left or the leave is cancelled
+	leaveError    atomic.Pointer[string] // why the last leave was cancelled
+	isHandedOver  atomic.Bool            // the live members have all data from before the leave started
 	hasLeft       bool                   // set by Run when the node has left
 
-	// isMerged is set if no archived records remain to be written again, see mergeArchives.
+	// isMerged is set when no archive remains to be merged; see mergeArchives.
 	isMerged atomic.Bool
 
-	drainMu   sync.Mutex // held to change isDrained or what the members know of it
+	drainMu   sync.Mutex // serializes changes to isDrained and to the gossiped draining state
 	isDrained atomic.Bool
-	streams   *web.Streams // to clients
+	streams   *web.Streams // open streaming responses, such as watches
 
 	isStopping atomic.Bool // the shutdown has started
 
-	isServed   bool                 // by Serve, which archives invalid data
-	archive    *disk.ArchiveOptions // how to archive the data; nil if it is valid as far as is known
-	isArchived atomic.Bool          // that is done
-	port       int                  // on which the node listens
-	isOpened   atomic.Bool          // the data has been read; gossip is ignored before
+	isServed   bool                 // the node is run by Serve, which archives invalid data
+	archive    *disk.ArchiveOptions // how close archives the data; nil if the data is valid
+	isArchived atomic.Bool          // the data has been archived
+	port       int                  // the port that the node listens on
+	isOpened   atomic.Bool          // the data has been loaded; gossip is ignored until then
 
-	syncs       atomic.Uint64 // of the journal
-	isReadySent atomic.Bool   // the supervisor knows that this node is ready
+	syncs       atomic.Uint64 // number of journal syncs, for the watchdog
+	isReadySent atomic.Bool   // READY=1 has been sent to the supervisor
 }
 
 // Open opens the data directory and the port and creates the node's components, without contacting
@@ -116,23 +116,32 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// newNode returns a node to open. cfg must be valid.
+// newNode returns a node that has not been opened yet. cfg must be valid.
 func newNode(cfg Config) *Node {
 	cfg = cfg.withDefaults()
 	cfg.Logger = &dedupLogger{Logger: cfg.Logger}
 	log := events.New()
 	budget := processBudget()
 	n := &Node{
-		cfg: cfg, logger: newDedupLogger(cfg.Logger, log), events: log, origin: 1 + rand.Uint64N(math.MaxUint64), port: cfg.Port, metrics: metrics.New(cfg.Version),
-		rollbacks: make(chan error, 1), leaveRequests: make(chan struct{}, 1), credentials: new(credentials),
-		budget: budget, peerBodies: backpressure.NewLimiter(budget.bodyBytes), connections: clientconn.NewLimiter(),
+		cfg:           cfg,
+		logger:        newDedupLogger(cfg.Logger, log),
+		events:        log,
+		origin:        1 + rand.Uint64N(math.MaxUint64),
+		port:          cfg.Port,
+		metrics:       metrics.New(cfg.Version),
+		rollbacks:     make(chan error, 1),
+		leaveRequests: make(chan struct{}, 1),
+		credentials:   new(credentials),
+		budget:        budget,
+		peerBodies:    backpressure.NewLimiter(budget.bodyBytes),
+		connections:   clientconn.NewLimiter(),
 	}
 	n.secrets.Store(new(secret.Set))
 	return n
 }
 
-// open opens the directory and the port and creates the parts of n. If ctx ends while the data is
-// read, it returns the error of ctx.
+// open opens the data directory and the port and creates the components of n. If ctx is done while
+// the data is loading, it returns ctx.Err().
 func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.loadCredentials(); err != nil {
 		return err
@@ -141,7 +150,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	n.isOpened.Store(true)
-	_, _ = n.findUnmerged() // mergeArchives tries again, and logs the error
+	_, _ = n.findUnmerged() // mergeArchives retries and logs the error
 	if n.transport == nil {
 		if err := n.listen(ctx, n.store.NodeID()); err != nil {
 			return err
@@ -153,14 +162,19 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	clock := version.NewClock(n.cfg.Now, floor)
 	n.peers = peer.NewClient(peer.ClientConfig{
-		Clock: clock, OnRequest: n.metrics.ObservePeerRequest,
-		Identity: n.identity, Waiting: n.budget.writeBytes, Between: n.peerBodies, Logger: n.logger.Named("peers"),
+		Clock:     clock,
+		OnRequest: n.metrics.ObservePeerRequest,
+		Identity:  n.identity,
+		Waiting:   n.budget.writeBytes,
+		Between:   n.peerBodies,
+		Logger:    n.logger.Named("peers"),
 	})
 	if err := n.createMembership(); err != nil {
 		return err
 	}
 	n.links = peer.NewLinkProber(n.membership.Neighbours, n.membership.Check, n.logger)
-	// The client and the membership need each other. Nothing is sent before Run.
+	// The client and the membership depend on each other, so these fields are set afterwards. That
+	// is safe because nothing is sent before Run.
 	n.peers.Hello = n.membership.Hello
 	n.peers.Addresses = n.membership.Address
 	n.peers.Roster = n.membership
@@ -168,12 +182,13 @@ func (n *Node) open(ctx context.Context) (err error) {
 	return n.createReplication(clock)
 }
 
-// listen opens the port of the node with this id, and finds out its name and address. Under Serve,
-// it waits for an address that does not exist yet, until ctx ends.
+// listen opens the port as node id, and determines the node's name and advertised address. Under
+// Serve, it waits for an address that does not exist yet, until ctx is done.
 func (n *Node) listen(ctx context.Context, id string) (err error) {
 	n.id = id
 	if n.cfg.hasSecret() {
-		if n.identity, err = secret.NewIdentity(*n.secrets.Load(), n.cfg.Cluster, n.id, nil); err != nil {
+		n.identity, err = secret.NewIdentity(*n.secrets.Load(), n.cfg.Cluster, n.id, nil)
+		if err != nil {
 			return err
 		}
 	}
@@ -192,13 +207,15 @@ func (n *Node) listen(ctx context.Context, id string) (err error) {
 	n.name = n.cfg.nodeName(bound.Port())
 	n.finder = &advertise.Finder{Listening: bound}
 	if n.cfg.Advertise != "" {
-		if n.finder.Configured, err = parseAddress(n.cfg.Advertise, n.port); err != nil {
+		n.finder.Configured, err = parseAddress(n.cfg.Advertise, n.port)
+		if err != nil {
 			return err
 		}
 	}
 	return n.awaitResource(ctx, func() error {
 		place, err := n.finder.Find(ctx, netip.Addr{}, nil)
-		if n.address = place.HostPort; err != nil {
+		n.address = place.HostPort
+		if err != nil {
 			return fmt.Errorf("advertise: %w", err)
 		}
 		return nil
@@ -216,54 +233,87 @@ func (n *Node) createMembership() (err error) {
 	}
 	var findNearby func(context.Context) ([]netip.AddrPort, error)
 	if n.cfg.joinsNearby() {
-		// The origin is a part of the id, so that processes with copies of one data directory find
-		// each other, too.
+		// The beacon ID includes the origin, so that processes that run on copies of one data
+		// directory also discover each other.
 		n.beacon = &nearby.Beacon{ID: fmt.Sprintf("%s-%x", n.id, n.origin), Cluster: n.cfg.Cluster, Address: n.Address}
 		findNearby = n.beacon.Find
 	}
 	n.membership, err = membership.New(membership.Config{
-		ID: n.id, Origin: n.origin, Name: n.name, NameFromHost: n.cfg.Name == "", Cluster: n.cfg.Cluster, Locator: n.finder,
-		Version: n.cfg.Version, Seeds: seeds, Nearby: findNearby, Keys: keys, ForgetAfter: n.cfg.ForgetAfter, ClusterSize: n.cfg.ClusterSize,
-		Transport: n.transport, Storage: n.store, Link: n.peers, View: n.newView, Logger: n.logger,
-		OnSuspicion: func(id string) { n.replication.Monitor.Urge(id) }, // which is created later
+		ID:           n.id,
+		Origin:       n.origin,
+		Name:         n.name,
+		NameFromHost: n.cfg.Name == "",
+		Cluster:      n.cfg.Cluster,
+		Locator:      n.finder,
+		Version:      n.cfg.Version,
+		Seeds:        seeds,
+		Nearby:       findNearby,
+		Keys:         keys,
+		ForgetAfter:  n.cfg.ForgetAfter,
+		ClusterSize:  n.cfg.ClusterSize,
+		Transport:    n.transport,
+		Storage:      n.store,
+		Link:         n.peers,
+		View:         n.newView,
+		Logger:       n.logger,
+		// n.replication does not exist yet, so these two callbacks must be closures.
+		OnSuspicion: func(id string) { n.replication.Monitor.Urge(id) },
 		CanSpare:    func(ctx context.Context) error { return n.replication.Monitor.CanSpare(ctx) },
 		IsNode:      n.peers.IsNode,
 		Writes:      func() uint64 { return n.store.Seen().Missing(new(seen.Set)) },
 	})
 	switch {
 	case errors.Is(err, membership.ErrVacated):
-		return fmt.Errorf("%w, and its data in %s is no longer valid; to rejoin, start with an empty data directory", err, n.cfg.Data)
+		return fmt.Errorf("%w, and its data in %s is no longer valid; to rejoin, start with an empty data directory",
+			err, n.cfg.Data)
 	case errors.Is(err, membership.ErrRemoved):
 		return removedError(n.cfg.Data)
 	case errors.Is(err, membership.ErrOtherName):
 		return fmt.Errorf("%s: %w; start with the original --cluster, or use another data directory", n.cfg.Data, err)
 	case err == nil:
-		n.address = n.Address() // which may depend on the members that it knows
+		n.address = n.Address() // the address can depend on the known members
 	}
 	return err
 }
 
 // removedError returns the error for a node that was removed from its cluster.
 func removedError(data string) error {
-	return fmt.Errorf("%w: it left or was forgotten, and its data in %s is no longer valid; to rejoin, start with an empty data directory",
+	return fmt.Errorf("%w: it left or was forgotten, and its data in %s is no longer valid; "+
+		"to rejoin, start with an empty data directory",
 		membership.ErrRemoved, data)
 }
 
-// copyError returns the error for a node that runs with a copy of the data of another one.
+// copyError returns the error for a node that runs on a copy of another node's data.
 func copyError(data string, err error) error {
 	return fmt.Errorf("%w: the data in %s is a copy of that process's data; "+
-		"to run this machine as a separate node, move the copy away (mv %[2]s %[2]s.copy) and start with --join", err, data)
+		"to run this machine as a separate node, move the copy away (mv %[2]s %[2]s.copy) and start with --join",
+		err, data)
 }
 
-// createReplication creates the replication, and the servers that need it.
+// createReplication creates the replication layer and the servers that depend on it.
 func (n *Node) createReplication(clock *version.Clock) (err error) {
 	n.members = &members{Membership: n.membership, isSyncKnown: make(chan struct{})}
 	n.index = &indexGuard{limit: indexLimit(processMemory()), store: n.store, logger: n.logger}
 	n.replication, err = replication.New(replication.Config{
-		Admit: n.index.admit, TombstoneLimit: n.index.tombstoneLimit, Vacate: n.membership.Vacate,
-		Store: n.store, State: n.store, Members: n.members, Peers: n.peers, Clock: clock, Origin: n.origin, Now: n.cfg.Now, Uptime: newUptime(), Boot: bootID(),
-		SyncLimit: n.cfg.SyncLimit, TombstoneAge: n.cfg.TombstoneAge, LoserAge: n.cfg.ConflictAge, OwnBytes: n.budget.writeBytes,
-		Loss: n.store.Loss().ID, GoneBack: func(reason error) { n.rollbacks <- reason }, Logger: n.logger,
+		Admit:          n.index.admit,
+		TombstoneLimit: n.index.tombstoneLimit,
+		Vacate:         n.membership.Vacate,
+		Store:          n.store,
+		State:          n.store,
+		Members:        n.members,
+		Peers:          n.peers,
+		Clock:          clock,
+		Origin:         n.origin,
+		Now:            n.cfg.Now,
+		Uptime:         newUptime(),
+		Boot:           bootID(),
+		SyncLimit:      n.cfg.SyncLimit,
+		TombstoneAge:   n.cfg.TombstoneAge,
+		LoserAge:       n.cfg.ConflictAge,
+		OwnBytes:       n.budget.writeBytes,
+		Loss:           n.store.Loss().ID,
+		GoneBack:       func(reason error) { n.rollbacks <- reason },
+		Logger:         n.logger,
 	})
 	if err != nil {
 		return err
@@ -271,9 +321,19 @@ func (n *Node) createReplication(clock *version.Clock) (err error) {
 	n.createServers(clock)
 	n.metrics.AddIndex(n.readIndex)
 	n.metrics.AddSources(metrics.Sources{
-		ID: n.id, Cluster: n.cfg.Cluster, Ready: func() bool { return n.api.Ready() == nil },
-		Members: n.membership, Port: n.transport, Coordinator: n.replication, Monitor: n.replication.Monitor,
-		Syncer: n.replication.Syncer, Collector: n.replication.Collector, Store: n.store, Load: n.readLoad, Certificate: n.certificateLifetime, FileProblems: n.fileProblems,
+		ID:           n.id,
+		Cluster:      n.cfg.Cluster,
+		Ready:        func() bool { return n.api.Ready() == nil },
+		Members:      n.membership,
+		Port:         n.transport,
+		Coordinator:  n.replication,
+		Monitor:      n.replication.Monitor,
+		Syncer:       n.replication.Syncer,
+		Collector:    n.replication.Collector,
+		Store:        n.store,
+		Load:         n.readLoad,
+		Certificate:  n.certificateLifetime,
+		FileProblems: n.fileProblems,
 	})
 	return nil
 }
@@ -283,7 +343,11 @@ func (n *Node) readLoad() metrics.Load {
 	open, evicted := n.connections.Stats()
 	return metrics.Load{
 		Connections: open, Evicted: evicted, Refused: n.mux.Refused.Load(), LogDropped: n.cfg.LogDropped(),
-		Memory: map[string]int64{"cache": n.cfg.CacheBytes, "bodies": n.budget.bodyBytes, "waiting": n.budget.writeBytes},
+		Memory: map[string]int64{
+			"cache":   n.cfg.CacheBytes,
+			"bodies":  n.budget.bodyBytes,
+			"waiting": n.budget.writeBytes,
+		},
 	}
 }
 
@@ -309,7 +373,9 @@ func (n *Node) Run(ctx context.Context) error {
 	err := n.membership.Start()
 	if err == nil {
 		running.Go(func() { n.replication.Run(background) })
-		<-n.members.isSyncKnown // a node that is alone is synced from then on, and must reject no request
+		// A single node is synced from this point on. Wait, so that it does not reject its first
+		// requests.
+		<-n.members.isSyncKnown
 		running.Go(func() { n.connections.Interruptions.Watch(background, n.hasMajority) })
 		running.Go(func() { n.mergeArchives(background) })
 		running.Go(func() { n.runLeave(background) })
@@ -329,34 +395,38 @@ func (n *Node) Run(ctx context.Context) error {
 		if n.cfg.Watchdog > 0 {
 			running.Go(func() { n.feedWatchdog(background) })
 		}
-		err = n.awaitEnd(ctx, n.server.Start(n.newListener(n.redis.Serve)))
+		err = n.awaitStop(ctx, n.server.Start(n.newListener(n.redis.Serve)))
 	}
 	n.planArchive(err)
-	// After this message, systemd kills the process after TimeoutStopSec. So it is only sent if the
-	// process will exit.
-	if waits := n.isServed && n.cfg.WaitAfterLeave && n.hasLeft && ctx.Err() == nil; n.archive == nil && !waits {
+	// After STOPPING=1, systemd kills the process once TimeoutStopSec has passed, so send it only
+	// if the process is going to exit.
+	willWait := n.isServed && n.cfg.WaitAfterLeave && n.hasLeft && ctx.Err() == nil
+	if n.archive == nil && !willWait {
 		n.notify("STOPPING=1\nSTATUS=Stopping: finishing requests, then notifying the other members")
 	}
-	return errors.Join(err, n.runSteps(ctx, n.shutdownSteps(time.Now(), n.cfg.DrainTimeout, func() {
+	steps := n.shutdownSteps(time.Now(), n.cfg.DrainTimeout, func() {
 		stop()
 		running.Wait()
-	})))
+	})
+	return errors.Join(err, n.runSteps(ctx, steps))
 }
 
-// awaitEnd waits until this node must end, and returns the error that is the reason. served is that
-// of the HTTP server.
-func (n *Node) awaitEnd(ctx context.Context, served <-chan error) error {
+// awaitStop blocks until the node must stop and returns the reason, which is nil if ctx is done or
+// the node has left on request. served delivers the error of the HTTP server.
+func (n *Node) awaitStop(ctx context.Context, served <-chan error) error {
 	select {
 	case <-ctx.Done():
 		return nil
 	case err := <-n.membership.Fatal():
-		switch removed := errors.Is(err, membership.ErrRemoved); {
+		removed := errors.Is(err, membership.ErrRemoved)
+		switch {
 		case removed && n.isLeaving.Load():
 			n.hasLeft = true
 			if n.isHandedOver.Load() {
 				n.logger.Info("this node has left the cluster")
 			} else {
-				n.logger.Warn("this node was forgotten before it could leave; data that the other members lacked exists only on this node", "directory", n.cfg.Data)
+				n.logger.Warn("this node was forgotten before it could leave; "+
+					"data that the other members lacked exists only on this node", "directory", n.cfg.Data)
 			}
 			return nil
 		case removed:
@@ -374,7 +444,7 @@ func (n *Node) awaitEnd(ctx context.Context, served <-chan error) error {
 	}
 }
 
-// close closes what open has opened, which may not be everything.
+// close releases the resources of n. It also works after open has failed partway.
 func (n *Node) close() error {
 	var errs []error
 	if n.page != nil {
@@ -392,7 +462,7 @@ func (n *Node) close() error {
 	return errors.Join(errs...)
 }
 
-// members implements replication.Members by the membership.
+// members adapts the membership to replication.Members.
 type members struct {
 	*membership.Membership
 	isSyncKnown chan struct{} // closed once the node knows whether it is synced
@@ -415,7 +485,9 @@ func (n *Node) newView(s *membership.Snapshot, before any) any {
 		view.Members = append(view.Members, replication.Member{
 			ID: member.ID, Name: member.Name, Live: member.Live, Synced: member.Synced,
 			Draining: member.State == membership.Draining, Disk: replication.Disk(member.Disk), Vacant: member.Vacant,
-			// The roster can name a new learner a moment before its info arrives.
+			// A node is legacy if it announces no protocol version. A new learner without an
+			// address is excluded, because the roster can list it shortly before its gossip
+			// metadata arrives.
 			Legacy: member.Protocol == 0 && (member.Counted || member.Address != ""),
 		})
 	}

@@ -9,10 +9,14 @@ import (
 	"github.com/protocol7/snakes/node/internal/sentinel"
 )
 
-// newElector returns this node's part in choosing the master for Sentinel clients.
+// newElector returns this node's participant in the election of the master for Sentinel clients.
 func (n *Node) newElector() *sentinel.Elector {
 	return sentinel.New(sentinel.Config{
-		Self: n.id, Members: n.sentinelMembers, Health: n.sentinelHealth, Send: n.peers.SendSentinel, Log: n.logger.Named("sentinel"),
+		Self:    n.id,
+		Members: n.sentinelMembers,
+		Health:  n.sentinelHealth,
+		Send:    n.peers.SendSentinel,
+		Log:     n.logger.Named("sentinel"),
 	})
 }
 
@@ -20,7 +24,12 @@ func (n *Node) newElector() *sentinel.Elector {
 func (n *Node) sentinelMembers() (members []sentinel.Member) {
 	for _, m := range n.membership.Snapshot().Members {
 		if m.Counted {
-			members = append(members, sentinel.Member{ID: m.ID, Address: m.Address, Live: m.Live, Legacy: m.Protocol == 0})
+			members = append(members, sentinel.Member{
+				ID:      m.ID,
+				Address: m.Address,
+				Live:    m.Live,
+				Legacy:  m.Protocol == 0,
+			})
 		}
 	}
 	return members
@@ -47,8 +56,8 @@ func (n *Node) handleSentinelMessage(ctx context.Context, message []byte) ([]byt
 	return response, err
 }
 
-// stepDown calls withdraw, which makes this node unready and ends its Redis connections. If this node
-// is the Sentinel master, clients are directed to another one only after their commands in progress
+// stepDown calls withdraw, which must make this node unready and close its Redis connections. If
+// this node is the Sentinel master, clients are redirected only after their commands in progress
 // have been answered. go-redis would otherwise abandon those commands and resend them.
 func (n *Node) stepDown(ctx context.Context, withdraw func()) {
 	n.elector.StepDown(func(isMaster bool) {

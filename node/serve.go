@@ -17,15 +17,15 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Reasons for archiving data, see disk.ArchiveOptions.
+// These are the reasons for archiving data. They are stored on disk; see disk.ArchiveOptions.
 const (
-	reasonRolledBack = "gone-back" // it is an older copy of the data that this node had
-	reasonJoined     = "joined"    // it is from before the node joined its cluster
-	reasonRemoved    = "removed"   // it is of a node that was removed from the cluster
+	reasonRolledBack = "gone-back" // the data is an old copy, such as a restored snapshot
+	reasonJoined     = "joined"    // the data is from before the node joined its cluster
+	reasonRemoved    = "removed"   // the node was removed from the cluster
 )
 
-// archivePatience is how long data may take to archive before the node reports that.
-const archivePatience = 2 * time.Second
+// archiveReportDelay is how long archiving may take before the node reports that it is in progress.
+const archiveReportDelay = 2 * time.Second
 
 // Serve opens and runs a node until ctx is done, like [Open] followed by [Node.Run]. In addition,
 // if the node's data is no longer valid, Serve archives it inside the data directory and restarts
@@ -38,11 +38,11 @@ const archivePatience = 2 * time.Second
 //   - Another process runs on a copy of the data, and the data lists no other member. This happens
 //     with machines created from one image. One process keeps the node id, and the other joins as
 //     a new node, as in the previous case.
-//   - The node was removed from its cluster: it left, was forgotten, was replaced, or was away for so
-//     long that the members stopped keeping tombstones for it. It joins as a new node through the
-//     members that it knew and those in [Config].Join. Records that exist only in the old data
-//     become conflicting values. If the node left and [Config].NoRejoin is
-//     set, Serve instead logs instructions for rejoining and returns nil.
+//   - The node was removed from its cluster: it left, was forgotten, was replaced, or was away for
+//     so long that the members stopped keeping tombstones for it. It joins as a new node through
+//     the members that it knew and those in [Config].Join. Records that exist only in the old data
+//     become conflicting values. If the node left and [Config].NoRejoin is set, Serve instead logs
+//     instructions for rejoining and returns nil.
 func Serve(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -58,15 +58,15 @@ func Serve(ctx context.Context, cfg Config) error {
 		err := n.open(ctx)
 		switch {
 		case err == nil:
-			_ = os.Remove(rejoinFile(cfg)) // used, or not needed; usually there is none
+			_ = os.Remove(rejoinFile(cfg)) // the file applies to one start, and usually does not exist
 			n.printBanner()
 			err = n.Run(ctx)
-		case cfg.NoRejoin && errors.Is(err, membership.ErrRemoved) && !errors.Is(err, membership.ErrVacated) && !fileExists(rejoinFile(cfg)):
+		case cfg.NoRejoin && hasLeftOrWasForgotten(err) && !fileExists(rejoinFile(cfg)):
 			if err := n.close(); err != nil {
 				return err
 			}
-			// systemd restarts a service that exits before this message (service_sigchld_event in
-			// its service.c).
+			// systemd restarts a service that exits before sending this message. See
+			// service_sigchld_event in its service.c.
 			n.notify("READY=1")
 			return n.stayOutside(ctx)
 		case ctx.Err() != nil && errors.Is(err, ctx.Err()):
@@ -81,13 +81,19 @@ func Serve(ctx context.Context, cfg Config) error {
 		case !n.isArchived.Load():
 			return err
 		case ctx.Err() != nil:
-			return nil // the next process starts the node again
+			return nil // the next process completes the restart
 		}
 		cfg.Port = n.port
 	}
 }
 
-// rejoinFile returns the path of the file with which an operator makes a node join again, see
+// hasLeftOrWasForgotten reports whether err means that the node was removed from its cluster, other
+// than by having its seat vacated.
+func hasLeftOrWasForgotten(err error) bool {
+	return errors.Is(err, membership.ErrRemoved) && !errors.Is(err, membership.ErrVacated)
+}
+
+// rejoinFile returns the path of the file that an operator creates to let a node rejoin. See
 // Config.NoRejoin.
 func rejoinFile(cfg Config) string { return filepath.Join(cfg.withDefaults().Data, "rejoin") }
 
@@ -96,15 +102,16 @@ func fileExists(path string) bool {
 	return err == nil
 }
 
-// stayOutside handles a node that has left its cluster, now or before this start. It returns when
-// the process should exit.
+// stayOutside handles a node that has left its cluster, in this process or an earlier one. It
+// returns when the process should exit.
 func (n *Node) stayOutside(ctx context.Context) error {
 	if n.cfg.NoRejoin {
 		path := rejoinFile(n.cfg)
 		if absolute, err := filepath.Abs(path); err == nil {
 			path = absolute
 		}
-		n.logger.Warn("this node has left its cluster and stays down; to rejoin as a new node, run this command and start the node", "command", "touch "+path)
+		n.logger.Warn("this node has left its cluster and stays down; "+
+			"to rejoin as a new node, run this command and start the node", "command", "touch "+path)
 		n.notify("STATUS=Left its cluster and stays down. To rejoin: touch " + path + ", then start the node")
 	}
 	if n.cfg.WaitAfterLeave {
@@ -113,8 +120,8 @@ func (n *Node) stayOutside(ctx context.Context) error {
 	return nil
 }
 
-// waitOutside serves the port of a node that has left until ctx ends. For the supervisor, the
-// service runs.
+// waitOutside keeps a node that has left running until ctx is done. It serves the port and feeds
+// the watchdog, so the supervisor sees a healthy service.
 func (n *Node) waitOutside(ctx context.Context) error {
 	n.logger.Info("waiting to be stopped", "joins_again_when_started", !n.cfg.NoRejoin)
 	n.notify("READY=1\nSTATUS=Left the cluster; waiting to be stopped")
@@ -122,20 +129,22 @@ func (n *Node) waitOutside(ctx context.Context) error {
 	var feeder sync.WaitGroup
 	if n.cfg.Watchdog > 0 {
 		feeder.Go(func() {
-			for n.notify("WATCHDOG=1"); sleep.For(feeding, n.cfg.Watchdog/watchdogFraction) == nil; n.notify("WATCHDOG=1") {
+			n.notify("WATCHDOG=1")
+			for sleep.For(feeding, n.cfg.Watchdog/watchdogFraction) == nil {
+				n.notify("WATCHDOG=1")
 			}
 		})
 	}
 	err := n.serveOutside(ctx, "cluster", "has left the cluster and is waiting to be stopped")
 	stop()
-	feeder.Wait() // a message after STOPPING=1 would start the watchdog again
+	feeder.Wait() // a ping after STOPPING=1 would restart the watchdog
 	n.notify("STOPPING=1\nSTATUS=Stopping")
 	return err
 }
 
-// serveOutside serves the port of this node, which is closed, until ctx ends. It reports that the
-// node is healthy but not ready, because of check, and rejects all other requests. activity says
-// what the node does.
+// serveOutside reopens the port of a closed node and serves it until ctx is done. It reports the
+// node as healthy but not ready, and rejects all other requests. check names the failing readiness
+// check, and activity completes the sentence "This node ...".
 func (n *Node) serveOutside(ctx context.Context, check, activity string) (err error) {
 	cfg := n.cfg
 	cfg.Port = n.port
@@ -147,7 +156,8 @@ func (n *Node) serveOutside(ctx context.Context, check, activity string) (err er
 	}
 	rejection := errkind.Errorf(replication.ErrClosed, "This node %s. Use another member.", activity)
 	reject := func() error { return rejection }
-	server := web.NewServer(outside.newOutsideHandler(check, reject, func() error { return fmt.Errorf("this node %s", activity) }), cfg.Logger.Named("http"))
+	reason := func() error { return fmt.Errorf("this node %s", activity) }
+	server := web.NewServer(outside.newOutsideHandler(check, reject, reason), cfg.Logger.Named("http"))
 	served := server.Start(outside.newListener(outside.refuseRedis(reject)))
 	select {
 	case err := <-served:
@@ -157,33 +167,47 @@ func (n *Node) serveOutside(ctx context.Context, check, activity string) (err er
 	}
 }
 
-// planArchive decides from the error that ends this node whether close archives its data.
+// planArchive decides, from the error that stopped the node, whether and how close archives its
+// data.
 func (n *Node) planArchive(cause error) {
 	if !n.isServed || n.isLeaving.Load() {
 		return
 	}
 	switch {
 	case errors.Is(cause, replication.ErrGoneBack):
-		n.logger.Error("this node's data is an old copy; archiving it and fetching all data from the other members", "error", cause)
+		n.logger.Error("this node's data is an old copy; archiving it and fetching all data from the other members",
+			"error", cause)
 		if err := n.replication.Memory.GiveUp(); err != nil {
 			n.logger.Error("cannot discard the old copy", "error", err)
 			return
 		}
-		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: append(replication.HeldStates(), "roster", "members", "cluster", replication.NextLifeState, disk.LossState)}
+		keep := []string{"roster", "members", "cluster", replication.NextLifeState, disk.LossState}
+		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: append(replication.HeldStates(), keep...)}
 	case errors.Is(cause, membership.ErrOtherHistory):
-		n.logger.Warn("joining another cluster; archiving this node's data and writing the records that the cluster has never had")
+		n.logger.Warn("joining another cluster; " +
+			"archiving this node's data and writing the records that the cluster has never had")
 		n.archive = &disk.ArchiveOptions{Reason: reasonJoined, Keep: replication.HeldStates(), NewID: true}
 	case errors.Is(cause, membership.ErrCopy):
-		n.logger.Warn("another machine runs on a copy of this node's data, probably from the same image, and keeps the node id; " +
-			"archiving the local data, joining as a new node and writing the records that the cluster has never had")
-		n.archive = &disk.ArchiveOptions{Reason: reasonJoined, Keep: append(replication.HeldStates(), "members", "cluster"), NewID: true}
+		n.logger.Warn("another machine runs on a copy of this node's data, probably from the same image, " +
+			"and keeps the node id; archiving the local data, " +
+			"joining as a new node and writing the records that the cluster has never had")
+		n.archive = &disk.ArchiveOptions{
+			Reason: reasonJoined,
+			Keep:   append(replication.HeldStates(), "members", "cluster"),
+			NewID:  true,
+		}
 	case errors.Is(cause, membership.ErrRemoved):
-		n.logger.Warn("this node was removed from its cluster (it left, was forgotten, was replaced or was away for too long); archiving its data and joining as a new node")
-		n.archive = &disk.ArchiveOptions{Reason: reasonRemoved, Keep: append(replication.HeldStates(), "members", "cluster"), NewID: true}
+		n.logger.Warn("this node was removed from its cluster (it left, was forgotten, " +
+			"was replaced or was away for too long); archiving its data and joining as a new node")
+		n.archive = &disk.ArchiveOptions{
+			Reason: reasonRemoved,
+			Keep:   append(replication.HeldStates(), "members", "cluster"),
+			NewID:  true,
+		}
 	}
 }
 
-// closeStore archives the data if that is planned, and closes the store.
+// closeStore closes the store, archiving its data first if planArchive decided so.
 func (n *Node) closeStore() error {
 	if n.archive == nil {
 		return n.store.Close()
@@ -197,28 +221,30 @@ func (n *Node) closeStore() error {
 	return nil
 }
 
-// archiveData archives the data and closes the store. If that takes long, it reports so in the log
-// and at the port, and feeds the watchdog as long as the disk accepts files. Otherwise a supervisor
-// would end the process, and the next one would start from the beginning.
+// archiveData archives the data and closes the store. If that is slow, it reports so in the log and
+// on the port. It feeds the watchdog as long as the disk makes progress, because the supervisor
+// would otherwise kill the process and the next one would have to start over.
 func (n *Node) archiveData() (path string, err error) {
 	var background sync.WaitGroup
 	defer background.Wait()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	background.Go(func() {
-		if sleep.For(ctx, archivePatience) != nil {
+		if sleep.For(ctx, archiveReportDelay) != nil {
 			return
 		}
 		n.logger.Info("archiving data; this can take minutes if there are many deleted keys", "directory", n.cfg.Data)
 		n.notify("STATUS=Archiving data before restarting without it")
-		if err := n.serveOutside(ctx, "started", "is archiving its data and will restart without it"); err != nil && ctx.Err() == nil {
+		err := n.serveOutside(ctx, "started", "is archiving its data and will restart without it")
+		if err != nil && ctx.Err() == nil {
 			n.logger.Warn("the port stays closed until the data is archived", "error", err)
 		}
 	})
 	if n.cfg.Watchdog > 0 {
 		written := func() uint64 { return uint64(n.store.Written()) }
+		p := progress{syncs: written, probe: func() error { return nil }, rounds: written}
 		background.Go(func() {
-			progress{written, func() error { return nil }, written}.feedWatchdog(ctx, n.cfg.Watchdog, func() { n.notify("WATCHDOG=1") })
+			p.feedWatchdog(ctx, n.cfg.Watchdog, func() { n.notify("WATCHDOG=1") })
 		})
 	}
 	return n.store.Archive(*n.archive)

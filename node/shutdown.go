@@ -8,42 +8,44 @@ import (
 )
 
 const (
-	// maxReserve is the part of the drain timeout that is reserved for the steps after the
-	// requests. Informing the members takes a second and a half if one of them does not respond,
-	// and closing directory and port some milliseconds.
+	// maxReserve is the most time that is reserved from the drain timeout for the steps that follow
+	// the requests. Notifying the members takes 1.5 s if one of them does not respond, and closing
+	// the directory and the port takes a few milliseconds.
 	maxReserve = 2 * time.Second
-	// minReserve is reserved whatever the drain timeout is. Informing members that respond takes
-	// milliseconds, and is worth it even if the node does not wait for requests.
+	// minReserve is reserved however short the drain timeout is. Notifying responsive members takes
+	// milliseconds, and is worthwhile even if the node does not wait for requests.
 	minReserve = 300 * time.Millisecond
-	// lastRequestTimeout is for requests on connections that were made just before the port was
-	// closed. It is a part of the time for closing directory and port.
+	// lastRequestTimeout is the time allowed for requests on connections that were accepted just
+	// before the port was closed. It counts towards the last step.
 	lastRequestTimeout = 100 * time.Millisecond
-	// minStepTime is for each step, even if those before it used up the timeout. A step that has
-	// nothing to wait for ends within it.
+	// minStepTime is the time that each step gets even if earlier steps have used up the timeout.
+	// It is enough for a step that has nothing to wait for.
 	minStepTime = 50 * time.Millisecond
-	// stallTimeout is how long the disk may accept nothing while data is archived. It is enough for
-	// syncing everything that was written.
+	// stallTimeout is how long the disk may make no progress while data is being archived. It is
+	// long enough to sync everything that was written.
 	stallTimeout = time.Minute
 )
 
-// step is a step of the shutdown.
+// step is one step of the shutdown.
 type step struct {
 	awaited  string    // what the step waits for, for the log
-	deadline time.Time // of the context for run
+	deadline time.Time // deadline of the context passed to run
 	run      func(ctx context.Context) error
-	// progress, if not nil, returns a number that changes as the step proceeds. The step may then
-	// exceed its deadline, see awaitProgress.
+	// progress, if not nil, returns a counter that changes while the step makes progress. Such a
+	// step may exceed its deadline; see awaitProgress.
 	progress func() int64
 }
 
-// shutdownSteps returns the steps of a shutdown that takes at most timeout from now on:
+// shutdownSteps returns the steps of a shutdown that finishes within timeout of now:
 //
-//  1. Members use other nodes, requests end, and new ones are rejected.
-//  2. Writes to other members end.
-//  3. The members are informed that this node stops.
-//  4. Directory and port are closed.
+//  1. Drain the node, reject new requests, and wait for those in progress.
+//  2. Close the remaining connections.
+//  3. Wait for outstanding writes to other members.
+//  4. Call stop, which stops the background goroutines of Run.
+//  5. Notify the members that this node is stopping.
+//  6. Close the data directory and the port.
 //
-// Each step may use the time that those before it left. stop ends the background work of Run.
+// Each step may also use the time that earlier steps did not need.
 func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) []step {
 	reserve := min(maxReserve, timeout/2)
 	requestsEnd := now.Add(timeout - reserve)
@@ -73,12 +75,21 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 			n.redis.Close()
 			return n.server.Close()
 		}},
-		{awaited: "writes to other members", deadline: requestsEnd, run: func(context.Context) error { n.replication.Close(); return nil }},
-		{awaited: "exchanges with other members", deadline: membersEnd, run: func(context.Context) error { stop(); return nil }},
-		{awaited: "notification of the members", deadline: membersEnd, run: func(context.Context) error { n.membership.Stop(); return nil }},
+		{awaited: "writes to other members", deadline: requestsEnd, run: func(context.Context) error {
+			n.replication.Close()
+			return nil
+		}},
+		{awaited: "exchanges with other members", deadline: membersEnd, run: func(context.Context) error {
+			stop()
+			return nil
+		}},
+		{awaited: "notification of the members", deadline: membersEnd, run: func(context.Context) error {
+			n.membership.Stop()
+			return nil
+		}},
 		{awaited: "directory and port", deadline: end, progress: progress, run: func(context.Context) error {
-			// The port must be closed before its server. Otherwise a new connection would be reset,
-			// and its client could not tell why.
+			// Close the port before its server. Otherwise a new connection would be reset, and the
+			// client could not tell why.
 			err := n.transport.StopAccepting()
 			n.stoppingServer.End(lastRequestTimeout)
 			return errors.Join(err, n.close())
@@ -86,10 +97,10 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 	}
 }
 
-// runSteps runs one step after the other and returns their errors. If a step takes too long,
-// because a member is silent or the disk hangs, it logs that and continues with the next. Otherwise
-// the supervisor could kill the process before the later steps have run. ctx is that of the
-// process.
+// runSteps runs the steps in order and returns their errors. If a step times out, because a member
+// is unresponsive or the disk hangs, runSteps logs that and continues with the next step. Otherwise
+// the supervisor could kill the process before the later steps have run. ctx is done once the
+// process has been asked to exit.
 func (n *Node) runSteps(ctx context.Context, steps []step) error {
 	var errs []error
 	for _, s := range steps {
@@ -119,9 +130,9 @@ func (n *Node) runStep(process context.Context, s step) error {
 	return err
 }
 
-// awaitProgress waits for a step as long as it proceeds. If the step were cut off, the next process
-// would start it from the beginning, and it would never end. Once the process is told to end, the
-// step has the drain timeout.
+// awaitProgress waits for a step as long as it makes progress. If a slow step were aborted, every
+// restart would start it over and it would never finish. Once the process has been asked to exit,
+// the step gets one more drain timeout.
 func (n *Node) awaitProgress(process context.Context, progress func() int64, done <-chan error) error {
 	for {
 		before := progress()

@@ -10,11 +10,10 @@ import (
 )
 
 const (
-	statusInterval = time.Second // between two checks of the status line
-	// watchdogFraction is how many messages the watchdog gets within its time, so that one may be
-	// late.
+	statusInterval = time.Second // between checks of the status line
+	// watchdogFraction is the number of pings per watchdog timeout, which allows for a late one.
 	watchdogFraction = 3
-	roundInterval    = 50 * time.Millisecond // between two checks of the membership's progress
+	roundInterval    = 50 * time.Millisecond // between checks of the membership's progress
 )
 
 // notify sends a message to the supervisor.
@@ -27,9 +26,9 @@ func (n *Node) notify(message string) {
 	}
 }
 
-// notifyStatus sends the status of this node to the supervisor until ctx ends. It reports the node
-// as ready once the node has looked for other members, even if it found none: otherwise a unit that
-// is ordered after that of another node could wait for ever.
+// notifyStatus sends this node's status to the supervisor until ctx is done. It reports the node as
+// ready once the node has looked for other members, even if it found none. Otherwise the unit of a
+// node that is ordered after this one would never start.
 func (n *Node) notifyStatus(ctx context.Context) {
 	n.notify("STATUS=" + n.statusLine())
 	select {
@@ -48,9 +47,9 @@ func (n *Node) notifyStatus(ctx context.Context) {
 	}
 }
 
-// handleReload loads all files again after a signal from Config.Reload.
+// handleReload reloads all files after a signal from Config.Reload.
 func (n *Node) handleReload() {
-	isReady := n.isReadySent.Load() // READY=1 would be too early otherwise
+	isReady := n.isReadySent.Load() // a reload must not send the first READY=1
 	if isReady {
 		n.notify("RELOADING=1")
 	}
@@ -60,31 +59,32 @@ func (n *Node) handleReload() {
 	}
 }
 
-// statusLine describes in a line whether this node is ready and how many members are alive.
+// statusLine returns a one-line summary of this node's readiness and the number of live members.
 func (n *Node) statusLine() string {
 	s := n.membership.Snapshot()
 	if !s.Joined() {
 		return fmt.Sprintf("Joining at %s: no member of cluster %s has been reached yet", n.Address(), n.cfg.Cluster)
 	}
-	members := fmt.Sprintf("%d of %s alive in cluster %s", s.Alive(), verdict.Count(s.Known(), "member", "members"), n.cfg.Cluster)
+	members := fmt.Sprintf("%d of %s alive in cluster %s",
+		s.Alive(), verdict.Count(s.Known(), "member", "members"), n.cfg.Cluster)
 	if err := n.api.Ready(); err != nil {
 		return fmt.Sprintf("Not ready at %s: %v; %s", n.Address(), err, members)
 	}
 	return fmt.Sprintf("Ready at %s; %s", n.Address(), members)
 }
 
-// progress shows whether a node does its work.
+// progress holds the counters that show whether a node is making progress.
 type progress struct {
-	syncs  func() uint64 // how often the journal was synced
-	probe  func() error  // makes the journal sync something; returns an error if the disk refuses
-	rounds func() uint64 // how often membership has done its regular work
+	syncs  func() uint64 // number of journal syncs
+	probe  func() error  // forces a journal sync; blocks while the disk hangs
+	rounds func() uint64 // number of periodic membership rounds
 }
 
-// feedWatchdog calls feed at intervals below timeout until ctx ends, as long as both counters rise.
-// If the journal or the membership hangs, the node is of no use and must be restarted.
+// feedWatchdog calls feed several times per timeout until ctx is done, but only while the journal
+// and the membership make progress. If either hangs, the node is useless and must be restarted.
 //
-// A disk that is full or returns errors does not count as hanging. A restart would not help, and
-// the node can still serve its data.
+// A disk that is full or returns errors does not count as hung. A restart would not help, and the
+// node can still serve reads.
 func (p progress) feedWatchdog(ctx context.Context, timeout time.Duration, feed func()) {
 	for {
 		syncs := p.syncs()
@@ -93,7 +93,7 @@ func (p progress) feedWatchdog(ctx context.Context, timeout time.Duration, feed 
 			return
 		}
 		if p.syncs() == syncs {
-			_ = p.probe() // an error is reported elsewhere, and shows that the disk responds
+			_ = p.probe() // errors are reported elsewhere, and show that the disk responds
 		}
 		for p.rounds() == rounds {
 			if sleep.For(ctx, roundInterval) != nil {
@@ -104,12 +104,13 @@ func (p progress) feedWatchdog(ctx context.Context, timeout time.Duration, feed 
 	}
 }
 
-// feedWatchdog feeds the watchdog of the supervisor until ctx ends.
+// feedWatchdog feeds the supervisor's watchdog until ctx is done.
 func (n *Node) feedWatchdog(ctx context.Context) {
-	progress{n.syncs.Load, n.store.Probe, n.membership.Rounds}.feedWatchdog(ctx, n.cfg.Watchdog, func() { n.notify("WATCHDOG=1") })
+	p := progress{syncs: n.syncs.Load, probe: n.store.Probe, rounds: n.membership.Rounds}
+	p.feedWatchdog(ctx, n.cfg.Watchdog, func() { n.notify("WATCHDOG=1") })
 }
 
-// recordSync records that the journal was synced, which took so long.
+// recordSync records a journal sync and its duration.
 func (n *Node) recordSync(took time.Duration) {
 	n.syncs.Add(1)
 	n.metrics.ObserveSync(took)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// findUnit returns the systemd unit whose start starts this process, or "".
+// findUnit returns the systemd unit whose main process this is, or "".
 func findUnit() string {
 	groups, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
@@ -16,11 +16,12 @@ func findUnit() string {
 	return ownUnit(string(groups), os.Getenv, os.Getpid())
 }
 
-// ownUnit returns the unit in groups if pid is the process that systemd started for it, or "". A
-// node that cron started is in cron.service, too, but a start of that unit starts no node.
+// ownUnit returns the unit named in groups, the content of /proc/self/cgroup, if pid is the process
+// that systemd started for it. Otherwise it returns "". For example, a node that cron started is in
+// cron.service, but starting that unit does not start a node.
 //
-// systemd names its process in SYSTEMD_EXEC_PID from release 248 on, see systemd.exec(5). With
-// older ones, a process counts that is asked to report its state.
+// Since version 248, systemd identifies that process in SYSTEMD_EXEC_PID; see systemd.exec(5). With
+// older versions, a set NOTIFY_SOCKET is taken as the evidence.
 func ownUnit(groups string, getenv func(string) string, pid int) string {
 	started := getenv("SYSTEMD_EXEC_PID")
 	if started == strconv.Itoa(pid) || started == "" && getenv("NOTIFY_SOCKET") != "" {
@@ -29,16 +30,20 @@ func ownUnit(groups string, getenv func(string) string, pid int) string {
 	return ""
 }
 
-// parseUnit returns the last part of the control group whose name ends with .service, see
-// systemd.unit(5) and cgroups(7). It returns "" for the services of a user's own manager, which are
-// below user.slice: another command starts these.
+// parseUnit returns the last element of the cgroup path that ends in .service; see systemd.unit(5)
+// and cgroups(7). It returns "" for user services, which are below user.slice, because they are
+// started with a different command.
 func parseUnit(groups string) string {
 	for line := range strings.Lines(groups) {
 		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3)
-		if len(fields) < 3 || fields[1] != "" && fields[1] != "name=systemd" || strings.HasPrefix(fields[2], "/user.slice/") {
+		if len(fields) < 3 {
 			continue
 		}
-		for group := fields[2]; len(group) > 1; group = path.Dir(group) { // a unit may divide its group
+		isSystemd := fields[1] == "" || fields[1] == "name=systemd" // cgroup v2 or v1
+		if !isSystemd || strings.HasPrefix(fields[2], "/user.slice/") {
+			continue
+		}
+		for group := fields[2]; len(group) > 1; group = path.Dir(group) { // a unit may create nested cgroups
 			if name := path.Base(group); strings.HasSuffix(name, ".service") {
 				return name
 			}
