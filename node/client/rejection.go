@@ -9,6 +9,8 @@ type RedisRejection struct {
 	Command string `json:"command"`
 	// Code is UNSUPPORTED, CROSSSLOT or TOOLARGE.
 	Code string `json:"code"`
+	// Feature describes what snakes lacks, such as "streams". It is empty for nodes before 1.3.0.
+	Feature string `json:"feature,omitempty"`
 	// Count is the number of rejections. It restarts after an hour without any.
 	Count uint64 `json:"count"`
 	// Client is the address of the client that was rejected last, and Last is when.

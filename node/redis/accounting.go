@@ -36,6 +36,8 @@ func (s *session) account(c *call, reply resp.Reply) {
 	one := metrics.Traffic{Requests: 1}
 	if s.server.Metrics.Count(c.name, isError); isError {
 		one.Errors = 1
+	}
+	if isError || reply.Lacks != 0 {
 		s.server.rejections.record(c.name, reply, &s.client, time.Now())
 	}
 	s.tally.all = s.tally.all.Plus(one)

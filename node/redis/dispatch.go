@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 
@@ -102,11 +101,11 @@ func (s *session) rejectInput(err error) {
 // knownName returns name in lower case if it is a known Redis command, and "" otherwise. This keeps
 // client input out of logs and bounds the number of distinct names.
 func knownName(name []byte) string {
-	_, isSupported := command.Find(name)
-	if _, isUnsupported := command.Unsupported(name); isSupported || isUnsupported {
-		return string(bytes.ToLower(name))
+	if cmd, found := command.Find(name); found {
+		return cmd.Name
 	}
-	return ""
+	label, _ := command.FindMissing(name)
+	return label
 }
 
 // reject replies to a command that is not executed. A transaction that it belongs to will abort.

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"sync"
@@ -16,7 +15,7 @@ import (
 )
 
 const (
-	// warnInterval is the minimum time between two warnings for the same command and error code.
+	// warnInterval is the minimum time between two warnings for the same command and feature.
 	warnInterval = time.Minute
 	// rejectionWindow is how long a rejection counts as recent.
 	rejectionWindow = time.Hour
@@ -24,38 +23,38 @@ const (
 	maxReported = 10
 )
 
-// incompatibilities are the error codes of commands that Redis would have accepted.
-var incompatibilities = []string{command.CodeUnsupported, command.CodeCrossSlot, command.CodeTooLarge}
-
 // rejectionLog logs and counts the commands that fail because snakes differs from Redis. Many
 // applications swallow such errors. It is safe for concurrent use.
 type rejectionLog struct {
 	log hclog.Logger
 
 	mu sync.Mutex // guards entries
-	// entries is bounded, because only known command names and codes are recorded.
+	// entries is bounded, because only known command names and features are recorded.
 	entries map[rejectionKind]*rejection
 }
 
-type rejectionKind struct{ command, code string }
+type rejectionKind struct {
+	command string
+	feature resp.Feature
+}
 
 type rejection struct {
 	client.RedisRejection
 	warned time.Time
 }
 
-// record notes an error reply to the named command, if it is caused by an incompatibility.
+// record notes the reply to the named command if a missing feature has affected it.
 func (l *rejectionLog) record(name string, reply resp.Reply, from *command.Client, now time.Time) {
-	code, _, _ := bytes.Cut(reply.Text, []byte(" "))
-	i := slices.IndexFunc(incompatibilities, func(known string) bool { return known == string(code) })
-	if i < 0 || name == "" {
+	feature := command.MissingFeature(reply)
+	if feature == 0 || name == "" {
 		return
 	}
-	if count, shouldWarn := l.add(rejectionKind{name, incompatibilities[i]}, from.Addr, now); shouldWarn {
+	if count, shouldWarn := l.add(rejectionKind{name, feature}, from.Addr, now); shouldWarn {
 		// The error text is left out, because it may contain a key.
 		fields := []any{
-			"command", name, "code", incompatibilities[i], "count", count,
+			"command", name, "code", command.CodeOf(feature), "count", count,
 			"client", from.Addr, "client_name", from.Name, "library", from.Library, "db", from.Database,
+			"feature", feature.String(),
 		}
 		l.log.Warn("redis command rejected", requestlog.AppendTokenName(fields, from.Grant)...)
 	}
@@ -67,7 +66,9 @@ func (l *rejectionLog) add(kind rejectionKind, address string, now time.Time) (c
 	defer l.mu.Unlock()
 	r := l.entries[kind]
 	if r == nil || now.Sub(r.Last) > rejectionWindow {
-		r = &rejection{RedisRejection: client.RedisRejection{Command: kind.command, Code: kind.code}}
+		r = &rejection{RedisRejection: client.RedisRejection{
+			Command: kind.command, Code: command.CodeOf(kind.feature), Feature: kind.feature.String(),
+		}}
 		if l.entries == nil {
 			l.entries = make(map[rejectionKind]*rejection)
 		}

@@ -42,6 +42,53 @@ func TestIncompatibilitiesHaveOwnCodesAndAreReported(t *testing.T) {
 	}
 }
 
+func TestEveryMissingFeatureIsReported(t *testing.T) {
+	for line, want := range map[string]string{
+		`eval "return coroutine.wrap(print)" 0`:                     "eval UNSUPPORTED Lua coroutines",
+		`eval "return pcall(function() return _G.coroutine end)" 0`: "eval UNSUPPORTED Lua coroutines",
+		`eval "cjson.encode_sparse_array(true)" 0`:                  "eval UNSUPPORTED the settings of cjson",
+		`eval "local dump = string.dump return dump(type)" 0`:       "eval UNSUPPORTED a function of the Lua library",
+		`eval "redis.pcall('xlen', KEYS[1]) return 1" 1 a`:          "eval UNSUPPORTED streams",
+		`eval "redis.pcall('json.get', KEYS[1]) return 1" 1 a`:      "eval UNSUPPORTED modules",
+		`eval "redis.call('get', 'a') redis.pcall('get', 'b')" 1 a`: "eval CROSSSLOT atomicity across keys",
+		`eval "redis.pcall('setrange', KEYS[1], 2e6, 'x')" 1 a`:     "eval TOOLARGE data above the size limits",
+		`eval "return ('x'):rep(1e9)" 0`:                            "eval TOOLARGE scripts above the limits",
+		"subscribe news":                                            "subscribe UNSUPPORTED pub/sub",
+		"ssubscribe news":                                           "ssubscribe UNSUPPORTED pub/sub",
+		"client tracking on":                                        "client UNSUPPORTED client-side caching",
+		"config set notify-keyspace-events Ex":                      "config UNSUPPORTED changing the configuration",
+		"JSON.SET a $ 1":                                            "json.* UNSUPPORTED modules",
+		"memory stats":                                              "memory UNSUPPORTED this command",
+		"bgsave":                                                    "bgsave UNSUPPORTED this command",
+
+		// Feature probes, and errors that Redis would also return
+		"cluster slots":                             "",
+		"module list":                               "",
+		"acl whoami":                                "",
+		"ft._list":                                  "",
+		"client capa redirect":                      "",
+		"client maint_notifications on":             "",
+		"client tracking off":                       "",
+		"config set slowlog-max-len x":              "",
+		"secret.value":                              "",
+		`eval "return misspelled" 0`:                "",
+		`eval "return redis.acl_check_cmd and 1" 0`: "",
+	} {
+		n := newCluster().start(t, nil)
+		client := n.dial()
+		client.want("ping", "PONG")
+		client.send(line)
+		reply := client.reply()
+		got := ""
+		for _, r := range n.Rejections() {
+			got += r.Command + " " + r.Code + " " + r.Feature
+		}
+		if !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%s: replied %s and reported %q, want %q", line, reply, got, want)
+		}
+	}
+}
+
 func TestRejectionWarningsAreRateLimitedAndRejectionsExpire(t *testing.T) {
 	var output bytes.Buffer
 	l := rejectionLog{log: hclog.New(&hclog.LoggerOptions{Output: &output})}

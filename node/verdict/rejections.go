@@ -11,8 +11,12 @@ func (c *cluster) rejectionProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		var kinds []string
 		for _, r := range n.view.RedisRejections {
+			cause := r.Code
+			if r.Feature != "" {
+				cause += " (" + r.Feature + ")"
+			}
 			kinds = append(kinds, fmt.Sprintf("%s %s with %s, last from %s at %s",
-				strings.ToUpper(r.Command), Count(int(r.Count), "time", "times"), r.Code, r.Client, c.formatTime(r.Last)))
+				strings.ToUpper(r.Command), Count(int(r.Count), "time", "times"), cause, r.Client, c.formatTime(r.Last)))
 		}
 		if len(kinds) == 0 {
 			continue

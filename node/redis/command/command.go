@@ -180,13 +180,15 @@ func Unknown(args [][]byte) resp.Reply {
 		}
 		rest = fmt.Appendf(rest, "'%s' ", truncate(arg, maxQuoted-len(rest)))
 	}
-	return resp.Errorf("ERR unknown command '%s', with args beginning with: %s", truncate(args[0], maxQuoted), rest)
+	reply := resp.Errorf("ERR unknown command '%s', with args beginning with: %s", truncate(args[0], maxQuoted), rest)
+	_, reply.Lacks = FindMissing(args[0])
+	return reply
 }
 
 // UnknownSubcommand returns the error for an unknown subcommand. args is the whole command.
 func UnknownSubcommand(args [][]byte) resp.Reply {
 	return resp.Errorf("ERR unknown subcommand '%s'. Try %s HELP.", truncate(args[1], maxQuoted),
-		bytes.ToUpper(args[0]))
+		bytes.ToUpper(args[0])).Lacking(subcommandFeature(args))
 }
 
 // maxQuoted is how many bytes of client input an error message quotes.

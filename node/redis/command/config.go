@@ -24,7 +24,7 @@ const (
 )
 
 var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG SET for %s and %s; "+
-	"snakes is configured with command-line flags", slowThresholdSetting, slowLengthSetting)
+	"snakes is configured with command-line flags", slowThresholdSetting, slowLengthSetting).Lacking(resp.Configuration)
 
 // config executes CONFIG GET and CONFIG SET.
 func config(env *Env, args [][]byte) resp.Reply {

@@ -175,7 +175,8 @@ func client(env *Env, args [][]byte) resp.Reply {
 	case subcommand == "tracking" && len(rest) > 0 && isOption(rest[0], "off"):
 	default:
 		return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'client|%.40s'. "+
-			"Supported subcommands are GETNAME, ID, INFO, KILL, LIST, REPLY, SETINFO and SETNAME.", subcommand)
+			"Supported subcommands are GETNAME, ID, INFO, KILL, LIST, REPLY, SETINFO and SETNAME.",
+			subcommand).Lacking(subcommandFeature(args))
 	}
 	return resp.OK
 }

@@ -62,7 +62,7 @@ func object(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 		}
 		return bulk(c.encoding())
 	case "freq":
-		return resp.Errorf("ERR snakes does not track key access frequency")
+		return resp.Errorf("ERR snakes does not track key access frequency").Lacking(resp.OtherCommand)
 	case "idletime":
 		return resp.Number(0)
 	}

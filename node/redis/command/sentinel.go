@@ -125,7 +125,8 @@ func sentinel(env *Env, args [][]byte) resp.Reply {
 	switch {
 	case !(takesName && len(args) == 3 || subcommand == "masters" && len(args) == 2):
 		return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'sentinel|%.40s'. "+
-			"Supported subcommands are GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, REPLICAS and SENTINELS.", subcommand)
+			"Supported subcommands are GET-MASTER-ADDR-BY-NAME, MASTER, MASTERS, REPLICAS and SENTINELS.",
+			subcommand).Lacking(subcommandFeature(args))
 	case takesName && string(args[2]) != s.MasterName():
 		// Redis replies to GET-MASTER-ADDR-BY-NAME with nil, which would not reveal the cause.
 		return resp.Errorf("ERR No such master with that name: the master name is the cluster name, '%s'",
@@ -187,7 +188,7 @@ func role(*Env, [][]byte) resp.Reply { return resp.List(bulk("master"), resp.Num
 // pub/sub.
 func errNoPubSub(name []byte) resp.Reply {
 	return resp.Errorf("ERR unknown command '%s' for this channel: snakes does not support pub/sub, "+
-		"except for Sentinel events such as %s", name, ChannelSwitch)
+		"except for Sentinel events such as %s", name, ChannelSwitch).Lacking(resp.PubSub)
 }
 
 // isEventChannel reports whether name has the form of a Sentinel event.

@@ -95,7 +95,7 @@ func functions(_ *Env, args [][]byte) resp.Reply {
 	case isOption(args[1], "list"):
 		return resp.List()
 	}
-	return resp.Errorf("%s snakes does not support functions; use EVAL", CodeUnsupported)
+	return resp.Errorf("%s snakes does not support functions; use EVAL", CodeUnsupported).Lacking(resp.Functions)
 }
 
 func describeCommands(_ *Env, args [][]byte) resp.Reply { return Describe(args) }

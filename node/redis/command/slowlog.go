@@ -71,5 +71,5 @@ func latency(_ *Env, args [][]byte) resp.Reply {
 		return resp.Number(0)
 	}
 	return resp.Errorf("ERR unknown subcommand or wrong number of arguments for 'latency|%.40s'. "+
-		"Supported subcommands are HISTOGRAM, HISTORY, LATEST and RESET.", args[1])
+		"Supported subcommands are HISTOGRAM, HISTORY, LATEST and RESET.", args[1]).Lacking(subcommandFeature(args))
 }

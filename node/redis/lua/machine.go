@@ -17,6 +17,9 @@ const Source = "user_script"
 type Machine struct {
 	// Host is available to the native functions that the caller provides.
 	Host any
+	// OnUndefined, if not nil, is called with the name of an undefined global that the script reads,
+	// or of a nil variable or field that it calls, before the error is raised.
+	OnUndefined func(name string)
 
 	globals *Table
 	// variables holds the global variables of this run only; see SetGlobal.
@@ -88,9 +91,17 @@ func (m *Machine) global(name string, at site) Value {
 	m.chargeScan(name)
 	v := m.variables.Get(name)
 	if v == nil {
+		m.noteUndefined(name)
 		m.fail(at, "Script attempted to access nonexistent global variable '%s'", name)
 	}
 	return v
+}
+
+func (m *Machine) noteUndefined(name string) {
+	if m.OnUndefined != nil {
+		m.chargeScan(name)
+		m.OnUndefined(name)
+	}
 }
 
 // Run executes a program and returns its results. Errors are as for [Machine.Do].
@@ -181,6 +192,9 @@ func (m *Machine) resolve(callee Value, args []Value, at site) (*Function, []Val
 	}
 	f, ok := metamethod(callee, "__call").(*Function)
 	if !ok {
+		if callee == nil {
+			m.noteUndefined(at.operand.name)
+		}
 		m.failOperand(at, "call", callee)
 	}
 	return f, m.join([]Value{callee}, args)

@@ -47,9 +47,12 @@ type Reply struct {
 	Kind Kind
 	// IsFailure marks an error that the node or the cluster has caused, not the client. It is not sent.
 	IsFailure bool
-	Integer   int64
-	Text      []byte
-	Items     []Reply
+	// Lacks is the missing feature that caused an error. It is also set on the reply of a script that
+	// caught such an error. It is not sent.
+	Lacks   Feature
+	Integer int64
+	Text    []byte
+	Items   []Reply
 }
 
 // OK is the reply of commands that have no result.

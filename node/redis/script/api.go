@@ -22,6 +22,8 @@ type session struct {
 	now   time.Time
 	// resp3 is set by redis.setresp(3).
 	resp3 bool
+	// lacks is the first missing feature that the script has tried to use.
+	lacks resp.Feature
 }
 
 // newGlobals returns the global variables that all scripts share.
@@ -92,6 +94,7 @@ func (s *session) execute(c lua.Call) resp.Reply {
 		case string:
 			// Commands cannot be interrupted, so they get no longer arguments than a client can send.
 			if limit := s.entry.MaxValue; limit > 0 && int64(len(arg)) > max(limit, keyspace.MaxName) {
+				s.noteMissing(resp.LargeValues)
 				return command.ValueTooLarge(limit)
 			}
 			c.Alloc(len(arg))
@@ -105,6 +108,7 @@ func (s *session) execute(c lua.Call) resp.Reply {
 	}
 	before := len(s.entry.Value)
 	reply := s.apply(args)
+	s.noteMissing(command.MissingFeature(reply))
 	// A command replaces the value, so only growth adds to the live heap. The cost of a command depends
 	// on the size of the value, which --max-value bounds.
 	c.Alloc(max(len(s.entry.Value)-before, 0))
@@ -122,7 +126,7 @@ func (s *session) apply(args [][]byte) resp.Reply {
 		if reply, ok := command.Unsupported(args[0]); ok {
 			return reply
 		}
-		return resp.Errorf("ERR Unknown command called from script")
+		return resp.Errorf("ERR Unknown command called from script").Lacking(command.Unknown(args[:1]).Lacks)
 	}
 	if c.Flags&command.NoScript != 0 {
 		return resp.Errorf("ERR This command is not allowed from script")

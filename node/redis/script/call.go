@@ -64,6 +64,7 @@ func (c *Call) Run(ctx context.Context, entry *command.Entry, now time.Time) (re
 	s := &session{Call: c, entry: entry.Clone(), now: now}
 	err := c.engine.withMachine(ctx, func(m *lua.Machine) error {
 		m.Host = s
+		m.OnUndefined = s.noteUndefined
 		m.SetGlobal("KEYS", stringArray(c.keys))
 		m.SetGlobal("ARGV", stringArray(c.args))
 		results, err := m.Run(c.program)
@@ -78,9 +79,10 @@ func (c *Call) Run(ctx context.Context, entry *command.Entry, now time.Time) (re
 		})
 	})
 	if err != nil {
-		return c.engine.abortReply(c.script, err)
+		reply = c.engine.abortReply(c.script, err)
 	}
-	return reply
+	s.noteMissing(reply.Lacks)
+	return reply.Lacking(s.lacks)
 }
 
 // stringArray converts the arguments of a script. They are not charged to the script, because the

@@ -26,7 +26,7 @@ var subcommands = map[string]struct {
 		if strings.EqualFold(string(args[0]), "no") {
 			return resp.OK
 		}
-		return resp.Errorf("ERR snakes does not support script debugging")
+		return resp.Errorf("ERR snakes does not support script debugging").Lacking(resp.OtherCommand)
 	}},
 	"help": {0, 0, func(*Engine, [][]byte) resp.Reply {
 		return command.Help("SCRIPT", "EXISTS <sha1> [<sha1> ...]", "FLUSH [ASYNC|SYNC]", "LOAD <script>", "SHOW <sha1>")

@@ -110,7 +110,8 @@ func (e *Engine) find(hash string) *script {
 // script is invalid.
 func (e *Engine) register(source []byte, sources *cache[*script]) (*script, *lua.Program, resp.Reply) {
 	if len(source) > maxSource {
-		return nil, nil, resp.Errorf("ERR the script is %d bytes long, and the limit is %d", len(source), maxSource)
+		reply := resp.Errorf("ERR the script is %d bytes long, and the limit is %d", len(source), maxSource)
+		return nil, nil, reply.Lacking(resp.LargeScripts)
 	}
 	hash := hashOf(source)
 	s := e.find(hash)
@@ -152,5 +153,9 @@ func (e *Engine) abortReply(s *script, err error) resp.Reply {
 		e.config.Log.Error("script failed", "script", s.hash, "error", err)
 		return resp.Errorf("ERR %v; see the node's log", lua.ErrInternal)
 	}
-	return resp.Errorf("ERR %v; nothing was written", err)
+	reply := resp.Errorf("ERR %v; nothing was written", err)
+	if _, isLimit := errors.AsType[*lua.LimitError](err); isLimit {
+		reply.Lacks = resp.LargeScripts
+	}
+	return reply
 }
