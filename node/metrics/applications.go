@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	// MaxDatabases is how many Redis databases have series of their own.
+	// MaxDatabases is the maximum number of Redis databases that get separate series.
 	MaxDatabases = 64
 	// OtherDatabases is the number under which all further databases are reported together.
 	OtherDatabases = -1
-	// maxTokenCounters bounds the counters of tokens, whose names can change with every reload. It is
-	// enough for a full token file and both protocols.
+	// maxTokenCounters limits the number of per-token counters, because token names can change with
+	// every reload. It is enough for a full token file and both protocols.
 	maxTokenCounters = 256
 )
 
 // Names for clients that have no token name. Except for DefaultUser, no token can have them.
 const (
-	// DefaultUser stands for all clients of a node without tokens, as in Redis.
+	// DefaultUser is the name of all clients of a node without tokens, as in Redis.
 	DefaultUser = "default"
-	// Unauthenticated stands for the clients without a valid token.
+	// Unauthenticated is the name of clients without a valid token.
 	Unauthenticated = "(none)"
-	// OtherTokens stands for the names that exceed the limit on counters.
+	// OtherTokens replaces the names that exceed the limit on counters.
 	OtherTokens = "(other)"
 )
 
@@ -43,7 +43,7 @@ const (
 	ProtocolRedis Protocol = "redis"
 )
 
-// Traffic counts requests since the node started. Errors is how many of them failed or were rejected.
+// Traffic counts requests since the node started. Errors counts those that failed or were rejected.
 type Traffic struct{ Requests, Errors uint64 }
 
 // Plus returns the sum of t and u.
@@ -75,9 +75,9 @@ type UsageStore interface {
 	Expired() uint64
 }
 
-// Applications reports requests and disk usage by token name and by Redis database. Counting takes no
-// lock and allocates nothing, except for the first request of a name or database. It is safe for
-// concurrent use.
+// Applications reports requests and disk usage by token name and by Redis database. Counting is
+// lock-free and does not allocate, except for the first request of a name or database. It is safe
+// for concurrent use.
 type Applications struct {
 	store  UsageStore
 	grants func() []token.Grant // nil if the node has no tokens
@@ -86,8 +86,9 @@ type Applications struct {
 	databases table[int, *trafficCounter]
 }
 
-// AddApplications sets the sources of [Metrics.Applications] and exports its metrics. grants returns
-// the current tokens, and is nil if the node has none. It is called once, before the first request.
+// AddApplications sets the sources of [Metrics.Applications] and registers its metrics. grants
+// returns the current tokens, and is nil if the node has none. AddApplications must be called once,
+// before the first request.
 func (m *Metrics) AddApplications(store UsageStore, grants func() []token.Grant) {
 	m.Applications.store = store
 	m.Applications.grants = grants
@@ -116,7 +117,8 @@ func (a *Applications) CountDatabase(number int, t Traffic) {
 	counterOf(&a.databases, number, OtherDatabases, MaxDatabases).add(t)
 }
 
-// counterOf returns the counter for key, or the one for overflow if there are limit others.
+// counterOf returns the counter for key, creating it if necessary. If the table already has limit
+// counters, it uses the overflow key instead.
 func counterOf[K comparable](t *table[K, *trafficCounter], key, overflow K, limit int) *trafficCounter {
 	find := func(all map[K]*trafficCounter) (K, *trafficCounter) {
 		if c := all[key]; c != nil || len(all) < limit {
@@ -128,15 +130,16 @@ func counterOf[K comparable](t *table[K, *trafficCounter], key, overflow K, limi
 	if counter != nil {
 		return counter
 	}
-	_, counter = find(t.update(func(all map[K]*trafficCounter) {
+	updated := t.update(func(all map[K]*trafficCounter) {
 		if k, c := find(all); c == nil {
 			all[k] = new(trafficCounter)
 		}
-	}))
+	})
+	_, counter = find(updated)
 	return counter
 }
 
-// Total returns all requests in a protocol.
+// Total returns the traffic of all clients of a protocol.
 func (a *Applications) Total(protocol Protocol) (total Traffic) {
 	for key, counter := range a.tokens.all() {
 		if key.protocol == protocol {
@@ -146,7 +149,7 @@ func (a *Applications) Total(protocol Protocol) (total Traffic) {
 	return total
 }
 
-// Expired returns how many expired values this node has removed.
+// Expired returns the number of expired values that this node has removed.
 func (a *Applications) Expired() uint64 { return a.store.Expired() }
 
 // seesAll reports whether a viewer may see the figures of all applications. They contain no keys.
@@ -158,14 +161,15 @@ type TokenReport struct {
 	// Unauthenticated and OtherTokens.
 	Name        string
 	HTTP, Redis Traffic
-	// Usage covers the scopes of the tokens. It is nil unless they all have a scope or a size limit.
+	// Usage covers the scopes of the tokens. It is nil unless they all have a scope or a size
+	// limit.
 	Usage *disk.Usage
 	// MaxSize is the lowest size limit, or 0 if there is none or the tokens have different scopes.
 	MaxSize int64
 }
 
-// Tokens returns a report for each current token name and each name that has sent requests, sorted by
-// name. A viewer with a scope receives only the report for its own name.
+// Tokens returns a report for each current token name and each name that has sent requests, sorted
+// by name. A viewer with a scope receives only the report for its own name.
 func (a *Applications) Tokens(viewer token.Grant) (reports []TokenReport) {
 	byName := make(map[string][]token.Grant)
 	counters := a.tokens.all()
@@ -204,7 +208,7 @@ func (a *Applications) usageOf(grants []token.Grant) (usage *disk.Usage, maxSize
 	outer := grants[0].Prefix
 	sum := a.store.Usage(outer)
 	for _, g := range grants {
-		if !strings.HasPrefix(g.Prefix, outer) { // a nested scope is counted already
+		if !strings.HasPrefix(g.Prefix, outer) { // a nested scope has already been counted
 			outer = g.Prefix
 			sum = sum.Plus(a.store.Usage(outer))
 		}
@@ -218,8 +222,8 @@ func (a *Applications) usageOf(grants []token.Grant) (usage *disk.Usage, maxSize
 	return &sum, maxSize
 }
 
-// Keyspace returns the usage of each database that has keys. Database 0 has the keys that belong to no
-// other database. For a viewer with a scope, only the keys in that scope count.
+// Keyspace returns the usage of each database that has keys. Database 0 counts the keys that belong
+// to no other database. For a viewer with a scope, only the keys in that scope count.
 func (a *Applications) Keyspace(viewer token.Grant) map[int]disk.Usage {
 	if seesAll(viewer) {
 		return a.store.Databases()
@@ -237,15 +241,16 @@ func (a *Applications) Keyspace(viewer token.Grant) map[int]disk.Usage {
 type DatabaseReport struct {
 	// Number is the number of the database, or OtherDatabases.
 	Number int
-	// Redis counts the commands on keys and the rejected commands. It is nil if they are not counted
-	// separately or there were none.
+	// Redis counts the commands on keys and the rejected commands. It is nil if they are not
+	// counted separately or there were none.
 	Redis *Traffic
 	// Usage is nil if the database is not among the MaxDatabases largest or has no keys.
 	Usage *disk.Usage
 }
 
-// Databases returns a report for each database that has keys or has received commands, sorted by number
-// with OtherDatabases last. A viewer with a scope receives only the figures within that scope.
+// Databases returns a report for each database that has keys or has received commands, sorted by
+// number with OtherDatabases last. A viewer with a scope receives only the figures within that
+// scope.
 func (a *Applications) Databases(viewer token.Grant) (reports []DatabaseReport) {
 	byNumber := make(map[int]DatabaseReport)
 	for number, usage := range keepLargest(a.Keyspace(viewer)) {
@@ -258,7 +263,7 @@ func (a *Applications) Databases(viewer token.Grant) (reports []DatabaseReport) 
 		}
 	}
 	return slices.SortedFunc(maps.Values(byNumber), func(a, b DatabaseReport) int {
-		return cmp.Compare(uint(a.Number), uint(b.Number))
+		return cmp.Compare(uint(a.Number), uint(b.Number)) // unsigned, so OtherDatabases sorts last
 	})
 }
 
@@ -274,8 +279,8 @@ func keepLargest(databases map[int]disk.Usage) map[int]disk.Usage {
 	return databases
 }
 
-// Describe implements prometheus.Collector. It describes nothing, because the series change with the
-// tokens and databases.
+// Describe implements prometheus.Collector. It describes nothing, because the series change with
+// the tokens and databases.
 func (a *Applications) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -286,8 +291,10 @@ func (a *Applications) Collect(ch chan<- prometheus.Metric) {
 	for _, r := range a.Tokens(viewer) {
 		for protocol, t := range map[Protocol]Traffic{ProtocolHTTP: r.HTTP, ProtocolRedis: r.Redis} {
 			labels := []string{"token", r.Name, "protocol", string(protocol)}
-			w.writeCounter("token_requests_total", "HTTP requests and Redis commands, by token name.", t.Requests, labels...)
-			w.writeCounter("token_errors_total", "HTTP requests and Redis commands that failed or were rejected, by token name.", t.Errors, labels...)
+			w.writeCounter("token_requests_total", "HTTP requests and Redis commands, by token name.",
+				t.Requests, labels...)
+			w.writeCounter("token_errors_total",
+				"HTTP requests and Redis commands that failed or were rejected, by token name.", t.Errors, labels...)
 		}
 		w.writeUsage("token", "the scope of a token", r.Usage, "token", r.Name)
 		if r.MaxSize > 0 {
@@ -300,8 +307,10 @@ func (a *Applications) Collect(ch chan<- prometheus.Metric) {
 			label = strconv.Itoa(r.Number)
 		}
 		if r.Redis != nil {
-			w.writeCounter("database_commands_total", "Redis commands that accessed keys or were rejected, by database.", r.Redis.Requests, "db", label)
-			w.writeCounter("database_errors_total", "Redis commands that failed or were rejected, by database.", r.Redis.Errors, "db", label)
+			w.writeCounter("database_commands_total",
+				"Redis commands that accessed keys or were rejected, by database.", r.Redis.Requests, "db", label)
+			w.writeCounter("database_errors_total", "Redis commands that failed or were rejected, by database.",
+				r.Redis.Errors, "db", label)
 		}
 		w.writeUsage("database", "a Redis database", r.Usage, "db", label)
 	}
@@ -313,6 +322,8 @@ func (w metricWriter) writeUsage(prefix, subject string, usage *disk.Usage, labe
 		return
 	}
 	w.writeGauge(prefix+"_keys", "Keys in "+subject+" on this node.", float64(usage.Keys), labels...)
-	w.writeGauge(prefix+"_expiring_keys", "Keys with a TTL in "+subject+" on this node.", float64(usage.Expiring), labels...)
-	w.writeGauge(prefix+"_bytes", "Disk space of the keys in "+subject+" on this node.", float64(usage.Bytes), labels...)
+	w.writeGauge(prefix+"_expiring_keys",
+		"Keys with a TTL in "+subject+" on this node.", float64(usage.Expiring), labels...)
+	w.writeGauge(prefix+"_bytes",
+		"Disk space of the keys in "+subject+" on this node.", float64(usage.Bytes), labels...)
 }

@@ -7,50 +7,52 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Commands counts and times the commands of clients that speak the Redis protocol. Safe for
-// concurrent use.
+// Commands counts and times Redis commands. It is safe for concurrent use.
 type Commands struct {
-	// Applications is that of the node's Metrics.
+	// Applications is the same as the node's Metrics.Applications.
 	Applications *Applications
 
 	hits, misses  atomic.Uint64
-	answered      *prometheus.CounterVec
-	cells         map[string]*commandCell // by the name of a command; never changes
-	other         *commandCell
+	completed     *prometheus.CounterVec
+	byName        map[string]*commandCounters // by command name; read-only after NewCommands
+	other         *commandCounters
 	reads, writes commandKind
 }
 
-// commandCell has the counters of one command.
-type commandCell struct{ done, failed prometheus.Counter }
+// commandCounters holds the counters of one command.
+type commandCounters struct{ done, failed prometheus.Counter }
 
-// commandKind is about all commands that read, or all that write.
+// commandKind holds the metrics of all read commands or all write commands.
 type commandKind struct {
 	durations prometheus.Observer
 	failed    atomic.Uint64
 }
 
-// NewCommands returns a counter of the commands with the given names. It is called once.
+// NewCommands registers and returns the metrics for the named commands. It must be called only
+// once.
 func (m *Metrics) NewCommands(names []string) *Commands {
 	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "snakes_redis_command_duration_seconds", Help: "Latency of Redis commands, measured over all commands that the client pipelined together.",
+		Name:    "snakes_redis_command_duration_seconds",
+		Help:    "Latency of Redis commands, measured over all commands that the client pipelined together.",
 		Buckets: durationBuckets[:],
 	}, []string{"kind"})
 	c := &Commands{
 		Applications: m.Applications,
-		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
+		completed: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "snakes_redis_commands_total", Help: "Redis commands processed, by whether the reply was an error.",
 		}, []string{"command", "result"}),
-		cells: make(map[string]*commandCell, len(names)),
-		reads: commandKind{durations: durations.WithLabelValues("read")}, writes: commandKind{durations: durations.WithLabelValues("write")},
+		byName: make(map[string]*commandCounters, len(names)),
+		reads:  commandKind{durations: durations.WithLabelValues("read")},
+		writes: commandKind{durations: durations.WithLabelValues("write")},
 	}
-	newCell := func(name string) *commandCell {
-		return &commandCell{c.answered.WithLabelValues(name, "ok"), c.answered.WithLabelValues(name, "error")}
+	newCounters := func(name string) *commandCounters {
+		return &commandCounters{c.completed.WithLabelValues(name, "ok"), c.completed.WithLabelValues(name, "error")}
 	}
 	for _, name := range names {
-		c.cells[name] = newCell(name)
+		c.byName[name] = newCounters(name)
 	}
-	c.other = newCell(other)
-	m.registry.MustRegister(c.answered, durations)
+	c.other = newCounters(other)
+	m.registry.MustRegister(c.completed, durations)
 	for result, count := range map[string]*atomic.Uint64{"hit": &c.hits, "miss": &c.misses} {
 		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "snakes_redis_lookups_total", Help: "Keys that Redis commands read, by whether they existed.",
@@ -60,20 +62,20 @@ func (m *Metrics) NewCommands(names []string) *Commands {
 	return c
 }
 
-// Count counts a command that was answered. What has no name of its own counts as other.
+// Count counts a completed command. Unknown names are counted as "other".
 func (c *Commands) Count(name string, isError bool) {
-	cell, isKnown := c.cells[name]
+	counters, isKnown := c.byName[name]
 	if !isKnown {
-		cell = c.other
+		counters = c.other
 	}
 	if isError {
-		cell.failed.Inc()
+		counters.failed.Inc()
 	} else {
-		cell.done.Inc()
+		counters.done.Inc()
 	}
 }
 
-// CountLookups counts the keys that reads have found and not found.
+// CountLookups counts the keys that read commands found and did not find.
 func (c *Commands) CountLookups(hits, misses uint64) {
 	if hits > 0 {
 		c.hits.Add(hits)
@@ -86,7 +88,8 @@ func (c *Commands) CountLookups(hits, misses uint64) {
 // Lookups returns the totals of CountLookups.
 func (c *Commands) Lookups() (hits, misses uint64) { return c.hits.Load(), c.misses.Load() }
 
-// Observe records how a read or write of one key ended. failed: the node could not do it.
+// Observe records the latency and outcome of a read or write of one key. failed means that the node
+// could not execute it.
 func (c *Commands) Observe(isWrite, failed bool, took time.Duration) {
 	kind := &c.reads
 	if isWrite {
@@ -98,7 +101,7 @@ func (c *Commands) Observe(isWrite, failed bool, took time.Duration) {
 	}
 }
 
-// KeyRequests returns the results of reads and writes, as that of HTTP does for requests.
+// KeyRequests implements [KeyRequests] for the Redis protocol.
 func (c *Commands) KeyRequests() (reads, writes Requests) {
 	for into, kind := range map[*Requests]*commandKind{&reads: &c.reads, &writes: &c.writes} {
 		into.Failed = kind.failed.Load()
@@ -107,12 +110,12 @@ func (c *Commands) KeyRequests() (reads, writes Requests) {
 	return reads, writes
 }
 
-// KeyRequests counts requests for keys.
+// KeyRequests reports the totals of a protocol's key reads and key writes.
 type KeyRequests interface {
 	KeyRequests() (reads, writes Requests)
 }
 
-// AllRequests are the requests of several protocols together.
+// AllRequests sums the key requests of several protocols.
 type AllRequests []KeyRequests
 
 // KeyRequests implements [KeyRequests].
@@ -125,7 +128,6 @@ func (a AllRequests) KeyRequests() (reads, writes Requests) {
 	return reads, writes
 }
 
-// add adds other requests.
 func (r *Requests) add(other Requests) {
 	r.Count += other.Count
 	r.Failed += other.Failed

@@ -10,14 +10,14 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// other is the label for methods, paths and codes that have none of their own.
+// other is the label value for unknown methods, paths and status codes.
 const other = "other"
 
 var (
-	// methods have labels of their own.
+	// methods are the HTTP methods that get separate series.
 	methods = []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete}
-	// expected are frequent answers to requests for keys. Their counters begin at 0, so that
-	// Prometheus sees the first one as an increase.
+	// expected lists the common status codes of key requests. Their counters are created at 0, so
+	// that Prometheus sees the first such response as an increase.
 	expected = map[string][]int{
 		http.MethodGet:    {200, 304, 404, 500, 503},
 		http.MethodHead:   {200, 404, 503},
@@ -27,39 +27,41 @@ var (
 )
 
 const (
-	// keyPath is the path of keys, as it is passed to NewHTTP.
+	// keyPath is the path pattern of key requests, as passed to NewHTTP.
 	keyPath = "/{key}"
-	// valuePath is the path of requests that have the key as a parameter.
+	// valuePath is the path of requests that pass the key as a query parameter.
 	valuePath = "/-/value"
 )
 
-// HTTP counts and times requests. Safe for concurrent use.
+// HTTP counts and times HTTP requests. It is safe for concurrent use.
 type HTTP struct {
 	requests  *prometheus.CounterVec
 	durations *prometheus.HistogramVec
 	paths     []string
-	answers   table[answerKind, *answerMetrics]
+	responses table[responseKind, *responseMetrics]
 }
 
-// answerKind is a kind of answers. Its values are labels, except that a status of 0 is other.
-type answerKind struct {
+// responseKind holds the label values of a response. A status of 0 is labeled "other".
+type responseKind struct {
 	method, path string
 	status       int
 }
 
-type answerMetrics struct {
+type responseMetrics struct {
 	count    prometheus.Counter
-	duration prometheus.Observer // of all answers with this method and path
+	duration prometheus.Observer // shared by all statuses of this method and path
 }
 
-// NewHTTP returns a counter of requests to the given paths, which are its labels. It is called once.
+// NewHTTP registers and returns the metrics for HTTP requests. paths are the allowed values of the
+// path label. It must be called only once.
 func (m *Metrics) NewHTTP(paths []string) *HTTP {
 	h := &HTTP{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "snakes_http_requests_total", Help: "HTTP requests served, including requests between nodes.",
 		}, []string{"method", "path", "code"}),
 		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "snakes_http_request_duration_seconds", Help: "Latency of HTTP requests, from receiving the headers to the end of the response.",
+			Name:    "snakes_http_request_duration_seconds",
+			Help:    "Latency of HTTP requests, from receiving the headers to the end of the response.",
 			Buckets: durationBuckets[:],
 		}, []string{"method", "path"}),
 		paths: paths,
@@ -75,20 +77,20 @@ func (m *Metrics) NewHTTP(paths []string) *HTTP {
 	return h
 }
 
-// Observe counts a request that was answered. path is one of those of NewHTTP; all others count
-// together. Except for the first request of a kind, it takes no lock and allocates nothing.
+// Observe records a completed request. A path that was not passed to NewHTTP is counted as "other".
+// For known labels, Observe is lock-free and does not allocate after the first request.
 func (h *HTTP) Observe(method, path string, status int, took time.Duration) {
-	kind := answerKind{method, path, status}
-	of := h.answers.all()[kind]
-	if of == nil {
-		of = h.answersLike(kind)
+	kind := responseKind{method, path, status}
+	series := h.responses.all()[kind]
+	if series == nil {
+		series = h.metricsFor(kind)
 	}
-	of.count.Inc()
-	of.duration.Observe(took.Seconds())
+	series.count.Inc()
+	series.duration.Observe(took.Seconds())
 }
 
-// answersLike returns the metrics of answers of a kind that may have no labels of its own.
-func (h *HTTP) answersLike(kind answerKind) *answerMetrics {
+// metricsFor replaces unknown label values with "other" and returns the metrics for the result.
+func (h *HTTP) metricsFor(kind responseKind) *responseMetrics {
 	if http.StatusText(kind.status) == "" {
 		kind.status = 0
 	}
@@ -98,36 +100,40 @@ func (h *HTTP) answersLike(kind answerKind) *answerMetrics {
 	if !slices.Contains(h.paths, kind.path) {
 		kind.path = other
 	}
-	if of := h.answers.all()[kind]; of != nil {
-		return of
+	if series := h.responses.all()[kind]; series != nil {
+		return series
 	}
-	return h.addAnswers(kind)
+	return h.addMetrics(kind)
 }
 
-// addAnswers makes the metrics of answers of a kind.
-func (h *HTTP) addAnswers(kind answerKind) *answerMetrics {
+// addMetrics creates the metrics for a kind of response.
+func (h *HTTP) addMetrics(kind responseKind) *responseMetrics {
 	code := other
 	if kind.status != 0 {
 		code = strconv.Itoa(kind.status)
 	}
-	return h.answers.update(func(answers map[answerKind]*answerMetrics) {
-		answers[kind] = &answerMetrics{h.requests.WithLabelValues(kind.method, kind.path, code), h.durations.WithLabelValues(kind.method, kind.path)}
+	return h.responses.update(func(responses map[responseKind]*responseMetrics) {
+		responses[kind] = &responseMetrics{
+			count:    h.requests.WithLabelValues(kind.method, kind.path, code),
+			duration: h.durations.WithLabelValues(kind.method, kind.path),
+		}
 	})[kind]
 }
 
-// Requests are the results of all requests of one kind so far.
+// Requests holds cumulative totals for one kind of request.
 type Requests struct {
-	// Count is how many were answered, Failed how many of them with a status of 500 or more.
+	// Count is the number of completed requests. Failed is the number of those that failed on the
+	// server's side, which for HTTP means a status of 500 or more.
 	Count, Failed uint64
-	// Buckets counts requests by duration: above the bound of the bucket before, up to
-	// durationBuckets[i]. Longer requests are in none.
+	// Buckets[i] counts the requests whose latency is above durationBuckets[i-1] and at most
+	// durationBuckets[i]. Slower requests are not in any bucket.
 	Buckets [len(durationBuckets)]uint64
 }
 
-// KeyRequests returns the results of requests for keys, by whether they read or write.
+// KeyRequests implements [KeyRequests] for HTTP.
 func (h *HTTP) KeyRequests() (reads, writes Requests) {
 	timed := make(map[prometheus.Observer]bool)
-	for kind, of := range h.answers.all() {
+	for kind, series := range h.responses.all() {
 		if kind.path != keyPath && kind.path != valuePath {
 			continue
 		}
@@ -136,18 +142,19 @@ func (h *HTTP) KeyRequests() (reads, writes Requests) {
 			into = &reads
 		}
 		var m dto.Metric
-		if err := of.count.Write(&m); err == nil && kind.status >= http.StatusInternalServerError { // it never fails for a counter
+		err := series.count.Write(&m) // never fails for a counter
+		if err == nil && kind.status >= http.StatusInternalServerError {
 			into.Failed += uint64(m.GetCounter().GetValue())
 		}
-		if !timed[of.duration] {
-			timed[of.duration] = true
-			into.addDurations(of.duration)
+		if !timed[series.duration] {
+			timed[series.duration] = true
+			into.addDurations(series.duration)
 		}
 	}
 	return reads, writes
 }
 
-// addDurations adds the requests that a histogram has timed.
+// addDurations adds the observations of a histogram to r.
 func (r *Requests) addDurations(histogram prometheus.Observer) {
 	var m dto.Metric
 	if err := histogram.(prometheus.Metric).Write(&m); err != nil {
@@ -161,7 +168,7 @@ func (r *Requests) addDurations(histogram prometheus.Observer) {
 	}
 }
 
-// Since returns the requests after before, which is an earlier r.
+// Since returns the difference between r and an earlier snapshot of the same totals.
 func (r Requests) Since(before Requests) Requests {
 	r.Count -= before.Count
 	r.Failed -= before.Failed
@@ -171,9 +178,9 @@ func (r Requests) Since(before Requests) Requests {
 	return r
 }
 
-// Quantile returns the time in seconds within which a share q, from 0 to 1, of the requests was
-// answered. It returns 0 if there were none, and the highest bound if the time is above it. It
-// takes the requests in a bucket as spread evenly.
+// Quantile estimates the q-quantile of the latency in seconds, for q from 0 to 1, by linear
+// interpolation within a bucket. It returns 0 if there were no requests, and the highest bucket
+// bound if the quantile exceeds it.
 func (r Requests) Quantile(q float64) float64 {
 	rank := q * float64(r.Count)
 	below := 0.0

@@ -16,7 +16,7 @@ import (
 // ContentType is the content type of the text from Write.
 const ContentType = "text/plain; version=0.0.4; charset=utf-8"
 
-// Metrics are the metrics of one node. Safe for concurrent use.
+// Metrics holds the metrics of one node. It is safe for concurrent use.
 type Metrics struct {
 	// Applications counts the requests of clients by token and database.
 	Applications *Applications
@@ -26,13 +26,14 @@ type Metrics struct {
 	peers    peers
 }
 
-// New returns metrics of the process, and of a node of the given release.
+// New returns a registry with the process metrics and the build information for the given release.
 func New(version string) *Metrics {
 	m := &Metrics{
 		Applications: new(Applications),
 		registry:     prometheus.NewRegistry(),
 		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "snakes_journal_sync_duration_seconds", Help: "Latency of the syncs of records and promises that writers waited for.",
+			Name:    "snakes_journal_sync_duration_seconds",
+			Help:    "Latency of the syncs of records and promises that writers waited for.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5},
 		}),
 	}
@@ -42,7 +43,7 @@ func New(version string) *Metrics {
 	})
 	build.Set(1)
 	m.registry.MustRegister(
-		// The live heap after a collection is what the keys of a node take.
+		// The live heap after a garbage collection shows how much memory the node's keys use.
 		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(
 			collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile("^/gc/heap/live:bytes$")})),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
@@ -51,11 +52,11 @@ func New(version string) *Metrics {
 	return m
 }
 
-// ObserveSync records how long a sync of the journal took. It is for disk.Config.Synced.
+// ObserveSync records the duration of a journal sync. It implements disk.Config.Synced.
 func (m *Metrics) ObserveSync(took time.Duration) { m.syncs.Observe(took.Seconds()) }
 
-// Write writes all metrics in the text format of Prometheus. It writes nothing if it returns an
-// error that is not from w.
+// Write writes all metrics in the Prometheus text format. If gathering or encoding them fails, it
+// writes nothing.
 func (m *Metrics) Write(w io.Writer) error {
 	families, err := m.registry.Gather()
 	if err != nil {
@@ -71,5 +72,5 @@ func (m *Metrics) Write(w io.Writer) error {
 	return err
 }
 
-// durationBuckets are the buckets, in seconds, for requests that a client or a node waits for.
+// durationBuckets are the histogram bounds for request latencies, in seconds.
 var durationBuckets = [...]float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}

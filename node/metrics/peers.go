@@ -10,14 +10,14 @@ import (
 	"github.com/protocol7/snakes/membership"
 )
 
-// peers counts and times requests to other nodes. Its metrics have the current names of the
-// members, and those of former members are dropped.
+// peers counts and times requests to other nodes. The series are labeled with the members' current
+// names, and are dropped when a member is removed.
 type peers struct {
 	members  atomic.Pointer[func() *membership.Snapshot]
 	counters table[requestKind, *peerCounters]
 }
 
-// requestKind is a kind of requests to one node.
+// requestKind identifies one type of request to one node.
 type requestKind struct{ id, op string }
 
 type peerCounters struct {
@@ -25,14 +25,14 @@ type peerCounters struct {
 	failures prometheus.Counter
 }
 
-// ObservePeerRequest records a request to node id. op is the kind of the request, one of a few
-// constants. err says why there was no answer; nil if there was one, even if it describes an error.
-// Except for the first request of a kind, it takes no lock and allocates nothing.
+// ObservePeerRequest records a request to node id. op is the request type, from a small fixed set.
+// err is nil if the peer responded, even with an error. After the first request for an id and op,
+// it is lock-free and does not allocate.
 func (m *Metrics) ObservePeerRequest(id, op string, took time.Duration, err error) {
-	of := m.peers.countersFor(requestKind{id, op})
-	of.duration.Observe(took.Seconds())
+	counters := m.peers.countersFor(requestKind{id, op})
+	counters.duration.Observe(took.Seconds())
 	if err != nil {
-		of.failures.Inc()
+		counters.failures.Inc()
 	}
 }
 
@@ -52,11 +52,15 @@ func newPeerCounters(op string) *peerCounters {
 	labels := prometheus.Labels{"op": op}
 	return &peerCounters{
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "snakes_peer_request_duration_seconds", Help: "Latency of requests to another member, including failed requests.",
-			Buckets: durationBuckets[:], ConstLabels: labels,
+			Name:        "snakes_peer_request_duration_seconds",
+			Help:        "Latency of requests to another member, including failed requests.",
+			Buckets:     durationBuckets[:],
+			ConstLabels: labels,
 		}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "snakes_peer_request_failures_total", Help: "Requests to another member that received no response.", ConstLabels: labels,
+			Name:        "snakes_peer_request_failures_total",
+			Help:        "Requests to another member that received no response.",
+			ConstLabels: labels,
 		}),
 	}
 }
@@ -70,7 +74,7 @@ func (p *peers) dropFormer(counters map[requestKind]*peerCounters) {
 	})
 }
 
-// snapshot returns the members, none before AddSources.
+// snapshot returns the current members. It is empty before AddSources has been called.
 func (p *peers) snapshot() *membership.Snapshot {
 	if members := p.members.Load(); members != nil {
 		return (*members)()
@@ -86,18 +90,18 @@ func (p *peers) Describe(chan<- *prometheus.Desc) {}
 func (p *peers) Collect(ch chan<- prometheus.Metric) {
 	current := p.counters.update(p.dropFormer)
 	labels := peerLabels(p.snapshot())
-	for c, of := range current {
+	for c, counters := range current {
 		label, member := labels[c.id]
 		if !member {
-			continue // it has just left
+			continue // the member was removed since the update
 		}
 		named := prometheus.Labels{"peer": label}
-		prometheus.WrapCollectorWith(named, of.duration).Collect(ch)
-		prometheus.WrapCollectorWith(named, of.failures).Collect(ch)
+		prometheus.WrapCollectorWith(named, counters.duration).Collect(ch)
+		prometheus.WrapCollectorWith(named, counters.failures).Collect(ch)
 	}
 }
 
-// peerLabels returns a different label for each member, by id.
+// peerLabels returns a unique label value for each member, indexed by node ID.
 func peerLabels(s *membership.Snapshot) map[string]string {
 	named := make(map[string]int)
 	for _, m := range s.Members {
@@ -107,7 +111,7 @@ func peerLabels(s *membership.Snapshot) map[string]string {
 	for _, m := range s.Members {
 		labels[m.ID] = m.Name
 		if named[m.Name] > 1 {
-			labels[m.ID] = m.Name + "/" + m.ID[:8] // names have no slash
+			labels[m.ID] = m.Name + "/" + m.ID[:8] // names cannot contain a slash
 		}
 	}
 	return labels

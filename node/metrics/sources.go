@@ -12,12 +12,12 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Sources are the parts of a node that are read at each scrape. All are needed, must be safe for
-// concurrent use and must not block.
+// Sources are the components that are read on each scrape. All fields are required. Their methods
+// must be safe for concurrent use and must not block.
 type Sources struct {
-	// ID is the id of the node, Cluster the name of its cluster.
+	// ID is the node ID, and Cluster is the cluster name.
 	ID, Cluster string
-	// Ready reports whether GET /-/ready answers 200.
+	// Ready reports whether GET /-/ready returns 200.
 	Ready   func() bool
 	Members interface {
 		Snapshot() *membership.Snapshot
@@ -30,8 +30,8 @@ type Sources struct {
 		Writable() error
 		LoserStats() replication.LoserStats
 	}
-	// Monitor knows the other members. Its Skew returns nil if this node's clock agrees with
-	// theirs.
+	// Monitor tracks the state of the other members. Its Skew returns nil if this node's clock
+	// agrees with theirs.
 	Monitor interface {
 		Peer(id string) (replication.PeerStatus, bool)
 		Skew() error
@@ -50,27 +50,27 @@ type Sources struct {
 		Space() disk.Room
 	}
 	Load func() Load
-	// Certificate returns the lifetime of the TLS certificate for clients, nil if there is none.
+	// Certificate returns the validity period of the TLS certificate for clients, or nil.
 	Certificate func() *client.Lifetime
-	// FileProblems has an element for each file that the node could not load again.
+	// FileProblems returns one message for each file that the node could not reload.
 	FileProblems func() []string
 }
 
-// Load is how much clients want of a node, and what it had to refuse.
+// Load describes the load on a node and the work that it has shed.
 type Load struct {
-	// Connections is the number of open connections for requests, those of other nodes included.
-	// Evicted is how many were closed to make room for others.
+	// Connections is the number of open request connections, including those from other nodes.
+	// Evicted is the number that were closed to make room for new ones.
 	Connections int
 	Evicted     uint64
-	// Refused is how many requests ended with the error "overloaded" before anything was done.
+	// Refused is the number of requests that were rejected as "overloaded" without being executed.
 	Refused uint64
-	// LogDropped is how many lines of the log were dropped, because nothing read them.
+	// LogDropped is the number of log lines that were dropped because the log output was blocked.
 	LogDropped uint64
-	// Memory is how many bytes may be in memory at a time, by use.
+	// Memory is the memory budget in bytes, by purpose.
 	Memory map[string]int64
 }
 
-// AddSources adds all metrics that are read from s. It is called once.
+// AddSources registers the metrics that are read from s. It must be called only once.
 func (m *Metrics) AddSources(s Sources) {
 	members := s.Members.Snapshot
 	m.peers.members.Store(&members)
@@ -94,7 +94,8 @@ func (s Sources) Collect(ch chan<- prometheus.Metric) {
 	writeGossip(w, s.Members.Stats().Gossip)
 }
 
-// metricWriter takes the metrics of one scrape. labels are pairs of a name and a value.
+// metricWriter receives the metrics of one scrape. In its methods, labels are alternating names and
+// values.
 type metricWriter chan<- prometheus.Metric
 
 func (w metricWriter) writeGauge(name, help string, value float64, labels ...string) {
@@ -120,7 +121,7 @@ func fromBool(b bool) float64 {
 	return 0
 }
 
-// fromTime returns t in seconds since 1970, 0 for the zero time.
+// fromTime returns t as Unix time in seconds, or 0 for the zero time.
 func fromTime(t time.Time) float64 {
 	if t.IsZero() {
 		return 0
@@ -130,28 +131,36 @@ func fromTime(t time.Time) float64 {
 
 func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	self, _ := snapshot.Member(s.ID)
-	w.writeGauge("node_info", "Always 1, labeled with the id, name and cluster of the node.", 1, "id", s.ID, "name", self.Name, "cluster", s.Cluster)
+	w.writeGauge("node_info", "Always 1, labeled with the id, name and cluster of the node.",
+		1, "id", s.ID, "name", self.Name, "cluster", s.Cluster)
 	w.writeGauge("node_ready", "1 if the node is ready, as reported by GET /-/ready.", fromBool(s.Ready()))
 	w.writeGauge("node_synced", "1 if the node has caught up with the other members.", fromBool(self.Synced))
-	w.writeGauge("node_writable", "1 if a PUT at the default consistency level can succeed.", fromBool(s.Coordinator.Writable() == nil))
-	w.writeGauge("clock_agrees", "1 if the wall clock is close to the median of the other members' clocks.", fromBool(s.Monitor.Skew() == nil))
+	w.writeGauge("node_writable", "1 if a PUT at the default consistency level can succeed.",
+		fromBool(s.Coordinator.Writable() == nil))
+	w.writeGauge("clock_agrees", "1 if the wall clock is close to the median of the other members' clocks.",
+		fromBool(s.Monitor.Skew() == nil))
 	if lifetime := s.Certificate(); lifetime != nil {
-		w.writeGauge("certificate_left_ratio", "Remaining fraction of the TLS certificate's validity period. Absent without a certificate.",
+		w.writeGauge("certificate_left_ratio",
+			"Remaining fraction of the TLS certificate's validity period. Absent without a certificate.",
 			lifetime.Remaining(time.Now()))
 	}
-	w.writeGauge("node_files_refused", "Configuration files that have changed and are invalid. The node cannot restart until they are fixed.",
+	w.writeGauge("node_files_refused",
+		"Configuration files that have changed and are invalid. The node cannot restart until they are fixed.",
 		float64(len(s.FileProblems())))
 	w.writeGauge("members_known", "Number of members in the roster (N).", float64(snapshot.Known()))
-	w.writeGauge("members_quorum", "Number of members that form a majority of N.", float64(replication.Majority(snapshot.Known())))
+	w.writeGauge("members_quorum", "Number of members that form a majority of N.",
+		float64(replication.Majority(snapshot.Known())))
 	w.writeCounter("roster_changes_total", "Changes to the roster.", s.Members.Stats().RosterChanges)
 	states := make(map[membership.State]int)
 	for _, m := range snapshot.Members {
 		states[m.State]++
 	}
 	for _, state := range []membership.State{
-		membership.Joining, membership.Syncing, membership.Alive, membership.Suspect, membership.Failed, membership.Stopped, membership.Draining,
+		membership.Joining, membership.Syncing, membership.Alive, membership.Suspect,
+		membership.Failed, membership.Stopped, membership.Draining,
 	} {
-		w.writeGauge("members", "Members by state, as this node sees them.", float64(states[state]), "state", string(state))
+		w.writeGauge("members", "Members by state, as this node sees them.",
+			float64(states[state]), "state", string(state))
 	}
 }
 
@@ -162,23 +171,32 @@ func (s Sources) writePeers(w metricWriter, snapshot *membership.Snapshot) {
 			continue
 		}
 		label := labels[m.ID]
-		w.writeGauge("peer_live", "1 if requests are sent to the member, 0 while it is skipped.", fromBool(m.Live), "peer", label)
+		w.writeGauge("peer_live", "1 if requests are sent to the member, 0 while it is skipped.",
+			fromBool(m.Live), "peer", label)
 		status, known := s.Monitor.Peer(m.ID)
 		if !known {
-			continue // it has not answered yet, which must not look like 0
+			continue // omit the series until the member has responded, because 0 would look healthy
 		}
-		w.writeGauge("peer_behind_writes", "Writes on this node that the member has not confirmed.", float64(status.Behind), "peer", label)
-		w.writeGauge("peer_behind_seconds", "Time for which the member has been missing the same write. A few seconds are normal while clients write.",
+		w.writeGauge("peer_behind_writes", "Writes on this node that the member has not confirmed.",
+			float64(status.Behind), "peer", label)
+		w.writeGauge("peer_behind_seconds",
+			"Time for which the member has been missing the same write. A few seconds are normal while clients write.",
 			status.BehindFor.Seconds(), "peer", label)
-		w.writeGauge("peer_round_trip_seconds", "Round-trip time of the last exchange with the member.", status.RTT.Seconds(), "peer", label)
-		w.writeGauge("peer_last_exchange_timestamp_seconds", "Unix time of the last exchange with the member.", fromTime(status.At), "peer", label)
+		w.writeGauge("peer_round_trip_seconds", "Round-trip time of the last exchange with the member.",
+			status.RTT.Seconds(), "peer", label)
+		w.writeGauge("peer_last_exchange_timestamp_seconds", "Unix time of the last exchange with the member.",
+			fromTime(status.At), "peer", label)
 		if status.SkewKnown {
-			w.writeGauge("peer_clock_skew_seconds", "Offset of the member's wall clock from this node's clock. Positive if the member is ahead.", status.Skew.Seconds(), "peer", label)
+			w.writeGauge("peer_clock_skew_seconds",
+				"Offset of the member's wall clock from this node's clock. Positive if the member is ahead.",
+				status.Skew.Seconds(), "peer", label)
 		}
 	}
 	stats := s.Collector.Stats()
 	for id, label := range labels {
-		w.writeGauge("tombstones_waiting", "Tombstones that cannot be purged yet because of the member or this node's own clock.", float64(stats.Blocked[id]), "peer", label)
+		w.writeGauge("tombstones_waiting",
+			"Tombstones that cannot be purged yet because of the member or this node's own clock.",
+			float64(stats.Blocked[id]), "peer", label)
 		w.writeGauge("tombstones_waiting_seconds", "Age of the oldest tombstone that is kept for the member.",
 			stats.BlockedFor[id].Seconds(), "peer", label)
 	}
@@ -197,7 +215,9 @@ func (s Sources) writeRequests(w metricWriter) {
 		}
 		for outcome, count := range outcomes {
 			w.writeCounter("quorum_requests_total",
-				"Key requests by outcome: ok, too_few (no quorum, nothing written), unknown (may have been written) or abandoned (canceled by the client).",
+				"Key requests by outcome: "+
+					"ok, too_few (no quorum, nothing written), "+
+					"unknown (may have been written) or abandoned (canceled by the client).",
 				count, "op", op, "outcome", outcome)
 		}
 	}
@@ -207,20 +227,29 @@ func (s Sources) writeRepair(w metricWriter) {
 	sync := s.Syncer.Stats()
 	progress := s.Syncer.Progress()
 	conflicts := s.Coordinator.LoserStats()
-	for result, count := range map[string]uint64{"complete": sync.Complete, "incomplete": sync.Incomplete, "failed": sync.Failed} {
+	pulls := map[string]uint64{"complete": sync.Complete, "incomplete": sync.Incomplete, "failed": sync.Failed}
+	for result, count := range pulls {
 		w.writeCounter("sync_pulls_total", "Anti-entropy pulls of missed writes, by result.", count, "result", result)
 	}
 	w.writeCounter("sync_records_total", "Records received by anti-entropy pulls.", sync.Records)
 	w.writeCounter("sync_received_bytes_total", "Bytes of keys and values received by anti-entropy pulls.", sync.Bytes)
-	w.writeGauge("sync_last_success_timestamp_seconds", "Unix time of the last completed pull, or 0 if there was none.", fromTime(sync.LastComplete))
-	w.writeGauge("sync_pending_keys", "Keys that the current pull has yet to fetch.", float64(progress.Offered-min(progress.Pulled, progress.Offered)))
-	w.writeCounter("digest_mismatches_total", "Comparisons that found a member with the same seen set but different records.", sync.Mismatches)
+	w.writeGauge("sync_last_success_timestamp_seconds", "Unix time of the last completed pull, or 0 if there was none.",
+		fromTime(sync.LastComplete))
+	w.writeGauge("sync_pending_keys", "Keys that the current pull has yet to fetch.",
+		float64(progress.Offered-min(progress.Pulled, progress.Offered)))
+	w.writeCounter("digest_mismatches_total",
+		"Comparisons that found a member with the same seen set but different records.", sync.Mismatches)
 	w.writeCounter("digest_mended_records_total", "Corrupt records repaired by a pull.", sync.Mended)
-	w.writeCounter("digest_unexplained_records_total", "Records that other members have and this node lacks for no known reason. They are not copied.", sync.Unexplained)
-	w.writeGauge("digest_differs", "1 if this node's records differ from those of most members although it has seen the same writes.", fromBool(s.Syncer.Differs()))
+	w.writeCounter("digest_unexplained_records_total",
+		"Records that other members have and this node lacks for no known reason. They are not copied.",
+		sync.Unexplained)
+	w.writeGauge("digest_differs",
+		"1 if this node's records differ from those of most members although it has seen the same writes.",
+		fromBool(s.Syncer.Differs()))
 	w.writeGauge("conflict_keys", "Keys with conflicting values.", float64(conflicts.Keys))
 	w.writeGauge("conflict_bytes", "Bytes of conflicting values stored.", float64(conflicts.Bytes))
-	w.writeCounter("conflict_dropped_values_total", "Conflicting values dropped because their size limit was reached.", conflicts.Dropped)
+	w.writeCounter("conflict_dropped_values_total", "Conflicting values dropped because their size limit was reached.",
+		conflicts.Dropped)
 }
 
 func (s Sources) writeDisk(w metricWriter) {
@@ -228,20 +257,30 @@ func (s Sources) writeDisk(w metricWriter) {
 	w.writeGauge("keys", "Live keys on this node.", float64(s.Store.Len()))
 	w.writeGauge("journal_bytes", "Size of the journal in bytes.", float64(stats.JournalBytes))
 	w.writeGauge("journal_segments", "Number of journal segment files.", float64(stats.JournalSegments))
-	w.writeGauge("unfiled_records", "Records in the journal that have not been written to their key files yet.", float64(stats.Unfiled))
-	w.writeGauge("unfiled_bytes", "Bytes of values in the journal that have not been written to their key files yet.", float64(stats.UnfiledBytes))
+	w.writeGauge("unfiled_records", "Records in the journal that have not been written to their key files yet.",
+		float64(stats.Unfiled))
+	w.writeGauge("unfiled_bytes", "Bytes of values in the journal that have not been written to their key files yet.",
+		float64(stats.UnfiledBytes))
 	if stats.Held > 0 {
-		w.writeGauge("unfiled_held_records", "Records held in the journal because their key files cannot be written, labeled with the most common cause.", float64(stats.Held), "cause", stats.HeldCause)
+		w.writeGauge("unfiled_held_records",
+			"Records held in the journal because their key files cannot be written, "+
+				"labeled with the most common cause.", float64(stats.Held), "cause", stats.HeldCause)
 	}
 	w.writeCounter("checkpoints_total", "Checkpoints completed.", stats.Checkpoints)
-	w.writeGauge("checkpoint_last_timestamp_seconds", "Unix time of the last completed checkpoint, or 0 if there was none.", fromTime(stats.LastCheckpoint))
-	w.writeGauge("disk_latched", "1 if the disk failed and the node is read-only until it restarts.", fromBool(stats.Latched))
+	w.writeGauge("checkpoint_last_timestamp_seconds",
+		"Unix time of the last completed checkpoint, or 0 if there was none.", fromTime(stats.LastCheckpoint))
+	w.writeGauge("disk_latched", "1 if the disk failed and the node is read-only until it restarts.",
+		fromBool(stats.Latched))
 	w.writeGauge("disk_full", "1 if the last value was rejected for lack of disk space.", fromBool(stats.Full))
 	w.writeGauge("disk_hangs", "1 if the disk has been unresponsive for several seconds.", fromBool(stats.Hangs))
 	room := s.Store.Space()
-	for of, part := range map[string][2]uint64{"room": {room.Free, room.Size}, "inodes": {room.FreeFiles, room.Files}} {
-		if free, all := part[0], part[1]; all > 0 { // 0: it is not known, or there is no limit
-			w.writeGauge("disk_left_ratio", "Free fraction of the disk's space and, if their number is fixed, of its inodes.",
+	resources := map[string][2]uint64{"room": {room.Free, room.Size}, "inodes": {room.FreeFiles, room.Files}}
+	for of, part := range resources {
+		free := part[0]
+		all := part[1]
+		if all > 0 { // 0 means unknown or unlimited
+			w.writeGauge("disk_left_ratio",
+				"Free fraction of the disk's space and, if their number is fixed, of its inodes.",
 				float64(free)/float64(all), "of", of)
 		}
 	}
@@ -255,20 +294,29 @@ func (s Sources) writePort(w metricWriter) {
 	stats := s.Port.Stats()
 	load := s.Load()
 	for kind, count := range map[string]uint64{
-		"gossip": stats.Streams, "requests": stats.Requests, "silent": stats.Silent, "unknown": stats.Unknown, "crowded": stats.Crowded,
+		"gossip":   stats.Streams,
+		"requests": stats.Requests,
+		"silent":   stats.Silent,
+		"unknown":  stats.Unknown,
+		"crowded":  stats.Crowded,
 	} {
 		w.writeCounter("port_connections_total", "Connections to the node's port, by kind.", count, "kind", kind)
 	}
 	w.writeCounter("port_accept_errors_total", "Connections that could not be accepted.", stats.AcceptErrors)
 	for kind, count := range map[string]uint64{"gossip": stats.Packets, "dropped": stats.PacketsDropped} {
-		w.writeCounter("port_packets_total", "UDP packets received on the node's port, by kind (gossip or dropped).", count, "kind", kind)
+		w.writeCounter("port_packets_total", "UDP packets received on the node's port, by kind (gossip or dropped).",
+			count, "kind", kind)
 	}
-	w.writeGauge("http_connections", "Open connections for requests, including those from other nodes.", float64(load.Connections))
-	w.writeCounter("http_connections_turned_out_total", "Idle connections closed because the connection limit was reached.", load.Evicted)
-	w.writeCounter("http_overloaded_requests_total", "Requests rejected because of overload or the connection limit.", load.Refused)
+	w.writeGauge("http_connections", "Open connections for requests, including those from other nodes.",
+		float64(load.Connections))
+	w.writeCounter("http_connections_turned_out_total",
+		"Idle connections closed because the connection limit was reached.", load.Evicted)
+	w.writeCounter("http_overloaded_requests_total", "Requests rejected because of overload or the connection limit.",
+		load.Refused)
 	w.writeCounter("log_dropped_lines_total", "Log lines dropped because the log output was blocked.", load.LogDropped)
 	for use, bytes := range load.Memory {
-		w.writeGauge("memory_share_bytes", "Memory budget in bytes, by use: the cache, each kind of body, or values waiting to be stored.",
+		w.writeGauge("memory_share_bytes",
+			"Memory budget in bytes, by use: the cache, each kind of body, or values waiting to be stored.",
 			float64(bytes), "use", use)
 	}
 }

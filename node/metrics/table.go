@@ -6,13 +6,13 @@ import (
 	"sync/atomic"
 )
 
-// table has the metrics of each kind of events. Reading it takes no lock and allocates nothing.
+// table is a copy-on-write map of metrics. Reads are lock-free and do not allocate.
 type table[K comparable, V any] struct {
-	current atomic.Pointer[map[K]V] // never changed, but replaced
-	mu      sync.Mutex              // held to replace current
+	current atomic.Pointer[map[K]V] // a published map is never modified
+	mu      sync.Mutex              // serializes updates
 }
 
-// all returns the metrics of all kinds, for reading only.
+// all returns the current map, which the caller must not modify.
 func (t *table[K, V]) all() map[K]V {
 	if current := t.current.Load(); current != nil {
 		return *current
@@ -20,7 +20,7 @@ func (t *table[K, V]) all() map[K]V {
 	return nil
 }
 
-// update lets change alter a copy of the table, which then takes the table's place. It returns it.
+// update applies change to a copy of the map, publishes the copy and returns it.
 func (t *table[K, V]) update(change func(map[K]V)) map[K]V {
 	t.mu.Lock()
 	defer t.mu.Unlock()

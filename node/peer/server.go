@@ -267,7 +267,8 @@ func (s *Server) parseSender(h http.Header) (membership.Hello, error) {
 	// Check the receiver first. Addresses are reused, and this node must not acknowledge a write
 	// that is meant for another node.
 	if to := h.Get(headerTo); to != s.Self {
-		return membership.Hello{}, errkind.Errorf(errkind.ErrMisdirected, "this is node %s, not %s", s.Self, web.Truncate(to))
+		return membership.Hello{}, errkind.Errorf(errkind.ErrMisdirected, "this is node %s, not %s",
+			s.Self, web.Truncate(to))
 	}
 	return parseHello(h)
 }

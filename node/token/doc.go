@@ -6,9 +6,9 @@
 //	admin M8hJ0iQ1vS7n4uFz6LkTtRxPp3aGdWeB
 //	write 2Wc5yDpYxSbcX8eA9rXcw3q1GZbYV0kq name=shop db=1 max-size=2GiB
 //
-// The roles are monitor, read, write and admin, and each includes the permissions of the roles before
-// it. Several tokens may have the same role and name, so that a token can be rotated, or revoked for a
-// single client.
+// The roles are monitor, read, write and admin, and each includes the permissions of the roles
+// before it. Several tokens may have the same role and name, so that a token can be rotated, or
+// revoked for a single client.
 //
 // # Invariants
 //

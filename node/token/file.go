@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/textfile"
 )
 
-// Entry is a token in a file, without the token itself.
+// Entry describes a token in a file, without revealing the token itself.
 type Entry struct {
 	// Line is its line number, starting at 1.
 	Line int
@@ -39,7 +39,7 @@ func (g Grant) Attributes() (words []string) {
 	return words
 }
 
-// List returns the tokens in the file at path. The errors are those of [Load].
+// List returns the tokens in the file at path. It returns the same errors as [Load].
 func List(path string) ([]Entry, error) {
 	set, err := Load(path)
 	if err != nil {
@@ -56,13 +56,14 @@ func (s *Set) entries() []Entry {
 	return entries
 }
 
-// Add generates a token with the given grant and appends it to the file at path. It creates the file if
-// it does not exist, and reports that. An existing file keeps its owner, mode and comments.
+// Add generates a token with the given grant and appends it to the file at path. created reports
+// whether the file had to be created. An existing file keeps its owner, mode and comments.
 func Add(path string, grant Grant) (token string, created bool, err error) {
 	token = secret.Generate()
 	line := strings.Join(append([]string{grant.Role.String(), token}, grant.Attributes()...), " ") + "\n"
 	err = rewrite(path, func(text []byte) ([]byte, error) { return append(text, line...), nil })
-	if created = errors.Is(err, fs.ErrNotExist); created {
+	created = errors.Is(err, fs.ErrNotExist)
+	if created {
 		err = secret.CreateFile(path, line)
 	}
 	return token, created, err
@@ -83,14 +84,16 @@ func Remove(path string, choose func([]Entry) (line int, err error)) error {
 		case !slices.ContainsFunc(set.tokens, func(t hashedToken) bool { return t.line == line }):
 			return nil, fmt.Errorf("line %d has no token", line)
 		case len(set.tokens) == 1:
-			return nil, errors.New("the last token cannot be removed, because nodes reject an empty file and keep their current tokens; add another token first")
+			return nil, errors.New("the last token cannot be removed, " +
+				"because nodes reject an empty file and keep their current tokens; add another token first")
 		}
-		return bytes.Join(slices.Delete(slices.Collect(bytes.Lines(text)), line-1, line), nil), nil
+		lines := slices.Collect(bytes.Lines(text))
+		return bytes.Join(slices.Delete(lines, line-1, line), nil), nil
 	})
 }
 
-// rewrite replaces the text of the file at path, unless a node would reject the result. change receives
-// the text in UTF-8, with every line terminated.
+// rewrite replaces the text of the file at path, unless a node would reject the result. change
+// receives the text in UTF-8, with every line terminated.
 func rewrite(path string, change func(text []byte) ([]byte, error)) error {
 	err := secret.EditFile(path, func(saved []byte) ([]byte, error) {
 		text, err := change(textfile.Normalize(saved))

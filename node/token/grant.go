@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Role is what a client may do. Each role includes the permissions of the lower ones.
+// Role is a client's permission level. Each role includes the permissions of the lower ones.
 type Role int
 
 // The roles, from lowest to highest.
@@ -28,24 +28,25 @@ func (r Role) String() string { return roleNames[r] }
 // MaxDatabase is the highest Redis database number.
 const MaxDatabase = 9999
 
-// Grant describes what the holder of a token may do. It does not contain the token, so it is safe to
-// log. The zero Grant permits nothing. Grants are comparable.
+// Grant describes the permissions of a token. It does not contain the token, so it is safe to log.
+// The zero Grant permits nothing. Grants are comparable.
 type Grant struct {
 	Role Role
 	// Name identifies the application in logs and metrics. It may be empty, and several tokens may
 	// share it. It consists of ASCII letters, digits and the characters ".-_".
 	Name string
-	// Prefix is the scope: the token reaches only the keys with this prefix, which is URL-encoded like
-	// a key. Empty means all keys.
+	// Prefix is the scope: the token can access only keys with this prefix, which is URL-encoded
+	// like a key. Empty means all keys.
 	Prefix string
-	// MaxSize is the disk space in bytes that the scope may use on each node before the token can no
-	// longer add data. Zero means no limit.
+	// MaxSize is the disk space in bytes that the scope may use on each node before the token can
+	// no longer add data. Zero means no limit.
 	MaxSize int64
 
 	validity *validity // nil if the grant is not from a Set
 }
 
-// validity lasts until a token is removed, or its role or scope changes.
+// validity signals revocation. Its context is cancelled when the token is removed, or when its role
+// or scope changes.
 type validity struct {
 	ctx    context.Context
 	revoke context.CancelFunc
@@ -60,8 +61,8 @@ func (g Grant) ReachesAll() bool { return g.Role >= Read && g.Prefix == "" }
 // Reaches reports whether the token may read key, or every key that starts with it.
 func (g Grant) Reaches(key string) bool { return g.Role >= Read && strings.HasPrefix(key, g.Prefix) }
 
-// Covers reports whether the token may read every key that other may read. It decides whether a client
-// may see or close the connections and commands of another one.
+// Covers reports whether the token may read every key that other may read. It determines whether a
+// client may see or close another client's connections and commands.
 func (g Grant) Covers(other Grant) bool {
 	return g.ReachesAll() || other.Role >= Read && g.Reaches(other.Prefix)
 }
@@ -81,8 +82,9 @@ func parseDatabase(text string) (number int, ok bool) {
 	return number, err == nil && 1 <= number && number <= MaxDatabase && strconv.Itoa(number) == text
 }
 
-// OnRevoke calls f in a new goroutine when the token is removed from the token file, or when its role
-// or scope changes, unless stop is called first. If that has already happened, it calls f immediately.
+// OnRevoke calls f in a new goroutine when the token is removed from the token file, or when its
+// role or scope changes, unless stop is called first. If that has already happened, it calls f
+// immediately.
 func (g Grant) OnRevoke(f func()) (stop func() bool) {
 	if g.validity == nil {
 		return func() bool { return true }

@@ -26,8 +26,8 @@ func ParseRole(name string) Role {
 	return Role(max(0, slices.Index(roleNames, strings.ToLower(name))))
 }
 
-// parseLine parses a line of a token file. The error continues a sentence that starts with "line 1".
-// It never quotes the line, because any word of an invalid line may be a token.
+// parseLine parses a line of a token file. The error message is worded to follow "line N". It never
+// quotes the line, because any word of an invalid line may be a token.
 func parseLine(line string) (token string, grant Grant, err error) {
 	if strings.Contains(line, "\x00") {
 		return "", Grant{}, errors.New("contains zero bytes, as UTF-16 text does; save the whole file in one encoding")
@@ -36,14 +36,17 @@ func parseLine(line string) (token string, grant Grant, err error) {
 	if len(words) < 2 || ParseRole(words[0]) == None {
 		return "", Grant{}, errLayout
 	}
-	role, token, words := ParseRole(words[0]), words[1], words[2:]
+	role := ParseRole(words[0])
+	token = words[1]
+	words = words[2:]
 	if comment := slices.IndexFunc(words, func(word string) bool { return word[0] == '#' }); comment >= 0 {
 		words = words[:comment]
 	}
 	attributes := make(map[string]string)
 	for _, word := range words {
 		name, value, ok := cutAttribute(word)
-		if _, _, isTokenMissing := cutAttribute(token); !ok || isTokenMissing {
+		_, _, isTokenMissing := cutAttribute(token) // an attribute is in the token's position
+		if !ok || isTokenMissing {
 			return "", Grant{}, errLayout
 		}
 		if _, repeated := attributes[name]; repeated {
@@ -54,11 +57,13 @@ func parseLine(line string) (token string, grant Grant, err error) {
 	if err := checkToken(token); err != nil {
 		return "", Grant{}, fmt.Errorf("has a token %w", err)
 	}
-	if grant, err = NewGrant(role, attributes); err != nil {
+	grant, err = NewGrant(role, attributes)
+	if err != nil {
 		return "", Grant{}, fmt.Errorf("is invalid: %w", err)
 	}
 	if strings.Contains(grant.Name, textfile.Unquote(token)) {
-		return "", Grant{}, errors.New("is invalid: name must not contain the token, because names appear in logs and metrics")
+		return "", Grant{}, errors.New(
+			"is invalid: name must not contain the token, because names appear in logs and metrics")
 	}
 	return token, grant, nil
 }
@@ -75,15 +80,19 @@ func cutAttribute(word string) (name, value string, ok bool) {
 func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 	g := Grant{Role: role}
 	name, hasName := attributes["name"]
-	if g.Name = name; hasName && !validName.MatchString(name) {
-		return Grant{}, errors.New("name must be 1 to 64 ASCII letters, digits, dots, hyphens and underscores, starting with a letter or digit")
+	g.Name = name
+	if hasName && !validName.MatchString(name) {
+		return Grant{}, errors.New("name must be 1 to 64 ASCII letters, digits, dots, hyphens and underscores, " +
+			"starting with a letter or digit")
 	}
 	var err error
-	if g.Prefix, err = parseScope(attributes); err != nil {
+	g.Prefix, err = parseScope(attributes)
+	if err != nil {
 		return Grant{}, err
 	}
 	if size, found := attributes["max-size"]; found {
-		if g.MaxSize, err = textfile.ParseSize(size); err != nil {
+		g.MaxSize, err = textfile.ParseSize(size)
+		if err != nil {
 			return Grant{}, fmt.Errorf("max-size %w", err)
 		}
 	}
@@ -96,12 +105,13 @@ func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 	return g, nil
 }
 
-// parseScope returns the key prefix for the attributes db and prefix. If both are present, the prefix
-// is relative to the database.
+// parseScope returns the key prefix for the attributes db and prefix. If both are present, the
+// prefix is relative to the database.
 func parseScope(attributes map[string]string) (scope string, err error) {
 	if text, found := attributes["db"]; found {
 		if _, ok := parseDatabase(text); !ok {
-			return "", fmt.Errorf("db must be a number from 1 to %d; database 0 contains the keys of all databases, so it cannot be a scope", MaxDatabase)
+			return "", fmt.Errorf("db must be a number from 1 to %d; "+
+				"database 0 contains the keys of all databases, so it cannot be a scope", MaxDatabase)
 		}
 		scope = text + "/"
 	}
@@ -119,19 +129,21 @@ func parseScope(attributes map[string]string) (scope string, err error) {
 	}
 	scope += client.EncodeKey(prefix)
 	if replication.ValidKey(scope+"0") != nil || replication.OwnKey(scope) {
-		return "", fmt.Errorf("prefix must be the start of a key: shorter than %d characters, not starting with / or -/, and without an empty, . or .. segment",
+		return "", fmt.Errorf("prefix must be the start of a key: "+
+			"shorter than %d characters, not starting with / or -/, and without an empty, . or .. segment",
 			replication.MaxKeyBytes)
 	}
 	return scope, nil
 }
 
-// checkToken returns why token is invalid, or nil. The error continues a sentence after "a token".
+// checkToken returns an error if token is invalid. The message is worded to follow "a token".
 func checkToken(token string) error {
 	switch {
 	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }):
 		return errors.New("with a byte that is not printable ASCII")
 	case len(token) < MinBytes || len(token) > MaxBytes:
-		return fmt.Errorf("of %d bytes, but tokens must have %d to %d; to generate one, run: snakes secret", len(token), MinBytes, MaxBytes)
+		return fmt.Errorf("of %d bytes, but tokens must have %d to %d; to generate one, run: snakes secret",
+			len(token), MinBytes, MaxBytes)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ type hashedToken struct {
 }
 
 // Load returns the tokens in the file at path, which other users must not be able to read. Errors
-// contain nothing from the file.
+// never include the file's content.
 func Load(path string) (*Set, error) {
 	text, err := secret.ReadFile(path)
 	if err != nil {
@@ -49,8 +49,8 @@ func Load(path string) (*Set, error) {
 // ErrNone is wrapped by the error for a file without any token, which a tool may be about to write.
 var ErrNone = errors.New("it contains no token")
 
-// Parse returns the tokens in text, which may be in any encoding that package textfile knows. Empty
-// lines and lines that start with # are ignored.
+// Parse returns the tokens in text, in any encoding that package textfile supports. Empty lines and
+// lines that start with # are ignored.
 func Parse(text []byte) (*Set, error) {
 	set := new(Set)
 	for number, line := range textfile.Lines(text) {
@@ -78,8 +78,8 @@ func Parse(text []byte) (*Set, error) {
 	return set, nil
 }
 
-// ReadOne returns a client's token from the first line of a file that has one; see [Extract]. A line
-// that starts with # is a comment, unless it is a single word that can be a token.
+// ReadOne returns the first token in a client's token file; see [Extract]. A line that starts with
+// # is a comment, unless it is a single word that is a valid token.
 func ReadOne(path string) (string, error) {
 	text, err := secret.ReadFile(path)
 	if err != nil {
@@ -99,8 +99,8 @@ func ReadOne(path string) (string, error) {
 	return "", fmt.Errorf("%s contains no token", path)
 }
 
-// Extract returns the token in a line that a user has supplied. The line is either copied from a node's
-// token file or ends with the token.
+// Extract returns the token in a line that a user has supplied. The line is either copied from a
+// node's token file or ends with the token.
 func Extract(line string) string {
 	switch words := strings.Fields(line); {
 	case len(words) == 0:
@@ -148,9 +148,9 @@ func (s *Set) Grants() []Grant {
 	return grants
 }
 
-// Replace makes s the successor of old, which may be nil. It revokes the grants of old whose token is
-// missing from s or has another role or scope there; see [Grant.OnRevoke]. Replace must be called before
-// s is used.
+// Replace makes s the successor of old, which may be nil. It revokes the grants of old whose token
+// is missing from s or has a different role or scope in s; see [Grant.OnRevoke]. Replace must be
+// called before s is used.
 func (s *Set) Replace(old *Set) {
 	if old == nil {
 		return
@@ -164,5 +164,5 @@ func (s *Set) Replace(old *Set) {
 	}
 }
 
-// String returns the number of tokens, so that no log has their hashes.
+// String returns the number of tokens, so that logging a Set does not reveal their hashes.
 func (s *Set) String() string { return fmt.Sprintf("%d tokens", len(s.tokens)) }

@@ -41,8 +41,8 @@ func (t Type) String() string { return names[t] }
 // ContentType returns the content type under which a collection is stored. It is empty for String.
 func (t Type) ContentType() string { return contentTypes[t] }
 
-// ParseType returns the type with the given name, ignoring case. It returns String and false for other
-// names, such as "stream".
+// ParseType returns the type with the given name, ignoring case. It returns String and false for
+// other names, such as "stream".
 func ParseType(name string) (Type, bool) {
 	for t, known := range names {
 		if strings.EqualFold(name, known) {

@@ -13,18 +13,20 @@ import (
 	"unicode/utf8"
 )
 
-// Decode parses the JSON of a collection of type t, which must not be String. The members may share memory
-// with data. An empty object or array has no members.
+// Decode parses the JSON of a collection of type t, which must not be String. The members may share
+// memory with data. An empty object or array has no members.
 //
-// Except in a list, the last of several members with the same name counts. The members of a sorted set are
-// returned in the order of [Compare], and all others in the order of the JSON.
+// Except in a list, the last of several members with the same name counts. The members of a sorted
+// set are returned in the order of [Compare], and all others in the order of the JSON.
 //
-// Decode does not use encoding/json, because it runs for every command and must not allocate per member.
+// Decode does not use encoding/json, because it runs for every command and must not allocate per
+// member.
 func Decode(t Type, data []byte) ([]Member, error) {
 	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
 		return nil, fmt.Errorf("invalid JSON for a Redis %s: the text is UTF-16, but must be UTF-8", t)
 	}
-	p := parser{data: data, at: len(data) - len(bytes.TrimPrefix(data, []byte("\ufeff")))}
+	bomLength := len(data) - len(bytes.TrimPrefix(data, []byte("\ufeff")))
+	p := parser{data: data, at: bomLength}
 	members := p.collection(t)
 	if p.problem != "" {
 		return nil, fmt.Errorf("invalid JSON for a Redis %s at byte %d: %s", t, p.at+1, p.problem)
@@ -40,8 +42,12 @@ func Decode(t Type, data []byte) ([]Member, error) {
 
 // MaxMembers returns an upper bound for the number of members that Decode allocates for data.
 func MaxMembers(data []byte) int {
-	// Counting all commas is much faster, and too high only for strings that contain some.
-	const few, bytesPerComma = 64, 12
+	// Counting all commas is much faster than scanning, and overestimates only if strings contain
+	// commas. Scan only if the estimate is suspiciously high.
+	const (
+		few           = 64
+		bytesPerComma = 12
+	)
 	if commas := bytes.Count(data, []byte(",")); commas < max(few, len(data)/bytesPerComma) {
 		return commas + 1
 	}
@@ -60,13 +66,14 @@ func MaxMembers(data []byte) int {
 	return count
 }
 
-// Deduplicate merges members with the same name, in place. The result has the position of the first and the
-// value and score of the last.
+// Deduplicate merges members with the same name, in place. A merged member has the position of the
+// first occurrence, and the value and score of the last.
 func Deduplicate(members []Member) []Member {
 	if len(members) < 2 {
 		return members
 	}
-	// An open-addressing table of positions plus one is several times as fast as a map.
+	// An open-addressing hash table is several times faster than a map. A slot holds the member's
+	// index plus one, or 0 if it is empty.
 	var small [64]uint32
 	slots := small[:]
 	if 2*len(members) > len(small) {
@@ -140,7 +147,8 @@ func (p *parser) collection(t Type) []Member {
 	if !p.accept(closing) {
 		p.fail(fmt.Sprintf("expected ',' or %q", closing))
 	}
-	if p.peek(); p.at < len(p.data) {
+	p.peek() // skip trailing whitespace
+	if p.at < len(p.data) {
 		p.fail("unexpected text after the end")
 	}
 	return members
@@ -159,17 +167,18 @@ func (p *parser) member(t Type) (m Member) {
 		m.Value = p.scalar()
 		return m
 	}
-	p.peek()
+	p.peek() // skip whitespace, so that an error points at the score
 	start := p.at
-	ok := false
-	if m.Score, ok = ParseScore(p.scalar()); !ok && p.problem == "" {
+	score, ok := ParseScore(p.scalar())
+	m.Score = score
+	if !ok && p.problem == "" {
 		p.at = start
 		p.fail(`a score must be a 64-bit floating-point number, "inf" or "-inf"`)
 	}
 	return m
 }
 
-// scalar returns the bytes that a string stands for, or the text of a number or boolean.
+// scalar returns the decoded bytes of a string, or the literal text of a number or boolean.
 func (p *parser) scalar() []byte {
 	switch p.peek() {
 	case '"':
@@ -209,7 +218,8 @@ func (p *parser) quoted() []byte {
 	}
 	if encoded, isBinary := bytes.CutPrefix(text, []byte(binaryPrefix)); isBinary {
 		var err error
-		if text, err = base64.StdEncoding.AppendDecode([]byte{}, encoded); err != nil {
+		text, err = base64.StdEncoding.AppendDecode([]byte{}, encoded)
+		if err != nil {
 			p.fail(`a string that starts with "` + binaryPrefix + `" must continue with padded Base64`)
 		}
 	}
@@ -219,8 +229,8 @@ func (p *parser) quoted() []byte {
 	return text
 }
 
-// unescape returns the text of a string and its length in the JSON. rest starts after the opening quote,
-// with at least plain characters that need no decoding.
+// unescape returns the decoded text of a string and its length in the JSON. rest starts after the
+// opening quote, and its first plain bytes are known to need no decoding.
 func (p *parser) unescape(rest []byte, plain int) (text []byte, length int) {
 	hasEscapes := false
 	for length = plain; length < len(rest) && rest[length] != '"'; length++ {
@@ -235,15 +245,18 @@ func (p *parser) unescape(rest []byte, plain int) (text []byte, length int) {
 		p.fail("the string has no closing quote")
 		return nil, 0
 	}
-	if rest = rest[:length:length]; !utf8.Valid(rest) {
+	rest = rest[:length:length]
+	if !utf8.Valid(rest) {
 		p.fail("the string is not valid UTF-8")
 	}
 	if !hasEscapes {
 		return rest, length
 	}
-	for text = make([]byte, 0, length); ; {
+	text = make([]byte, 0, length)
+	for {
 		before, after, found := bytes.Cut(rest, []byte(`\`))
-		if text = append(text, before...); !found {
+		text = append(text, before...)
+		if !found {
 			return text, length
 		}
 		r, width := parseEscape(after)
@@ -256,7 +269,8 @@ func (p *parser) unescape(rest []byte, plain int) (text []byte, length int) {
 	}
 }
 
-// parseEscape parses the text after a backslash, which is not empty. The width is 0 if it is invalid.
+// parseEscape parses the escape sequence at the start of text, which follows a backslash and must
+// not be empty. The width is 0 if the sequence is invalid.
 func parseEscape(text []byte) (r rune, width int) {
 	if i := bytes.IndexByte([]byte(`"\/bfnrt`), text[0]); i >= 0 {
 		return rune("\"\\/\b\f\n\r\t"[i]), 1
@@ -270,8 +284,9 @@ func parseEscape(text []byte) (r rune, width int) {
 		return r, unit
 	}
 	second, isEscape := bytes.CutPrefix(text[unit:], []byte(`\`))
-	low, _ := parseCodeUnit(second) // DecodeRune rejects the zero of an error
-	if r = utf16.DecodeRune(r, low); !isEscape || r == utf8.RuneError {
+	low, _ := parseCodeUnit(second) // 0 on error, which DecodeRune rejects
+	r = utf16.DecodeRune(r, low)
+	if !isEscape || r == utf8.RuneError {
 		return 0, 0
 	}
 	return r, 2*unit + 1

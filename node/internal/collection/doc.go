@@ -12,15 +12,17 @@
 //
 // # Strings
 //
-// Redis strings are arbitrary bytes, while JSON strings are Unicode text. A string is stored as "base64:"
-// followed by its standard Base64 encoding if it is not valid UTF-8, if escaping would more than double
-// its length, or if it starts with "base64:" itself.
+// Redis strings are arbitrary bytes, while JSON strings are Unicode text. A string is stored as
+// "base64:" followed by its standard Base64 encoding if it is not valid UTF-8, if escaping would
+// more than double its length, or if it starts with "base64:" itself.
 //
 // # Invariants
 //
-//   - Decode returns exactly the members that were passed to Encode, for any bytes and any score but NaN.
+//   - Decode returns exactly the members that were passed to Encode, for any bytes and any score
+//     but NaN.
 //   - The output of Encode is valid JSON.
-//   - Decode accepts what people write by hand: whitespace, a byte order mark, any order, duplicates, and
-//     numbers and booleans in place of strings. It rejects everything else with the position and the cause.
+//   - Decode accepts what people write by hand: whitespace, a byte order mark, any order,
+//     duplicates, and numbers and booleans in place of strings. It rejects everything else with the
+//     position and the cause.
 //   - The encoding is stored on disk, so later releases must keep reading it.
 package collection

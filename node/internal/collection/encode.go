@@ -18,7 +18,11 @@ var escapes = func() (table [256]string) {
 	for c := range byte(' ') {
 		table[c] = `\u00` + string([]byte{hex[c>>4], hex[c&15]})
 	}
-	table['"'], table['\\'], table['\n'], table['\r'], table['\t'] = `\"`, `\\`, `\n`, `\r`, `\t`
+	table['"'] = `\"`
+	table['\\'] = `\\`
+	table['\n'] = `\n`
+	table['\r'] = `\r`
+	table['\t'] = `\t`
 	return table
 }()
 
@@ -32,12 +36,19 @@ var isPlain = func() (table [256]bool) {
 
 // plainLength returns the length of the longest prefix of text that consists of plain characters.
 func plainLength(text []byte) (n int) {
-	// Test eight bytes at a time. Subtracting sets the high bit of the first byte that is a control character
-	// or that the XOR has made zero.
-	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	// Test eight bytes at a time. Subtracting sets the high bit of the first byte that is a control
+	// character or that the XOR has made zero. Non-ASCII bytes already have that bit set.
+	const (
+		ones     = 0x0101010101010101
+		highBits = 0x8080808080808080
+	)
 	for ; n+8 <= len(text); n += 8 {
 		w := binary.LittleEndian.Uint64(text[n:])
-		if special := (w | (w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) & highBits; special != 0 {
+		control := w - ones*' '
+		quote := (w ^ ones*'"') - ones
+		backslash := (w ^ ones*'\\') - ones
+		special := (w | control | quote | backslash) & highBits
+		if special != 0 {
 			return n + bits.TrailingZeros64(special)/8
 		}
 	}
@@ -47,10 +58,13 @@ func plainLength(text []byte) (n int) {
 	return n
 }
 
-// Encode returns the JSON of a collection of type t, which must not be String. The members are written in
-// the given order. Except in a list, their names should be distinct.
+// Encode returns the JSON of a collection of type t, which must not be String. The members are
+// written in the given order. Except in a list, their names should be distinct.
 func Encode(t Type, members []Member) []byte {
-	const punctuation, typicalScore = len(`"",`), 14
+	const (
+		punctuation  = len(`"",`)
+		typicalScore = 14
+	)
 	size := 2
 	for i := range members {
 		size += len(members[i].Name) + punctuation
@@ -67,7 +81,8 @@ func Encode(t Type, members []Member) []byte {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		switch out = appendString(out, members[i].Name); t {
+		out = appendString(out, members[i].Name)
+		switch t {
 		case Hash:
 			out = appendString(append(out, ':'), members[i].Value)
 		case SortedSet:
@@ -77,8 +92,8 @@ func Encode(t Type, members []Member) []byte {
 	return append(out, closing)
 }
 
-// Size returns how many bytes the members take in the JSON of a collection. The JSON of a collection that
-// is not empty is one byte longer than the size of all its members.
+// Size returns how many bytes the members take in the JSON of a collection. The JSON of a
+// collection that is not empty is one byte longer than the size of all its members.
 func Size(t Type, members ...Member) (size int64) {
 	var buffer [32]byte
 	for i := range members {
@@ -103,7 +118,8 @@ func appendJSONScore(out []byte, score float64) []byte {
 	return AppendScore(out, score)
 }
 
-// measure returns the encoded length of text without the quotes, and whether it is stored in Base64.
+// measure returns the encoded length of text without the quotes, and whether it is stored in
+// Base64.
 func measure(text []byte) (length int, isBinary bool) {
 	length = len(text)
 	rest := text[plainLength(text):]
@@ -118,7 +134,8 @@ func measure(text []byte) (length int, isBinary bool) {
 
 func appendString(out, text []byte) []byte {
 	out = append(out, '"')
-	switch length, isBinary := measure(text); {
+	length, isBinary := measure(text)
+	switch {
 	case isBinary:
 		out = base64.StdEncoding.AppendEncode(append(out, binaryPrefix...), text)
 	case length == len(text):

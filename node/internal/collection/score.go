@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// ParseScore parses a score as Redis does. It accepts decimal numbers, "inf" and "infinity", and rejects
-// NaN and numbers that overflow or underflow a float64.
+// ParseScore parses a score as Redis does. It accepts decimal numbers, "inf" and "infinity", and
+// rejects NaN and numbers that overflow or underflow a float64.
 func ParseScore(text []byte) (float64, bool) {
 	score, err := strconv.ParseFloat(string(text), 64)
 	if err != nil || math.IsNaN(score) || bytes.IndexByte(text, '_') >= 0 {
@@ -23,8 +23,9 @@ func ParseScore(text []byte) (float64, bool) {
 	return score, true
 }
 
-// AppendScore formats a number as Redis does. Integers are written in full. Other numbers get the fewest
-// digits that identify them, in scientific notation only if plain notation would need many zeros.
+// AppendScore formats a number as Redis does. Integers are written in full. Other numbers get the
+// fewest digits that identify them, in scientific notation only if plain notation would need many
+// zeros.
 func AppendScore(out []byte, n float64) []byte {
 	switch {
 	case math.IsNaN(n):
@@ -37,7 +38,8 @@ func AppendScore(out []byte, n float64) []byte {
 		return strconv.AppendInt(out, int64(n), 10)
 	}
 	var buffer [32]byte
-	mantissa, exponent, _ := bytes.Cut(strconv.AppendFloat(buffer[:0], n, 'e', -1, 64), []byte("e"))
+	scientific := strconv.AppendFloat(buffer[:0], n, 'e', -1, 64)
+	mantissa, exponent, _ := bytes.Cut(scientific, []byte("e"))
 	_, decimals, _ := bytes.Cut(mantissa, []byte("."))
 	// The decimal exponents of the first and the last digit.
 	first, _ := strconv.Atoi(string(exponent))
@@ -45,6 +47,7 @@ func AppendScore(out []byte, n float64) []byte {
 	if last >= 0 && last <= 7 || last < 0 && (last > -7 || max(first, -first) < 4) {
 		return strconv.AppendFloat(out, n, 'f', -1, 64)
 	}
-	out = append(append(out, mantissa...), 'e', exponent[0])
+	out = append(out, mantissa...)
+	out = append(out, 'e', exponent[0])
 	return strconv.AppendInt(out, int64(max(first, -first)), 10)
 }

@@ -1,15 +1,16 @@
 // Package sentinel elects the member that Redis clients are directed to when they send SENTINEL.
 //
-// The master is only a routing hint. Every node accepts writes, so a wrong or outdated choice loses no
-// data. The choice must still be the same on all nodes and change rarely, because client libraries
-// treat every change as a failover, and some of them resend the commands that were in flight.
+// The master is only a routing hint. Every node accepts writes, so a wrong or outdated choice loses
+// no data. The choice must still be the same on all nodes and change rarely, because client
+// libraries treat every change as a failover, and some of them resend the commands that were in
+// flight.
 //
 // Package redis implements the commands and events, and package peer carries the messages.
 //
 // # Terms
 //
-//   - term: a period during which a node's [Health] does not change and the node is not paused. It has
-//     a random id.
+//   - term: a period during which a node's [Health] does not change and the node is not paused. It
+//     has a random id.
 //   - seniority: the age of a node's current term, by its own monotonic clock.
 //   - choice: the master, its term and an epoch. Every message carries the sender's choice, and the
 //     higher epoch wins, like the configuration epoch of Redis Sentinel.
@@ -30,16 +31,18 @@
 //
 // # Invariants
 //
-//   - A member is named only if it responded during the call, to this node or to another member.
-//   - A master is replaced only if its term has ended or no member of a majority can reach it. A node
-//     that returns, or that has lost only its own link to the master, therefore causes no failover.
-//   - A restart, a pause, a drain and the loss of readiness or of the majority all end a term. So does
-//     being replaced as the master, which covers outages that are too short for the node to notice.
-//   - No wall clock is used. Seniority only selects a successor, so an error in it cannot make nodes
-//     disagree.
-//   - Members of releases before 1.2.0 receive no messages and are never named. They count toward the
-//     majority while they are live.
+//   - A member is returned only if it responded during the call, to this node or to another member.
+//   - A master is replaced only if its term has ended or no member of a majority can reach it. A
+//     node that returns, or that has lost only its own link to the master, therefore causes no
+//     failover.
+//   - A restart, a pause, a drain and the loss of readiness or of the majority all end a term. So
+//     does being replaced as the master, which covers outages that are too short for the node to
+//     notice.
+//   - No wall clock is used. Seniority only selects a successor, so an error in it cannot make
+//     nodes disagree.
+//   - Members of releases before 1.2.0 receive no messages and are never elected. They count toward
+//     the majority while they are live.
 //
-// Nothing is persisted. Two nodes can elect different masters concurrently. They then agree on one of
-// them in the survey that announces their choices.
+// Nothing is persisted. Two nodes can elect different masters concurrently. They then agree on one
+// of them in the survey that announces their choices.
 package sentinel

@@ -6,10 +6,11 @@ import (
 )
 
 const (
-	// surveyInterval is how long a survey confirms a choice. It limits how long a node that missed an
-	// election names the previous master.
+	// surveyInterval is how long a survey's confirmation of a choice stays valid. It limits how
+	// long a node that missed an election keeps returning the previous master.
 	surveyInterval = time.Second
-	// maxRounds limits a lookup while the choice keeps changing. A failover normally takes two rounds.
+	// maxRounds limits a lookup while the choice keeps changing. A failover normally takes two
+	// rounds.
 	maxRounds = 6
 )
 
@@ -20,12 +21,12 @@ type lookup struct {
 	err    error
 }
 
-// Master returns the member that clients should use, and elects one if necessary. It takes one round
-// trip if the master responds, and about a second if the master has just become unresponsive. The error
-// is ErrNoMajority or ErrNoMaster.
+// Master returns the member that clients should use, and elects one if necessary. It takes one
+// round trip if the master responds, and about a second if the master has just become unresponsive.
+// The error is ErrNoMajority or ErrNoMaster.
 //
-// Concurrent calls share a lookup, but never one that started before the call: a client usually asks
-// because its connection to the master has just failed.
+// Concurrent calls share a lookup, but never one that started before the call, because a client
+// usually asks after its connection to the master has failed.
 func (e *Elector) Master() (Member, error) {
 	startedBefore := e.lookups.Load()
 	e.turn <- struct{}{}
@@ -39,14 +40,18 @@ func (e *Elector) Master() (Member, error) {
 
 // findMaster implements the protocol in the package comment. The caller holds e.turn.
 func (e *Elector) findMaster() (Member, error) {
-	members := e.cfg.Members() // survey marks the unresponsive ones, so that later rounds skip them
+	members := e.cfg.Members() // runSurvey marks unresponsive members, so later rounds skip them
 	hasElected := false
 	for range maxRounds {
 		if !hasMajority(members) {
 			return Member{}, ErrNoMajority
 		}
 		chosen := e.current()
-		s := survey{chosen: chosen, master: e.probe(context.Background(), members, chosen), isAnnouncement: hasElected}
+		s := survey{
+			chosen:         chosen,
+			master:         e.probe(context.Background(), members, chosen),
+			isAnnouncement: hasElected,
+		}
 		if !s.isMasterReady() || time.Since(e.confirmedAt) >= surveyInterval {
 			e.runSurvey(&s, members)
 			e.confirmedAt = time.Time{}
@@ -79,7 +84,8 @@ func (e *Elector) elect(s *survey, members []Member) {
 	}
 	e.mu.Unlock()
 	if isCurrent && s.best.id != s.chosen.ID {
-		e.cfg.Log.Info("elected a master for Sentinel clients", "address", find(members, s.best.id).Address, "id", s.best.id, "epoch", s.chosen.Epoch+1)
+		e.cfg.Log.Info("elected a master for Sentinel clients",
+			"address", find(members, s.best.id).Address, "id", s.best.id, "epoch", s.chosen.Epoch+1)
 	}
 }
 
@@ -99,6 +105,7 @@ type candidate struct {
 	termStart time.Time // by the monotonic clock of this node
 }
 
+// isBetterThan prefers higher health, then greater seniority, then the lower ID.
 func (c candidate) isBetterThan(other candidate) bool {
 	switch {
 	case c.Health != other.Health:
@@ -113,13 +120,16 @@ func (s *survey) isMasterReady() bool {
 	return s.master.Term == s.chosen.Term && s.master.Health == Ready
 }
 
+// keepsMaster reports whether the master is still in its term, can serve, and is as healthy as any
+// candidate.
 func (s *survey) keepsMaster() bool {
 	return s.master.Term == s.chosen.Term && s.master.Health >= max(Degraded, s.best.Health)
 }
 
 // add records the response of a member.
 func (s *survey) add(id string, res response, receivedAt time.Time) {
-	if c := (candidate{id, res.Self, receivedAt.Add(-res.Self.Seniority)}); c.isBetterThan(s.best) {
+	c := candidate{id: id, status: res.Self, termStart: receivedAt.Add(-res.Self.Seniority)}
+	if c.isBetterThan(s.best) {
 		s.best = c
 	}
 	if id == s.chosen.ID {
@@ -129,8 +139,8 @@ func (s *survey) add(id string, res response, receivedAt time.Time) {
 	}
 }
 
-// runSurvey sends the choice to all live members and records their responses in s. It clears Live for
-// those that fail to respond. If the master is ready, it usually waits only for a majority. The
+// runSurvey sends the choice to all live members and records their responses in s. It clears Live
+// for those that fail to respond. If the master is ready, it usually waits only for a majority. The
 // remaining requests then finish in the background, within surveyTimeout.
 func (e *Elector) runSurvey(s *survey, members []Member) {
 	type outcome struct {
@@ -158,8 +168,12 @@ func (e *Elector) runSurvey(s *survey, members []Member) {
 			}()
 		}
 	}
-	for ; pending > 0 && (s.isAnnouncement || !s.isMasterReady() || present <= len(members)/2); pending-- {
-		if o := <-outcomes; o.err != nil {
+	for ; pending > 0; pending-- {
+		if !s.isAnnouncement && s.isMasterReady() && present > len(members)/2 {
+			return
+		}
+		o := <-outcomes
+		if o.err != nil {
 			o.member.Live = false
 		} else {
 			present++

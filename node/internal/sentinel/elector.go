@@ -30,10 +30,10 @@ var (
 type Health uint8
 
 const (
-	// Unavailable nodes are never named, for example while they catch up or shut down.
+	// Unavailable nodes are never elected, for example while they catch up or shut down.
 	Unavailable Health = iota
-	// Degraded nodes are not ready but still serve requests, for example after a drain. They are named
-	// only if no node is ready.
+	// Degraded nodes are not ready but still serve requests, for example after a drain. They are
+	// elected only if no node is ready.
 	Degraded
 	// Ready nodes pass the readiness check.
 	Ready
@@ -62,7 +62,7 @@ type Config struct {
 	Log  hclog.Logger
 }
 
-// Elector is one node's part in the election. It is safe for concurrent use.
+// Elector is one node's participant in the election. It is safe for concurrent use.
 type Elector struct {
 	cfg Config
 
@@ -86,13 +86,15 @@ func New(cfg Config) *Elector { return &Elector{cfg: cfg, turn: make(chan struct
 
 // Run tracks the seniority of this node until ctx is done. It sends no messages.
 func (e *Elector) Run(ctx context.Context) {
-	for e.observe(); sleep.For(ctx, observeInterval) == nil; {
+	e.observe()
+	for sleep.For(ctx, observeInterval) == nil {
 		e.observe()
 	}
 }
 
-// observe returns the status of this node. It starts a new term if the health has changed, or if the
-// previous call was so long ago that the process must have been paused.
+// observe returns the status of this node. It starts a new term if the health has changed, if the
+// node was replaced as the master, or if the previous call was so long ago that the process must
+// have been paused.
 func (e *Elector) observe() status {
 	health := e.cfg.Health()
 	if !hasMajority(e.cfg.Members()) {
@@ -102,7 +104,9 @@ func (e *Elector) observe() status {
 	defer e.mu.Unlock()
 	now := time.Now()
 	if health != e.health || now.Sub(e.observedAt) > observeInterval+maxPause || e.choice.Replaced == e.term {
-		e.health, e.term, e.termStart = health, rand.Uint64()|1, now // never 0, which means none
+		e.health = health
+		e.term = rand.Uint64() | 1 // never 0, which means no term
+		e.termStart = now
 	}
 	e.observedAt = now
 	return status{Health: e.health, Term: e.term, Seniority: now.Sub(e.termStart)}
@@ -121,8 +125,9 @@ func hasMajority(members []Member) bool {
 // StepDown calls withdraw, which must lower the health of this node, and ends the term.
 //
 // If this node is the master, no node learns of the change before withdraw returns. withdraw can
-// therefore wait for the commands in progress, which clients would resend if they switched to another
-// master earlier. After a second, the other nodes consider this one unresponsive and stop waiting.
+// therefore wait for the commands in progress, which clients would resend if they switched to
+// another master earlier. After a second, the other nodes consider this one unresponsive and stop
+// waiting.
 func (e *Elector) StepDown(withdraw func(isMaster bool)) {
 	done := make(chan struct{})
 	defer close(done)
@@ -138,7 +143,9 @@ func (e *Elector) StepDown(withdraw func(isMaster bool)) {
 
 // ownStatus returns the status of this node once no StepDown is in progress.
 func (e *Elector) ownStatus(ctx context.Context) (status, error) {
-	current := e.observe() // first, so that a change by a concurrent StepDown is never returned early
+	// Observe before checking for a handover, so that a change by a concurrent StepDown is never
+	// returned early.
+	current := e.observe()
 	e.mu.Lock()
 	handover := e.handover
 	e.mu.Unlock()

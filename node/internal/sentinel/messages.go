@@ -73,7 +73,8 @@ func (e *Elector) HandleMessage(ctx context.Context, message []byte) ([]byte, er
 }
 
 func (e *Elector) respond(ctx context.Context, req request) (res response, err error) {
-	if chosen := e.merge(req.Choice); req.Probe && chosen == req.Choice && chosen.ID != e.cfg.Self {
+	chosen := e.merge(req.Choice)
+	if req.Probe && chosen == req.Choice && chosen.ID != e.cfg.Self {
 		res.Master = e.probe(ctx, e.cfg.Members(), chosen)
 	}
 	res.Self, err = e.ownStatus(ctx)
@@ -82,14 +83,17 @@ func (e *Elector) respond(ctx context.Context, req request) (res response, err e
 }
 
 // exchange sends req to a member, which may be this node, and merges the choice in the response.
-func (e *Elector) exchange(ctx context.Context, id string, req request, timeout time.Duration) (res response, err error) {
+func (e *Elector) exchange(
+	ctx context.Context, id string, req request, timeout time.Duration,
+) (res response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if id == e.cfg.Self {
 		return e.respond(ctx, request{Choice: req.Choice})
 	}
 	message, _ := json.Marshal(req) // cannot fail: only numbers, strings and booleans
-	if message, err = e.cfg.Send(ctx, id, message); err != nil {
+	message, err = e.cfg.Send(ctx, id, message)
+	if err != nil {
 		return response{}, err
 	}
 	if err := json.Unmarshal(message, &res); err != nil {
