@@ -168,7 +168,7 @@ func (c *checker) reportResult(r check.Result) error {
 			path = ""
 		}
 	}
-	r.Wrong = append([]string{}, r.Wrong...) // so that an empty list is [] and not null
+	r.Wrong = append([]history.Violation{}, r.Wrong...) // so that an empty list is [] and not null
 	err := c.printResult(struct {
 		check.Result
 		Slowest float64 `json:"slowest_ms"`
@@ -210,7 +210,7 @@ func formatCheckResult(r check.Result, path, kept string) string {
 			"      no lock had two holders, no watch missed a change.\n", counts)
 	}
 	for _, wrong := range r.Wrong[:min(len(r.Wrong), maxWrongPrinted)] {
-		fmt.Fprintf(&text, "\n%s\n", strings.TrimSpace(wrong))
+		fmt.Fprintf(&text, "\n%s\n", strings.TrimSpace(wrong.Message))
 	}
 	if more := len(r.Wrong) - maxWrongPrinted; more > 0 {
 		fmt.Fprintf(&text, "\nand %d more\n", more)

@@ -267,7 +267,8 @@ func (failingWriter) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
 func TestWrongAnswersAreShownEvenIfTheirReportCannotBeSaved(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	c := checker{remoteCommands: newRemoteCommands(program{stdout: &stdout, stderr: &stderr}), report: filepath.Join(t.TempDir(), "none", "report")}
-	err := c.reportResult(check.Result{Wrong: []string{"a write is lost"}, History: history.New()})
+	lost := history.Violationf(history.LostWrite, "a write is lost")
+	err := c.reportResult(check.Result{Wrong: []history.Violation{lost}, History: history.New()})
 	if !errors.Is(err, errViolation) || !strings.Contains(stdout.String(), "a write is lost") || !strings.Contains(stderr.String(), "could not save") {
 		t.Errorf("got %v, %q, %q", err, &stdout, &stderr)
 	}

@@ -6,120 +6,263 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/protocol7/snakes/node/client/history"
 )
 
-// bug is a defect that is planted into the program by replacing one piece of its source.
-type bug struct {
-	name     string
-	file     string        // relative to the module root
-	old, new string        // old must occur exactly once
-	fault    string        // the fault that exposes the bug
-	within   int           // the limit of rounds: many times the average, because each round is a random trial
-	plain    string        // the settings of most clients, if not the default
-	mount    string        // mount options of the disks, if the fault has disks
-	apart    time.Duration // overrides fault.apart
-	load     int           // overrides fault.load
+// patch replaces one piece of the source code of snakes. The zero value changes nothing.
+type patch struct {
+	file     string // relative to the module root
+	old, new string // old must occur exactly once
+	imports  string // an import declaration that new needs, if any
 }
 
-// excused is the distance between faults for bugs that only cause timeouts. 'snakes check' excuses a
-// timeout if no majority was available within a few seconds of it, and the next fault may hit another
-// node.
-const excused = 12 * time.Second
+// bug is a planted defect, and the conditions under which the checkers must find it.
+type bug struct {
+	name  string
+	patch patch
+	// causes lists the anomalies that follow from the defect. Only these count as a detection.
+	causes []history.Anomaly
+	fault  string // the fault that exposes the bug
+	within int    // the limit of rounds: many times the average, because each round is a random trial
+
+	// These override the fields of the fault, unless they are zero.
+	plain, mixed string
+	mount        string
+	interval     time.Duration
+	load         int
+}
+
+// wideInterval is the interval between faults for bugs that only make requests fail. 'snakes check'
+// excuses a failure if no majority was available within a few seconds of it, and the next fault may
+// hit another node.
+const wideInterval = 12 * time.Second
 
 // bugs are changes that look harmless, or like optimizations.
 var bugs = []bug{
 	{
-		name: "acknowledged before the sync", file: "disk/journal/journal.go",
-		old: "err := s.file.Sync()\n\tif err == nil && j.end", new: "err := error(nil)\n\tif err == nil && j.end",
-		fault: "power cut of all", within: 20,
+		name: "acknowledged before the sync",
+		patch: patch{
+			file: "disk/journal/journal.go",
+			old:  "err := s.file.Sync()\n\tif err == nil && j.end",
+			new:  "err := error(nil)\n\tif err == nil && j.end",
+		},
+		causes: []history.Anomaly{history.LostWrite, history.StaleRead},
+		fault:  "power cut of all", within: 20,
 	},
 	{
-		name: "sync of directories skipped", file: "disk/journalfs.go",
-		old: "{ return j.dir.Sync() }", new: "{ return nil }",
-		fault: "power cut of all", within: 400, mount: "noauto_da_alloc",
+		name: "sync of directories skipped",
+		patch: patch{
+			file: "disk/journalfs.go",
+			old:  "{ return j.dir.Sync() }",
+			new:  "{ return nil }",
+		},
+		causes: []history.Anomaly{history.LostWrite, history.StaleRead},
+		fault:  "power cut of all", within: 400, mount: "noauto_da_alloc",
 	},
 	{
-		name: "live list used as N", file: "replication/internal/quorum/view.go",
-		old:   "\tfor _, ids := range v.LevelRosters() {\n",
-		new:   "\tvar live []string\n\tfor _, m := range v.Members {\n\t\tif m.Live {\n\t\t\tlive = append(live, m.ID)\n\t\t}\n\t}\n\tfor _, ids := range [][]string{live} {\n",
-		fault: "one cut off", within: 40,
+		name: "live list used as N",
+		patch: patch{
+			file: "replication/internal/quorum/view.go",
+			old:  "\tfor _, ids := range v.LevelRosters() {\n",
+			new: `var live []string
+				for _, m := range v.Members {
+					if m.Live {
+						live = append(live, m.ID)
+					}
+				}
+				for _, ids := range [][]string{live} {
+				`,
+		},
+		// 'snakes check' does not know the partition, but sees that each side misses the other's
+		// writes.
+		causes: []history.Anomaly{history.ServedByMinority, history.StaleRead, history.LostWrite},
+		fault:  "one node partitioned", within: 40,
 	},
 	{
-		name: "read repair after the answer", file: "replication/internal/coordinator/read.go",
-		old:   "\t\t\tvote.TransferTime = more\n\t\t}\n\t}\n\treturn done\n",
-		new:   "\t\t\tvote.TransferTime, vote.State, done = more, quorum.Acked, true\n\t\t}\n\t}\n\treturn done\n",
-		fault: "slow sync of two and a cut link", within: 120, plain: "q",
+		name: "read repair after the reply",
+		patch: patch{
+			file: "replication/internal/coordinator/read.go",
+			old:  "\t\t\tvote.TransferTime = more\n\t\t}\n\t}\n\treturn done\n",
+			new:  "\t\t\tvote.TransferTime, vote.State, done = more, quorum.Acked, true\n\t\t}\n\t}\n\treturn done\n",
+		},
+		causes: []history.Anomaly{history.NonMonotonicRead},
+		fault:  "slow sync of two and a cut link", within: 120, plain: "q",
 	},
 	{
-		name: "tombstones collected early", file: "replication/internal/repair/stability.go",
-		old: "if !p.pulled.Has(v.Dot) {", new: "if p.pulled == nil {",
-		fault: "away while keys are deleted", within: 20,
+		name: "tombstones collected early",
+		patch: patch{
+			file: "replication/internal/repair/stability.go",
+			old:  "if !p.pulled.Has(v.Dot) {",
+			new:  "if p.pulled == nil {",
+		},
+		// The node that missed the delete keeps the value, and a read may spread it again.
+		causes: []history.Anomaly{history.RevivedKey, history.DivergedReplicas},
+		fault:  "node down while keys are deleted", within: 20,
 	},
 	{
-		name: "replica that stamps its own time", file: "replication/internal/replica/replica.go",
-		old: "\toutcomes := r.applyKeeping(records, source, r.Store.Apply)\n",
-		new: "\tgiven := records\n\trecords = append([]kv.Record(nil), records...)\n\tfor i := range records {\n\t\tif records[i].Version.Origin != r.origin {\n\t\t\trecords[i].Version.Timestamp = r.Clock.Next()\n\t\t}\n\t}\n" +
-			"\toutcomes := r.applyKeeping(records, source, r.Store.Apply)\n\tfor i := range outcomes {\n\t\tif outcomes[i].Current.Version == records[i].Version {\n\t\t\toutcomes[i].Current.Version = given[i].Version\n\t\t}\n\t}\n",
-		fault: "kill -9 of one", within: 40,
+		name: "replica assigns its own timestamp",
+		patch: patch{
+			file: "replication/internal/replica/replica.go",
+			old:  "\toutcomes := r.applyKeeping(records, source, r.Store.Apply)\n",
+			new: `given := records
+				records = append([]kv.Record(nil), records...)
+				for i := range records {
+					if records[i].Version.Origin != r.origin {
+						records[i].Version.Timestamp = r.Clock.Next()
+					}
+				}
+				outcomes := r.applyKeeping(records, source, r.Store.Apply)
+				for i := range outcomes {
+					if outcomes[i].Current.Version == records[i].Version {
+						outcomes[i].Current.Version = given[i].Version
+					}
+				}
+				`,
+		},
+		causes: []history.Anomaly{history.AmbiguousVersion, history.DivergedReplicas},
+		fault:  "kill -9 of one", within: 40,
 	},
 	{
-		name: "seen sets united before the records are durable", file: "replication/internal/repair/pull.go",
-		old:   "\tvar records, incomplete uint64\n",
-		new:   "\tvar records, incomplete uint64\n\tif err := s.cfg.Replica.Store.Unite(opened.Seen); err != nil {\n\t\treturn 0, err\n\t}\n",
-		fault: "kill -9 while it catches up", within: 120,
+		name: "seen sets merged before the records are durable",
+		patch: patch{
+			file: "replication/internal/repair/pull.go",
+			old:  "\tvar records, incomplete uint64\n",
+			new: `var records, incomplete uint64
+				if err := s.cfg.Replica.Store.Unite(opened.Seen); err != nil {
+					return 0, err
+				}
+				`,
+		},
+		causes: []history.Anomaly{history.DivergedReplicas},
+		fault:  "kill -9 during catch-up", within: 120,
 	},
 	{
-		name: "promises let older records pass", file: "disk/apply.go",
-		old: "< 0 && !(exists && newer == 0) {", new: "< 0 && r.Key == \"\" {",
-		fault: "delay and jitter", within: 160, plain: "c", load: 60,
+		name: "promises do not reject older records",
+		patch: patch{
+			file: "disk/apply.go",
+			old:  "< 0 && !(exists && newer == 0) {",
+			new:  "< 0 && r.Key == \"\" {",
+		},
+		causes: []history.Anomaly{history.NotLinearizable},
+		fault:  "delay and jitter", within: 160, plain: "c", load: 60,
 	},
 	{
-		name: "a count is made again though it may have taken place", file: "replication/internal/coordinator/proposer.go",
-		old: "; len(p.maybeAccepted) > 0 {", new: "; len(p.maybeAccepted) > 1<<20 {",
-		fault: "delay and jitter", within: 160, plain: "n", load: 60,
+		name: "increment retried after an unknown outcome",
+		patch: patch{
+			file: "replication/internal/coordinator/proposer.go",
+			old:  "; len(p.maybeAccepted) > 0 {",
+			new:  "; len(p.maybeAccepted) > 1<<20 {",
+		},
+		causes: []history.Anomaly{history.AppliedTwice},
+		fault:  "delay and jitter", within: 160, plain: "n", load: 60,
 	},
 	{
-		name: "a late update joins a round", file: "replication/internal/coordinator/updatequeue.go",
-		old: "return applyAll(updates, ", new: "updates = c.updates.snapshot(t)\nreturn applyAll(updates, ",
-		fault: "one hears all late", within: 120, plain: "m",
+		name: "late update joins a round",
+		patch: patch{
+			file: "replication/internal/coordinator/updatequeue.go",
+			old:  "return applyAll(updates, ",
+			new:  "updates = c.updates.snapshot(t)\nreturn applyAll(updates, ",
+		},
+		causes: []history.Anomaly{history.NotLinearizable},
+		fault:  "inbound packets delayed", within: 120, plain: "m",
 	},
 	{
-		name: "a superseded write is sent again", file: "replication/internal/coordinator/write.go",
-		old: "w.Quorum().Upgraded && !w.isEarly() {", new: "false {",
-		fault: "short pauses", within: 160, plain: "m",
+		name: "superseded write is resent",
+		patch: patch{
+			file: "replication/internal/coordinator/write.go",
+			old:  "w.Quorum().Upgraded && !w.isEarly() {",
+			new:  "false {",
+		},
+		causes: []history.Anomaly{history.AppliedTwice},
+		fault:  "short pauses", within: 160, plain: "m",
 	},
 	{
-		name: "a rejected SET counts as a blind write", file: "node/redis/internal/executor/run.go",
-		old: "t.steps[0].Reply.Kind == resp.Error {", new: "t.steps[0].Reply.Kind == resp.Error && !entry.Changed {",
-		fault: "short pauses", within: 20, plain: "m",
+		name: "rejected SET counts as a blind write",
+		patch: patch{
+			file: "node/redis/internal/executor/run.go",
+			old:  "t.steps[0].Reply.Kind == resp.Error {",
+			new:  "t.steps[0].Reply.Kind == resp.Error && !entry.Changed {",
+		},
+		causes: []history.Anomaly{history.NotLinearizable},
+		fault:  "short pauses", within: 20, plain: "m",
 	},
 	{
-		name: "WATCH on a missing key ignores tombstones", file: "node/redis/internal/executor/transaction.go",
-		old: "if current.Version.IsZero() {", new: "if current.Version.IsZero() || current.Deleted {",
-		fault: "short pauses", within: 60, plain: "m",
+		name: "WATCH on a missing key ignores tombstones",
+		patch: patch{
+			file: "node/redis/internal/executor/transaction.go",
+			old:  "if current.Version.IsZero() {",
+			new:  "if current.Version.IsZero() || current.Deleted {",
+		},
+		causes: []history.Anomaly{history.NotLinearizable},
+		fault:  "short pauses", within: 60, plain: "m",
 	},
 	{
-		name: "members that gossip has forgotten are not dialed", file: "membership/discovery.go",
-		old: "|| m.hasMetSince(target, began) {", new: "|| m.hasMetSince(target, began) || m.Snapshot().Joined() {",
-		fault: "split of more than a minute", within: 1,
+		name: "members that gossip has forgotten are not dialed",
+		patch: patch{
+			file: "membership/discovery.go",
+			old:  "|| m.hasMetSince(target, began) {",
+			new:  "|| m.hasMetSince(target, began) || m.Snapshot().Joined() {",
+		},
+		// All nodes are partitioned, because 'snakes check' accepts that a minority stays
+		// unavailable.
+		causes: []history.Anomaly{history.LastingPartition},
+		fault:  "long partition of all nodes", within: 1,
 	},
 	{
-		name: "a silent member is waited for", file: "replication/internal/kv/deadline.go",
-		old: "DefaultSilence = 950 * time.Millisecond", new: "DefaultSilence = 4 * time.Second",
-		fault: "frozen node", within: 20, apart: excused,
+		name: "writes wait for an unresponsive member",
+		patch: patch{
+			file: "replication/internal/kv/deadline.go",
+			old:  "DefaultSilence = 950 * time.Millisecond",
+			new:  "DefaultSilence = 4 * time.Second",
+		},
+		causes: []history.Anomaly{history.DefaultLevelOutage},
+		fault:  "frozen node", within: 40, mixed: "q", interval: wideInterval,
 	},
 	{
-		name: "members that are away are asked for, too", file: "replication/internal/quorum/quorum.go",
-		old: "min(3, n, live)", new: "min(3, n, max(n, live))",
-		fault: "kill -9 of one", within: 10, apart: excused,
+		name: "default level requires failed members",
+		patch: patch{
+			file: "replication/internal/quorum/quorum.go",
+			old:  "min(3, n, live)",
+			new:  "min(3, n, max(n, live))",
+		},
+		causes: []history.Anomaly{history.DefaultLevelOutage},
+		fault:  "kill -9 of one", within: 20, mixed: "q", interval: wideInterval,
 	},
 }
 
-// root is the directory of the module.
-func root(t *testing.T) string {
+// control is a build without any of the planted bugs, in which the checkers must not detect one.
+type control struct {
+	name          string
+	patch         patch
+	failsRequests bool // the checkers must report history.FailedRequest
+}
+
+const putHandler = "func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {\n"
+
+var controls = []control{
+	{name: "unmodified"},
+	{
+		name: "2 percent of PUTs rejected",
+		patch: patch{
+			file: "node/api/keys.go",
+			old:  putHandler,
+			new: putHandler + `if controlrand.IntN(50) == 0 {
+					return w.Send(503, "application/problem+json", []byte("{\"written\":false}"))
+				}
+				`,
+			imports: `import controlrand "math/rand/v2"`,
+		},
+		failsRequests: true,
+	},
+}
+
+// moduleRoot returns the directory of the module.
+func moduleRoot(t *testing.T) string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
@@ -128,30 +271,53 @@ func root(t *testing.T) string {
 	return filepath.Dir(strings.TrimSpace(string(out)))
 }
 
-// spoil returns the path of the file that the bug is planted into, and its text with the bug.
-func (b bug) spoil(t *testing.T, root string) (source, text string) {
+// apply returns the path of the patch's file, and its text with the patch.
+func (p patch) apply(t *testing.T, root string) (source, text string) {
 	t.Helper()
-	source = filepath.Join(root, filepath.FromSlash(b.file))
+	source = filepath.Join(root, filepath.FromSlash(p.file))
 	content, err := os.ReadFile(source)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := strings.Count(string(content), b.old); n != 1 {
-		t.Fatalf("%s has %d places for this bug, want one: %q", b.file, n, b.old)
+	if n := strings.Count(string(content), p.old); n != 1 {
+		t.Fatalf("%s contains %q %d times, want once", p.file, p.old, n)
 	}
-	return source, strings.Replace(string(content), b.old, b.new, 1)
+	text = strings.Replace(string(content), p.old, p.new, 1)
+	if p.imports != "" {
+		text = strings.Replace(text, "\nimport ", "\n"+p.imports+"\nimport ", 1)
+	}
+	return source, text
 }
 
-// TestEachPlantedBugHasAPlace runs in the default tier, so that a change to the patched code is noticed
-// without the system tests.
+// TestEachPlantedBugHasAPlace runs in the default tier, so that a change to the patched code is
+// noticed without the system tests.
 func TestEachPlantedBugHasAPlace(t *testing.T) {
-	root := root(t)
+	root := moduleRoot(t)
+	patches := map[string]patch{}
 	for _, b := range bugs {
-		t.Run(b.name, func(t *testing.T) {
-			source, text := b.spoil(t, root)
+		patches[b.name] = b.patch
+	}
+	for _, c := range controls {
+		if c.patch != (patch{}) {
+			patches[c.name] = c.patch
+		}
+	}
+	for name, p := range patches {
+		t.Run(name, func(t *testing.T) {
+			source, text := p.apply(t, root)
 			if _, err := parser.ParseFile(token.NewFileSet(), source, text, parser.SkipObjectResolution); err != nil {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// A slow machine can make requests fail and delay recovery, so neither is evidence of a bug.
+func TestNoPlantedBugIsDetectedBySlowness(t *testing.T) {
+	for _, b := range bugs {
+		bySlowness := slices.Contains(b.causes, history.FailedRequest) || slices.Contains(b.causes, history.SlowRecovery)
+		if len(b.causes) == 0 || bySlowness {
+			t.Errorf("%s: is detected by %q, want anomalies that only a defect causes", b.name, b.causes)
+		}
 	}
 }

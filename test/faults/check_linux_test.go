@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,12 +11,15 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestCheckFindsDisksThatDropSyncs under two of three nodes that all lose their power, and tells
-// which keys are lost.
+// TestCheckFindsDisksThatDropSyncs cuts the power of all nodes after two disks have dropped syncs.
+// The check must name a lost key.
 func TestCheckFindsDisksThatDropSyncs(t *testing.T) {
 	t.Parallel()
-	result, err := newSubject(t, twoDropSyncs, cluster.Options{}).runCheck(twoDropSyncs, *seed, 1)
-	if err != nil || !strings.Contains(strings.Join(result.Wrong, "\n"), result.Prefix+"any") {
+	result, err := newTestbed(t, twoDropSyncs, cluster.Options{}).runCheck(twoDropSyncs, *seed, 1)
+	isLostLedgerKey := func(v history.Violation) bool {
+		return v.Anomaly == history.LostWrite && strings.Contains(v.Message, result.Prefix+"any")
+	}
+	if err != nil || !slices.ContainsFunc(result.Wrong, isLostLedgerKey) {
 		t.Errorf("%v, no lost key of the ledger: %+v", err, result.Counts)
 	}
 	t.Log(history.Summary(result.Wrong))

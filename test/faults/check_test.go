@@ -17,71 +17,86 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// checkRound is how long the rounds of the checks below last: two faults or so.
+// checkRound is the length of a round of 'snakes check' in these tests. It spans about two faults.
 const checkRound = 5 * time.Second
 
-// runCheck has 'snakes check' look at the subject until it has found something, while f comes and
-// goes that many times.
-func (s *subject) runCheck(f fault, seed uint64, times int) (check.Result, error) {
+// runCheck runs 'snakes check' while f is injected the given number of times, or until the check
+// finds a violation. Result.Recovered is also false if the members did not all reconnect after a
+// fault.
+func (s *testbed) runCheck(f fault, seed uint64, times int) (check.Result, error) {
+	result, reconnected, err := s.runCheckIgnoring([]fault{f}, seed, times, nil)
+	result.Recovered = result.Recovered && reconnected
+	return result, err
+}
+
+// runCheckIgnoring is runCheck with several faults and a check.Config.Ignore. The first fault
+// determines the load and the interval. It returns the check's own result unchanged.
+func (s *testbed) runCheckIgnoring(
+	faults []fault, seed uint64, times int, ignore func(history.Violation) bool,
+) (result check.Result, reconnected bool, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	cfg := check.Config{HTTPClient: s.NewClient(), Prefix: "check", Round: checkRound, Recovery: settleLimit, Load: f.load, Redis: s.redis}
+	cfg := check.Config{
+		HTTPClient: s.NewClient(), Prefix: "check", Round: checkRound, Recovery: settleLimit,
+		Load: faults[0].load, Redis: s.redis, Ignore: ignore,
+	}
 	for _, n := range s.nodes {
 		cfg.Servers = append(cfg.Servers, n.URL)
 	}
-	var result check.Result
-	var err error
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		result, err = check.Run(ctx, cfg)
 	}()
-	recovered := s.injectFaults([]fault{f}, seed, times, f.apart, ended)
+	reconnected = s.injectFaults(faults, seed, times, faults[0].interval, ended)
 	cancel()
 	<-ended
-	result.Recovered = result.Recovered && recovered
-	return result, err
+	return result, reconnected, err
 }
 
-// injectFaults has faults come and go in turns, a pause from the begin of one to that of the
-// next, until there were that many or the check has ended. It reports whether the cluster
-// recovered each time.
-func (s *subject) injectFaults(faults []fault, seed uint64, times int, pause time.Duration, ended <-chan struct{}) bool {
+// injectFaults injects and heals the faults in turn, starting one per interval. It stops after the
+// given number of faults, or when ended is closed. It reports whether the members reconnected after
+// each fault.
+func (s *testbed) injectFaults(
+	faults []fault, seed uint64, times int, interval time.Duration, ended <-chan struct{},
+) (reconnected bool) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	s.load = &history.Clients{History: history.New(), Nodes: s.nodes}
+	reconnected = true
 	due := time.Now()
 	for i := range times {
-		due = due.Add(pause)
+		due = due.Add(interval)
 		select {
 		case <-ended:
-			return true
+			return reconnected
 		case <-time.After(max(time.Second, time.Until(due))):
 		}
 		f := faults[i%len(faults)]
 		s.rounds++
-		s.load.Prefix = fmt.Sprintf("more%dx", s.rounds) // for faults that need new keys of their own
-		wound := f.inject(s, random)
+		s.load.Prefix = fmt.Sprintf("more%dx", s.rounds) // for faults that write additional keys
+		active := f.inject(s, random)
 		time.Sleep(draw(random, f.hold))
-		wound.heal()
+		active.heal()
 		for began := time.Now(); cluster.CheckMembers(s.Running()...) != nil; time.Sleep(20 * time.Millisecond) {
 			select {
 			case <-ended:
-				return true
+				return reconnected
 			default:
 			}
 			if time.Since(began) > settleLimit {
-				return false
+				reconnected = false
+				break
 			}
 		}
 	}
-	return true
+	return reconnected
 }
 
-// TestTheCommandFindsNothingWrong runs 'snakes check' on a machine of its own for as long as
-// -duration says, while one node after the other fails, each 30 s after the one before.
+// TestTheCommandFindsNothingWrong runs the 'snakes check' binary in a separate network namespace
+// for -duration, while one node fails every 30 s.
 func TestTheCommandFindsNothingWrong(t *testing.T) {
 	t.Parallel()
-	names := []string{"kill -9 of one", "frozen node", "one cut off", "slow sync", "power cut of one"}
+	names := []string{"kill -9 of one", "frozen node", "one node partitioned", "slow sync", "power cut of one"}
 	lasts := cmp.Or(*duration, time.Minute)
 	pause := min(30*time.Second, lasts/time.Duration(len(names)))
 	var faults []fault
@@ -92,35 +107,37 @@ func TestTheCommandFindsNothingWrong(t *testing.T) {
 	}
 	on := faults[len(faults)-1] // with disks
 	on.network = cluster.Relayed
-	s := newSubject(t, on, cluster.Options{})
-	line := []string{"check", "--for", lasts.String(), "--load", "4", "--redis", "--report", filepath.Join(t.ArtifactDir(), "check.jsonl")}
+	s := newTestbed(t, on, cluster.Options{})
+	report := filepath.Join(t.ArtifactDir(), "check.jsonl")
+	line := []string{"check", "--for", lasts.String(), "--load", "4", "--redis", "--report", report}
 	for _, n := range s.nodes {
 		line = append(line, "--server", n.URL)
 	}
-	machine, ended := s.AddNode(), make(chan struct{})
-	var said string
+	machine := s.AddNode()
+	ended := make(chan struct{})
+	var output string
 	var err error
 	go func() {
 		defer close(ended)
-		said, err = machine.Exec(cluster.Binary(t), line...)
+		output, err = machine.Exec(cluster.Binary(t), line...)
 	}()
 	if !s.injectFaults(faults, *seed, int(lasts/pause), pause, ended) {
 		t.Errorf("the cluster has not recovered %v after a fault", settleLimit)
 	}
 	<-ended
-	if err != nil || !strings.Contains(said, "OK ") {
+	if err != nil || !strings.Contains(output, "OK ") {
 		t.Error(err)
 	}
-	t.Log(said)
+	t.Log(output)
 }
 
-// TestCheckFindsNothingWrong with nodes that are in order, whatever fails.
+// TestCheckFindsNothingWrong requires that 'snakes check' raises no false alarm under any fault.
 func TestCheckFindsNothingWrong(t *testing.T) {
 	for _, f := range allFaults() {
 		t.Run(strings.ReplaceAll(f.name, " ", "-"), func(t *testing.T) {
 			t.Parallel()
 			needs(t, f)
-			result, err := newSubject(t, f, cluster.Options{}).runCheck(f, *seed, max(3, *rounds))
+			result, err := newTestbed(t, f, cluster.Options{}).runCheck(f, *seed, max(3, *rounds))
 			if err != nil || len(result.Wrong) > 0 || !result.Recovered || result.Operations == 0 {
 				t.Errorf("%v, %+v\n%s", err, result.Counts, history.Summary(result.Wrong))
 			}

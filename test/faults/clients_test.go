@@ -12,7 +12,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// A write that its client gave up may still happen, so nothing is compared before it has ended.
+// A write may still take effect after its client has timed out, so the nodes must not be compared
+// before it has finished.
 func TestNothingIsSettledWhileARequestIsUnderWay(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
@@ -22,19 +23,19 @@ func TestNothingIsSettledWhileARequestIsUnderWay(t *testing.T) {
 	}))
 	defer node.Close()
 	answer := sync.OnceFunc(func() { close(release) })
-	defer answer() // or Close would wait for ever
+	defer answer() // otherwise Close would block
 	c := &history.Clients{History: history.New(), Nodes: []history.Endpoint{{URL: node.URL, HTTP: node.Client()}}}
-	s := &subject{load: c}
+	s := &testbed{load: c}
 	if o := c.Send(history.Operation{Kind: history.Put, Key: "foo"}); o.Outcome != history.Unknown || o.Status != 0 {
-		t.Errorf("the client was told %v, want no answer", o)
+		t.Errorf("the client got %v, want no response", o)
 	}
 	if err := s.checkSettled(); err == nil {
-		t.Error("a request is under way, and all is settled")
+		t.Error("the cluster counts as settled although a request is pending")
 	}
 	answer()
-	cluster.Await(t, time.Minute, "no request under way", func() error {
+	cluster.Await(t, time.Minute, "no pending request", func() error {
 		if n := c.Pending(); n > 0 {
-			return fmt.Errorf("%d are", n)
+			return fmt.Errorf("%d requests are pending", n)
 		}
 		return nil
 	})

@@ -18,31 +18,38 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// clockFaults are about nodes with a wrong clock.
+// clockFaults give one node a wrong clock.
 var clockFaults = []fault{
 	wrongClock("clock an hour ahead", func(*rand.Rand) time.Duration { return time.Hour }),
 	wrongClock("clock an hour behind", func(*rand.Rand) time.Duration { return -time.Hour }),
-	wrongClock("clock a little off", func(random *rand.Rand) time.Duration {
+	wrongClock("small clock offset", func(random *rand.Rand) time.Duration {
 		return time.Duration(random.Int64N(int64(800*time.Millisecond))) - 400*time.Millisecond
 	}),
-	{name: "clock that drifts and steps back", clocks: true, hold: between(time.Second, 2*time.Second), inject: driftClock},
-	{name: "key of the year 2100", clocks: true, hold: between(time.Second, 2*time.Second), inject: writeIn2100},
+	{
+		name: "clock that drifts and steps back", clocks: true,
+		hold: between(time.Second, 2*time.Second), inject: driftClock,
+	},
+	{name: "write in the year 2100", clocks: true, hold: between(time.Second, 2*time.Second), inject: writeIn2100},
 }
 
-// wrongClock sets the clock of one node, and sets it right at the end.
+// wrongClock returns a fault that shifts the clock of one node until it is healed.
 func wrongClock(name string, draw func(*rand.Rand) time.Duration) fault {
-	return fault{name: name, clocks: true, hold: between(time.Second, 2500*time.Millisecond), inject: func(s *subject, random *rand.Rand) injury {
+	inject := func(s *testbed, random *rand.Rand) activeFault {
 		v := random.IntN(len(s.nodes))
 		offset := draw(random)
 		s.setClock(v, offset)
-		return injury{what: fmt.Sprintf("the clock of n%d set by %v", v, offset), heal: func() { s.setClock(v, 0) }}
-	}}
+		return activeFault{
+			what: fmt.Sprintf("the clock of n%d shifted by %v", v, offset),
+			heal: func() { s.setClock(v, 0) },
+		}
+	}
+	return fault{name: name, clocks: true, hold: between(time.Second, 2500*time.Millisecond), inject: inject}
 }
 
-// driftClock has a clock run at twice its speed and step back again and again.
-func driftClock(s *subject, random *rand.Rand) injury {
+// driftClock makes a node's clock run at twice its speed and repeatedly step back.
+func driftClock(s *testbed, random *rand.Rand) activeFault {
 	v := random.IntN(len(s.nodes))
-	turns := rand.New(rand.NewPCG(random.Uint64(), 1)) // random stays with the round, which goes on meanwhile
+	turns := rand.New(rand.NewPCG(random.Uint64(), 1)) // the round uses random concurrently
 	offset := time.Duration(0)
 	stop := cluster.Repeat(10*time.Millisecond, func() {
 		if offset > time.Duration(200+turns.IntN(600))*time.Millisecond {
@@ -51,28 +58,28 @@ func driftClock(s *subject, random *rand.Rand) injury {
 		s.setClock(v, offset)
 		offset += 10 * time.Millisecond
 	})
-	return injury{what: fmt.Sprintf("the clock of n%d drifts", v), heal: func() {
+	return activeFault{what: fmt.Sprintf("the clock of n%d drifts", v), heal: func() {
 		stop()
 		s.setClock(v, 0)
 	}}
 }
 
-// writeIn2100 has a node take it for the year 2100 while it is asked to write one key. What it
-// stamps later is above that.
-func writeIn2100(s *subject, random *rand.Rand) injury {
+// writeIn2100 sets a node's clock to the year 2100 for a single write. All its later timestamps are
+// higher still.
+func writeIn2100(s *testbed, random *rand.Rand) activeFault {
 	v := random.IntN(len(s.nodes))
 	s.setClock(v, time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)))
 	key := fmt.Sprintf("y2100n%d", s.rounds)
-	s.loose[key] = true // it is in no history
+	s.uncertain[key] = true // no history contains this write
 	if err := s.Node(v).Put(key, "x").Expect(201); err != nil {
 		s.t.Fatal(err)
 	}
 	s.setClock(v, 0)
-	return injury{what: fmt.Sprintf("n%d was in the year 2100", v), heal: func() {}}
+	return activeFault{what: fmt.Sprintf("n%d was in the year 2100", v), heal: func() {}}
 }
 
-// setClock sets the clock of a node and returns when it goes by it.
-func (s *subject) setClock(i int, offset time.Duration) {
+// setClock sets the offset of a node's clock, and gives the node time to apply it.
+func (s *testbed) setClock(i int, offset time.Duration) {
 	path := clockOf(s.Node(i).Data)
 	err := os.WriteFile(path+".new", []byte(strconv.FormatInt(int64(offset), 10)), 0o600)
 	if err == nil {
@@ -85,18 +92,18 @@ func (s *subject) setClock(i int, offset time.Duration) {
 }
 
 const (
-	// programVariable in the environment makes this test's program a node with a clock that can
-	// be set.
+	// programVariable is the environment variable that makes the test binary run as a node with an
+	// adjustable clock.
 	programVariable = "SNAKES_TEST_CLOCK"
-	// clockPeriod is how often it looks how its clock is set.
+	// clockPeriod is the interval at which such a node reads its clock offset.
 	clockPeriod = 2 * time.Millisecond
 )
 
-// clockOf returns the file that says by how many nanoseconds the clock of a node is wrong.
+// clockOf returns the path of the file that holds a node's clock offset in nanoseconds.
 func clockOf(data string) string { return data + ".clock" }
 
-// becomeNode is a node with those flags of snakes that package cluster uses, and a clock that can
-// be set.
+// becomeNode runs a node with an adjustable clock. It only supports the flags that package cluster
+// passes.
 func becomeNode(args []string) error {
 	var cfg node.Config
 	flags := flag.NewFlagSet("node", flag.ContinueOnError)
@@ -119,7 +126,7 @@ func becomeNode(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	var offset atomic.Int64
-	go func() { // as long as the process
+	go func() { // runs until the process exits
 		for ; ; time.Sleep(clockPeriod) {
 			if text, err := os.ReadFile(clockOf(cfg.Data)); err == nil {
 				if n, err := strconv.ParseInt(string(text), 10, 64); err == nil {

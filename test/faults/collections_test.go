@@ -14,29 +14,33 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestCollectionsUnderFaults checks that concurrent commands on collections through all nodes lose no
-// member and pop no element twice.
+// TestCollectionsUnderFaults checks that concurrent commands on collections through all nodes lose
+// no member and pop no element twice.
 func TestCollectionsUnderFaults(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"kill -9 of one", "kill -9 of all", "short pauses", "one cut off"} {
+	for _, name := range []string{"kill -9 of one", "kill -9 of all", "short pauses", "one node partitioned"} {
 		t.Run(strings.ReplaceAll(name, " ", "-"), func(t *testing.T) {
 			t.Parallel()
 			f := faultNamed(t, name)
-			s := newSubject(t, f, cluster.Options{})
+			s := newTestbed(t, f, cluster.Options{})
 			s.load = new(history.Clients) // no other requests are pending
 			for i := range max(2, *rounds) {
-				if r := s.runCollectionRound(t, f, *seed+uint64(i)); len(r.wrong) > 0 {
-					t.Fatalf("seed %d: %s, history in %s:\n  %s", r.seed, r.what, keep(t, f, r), history.Summary(r.wrong))
+				if r := s.runCollectionRound(t, f, *seed+uint64(i)); len(r.violations) > 0 {
+					t.Fatalf("seed %d: %s, history in %s:\n  %s",
+						r.seed, r.what, saveHistory(t, f, r), history.Summary(r.violations))
 				}
 			}
 		})
 	}
 }
 
-func (s *subject) runCollectionRound(t *testing.T, f fault, seed uint64) report {
+func (s *testbed) runCollectionRound(t *testing.T, f fault, seed uint64) report {
 	const minAnswered = 50
-	random, h := rand.New(rand.NewPCG(seed, 1)), history.New()
-	load := &history.Collections{History: h, Nodes: s.nodes, Prefix: "r" + strconv.FormatUint(seed, 10), Pause: usualPause, Seed: seed}
+	random := rand.New(rand.NewPCG(seed, 1))
+	h := history.New()
+	load := &history.Collections{
+		History: h, Nodes: s.nodes, Prefix: "r" + strconv.FormatUint(seed, 10), Pause: defaultPause, Seed: seed,
+	}
 	awaitAnswers := func() {
 		target := h.Answered() + minAnswered
 		s.Await(time.Minute, "the commands succeed", func() error {
@@ -49,9 +53,9 @@ func (s *subject) runCollectionRound(t *testing.T, f fault, seed uint64) report 
 	load.Start()
 	defer load.Stop()
 	awaitAnswers()
-	wound := f.inject(s, random)
+	active := f.inject(s, random)
 	time.Sleep(draw(random, f.hold))
-	wound.heal()
+	active.heal()
 	awaitAnswers()
 	load.Stop()
 
@@ -62,6 +66,6 @@ func (s *subject) runCollectionRound(t *testing.T, f fault, seed uint64) report 
 		final, err = load.Final(random.IntN(members))
 		return err
 	})
-	t.Logf("seed %d: %s: %d of %d operations were answered", seed, wound.what, h.Answered(), h.Len())
-	return report{seed: seed, what: wound.what, history: h, wrong: history.CheckCollections(h.Operations, final)}
+	t.Logf("seed %d: %s: %d of %d operations were answered", seed, active.what, h.Answered(), h.Len())
+	return report{seed: seed, what: active.what, history: h, violations: history.CheckCollections(h.Operations, final)}
 }

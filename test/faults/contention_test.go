@@ -16,8 +16,9 @@ import (
 
 var requests = flag.Int64("requests", 3000, "total number of requests in TestContendingClientsSeeNoError")
 
-// TestContendingClientsSeeNoError has 36 clients mix SET, DEL, INCR and EXPIRE on three keys through
-// three healthy nodes. No request may fail, neither with TRYAGAIN nor with an unknown outcome.
+// TestContendingClientsSeeNoError has 36 clients mix SET, DEL, INCR and EXPIRE on three keys
+// through three healthy nodes. No request may fail, neither with TRYAGAIN nor with an unknown
+// outcome.
 func TestContendingClientsSeeNoError(t *testing.T) {
 	const clients, keys = 36, 3
 	c := cluster.Start(t, members)
@@ -30,7 +31,8 @@ func TestContendingClientsSeeNoError(t *testing.T) {
 			defer e.Redis.Close()
 			for sent.Add(1) <= *requests {
 				key := fmt.Sprint("key", random.IntN(keys))
-				command := [][]string{{"SET", key, "1000"}, {"DEL", key}, {"INCR", key}, {"EXPIRE", key, "3600"}}[random.IntN(4)]
+				commands := [][]string{{"SET", key, "1000"}, {"DEL", key}, {"INCR", key}, {"EXPIRE", key, "3600"}}
+				command := commands[random.IntN(len(commands))]
 				if _, err := e.Do(command...); err != nil && failed.Add(1) <= 10 {
 					t.Errorf("%v through %s: %v", command, e.URL, err)
 				}

@@ -20,17 +20,17 @@ import (
 	"github.com/protocol7/snakes/test/volume"
 )
 
-// diskFaults are about disks that lose power, fill up, fail or rot.
+// diskFaults cut the power of disks, fill them, make them fail, or corrupt their files.
 var diskFaults = []fault{
-	onVolumes("power cut of one", between(200*time.Millisecond, 800*time.Millisecond), func(s *subject, random *rand.Rand) injury {
-		return s.powerCut(random.IntN(len(s.nodes)))
-	}),
-	onVolumes("power cut of all", between(0, 300*time.Millisecond), func(s *subject, random *rand.Rand) injury {
+	onVolumes("power cut of one", between(200*time.Millisecond, 800*time.Millisecond),
+		func(s *testbed, random *rand.Rand) activeFault { return s.powerCut(random.IntN(len(s.nodes))) }),
+	onVolumes("power cut of all", between(0, 300*time.Millisecond), func(s *testbed, random *rand.Rand) activeFault {
 		return s.powerCut(random.Perm(len(s.nodes))...)
 	}),
-	onVolumes("disk gone", between(time.Second, 2*time.Second), breakDisks(1, (*volume.Volume).Cut, true)),
+	onVolumes("disk detached", between(time.Second, 2*time.Second), breakDisks(1, (*volume.Volume).Cut, true)),
 	onVolumes("disk read-only", between(time.Second, 2*time.Second), breakDisks(1, (*volume.Volume).Forbid, false)),
-	onVolumes("two disks read-only", between(time.Second, 2*time.Second), breakDisks(2, (*volume.Volume).Forbid, false)),
+	onVolumes("two disks read-only", between(time.Second, 2*time.Second),
+		breakDisks(2, (*volume.Volume).Forbid, false)),
 	onVolumes("disk full", between(time.Second, 2*time.Second), fillDisks(1, 0)),
 	onVolumes("two disks full", between(time.Second, 2*time.Second), fillDisks(2, 0)),
 	onVolumes("disk nearly full", between(time.Second, 2*time.Second), fillDisks(1, 600<<10)),
@@ -41,11 +41,11 @@ var diskFaults = []fault{
 	tamperCalls("slow sync", 1, "fdatasync,fsync,syncfs", "delay_enter=150000"),
 	tamperCalls("slow sync of two", 2, "fdatasync,fsync,syncfs", "delay_enter=150000"),
 	slowSyncAndCutLink(),
-	damageFiles("damaged values", "keys/*/*"),
-	damageFiles("damaged journal", "journal/*"),
-	damageFiles("damaged index", "index-?"),
-	damageFiles("damaged state", "state/*", "begin"),
-	damageFiles("damaged identity", "node", "format"),
+	damageFiles("corrupt values", "keys/*/*"),
+	damageFiles("corrupt journal", "journal/*"),
+	damageFiles("corrupt index", "index-?"),
+	damageFiles("corrupt state", "state/*", "begin"),
+	damageFiles("corrupt identity", "node", "format"),
 }
 
 func privateMounts() { volume.PrivateMounts() }
@@ -53,21 +53,23 @@ func privateMounts() { volume.PrivateMounts() }
 // volumeBytes is the size of a node's disk.
 const volumeBytes = 96 << 20
 
-// onVolumes is a fault of nodes that have a file system of their own each.
-func onVolumes(name string, hold [2]time.Duration, inject func(s *subject, random *rand.Rand) injury) fault {
+// onVolumes returns a fault for which each node has its own file system.
+func onVolumes(name string, hold [2]time.Duration, inject func(s *testbed, random *rand.Rand) activeFault) fault {
 	return fault{name: name, hold: hold, inject: inject, prepare: mountVolumes}
 }
 
-// slowSyncAndCutLink slows the disks of two nodes, and cuts the link from one of them to the third node.
-// A write is visible on the third node first, while the node behind the cut can only read from the
-// majority that lags. Without the cut, that depends on which replica it happens to prefer.
+// slowSyncAndCutLink slows the disks of two nodes, and cuts the link from one of them to the third
+// node. A write is visible on the third node first, while the node behind the cut can only read
+// from the majority that lags. Without the cut, that depends on which replica it happens to prefer.
 func slowSyncAndCutLink() fault {
 	slow := tamperCalls("slow sync of two and a cut link", 2, "fdatasync,fsync,syncfs", "delay_enter=150000")
 	f := slow
 	// 'snakes check' uses r=quorum only part of the time, so the fault lasts for many of its turns.
-	f.network, f.hold, f.load = cluster.Relayed, between(5*time.Second, 7*time.Second), 100
+	f.hold = between(5*time.Second, 7*time.Second)
+	f.load = 100
+	f.network = cluster.Relayed
 	f.needs = func() error { return errors.Join(slow.needs(), needsNetworks()) }
-	f.inject = func(s *subject, random *rand.Rand) injury {
+	f.inject = func(s *testbed, random *rand.Rand) activeFault {
 		i := slow.inject(s, random)
 		s.Cut(i.victims[:1], s.allBut(i.victims...))
 		healDisks := i.heal
@@ -81,7 +83,7 @@ func slowSyncAndCutLink() fault {
 }
 
 // mountVolumes gives each node a file system for its data.
-func mountVolumes(s *subject, mount string) {
+func mountVolumes(s *testbed, mount string) {
 	options := strings.TrimSuffix("errors=remount-ro,"+mount, ",")
 	for _, n := range s.Nodes() {
 		v := volume.New(s.t, volume.Kind{Type: "ext4", Mount: options}, volumeBytes)
@@ -95,10 +97,10 @@ func mountVolumes(s *subject, mount string) {
 	}
 }
 
-// powerCut takes the power from nodes, one shortly after the other. They stand still before their
-// disks are gone: a sync that is under way when the power goes may return success, see
-// volume.Volume.Cut, and the node must not report that.
-func (s *subject) powerCut(victims ...int) injury {
+// powerCut cuts the power of the given nodes in quick succession. It freezes them first, because a
+// sync that is in progress during the cut may report success (see volume.Volume.Cut), and a node
+// without power could not act on that.
+func (s *testbed) powerCut(victims ...int) activeFault {
 	for _, v := range victims {
 		s.Node(v).Freeze()
 	}
@@ -106,73 +108,85 @@ func (s *subject) powerCut(victims ...int) injury {
 		cluster.Must(s.t, s.volumes[v].Cut())
 		s.Node(v).End()
 	}
-	return injury{victims: victims, what: fmt.Sprintf("no power for %v", victims), heal: func() { s.restorePower(victims...) }}
+	return activeFault{
+		victims: victims, what: fmt.Sprintf("power cut of %v", victims),
+		heal: func() { s.restorePower(victims...) },
+	}
 }
 
-func (s *subject) restorePower(nodes ...int) {
+func (s *testbed) restorePower(nodes ...int) {
 	for _, v := range nodes {
 		cluster.Must(s.t, s.volumes[v].Restore())
 	}
 	s.startAgain(nodes)
 }
 
-// twoDropSyncs is a power cut after which two of three disks lack what they had confirmed. The
-// third node stays away.
-var twoDropSyncs = onVolumes("power cut of all, two disks drop syncs", between(0, 0), func(s *subject, random *rand.Rand) injury {
+// twoDropSyncs is a power cut in which two of the three disks lose data that they had reported as
+// synced. The third node stays down.
+var twoDropSyncs = onVolumes("power cut of all, two disks drop syncs", between(0, 0), dropSyncsAndCutPower)
+
+func dropSyncsAndCutPower(s *testbed, random *rand.Rand) activeFault {
 	order := random.Perm(len(s.nodes))
 	for _, v := range order[:2] {
 		cluster.Must(s.t, s.volumes[v].DropSyncs())
 	}
 	time.Sleep(2 * time.Second) // clients write meanwhile
-	wound := s.powerCut(order...)
-	wound.heal = func() { s.restorePower(order[:2]...) }
-	return wound
-})
+	active := s.powerCut(order...)
+	active.heal = func() { s.restorePower(order[:2]...) }
+	return active
+}
 
-// breakDisks has disks fail for good; their nodes run on until they are replaced. lying: a sync
-// that was under way may have done nothing and return success.
-func breakDisks(disks int, how func(*volume.Volume) error, lying bool) func(*subject, *rand.Rand) injury {
-	return func(s *subject, random *rand.Rand) injury {
+// breakDisks makes disks fail permanently. Their nodes keep running until the fault is healed.
+// lying is true if a sync in progress may report success without effect.
+func breakDisks(disks int, how func(*volume.Volume) error, lying bool) func(*testbed, *rand.Rand) activeFault {
+	return func(s *testbed, random *rand.Rand) activeFault {
 		broken := random.Perm(len(s.nodes))[:disks]
 		for _, v := range broken {
 			cluster.Must(s.t, how(s.volumes[v]))
 		}
-		return injury{victims: affectedNodes(s, broken), misled: lying, what: fmt.Sprintf("the disks of %v broken", broken), heal: func() {
+		heal := func() {
 			for _, v := range broken {
 				s.Node(v).End()
 				cluster.Must(s.t, s.volumes[v].Restore())
 				s.Node(v).Start()
 			}
-		}}
+		}
+		return activeFault{
+			victims: affectedNodes(s, broken), falseSync: lying,
+			what: fmt.Sprintf("the disks of %v broken", broken), heal: heal,
+		}
 	}
 }
 
-// fillDisks takes the room of disks but for some bytes, or all their inodes.
-func fillDisks(disks int, but int64) func(*subject, *rand.Rand) injury {
-	return func(s *subject, random *rand.Rand) injury {
+// fillDisks fills disks until the given number of bytes is free. If that is negative, it uses up
+// their inodes instead.
+func fillDisks(disks int, free int64) func(*testbed, *rand.Rand) activeFault {
+	return func(s *testbed, random *rand.Rand) activeFault {
 		full := random.Perm(len(s.nodes))[:disks]
 		for _, v := range full {
-			cluster.Must(s.t, s.volumes[v].Fill(but))
+			cluster.Must(s.t, s.volumes[v].Fill(free))
 		}
-		return injury{victims: affectedNodes(s, full), what: fmt.Sprintf("the disks of %v full", full), heal: func() {
+		heal := func() {
 			for _, v := range full {
 				cluster.Must(s.t, s.volumes[v].Empty())
 			}
-		}}
+		}
+		return activeFault{victims: affectedNodes(s, full), what: fmt.Sprintf("the disks of %v full", full), heal: heal}
 	}
 }
 
-// affectedNodes returns the nodes that may refuse clients while the disks of some take no writes:
-// all, if the others are no majority.
-func affectedNodes(s *subject, sick []int) []int {
+// affectedNodes returns the nodes that may reject requests while the sick nodes cannot write.
+// Without a healthy majority, that is all nodes.
+func affectedNodes(s *testbed, sick []int) []int {
 	if 2*len(sick) >= len(s.nodes) {
 		return s.allBut()
 	}
 	return sick
 }
 
-// tamperCalls has system calls of some nodes fail or take long, from the nth of a thread on if the
-// verb says so. The nodes are restarted after that.
+// tamperCalls returns a fault that makes system calls fail or stall on some nodes. verb is an
+// action of strace's inject option, in which %d becomes a random number of calls. Healing restarts
+// the nodes.
 func tamperCalls(name string, nodes int, calls, verb string) fault {
 	return fault{
 		name: name, hold: between(time.Second, 2*time.Second),
@@ -180,7 +194,7 @@ func tamperCalls(name string, nodes int, calls, verb string) fault {
 			_, err := exec.LookPath("strace")
 			return err
 		},
-		inject: func(s *subject, random *rand.Rand) injury {
+		inject: func(s *testbed, random *rand.Rand) activeFault {
 			victims := random.Perm(len(s.nodes))[:nodes]
 			how := verb
 			if strings.Contains(verb, "%d") {
@@ -192,10 +206,10 @@ func tamperCalls(name string, nodes int, calls, verb string) fault {
 				cluster.Must(s.t, err)
 				stops = append(stops, stop)
 			}
-			return injury{victims: victims, what: fmt.Sprintf("%s of %v: %s", calls, victims, how), heal: func() {
+			return activeFault{victims: victims, what: fmt.Sprintf("%s of %v: %s", calls, victims, how), heal: func() {
 				for i, v := range victims {
 					if i > 0 {
-						s.AwaitMembers(settleLimit) // so that a majority goes on
+						s.AwaitMembers(settleLimit) // keep a majority available
 					}
 					s.Node(v).End()
 					cluster.Must(s.t, stops[i]())
@@ -208,25 +222,26 @@ func tamperCalls(name string, nodes int, calls, verb string) fault {
 
 // attachStrace attaches strace to a process and returns when it is attached.
 func attachStrace(pid int, calls, how string) (stop func() error, err error) {
-	cmd := exec.Command("strace", "-f", "-o", "/dev/null", "-p", fmt.Sprint(pid), "-e", "trace="+calls, "-e", "inject="+calls+":"+how)
+	cmd := exec.Command("strace", "-f", "-o", "/dev/null", "-p", fmt.Sprint(pid),
+		"-e", "trace="+calls, "-e", "inject="+calls+":"+how)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	said, err := cmd.StderrPipe()
+	output, err := cmd.StderrPipe()
 	if err != nil {
 		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	lines := bufio.NewScanner(said)
+	lines := bufio.NewScanner(output)
 	if !lines.Scan() || !strings.Contains(lines.Text(), "attached") {
-		return nil, errors.Join(fmt.Errorf("strace says %q", lines.Text()), cmd.Process.Kill(), cmd.Wait())
+		return nil, errors.Join(fmt.Errorf("strace printed %q", lines.Text()), cmd.Process.Kill(), cmd.Wait())
 	}
 	drained := make(chan struct{})
 	go func() {
 		defer close(drained)
-		_, _ = io.Copy(io.Discard, said) // else strace would wait for a reader; Wait reports how it ended
+		_, _ = io.Copy(io.Discard, output) // otherwise strace would block; Wait reports its errors
 	}()
-	return func() error { // its process has ended
+	return func() error { // the traced process must have exited
 		<-drained
 		if err := cmd.Wait(); err != nil && cmd.ProcessState.ExitCode() != 0 && cmd.ProcessState.Exited() {
 			return fmt.Errorf("strace: %w", err)
@@ -235,23 +250,26 @@ func attachStrace(pid int, calls, how string) (stop func() error, err error) {
 	}, nil
 }
 
-// damageFiles flips bits in files of a node that does not run, or cuts them. A node that refuses to
-// start then, and says why, gets an empty disk.
+// damageFiles returns a fault that kills a node, and flips bits in some of its files or truncates
+// them. If the node then refuses to start, it is replaced by an empty one.
 func damageFiles(name string, patterns ...string) fault {
 	return fault{
 		name: name, hold: between(200*time.Millisecond, 800*time.Millisecond),
-		inject: func(s *subject, random *rand.Rand) injury {
+		inject: func(s *testbed, random *rand.Rand) activeFault {
 			v := random.IntN(len(s.nodes))
 			n := s.Node(v)
 			n.Kill()
 			done, err := damageSome(n.Data, patterns, random)
 			cluster.Must(s.t, err)
-			return injury{victims: []int{v}, diskLost: true, what: fmt.Sprintf("n%d: %s", v, done), heal: func() { s.startOrReplace(v) }}
+			return activeFault{
+				victims: []int{v}, diskLost: true, what: fmt.Sprintf("n%d: %s", v, done),
+				heal: func() { s.startOrReplace(v) },
+			}
 		},
 	}
 }
 
-// damageSome damages some of the files in dir and says which.
+// damageSome corrupts up to three of the files in dir that match the patterns, and describes which.
 func damageSome(dir string, patterns []string, random *rand.Rand) (string, error) {
 	var files []string
 	for _, pattern := range patterns {
@@ -280,11 +298,12 @@ func damageSome(dir string, patterns []string, random *rand.Rand) (string, error
 		}
 		what = append(what, strings.TrimPrefix(path, dir+"/"))
 	}
-	return "damaged " + strings.Join(what, ", "), nil
+	return "corrupted " + strings.Join(what, ", "), nil
 }
 
-// startOrReplace starts a node. If it refuses, it has to say why, and starts with an empty disk.
-func (s *subject) startOrReplace(v int) {
+// startOrReplace starts a node. If the node refuses to start, it must log a reason, and is
+// restarted with an empty data directory.
+func (s *testbed) startOrReplace(v int) {
 	n := s.Node(v)
 	logged := len(n.Log())
 	n.Launch()
@@ -293,16 +312,16 @@ func (s *subject) startOrReplace(v int) {
 			return
 		}
 		if time.Now().After(deadline) {
-			s.t.Fatalf("%s neither answers nor ends", n)
+			s.t.Fatalf("%s neither responds nor exits", n)
 		}
 	}
 	code := n.AwaitExit(time.Second)
-	said := strings.TrimSpace(n.Log()[logged:])
-	if code != 1 || said == "" || strings.Contains(said, "goroutine ") {
-		s.t.Errorf("%s refused its damaged data with exit code %d and %q, want 1 and a reason", n, code, said)
+	output := strings.TrimSpace(n.Log()[logged:])
+	if code != 1 || output == "" || strings.Contains(output, "goroutine ") {
+		s.t.Errorf("%s rejected its corrupt data with exit code %d and %q, want 1 and a reason", n, code, output)
 	}
-	lines := slices.Collect(strings.Lines(said))
-	s.t.Logf("%s refuses: %s", n, strings.TrimSpace(lines[len(lines)-1]))
+	lines := slices.Collect(strings.Lines(output))
+	s.t.Logf("%s refuses to start: %s", n, strings.TrimSpace(lines[len(lines)-1]))
 	n.Wipe()
 	n.Start("--join", s.Node((v+1)%len(s.nodes)).Addr())
 }

@@ -2,7 +2,7 @@
 
 package faults
 
-// diskFaults need file systems of their own, which only Linux has a way for.
+// diskFaults need loop devices, which only Linux has.
 var diskFaults []fault
 
 func privateMounts() {}

@@ -20,9 +20,10 @@ import (
 
 var (
 	rounds    = flag.Int("rounds", 0, "number of rounds of each fault; 0 means one")
-	seed      = flag.Uint64("seed", cluster.Seed(), "what the rounds are drawn from: round i from the seed and i; by default RAPID_SEED, or a fixed seed")
-	duration  = flag.Duration("duration", 0, "how long each fault goes on with more rounds, whatever -rounds says")
-	histories = flag.String("histories", filepath.Join(os.TempDir(), "snakes-histories"), "directory for the histories of rounds that went wrong")
+	seed      = flag.Uint64("seed", cluster.Seed(), "seed of the first round; by default RAPID_SEED, or a fixed seed")
+	duration  = flag.Duration("duration", 0, "minimum time for which each fault is repeated, regardless of -rounds")
+	histories = flag.String("histories", filepath.Join(os.TempDir(), "snakes-histories"),
+		"directory for the histories of failed rounds")
 )
 
 func TestMain(m *testing.M) {
@@ -35,7 +36,8 @@ func TestMain(m *testing.M) {
 	}
 	privateMounts()
 	if !cluster.RaceEnabled() {
-		_ = flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))) // clusters wait most of the time; the command line wins
+		// Clusters wait most of the time. The command line overrides this default.
+		_ = flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0)))
 	}
 	flag.Parse()
 	os.Exit(cluster.Main(m))
@@ -45,7 +47,8 @@ func allFaults() []fault {
 	return slices.Concat(processFaults, phaseFaults, networkFaults, diskFaults, clockFaults)
 }
 
-// runFaults injects each fault into a cluster under load and checks everything that the clients saw.
+// runFaults injects each fault into a cluster under load and checks everything that the clients
+// saw.
 func runFaults(t *testing.T, faults []fault) {
 	commit := commitOf()
 	t.Logf("-seed %d, commit %s", *seed, commit)
@@ -56,46 +59,50 @@ func runFaults(t *testing.T, faults []fault) {
 			sum := result{commit: commit, fault: f.name, seed: *seed}
 			began := time.Now()
 			defer func() { t.Log(sum) }()
-			s := newSubject(t, f, cluster.Options{})
+			s := newTestbed(t, f, cluster.Options{})
 			for i := 0; i < max(1, *rounds) || time.Since(began) < *duration; i++ {
 				r := s.runRound(f, *seed+uint64(i))
 				sum.addRound(r)
-				t.Logf("round %d, seed %d: %s: %d operations, %d failed, error window %v, recovered after %v", i, r.seed, r.what, r.operations,
-					len(r.failed), r.window.Round(time.Millisecond), r.recovery.Round(time.Millisecond))
-				if len(r.failed) > 0 && len(r.wrong) == 0 {
-					t.Logf("not answered well while several nodes were hit, history in %s: %v", keep(t, f, r), r.failed[0])
+				t.Logf("round %d, seed %d: %s: %d operations, %d failed, error window %v, recovered after %v",
+					i, r.seed, r.what, r.operations, len(r.failed),
+					r.window.Round(time.Millisecond), r.recovery.Round(time.Millisecond))
+				if len(r.failed) > 0 && len(r.violations) == 0 {
+					t.Logf("failed while several nodes were affected, history in %s: %v", saveHistory(t, f, r), r.failed[0])
 				}
-				if len(r.wrong) > 0 {
-					t.Fatalf("seed %d: %s: %d violations, history in %s:\n  %s", r.seed, r.what, len(r.wrong), keep(t, f, r), history.Summary(r.wrong))
+				if len(r.violations) > 0 {
+					t.Fatalf("seed %d: %s: %d violations, history in %s:\n  %s",
+						r.seed, r.what, len(r.violations), saveHistory(t, f, r), history.Summary(r.violations))
 				}
 			}
 		})
 	}
 }
 
-// faultNamed returns one of the faults, and skips a test on a machine that lacks what it needs.
+// faultNamed returns a fault by its name, and skips the test if this machine cannot inject it.
 func faultNamed(t *testing.T, name string) fault {
 	t.Helper()
-	i := slices.IndexFunc(allFaults(), func(f fault) bool { return f.name == name })
+	faults := append(allFaults(), longPartitionOfAll)
+	i := slices.IndexFunc(faults, func(f fault) bool { return f.name == name })
 	if i < 0 {
-		cluster.SkipMissing(t, "%s is no fault on this system", name)
+		cluster.SkipMissing(t, "the fault %q is not available on this system", name)
 	}
-	needs(t, allFaults()[i])
-	return allFaults()[i]
+	needs(t, faults[i])
+	return faults[i]
 }
 
-// needs skips a test on a machine that lacks what a fault needs.
+// needs skips the test if this machine lacks a requirement of the fault.
 func needs(t *testing.T, f fault) {
 	t.Helper()
 	if f.needs != nil {
 		if err := f.needs(); err != nil {
-			cluster.SkipMissing(t, "this fault lacks %v", err)
+			cluster.SkipMissing(t, "this fault cannot be injected: %v", err)
 		}
 	}
 }
 
-// keep writes the history of a round that went wrong to a file and returns its name.
-func keep(t *testing.T, f fault, r report) string {
+// saveHistory saves the history of a failed round, and returns the path of the file or an error
+// message.
+func saveHistory(t *testing.T, f fault, r report) string {
 	t.Helper()
 	path := filepath.Join(*histories, fmt.Sprintf("%s-%d.jsonl", strings.ReplaceAll(f.name, " ", "-"), r.seed))
 	if err := os.MkdirAll(*histories, 0o755); err != nil {

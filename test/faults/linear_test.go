@@ -9,23 +9,26 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestWhichSettingsAreLinearizable over a network in which packets take their time: those that
-// node/docs/guarantees.md says, and no others. Of the others it prints an example.
+// TestWhichSettingsAreLinearizable verifies on a slow network that exactly those settings are
+// linearizable that node/docs/guarantees.md lists. It prints a counterexample for each other
+// setting.
 func TestWhichSettingsAreLinearizable(t *testing.T) {
 	const least, most = 3, 40 // rounds
 	f := faultNamed(t, "delay and jitter")
 	t.Logf("-seed %d", *seed)
-	s := newSubject(t, f, cluster.Options{})
-	s.plain, s.mixed = "a", "aqod"
+	s := newTestbed(t, f, cluster.Options{})
+	s.plain = "a"
+	s.mixed = "aqod"
 	examples := map[string]string{}
 	for i := 0; i < least || i < most && (examples["a"] == "" || examples["o"] == ""); i++ {
-		r := s.runRound(f, *seed+uint64(i)) // which looks for an order with default levels and quorum
-		if len(r.wrong) > 0 {
-			t.Fatalf("seed %d: %s", r.seed, history.Summary(r.wrong))
+		r := s.runRound(f, *seed+uint64(i)) // this checks the linearizable settings
+		if len(r.violations) > 0 {
+			t.Fatalf("seed %d: %s", r.seed, history.Summary(r.violations))
 		}
 		for letter := range history.Settings {
-			if found := history.OrderOf(r.history.Operations, letter, linearLimit); examples[letter] == "" && len(found.Wrong) > 0 {
-				examples[letter] = found.Wrong[0]
+			found := history.OrderOf(r.history.Operations, letter, linearLimit)
+			if examples[letter] == "" && len(found.Wrong) > 0 {
+				examples[letter] = found.Wrong[0].Message
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,71 +16,144 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// plant builds the program with the bug and returns its path.
-func (b bug) plant(t *testing.T) string {
+// build builds snakes with the patch and returns the path of the binary.
+func (p patch) build(t *testing.T) string {
 	t.Helper()
-	root, dir := root(t), t.TempDir()
-	source, text := b.spoil(t, root)
-	spoiled, overlay, program := filepath.Join(dir, "spoiled.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "snakes")
-	replace, err := json.Marshal(map[string]map[string]string{"Replace": {source: spoiled}})
-	if err != nil {
-		t.Fatal(err)
+	if p == (patch{}) {
+		return cluster.Binary(t)
 	}
-	for path, content := range map[string][]byte{spoiled: []byte(text), overlay: replace} {
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cmd := exec.Command("go", "build", "-overlay", overlay, "-o", program, "./cmd/snakes")
+	root := moduleRoot(t)
+	dir := t.TempDir()
+	source, text := p.apply(t, root)
+	patched := filepath.Join(dir, "patched.go")
+	cluster.Must(t, os.WriteFile(patched, []byte(text), 0o600))
+	replace, err := json.Marshal(map[string]map[string]string{"Replace": {source: patched}})
+	cluster.Must(t, err)
+	overlay := filepath.Join(dir, "overlay.json")
+	cluster.Must(t, os.WriteFile(overlay, replace, 0o600))
+
+	binary := filepath.Join(dir, "snakes")
+	cmd := exec.Command("go", "build", "-overlay", overlay, "-o", binary, "./cmd/snakes")
 	cmd.Dir = root
-	if said, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build with the bug: %v\n%s", err, said)
+	if output, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("build with the patch: %v\n%s", err, output)
 	}
-	return program
+	return binary
 }
 
-// eachBug has find look for each bug in a cluster that has it, while the fault that shows it
-// comes and goes.
-func eachBug(t *testing.T, find func(t *testing.T, s *subject, f fault, b bug)) {
+// tally separates the violations that count as a detection from all others.
+type tally struct {
+	anomalies []history.Anomaly       // the anomalies that count
+	found     []history.Violation     // the violations that count
+	ignored   map[history.Anomaly]int // the number of other violations
+}
+
+func newTally(anomalies []history.Anomaly) *tally {
+	return &tally{anomalies: anomalies, ignored: map[history.Anomaly]int{}}
+}
+
+// ignore records v, and reports whether the search must continue in spite of it.
+func (y *tally) ignore(v history.Violation) bool {
+	if slices.Contains(y.anomalies, v.Anomaly) {
+		y.found = append(y.found, v)
+		return false
+	}
+	y.ignored[v.Anomaly]++
+	return true
+}
+
+// A checker injects the faults in turn, at most limit times. It passes each violation to y, and
+// stops when one of them counts.
+type checker func(t *testing.T, s *testbed, faults []fault, limit int, y *tally)
+
+// searchInRounds is the checker that TestFaults uses.
+func searchInRounds(_ *testing.T, s *testbed, faults []fault, limit int, y *tally) {
+	for i := 0; i < limit && len(y.found) == 0; i++ {
+		for _, v := range s.runRound(faults[i%len(faults)], *seed+uint64(i)).violations {
+			y.ignore(v)
+		}
+	}
+}
+
+// searchWithCheck is the checker of 'snakes check'. Only its own findings count, not those of the
+// code that injects the faults.
+func searchWithCheck(t *testing.T, s *testbed, faults []fault, limit int, y *tally) {
+	result, _, err := s.runCheckIgnoring(faults, *seed, limit, y.ignore)
+	cluster.Must(t, err)
+	if !result.Recovered {
+		y.ignore(history.Violationf(history.LastingPartition, "no majority is available after the last fault"))
+	}
+}
+
+// findEachBug requires that search detects each bug by one of the anomalies that the bug causes.
+func findEachBug(t *testing.T, search checker) {
 	t.Logf("-seed %d", *seed)
 	for _, b := range bugs {
 		t.Run(strings.ReplaceAll(b.name, " ", "-"), func(t *testing.T) {
 			t.Parallel()
 			f := faultNamed(t, b.fault)
-			f.mount, f.apart, f.load = b.mount, b.apart, cmp.Or(b.load, f.load)
-			s := newSubject(t, f, cluster.Options{Binary: b.plant(t)})
-			s.plain = cmp.Or(b.plain, s.plain)
+			f.mount = b.mount
+			f.interval = b.interval
+			f.load = cmp.Or(b.load, f.load)
+			f.plain = cmp.Or(b.plain, f.plain)
+			f.mixed = cmp.Or(b.mixed, f.mixed)
+			s := newTestbed(t, f, cluster.Options{Binary: b.patch.build(t)})
 			s.redis = history.Settings[b.plain].Redis || b.plain == "m"
-			find(t, s, f, b)
+			y := newTally(b.causes)
+			search(t, s, []fault{f}, b.within, y)
+			if len(y.found) == 0 {
+				t.Fatalf("none of %q was found in %d rounds; ignored: %v", b.causes, s.rounds, y.ignored)
+			}
+			t.Logf("found in round %d; ignored: %v\n%s", s.rounds, y.ignored, history.Summary(y.found[:1]))
 		})
 	}
 }
 
-// TestEachPlantedBugIsFound has the checker look at programs with a bug each. If it finds nothing
-// wrong with one of them, it would not find a real one either.
-func TestEachPlantedBugIsFound(t *testing.T) {
-	eachBug(t, func(t *testing.T, s *subject, f fault, b bug) {
-		for i := range b.within {
-			r := s.runRound(f, *seed+uint64(i))
-			if len(r.wrong) > 0 {
-				t.Logf("found in round %d, seed %d: %s", i+1, r.seed, history.Summary(r.wrong[:1]))
-				return
-			}
-		}
-		t.Errorf("not found in %d rounds", b.within)
-	})
+// controlFaults covers the types of fault that expose the planted bugs.
+var controlFaults = []string{
+	"short pauses", "delay and jitter", "frozen node", "kill -9 of one", "one node partitioned", "power cut of all",
 }
 
-// TestCheckFindsEachPlantedBug does the same with 'snakes check'.
-func TestCheckFindsEachPlantedBug(t *testing.T) {
-	eachBug(t, func(t *testing.T, s *subject, f fault, b bug) {
-		result, err := s.runCheck(f, *seed, b.within)
-		switch {
-		case err != nil:
-			t.Fatal(err)
-		case len(result.Wrong) == 0 && result.Recovered:
-			t.Fatalf("not found in %d faults", s.rounds)
-		}
-		t.Logf("found in fault %d, seed %d, recovered %t: %s", s.rounds, *seed, result.Recovered, history.Summary(result.Wrong))
-	})
+// passEachControl requires that search finds nothing in a control that would count as the detection
+// of a bug.
+func passEachControl(t *testing.T, search checker) {
+	t.Logf("-seed %d", *seed)
+	var anomalies []history.Anomaly
+	for _, b := range bugs {
+		anomalies = append(anomalies, b.causes...)
+	}
+	for _, c := range controls {
+		t.Run(strings.ReplaceAll(c.name, " ", "-"), func(t *testing.T) {
+			t.Parallel()
+			var faults []fault
+			for _, name := range controlFaults {
+				f := faultNamed(t, name)
+				f.interval = wideInterval
+				faults = append(faults, f)
+			}
+			setup := faults[len(faults)-1] // it has disks
+			setup.network = cluster.Relayed
+			s := newTestbed(t, setup, cluster.Options{Binary: c.patch.build(t)})
+			y := newTally(anomalies)
+			search(t, s, faults, max(len(faults), *rounds), y)
+			if len(y.found) > 0 {
+				t.Errorf("round %d would count as a detection:\n  %s", s.rounds, history.Summary(y.found))
+			}
+			if c.failsRequests && y.ignored[history.FailedRequest] == 0 {
+				t.Error("no failed request was reported, so the control had no effect")
+			}
+			t.Logf("%d rounds; ignored: %v", s.rounds, y.ignored)
+		})
+	}
 }
+
+// TestEachPlantedBugIsFound tests the checker of TestFaults. A checker that misses a planted bug
+// would miss a real one too.
+func TestEachPlantedBugIsFound(t *testing.T) { findEachBug(t, searchInRounds) }
+
+// TestCheckFindsEachPlantedBug tests 'snakes check' with the same bugs.
+func TestCheckFindsEachPlantedBug(t *testing.T) { findEachBug(t, searchWithCheck) }
+
+func TestNoControlCountsAsAPlantedBug(t *testing.T) { passEachControl(t, searchInRounds) }
+
+func TestCheckCountsNoControlAsAPlantedBug(t *testing.T) { passEachControl(t, searchWithCheck) }

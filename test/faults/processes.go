@@ -9,55 +9,75 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// processFaults are about processes that end, stand still or come back with other data.
+// processFaults kill or freeze processes, or restart them with other data.
 var processFaults = []fault{
-	{name: "kill -9 of one", args: soonForgotten, hold: between(600*time.Millisecond, 1800*time.Millisecond), inject: killOne},
-	{name: "away while keys are deleted", args: soonForgotten, hold: between(3*time.Second, 5*time.Second), inject: killOne},
-	{name: "kill -9 while it catches up", args: []string{"--sync-limit", "2MiB"}, hold: between(0, 100*time.Millisecond), inject: killCatchingUp},
-	{name: "kill -9 of all", args: soonForgotten, hold: between(0, 300*time.Millisecond), inject: killAll},
+	{
+		name: "kill -9 of one", args: shortTombstoneAge,
+		hold: between(600*time.Millisecond, 1800*time.Millisecond), inject: killOne,
+	},
+	{
+		name: "node down while keys are deleted", args: shortTombstoneAge,
+		hold: between(3*time.Second, 5*time.Second), inject: killOne,
+	},
+	{
+		name: "kill -9 during catch-up", args: []string{"--sync-limit", "2MiB"},
+		hold: between(0, 100*time.Millisecond), inject: killCatchingUp,
+	},
+	{name: "kill -9 of all", args: shortTombstoneAge, hold: between(0, 300*time.Millisecond), inject: killAll},
 	{name: "frozen node", hold: between(1200*time.Millisecond, 4*time.Second), inject: freezeOne},
-	{name: "rolling restart", args: soonForgotten, hold: between(0, 200*time.Millisecond), inject: restartEach},
-	{name: "old copy of a data directory", args: soonForgotten, hold: between(200*time.Millisecond, 600*time.Millisecond), inject: oldCopy},
-	{name: "twins with one id", hold: between(200*time.Millisecond, 600*time.Millisecond), inject: startTwin},
-	{name: "wiped disk", args: soonForgotten, hold: between(300*time.Millisecond, 800*time.Millisecond), inject: wipeDisk},
-	{name: "short pauses", plain: "m", mixed: "d", load: 100, hold: between(0, 100*time.Millisecond), inject: pauseOften},
+	{name: "rolling restart", args: shortTombstoneAge, hold: between(0, 200*time.Millisecond), inject: restartEach},
+	{
+		name: "old copy of a data directory", args: shortTombstoneAge,
+		hold: between(200*time.Millisecond, 600*time.Millisecond), inject: oldCopy,
+	},
+	{name: "duplicate node id", hold: between(200*time.Millisecond, 600*time.Millisecond), inject: startDuplicate},
+	{
+		name: "wiped disk", args: shortTombstoneAge,
+		hold: between(300*time.Millisecond, 800*time.Millisecond), inject: wipeDisk,
+	},
+	{
+		name: "short pauses", plain: "m", mixed: "d", load: 100,
+		hold: between(0, 100*time.Millisecond), inject: pauseOften,
+	},
 }
 
 func between(least, most time.Duration) [2]time.Duration { return [2]time.Duration{least, most} }
 
-// draw returns a time between two others.
+// draw returns a random duration within the limits.
 func draw(random *rand.Rand, limits [2]time.Duration) time.Duration {
 	return limits[0] + time.Duration(random.Int64N(int64(limits[1]-limits[0])+1))
 }
 
-func killOne(s *subject, random *rand.Rand) injury {
+func killOne(s *testbed, random *rand.Rand) activeFault {
 	victim := random.IntN(len(s.nodes))
 	s.Node(victim).Kill()
-	return injury{
+	return activeFault{
 		victims: []int{victim}, what: fmt.Sprintf("n%d killed", victim),
 		heal: func() { s.Node(victim).Start() },
 	}
 }
 
-// killCatchingUp kills a node, and once more while it fetches what it missed.
-func killCatchingUp(s *subject, random *rand.Rand) injury {
+// killCatchingUp kills a node, restarts it, and kills it again while it catches up.
+func killCatchingUp(s *testbed, random *rand.Rand) activeFault {
 	victim := random.IntN(len(s.nodes))
 	n := s.Node(victim)
 	n.Kill()
-	for i := range 48 { // with large values
-		s.load.Send(history.Operation{Kind: history.Put, Key: fmt.Sprintf("%sbulk%d", s.load.Prefix, i), Node: (victim + 1) % len(s.nodes)})
+	for i := range 48 {
+		key := fmt.Sprintf("%sbulk%d", s.load.Prefix, i) // "bulk" keys get large values
+		s.load.Send(history.Operation{Kind: history.Put, Key: key, Node: (victim + 1) % len(s.nodes)})
 	}
 	n.Start()
 	time.Sleep(time.Duration(random.Int64N(int64(1500 * time.Millisecond))))
 	n.Kill()
-	return injury{
+	return activeFault{
 		victims: []int{victim}, what: fmt.Sprintf("n%d killed while it caught up", victim),
 		heal: func() { n.Start() },
 	}
 }
 
-// copyData restarts a node, and returns a copy of its data from in between.
-func (s *subject) copyData(node int) string {
+// copyData kills a node, copies its data directory and restarts it. It returns the path of the
+// copy.
+func (s *testbed) copyData(node int) string {
 	n := s.Node(node)
 	n.Kill()
 	copied := n.CopyData()
@@ -66,9 +86,9 @@ func (s *subject) copyData(node int) string {
 	return copied
 }
 
-// startTwin starts a second process with the data, and so the id, of a node that runs. It has to
-// refuse.
-func startTwin(s *subject, random *rand.Rand) injury {
+// startDuplicate starts a second process with the data, and therefore the id, of a running node.
+// That process must refuse to start.
+func startDuplicate(s *testbed, random *rand.Rand) activeFault {
 	victim := random.IntN(len(s.nodes))
 	n := s.Node(victim)
 	data := s.copyData(victim)
@@ -76,21 +96,21 @@ func startTwin(s *subject, random *rand.Rand) injury {
 	twin.PutBack(data)
 	twin.Launch("--join", n.Addr())
 	if code := twin.AwaitExit(settleLimit); code != 1 {
-		s.t.Errorf("the twin of %s ended with exit code %d, want 1", n, code)
+		s.t.Errorf("the duplicate of %s exited with code %d, want 1", n, code)
 	}
-	return injury{victims: []int{victim}, what: fmt.Sprintf("a twin of n%d", victim), heal: func() {}}
+	return activeFault{victims: []int{victim}, what: fmt.Sprintf("a duplicate of n%d", victim), heal: func() {}}
 }
 
-// killAll kills all nodes so shortly after each other that none can tell.
-func killAll(s *subject, random *rand.Rand) injury {
+// killAll kills all nodes so quickly that none of them notices the failure of another.
+func killAll(s *testbed, random *rand.Rand) activeFault {
 	for _, i := range random.Perm(len(s.nodes)) {
 		s.Node(i).Kill()
 	}
-	return injury{victims: s.allBut(), what: "all killed", heal: func() { s.startAgain(s.allBut()) }}
+	return activeFault{victims: s.allBut(), what: "all killed", heal: func() { s.startAgain(s.allBut()) }}
 }
 
-// startAgain starts nodes at the same time.
-func (s *subject) startAgain(nodes []int) {
+// startAgain starts the given nodes concurrently, and waits until they respond.
+func (s *testbed) startAgain(nodes []int) {
 	for _, i := range nodes {
 		s.Node(i).Launch()
 	}
@@ -99,10 +119,10 @@ func (s *subject) startAgain(nodes []int) {
 	}
 }
 
-func freezeOne(s *subject, random *rand.Rand) injury {
+func freezeOne(s *testbed, random *rand.Rand) activeFault {
 	victim := random.IntN(len(s.nodes))
 	s.Node(victim).Freeze()
-	return injury{
+	return activeFault{
 		victims: []int{victim}, what: fmt.Sprintf("n%d frozen", victim),
 		heal: s.Node(victim).Thaw,
 	}
@@ -110,7 +130,7 @@ func freezeOne(s *subject, random *rand.Rand) injury {
 
 // pauseOften freezes one node after another for a few milliseconds, as a busy machine does. The
 // pauses are shorter than any timeout or lease, so each node continues where it was interrupted.
-func pauseOften(s *subject, random *rand.Rand) injury {
+func pauseOften(s *testbed, random *rand.Rand) activeFault {
 	for range 40 {
 		n := s.Node(random.IntN(len(s.nodes)))
 		n.Freeze()
@@ -118,38 +138,38 @@ func pauseOften(s *subject, random *rand.Rand) injury {
 		n.Thaw()
 		time.Sleep(20 * time.Millisecond)
 	}
-	return injury{what: "short pauses of all nodes", heal: func() {}}
+	return activeFault{what: "short pauses of all nodes", heal: func() {}}
 }
 
-func restartEach(s *subject, random *rand.Rand) injury {
+func restartEach(s *testbed, random *rand.Rand) activeFault {
 	for _, i := range random.Perm(len(s.nodes)) {
 		s.Node(i).Restart()
 		s.AwaitMembers(settleLimit)
 	}
-	return injury{victims: s.allBut(), what: "each restarted", heal: func() {}}
+	return activeFault{victims: s.allBut(), what: "each restarted", heal: func() {}}
 }
 
-// oldCopy has a node go back to what it was in the middle of the round.
-func oldCopy(s *subject, random *rand.Rand) injury {
+// oldCopy rolls a node's data directory back to a copy from the middle of the round.
+func oldCopy(s *testbed, random *rand.Rand) activeFault {
 	victim := random.IntN(len(s.nodes))
 	n := s.Node(victim)
 	copied := s.copyData(victim)
 	time.Sleep(time.Duration(random.Int64N(int64(500 * time.Millisecond))))
 	n.Kill()
 	n.PutBack(copied)
-	return injury{
+	return activeFault{
 		victims: []int{victim}, diskLost: true, what: fmt.Sprintf("an old copy of n%d", victim),
 		heal: func() { n.Start() },
 	}
 }
 
-// wipeDisk has a node lose its disk and come back under its name.
-func wipeDisk(s *subject, random *rand.Rand) injury {
+// wipeDisk empties a node's data directory. The node rejoins under the same name.
+func wipeDisk(s *testbed, random *rand.Rand) activeFault {
 	victim := random.IntN(len(s.nodes))
 	n := s.Node(victim)
 	n.Kill()
 	n.Wipe()
-	return injury{
+	return activeFault{
 		victims: []int{victim}, diskLost: true, what: fmt.Sprintf("the disk of n%d wiped", victim),
 		heal: func() { n.Start("--join", s.Node((victim+1)%len(s.nodes)).Addr()) },
 	}

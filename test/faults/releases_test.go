@@ -11,8 +11,8 @@ import (
 	"github.com/protocol7/snakes/test/release"
 )
 
-// TestMixedReleasesAreAsConsistentAsTheEarlierOne runs the same checker on a cluster of release 1.1.0
-// and on clusters that mix it with this release, under short pauses.
+// TestMixedReleasesAreAsConsistentAsTheEarlierOne runs the same checker on a cluster of release
+// 1.1.0 and on clusters that mix it with this release, under short pauses.
 //
 // The checker demands what 1.1.0 achieves by itself: linearizability, except that a plain write may
 // take effect twice. Nodes of 1.1.0 can apply an update to a stale value if it races with a plain
@@ -29,21 +29,24 @@ func TestMixedReleasesAreAsConsistentAsTheEarlierOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := faultNamed(t, "short pauses")
-			f.prepare = func(s *subject, _ string) {
+			f.prepare = func(s *testbed, _ string) {
 				for i := range old {
 					s.Node(i).Binary = earlier
 				}
 			}
-			s := newSubject(t, f, cluster.Options{})
-			s.legacy, s.plain, s.mixed = true, "mmmd", "qn"
+			s := newTestbed(t, f, cluster.Options{})
+			s.legacy = true
+			s.plain = "mmmd"
+			s.mixed = "qn"
 			for i := range old {
 				s.nodes[i].Legacy = true
 			}
 			for i := range max(3, *rounds) {
 				r := s.runRound(f, *seed+uint64(i))
-				t.Logf("seed %d: %d operations, %d keys with a write that took effect twice, %d undecided", r.seed, r.operations, len(r.twice), r.undecided)
-				if len(r.wrong) > 0 {
-					t.Fatalf("seed %d, history in %s:\n  %s", r.seed, keep(t, f, r), history.Summary(r.wrong))
+				t.Logf("seed %d: %d operations, %d keys with a write that took effect twice, %d undecided",
+					r.seed, r.operations, len(r.twice), r.undecided)
+				if len(r.violations) > 0 {
+					t.Fatalf("seed %d, history in %s:\n  %s", r.seed, saveHistory(t, f, r), history.Summary(r.violations))
 				}
 			}
 

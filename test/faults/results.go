@@ -14,7 +14,7 @@ type result struct {
 	rounds, operations     int
 	failed                 int // plain requests at nodes that were not hit
 	violations, undecided  int
-	twice                  int // keys for which a write that showed under two versions leaves no order
+	twice                  int // keys whose history requires that a write took effect twice
 	windowSum, windowMax   time.Duration
 	recoverSum, recoverMax time.Duration
 }
@@ -22,7 +22,7 @@ type result struct {
 func (r *result) addRound(o report) {
 	r.rounds++
 	r.operations += o.operations
-	r.violations += len(o.wrong)
+	r.violations += len(o.violations)
 	r.undecided += o.undecided
 	r.twice += len(o.twice)
 	r.failed += len(o.failed)
@@ -32,17 +32,19 @@ func (r *result) addRound(o report) {
 	r.recoverMax = max(r.recoverMax, o.recovery)
 }
 
-// String is the row in Markdown.
+// String formats r as a row of a Markdown table.
 func (r result) String() string {
 	mean := func(sum time.Duration) int64 { return sum.Milliseconds() / int64(max(1, r.rounds)) }
-	return fmt.Sprintf("| %s | %s | %d-%d | %d | %d | %d | %d | %d | %d | %d / %d | %d / %d |", r.fault, r.commit, r.seed, r.seed+uint64(r.rounds)-1,
-		r.rounds, r.operations, r.violations, r.undecided, r.twice, r.failed, mean(r.windowSum), r.windowMax.Milliseconds(),
-		mean(r.recoverSum), r.recoverMax.Milliseconds())
+	return fmt.Sprintf("| %s | %s | %d-%d | %d | %d | %d | %d | %d | %d | %d / %d | %d / %d |",
+		r.fault, r.commit, r.seed, r.seed+uint64(r.rounds)-1,
+		r.rounds, r.operations, r.violations, r.undecided, r.twice, r.failed,
+		mean(r.windowSum), r.windowMax.Milliseconds(), mean(r.recoverSum), r.recoverMax.Milliseconds())
 }
 
-// commitOf returns the last commit that changed what is tested.
+// commitOf returns the last commit that changed the product's code.
 func commitOf() string {
-	out, err := exec.Command("git", "log", "-1", "--format=%h", "--", "../../cmd", "../../node", "../../membership", "../../replication", "../../disk").Output()
+	out, err := exec.Command("git", "log", "-1", "--format=%h", "--",
+		"../../cmd", "../../node", "../../membership", "../../replication", "../../disk").Output()
 	if err != nil {
 		return "unknown"
 	}

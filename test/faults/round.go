@@ -2,6 +2,7 @@ package faults
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,88 +17,93 @@ import (
 )
 
 const (
-	// usualPause is what a client rests at most between two requests, unless the fault says
-	// otherwise.
-	usualPause = 4 * time.Millisecond
-	// recoveryLimit is how long after the end of a fault all nodes may take to be ready and to
-	// have the same.
+	// defaultPause is the default for the longest pause between two requests of a client.
+	defaultPause = 4 * time.Millisecond
+	// recoveryLimit is how long the nodes may take after a fault until all are ready and store the
+	// same data.
 	recoveryLimit = 15 * time.Second
-	// settleLimit is how long rounds wait for that at most, so that a slow recovery is told from
-	// none.
+	// settleLimit is how long a round waits for recovery. It exceeds recoveryLimit, to distinguish
+	// a slow recovery from none.
 	settleLimit = 40 * time.Second
-	// linearLimit is how long one key's operations may take to be ordered.
+	// linearLimit is the timeout of the linearizability check for one key.
 	linearLimit = 5 * time.Second
-	// members is how many nodes a subject has.
+	// members is the number of nodes in a test cluster.
 	members = 3
 )
 
-// fault is one way to hurt a cluster.
+// fault is a failure that can be injected into a cluster, with the setup that it needs.
 type fault struct {
 	name    string
 	network cluster.Network
-	// pause is what clients rest at most between two requests, usualPause by default.
+	// pause is the longest pause between two requests of a client; 0 means defaultPause.
 	pause time.Duration
 	// plain and mixed override the settings of the clients, see history.Clients.
 	plain, mixed string
-	// clocks: the clocks of the nodes can be set.
+	// clocks is true if the nodes need adjustable clocks.
 	clocks bool
 	// args are added to the command lines of all nodes.
 	args []string
-	// needs returns what this machine lacks for it; nil: nothing is needed.
+	// needs, unless nil, returns an error if this machine cannot inject the fault.
 	needs func() error
-	// mount has more options of the disks, if the nodes have their own.
+	// mount holds additional mount options, if the nodes have their own disks.
 	mount string
-	// prepare changes the nodes before they start, or skips the test where this machine lacks
-	// something. nil: nothing is to be done.
-	prepare func(s *subject, mount string)
-	// hold is how long it lasts, at least and at most.
+	// prepare, unless nil, configures the nodes before they start. It may skip the test.
+	prepare func(s *testbed, mount string)
+	// hold is the minimum and maximum duration of the fault.
 	hold [2]time.Duration
-	// apart is how long after it the next begins at least while 'snakes check' looks, and load the
-	// percentage of that, if it is not the default.
-	apart time.Duration
-	load  int
-	// inject hurts the subject. What it draws comes from random.
-	inject func(s *subject, random *rand.Rand) injury
+	// interval is the minimum interval between two faults while 'snakes check' runs, and load its
+	// --load percentage. Both may be 0.
+	interval time.Duration
+	load     int
+	// inject starts the fault. It makes all random choices with random.
+	inject func(s *testbed, random *rand.Rand) activeFault
 }
 
-// injury is a fault that has begun.
-type injury struct {
-	victims  []int // nodes that may refuse clients
-	outvoted []int // nodes that reach no majority from now on until heal
-	diskLost bool  // a node has lost what was on its disk
-	// misled: a sync that was under way when a disk failed may have done nothing and returned
-	// success, see volume.Cut, and its node told others and clients before it was ended.
-	misled bool
-	heal   func() // ends it; processes run again when it returns
-	what   string // it did, for messages
+// activeFault describes a fault that is in progress.
+type activeFault struct {
+	victims  []int // the nodes that may reject requests
+	minority []int // the nodes that cannot reach a majority until heal is called
+	diskLost bool  // a node has lost its data
+	// falseSync is true if a sync may have reported success without effect, see volume.Volume.Cut.
+	// The victims may then have acknowledged writes that they did not store.
+	falseSync bool
+	heal      func() // stops the fault; all processes are running when it returns
+	what      string // describes the fault in messages
 }
 
-// report is what came of one round.
+// report is the result of one round.
 type report struct {
 	seed       uint64
 	what       string
 	operations int
-	wrong      []string
-	// window is the longest time in which no request with default levels was answered well at a
-	// node that was not hit, and failed are those of them that were not answered well at all.
+	violations []history.Violation
+	// window is the error window, see the package documentation.
 	window time.Duration
+	// failed holds the default-level requests that failed on nodes that were not hit.
 	failed []history.Operation
-	// recovery is the time from the end of the fault until all nodes were ready and had the same.
+	// recovery is the time from healing the fault until all nodes were ready and stored the same
+	// data.
 	recovery  time.Duration
-	undecided int      // keys with an order that took too long to find
-	twice     []string // counterexamples in which a write took effect twice
+	undecided int                 // the number of keys whose linearizability check timed out
+	twice     []history.Violation // counterexamples in which a write took effect twice
 	history   *history.History
 }
 
-// runRound hurts the subject under load, heals it and checks all that clients saw.
-func (s *subject) runRound(f fault, seed uint64) report {
+func (r *report) addViolation(anomaly history.Anomaly, format string, args ...any) {
+	r.violations = append(r.violations, history.Violationf(anomaly, format, args...))
+}
+
+// runRound injects a fault under load, heals it, and checks the clients' results and the stored
+// data.
+func (s *testbed) runRound(f fault, seed uint64) report {
 	random := rand.New(rand.NewPCG(seed, 1))
 	s.rounds++
 	h := history.New()
 	load := &history.Clients{
-		History: h, Nodes: s.nodes, Prefix: fmt.Sprintf("r%d", s.rounds), Plain: s.plain, Mixed: s.mixed, Misuse: true, Seed: seed,
+		History: h, Nodes: s.nodes, Prefix: fmt.Sprintf("r%d", s.rounds),
+		Plain: s.plain, Mixed: s.mixed, Misuse: true, Seed: seed,
 		Rest: func(random *rand.Rand, _ history.Operation) time.Duration {
-			return time.Duration(random.Int64N(int64(cmp.Or(f.pause, usualPause))))
+			return time.Duration(random.Int64N(int64(cmp.Or(f.pause, defaultPause))))
 		},
 	}
 	s.load = load
@@ -105,85 +111,133 @@ func (s *subject) runRound(f fault, seed uint64) report {
 	load.Start()
 	time.Sleep(draw(random, between(200*time.Millisecond, 500*time.Millisecond)))
 
-	hit := h.Now()
-	wound := f.inject(s, random)
-	hurt := h.Now()
-	stopWatching := s.watchMembers(wound)
+	injecting := h.Now()
+	active := f.inject(s, random)
+	injected := h.Now()
+	stopWatching := s.watchMembers(active)
 	var deletes sync.WaitGroup
-	deletes.Go(func() { load.DeleteOnce(s.allBut(wound.victims...)) })
+	deletes.Go(func() { load.DeleteOnce(s.allBut(active.victims...)) })
 	time.Sleep(draw(random, f.hold))
 	deletes.Wait()
 	healing := h.Now()
 	miscounted := stopWatching()
-	wound.heal()
-	healed := time.Now()
-	whole := h.Now()
+	active.heal()
+	healedAt := time.Now()
 	time.Sleep(draw(random, between(200*time.Millisecond, 400*time.Millisecond)))
 	load.Stop()
 
-	if wound.misled {
-		h.Doubt(wound.victims, history.Period{From: hit, To: whole})
+	r := report{seed: seed, what: active.what, operations: len(h.Operations), history: h}
+	for _, message := range miscounted {
+		r.addViolation(history.ChangedRoster, "%s", message)
 	}
-	r := report{seed: seed, what: wound.what, operations: len(h.Operations), wrong: miscounted, history: h}
-	settled, err := s.settleIn(settleLimit)
-	r.recovery = settled.Sub(healed)
-	if err != nil {
-		r.wrong = append(r.wrong, fmt.Sprintf("not recovered %v after the end of the fault: %v", r.recovery.Round(time.Millisecond), err))
-		return r
+	if active.falseSync {
+		h.MarkUnknown(active.victims, history.Period{From: injecting, To: h.At(healedAt)})
 	}
-	if r.recovery > recoveryLimit {
-		r.wrong = append(r.wrong, fmt.Sprintf("recovered %v after the end of the fault, want %v", r.recovery.Round(time.Millisecond), recoveryLimit))
+	c := history.Circumstances{
+		Victims: active.victims, Minority: map[int]history.Period{}, DiskLost: active.diskLost, Legacy: s.legacy,
 	}
-	c := history.Circumstances{Victims: wound.victims, Outvoted: map[int]history.Period{}, DiskLost: wound.diskLost, Legacy: s.legacy}
-	for _, node := range wound.outvoted {
-		c.Outvoted[node] = history.Period{From: hurt, To: healing}
+	for _, node := range active.minority {
+		c.Minority[node] = history.Period{From: injected, To: healing}
 	}
-	s.judgeRound(&r, c, load.Prefix, wound)
-	plain := slices.DeleteFunc(slices.Clone(h.Operations), func(o history.Operation) bool {
-		return o.Setting != "d" || slices.Contains(wound.victims, o.Node)
-	})
-	r.window, r.failed = errorWindow(plain, history.Period{From: hit, To: healing}), failedRequests(plain)
-	if len(wound.victims) <= 1 {
-		for _, o := range r.failed {
-			r.wrong = append(r.wrong, fmt.Sprintf("%v: not served, though one node of three may fail", o))
+	if s.awaitRecovery(&r, healedAt) {
+		c.Final = s.checkStoredData(&r, load.Prefix, active)
+	}
+	if c.Final == nil {
+		// The final state of this round's keys is unknown, so later rounds must not judge them.
+		for key := range h.Keys() {
+			s.uncertain[key] = true
 		}
 	}
+	r.checkHistory(c)
+	r.checkAvailability(active.victims, history.Period{From: injecting, To: healing})
 	return r
 }
 
-// judgeRound checks what clients saw and what there is in the end.
-func (s *subject) judgeRound(r *report, c history.Circumstances, prefix string, wound injury) {
-	has, err := contents.Scan(s.nodes)
+// awaitRecovery waits until the cluster has settled, and reports whether it did. It adds a
+// violation to r if that took too long.
+func (s *testbed) awaitRecovery(r *report, healedAt time.Time) bool {
+	settled, err := s.settleIn(settleLimit)
+	r.recovery = settled.Sub(healedAt)
+	took := r.recovery.Round(time.Millisecond)
+	if err == nil {
+		if r.recovery > recoveryLimit {
+			r.addViolation(history.SlowRecovery, "recovered %v after the fault, want at most %v", took, recoveryLimit)
+		}
+		return true
+	}
+	anomaly := history.SlowRecovery
+	if errors.Is(err, errDiverged) {
+		anomaly = history.DivergedReplicas
+	} else if s.isPartitioned() {
+		anomaly = history.LastingPartition
+	}
+	r.addViolation(anomaly, "not recovered %v after the fault: %v", took, err)
+	return false
+}
+
+// checkStoredData verifies the nodes' data, including the keys of earlier rounds. It returns the
+// values of the keys with the given prefix, or nil if they could not be read.
+func (s *testbed) checkStoredData(r *report, prefix string, active activeFault) map[string]history.Found {
+	asides := s.countAsides()
+	if asides > s.asides && !active.diskLost && !active.falseSync {
+		r.addViolation(history.LostWrite,
+			"a node set its data aside because it lacks writes that it had reported, although no disk was lost")
+	}
+	s.asides = asides
+	stored, err := contents.Scan(s.nodes)
 	if err != nil {
-		r.wrong = append(r.wrong, err.Error())
-		return
+		r.addViolation(history.InvalidResponse, "%v", err)
+		return nil
 	}
-	if c.Final, err = contents.Values(s.nodes, has, prefix); err != nil {
-		r.wrong = append(r.wrong, err.Error())
+	r.violations = append(r.violations, s.compareWithEarlier(stored, r.history.Operations)...)
+	final, err := contents.Values(s.nodes, stored, prefix)
+	if err != nil {
+		r.addViolation(history.InvalidResponse, "%v", err)
+		return nil
 	}
-	if asides := s.countAsides(); asides > s.asides && !wound.diskLost && !wound.misled {
-		r.wrong = append(r.wrong, "a node set its data aside, since it lacks what it told others, and no disk was lost")
-	} else {
-		s.asides = asides
-	}
-	r.wrong = append(r.wrong, s.compareWithEarlier(has, r.history.Operations)...)
-	r.wrong = append(r.wrong, history.Check(r.history.Operations, c)...)
+	return final
+}
+
+// checkHistory verifies the results that the clients received.
+func (r *report) checkHistory(c history.Circumstances) {
+	r.violations = append(r.violations, history.Check(r.history.Operations, c)...)
 	for letter, setting := range history.Settings {
 		if setting.Quorate {
 			found := history.OrderOf(r.history.Operations, letter, linearLimit)
-			r.wrong = append(r.wrong, found.Violations(s.legacy)...)
+			r.violations = append(r.violations, found.Violations(c.Legacy)...)
 			r.twice = append(r.twice, found.Twice...)
 			r.undecided += found.Undecided
 		}
 	}
 }
 
-// watchMembers asks the nodes that were not hit how many members there should be, which no fault
-// changes (I8). stop returns the wrong answers.
-func (s *subject) watchMembers(wound injury) (stop func() []string) {
+// checkAvailability measures the default-level requests on the nodes that were not hit. They must
+// all succeed if the fault hit at most one node.
+func (r *report) checkAvailability(victims []int, during history.Period) {
+	plain := slices.DeleteFunc(slices.Clone(r.history.Operations), func(o history.Operation) bool {
+		return o.Setting != "d" || slices.Contains(victims, o.Node)
+	})
+	r.window = errorWindow(plain, during)
+	r.failed = failedRequests(plain)
+	if len(victims) > 1 {
+		return
+	}
+	outages := history.FindOutages(r.history.Operations)
+	for _, o := range r.failed {
+		anomaly := history.FailedRequest
+		if slices.ContainsFunc(outages, func(g history.Outage) bool { return g.Covers(o) }) {
+			anomaly = history.DefaultLevelOutage
+		}
+		r.addViolation(anomaly, "%v: not served, although at most one of three nodes had failed", o)
+	}
+}
+
+// watchMembers polls the nodes that were not hit for the size of the roster, which no fault may
+// change (I8). stop describes the wrong responses.
+func (s *testbed) watchMembers(active activeFault) (stop func() []string) {
 	wrong := map[string]bool{}
 	end := cluster.Repeat(200*time.Millisecond, func() {
-		for _, i := range s.allBut(wound.victims...) {
+		for _, i := range s.allBut(active.victims...) {
 			n := s.Node(i)
 			if m, err := n.Members(); err == nil && m.Known != len(s.nodes) {
 				wrong[fmt.Sprintf("%s counts %d members, want %d", n, m.Known, len(s.nodes))] = true
@@ -196,8 +250,7 @@ func (s *subject) watchMembers(wound injury) (stop func() []string) {
 	}
 }
 
-// errorWindow returns the longest time within p without a good answer to a write, or to a read,
-// at any of the nodes that were asked.
+// errorWindow returns the longest time within p in which one node served no write, or no read.
 func errorWindow(operations []history.Operation, p history.Period) time.Duration {
 	type line struct {
 		node  int
@@ -222,10 +275,11 @@ func errorWindow(operations []history.Operation, p history.Period) time.Duration
 	return longest
 }
 
-// failedRequests returns the requests that were neither answered well, while their clients
-// waited, nor meant to be refused.
+// failedRequests removes the requests that succeeded in time, and the invalid ones that nodes must
+// reject. It returns the rest.
 func failedRequests(operations []history.Operation) []history.Operation {
 	return slices.DeleteFunc(operations, func(o history.Operation) bool {
-		return o.Outcome != history.Unknown && (o.Outcome != history.Refused || o.Status < 500 || o.Status == http.StatusNotImplemented)
+		isInvalid := o.Status < 500 || o.Status == http.StatusNotImplemented
+		return o.Outcome != history.Unknown && (o.Outcome != history.Refused || isInvalid)
 	})
 }

@@ -26,7 +26,8 @@
 //   - Data that is present after a restart survives every later cut, even if the next cut comes
 //     before any write or during startup.
 //   - No request that is sent while the power is off is acknowledged.
-//   - Every promise for a conditional write still holds after the cut. This is checked on the store alone.
+//   - Every promise for a conditional write still holds after the cut. This is checked on the store
+//     alone.
 //   - The node becomes ready, keeps its id, logs no error, and has a digest that matches the data
 //     it serves.
 //
@@ -49,8 +50,11 @@
 // # Detecting missing syncs
 //
 // The same filter can skip a sync and report success, as if the sync had been removed from the
-// code. The table shows how many rounds it took to detect each missing sync, in three runs with
-// noauto_da_alloc:
+// code. TestEachMissingSyncIsNoticed requires that this leads to data loss: a write is missing
+// after the restart, or the node rejects or reports corrupt files. A slow start, a failed request
+// or a failure of the test rig does not count. The control is
+// TestAPowerCutLosesNothingAcknowledged, which runs the same rounds with all syncs. The table shows
+// how many rounds it took to detect each missing sync, in three runs with noauto_da_alloc:
 //
 //	journal entries                    1 to 2
 //	contents of a segment              1 to 9

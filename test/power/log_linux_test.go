@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/test/volume"
 )
 
-// openStore opens the store that a test has on a file system.
+// openStore opens the test's store on the given file system.
 func openStore(t *testing.T, fileSystem string) *disk.Store {
 	t.Helper()
 	s, err := disk.Open(disk.Config{Dir: filepath.Join(fileSystem, "data"), CheckpointBytes: disk.MinCheckpointBytes})
@@ -26,25 +26,28 @@ func openStore(t *testing.T, fileSystem string) *disk.Store {
 	return s
 }
 
-// TestNothingIsToldThatAFailedLogLacks has ext4 give up its log while values are written that
-// make the journal's files longer. Its syncs return success for a moment then, and in one of a
-// hundred tries a store that believes them loses a value.
-func TestNothingIsToldThatAFailedLogLacks(t *testing.T) {
+// TestAnAbortedExt4JournalLosesNothingAcknowledged aborts the ext4 journal while writes extend the
+// store's journal files. Syncs still report success for a moment, and a store that trusts them
+// loses a value in about one of a hundred tries.
+func TestAnAbortedExt4JournalLosesNothingAcknowledged(t *testing.T) {
 	const tries = 300
 	v := volume.New(t, volume.Kind{Type: "ext4", Mount: "errors=remount-ro"}, volumeBytes)
-	s, value, told, lost := openStore(t, v.Dir), bytes.Repeat([]byte("long "), disk.MinCheckpointBytes/16/5), uint64(0), 0
+	s := openStore(t, v.Dir)
+	value := bytes.Repeat([]byte("long "), disk.MinCheckpointBytes/16/5)
+	acknowledged := uint64(0)
+	lost := 0
 	for range tries {
 		failed := make(chan error)
 		go func() {
 			time.Sleep(rand.N(5 * time.Millisecond)) // any moment will do
 			failed <- v.Forbid()
 		}()
-		for n := told + 1; ; n++ {
+		for n := acknowledged + 1; ; n++ {
 			at := version.Version{Timestamp: version.Timestamp{Wall: int64(n)}, Dot: version.Dot{Origin: 1, Counter: n}}
 			if s.Apply([]replication.Record{{Key: "foo", Value: value, Version: at}})[0].Err != nil {
 				break
 			}
-			told = n
+			acknowledged = n
 		}
 		err := <-failed
 		_ = s.Close() // its disk has failed
@@ -52,12 +55,12 @@ func TestNothingIsToldThatAFailedLogLacks(t *testing.T) {
 			t.Fatal(err)
 		}
 		s = openStore(t, v.Dir)
-		if r, err := s.Get("foo"); told > 0 && (err != nil || r.Version.Counter < told) {
+		if r, err := s.Get("foo"); acknowledged > 0 && (err != nil || r.Version.Counter < acknowledged) {
 			lost++
-			t.Logf("%d was told, and there is %d, %v", told, r.Version.Counter, err)
-			told = r.Version.Counter
+			t.Logf("write %d was acknowledged, but the store has %d, %v", acknowledged, r.Version.Counter, err)
+			acknowledged = r.Version.Counter
 		} else {
-			told = r.Version.Counter
+			acknowledged = r.Version.Counter
 		}
 	}
 	if lost > 0 {
@@ -66,7 +69,7 @@ func TestNothingIsToldThatAFailedLogLacks(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	if err := v.Cut(); err != nil { // no check follows then: it would find what ext4 left half done each time
+	if err := v.Cut(); err != nil { // skips fsck, which would report the effects of the aborted journal
 		t.Error(err)
 	}
 }

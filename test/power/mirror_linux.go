@@ -15,20 +15,20 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// mirror shows a directory at another place, through a FUSE server. What is synced there has
-// to pass that.
+// mirror exposes the directory source at the path at through a FUSE server, so that all syncs pass
+// through FUSE.
 type mirror struct {
-	of, at string
-	server *exec.Cmd // nil: it does not run
+	source, at string
+	server     *exec.Cmd // nil if it is not running
 }
 
-// startServer starts the server and returns when the directory is there. It ends with the test
-// process.
+// startServer starts the FUSE server and waits until the directory is mounted. The server is killed
+// when the test process exits.
 func (m *mirror) startServer() error {
 	if err := os.MkdirAll(m.at, 0o700); err != nil {
 		return err
 	}
-	server := exec.Command("bindfs", "-f", m.of, m.at)
+	server := exec.Command("bindfs", "-f", m.source, m.at)
 	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := server.Start(); err != nil {
 		return err
@@ -39,12 +39,12 @@ func (m *mirror) startServer() error {
 		if err := unix.Statfs(m.at, &is); err == nil && is.Type == unix.FUSE_SUPER_MAGIC {
 			return nil
 		} else if time.Since(begun) > startDeadline {
-			return errors.Join(fmt.Errorf("bindfs shows nothing at %s after %v", m.at, startDeadline), err)
+			return errors.Join(fmt.Errorf("bindfs has not mounted %s after %v", m.at, startDeadline), err)
 		}
 	}
 }
 
-// stopServer ends the server, which holds on to the directory.
+// stopServer unmounts the mirror and kills the server, which releases the underlying directory.
 func (m *mirror) stopServer() error {
 	if m.server == nil {
 		return nil
@@ -55,11 +55,11 @@ func (m *mirror) stopServer() error {
 	return err
 }
 
-// newMirror shows dir beside itself until the test ends. The test is skipped where there is no FUSE
-// server, and fails with CI=true.
+// newMirror mirrors dir in a sibling directory until the end of the test. Without a FUSE server the
+// test is skipped, or fails with CI=true.
 func newMirror(t testing.TB, dir string) *mirror {
 	t.Helper()
-	m := &mirror{of: dir, at: filepath.Join(filepath.Dir(dir), "mirror")}
+	m := &mirror{source: dir, at: filepath.Join(filepath.Dir(dir), "mirror")}
 	t.Cleanup(func() {
 		if err := m.stopServer(); err != nil {
 			t.Error(err)

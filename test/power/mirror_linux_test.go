@@ -12,10 +12,10 @@ import (
 	"github.com/protocol7/snakes/test/volume"
 )
 
-// TestWhatIsToldBehindAFUSEServerSurvivesAPowerCut cuts the power of a store that has nothing to
-// do, so that no later sync makes up for one that is missing: right after an orderly restart, and
-// after a small piece of state was saved.
-func TestWhatIsToldBehindAFUSEServerSurvivesAPowerCut(t *testing.T) {
+// TestAPowerCutBehindFUSELosesNothingAcknowledged cuts the power of an idle store, so that no
+// later sync compensates for a missing one. The cut follows a graceful restart and a write of a
+// small state file.
+func TestAPowerCutBehindFUSELosesNothingAcknowledged(t *testing.T) {
 	v := volume.New(t, volume.Kind{Type: "ext4", Mount: late.options}, volumeBytes)
 	m := newMirror(t, v.Dir)
 	const keys = 200
@@ -27,7 +27,9 @@ func TestWhatIsToldBehindAFUSEServerSurvivesAPowerCut(t *testing.T) {
 			n := uint64(round*keys + i + 1)
 			records = append(records, replication.Record{
 				Key: fmt.Sprint("key", i), Value: fmt.Append(nil, round),
-				Version: version.Version{Timestamp: version.Timestamp{Wall: int64(n)}, Dot: version.Dot{Origin: 1, Counter: n}},
+				Version: version.Version{
+					Timestamp: version.Timestamp{Wall: int64(n)}, Dot: version.Dot{Origin: 1, Counter: n},
+				},
 			})
 		}
 		for _, o := range s.Apply(records) {

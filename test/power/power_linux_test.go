@@ -17,8 +17,8 @@ import (
 )
 
 var (
-	rounds = flag.Int("rounds", 100, "how many rounds, half of them with each kind of mount, and a twentieth more behind a FUSE server")
-	seed   = flag.Uint64("seed", cluster.Seed(), "what the rounds are drawn from; by default RAPID_SEED, or a fixed seed")
+	rounds = flag.Int("rounds", 100, "number of rounds, half with each set of mount options; 5% more run behind FUSE")
+	seed   = flag.Uint64("seed", cluster.Seed(), "seed of the first round; by default RAPID_SEED, or a fixed seed")
 )
 
 func TestMain(m *testing.M) {
@@ -32,14 +32,16 @@ func TestMain(m *testing.M) {
 	os.Exit(cluster.Main(m))
 }
 
-// late writes files out no sooner than it must.
-var late = sight{options: "noauto_da_alloc"}
+// late makes ext4 write files back as late as possible.
+var late = mount{options: "noauto_da_alloc"}
 
 func TestAPowerCutLosesNothingAcknowledged(t *testing.T) {
-	for name, d := range map[string]sight{"default mount": {}, "noauto_da_alloc": late, "behind a FUSE server": {late.options, true}} {
+	mounts := map[string]mount{"default mount": {}, "noauto_da_alloc": late, "behind a FUSE server": {late.options, true}}
+	for name, d := range mounts {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, d, "data")
-			start, rounds := time.Now(), *rounds/2
+			start := time.Now()
+			rounds := *rounds / 2
 			if d.mirrored {
 				rounds = max(1, rounds/10) // they take longer
 			}
@@ -59,15 +61,15 @@ func TestAPowerCutLosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// enough rounds find each mutant, most of them in the first few. How soon depends on what else
-// the machine does.
-const enough = 100
+// maxRounds is the limit of rounds for finding a mutant. Most are found in the first few, depending
+// on the load of the machine.
+const maxRounds = 100
 
-// mutants are syncs that the rig finds missing.
+// mutants are syncs whose absence the rig must detect.
 var mutants = []struct {
 	name  string
 	kinds []string
-	anew  bool // each round begins with an empty directory
+	empty bool // each round starts with an empty directory
 }{
 	{"entries of the journal", []string{"sync journal/0*"}, false},
 	{"content of a segment", []string{"sync journal/spare*"}, false},
@@ -80,36 +82,44 @@ var mutants = []struct {
 	{"all names", []string{"syncdir *"}, false},
 }
 
-// TestEachMissingSyncIsNoticed has nodes believe in syncs that are not done. If nothing is wrong
-// after that, the rig would not find a loss either.
+// TestEachMissingSyncIsNoticed skips syncs without the node's knowledge, and requires a loss of
+// data. A rig that misses such a loss would miss a real one too.
 func TestEachMissingSyncIsNoticed(t *testing.T) {
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
 			r := newRig(t, late, "data")
-			r.lies = func(s step) bool {
+			r.skipSync = func(s step) bool {
 				return slices.ContainsFunc(m.kinds, func(kind string) bool { return moment{kind: kind}.matches(s) })
 			}
-			for i := range enough {
+			for i := range maxRounds {
 				p := drawPlan(*seed + uint64(i))
-				p.anew = p.anew || m.anew
-				if err := r.runRound(p); err != nil {
-					if _, lied := r.stopCounting(); lied == 0 || errors.Is(err, errRig) {
-						t.Fatalf("round %d of seed %d failed for another reason, after %d syncs were left out: %v", i+1, *seed, lied, err)
-					}
+				p.empty = p.empty || m.empty
+				err := r.runRound(p)
+				if err == nil {
+					continue
+				}
+				_, skipped := r.stopCounting()
+				if errors.Is(err, errRig) || errors.Is(err, errDataLoss) && skipped == 0 {
+					t.Fatalf("round %d of seed %d failed for another reason, after %d skipped syncs: %v",
+						i+1, *seed, skipped, err)
+				}
+				if errors.Is(err, errDataLoss) {
 					t.Logf("noticed in round %d of seed %d: %.300v", i+1, *seed, err)
 					return
 				}
+				t.Logf("round %d does not count, and the search continues with an empty directory: %.300v", i+1, err)
+				cluster.Must(t, r.reset())
 			}
-			_, lied := r.stopCounting()
-			t.Errorf("nothing was noticed in %d rounds with %d writes, though %d syncs were left out", enough, r.writes, lied)
+			_, skipped := r.stopCounting()
+			t.Errorf("no data was lost in %d rounds with %d writes and %d skipped syncs", maxRounds, r.writes, skipped)
 		})
 	}
 }
 
-// TestTheNameOfANewDataDirectoryIsSynced, and those of the directories above it that were not
-// there. ext4 makes up for these syncs, so that no cut can show that they are missing.
+// TestTheNameOfANewDataDirectoryIsSynced also covers newly created parent directories. It counts
+// the syncs, because ext4 compensates for them and no power cut would show that they are missing.
 func TestTheNameOfANewDataDirectoryIsSynced(t *testing.T) {
-	r := newRig(t, sight{}, "above/data")
+	r := newRig(t, mount{}, "above/data")
 	if err := r.startNode(drawPlan(*seed), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -9,5 +9,5 @@ import (
 )
 
 func TestAPowerCutLosesNothingAcknowledged(t *testing.T) {
-	cluster.SkipMissing(t, "this test cuts the power of a file system, which only Linux has a way for")
+	cluster.SkipMissing(t, "simulating a power cut of a file system requires Linux")
 }

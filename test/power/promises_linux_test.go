@@ -14,12 +14,13 @@ import (
 	"github.com/protocol7/snakes/test/volume"
 )
 
-// TestAPowerCutBreaksNoPromise cuts the power while a store makes promises, most of them without a sync
-// of their own. Afterwards the store must reject a record just below each promise.
+// TestAPowerCutBreaksNoPromise cuts the power while a store makes promises, most of them without a
+// sync of their own. Afterwards the store must reject a record just below each promise.
 func TestAPowerCutBreaksNoPromise(t *testing.T) {
 	v := volume.New(t, volume.Kind{Type: "ext4", Mount: late.options}, volumeBytes)
 	random := rand.New(rand.NewPCG(*seed, 0))
-	s, total := openStore(t, v.Dir), 0
+	s := openStore(t, v.Dir)
+	total := 0
 	for round := range 10 {
 		var below []replication.Record
 		for end := time.Now().Add(time.Duration(300+random.IntN(400)) * time.Millisecond); time.Now().Before(end); {
@@ -28,7 +29,8 @@ func TestAPowerCutBreaksNoPromise(t *testing.T) {
 			ballot.Wall = time.Now().UnixNano()
 			if _, err := s.Promise(key, ballot); err == nil {
 				ballot.Wall--
-				below, total = append(below, replication.Record{Key: key, Version: ballot}), total+1
+				below = append(below, replication.Record{Key: key, Version: ballot})
+				total++
 			} else if !errors.Is(err, replication.ErrFenced) { // by the horizon of the last round
 				t.Fatal(err)
 			}

@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,40 +24,42 @@ import (
 const (
 	// volumeBytes is the size of the node's disk.
 	volumeBytes = 192 << 20
-	// startDeadline is how long a node may take to be ready.
+	// startDeadline is how long a node may take to become ready.
 	startDeadline = 20 * time.Second
-	// keys are few enough that most writes find something to replace.
+	// keys is the number of keys. It is small enough that most writes replace a value.
 	keys = 400
-	// loadTime is how long users work at most before the power is cut.
+	// loadTime is the longest time that clients run before the power is cut.
 	loadTime = 400 * time.Millisecond
-	// afterwards users go on for a moment with a node that has lost its disk.
-	afterwards = 3 * time.Millisecond
+	// afterCut is how long clients continue after the cut, to verify that no write is
+	// acknowledged.
+	afterCut = 3 * time.Millisecond
 )
 
-// rig is a node with its data on a file system that can lose its power.
+// rig is a node whose data is on a file system that can lose power.
 type rig struct {
-	volume  *volume.Volume
-	mirror  *mirror // through which the node sees the volume; nil: it sees it as it is
-	watch   *watch
-	node    *cluster.Node
-	history *history.History // since the node was last found to be in order
-	lies    func(step) bool  // syncs that the node believes in and that are not done; nil: none
-	nodeID  string           // empty as long as it may be drawn again
+	volume   *volume.Volume
+	mirror   *mirror // nil if the node uses the volume directly
+	watch    *watch
+	node     *cluster.Node
+	history  *history.History // the operations since the node's data was last verified
+	skipSync func(step) bool  // selects the syncs to skip; may be nil
+	nodeID   string           // empty until the node has been ready once
 
-	writes int // acknowledged in all rounds
-	cuts   int
-	lied   int            // syncs that were not done
-	syncs  map[string]int // seen in all rounds, by kind
+	writes  int // acknowledged in all rounds
+	cuts    int
+	skipped int            // the number of skipped syncs
+	syncs   map[string]int // the number of syncs in all rounds, by kind
 }
 
-// sight is how a node has its file system.
-type sight struct {
-	options  string // of the mount
-	mirrored bool   // a FUSE server is between the two
+// mount describes how the node's file system is mounted.
+type mount struct {
+	options  string // mount options
+	mirrored bool   // the node accesses it through a FUSE server
 }
 
-// newRig makes a rig with a node that has directory data of a file system. It ends with the test.
-func newRig(t testing.TB, d sight, data string) *rig {
+// newRig creates a rig whose node stores its data in the subdirectory data of a new file system.
+// The rig is removed at the end of the test.
+func newRig(t testing.TB, d mount, data string) *rig {
 	t.Helper()
 	v := volume.New(t, volume.Kind{Type: "ext4", Mount: d.options}, volumeBytes)
 	r := &rig{volume: v, history: history.New(), syncs: map[string]int{}}
@@ -67,10 +70,11 @@ func newRig(t testing.TB, d sight, data string) *rig {
 	}
 	data = filepath.Join(root, data)
 	var err error
-	if r.watch, err = newWatch(t.TempDir(), data); err != nil {
+	r.watch, err = newWatch(t.TempDir(), data)
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { // after the node's end, before the file system's
+	t.Cleanup(func() { // runs after the node is stopped, and before the file system is removed
 		if err := r.watch.closeWatch(); err != nil {
 			t.Errorf("watch the syncs of the node: %v", err)
 		}
@@ -88,23 +92,23 @@ func newRig(t testing.TB, d sight, data string) *rig {
 	return r
 }
 
-// plan is what a round does, drawn from a seed.
+// plan describes a round. drawPlan derives it from a seed.
 type plan struct {
 	seed       uint64
-	users      int
-	checkpoint int // MiB of journal
-	anew       bool
+	clients    int
+	checkpoint int  // the checkpoint size in MiB
+	empty      bool // the round starts with an empty directory
 	cut        moment
-	kill       bool     // the node is killed and started once more before the power is cut
-	orderly    bool     // with kill: it is asked to end instead, and has the time that it takes
-	leave      bool     // the node is asked to end, and the power is cut while it does
-	starting   []moment // of cuts while it starts again
+	kill       bool     // the node is killed and restarted before the power is cut
+	graceful   bool     // with kill: the node shuts down gracefully instead
+	stopping   bool     // the power is cut during a graceful shutdown
+	starting   []moment // further cuts during the next start
 }
 
-// moment says when the power is cut: when a node is about to do a sync of some kind for the nth
-// time, and a while after that, or after a time without any.
+// moment is when the power is cut: delay after the node reaches its nth sync of a kind, or after
+// limit if that comes first.
 type moment struct {
-	kind  string // a pattern of path.Match for a step; empty: only time counts
+	kind  string // a path.Match pattern for a step; if it is empty, only limit applies
 	nth   int
 	delay time.Duration
 	limit time.Duration
@@ -118,15 +122,15 @@ func (m moment) String() string {
 	return fmt.Sprintf("%v after %d × %s", m.delay.Round(10*time.Microsecond), m.nth, m.kind)
 }
 
-// kinds are the syncs of a node that is written to.
+// kinds are the syncs that a node performs under write load.
 var kinds = []string{
 	"sync journal/0*", "sync journal/spare*", "syncdir journal", "syncall keys", "sync index-?",
 }
 
-// anySync stands for all kinds.
+// anySync matches all kinds.
 const anySync = "any sync"
 
-// kindsOfStart are those of a node that starts.
+// kindsOfStart are the syncs that a node performs during startup.
 var kindsOfStart = []string{
 	anySync, anySync, anySync, "syncdir .", "syncdir state", "syncdir journal", "sync journal/0*", "sync tmp/*-state",
 }
@@ -135,10 +139,10 @@ func drawPlan(seed uint64) plan {
 	random := rand.New(rand.NewPCG(seed, 0))
 	upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
 	p := plan{
-		seed: seed, users: 1 + random.IntN(24), checkpoint: 1 << random.IntN(4),
-		anew: random.IntN(12) == 0, kill: random.IntN(4) == 0,
+		seed: seed, clients: 1 + random.IntN(24), checkpoint: 1 << random.IntN(4),
+		empty: random.IntN(12) == 0, kill: random.IntN(4) == 0,
 	}
-	p.leave = !p.kill && random.IntN(8) == 0
+	p.stopping = !p.kill && random.IntN(8) == 0
 	p.cut = moment{limit: upTo(loadTime)}
 	if random.IntN(3) > 0 {
 		p.cut = moment{kind: kinds[random.IntN(len(kinds))], nth: 1 + random.IntN(4), limit: loadTime}
@@ -152,28 +156,30 @@ func drawPlan(seed uint64) plan {
 	for random.IntN(3) == 0 {
 		m := moment{limit: upTo(150 * time.Millisecond)}
 		if random.IntN(3) > 0 {
-			m = moment{kind: kindsOfStart[random.IntN(len(kindsOfStart))], nth: 1 + random.IntN(6), limit: 300 * time.Millisecond}
+			kind := kindsOfStart[random.IntN(len(kindsOfStart))]
+			m = moment{kind: kind, nth: 1 + random.IntN(6), limit: 300 * time.Millisecond}
 		}
 		p.starting = append(p.starting, m)
 	}
-	p.orderly = p.kill && random.IntN(2) == 0
+	p.graceful = p.kill && random.IntN(2) == 0
 	return p
 }
 
 // String implements fmt.Stringer.
 func (p plan) String() string {
-	what := fmt.Sprintf("seed %d: %d users, checkpoints every %d MiB, power cut %v", p.seed, p.users, p.checkpoint, p.cut)
-	if p.anew {
+	what := fmt.Sprintf("seed %d: %d clients, checkpoints every %d MiB, power cut %v",
+		p.seed, p.clients, p.checkpoint, p.cut)
+	if p.empty {
 		what += ", on an empty directory"
 	}
-	if p.kill && !p.orderly {
+	if p.kill && !p.graceful {
 		what += ", killed and started before"
 	}
-	if p.orderly {
+	if p.graceful {
 		what += ", restarted before"
 	}
-	if p.leave {
-		what += " of SIGTERM"
+	if p.stopping {
+		what += ", during a graceful shutdown"
 	}
 	for _, m := range p.starting {
 		what += fmt.Sprintf(", and while starting %v", m)
@@ -181,10 +187,10 @@ func (p plan) String() string {
 	return what
 }
 
-// runRound has users work until the power is cut, starts the node again, possibly with more cuts,
-// and returns an error unless it has all that it should. The node runs, or not yet.
+// runRound runs clients until the power is cut, restarts the node, possibly with further cuts, and
+// verifies its data. It first starts the node if that is not running.
 func (r *rig) runRound(p plan) error {
-	if p.anew {
+	if p.empty {
 		if err := r.removeData(); err != nil {
 			return fmt.Errorf("%w: %w", errRig, err)
 		}
@@ -196,10 +202,12 @@ func (r *rig) runRound(p plan) error {
 			return err
 		}
 	}
-	if err := r.runUsers(p); err != nil {
+	if err := r.runClients(p); err != nil {
 		return err
 	}
-	if p.kill { // whatever it tells then must be durable, though the process that wrote it had no time to see to that
+	if p.kill {
+		// Data that the restarted node serves must be durable, even if the killed process had not
+		// synced it.
 		if err := r.startNode(p, nil); err != nil {
 			return err
 		}
@@ -215,10 +223,25 @@ func (r *rig) runRound(p plan) error {
 	return r.startNode(p, p.starting)
 }
 
-// errRig marks a failure of the volume, which says nothing about the node.
-var errRig = errors.New("the test rig failed")
+var (
+	// errRig marks a failure of the volume, which is not the node's fault.
+	errRig = errors.New("the test rig failed")
+	// errDataLoss marks evidence that data which the node had synced did not survive.
+	errDataLoss = errors.New("synced data was lost")
+)
 
-// restorePower brings the power back.
+// corruptionReport matches the messages with which a node reports corrupt or incomplete files.
+var corruptionReport = regexp.MustCompile(`(?i)corrupt|damaged`)
+
+// reset returns the rig to an empty directory after a round that failed at any point.
+func (r *rig) reset() error {
+	if r.node.Running() {
+		r.node.End()
+	}
+	return errors.Join(r.volume.Cut(), r.restorePower(), r.removeData())
+}
+
+// restorePower remounts the file system after a cut.
 func (r *rig) restorePower() error {
 	if r.mirror == nil {
 		return r.volume.Restore()
@@ -232,7 +255,7 @@ func (r *rig) restorePower() error {
 	return r.mirror.startServer()
 }
 
-// removeData removes the data, durably.
+// removeData stops the node and durably removes its data directory.
 func (r *rig) removeData() error {
 	if r.node.Running() {
 		r.node.End()
@@ -242,43 +265,44 @@ func (r *rig) removeData() error {
 	return errors.Join(os.RemoveAll(r.node.Data), r.volume.Sync())
 }
 
-// runUsers has users work until the power is cut at p's moment, and kills the node.
-func (r *rig) runUsers(p plan) error {
-	users := &history.Clients{
-		History: r.history, Nodes: []history.Endpoint{contents.EndpointOf(r.node)}, Plain: "d", Mixed: "d", Each: p.users, Broad: keys, Seed: p.seed,
+// runClients runs clients until the power is cut or p.kill applies, and then kills the node.
+func (r *rig) runClients(p plan) error {
+	clients := &history.Clients{
+		History: r.history, Nodes: []history.Endpoint{contents.EndpointOf(r.node)},
+		Plain: "d", Mixed: "d", Each: p.clients, Broad: keys, Seed: p.seed,
 		Rest: func(_ *rand.Rand, o history.Operation) time.Duration {
 			if o.Status == 0 {
-				return time.Millisecond // the node has ended
+				return time.Millisecond // the node has exited
 			}
 			return 0
 		},
 	}
-	users.Start()
-	if p.leave {
+	clients.Start()
+	if p.stopping {
 		time.Sleep(p.cut.limit / 2)
 		r.node.Terminate()
 	}
 	var err error
 	if p.kill {
 		time.Sleep(p.cut.limit)
-		if p.orderly {
+		if p.graceful {
 			r.node.Terminate()
 			r.node.AwaitExit(startDeadline)
 		}
 	} else {
 		err = r.cutAt(p.cut)
-		time.Sleep(afterwards)
+		time.Sleep(afterCut)
 	}
 	r.node.End()
-	users.Stop()
+	clients.Stop()
 	writes, late := judgeHistory(r.history, r.volume.Outage())
 	r.writes += writes
 	return errors.Join(err, late)
 }
 
-// judgeHistory returns how many writes were acknowledged, and an error if one was that was sent
-// when the power was off. What the node said once the power began to be cut counts as not said
-// from then on, see volume.Volume.Cut.
+// judgeHistory returns the number of acknowledged writes, and an error if one of them was sent
+// while the power was off. It marks all responses after the start of the cut as unknown, see
+// volume.Volume.Cut.
 func judgeHistory(h *history.History, power volume.Outage) (writes int, err error) {
 	for _, o := range h.Operations {
 		if o.Kind == history.Get || o.Outcome != history.Done {
@@ -286,23 +310,25 @@ func judgeHistory(h *history.History, power volume.Outage) (writes int, err erro
 		}
 		writes++
 		if !power.Off.IsZero() && o.Start > h.At(power.Off) {
-			err = errors.Join(err, fmt.Errorf("%v: acknowledged, and sent %v after the power was off", o, o.Start-h.At(power.Off)))
+			late := fmt.Errorf("%v: acknowledged, although it was sent %v after the cut", o, o.Start-h.At(power.Off))
+			err = errors.Join(err, late)
 		}
 	}
 	if !power.Began.IsZero() {
-		h.Doubt([]int{0}, history.Period{From: h.At(power.Began), To: math.MaxInt64})
+		h.MarkUnknown([]int{0}, history.Period{From: h.At(power.Began), To: math.MaxInt64})
 	}
 	return writes, err
 }
 
-// cutAt returns when the power is off.
+// cutAt waits for the moment and cuts the power.
 func (r *rig) cutAt(m moment) error {
 	reached := make(chan struct{})
 	count := 0
 	var cut error
 	err := r.watch.setListener(func(s step) bool {
 		if m.matches(s) {
-			if count++; count == m.nth {
+			count++
+			if count == m.nth {
 				if m.delay == 0 {
 					cut = r.volume.Cut() // before the sync is done
 				}
@@ -326,27 +352,27 @@ func (m moment) matches(s step) bool {
 	return ok || m.kind == anySync
 }
 
-// recordSync counts a sync of the node and reports whether it only pretends to be done.
-func (r *rig) recordSync(s step) (lie bool) {
+// recordSync counts a sync and reports whether to skip it.
+func (r *rig) recordSync(s step) (skip bool) {
 	r.syncs[digits.ReplaceAllString(s.String(), "N")]++
-	if r.lies == nil || !r.lies(s) {
+	if r.skipSync == nil || !r.skipSync(s) {
 		return false
 	}
-	r.lied++
+	r.skipped++
 	return true
 }
 
-// stopCounting ends the counting of syncs and returns how many of each kind there were, and how
-// many of them were not done.
-func (r *rig) stopCounting() (kinds map[string]int, lied int) {
-	_ = r.watch.setListener(nil) // its error is told again when the watch is closed
-	return r.syncs, r.lied
+// stopCounting stops counting syncs. It returns the number of syncs of each kind, and the number of
+// skipped syncs.
+func (r *rig) stopCounting() (kinds map[string]int, skipped int) {
+	_ = r.watch.setListener(nil) // closeWatch returns the same error
+	return r.syncs, r.skipped
 }
 
 var digits = regexp.MustCompile(`\d[0-9a-f]*|[ab]$`)
 
-// startNode starts the node, cuts the power at each of the moments and starts it again, and
-// returns an error unless it is ready then and has all that it should.
+// startNode starts the node, and restarts it after a power cut at each of the given moments. It
+// then verifies the node's data and log.
 func (r *rig) startNode(p plan, cuts []moment) error {
 	r.node.Args = []string{"--checkpoint-size", fmt.Sprintf("%dMiB", p.checkpoint)}
 	for _, m := range cuts {
@@ -362,23 +388,27 @@ func (r *rig) startNode(p plan, cuts []moment) error {
 	}
 	logged := len(r.node.Log())
 	r.node.Launch()
-	if err := r.checkNode(); err != nil {
-		return err
-	}
+	err := r.checkNode()
 	for line := range strings.Lines(r.node.Log()[logged:]) {
-		if strings.Contains(line, "[ERROR]") {
-			return fmt.Errorf("the node logged after its start: %s", strings.TrimSpace(line))
+		isError := strings.Contains(line, "[ERROR]")
+		if (isError || !r.node.Running()) && corruptionReport.MatchString(line) {
+			return errors.Join(fmt.Errorf("%w: the node logged: %s", errDataLoss, strings.TrimSpace(line)), err)
+		}
+		if isError {
+			err = errors.Join(err, fmt.Errorf("the node logged after its start: %s", strings.TrimSpace(line)))
 		}
 	}
-	return nil
+	return err
 }
 
-// checkNode waits until the node is ready and returns an error unless it has its old id and all
-// that it should. What it has is all that is known from then on.
+// checkNode waits until the node is ready, and verifies its id and its data. That data then
+// replaces the history, as the starting point of the next round.
 func (r *rig) checkNode() error {
-	for began := time.Now(); r.node.Do(http.MethodGet, "/-/ready", "").Status != http.StatusOK; time.Sleep(2 * time.Millisecond) {
+	isReady := func() bool { return r.node.Do(http.MethodGet, "/-/ready", "").Status == http.StatusOK }
+	for began := time.Now(); !isReady(); time.Sleep(2 * time.Millisecond) {
 		if !r.node.Running() {
-			return fmt.Errorf("the node ended with exit code %d", r.node.AwaitExit(time.Second))
+			lines := strings.Split(strings.TrimSpace(r.node.Log()), "\n")
+			return fmt.Errorf("the node exited with code %d: %s", r.node.AwaitExit(time.Second), lines[len(lines)-1])
 		}
 		if time.Since(began) > startDeadline {
 			return fmt.Errorf("the node is not ready after %v", startDeadline)
@@ -396,14 +426,21 @@ func (r *rig) checkNode() error {
 	if has, err = contents.Values(node, has, ""); err != nil {
 		return err
 	}
-	if wrong := history.Check(r.history.Operations, history.Circumstances{Alone: true, Final: has}); len(wrong) > 0 {
-		return errors.New(history.Summary(wrong))
+	violations := history.Check(r.history.Operations, history.Circumstances{Alone: true, Final: has})
+	isLoss := func(v history.Violation) bool {
+		return v.Anomaly == history.LostWrite || v.Anomaly == history.RevivedKey
 	}
-	r.history.GoOn(has)
+	if slices.ContainsFunc(violations, isLoss) {
+		return fmt.Errorf("%w: %s", errDataLoss, history.Summary(violations))
+	}
+	if len(violations) > 0 {
+		return errors.New(history.Summary(violations))
+	}
+	r.history.ResetTo(has)
 	return nil
 }
 
-// checkIdentity returns an error if the node is another one than before.
+// checkIdentity returns an error if the node's id has changed, or if it has other members.
 func (r *rig) checkIdentity() error {
 	m, err := r.node.Members()
 	if err != nil {
@@ -411,7 +448,8 @@ func (r *rig) checkIdentity() error {
 	}
 	me, _ := m.Me()
 	if r.nodeID != "" && me.ID != r.nodeID || len(m.Members) != 1 {
-		return fmt.Errorf("the node is %s among %d members, want %s alone", me.ID, len(m.Members), r.nodeID)
+		return fmt.Errorf("%w: the node is %s among %d members, want %s alone",
+			errDataLoss, me.ID, len(m.Members), r.nodeID)
 	}
 	r.nodeID = me.ID
 	return nil

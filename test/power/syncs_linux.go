@@ -15,31 +15,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncCalls are the system calls that make something durable, by the words for them.
+// syncCalls maps the system calls that make data durable to their names in a step.
 var syncCalls = map[uint32]string{
 	unix.SYS_FDATASYNC: "sync",
-	unix.SYS_FSYNC:     "syncdir", // the store uses it for directories, and where those cannot be synced for its lock
+	unix.SYS_FSYNC:     "syncdir", // the store uses it for directories, or for its lock file if those cannot be synced
 	unix.SYS_SYNCFS:    "syncall",
 }
 
-// step is a sync that a node is about to do: "sync journal/0000000000000001".
+// step is a sync that a node is about to perform, such as "sync journal/0000000000000001".
 type step struct {
 	op   string
-	name string // relative to the data directory, "." for that itself
+	name string // relative to the data directory, which itself is "."
 }
 
 // String implements fmt.Stringer.
 func (s step) String() string { return s.op + " " + s.name }
 
-// The environment of a node that is watched: the program to run, and the socket to send the
-// listener of its system calls to.
+// These environment variables make the test binary execute a node with intercepted syncs. They name
+// the snakes binary, and the socket that receives the seccomp listener.
 const (
 	programVariable = "POWER_PROGRAM"
 	socketVariable  = "POWER_SOCKET"
 )
 
-// becomeNode makes this process the node that the environment names, with its syncs watched. The
-// caller has locked its thread.
+// becomeNode installs the seccomp filter and replaces this process by the node. The caller must
+// have locked its OS thread.
 func becomeNode() error {
 	listener, err := installFilter()
 	if err != nil {
@@ -57,8 +57,8 @@ func becomeNode() error {
 	return os.NewSyscallError("execve", unix.Exec(program, args, os.Environ()))
 }
 
-// installFilter has each sync of this thread, and of the program that it executes, wait for an
-// answer of the process that has the file that it returns (seccomp_unotify(2)).
+// installFilter intercepts the syncs of this thread and of the program that it executes. Each sync
+// blocks until a process responds on the returned file descriptor, see seccomp_unotify(2).
 func installFilter() (listener int, err error) {
 	const loadNumber = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS
 	filter := []unix.SockFilter{{Code: loadNumber}} // the number is the first field of struct seccomp_data
@@ -69,8 +69,9 @@ func installFilter() (listener int, err error) {
 	}
 	filter = append(filter, unix.SockFilter{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW})
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER,
-		unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV, uintptr(unsafe.Pointer(&program)))
+	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
+	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags,
+		uintptr(unsafe.Pointer(&program)))
 	runtime.KeepAlive(filter)
 	if errno != 0 {
 		return 0, os.NewSyscallError("seccomp", errno)
@@ -78,7 +79,7 @@ func installFilter() (listener int, err error) {
 	return int(fd), nil
 }
 
-// watch is told of the syncs of all processes that a node is, one after the other.
+// watch intercepts the syncs of a node, across all its restarts.
 type watch struct {
 	socket *net.UnixListener
 	data   string // the data directory
@@ -86,10 +87,10 @@ type watch struct {
 
 	mu  sync.Mutex             // held while on is called
 	on  func(step) (skip bool) // nil: syncs are not reported
-	err error                  // why it sees nothing more
+	err error                  // the errors that stopped the interception
 }
 
-// newWatch listens at a socket in dir until close.
+// newWatch listens on a Unix socket in dir until closeWatch is called.
 func newWatch(dir, data string) (*watch, error) {
 	socket, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: filepath.Join(dir, "socket")})
 	if err != nil {
@@ -116,7 +117,7 @@ func newWatch(dir, data string) (*watch, error) {
 	return w, nil
 }
 
-// socketPath is where the nodes' listeners are sent to.
+// socketPath returns the socket to which nodes send their seccomp listeners.
 func (w *watch) socketPath() string { return w.socket.Addr().String() }
 
 func receiveFile(conn *net.UnixConn) (int, error) {
@@ -143,9 +144,9 @@ func (w *watch) recordError(err error) {
 	w.err = errors.Join(w.err, err)
 }
 
-// setListener has on told of each sync from now on, before it is done. With skip it is not done,
-// and the node believes that it was. Calls do not overlap: the node's other syncs wait meanwhile.
-// It returns the error that ended an earlier process's watch.
+// setListener sets the function that is called before each sync. If it returns true, the sync is
+// skipped and reports success. Calls do not overlap, so the node's other syncs wait meanwhile.
+// setListener returns any earlier error of the interception.
 func (w *watch) setListener(on func(step) (skip bool)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -153,7 +154,7 @@ func (w *watch) setListener(on func(step) (skip bool)) error {
 	return w.err
 }
 
-// closeWatch waits until all watched processes are gone.
+// closeWatch closes the socket and waits until all watched processes have exited.
 func (w *watch) closeWatch() error {
 	err := w.socket.Close()
 	w.wg.Wait()
@@ -178,7 +179,7 @@ type answer struct {
 	flags uint32
 }
 
-// answerCalls answers a listener until its process is gone.
+// answerCalls handles the syncs of one process until it exits.
 func (w *watch) answerCalls(listener int) error {
 	defer unix.Close(listener)
 	for {
@@ -192,16 +193,19 @@ func (w *watch) answerCalls(listener int) error {
 			return nil // all threads are gone
 		}
 		var n notification
-		if err := callIoctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)); err == unix.ENOENT || err == unix.EINTR {
-			continue // that thread is gone
-		} else if err != nil {
+		err := callIoctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n))
+		if err == unix.ENOENT || err == unix.EINTR {
+			continue // the thread has exited
+		}
+		if err != nil {
 			return os.NewSyscallError("receive a system call", err)
 		}
 		a := answer{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
 		if w.askListener(n) {
 			a.flags = 0
 		}
-		if err := callIoctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&a)); err != nil && err != unix.ENOENT {
+		err = callIoctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&a))
+		if err != nil && err != unix.ENOENT {
 			return os.NewSyscallError("answer a system call", err)
 		}
 	}

@@ -17,98 +17,104 @@ import (
 )
 
 const (
-	// DefaultRound is how long clients work before what they were told is checked: long enough for
-	// faults to come and go in the middle, short enough for a history that is checked in a moment.
+	// DefaultRound is how long clients run before their results are checked. It is long enough to
+	// contain a short fault, and short enough for the history to be checked quickly.
 	DefaultRound = 10 * time.Second
-	// DefaultLoad is so low that the users of a cluster hardly notice.
+	// DefaultLoad is low enough to barely affect the cluster's other clients.
 	DefaultLoad = 20
-	// DefaultRecovery is how long a cluster may take, when the time is over, until it serves again.
+	// DefaultRecovery is how long the check waits for a majority at the end of a run.
 	DefaultRecovery = time.Minute
-	// orderLimit is how long the search for an order of one key's operations may take.
+	// orderLimit is the timeout of the linearizability check for one key.
 	orderLimit = 5 * time.Second
 )
 
-// Config says what to check. Servers and Prefix are needed.
+// Config configures a check. Servers and Prefix are required.
 type Config struct {
-	// Servers are base URLs as those of client.Config, each of which gets clients of its own.
+	// Servers are base URLs, as in client.Config. Each server gets its own clients.
 	Servers []string
 	Token   string
 	RootCAs *x509.CertPool
-	// HTTPClient sends the requests, as in client.Config. If its transport is an *http.Transport, some
-	// requests use clones of it.
+	// HTTPClient sends the requests, as in client.Config. If its transport is an *http.Transport,
+	// some requests use clones of it.
 	HTTPClient *http.Client
-	// Prefix is what the keys begin with, of letters and digits. No other keys begin so.
+	// Prefix is the alphanumeric prefix of all test keys. No other key may start with it.
 	Prefix string
-	// Load is the part of the time in which clients work, in percent, 1 to 100; 0 means
-	// DefaultLoad. While answers are slow, they pause less.
+	// Load is the percentage of the time in which clients are active, from 1 to 100; 0 means
+	// DefaultLoad. Clients pause less while responses are slow.
 	Load int
 	// Round and Recovery are DefaultRound and DefaultRecovery if they are 0.
 	Round, Recovery time.Duration
-	// Redis has some clients use the Redis protocol: they keep sessions, count, and take a lock.
-	// Then Servers are nodes, no proxies.
+	// Redis adds clients that use the Redis protocol for sessions, counters and a lock. Servers
+	// must then be nodes, not HTTP proxies.
 	Redis bool
-	// Keep is the file of the ledger, empty if it is in memory only. See Resume.
+	// Keep is the path of the ledger file. If it is empty, the ledger is only in memory. See
+	// Resume.
 	Keep string
 	// Progress, unless nil, is called a few times a second.
 	Progress func(Progress)
+	// Ignore, unless nil, is called with each violation, one call at a time. If it returns true,
+	// the violation is left out of the result and the run continues.
+	Ignore func(history.Violation) bool
 }
 
-// Progress is how far a run is.
+// Progress is the current state of a run.
 type Progress struct {
 	Counts
-	// Down are the names of members that do not answer, or that others do not see alive.
+	// Down lists the names of the members that do not respond, or that others do not consider
+	// alive.
 	Down []string
-	// Waiting: the clients have stopped, and no server answers them.
+	// Waiting is true if the clients have stopped, and no server serves the final reads.
 	Waiting bool
 }
 
-// Counts is what the clients have done so far.
+// Counts holds the statistics of a run.
 type Counts struct {
 	Operations uint64 `json:"operations"`
-	Refused    uint64 `json:"refused"` // not served, as an answer or a closed port says
-	Late       uint64 `json:"late"`    // no answer within history.Patience
+	Refused    uint64 `json:"refused"` // requests that were rejected, or whose connection failed
+	Late       uint64 `json:"late"`    // requests without a response within history.Patience
 	// Outages is how many times a member went down.
 	Outages int `json:"outages"`
 	// Undecided is the number of keys whose linearizability check timed out.
 	Undecided int `json:"undecided,omitempty"`
-	// LegacyRounds is the number of rounds in which a member may have run a release before 1.2.0. Such
-	// rounds allow a plain write to take effect twice, and do not check mixed keys.
+	// LegacyRounds is the number of rounds in which a member may have run a release before 1.2.0.
+	// Such rounds allow a plain write to take effect twice, and do not check mixed keys.
 	LegacyRounds int `json:"legacy_rounds,omitempty"`
 }
 
-// Result is what came of a run.
+// Result is the outcome of a run.
 type Result struct {
 	Counts
-	// Prefix is what all keys of the run begin with.
+	// Prefix is the prefix of all keys of the run.
 	Prefix string `json:"prefix"`
-	// Slowest is the longest time after which a request was served.
+	// Slowest is the highest latency of a successful request.
 	Slowest time.Duration `json:"-"`
-	// Wrong are the answers that no correct cluster gives, the most telling first.
-	Wrong []string `json:"wrong"`
-	// Recovered: every key could be read in the end, so that all acknowledged writes were compared.
+	// Wrong lists the violations, with lost writes first.
+	Wrong []history.Violation `json:"wrong"`
+	// Recovered is true if every key could be read at the end, so that all acknowledged writes were
+	// verified.
 	Recovered bool `json:"recovered"`
-	// Cleaned: all keys of the run were deleted, and its file removed.
+	// Cleaned is true if all keys of the run were deleted, and the ledger file was removed.
 	Cleaned bool `json:"cleaned"`
 	// History has the operations of the last round, except those on the ledger and the lock.
 	History *history.History `json:"-"`
 }
 
-// run is a check that is under way.
+// run is a check in progress.
 type run struct {
 	Config
-	each      []*client.Client // of all servers, each of another one first
-	single    []*client.Client // of one server each
+	each      []*client.Client // each[i] prefers server i, and fails over to the others
+	single    []*client.Client // single[i] only uses server i
 	endpoints []history.Endpoint
 	members   *observer
 	ledger    *ledger
 	locks     *lockers
-	mutex     *lockers // a lock that clients take by Redis commands
+	mutex     *lockers // the lock of the Redis clients
 	copies    *copies
 	Result
 }
 
-// Run checks the cluster until ctx ends or something is wrong. The error says why there is no
-// result, or why the file to keep could not be written.
+// Run checks the cluster until ctx is done or a violation is found. It returns an error if the
+// check cannot start, or if the ledger file cannot be written.
 func Run(ctx context.Context, cfg Config) (Result, error) {
 	r, err := newRun(cfg)
 	if err != nil {
@@ -130,14 +136,14 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	r.members.awaitFirstView(ctx)
 	working, stop := context.WithCancel(ctx)
 	r.ledger.startWriters(working)
-	takeTurns(working, r.locks, r.each, r.locks.holdLock)
+	startLockers(working, r.locks, r.each, r.locks.holdLock)
 	if cfg.Redis {
-		takeTurns(working, r.mutex, r.endpoints, r.mutex.holdRedisLock)
+		startLockers(working, r.mutex, r.endpoints, r.mutex.holdRedisLock)
 	}
 	for n := 0; working.Err() == nil && len(r.Wrong) == 0; n++ {
 		r.runRound(working, n)
 		r.compareCopies(working)
-		if r.collectWrong() != nil {
+		if r.collectViolations() != nil {
 			stop()
 		}
 	}
@@ -154,16 +160,31 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	return r.Result, err
 }
 
-// collectWrong adds to Wrong what was found since the last time, and returns why the file of the
-// ledger could not be written.
-func (r *run) collectWrong() error {
-	lost, err := r.ledger.takeWrong()
-	r.Wrong = slices.Concat(lost, r.Wrong, r.locks.takeWrong(), r.mutex.takeWrong(), r.members.judgeFailures(time.Now()))
+// report adds the violations that Config.Ignore does not exclude to the result.
+func (r *run) report(violations ...history.Violation) {
+	r.Wrong = append(r.Wrong, r.withoutIgnored(violations)...)
+}
+
+func (r *run) withoutIgnored(violations []history.Violation) []history.Violation {
+	if r.Ignore == nil {
+		return violations
+	}
+	return slices.DeleteFunc(slices.Clone(violations), r.Ignore)
+}
+
+// collectViolations reports the violations that the ledger, the locks and the observer have found
+// since the last call. It returns the error of the ledger file, if any.
+func (r *run) collectViolations() error {
+	lost, err := r.ledger.takeViolations()
+	r.Wrong = slices.Concat(r.withoutIgnored(lost), r.Wrong)
+	r.report(r.locks.takeViolations()...)
+	r.report(r.mutex.takeViolations()...)
+	r.report(r.members.judgeFailures(time.Now())...)
 	return err
 }
 
-// Resume compares what a file of the ledger says with what the cluster has, and deletes the keys
-// and the file if nothing is wrong. The Prefix is that of the file.
+// Resume verifies that the cluster still has the writes in a ledger file. If so, it deletes the
+// test keys and the file. It takes the prefix from the file, and ignores cfg.Prefix.
 func Resume(ctx context.Context, cfg Config, path string) (Result, error) {
 	prefix, entries, err := readLedger(path)
 	if err != nil {
@@ -182,17 +203,17 @@ func Resume(ctx context.Context, cfg Config, path string) (Result, error) {
 	return r.Result, err
 }
 
-// compareLedger reads all keys of the ledger. If each could be read, and nothing is wrong in this
-// run, it deletes the file and all keys. The error is that of the file.
+// compareLedger reads all keys of the ledger. If all reads succeed and the run has found no
+// violation, it deletes the ledger file and all test keys. It only returns errors of the file.
 func (r *run) compareLedger(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Recovery)
 	defer cancel()
 	if r.Recovered {
 		r.Recovered = r.ledger.compareAll(ctx) == nil
 	}
-	err := r.collectWrong()
-	done := r.Recovered && len(r.Wrong) == 0 // otherwise what is there may help to find out why
-	// The file goes first: whoever compares it later would take deleted keys for lost ones.
+	err := r.collectViolations()
+	done := r.Recovered && len(r.Wrong) == 0 // otherwise the keys are kept for diagnosis
+	// Remove the file first, because a later Resume would report the deleted keys as lost.
 	if closeErr := r.ledger.closeFile(done); closeErr != nil || !done {
 		return errors.Join(err, closeErr)
 	}
@@ -231,7 +252,8 @@ func newRun(cfg Config) (*run, error) {
 			endpoint.Redis = &history.Pool{}
 		}
 		r.endpoints = append(r.endpoints, endpoint)
-		// The ledger keeps writing while a round stops its clients, so it must not share their connections.
+		// The ledger keeps writing while a round stops its clients, so it must not share their
+		// connections.
 		ledgerEndpoints = append(ledgerEndpoints, history.Endpoint{URL: url, HTTP: newHTTP(cfg), Token: cfg.Token})
 	}
 	r.members = newObserver(r.single)
@@ -261,7 +283,8 @@ func (r *run) checkRedis() error {
 		refusal, refused := errors.AsType[redis.Refusal](err)
 		switch {
 		case errors.Is(err, redis.ErrProtocol):
-			return fmt.Errorf("%s does not accept Redis commands: %w; it must be a node of release 1.1.0 or later, not an HTTP proxy", e.URL, err)
+			return fmt.Errorf("%s does not accept Redis commands: %w; "+
+				"it must be a node of release 1.1.0 or later, not an HTTP proxy", e.URL, err)
 		case refused && !refusal.IsForNow():
 			return fmt.Errorf("%s rejects Redis commands: %w", e.URL, err)
 		}
@@ -275,7 +298,10 @@ func newHTTP(cfg Config) *http.Client {
 	own.MaxIdleConnsPerHost = 16
 	own.DisableCompression = true
 	own.TLSClientConfig = &tls.Config{RootCAs: cfg.RootCAs}
-	c := &http.Client{Transport: own, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	c := &http.Client{
+		Transport:     own,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	if cfg.HTTPClient != nil {
 		c.Transport = cmp.Or(cfg.HTTPClient.Transport, http.DefaultTransport)
 		if shared, ok := c.Transport.(*http.Transport); ok {

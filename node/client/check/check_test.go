@@ -34,7 +34,7 @@ func TestOnlyABrokenPromiseCounts(t *testing.T) {
 		}
 		return v
 	}
-	silent := func(self string) view { v := sees(self); v.err = errNoAnswer; return v }
+	silent := func(self string) view { v := sees(self); v.err = errUnavailable; return v }
 	for _, c := range []struct {
 		name  string
 		views [3]view // that of the server that was asked first
@@ -88,7 +88,7 @@ func TestAFileIsReadAsItWasWritten(t *testing.T) {
 	l.recordWrite(history.Operation{Key: "xyzk1x3", Version: at(7)}, 504) // those before it were never written
 	l.recordWrite(history.Operation{Key: "xyzk0x0", Version: at(5)}, 1)
 	l.recordWrite(history.Operation{Key: "xyzk0x0", Version: at(9)}, 1)
-	if _, err := l.takeWrong(); err != nil {
+	if _, err := l.takeViolations(); err != nil {
 		t.Fatal(err)
 	}
 	if err := newLedger(Config{Prefix: "abc"}, nil, nil).createFile(path); err == nil {
@@ -145,25 +145,25 @@ func TestALockHasOneHolder(t *testing.T) {
 	l.clearHolder(first)
 	l.recordHolder(second)
 	l.recordHolder(&lease{3, time.Minute}) // after the time of the second is over
-	if wrong := l.takeWrong(); len(wrong) > 0 {
+	if wrong := l.takeViolations(); len(wrong) > 0 {
 		t.Errorf("one after the other: %q", wrong)
 	}
 	l.recordHolder(&lease{4, time.Minute})
-	if wrong := l.takeWrong(); len(wrong) != 1 || !strings.Contains(wrong[0], "two holders") {
+	if wrong := l.takeViolations(); len(wrong) != 1 || !strings.Contains(wrong[0].Message, "two holders") {
 		t.Errorf("two at the same time: %q", wrong)
 	}
 	l = &lockers{token: 4}
 	l.recordHolder(&lease{4, time.Minute})
-	if wrong := l.takeWrong(); len(wrong) != 1 || !strings.Contains(wrong[0], "token") {
+	if wrong := l.takeViolations(); len(wrong) != 1 || !strings.Contains(wrong[0].Message, "token") {
 		t.Errorf("a token for the second time: %q", wrong)
 	}
 }
 
 func TestAWatchTellsNothingOlderAndMissesNothing(t *testing.T) {
 	tell := func(w *watches, kind client.EventType, v int64) {
-		w.takeEvent(0, client.Event{Type: kind, Key: "foo", ETag: `"` + at(v).String() + `"`})
+		w.recordEvent(0, client.Event{Type: kind, Key: "foo", ETag: `"` + at(v).String() + `"`})
 	}
-	w := &watches{told: []map[string]told{{}}}
+	w := &watches{reported: []map[string]watchState{{}}}
 	tell(w, client.Put, 2)
 	tell(w, client.Put, 2)
 	last := map[string]history.Operation{"foo": {Key: "foo", Outcome: history.Done, Version: at(3)}}
@@ -172,7 +172,7 @@ func TestAWatchTellsNothingOlderAndMissesNothing(t *testing.T) {
 	}
 	tell(w, client.Put, 3)
 	if missed := w.findMissed(last); missed != "" || len(w.wrong) > 0 {
-		t.Errorf("all was told: %s, %q", missed, w.wrong)
+		t.Errorf("all was reported: %s, %q", missed, w.wrong)
 	}
 	last["foo"] = history.Operation{Key: "foo", Outcome: history.Absent}
 	if missed := w.findMissed(last); missed == "" {
@@ -182,9 +182,9 @@ func TestAWatchTellsNothingOlderAndMissesNothing(t *testing.T) {
 	if len(w.wrong) != 1 {
 		t.Errorf("an older state: %q", w.wrong)
 	}
-	w = &watches{told: []map[string]told{{}}}
+	w = &watches{reported: []map[string]watchState{{}}}
 	tell(w, client.Put, 2)
-	w.takeEvent(0, client.Event{Type: client.Reset})
+	w.recordEvent(0, client.Event{Type: client.Reset})
 	if tell(w, client.Put, 1); len(w.wrong) > 0 {
 		t.Errorf("after a reset: %q", w.wrong)
 	}
@@ -193,10 +193,10 @@ func TestAWatchTellsNothingOlderAndMissesNothing(t *testing.T) {
 func TestMembersMustNotDifferForLong(t *testing.T) {
 	began, c := time.Now(), &copies{}
 	for _, step := range []struct {
-		after, whole time.Duration // all members have been there since whole
-		etags        []string
-		same         bool
-		wrong        int
+		after, healthy time.Duration // all members have been there since healthy
+		etags          []string
+		same           bool
+		wrong          int
 	}{
 		{0, 0, []string{"1", "1", ""}, false, 0},
 		{copyLimit, 0, []string{"2", "1", "2"}, false, 0}, // written meanwhile
@@ -207,7 +207,7 @@ func TestMembersMustNotDifferForLong(t *testing.T) {
 		{7 * copyLimit, 0, []string{"2", "1", "2"}, false, 0},
 	} {
 		etags := map[string][]string{"foo": step.etags, "bar": {"5", "5", "5"}}
-		if same, wrong := c.compareKeys(etags, began.Add(step.whole), began.Add(step.after)); same != step.same || len(wrong) != step.wrong {
+		if same, wrong := c.compareKeys(etags, began.Add(step.healthy), began.Add(step.after)); same != step.same || len(wrong) != step.wrong {
 			t.Errorf("after %v with %q: got %t, %q", step.after, step.etags, same, wrong)
 		}
 	}
@@ -218,11 +218,11 @@ func TestAWatchMissesNothingWhileAMemberIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		last := map[string]history.Operation{"foo": {Key: "foo", Outcome: history.Done, Version: at(3)}}
 		read := func() (map[string]history.Operation, error) { return last, nil }
-		w, members := &watches{told: []map[string]told{{}}}, &observer{}
+		w, members := &watches{reported: []map[string]watchState{{}}}, &observer{}
 		if wrong, err := w.compareEvents(members, last, read); len(wrong) > 0 || err != nil {
 			t.Errorf("a member is away: got %q, %v", wrong, err)
 		}
-		members.whole = time.Now()
+		members.healthy = time.Now()
 		if wrong, err := w.compareEvents(members, last, read); len(wrong) != 1 || err != nil {
 			t.Errorf("all are there: got %q, %v, want one event that was missed", wrong, err)
 		}
@@ -248,7 +248,7 @@ func TestAllKeysMustBeTheSameInTheEnd(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				began, r := time.Now(), &run{members: &observer{whole: time.Now()}}
+				began, r := time.Now(), &run{members: &observer{healthy: time.Now()}}
 				r.awaitDigests(t.Context(), func(context.Context) ([]string, error) { return []string{"1", c.digest(time.Since(began))}, nil })
 				if len(r.Wrong) != c.wrong {
 					t.Errorf("got %q, want %d", r.Wrong, c.wrong)
@@ -258,8 +258,8 @@ func TestAllKeysMustBeTheSameInTheEnd(t *testing.T) {
 	}
 }
 
-// Closing a connection that looks idle can fail a write whose response has just arrived. The check would
-// report that write as not served.
+// Closing a connection that looks idle can fail a write whose response has just arrived. The check
+// would report that write as not served.
 func TestTheEndOfARoundLeavesTheLedgersConnectionsOpen(t *testing.T) {
 	for name, given := range map[string]*http.Client{"default": nil, "given client": {Transport: new(http.Transport)}, "zero client": {}} {
 		t.Run(name, func(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/protocol7/snakes/node/client/history"
 )
 
 // TestRunFindsWhatIsWrongWithCommands has two servers that lead to one node. Each case says what
@@ -76,7 +78,7 @@ func TestRunFindsWhatIsWrongWithCommands(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), lasts)
 			defer cancel()
 			result, err := Run(ctx, cfg)
-			wrong := strings.Join(result.Wrong, "\n")
+			wrong := messages(result.Wrong)
 			if err != nil || !strings.Contains(wrong, c.want) || (wrong == "") != (c.want == "") {
 				t.Errorf("got %v, %+v, %.1000s; want %q", err, result.Counts, wrong, c.want)
 			}
@@ -149,10 +151,19 @@ func TestRunFindsWhatServersDoWrong(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), lasts)
 			defer cancel()
 			result, err := Run(ctx, cfg)
-			wrong := strings.Join(result.Wrong, "\n")
+			wrong := messages(result.Wrong)
 			if err != nil || !strings.Contains(wrong, c.want) || (wrong == "") != (c.want == "") || result.Cleaned != (wrong == "") || result.History == nil {
 				t.Errorf("got %v, %+v, %.1000s; want %q", err, result.Counts, wrong, c.want)
 			}
 		})
 	}
+}
+
+// messages returns the messages of violations, one per line.
+func messages(violations []history.Violation) string {
+	var lines []string
+	for _, v := range violations {
+		lines = append(lines, v.Message)
+	}
+	return strings.Join(lines, "\n")
 }

@@ -14,32 +14,30 @@ import (
 	"github.com/protocol7/snakes/node/client/history"
 )
 
-// copyLimit is how long members that are all there may differ. A member that is back has what it
-// missed within 15 s, unless that is much.
+// copyLimit is how long replicas may differ while all members are available. A member that returns
+// catches up within 15 s, unless it has missed a lot of data.
 const copyLimit = 15 * time.Second
 
-// maxDeleted is how many keys of earlier rounds must stay deleted, after which others take their
-// place.
+// maxDeleted limits the number of deleted keys that are remembered from earlier rounds.
 const maxDeleted = 10_000
 
-// copies finds keys of which the servers do not have the same on their own disks. Such a key is
-// lost with the next disk, or comes back after it was deleted, and no read at the default level
-// shows it before.
+// copies finds keys whose local copies differ between the servers. Reads at the default level do
+// not show such a difference, but the key may be lost or revived when another disk fails.
 type copies struct {
-	servers []*client.Client // one each
+	servers []*client.Client // one client per server
 	prefix  string
 	differ  map[string]difference // by key, as of the last comparison
-	at      time.Time             // of it
-	deleted map[string]bool       // keys of earlier rounds
+	at      time.Time             // the time of the last comparison
+	deleted map[string]bool       // the deleted keys of earlier rounds
 }
 
 type difference struct {
-	what   string        // each server has
-	lasted time.Duration // while all members were there
+	what   string        // the version on each server
+	lasted time.Duration // counting only the time in which all members were available
 }
 
-// recordDeleted notes the keys of some operations, all of which were deleted after them. A write
-// that may still happen may bring its key back.
+// recordDeleted remembers that the keys of the given operations have been deleted. It skips keys
+// with a write of unknown outcome, which may still recreate the key.
 func (c *copies) recordDeleted(past []history.Operation) {
 	if len(c.deleted) > maxDeleted {
 		clear(c.deleted)
@@ -54,7 +52,7 @@ func (c *copies) recordDeleted(past []history.Operation) {
 	}
 }
 
-// describeCopies says what each server has, by its ETag.
+// describeCopies formats the ETag of each server.
 func describeCopies(etags []string) string {
 	var text []string
 	for i, etag := range etags {
@@ -63,8 +61,8 @@ func describeCopies(etags []string) string {
 	return strings.Join(text, ", ")
 }
 
-// listKeys returns the ETag that each server has of each key, empty for nothing, and an error if
-// some servers gave no answer.
+// listKeys returns the ETag of each key on each server, or "" where the key is missing. If some
+// servers fail, it returns the keys of the others and an error.
 func (c *copies) listKeys(ctx context.Context) (etags map[string][]string, missing error) {
 	etags = map[string][]string{}
 	for i, server := range c.servers {
@@ -75,7 +73,7 @@ func (c *copies) listKeys(ctx context.Context) (etags map[string][]string, missi
 			}
 			for _, k := range page.Keys {
 				if !k.Ends.IsZero() {
-					continue // it ends by the clock of each server
+					continue // each server expires the key by its own clock
 				}
 				if etags[k.Key] == nil {
 					etags[k.Key] = make([]string, len(c.servers))
@@ -87,12 +85,13 @@ func (c *copies) listKeys(ctx context.Context) (etags map[string][]string, missi
 	return etags, missing
 }
 
-// compareKeys reports whether the servers have the same, and returns what has differed for too
-// long: a key that is written meanwhile differs in another way each time. All members have been
-// there since whole.
-func (c *copies) compareKeys(etags map[string][]string, whole, now time.Time) (same bool, wrong []string) {
-	if c.at.After(whole) {
-		whole = c.at
+// compareKeys reports whether all servers store the same versions, and returns a violation for each
+// key that has differed in the same way for longer than copyLimit. A key that is being written
+// differs in another way each time. healthy is the time since which all members have been
+// available.
+func (c *copies) compareKeys(etags map[string][]string, healthy, now time.Time) (same bool, wrong []history.Violation) {
+	if c.at.After(healthy) {
+		healthy = c.at
 	}
 	c.at = now
 	differ := map[string]difference{}
@@ -102,73 +101,86 @@ func (c *copies) compareKeys(etags map[string][]string, whole, now time.Time) (s
 		}
 		d := difference{what: describeCopies(each)}
 		if before := c.differ[key]; before.what == d.what {
-			d.lasted = before.lasted + now.Sub(whole)
+			d.lasted = before.lasted + now.Sub(healthy)
 		}
 		if d.lasted > copyLimit {
-			wrong = append(wrong, fmt.Sprintf("%s: the replicas still differ after all members have been available for %v: %s", key, copyLimit, d.what))
+			wrong = append(wrong, history.Violationf(history.DivergedReplicas,
+				"%s: the replicas still differ after all members have been available for %v: %s",
+				key, copyLimit, d.what))
 		}
 		differ[key] = d
 	}
 	c.differ = differ
-	slices.Sort(wrong)
+	history.Sort(wrong)
 	return len(differ) == 0, wrong
 }
 
-// compareCopies compares what the servers have while the cluster is whole, and reports whether it
-// is the same.
+// compareCopies compares the servers' local copies, and reports whether they are equal. It returns
+// false while a member is unavailable.
 func (r *run) compareCopies(ctx context.Context) bool {
 	etags, err := r.copies.listKeys(ctx)
-	r.Wrong = append(r.Wrong, r.findRevived(etags)...)
-	whole := r.members.wholeSince()
-	if err != nil || whole.IsZero() {
+	r.report(r.findRevived(etags)...)
+	healthy := r.members.healthySince()
+	if err != nil || healthy.IsZero() {
 		return false
 	}
-	same, wrong := r.copies.compareKeys(etags, whole, time.Now())
-	r.Wrong = append(r.Wrong, wrong...)
+	same, wrong := r.copies.compareKeys(etags, healthy, time.Now())
+	r.report(wrong...)
 	return same
 }
 
-// findRevived returns the keys that were deleted in earlier rounds and are there again for clients
-// of the first server that has them.
-func (r *run) findRevived(etags map[string][]string) (wrong []string) {
+// findRevived returns a violation for each key that was deleted in an earlier round, but can be
+// read through the first server that stores it.
+func (r *run) findRevived(etags map[string][]string) (wrong []history.Violation) {
 	for key, each := range etags {
 		if !r.copies.deleted[key] {
 			continue
 		}
 		i := slices.IndexFunc(each, func(etag string) bool { return etag != "" })
 		if a := r.endpoints[i].Ask(http.MethodGet, "/"+key, "", nil); a.Status == http.StatusOK {
-			wrong = append(wrong, fmt.Sprintf("%s: was deleted in an earlier round, but n%d returns it again at version %v", key, i, a.Version))
+			wrong = append(wrong, history.Violationf(history.RevivedKey,
+				"%s: was deleted in an earlier round, but n%d returns it again at version %v", key, i, a.Version))
 		}
 	}
 	return wrong
 }
 
-// awaitCopies waits until all servers have the same, unless a member is away or fetches much: first
-// the keys of this run, then all.
+// awaitCopies waits until the servers agree on the keys of this run, and then on all keys. It
+// returns early if a member stays unavailable or is catching up.
 func (r *run) awaitCopies(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.Recovery+copyLimit)
 	defer cancel()
-	for whole := time.Now(); !r.compareCopies(ctx) && len(r.Wrong) == 0 && ctx.Err() == nil; time.Sleep(retryPause) {
-		if !r.members.wholeSince().IsZero() {
-			whole = time.Now()
-		} else if time.Since(whole) > after {
+	for healthy := time.Now(); !r.compareCopies(ctx) && len(r.Wrong) == 0 && ctx.Err() == nil; time.Sleep(retryPause) {
+		if !r.members.healthySince().IsZero() {
+			healthy = time.Now()
+		} else if time.Since(healthy) > marginAfter {
 			return
 		}
 	}
 	r.awaitDigests(ctx, r.copies.fetchDigests)
 }
 
-// awaitDigests waits until all servers have the same of all keys, those of other users included. It
-// ends when one of them writes meanwhile, and when a member is away or fetches what it missed.
+// awaitDigests waits until the digests of all servers are equal. They cover the keys of other
+// clients too, so it returns without a verdict if a digest changes. It also returns if a member is
+// unavailable or catching up.
 func (r *run) awaitDigests(ctx context.Context, fetch func(context.Context) ([]string, error)) {
-	for began, first := time.Now(), ""; ctx.Err() == nil && len(r.Wrong) == 0; pause(ctx, retryPause) {
+	began := time.Now()
+	first := ""
+	for ; ctx.Err() == nil && len(r.Wrong) == 0; pause(ctx, retryPause) {
 		digests, err := fetch(ctx)
 		what := strings.Join(digests, ", ")
-		if err != nil || len(slices.Compact(digests)) == 1 || first != "" && what != first || r.members.wholeSince().IsZero() {
+		if err != nil || len(slices.Compact(digests)) == 1 {
 			return
 		}
-		if first = what; time.Since(began) > copyLimit {
-			r.Wrong = append(r.Wrong, fmt.Sprintf("the members still store different keys after all have been available for %v: their digests are %s", copyLimit, what))
+		if first != "" && what != first || r.members.healthySince().IsZero() {
+			return
+		}
+		first = what
+		if time.Since(began) > copyLimit {
+			r.report(history.Violationf(history.DivergedReplicas,
+				"the members still store different keys after all have been available for %v: their digests are %s",
+				copyLimit, what))
+			return
 		}
 	}
 }

@@ -1,30 +1,30 @@
 // Package check verifies a cluster's guarantees while its operators cut power, restart machines and
 // partition the network.
 //
-// [Run] runs clients through all servers, in rounds. In each round they read, write, delete and watch
-// the same few keys, with plain and conditional writes. Some keys mix plain writes with increments and
-// other updates. After the clients have stopped, every key is read once more, and package history
-// looks for results that no correct cluster returns. Two more kinds of clients run across all rounds.
-// One kind competes for a lock. The other writes a ledger, whose keys show whether old acknowledged
-// writes still exist.
+// [Run] runs clients through all servers, in rounds. In each round they read, write, delete and
+// watch the same few keys, with plain and conditional writes. Some keys mix plain writes with
+// increments and other updates. After the clients have stopped, every key is read once more, and
+// package history looks for results that no correct cluster returns. Two more kinds of clients run
+// across all rounds. One kind competes for a lock. The other writes a ledger, whose keys show
+// whether old acknowledged writes still exist.
 //
 // With Config.Redis, clients also use the Redis protocol. They store sessions, increment counters,
-// and send GETDEL, SET NX, pipelines and WATCH transactions to the mixed keys. They also take a lock
-// with SET NX, which they renew and release with scripts.
+// and send GETDEL, SET NX, pipelines and WATCH transactions to the mixed keys. They also take a
+// lock with SET NX, which they renew and release with scripts.
 //
-// A round is checked for strict linearizability if all members ran release 1.2.0 or later throughout.
-// Otherwise a plain write may take effect twice and mixed keys are not checked, see
+// A round is checked for strict linearizability if all members ran release 1.2.0 or later
+// throughout. Otherwise a plain write may take effect twice and mixed keys are not checked, see
 // Counts.LegacyRounds.
 //
 // After each round and at the end, the keys that each server stores locally are compared. They must
-// be equal once all members have been available for a while, because a missing or outdated copy shows
-// in no other result until another disk is lost. At the end the digests of all keys are compared too,
-// unless other clients are writing. The keys of earlier rounds must stay deleted.
+// be equal once all members have been available for a while, because a missing or outdated copy
+// shows in no other result until another disk is lost. At the end the digests of all keys are
+// compared too, unless other clients are writing. The keys of earlier rounds must stay deleted.
 //
 // Whether a request must succeed depends on the faults at that time, so every server is polled for
-// its view of the members. A rejected or late request is a violation only if a majority that includes
-// its server was available throughout.
+// its view of the members. A rejected or late request is a violation only if a majority that
+// includes its server was available throughout.
 //
-// All keys share one alphanumeric prefix and are deleted at the end. Memory and disk space are bounded
-// by the length of a round, not of the run.
+// All keys share one alphanumeric prefix and are deleted at the end. Memory and disk space are
+// bounded by the length of a round, not of the run.
 package check

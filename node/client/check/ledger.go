@@ -19,32 +19,32 @@ import (
 )
 
 const (
-	// ledgerKeys is how many keys each writer has, which it writes in turns.
+	// ledgerKeys is the number of keys that each writer cycles through.
 	ledgerKeys = 500
-	// lineSize is the length of a line of the file, filled up with blanks, so that each key has its
-	// place in it. No line is in two sectors of the disk, so that a power cut leaves it old or new.
+	// lineSize is the length of a line in the ledger file. Lines are padded with spaces, so each
+	// key has a fixed offset. No line spans two disk sectors, so a power cut cannot tear it.
 	lineSize = 256
-	// ledgerTitle begins the file; the prefix follows.
+	// ledgerTitle starts the first line of the file, and is followed by the key prefix.
 	ledgerTitle = "snakes check, format 1:"
 )
 
-// ledger has one writer for each server, and what was acknowledged to it last for each of its keys.
-// A key is written by its writer only. So what a read finds is that write or a later one of which
-// the writer was told nothing, whatever has failed since.
+// ledger runs one writer per server, and remembers the last acknowledged version of each key. Each
+// key has a single writer. After any failure, a read must therefore return that version, or a later
+// write whose outcome the writer did not learn.
 type ledger struct {
 	prefix    string
 	endpoints []history.Endpoint
 	members   *observer
 	began     time.Time
-	rest      func(history.Operation) time.Duration // of a writer after an operation
-	path      string                                // of the file, empty: none
+	rest      func(history.Operation) time.Duration // returns a writer's pause
+	path      string                                // of the ledger file, empty if there is none
 	work      sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
 	entries map[string]version.Version
-	wrong   []string
-	file    *os.File // what is acknowledged, nil: nowhere
-	err     error    // of the file
+	wrong   []history.Violation
+	file    *os.File // nil if the ledger is only in memory
+	err     error    // the first error in writing the file
 }
 
 func newLedger(cfg Config, endpoints []history.Endpoint, members *observer) *ledger {
@@ -54,11 +54,12 @@ func newLedger(cfg Config, endpoints []history.Endpoint, members *observer) *led
 	}
 }
 
-// createFile has the ledger keep a file of what is acknowledged.
+// createFile creates the ledger file, which must not exist yet.
 func (l *ledger) createFile(path string) (err error) {
 	l.file, err = os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: it may belong to an earlier run whose writes have not been verified; use --resume or remove it", err)
+		return fmt.Errorf("%w: it may belong to an earlier run whose writes have not been verified; "+
+			"use --resume or remove it", err)
 	}
 	if err != nil {
 		return err
@@ -71,13 +72,13 @@ func (l *ledger) createFile(path string) (err error) {
 	return l.writeLine(0, ledgerTitle+" "+l.prefix)
 }
 
-// writeLine puts a line in its place, durably.
+// writeLine overwrites the line with the given index, and syncs the file.
 func (l *ledger) writeLine(place int, text string) error {
 	_, err := l.file.WriteAt(fmt.Appendf(nil, "%-*s\n", lineSize-1, text), int64(place)*lineSize)
 	return errors.Join(err, l.file.Sync())
 }
 
-// readLedger returns what a file has that createFile made.
+// readLedger parses a ledger file.
 func readLedger(path string) (prefix string, entries map[string]version.Version, err error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -105,30 +106,34 @@ func readLedger(path string) (prefix string, entries map[string]version.Version,
 	return prefix, entries, lines.Err()
 }
 
-// startWriters has the writers work until ctx ends.
+// startWriters starts the writers, which run until ctx is done. After each write, a writer verifies
+// one of its earlier writes through the next server.
 func (l *ledger) startWriters(ctx context.Context) {
 	for node := range l.endpoints {
 		l.work.Go(func() {
 			for n := uint64(0); ctx.Err() == nil; n++ {
-				o := l.doOperation(history.Operation{Kind: history.Put, Key: l.keyOf(node, n%ledgerKeys), Value: n + 1, Node: node})
+				key := l.keyOf(node, n%ledgerKeys)
+				o := l.doOperation(history.Operation{Kind: history.Put, Key: key, Value: n + 1, Node: node})
 				if o.Outcome == history.Done {
 					l.recordWrite(o, 1+node*ledgerKeys+int(n%ledgerKeys))
 				}
-				age := rand.Uint64N(1 + rand.Uint64N(min(n+1, ledgerKeys))) // what is lost is mostly young
-				other := l.doOperation(history.Operation{Kind: history.Get, Key: l.keyOf(node, (n-age)%ledgerKeys), Node: (node + 1) % len(l.endpoints)})
-				l.compareOne(other)
+				age := rand.Uint64N(1 + rand.Uint64N(min(n+1, ledgerKeys))) // recent writes are most at risk
+				l.compareOne(l.doOperation(history.Operation{
+					Kind: history.Get, Key: l.keyOf(node, (n-age)%ledgerKeys), Node: (node + 1) % len(l.endpoints),
+				}))
 				pause(ctx, l.rest(o))
 			}
 		})
 	}
 }
 
-// keyOf returns a key whose values are of any size, so that journals soon begin new files.
+// keyOf returns a writer's ith key. Keys that contain "any" get values of up to 64 KiB, so that the
+// journals soon start new segments.
 func (l *ledger) keyOf(node int, i uint64) string {
 	return fmt.Sprintf("%sany%dx%d", l.prefix, node, i)
 }
 
-// doOperation does and counts an operation with default levels.
+// doOperation performs an operation at the default level, and passes it to the observer.
 func (l *ledger) doOperation(o history.Operation) history.Operation {
 	o.Client = -2 - o.Node
 	o.Setting = "d"
@@ -139,7 +144,7 @@ func (l *ledger) doOperation(o history.Operation) history.Operation {
 	return o
 }
 
-// recordWrite notes a write, and has it in the file before its writer goes on.
+// recordWrite records an acknowledged write, and syncs it to the given line of the file.
 func (l *ledger) recordWrite(o history.Operation, place int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,18 +154,19 @@ func (l *ledger) recordWrite(o history.Operation, place int) {
 	}
 }
 
-// compareOne compares what was read of a key with what was acknowledged. Its writer does nothing
-// else meanwhile.
+// compareOne verifies that a read returned the last acknowledged version of its key, or a newer
+// one. The key's writer must not have written since the read started.
 func (l *ledger) compareOne(o history.Operation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	acknowledged, known := l.entries[o.Key]
 	if known && o.Answered() && o.Version.Compare(acknowledged) < 0 {
-		l.wrong = append(l.wrong, fmt.Sprintf("%v: the acknowledged write with version %v is lost", o, acknowledged))
+		l.wrong = append(l.wrong, history.Violationf(history.LostWrite,
+			"%v: the acknowledged write with version %v is lost", o, acknowledged))
 	}
 }
 
-// compareAll reads all keys, and returns an error if a key cannot be read before ctx ends.
+// compareAll verifies all keys, and returns an error if a key cannot be read before ctx is done.
 func (l *ledger) compareAll(ctx context.Context) error {
 	l.mu.Lock()
 	keys := slices.Sorted(maps.Keys(l.entries))
@@ -176,7 +182,7 @@ func (l *ledger) compareAll(ctx context.Context) error {
 				return fmt.Errorf("read %s: status %d", key, o.Status)
 			}
 			if ctx.Err() != nil {
-				return errNoAnswer
+				return errUnavailable
 			}
 			if node%len(l.endpoints) == 0 {
 				time.Sleep(retryPause)
@@ -186,8 +192,8 @@ func (l *ledger) compareAll(ctx context.Context) error {
 	return nil
 }
 
-// takeWrong returns what was wrong since it was called last, and why the file could not be written.
-func (l *ledger) takeWrong() ([]string, error) {
+// takeViolations returns the violations since the last call, and the error of the file, if any.
+func (l *ledger) takeViolations() ([]history.Violation, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	wrong := l.wrong
@@ -195,8 +201,7 @@ func (l *ledger) takeWrong() ([]string, error) {
 	return wrong, l.err
 }
 
-// closeFile closes the file, of which each line was synced, and removes it if nothing is left to
-// compare.
+// closeFile closes the ledger file, and removes it if remove is true.
 func (l *ledger) closeFile(remove bool) error {
 	var err error
 	if l.file != nil {

@@ -2,22 +2,23 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/client/history"
 )
 
 const (
-	// lockTTL is short, so that a lock which is lost with a server is soon free.
+	// lockTTL is short, so that a lock whose server fails is soon free again.
 	lockTTL = 5 * time.Second
-	// maxHold is how long a holder keeps the lock at most, and rests afterwards, with DefaultLoad.
+	// maxHold is the longest time that a client holds the lock, and pauses afterwards, at
+	// DefaultLoad.
 	maxHold = 200 * time.Millisecond
 )
 
-// lockers are one client of each server that take the same lock in turns.
+// lockers are clients, one per server, that compete for one lock.
 type lockers struct {
 	name    string
 	maxHold time.Duration
@@ -25,18 +26,18 @@ type lockers struct {
 
 	mu     sync.Mutex // guards the fields below
 	holder holding
-	token  int64 // the highest one
-	wrong  []string
+	token  int64 // the highest fencing token so far
+	wrong  []history.Violation
 }
 
 // holding is a *client.Lock or a *redisLock.
 type holding interface {
-	Token() int64 // 0: there is none
+	Token() int64 // 0 if the lock has no fencing token
 	Until() time.Time
 }
 
-// takeTurns has each client hold the lock again and again until ctx ends.
-func takeTurns[C any](ctx context.Context, l *lockers, clients []C, hold func(context.Context, C)) {
+// startLockers starts a goroutine per client that calls hold repeatedly until ctx is done.
+func startLockers[C any](ctx context.Context, l *lockers, clients []C, hold func(context.Context, C)) {
 	for _, c := range clients {
 		l.work.Go(func() {
 			for ctx.Err() == nil {
@@ -47,31 +48,35 @@ func takeTurns[C any](ctx context.Context, l *lockers, clients []C, hold func(co
 	}
 }
 
-// holdLock takes the lock, keeps it for a moment and gives it back.
+// holdLock acquires the lock, holds it briefly and releases it.
 func (l *lockers) holdLock(ctx context.Context, c *client.Client) {
 	lock, err := c.Lock(ctx, l.name, client.LockConfig{TTL: lockTTL, Purpose: "snakes check", Outage: func(error) {}})
 	if err != nil {
-		return // the time is over
+		return // ctx is done
 	}
 	l.recordHolder(lock)
 	pause(ctx, rand.N(l.maxHold))
 	l.clearHolder(lock)
-	giving, cancel := context.WithTimeout(context.Background(), lockTTL)
+	releasing, cancel := context.WithTimeout(context.Background(), lockTTL)
 	defer cancel()
-	_ = lock.Unlock(giving) // if no server takes it, the lock is free after its TTL
+	_ = lock.Unlock(releasing) // after a failure, the lock expires
 }
 
-// recordHolder notes that lock was got. That of another holder must be over, and its token lower.
+// recordHolder records that lock was acquired. The previous holder's lock must have been released
+// or have expired, and its fencing token must be lower.
 func (l *lockers) recordHolder(lock holding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if other := l.holder; other != nil && time.Now().Before(other.Until()) {
-		l.wrong = append(l.wrong, fmt.Sprintf("lock %s had two holders, with the fencing tokens %d and %d", l.name, other.Token(), lock.Token()))
+		l.wrong = append(l.wrong, history.Violationf(history.BrokenLock,
+			"lock %s had two holders, with the fencing tokens %d and %d", l.name, other.Token(), lock.Token()))
 	}
 	if token := lock.Token(); token != 0 && token <= l.token {
-		l.wrong = append(l.wrong, fmt.Sprintf("lock %s issued the fencing token %d after %d", l.name, lock.Token(), l.token))
+		l.wrong = append(l.wrong, history.Violationf(history.BrokenLock,
+			"lock %s issued the fencing token %d after %d", l.name, lock.Token(), l.token))
 	}
-	l.holder, l.token = lock, max(l.token, lock.Token())
+	l.holder = lock
+	l.token = max(l.token, lock.Token())
 }
 
 func (l *lockers) clearHolder(lock holding) {
@@ -82,17 +87,17 @@ func (l *lockers) clearHolder(lock holding) {
 	}
 }
 
-// addWrong notes an error, if there is one.
-func (l *lockers) addWrong(err error) {
+// reportError records err as a violation, unless it is nil.
+func (l *lockers) reportError(err error) {
 	if err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.wrong = append(l.wrong, err.Error())
+		l.wrong = append(l.wrong, history.Violationf(history.BrokenLock, "%v", err))
 	}
 }
 
-// takeWrong returns what was wrong since it was called last.
-func (l *lockers) takeWrong() []string {
+// takeViolations returns the violations since the last call.
+func (l *lockers) takeViolations() []history.Violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	wrong := l.wrong

@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -13,51 +12,57 @@ import (
 )
 
 const (
-	// pollPause is between two requests to a server for the members, pollLimit how long it may
-	// take to answer: it has that in memory.
+	// pollPause is the interval at which each server is polled for the members. pollLimit is the
+	// timeout, which is short because servers reply from memory.
 	pollPause = 250 * time.Millisecond
 	pollLimit = time.Second
-	// before and after are how long around a request a majority must have been there for its
-	// failure to count. Members learn of a death within some seconds, and clients of a restart
-	// within one.
-	before = time.Second
-	after  = 6 * time.Second
-	// viewsKept is for how long it is known what servers said. A failure that is judged later, since
-	// its round took so long, does not count.
+	// A failed request is a violation only if a majority was available from marginBefore before its
+	// start until marginAfter after its end. Members detect a failure within a few seconds, and
+	// clients notice a restart within one.
+	marginBefore = time.Second
+	marginAfter  = 6 * time.Second
+	// viewsKept is how long the results of polls are kept. A failed request that is judged later,
+	// because its round took so long, is not reported.
 	viewsKept = 3 * time.Minute
-	// maxFailures is how many failed requests are kept until it is known whether they count. During
-	// an outage nearly all of them do not.
+	// maxFailures limits the number of failed requests that wait to be judged. During an outage,
+	// nearly all of them are excused.
 	maxFailures = 10_000
 )
 
-// view is what one server said of the members.
+// view is the result of polling one server for the members.
 type view struct {
-	from, to time.Time
-	err      error
-	self     string          // its id
-	absent   map[string]bool // ids of members that it does not see alive
-	known    int
-	fetches  bool // a member catches up
+	from, to   time.Time
+	err        error
+	self       string          // the server's member id
+	absent     map[string]bool // the ids of the members that it considers unavailable
+	known      int
+	catchingUp bool // a member is catching up
 }
 
-// failure is a request that was refused or late.
+// failure is a request that was rejected or timed out.
 type failure struct {
 	history.Operation
 	from, to time.Time
+	inOutage bool // see history.Outage
 }
 
-// observer asks all servers for the members, and judges by that which failed requests break a
-// promise.
+// observer polls all servers for the members, and uses their views to decide which failed requests
+// are violations.
 type observer struct {
-	servers []*client.Client // one each
-	names   map[string]string
+	servers []*client.Client  // one client per server
+	names   map[string]string // by member id
+	began   time.Time         // the origin of the times in writes
 
 	mu    sync.Mutex // guards the fields below, and names
-	views [][]view   // by server, of the time that failures may need
+	views [][]view   // the recent views of each server
 	down  map[string]bool
-	whole time.Time // since when none is down or fetches what it missed; zero: one is or does
-	// legacyAt and upgradedAt are when a server last reported that some member runs a release before
-	// 1.2.0, and that none does.
+	// healthy is the time since which no member has been down or catching up. It is zero while one
+	// is.
+	healthy time.Time
+	// writes are the recent writes of all clients, in which judgeFailures looks for outages.
+	writes []history.Operation
+	// legacyAt and upgradedAt are when a server last reported that some member runs a release
+	// before 1.2.0, and that none does.
 	legacyAt, upgradedAt time.Time
 	failures             []failure
 	counts               Counts
@@ -65,10 +70,16 @@ type observer struct {
 }
 
 func newObserver(servers []*client.Client) *observer {
-	return &observer{servers: servers, names: map[string]string{}, views: make([][]view, len(servers)), down: map[string]bool{}}
+	return &observer{
+		servers: servers,
+		names:   map[string]string{},
+		began:   time.Now(),
+		views:   make([][]view, len(servers)),
+		down:    map[string]bool{},
+	}
 }
 
-// startPolling asks until ctx ends.
+// startPolling polls all servers until ctx is done.
 func (b *observer) startPolling(ctx context.Context) (wait func()) {
 	var work sync.WaitGroup
 	for i := range b.servers {
@@ -82,7 +93,7 @@ func (b *observer) startPolling(ctx context.Context) (wait func()) {
 	return work.Wait
 }
 
-// pollServer asks one server.
+// pollServer polls one server and records its view.
 func (b *observer) pollServer(ctx context.Context, server int) {
 	limited, cancel := context.WithTimeout(ctx, pollLimit)
 	defer cancel()
@@ -104,13 +115,13 @@ func (b *observer) pollServer(ctx context.Context, server int) {
 	}
 	for _, member := range m.Members {
 		b.names[member.ID] = member.Name
-		v.fetches = v.fetches || member.Progress != nil
+		v.catchingUp = v.catchingUp || member.Progress != nil
 		if !member.Learner && (member.State != "alive" || !member.Synced || member.Disk != "") {
 			v.absent[member.ID] = true
 		}
 	}
 	all := b.views[server]
-	if v.err != nil && len(all) > 0 { // it is the member that it was
+	if v.err != nil && len(all) > 0 { // assume that the server is still the same member
 		v.self = all[len(all)-1].self
 	}
 	all = append(all, v)
@@ -136,7 +147,7 @@ func (b *observer) upgradedSince(t time.Time) bool {
 	return !b.upgradedAt.IsZero() && b.legacyAt.Before(t.Add(-pollLimit-pollPause))
 }
 
-// countOutages counts the members that went down since it was called last. b.mu is held.
+// countOutages counts the members that went down since the last call. b.mu must be held.
 func (b *observer) countOutages() {
 	now := map[string]bool{}
 	for _, views := range b.views {
@@ -148,7 +159,7 @@ func (b *observer) countOutages() {
 			now[last.self] = true
 			continue
 		}
-		if len(last.absent) <= (last.known-1)/2 { // else it is the one that is cut off
+		if len(last.absent) <= (last.known-1)/2 { // otherwise this server is in the minority
 			maps.Copy(now, last.absent)
 		}
 	}
@@ -159,17 +170,17 @@ func (b *observer) countOutages() {
 	}
 	b.down = now
 	incomplete := len(now) > 0 || slices.ContainsFunc(b.views, func(views []view) bool {
-		return len(views) == 0 || views[len(views)-1].fetches
+		return len(views) == 0 || views[len(views)-1].catchingUp
 	})
 	switch {
 	case incomplete:
-		b.whole = time.Time{}
-	case b.whole.IsZero():
-		b.whole = time.Now()
+		b.healthy = time.Time{}
+	case b.healthy.IsZero():
+		b.healthy = time.Now()
 	}
 }
 
-// presentServers returns the servers that answered when they were asked last.
+// presentServers returns the servers that responded to their last poll.
 func (b *observer) presentServers() (servers []int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -181,12 +192,12 @@ func (b *observer) presentServers() (servers []int) {
 	return servers
 }
 
-// wholeSince returns since when all members are there and have all that they missed, as far as they
-// know; the zero time if they are not.
-func (b *observer) wholeSince() time.Time {
+// healthySince returns the time since which all members have been available and up to date, or the
+// zero time if they are not.
+func (b *observer) healthySince() time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.whole
+	return b.healthy
 }
 
 // absentMembers returns the names of members that are down.
@@ -201,12 +212,16 @@ func (b *observer) absentMembers() []string {
 	return names
 }
 
-// recordOperations counts operations of a history that began at some time.
+// recordOperations counts operations, and keeps the failed ones for judgeFailures. Their times are
+// relative to began.
 func (b *observer) recordOperations(began time.Time, operations ...history.Operation) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, o := range operations {
 		b.counts.Operations++
+		if o.Kind != history.Get {
+			b.writes = append(b.writes, b.rebase(o, began))
+		}
 		took := o.End - o.Start
 		switch {
 		case o.Answered():
@@ -219,15 +234,21 @@ func (b *observer) recordOperations(began time.Time, operations ...history.Opera
 		default:
 			b.counts.Refused++
 		}
-		// Others may be refused where clients meet, and any where clients ask for too much.
+		// Other settings may be rejected under contention, and any request under overload.
 		if o.Setting == "d" && !o.Overloaded && len(b.failures) < maxFailures {
-			b.failures = append(b.failures, failure{o, began.Add(o.Start), began.Add(o.End)})
+			b.failures = append(b.failures, failure{Operation: o, from: began.Add(o.Start), to: began.Add(o.End)})
 		}
 	}
 }
 
-// currentCounts returns what was counted so far, and the longest time after which a request was
-// served.
+// rebase converts the times of o, which are relative to began, to times relative to b.began.
+func (b *observer) rebase(o history.Operation, began time.Time) history.Operation {
+	o.Start += began.Sub(b.began)
+	o.End += began.Sub(b.began)
+	return o
+}
+
+// currentCounts returns the counts so far, and the highest latency of a successful request.
 func (b *observer) currentCounts() (Counts, time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -241,14 +262,14 @@ func (b *observer) countLegacyRound() {
 	b.counts.LegacyRounds++
 }
 
-// countUndecided counts keys with operations that could not be put in an order in time.
+// countUndecided counts keys whose linearizability check timed out.
 func (b *observer) countUndecided(keys int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.counts.Undecided += keys
 }
 
-// awaitVerdict waits until it can be known which failed requests break a promise.
+// awaitVerdict waits until judgeFailures can judge all failed requests.
 func (b *observer) awaitVerdict() {
 	b.mu.Lock()
 	var last time.Time
@@ -258,32 +279,54 @@ func (b *observer) awaitVerdict() {
 		}
 	}
 	b.mu.Unlock()
-	time.Sleep(time.Until(last.Add(after)))
+	time.Sleep(time.Until(last.Add(marginAfter)))
 }
 
-// judgeFailures returns the failed requests that break a promise, of those of which that is known
-// by now.
-func (b *observer) judgeFailures(now time.Time) (wrong []string) {
+// judgeFailures returns a violation for each failed request that had to succeed. It keeps the
+// failures that are too recent to be judged for a later call.
+func (b *observer) judgeFailures(now time.Time) (wrong []history.Violation) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.markOutages(now)
 	b.failures = slices.DeleteFunc(b.failures, func(f failure) bool {
-		if now.Before(f.to.Add(after)) {
+		if now.Before(f.to.Add(marginAfter)) {
 			return false
 		}
-		if now.Sub(f.from) < viewsKept-before && b.mustServe(f) {
-			wrong = append(wrong, fmt.Sprintf("%v: not served, although a majority was available", f.Operation))
+		if now.Sub(f.from) < viewsKept-marginBefore && b.mustServe(f) {
+			anomaly := history.FailedRequest
+			if f.inOutage {
+				anomaly = history.DefaultLevelOutage
+			}
+			wrong = append(wrong, history.Violationf(anomaly,
+				"%v: not served, although a majority was available", f.Operation))
 		}
 		return true
 	})
 	return wrong
 }
 
-// mustServe reports whether the server of f was there around that time, and with it a majority. A
-// late answer counts only if the server gave another one meanwhile: else this program may have been
-// suspended. b.mu is held.
+// markOutages marks the failures that are part of an outage, and discards the writes that are too
+// old to matter for later failures. b.mu must be held.
+func (b *observer) markOutages(now time.Time) {
+	outages := history.FindOutages(b.writes)
+	for i, f := range b.failures {
+		o := b.rebase(f.Operation, f.from.Add(-f.Start))
+		if slices.ContainsFunc(outages, func(g history.Outage) bool { return g.Covers(o) }) {
+			b.failures[i].inOutage = true
+		}
+	}
+	oldest := now.Sub(b.began) - marginAfter
+	b.writes = slices.DeleteFunc(b.writes, func(o history.Operation) bool { return o.End < oldest })
+}
+
+// mustServe reports whether the server of f and a majority were available around the time of f. A
+// timeout only counts if the server responded to a poll meanwhile, because otherwise this process
+// may have been suspended. b.mu must be held.
 func (b *observer) mustServe(f failure) bool {
 	late := f.to.Sub(f.from) >= history.Patience
-	around := func(v view) bool { return v.to.After(f.from.Add(-before)) && v.from.Before(f.to.Add(after)) }
+	around := func(v view) bool {
+		return v.to.After(f.from.Add(-marginBefore)) && v.from.Before(f.to.Add(marginAfter))
+	}
 	absent := map[string]bool{}
 	self := ""
 	known := 0

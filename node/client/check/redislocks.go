@@ -11,64 +11,66 @@ import (
 	"github.com/protocol7/snakes/node/client/history"
 )
 
-// The scripts by which programs renew and release a lock in Redis if it is still theirs.
+// These are the usual scripts with which Redis clients renew and release a lock that they still
+// hold.
 const (
-	renewScript   = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("pexpire",KEYS[1],ARGV[2]) else return 0 end`
+	renewScript = `if redis.call("get",KEYS[1]) == ARGV[1] then ` +
+		`return redis.call("pexpire",KEYS[1],ARGV[2]) else return 0 end`
 	releaseScript = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
 )
 
 const (
-	// redisLockTTL is so short that a holder has to renew its lock, and renewPause how long it waits
-	// before that.
+	// redisLockTTL is so short that a holder has to renew its lock, which it does every renewPause.
 	redisLockTTL = time.Second
 	renewPause   = 300 * time.Millisecond
-	// maxRenewals is for how many of these pauses a holder keeps the lock at most.
+	// maxRenewals limits how often a holder renews the lock before it releases it.
 	maxRenewals = 5
 )
 
-// redisLock is a lock as programs take it by SET with NX and PX.
+// redisLock is a lock that is acquired with SET NX PX.
 type redisLock struct {
 	endpoint  history.Endpoint
-	key, mark string // no other holder has the same mark
+	key, mark string // mark is the value, which is unique to the holder
 	until     atomic.Pointer[time.Time]
 }
 
-// extend notes that the lock was taken or renewed by a command that was sent at that time.
+// extend records that a command sent at the given time has acquired or renewed the lock.
 func (l *redisLock) extend(sent time.Time) {
 	until := sent.Add(redisLockTTL)
 	l.until.Store(&until)
 }
 
-// Token implements holding: there is none.
+// Token implements holding. A Redis lock has no fencing token.
 func (l *redisLock) Token() int64 { return 0 }
 
 // Until implements holding.
 func (l *redisLock) Until() time.Time { return *l.until.Load() }
 
-// run has the node carry out one of the scripts, and reports whether that found the lock. The error
-// says that the lock was lost before its time was over.
+// run executes one of the scripts, and reports whether the lock was still held. It returns an error
+// if the lock was lost before its expiry time.
 func (l *redisLock) run(script string, args ...string) (found bool, err error) {
 	reply, err := l.endpoint.Do(append([]string{"EVAL", script, "1", l.key, l.mark}, args...)...)
 	if err != nil {
-		return false, nil // nobody knows whether it had an effect
+		return false, nil // the outcome is unknown
 	}
-	if found = string(reply) == "1"; !found && time.Now().Before(l.Until()) {
-		return false, fmt.Errorf("lock %s was lost %v before its expiry time", l.key, time.Until(l.Until()).Round(time.Millisecond))
+	found = string(reply) == "1"
+	if left := time.Until(l.Until()); !found && left > 0 {
+		return false, fmt.Errorf("lock %s was lost %v before its expiry time", l.key, left.Round(time.Millisecond))
 	}
 	return found, nil
 }
 
-// holdRedisLock takes the lock if it is free, renews it a few times, and gives it back.
+// holdRedisLock acquires the lock if it is free, renews it a few times, and releases it.
 func (l *lockers) holdRedisLock(ctx context.Context, e history.Endpoint) {
 	lock := &redisLock{endpoint: e, key: l.name, mark: rand.Text()}
 	ttl := fmt.Sprint(redisLockTTL.Milliseconds())
 	sent := time.Now()
 	reply, err := e.Do("SET", lock.key, lock.mark, "NX", "PX", ttl)
 	if err == nil && reply == nil {
-		return // another client has it
+		return // another client holds it
 	}
 	if err != nil {
-		lock.extend(time.Time{}) // it may be ours, but nobody knows
+		lock.extend(time.Time{}) // the outcome is unknown, so try to release the lock
 	} else {
 		lock.extend(sent)
 		l.recordHolder(lock)
@@ -76,16 +78,17 @@ func (l *lockers) holdRedisLock(ctx context.Context, e history.Endpoint) {
 		l.clearHolder(lock)
 	}
 	_, err = lock.run(releaseScript)
-	l.addWrong(err)
+	l.reportError(err)
 }
 
-// renew keeps a lock for some pauses, and renews it after each.
+// renew renews a lock a random number of times.
 func (l *lockers) renew(ctx context.Context, lock *redisLock, ttl string) {
 	for range random.IntN(maxRenewals + 1) {
 		pause(ctx, renewPause)
 		sent := time.Now()
 		found, err := lock.run(renewScript, ttl)
-		if l.addWrong(err); !found || ctx.Err() != nil {
+		l.reportError(err)
+		if !found || ctx.Err() != nil {
 			return
 		}
 		lock.extend(sent)

@@ -18,20 +18,21 @@ import (
 )
 
 const (
-	// burst is how long clients work before they rest, all at the same moments: wrong orders show
-	// where clients meet.
+	// burst is how long clients run between pauses. All clients run at the same moments, because
+	// ordering bugs need contention.
 	burst = 100 * time.Millisecond
-	// slow is how long a request takes that its client does not rest after: a cluster that is slow
-	// gets fewer requests in any case, and clients that wait show what is wrong with it.
+	// slow is the latency above which a client does not pause. A slow cluster gets few requests
+	// anyway, and continuous requests are more likely to expose its problem.
 	slow = 50 * time.Millisecond
-	// waitPause is between two looks at what takes milliseconds.
+	// waitPause is the polling interval for conditions that take milliseconds.
 	waitPause = 2 * time.Millisecond
-	// maxOperations ends a round early, so that its history fits into memory and is soon checked.
+	// maxOperations stops a round early, so that its history fits into memory and is checked
+	// quickly.
 	maxOperations = 100_000
-	// retryPause is after a request that was not served.
+	// retryPause is the pause after a failed request.
 	retryPause = 250 * time.Millisecond
-	// maxRetryPause is as long as that gets at the end of a round. The history has each request, also
-	// of a day without a majority.
+	// maxRetryPause limits the backoff of the final reads. The backoff keeps the history small
+	// during a long outage, because every request is recorded.
 	maxRetryPause = 2 * time.Second
 	// settings are the settings that clients alternate between: the default level, quorum, and
 	// conditional writes. All of them are linearizable.
@@ -44,7 +45,8 @@ const (
 	redisSettings = "sn"
 )
 
-// runRound runs clients on new keys until the round is over or ctx is done, and checks their results.
+// runRound runs clients on new keys until the round is over or ctx is done, and checks their
+// results.
 func (r *run) runRound(ctx context.Context, n int) {
 	began := time.Now()
 	h := history.New()
@@ -73,7 +75,10 @@ func (r *run) runRound(ctx context.Context, n int) {
 	last, err := r.readAll(ctx, load)
 	r.judgeHistory(h, began)
 	if err == nil && len(r.Wrong) == 0 {
-		r.Wrong, err = watches.compareEvents(r.members, last, func() (map[string]history.Operation, error) { return r.readAll(ctx, load) })
+		reread := func() (map[string]history.Operation, error) { return r.readAll(ctx, load) }
+		var wrong []history.Violation
+		wrong, err = watches.compareEvents(r.members, last, reread)
+		r.report(wrong...)
 	}
 	r.Recovered = err == nil
 	if len(r.Wrong) > 0 {
@@ -81,13 +86,13 @@ func (r *run) runRound(ctx context.Context, n int) {
 	}
 	cleaning, cancel := context.WithTimeout(context.WithoutCancel(ctx), history.Patience)
 	defer cancel()
-	// What is left after an error is deleted at the end of the run.
+	// Keys that remain after an error are deleted at the end of the run.
 	if _, err := r.each[0].DeletePrefix(cleaning, client.PrefixDeletion{Prefix: prefix}); err == nil {
 		r.copies.recordDeleted(h.Operations)
 	}
 }
 
-// restAfter returns how long a client rests after an operation.
+// restAfter returns how long a client pauses after an operation.
 func (cfg Config) restAfter(o history.Operation) time.Duration {
 	if o.Status == 0 || o.Status >= http.StatusInternalServerError {
 		return retryPause
@@ -103,7 +108,7 @@ func (cfg Config) restAfter(o history.Operation) time.Duration {
 	return interval - now
 }
 
-// waitUntil waits until then, while clients work.
+// waitUntil reports progress until the given time, until ctx is done, or until the history is full.
 func (r *run) waitUntil(ctx context.Context, h *history.History, until time.Time) {
 	for time.Now().Before(until) && ctx.Err() == nil && h.Len() < maxOperations {
 		r.reportProgress(h, false)
@@ -111,10 +116,10 @@ func (r *run) waitUntil(ctx context.Context, h *history.History, until time.Time
 	}
 }
 
-// pause waits for d, or until ctx ends.
+// pause waits for d, or until ctx is done.
 func pause(ctx context.Context, d time.Duration) { _ = sleep.For(ctx, d) }
 
-// reportProgress tells how far the run is.
+// reportProgress calls Config.Progress.
 func (r *run) reportProgress(h *history.History, waiting bool) {
 	if r.Progress == nil {
 		return
@@ -124,12 +129,12 @@ func (r *run) reportProgress(h *history.History, waiting bool) {
 	r.Progress(Progress{Counts: counts, Down: r.members.absentMembers(), Waiting: waiting})
 }
 
-// errNoAnswer is why not every key could be read.
-var errNoAnswer = errors.New("no server is available")
+// errUnavailable means that some keys could not be read from any server.
+var errUnavailable = errors.New("no server is available")
 
-// readAll reads every key of a round through each server that serves reads, and through one at
-// least, and returns what was read last. It waits for that as long as ctx lets it and Recovery
-// longer.
+// readAll reads every key of a round through each available server, and returns the last read of
+// each key. It retries until every key has been read, for at most Config.Recovery after ctx is
+// done.
 func (r *run) readAll(ctx context.Context, load *history.Clients) (map[string]history.Operation, error) {
 	for load.Pending() > 0 { // these writes may still happen
 		time.Sleep(waitPause)
@@ -150,13 +155,14 @@ func (r *run) readAll(ctx context.Context, load *history.Clients) (map[string]hi
 			deadline = time.Now().Add(r.Recovery)
 		}
 		if !deadline.IsZero() && time.Now().After(deadline) {
-			return last, errNoAnswer
+			return last, errUnavailable
 		}
 		time.Sleep(wait)
 	}
 }
 
-// readThroughAll has all servers read keys side by side, each until it does not serve one.
+// readThroughAll reads the keys through all servers concurrently, and returns the successful reads.
+// It stops using a server after its first failure.
 func (r *run) readThroughAll(load *history.Clients, keys map[string]string) iter.Seq[history.Operation] {
 	names := slices.Sorted(maps.Keys(keys))
 	read := make([][]history.Operation, len(r.endpoints))
@@ -176,7 +182,7 @@ func (r *run) readThroughAll(load *history.Clients, keys map[string]string) iter
 	return slices.Values(slices.Concat(read...))
 }
 
-// judgeHistory looks for results that no correct cluster returns.
+// judgeHistory checks the history of a round, and passes its operations to the observer.
 func (r *run) judgeHistory(h *history.History, began time.Time) {
 	legacy := !r.members.upgradedSince(began)
 	if legacy {
@@ -185,10 +191,10 @@ func (r *run) judgeHistory(h *history.History, began time.Time) {
 	for _, letter := range slices.Sorted(maps.Keys(history.Settings)) {
 		if setting := history.Settings[letter]; setting.Quorate && !(legacy && setting.Mixed) {
 			found := history.OrderOf(h.Operations, letter, orderLimit)
-			r.Wrong = append(r.Wrong, found.Violations(legacy)...)
+			r.report(found.Violations(legacy)...)
 			r.members.countUndecided(found.Undecided)
 		}
 	}
-	r.Wrong = append(r.Wrong, history.Check(h.Operations, history.Circumstances{Legacy: legacy})...)
+	r.report(history.Check(h.Operations, history.Circumstances{Legacy: legacy})...)
 	r.members.recordOperations(began, slices.Clone(h.Operations)...)
 }

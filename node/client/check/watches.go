@@ -12,35 +12,35 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// watchLimit is how long after the last write a watch may take to tell of it. A watch at a
-// frozen server finds another one after 20 s.
+// watchLimit is how long a watch may take to report the last write. A watch on a frozen server
+// fails over after 20 s.
 const watchLimit = 30 * time.Second
 
-// watches are one watch at each server, on the keys of a round.
+// watches observes the keys of a round with one watch per server.
 type watches struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 
-	mu    sync.Mutex // guards the fields below
-	told  []map[string]told
-	wrong []string
+	mu       sync.Mutex // guards the fields below
+	reported []map[string]watchState
+	wrong    []history.Violation
 }
 
-// told is what a watch said last of a key.
-type told struct {
+// watchState is the last state of a key that a watch has reported.
+type watchState struct {
 	version version.Version
 	deleted bool
 }
 
 func watchAll(clients []*client.Client, prefix string) *watches {
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watches{cancel: cancel, told: make([]map[string]told, len(clients))}
+	w := &watches{cancel: cancel, reported: make([]map[string]watchState, len(clients))}
 	for i, c := range clients {
-		w.told[i] = map[string]told{}
+		w.reported[i] = map[string]watchState{}
 		w.work.Go(func() {
 			for e, err := range c.Watch(ctx, client.Watch{Prefix: prefix, Marker: client.Beginning, Patience: -1}) {
 				if err == nil {
-					w.takeEvent(i, e)
+					w.recordEvent(i, e)
 				} else if ctx.Err() == nil {
 					w.reportError("the watch on server %d failed: %v", i, err)
 				}
@@ -58,30 +58,36 @@ func (w *watches) stopAll() {
 func (w *watches) reportError(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.wrong = append(w.wrong, fmt.Sprintf(format, args...))
+	w.wrong = append(w.wrong, history.Violationf(history.BrokenWatch, format, args...))
 }
 
-// takeEvent takes an event of a watch, which may tell a state again, but none that is older.
-func (w *watches) takeEvent(i int, e client.Event) {
+// recordEvent records an event of watch i. A watch may repeat a state, but must not report an older
+// one.
+func (w *watches) recordEvent(i int, e client.Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch e.Type {
 	case client.Reset:
-		clear(w.told[i])
+		clear(w.reported[i])
 	case client.Put, client.Deleted:
 		v, err := version.Parse(strings.Trim(e.ETag, `"`))
-		before, known := w.told[i][e.Key]
+		before, known := w.reported[i][e.Key]
 		if err != nil || known && v.Compare(before.version) < 0 {
-			w.wrong = append(w.wrong, fmt.Sprintf("the watch on server %d reported %s at version %s after the newer version %v", i, e.Key, e.ETag, before.version))
+			w.wrong = append(w.wrong, history.Violationf(history.BrokenWatch,
+				"the watch on server %d reported %s at version %s after the newer version %v",
+				i, e.Key, e.ETag, before.version))
 		}
-		w.told[i][e.Key] = told{v, e.Type == client.Deleted}
+		w.reported[i][e.Key] = watchState{v, e.Type == client.Deleted}
 	}
 }
 
-// compareEvents waits until every watch has told what was read last, and returns what is wrong.
-// It reads again meanwhile: a write of which its client was told nothing may happen late. A watch
-// misses nothing as long as a member is away, since its own server may be cut off from the others.
-func (w *watches) compareEvents(members *observer, last map[string]history.Operation, read func() (map[string]history.Operation, error)) ([]string, error) {
+// compareEvents waits until every watch has reported the states in last, and returns the
+// violations. While it waits, it refreshes last with read, because a write with an unknown outcome
+// may take effect late. A missed event is not a violation while a member is unavailable, because
+// the watch's server may be partitioned from the others.
+func (w *watches) compareEvents(
+	members *observer, last map[string]history.Operation, read func() (map[string]history.Operation, error),
+) ([]history.Violation, error) {
 	for began := time.Now(); ; {
 		w.mu.Lock()
 		missed := w.findMissed(last)
@@ -90,12 +96,12 @@ func (w *watches) compareEvents(members *observer, last map[string]history.Opera
 		if len(wrong) > 0 || missed == "" {
 			return wrong, nil
 		}
-		whole := members.wholeSince()
+		healthy := members.healthySince()
 		switch {
-		case whole.IsZero() && time.Since(began) > watchLimit:
+		case healthy.IsZero() && time.Since(began) > watchLimit:
 			return nil, nil
-		case !whole.IsZero() && min(time.Since(began), time.Since(whole)) > watchLimit:
-			return []string{missed}, nil
+		case !healthy.IsZero() && min(time.Since(began), time.Since(healthy)) > watchLimit:
+			return []history.Violation{{Anomaly: history.BrokenWatch, Message: missed}}, nil
 		}
 		time.Sleep(retryPause)
 		var err error
@@ -105,15 +111,17 @@ func (w *watches) compareEvents(members *observer, last map[string]history.Opera
 	}
 }
 
-// findMissed returns what a watch has not told yet, empty if there is nothing. w.mu is held.
+// findMissed describes a state in last that a watch has not reported yet, or returns "" if there is
+// none. w.mu must be held.
 func (w *watches) findMissed(last map[string]history.Operation) string {
-	for i, told := range w.told {
+	for i, reported := range w.reported {
 		for key, o := range last {
-			said, known := told[key]
+			state, known := reported[key]
 			switch {
-			case o.Outcome == history.Absent && known && !said.deleted,
-				o.Outcome == history.Done && (said.deleted || said.version.Compare(o.Version) < 0):
-				return fmt.Sprintf("the watch on server %d last reported %s at version %v, and has not reported this state within %v: %v", i, key, said.version, watchLimit, o)
+			case o.Outcome == history.Absent && known && !state.deleted,
+				o.Outcome == history.Done && (state.deleted || state.version.Compare(o.Version) < 0):
+				return fmt.Sprintf("the watch on server %d last reported %s at version %v, "+
+					"and has not reported this state within %v: %v", i, key, state.version, watchLimit, o)
 			}
 		}
 	}

@@ -2,57 +2,60 @@ package history
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Period is a time within a history.
+// Period is an interval relative to the start of a history.
 type Period struct{ From, To time.Duration }
 
-// contains reports whether all of an operation was in the period.
+// contains reports whether o started and finished within p.
 func (p Period) contains(o Operation) bool { return p.From < o.Start && o.End < p.To }
 
 // Circumstances are the facts that the checker needs besides the operations.
 type Circumstances struct {
 	// Victims are the nodes that the fault hit.
 	Victims []int
-	// Outvoted maps nodes to a period during which they could not reach a majority.
-	Outvoted map[int]Period
-	// DiskLost is true if a node lost its data. Writes that only that node acknowledged may be gone.
+	// Minority maps nodes to a period during which they could not reach a majority.
+	Minority map[int]Period
+	// DiskLost is true if a node lost its data. Writes that only that node acknowledged may be
+	// gone.
 	DiskLost bool
 	// Alone is true if there is only one node, which never gives a write a second version.
 	Alone bool
 	// Legacy is true if a member runs a release before 1.2.0, so that a plain write may take effect
 	// twice.
 	Legacy bool
-	// Final holds the values that all nodes store after the round. Absent keys are omitted. If Final is
-	// nil, the final state is not checked.
+	// Final holds the values that all nodes store after the round. Absent keys are omitted. If
+	// Final is nil, the final state is not checked.
 	Final map[string]Found
 }
 
-// Check returns the violations of the cluster's invariants that are visible in a history. It examines
-// each operation by itself, and the order of each key's versions. OrderOf checks linearizability.
-func Check(operations []Operation, c Circumstances) []string {
-	var wrong []string
+// Check returns the violations of the cluster's invariants that are visible in a history. It
+// examines each operation by itself, and the order of each key's versions. OrderOf checks
+// linearizability.
+func Check(operations []Operation, c Circumstances) []Violation {
+	var wrong []Violation
 	byKey := map[string][]Operation{}
 	for _, o := range operations {
 		byKey[o.Key] = append(byKey[o.Key], o)
 		if o.Note != "" {
-			wrong = append(wrong, fmt.Sprintf("%v: %s", o, o.Note))
+			wrong = append(wrong, Violationf(InvalidResponse, "%v: %s", o, o.Note))
 		}
-		// I7: no node passes a quorum without a majority.
-		if lonely, is := c.Outvoted[o.Node]; is && Settings[o.Setting].Quorate && lonely.contains(o) && o.Answered() {
-			wrong = append(wrong, fmt.Sprintf("%v: served by a node that was partitioned from the majority", o))
+		// I7: a node without a majority must not complete a quorum operation.
+		isolated, inMinority := c.Minority[o.Node]
+		if inMinority && Settings[o.Setting].Quorate && isolated.contains(o) && o.Answered() {
+			wrong = append(wrong, Violationf(ServedByMinority,
+				"%v: served by a node that was partitioned from the majority", o))
 		}
 	}
 	for key, last := range c.Final {
 		if len(byKey[key]) == 0 {
-			wrong = append(wrong, fmt.Sprintf("%s: the final value is %d at %v, although no client wrote this key", key, last.Value, last.Version))
+			wrong = append(wrong, Violationf(PhantomValue,
+				"%s: the final value is %d at %v, although no client wrote this key", key, last.Value, last.Version))
 		}
 	}
 	for key, past := range byKey {
@@ -77,17 +80,17 @@ func Check(operations []Operation, c Circumstances) []string {
 		k.checkFinal()
 		wrong = append(wrong, k.wrong...)
 	}
-	slices.Sort(wrong)
+	Sort(wrong)
 	return wrong
 }
 
-// keyChecker looks at the operations of one key.
+// keyChecker checks the operations of one key.
 type keyChecker struct {
 	key     string
 	setting Setting
-	past    []Operation // by start
+	past    []Operation // sorted by start time
 	c       Circumstances
-	wrong   []string
+	wrong   []Violation
 }
 
 func newKeyChecker(key string, past []Operation, c Circumstances) *keyChecker {
@@ -95,8 +98,8 @@ func newKeyChecker(key string, past []Operation, c Circumstances) *keyChecker {
 	return &keyChecker{key: key, setting: Settings[past[0].Setting], past: past, c: c}
 }
 
-func (k *keyChecker) addFault(format string, args ...any) {
-	k.wrong = append(k.wrong, fmt.Sprintf(format, args...))
+func (k *keyChecker) report(anomaly Anomaly, format string, args ...any) {
+	k.wrong = append(k.wrong, Violationf(anomaly, format, args...))
 }
 
 // checkValues verifies that every value read comes from a write that was not rejected, that a value
@@ -118,21 +121,21 @@ func (k *keyChecker) checkValues() {
 		}
 	}
 	for _, o := range k.past {
-		if o.Kind == Get && o.Value != 0 { // also one that is in doubt
+		if o.Kind == Get && o.Value != 0 { // including reads that MarkUnknown has marked
 			origin, known := puts[o.Value]
 			switch {
 			case !known || origin.Start >= o.End:
-				k.addFault("%v: returned a value that no client had written", o)
+				k.report(PhantomValue, "%v: returned a value that no client had written", o)
 				continue
 			case origin.Outcome == Refused:
-				k.addFault("%v: returned the value of a rejected write: %v", o, origin)
+				k.report(PhantomValue, "%v: returned the value of a rejected write: %v", o, origin)
 			}
 		}
 		if o.Outcome != Done || o.Version.IsZero() {
 			continue
 		}
 		if other, taken := values[o.Version]; taken && (other.Value != o.Value) {
-			k.addFault("%v: has the version of another value: %v", o, other)
+			k.report(AmbiguousVersion, "%v: has the version of another value: %v", o, other)
 		}
 		values[o.Version] = o
 		if o.Value != 0 && !slices.Contains(versions[o.Value], o.Version) {
@@ -141,16 +144,29 @@ func (k *keyChecker) checkValues() {
 	}
 	for value, all := range versions {
 		if len(all) > most && !k.setting.Conditional {
-			k.addFault("%s: value %d was seen at %d versions: %v", k.key, value, len(all), all)
+			k.report(AmbiguousVersion, "%s: value %d was seen at %d versions: %v", k.key, value, len(all), all)
 		}
 	}
 }
 
-// floor is the oldest state that a read may find: at the version or above, or only above it.
+// floor is the oldest state that a read may return.
 type floor struct {
 	version version.Version
-	above   bool // a read found nothing where this version had been: a newer delete was there
-	why     Operation
+	// above excludes version itself. A read has found the key absent, so a newer delete exists.
+	above bool
+	// why is the operation that established the floor.
+	why Operation
+}
+
+// anomaly classifies a read that returned an older state than f.
+func (f floor) anomaly() Anomaly {
+	switch f.why.Kind {
+	case Get:
+		return NonMonotonicRead
+	case Remove:
+		return RevivedKey
+	}
+	return StaleRead
 }
 
 func (f floor) isBelow(g floor) bool {
@@ -163,17 +179,15 @@ func (f floor) isBelow(g floor) bool {
 // checkReads verifies that no read returns a value older than one acknowledged or read before it.
 func (k *keyChecker) checkReads() {
 	ended := slices.SortedFunc(slices.Values(k.past), func(a, b Operation) int { return cmp.Compare(a.End, b.End) })
-	before := map[int]floor{} // of the reads that began, by their place in past
 	var now floor
-	next := 0 // in ended
+	next := 0 // the first operation in ended that has not raised the floor yet
 	starts := map[Operation]floor{}
-	for i, o := range k.past {
+	for _, o := range k.past {
 		for ; next < len(ended) && ended[next].End < o.Start; next++ {
 			if f := k.raisedBy(ended[next], starts[ended[next]]); now.isBelow(f) {
 				now = f
 			}
 		}
-		before[i] = now
 		starts[o] = now
 		if o.Kind == Get && o.Answered() && !(k.setting.Redis && o.Version.IsZero()) {
 			k.checkRead(o, now)
@@ -181,7 +195,8 @@ func (k *keyChecker) checkReads() {
 	}
 }
 
-// raisedBy returns the floor after an operation that ended, which began at another one.
+// raisedBy returns the floor that the finished operation o establishes. began is the floor at its
+// start.
 func (k *keyChecker) raisedBy(o Operation, began floor) floor {
 	switch {
 	case o.Outcome == Done:
@@ -196,19 +211,20 @@ func (k *keyChecker) checkRead(o Operation, f floor) {
 	switch {
 	case o.Outcome == Absent:
 		if !f.above && f.why.Kind != Remove && !f.version.IsZero() && !k.mayBeDeleted(f.version, o.End) {
-			k.addFault("%v: found no value after %v", o, f.why)
+			k.report(f.anomaly(), "%v: found no value after %v", o, f.why)
 		}
 	case f.above && o.Version.Compare(f.version) <= 0:
-		k.addFault("%v: returned a value that was already deleted: %v", o, f.why)
+		k.report(f.anomaly(), "%v: returned a value that was already deleted: %v", o, f.why)
 	case o.Version.Compare(f.version) < 0:
-		k.addFault("%v: returned a value older than %v", o, f.why)
+		k.report(f.anomaly(), "%v: returned a value older than %v", o, f.why)
 	}
 }
 
-// mayBeDeleted reports whether a delete of something at v may have happened by then.
+// mayBeDeleted reports whether version v may have been deleted by the given time.
 func (k *keyChecker) mayBeDeleted(v version.Version, by time.Duration) bool {
 	return slices.ContainsFunc(k.past, func(o Operation) bool {
-		return o.Kind == Remove && o.mayHaveWritten() && o.Start < by && (o.Outcome == Unknown || o.Version.Compare(v) >= 0)
+		mayBeNewer := o.Outcome == Unknown || o.Version.Compare(v) >= 0
+		return o.Kind == Remove && o.mayHaveWritten() && o.Start < by && mayBeNewer
 	})
 }
 
@@ -241,8 +257,9 @@ func (k *keyChecker) checkReplicas() {
 			continue
 		}
 		for _, later := range ended[i+1:] {
-			if later.Kind == Get && later.Outcome == Done && later.Node == o.Node && later.Start > o.End && later.Version.Compare(o.Version) < 0 {
-				k.addFault("%v: the node returned an older value than before: %v", later, o)
+			isLaterRead := later.Kind == Get && later.Outcome == Done && later.Node == o.Node && later.Start > o.End
+			if isLaterRead && later.Version.Compare(o.Version) < 0 {
+				k.report(NonMonotonicRead, "%v: the node returned an older value than before: %v", later, o)
 			}
 		}
 	}
@@ -251,7 +268,10 @@ func (k *keyChecker) checkReplicas() {
 // finalRead returns a read of the final state that follows all other operations.
 func (k *keyChecker) finalRead() Operation {
 	last, there := k.c.Final[k.key]
-	read := Operation{Client: -1, Node: -1, Kind: Get, Key: k.key, Setting: k.setting.Letter, Value: last.Value, Outcome: Absent, Start: math.MaxInt64, End: math.MaxInt64}
+	read := Operation{
+		Client: -1, Node: -1, Kind: Get, Key: k.key, Setting: k.setting.Letter, Value: last.Value,
+		Outcome: Absent, Start: math.MaxInt64, End: math.MaxInt64,
+	}
 	if there {
 		read.Outcome = Done
 		read.Version = last.Version
@@ -269,7 +289,7 @@ func (k *keyChecker) checkFinal() {
 		k.wrong = append(k.wrong, order.Violations(k.c.Legacy)...)
 		return
 	}
-	var newest Operation // acknowledged
+	var newest Operation // the newest write that was acknowledged, or read at quorum
 	for _, o := range k.past {
 		seen := o.Kind != Get || k.setting.Quorate
 		if seen && o.Outcome == Done && o.Version.Compare(newest.Version) > 0 {
@@ -277,21 +297,21 @@ func (k *keyChecker) checkFinal() {
 		}
 	}
 	last, there := k.c.Final[k.key]
+	isWritten := slices.ContainsFunc(k.past, func(o Operation) bool {
+		return o.Kind == Put && o.mayHaveWritten() && o.Value == last.Value
+	})
 	switch {
 	case there && last.Version.Compare(newest.Version) < 0:
-		k.addFault("%s: the final value is %d at %v, which is older than %v", k.key, last.Value, last.Version, newest)
-	case there && !slices.ContainsFunc(k.past, func(o Operation) bool { return o.Kind == Put && o.mayHaveWritten() && o.Value == last.Value }):
-		k.addFault("%s: the final value is %d at %v, which no client wrote or whose write was rejected", k.key, last.Value, last.Version)
+		anomaly := LostWrite
+		if newest.Kind == Remove {
+			anomaly = RevivedKey
+		}
+		k.report(anomaly, "%s: the final value is %d at %v, which is older than %v",
+			k.key, last.Value, last.Version, newest)
+	case there && !isWritten:
+		k.report(PhantomValue, "%s: the final value is %d at %v, which no client wrote or whose write was rejected",
+			k.key, last.Value, last.Version)
 	case !there && newest.Value != 0 && !k.mayBeDeleted(newest.Version, time.Duration(1<<62)):
-		k.addFault("%s: the key is finally absent, after %v", k.key, newest)
+		k.report(LostWrite, "%s: the key is finally absent, after %v", k.key, newest)
 	}
-}
-
-// Summary formats the first few violations.
-func Summary(wrong []string) string {
-	text := strings.Join(wrong[:min(len(wrong), 8)], "\n  ")
-	if more := len(wrong) - 8; more > 0 {
-		text += fmt.Sprintf("\n  and %d more", more)
-	}
-	return text
 }

@@ -36,7 +36,7 @@ func in(letter string, past ...Operation) []Operation {
 }
 
 func TestCheckerFindsWhatMustNotBe(t *testing.T) {
-	alone := Circumstances{Outvoted: map[int]Period{0: {2 * time.Second, 9 * time.Second}}}
+	alone := Circumstances{Minority: map[int]Period{0: {2 * time.Second, 9 * time.Second}}}
 	final := func(key string, value uint64, v int64) Circumstances {
 		return Circumstances{Final: map[string]Found{key: {Version: at(v), Value: value}}}
 	}
@@ -82,7 +82,7 @@ func TestCheckerFindsWhatMustNotBe(t *testing.T) {
 		{"all well in the end", []Operation{op(Put, 1, 1, 0, 1, Done), op(Put, 2, 2, 1, 2, Done)}, final("r1d0", 2, 2), ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := strings.Join(Check(c.past, c.c), "\n")
+			got := Summary(Check(c.past, c.c))
 			if c.want == "" && got != "" || !strings.Contains(got, c.want) {
 				t.Errorf("found %q, want %q", got, c.want)
 			}

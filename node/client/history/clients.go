@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// Patience is how long a client waits for a response. Nodes respond within a second when another
-	// node fails; the rest allows for a busy machine.
+	// Patience is how long a client waits for a response. Nodes respond within a second when
+	// another node fails; the rest allows for a busy machine.
 	Patience = 2 * time.Second
-	// keysEach is the number of keys per setting. It is small, so that clients contend.
-	keysEach = 6
-	// onceEach is the number of keys that PutOnce writes. DeleteOnce deletes half of them.
-	onceEach = 8
-	// plainEach is the default of Clients.Each.
-	plainEach = 2
+	// keysPerSetting is the number of keys per setting. It is small, so that clients contend.
+	keysPerSetting = 6
+	// onceKeys is the number of keys that PutOnce writes. DeleteOnce deletes half of them.
+	onceKeys = 8
+	// plainPerNode is the default of Clients.Each.
+	plainPerNode = 2
 	// broadShare is the share of requests that go to the Broad keys, in quarters.
 	broadShare = 3
 	// turn is how long clients use one setting before they choose the next.
@@ -37,8 +37,8 @@ type Clients struct {
 	// Prefix is the prefix of all keys.
 	Prefix string
 	// Plain lists the settings of most clients by their letters, and Mixed those of one more client
-	// per node. A repeated letter is chosen more often. Clients with the same list use the same setting
-	// at the same time, because ordering bugs need contention.
+	// per node. A repeated letter is chosen more often. Clients with the same list use the same
+	// setting at the same time, because ordering bugs need contention.
 	Plain, Mixed string
 	// Each is the number of clients with Plain settings per node; 0 means 2.
 	Each int
@@ -60,8 +60,8 @@ type Clients struct {
 	seen sync.Map
 }
 
-// Pending returns the number of requests without a response. A write may still take effect after its
-// client has timed out.
+// Pending returns the number of requests without a response. A write may still take effect after
+// its client has timed out.
 func (c *Clients) Pending() int { return int(c.pending.Load()) }
 
 // Start runs the clients until Stop is called.
@@ -70,7 +70,7 @@ func (c *Clients) Start() {
 	c.end = cancel
 	id := 0
 	for node := range c.Nodes {
-		plain := cmp.Or(c.Each, plainEach)
+		plain := cmp.Or(c.Each, plainPerNode)
 		for i := range plain + 1 {
 			client := id
 			letters := c.Plain
@@ -85,9 +85,9 @@ func (c *Clients) Start() {
 
 // Stop stops the clients and waits for them. Requests that timed out may still be pending.
 //
-// Stop also closes the idle connections of Nodes, which other goroutines must not be using. net/http
-// treats a connection as idle just before it delivers a response without a body, and closing it then
-// fails that request.
+// Stop also closes the idle connections of Nodes, which other goroutines must not be using.
+// net/http treats a connection as idle just before it delivers a response without a body, and
+// closing it then fails that request.
 func (c *Clients) Stop() {
 	c.end()
 	c.work.Wait()
@@ -99,37 +99,38 @@ func (c *Clients) Stop() {
 	}
 }
 
-// runClient is one client.
+// runClient sends requests to one node until ctx is done. letters lists its settings.
 func (c *Clients) runClient(ctx context.Context, client, node int, letters string) {
 	random := rand.New(rand.NewPCG(c.Seed, uint64(client)))
 	for ctx.Err() == nil {
 		turns := rand.New(rand.NewPCG(c.Seed, uint64(c.History.Now()/turn)))
 		letter := letters[turns.IntN(len(letters))]
 		o := c.doOne(client, node, Settings[string(letter)], random)
-		_ = sleep.For(ctx, c.Rest(random, o)) // the loop looks whether ctx has ended
+		_ = sleep.For(ctx, c.Rest(random, o)) // the loop checks ctx
 	}
 }
 
 // PutOnce writes the keys that are written once.
 func (c *Clients) PutOnce() {
-	for i := range onceEach {
+	for i := range onceKeys {
 		c.Send(Operation{Kind: Put, Key: c.onceKey(i), Node: i % len(c.Nodes)})
 	}
 }
 
-// DeleteOnce deletes half of these keys through nodes.
+// DeleteOnce deletes half of the keys of PutOnce through the given nodes.
 func (c *Clients) DeleteOnce(nodes []int) {
-	for i := 1; i < onceEach && len(nodes) > 0; i += 2 {
+	for i := 1; i < onceKeys && len(nodes) > 0; i += 2 {
 		c.Send(Operation{Kind: Remove, Key: c.onceKey(i), Node: nodes[i%len(nodes)]})
 	}
 }
 
 func (c *Clients) onceKey(i int) string { return fmt.Sprintf("%sonce%d", c.Prefix, i) }
 
-// Send performs and records an additional operation over HTTP at the default level. Its Setting must
-// be that of the key; empty means "d".
+// Send performs and records an additional operation over HTTP at the default level. Its Setting
+// must be that of the key; empty means "d".
 func (c *Clients) Send(o Operation) Operation {
-	o.Client, o.Setting = -1, cmp.Or(o.Setting, "d")
+	o.Client = -1
+	o.Setting = cmp.Or(o.Setting, "d")
 	return c.record(o, func(method, body string) Answer { return c.Nodes[o.Node].Ask(method, "/"+o.Key, body, nil) })
 }
 
@@ -147,14 +148,14 @@ func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operatio
 	var header http.Header
 	n := random.IntN(40)
 	if c.Broad > 0 && n%2 == 0 {
-		n = 21 // another put, so that a journal soon begins new files
+		n = 21 // more puts, so that the journal soon starts new segments
 	}
 	switch {
 	case n < 18:
 		o.Kind = Get
 		query = s.R
 		if s.Letter == "d" && n < 3 {
-			o.Key = c.onceKey(random.IntN(onceEach))
+			o.Key = c.onceKey(random.IntN(onceKeys))
 		}
 	case n < 21:
 		o.Kind = Remove
@@ -172,7 +173,9 @@ func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operatio
 			header = o.precondition()
 		}
 	}
-	o = c.record(o, func(method, body string) Answer { return c.Nodes[node].Ask(method, "/"+o.Key+query, body, header) })
+	o = c.record(o, func(method, body string) Answer {
+		return c.Nodes[node].Ask(method, "/"+o.Key+query, body, header)
+	})
 	if s.Conditional && o.Kind != Remove && o.Answered() {
 		c.seen.Store(o.Key, o)
 	}
@@ -195,14 +198,14 @@ func (c *Clients) doRedis(o Operation, counts bool, random *rand.Rand) Operation
 	return c.record(o, func(method, body string) Answer { return c.Nodes[o.Node].askRedis(method, o.Key, body, n < 5) })
 }
 
-// drawKey returns a key of a setting.
+// drawKey returns a random key of a setting.
 func (c *Clients) drawKey(letter string, random *rand.Rand) string {
-	number := random.IntN(keysEach)
+	number := random.IntN(keysPerSetting)
 	if Settings[letter].Counts {
 		return c.Prefix + counted
 	}
 	if c.Broad > 0 {
-		letter = "any" + letter // its values are of any size
+		letter = "any" + letter // see sizeOf
 		if random.IntN(4) < broadShare {
 			number = random.IntN(c.Broad)
 		}
@@ -233,8 +236,8 @@ func (c *Clients) record(o Operation, ask func(method, body string) Answer) Oper
 // errPatience is the error of an operation whose client timed out.
 var errPatience = fmt.Errorf("no response within %v", Patience)
 
-// await calls ask and waits for at most Patience. After a timeout the request stays pending, because
-// a node that has received it may still execute it.
+// await calls ask and waits for at most Patience. After a timeout the request stays pending,
+// because a node that has received it may still execute it.
 func (c *Clients) await(ask func() Answer) Answer {
 	answers := make(chan Answer, 1)
 	c.pending.Add(1)
@@ -249,7 +252,7 @@ func (c *Clients) await(ask func() Answer) Answer {
 	case <-time.After(Patience):
 	}
 	select {
-	case a := <-answers: // this program was late, not the answer
+	case a := <-answers: // this process was delayed, and the response has arrived
 		return a
 	default:
 		return Answer{Err: errPatience}

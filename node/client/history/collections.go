@@ -31,7 +31,7 @@ const (
 )
 
 // Collections is a workload in which clients of all nodes change one hash, set, sorted set and list
-// concurrently. It needs a History of its own, which [CheckCollections] examines.
+// concurrently. It needs a separate History, which [CheckCollections] examines.
 type Collections struct {
 	History *History
 	Nodes   []Endpoint
@@ -41,7 +41,7 @@ type Collections struct {
 	Pause time.Duration
 	Seed  uint64
 
-	members atomic.Uint64 // numbered so far
+	members atomic.Uint64 // the number of the last member
 	end     context.CancelFunc
 	work    sync.WaitGroup
 }
@@ -69,7 +69,8 @@ func (c *Collections) Stop() {
 
 // doOne sends one command and records it.
 func (c *Collections) doOne(o Operation, random *rand.Rand) {
-	o.Kind, o.Value = Insert, c.members.Add(1)
+	o.Kind = Insert
+	o.Value = c.members.Add(1)
 	member := strconv.FormatUint(o.Value, 10)
 	var args []string
 	switch random.IntN(5) {
@@ -119,8 +120,8 @@ func (o *Operation) recordReply(reply []byte, err error) {
 	}
 }
 
-// Final reads the collections through a node, for CheckCollections. It maps each key to its members, or
-// to the score for the sorted set.
+// Final reads the collections through a node, for CheckCollections. It maps each key to its
+// members, or to the score for the sorted set.
 func (c *Collections) Final(node int) (map[string][]uint64, error) {
 	final := make(map[string][]uint64)
 	for key, args := range map[string][]string{

@@ -31,7 +31,7 @@ func TestCheckCollections(t *testing.T) {
 		for i := range c.past {
 			c.past[i].Key, c.past[i].Start, c.past[i].End = c.key, time.Duration(2*i), time.Duration(2*i+1)
 		}
-		got := strings.Join(CheckCollections(c.past, map[string][]uint64{c.key: c.final}), "\n")
+		got := Summary(CheckCollections(c.past, map[string][]uint64{c.key: c.final}))
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}

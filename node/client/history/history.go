@@ -40,8 +40,8 @@ const (
 	Absent outcome = "absent"
 	// Refused means that the operation had no effect: the status was 4xx, or "written" was false.
 	Refused outcome = "refused"
-	// Unknown means that there was no response, or an inconclusive one. A write may then take effect
-	// at any later time.
+	// Unknown means that there was no response, or an inconclusive one. A write may then take
+	// effect at any later time.
 	Unknown outcome = "unknown"
 )
 
@@ -104,8 +104,8 @@ type Operation struct {
 	// Via describes how an operation on a mixed key was sent.
 	Via   string `json:",omitempty"`
 	Value uint64 // the number of the value that was written or returned, 0 if none
-	// Conditional is true if the put was to replace the value Expected at the version After. Both are
-	// zero if the key was to be absent.
+	// Conditional is true if the put was to replace the value Expected at the version After. Both
+	// are zero if the key was to be absent.
 	Conditional bool            `json:",omitempty"`
 	Expected    uint64          `json:",omitempty"`
 	After       version.Version `json:",omitzero"`
@@ -123,33 +123,33 @@ type Operation struct {
 
 // String implements fmt.Stringer.
 func (o Operation) String() string {
-	what := fmt.Sprintf("%v-%v client %d at n%d: %s %s", o.Start.Round(time.Microsecond), o.End.Round(time.Microsecond),
-		o.Client, o.Node, o.Kind, o.Key)
+	text := fmt.Sprintf("%v-%v client %d at n%d: %s %s",
+		o.Start.Round(time.Microsecond), o.End.Round(time.Microsecond), o.Client, o.Node, o.Kind, o.Key)
 	if o.Start == math.MaxInt64 {
-		what = "final state of " + o.Key + ":"
+		text = "final state of " + o.Key + ":"
 	}
 	if o.Value != 0 {
-		what += fmt.Sprintf(" value %d", o.Value)
+		text += fmt.Sprintf(" value %d", o.Value)
 	}
 	if o.Conditional && o.Expected == 0 {
-		what += " if absent"
+		text += " if absent"
 	} else if o.Conditional {
-		what += fmt.Sprintf(" if value is %d", o.Expected)
+		text += fmt.Sprintf(" if value is %d", o.Expected)
 	}
 	if o.Via != "" {
-		what += " via " + o.Via
+		text += " via " + o.Via
 	}
-	what += fmt.Sprintf(": %s (%d)", o.Outcome, o.Status)
+	text += fmt.Sprintf(": %s (%d)", o.Outcome, o.Status)
 	if o.Existing != 0 {
-		what += fmt.Sprintf(", found value %d", o.Existing)
+		text += fmt.Sprintf(", found value %d", o.Existing)
 	}
 	if !o.Version.IsZero() {
-		what += fmt.Sprintf(" at %v", o.Version)
+		text += fmt.Sprintf(" at %v", o.Version)
 	}
 	if o.Why != "" {
-		what += ": " + o.Why
+		text += ": " + o.Why
 	}
-	return what
+	return text
 }
 
 // mayHaveWritten reports whether o is a write that may have had an effect.
@@ -177,14 +177,14 @@ type History struct {
 	began time.Time
 
 	mu         sync.Mutex // guards the fields below
-	values     uint64     // numbered so far
+	values     uint64     // the number of the last value that was assigned to a put
 	Operations []Operation
 }
 
-// New returns a history that begins now.
+// New returns an empty history that starts now.
 func New() *History { return &History{began: time.Now()} }
 
-// Now returns the time since the history began.
+// Now returns the time since the history started.
 func (h *History) Now() time.Duration { return h.At(time.Now()) }
 
 // At converts t to a time relative to the start of the history.
@@ -220,9 +220,11 @@ func (o Operation) Do(now func() time.Duration, ask func(method, body string) An
 	body := ""
 	switch {
 	case o.Kind == Put && strings.Contains(o.Key, counted):
-		method, body = http.MethodPut, strconv.FormatUint(o.Value, 10)
+		method = http.MethodPut
+		body = strconv.FormatUint(o.Value, 10)
 	case o.Kind == Put:
-		method, body = http.MethodPut, valueOf(o.Key, o.Value, sizeOf(o.Key, o.Value))
+		method = http.MethodPut
+		body = valueOf(o.Key, o.Value, sizeOf(o.Key, o.Value))
 	case o.Kind == Remove:
 		method = http.MethodDelete
 	case o.Kind == Add:
@@ -235,7 +237,7 @@ func (o Operation) Do(now func() time.Duration, ask func(method, body string) An
 	return o
 }
 
-// Len returns how many operations there are.
+// Len returns the number of operations.
 func (h *History) Len() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -265,22 +267,23 @@ func (h *History) Keys() map[string]string {
 	return keys
 }
 
-// GoOn replaces the operations with one completed put per key in has. All other writes are thereby
-// declared not to have happened, and must not take effect later.
-func (h *History) GoOn(has map[string]Found) {
+// ResetTo replaces the operations with one completed put per key in stored. All other writes are
+// thereby declared not to have happened, and must not take effect later.
+func (h *History) ResetTo(stored map[string]Found) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.Operations = nil
-	for key, f := range has {
+	for key, f := range stored {
 		h.Operations = append(h.Operations, Operation{
-			Kind: Put, Key: key, Setting: "d", Value: f.Value, Version: f.Version, Start: h.Now(), End: h.Now(), Outcome: Done,
+			Kind: Put, Key: key, Setting: "d", Value: f.Value, Version: f.Version,
+			Start: h.Now(), End: h.Now(), Outcome: Done,
 		})
 	}
 }
 
-// Doubt marks the outcome of all operations at the given nodes that overlap p as unknown. Check still
-// verifies that the values they returned had been written.
-func (h *History) Doubt(nodes []int, p Period) {
+// MarkUnknown marks the outcome of all operations at the given nodes that overlap p as unknown.
+// Check still verifies that the values they returned had been written.
+func (h *History) MarkUnknown(nodes []int, p Period) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range h.Operations {
@@ -307,7 +310,7 @@ func (h *History) Save(w io.Writer) error {
 // minValue is the length of the shortest value: a number of 16 hexadecimal digits, and a newline.
 const minValue = 17
 
-// valueOf returns the value that a number stands for. Values differ throughout their length, so a
+// valueOf returns the value with the given number. Values differ throughout their length, so a
 // mixture of two is detected.
 func valueOf(key string, number uint64, size int) string {
 	value := fmt.Appendf(make([]byte, 0, size+minValue), "%016x\n", number)
@@ -336,8 +339,9 @@ func NumberOf(key, value string) (uint64, error) {
 	return number, nil
 }
 
-// sizeOf returns the size of the value with a number, which depends on the key: 64 KiB for "bulk",
-// any magnitude up to that as often as any other for "any", else mostly small.
+// sizeOf returns the size of the value with the given number. Keys that contain "bulk" have values
+// of 64 KiB. For keys that contain "any", each power of two up to 64 KiB is equally likely. Other
+// keys mostly have small values.
 func sizeOf(key string, number uint64) int {
 	random := rand.New(rand.NewPCG(number, 0))
 	switch {

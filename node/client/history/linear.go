@@ -40,8 +40,9 @@ var register = (&porcupine.NondeterministicModel{
 // perhaps is the Note of a write that may or may not have taken effect.
 const perhaps = "perhaps"
 
-// isLinearizable reports whether a key's operations have an order in which each takes effect between
-// its start and its end. A write with an unknown outcome may take effect at any later time, or never.
+// isLinearizable reports whether a key's operations have an order in which each takes effect
+// between its start and its end. A write with an unknown outcome may take effect at any later time,
+// or never.
 func isLinearizable(past []Operation, limit time.Duration) porcupine.CheckResult {
 	var all []porcupine.Operation
 	found := seenOf(past)
@@ -51,7 +52,7 @@ func isLinearizable(past []Operation, limit time.Duration) porcupine.CheckResult
 		case o.Outcome == Refused, o.Kind == Get && !o.Answered():
 			continue
 		case o.Outcome == Unknown && o.Kind == Put && !found[o.Value]:
-			continue // no client saw whether it ever happened
+			continue // no client saw it, so it need not have happened
 		case o.Outcome == Unknown:
 			end = math.MaxInt64
 		}
@@ -63,8 +64,8 @@ func isLinearizable(past []Operation, limit time.Duration) porcupine.CheckResult
 	return porcupine.CheckOperationsTimeout(register, all, limit)
 }
 
-// seenOf returns the values that a client saw: reads found them, or a write replaced them that
-// happened itself, since it was acknowledged or its own value was seen.
+// seenOf returns the values that are known to have been stored. A read returned them, or a
+// conditional write replaced them that was itself acknowledged or seen.
 func seenOf(past []Operation) map[uint64]bool {
 	found := map[uint64]bool{}
 	for _, o := range past {
@@ -72,7 +73,7 @@ func seenOf(past []Operation) map[uint64]bool {
 			found[o.Value] = true
 		}
 	}
-	for _, o := range slices.Backward(past) { // what a write replaces was put before it began
+	for _, o := range slices.Backward(past) { // a replaced value was written earlier
 		if o.Conditional && (o.Outcome == Done || o.Outcome == Unknown && found[o.Value]) {
 			found[o.Expected] = true
 		}
@@ -80,14 +81,14 @@ func seenOf(past []Operation) map[uint64]bool {
 	return found
 }
 
-// asTwo splits each write that was seen under two versions into two concurrent writes of different
-// values. Before release 1.2.0, a superseded write got a new version, so it could be read, be
-// overwritten, and reappear. Deletes do not show their versions, so each may count twice.
-func asTwo(past []Operation) []Operation {
+// splitByVersion splits each write that was seen under two versions into two concurrent writes of
+// different values. Before release 1.2.0, a superseded write got a new version, so it could be
+// read, be overwritten, and reappear. Deletes do not show their versions, so each may count twice.
+func splitByVersion(past []Operation) []Operation {
 	if Settings[past[0].Setting].Redis {
-		return asPerhapsTwo(past)
+		return duplicateWrites(past)
 	}
-	number := map[version.Version]uint64{} // of a value at one of its versions
+	number := map[version.Version]uint64{} // a unique number for each version
 	versions := map[uint64][]version.Version{}
 	at := func(value uint64, v version.Version) {
 		if !v.IsZero() && number[v] == 0 {
@@ -99,7 +100,7 @@ func asTwo(past []Operation) []Operation {
 		if o.Outcome == Done && o.Kind != Remove {
 			at(o.Value, o.Version)
 		}
-		at(o.Expected, o.After) // the answer that said so may be in doubt
+		at(o.Expected, o.After) // the response that reported this version may be marked unknown
 	}
 	var split []Operation
 	for _, o := range past {
@@ -116,8 +117,8 @@ func asTwo(past []Operation) []Operation {
 		for _, v := range versions[o.Value] {
 			o.Value = number[v]
 			split = append(split, o)
-			// Another version of a conditional one was written again by a client that found this
-			// one, at some time.
+			// Further versions of a conditional write come from a client that found the write and
+			// repeated it at an unknown time.
 			o.Expected = o.Value
 			o.Outcome = Unknown
 		}
@@ -125,8 +126,9 @@ func asTwo(past []Operation) []Operation {
 	return split
 }
 
-// asPerhapsTwo is asTwo for operations without versions, where each write may count twice.
-func asPerhapsTwo(past []Operation) []Operation {
+// duplicateWrites is splitByVersion for operations without versions, where each write may count
+// twice.
+func duplicateWrites(past []Operation) []Operation {
 	var split []Operation
 	for _, o := range past {
 		split = append(split, o)
@@ -139,16 +141,16 @@ func asPerhapsTwo(past []Operation) []Operation {
 }
 
 const (
-	// exampleLimit is how long the search for a small counter-example goes on, tryLimit how long
-	// each step of it.
+	// exampleLimit limits the search for a small counterexample, and tryLimit each of its steps.
 	exampleLimit = 5 * time.Second
 	tryLimit     = 200 * time.Millisecond
 )
 
-// counterExample returns a small part of a key's operations that shows that they are not
-// linearizable. It leaves out values with all that found them, so that none is found which was not
-// put, and reads of nothing: many of them first, then one by one; and all deletes if nothing is
-// left that needs them.
+// counterExample returns a small subset of a key's operations that is not linearizable either.
+//
+// It removes operations by bisection. A put is only removed together with the reads of its value,
+// so that no read returns a value that was never written. Deletes are included if the rest needs
+// them.
 func counterExample(past []Operation) string {
 	parts := map[string][]Operation{}
 	var deletes []Operation
@@ -174,7 +176,7 @@ func counterExample(past []Operation) string {
 	for size := len(kept) / 2; size > 0; size /= 2 {
 		for at := 0; at < len(kept) && time.Since(began) < exampleLimit; {
 			less := slices.Concat(kept[:at], kept[min(at+size, len(kept)):])
-			if isLinearizable(withoutReads(append(all(less), deletes...)), tryLimit) == porcupine.Illegal {
+			if isLinearizable(dropOrphanConditions(append(all(less), deletes...)), tryLimit) == porcupine.Illegal {
 				kept = less
 			} else {
 				at += size
@@ -188,7 +190,9 @@ func counterExample(past []Operation) string {
 		first = min(first, o.Start)
 		last = max(last, o.End)
 	}
-	if isLinearizable(withoutReads(slices.Clone(example)), tryLimit) != porcupine.Illegal || slices.ContainsFunc(example, func(o Operation) bool { return o.Value == 0 }) {
+	needsDeletes := isLinearizable(dropOrphanConditions(slices.Clone(example)), tryLimit) != porcupine.Illegal ||
+		slices.ContainsFunc(example, func(o Operation) bool { return o.Value == 0 })
+	if needsDeletes {
 		for _, o := range deletes {
 			if o.mayHaveWritten() && o.End > first && o.Start < last { // no others can matter to a reader
 				example = append(example, o)
@@ -203,9 +207,9 @@ func counterExample(past []Operation) string {
 	return text.String()
 }
 
-// withoutReads returns a part of a key's operations without the conditions that depend on what
-// was left out.
-func withoutReads(part []Operation) []Operation {
+// dropOrphanConditions makes those puts in part unconditional whose expected value is not written
+// in part.
+func dropOrphanConditions(part []Operation) []Operation {
 	there := map[uint64]bool{}
 	for _, o := range part {
 		there[o.Value] = there[o.Value] || o.Kind == Put
@@ -218,18 +222,18 @@ func withoutReads(part []Operation) []Operation {
 
 // Order is the result of checking keys for linearizability.
 type Order struct {
-	// Wrong has a counterexample for each key that is not linearizable even if plain writes may take
-	// effect twice.
-	Wrong []string
+	// Wrong has a counterexample for each key that is not linearizable even if plain writes may
+	// take effect twice.
+	Wrong []Violation
 	// Twice has one for each other key that is not linearizable. Releases before 1.2.0 allow these.
-	Twice []string
+	Twice []Violation
 	// Undecided is the number of keys whose check timed out.
 	Undecided int
 }
 
 // Violations returns the counterexamples that break the cluster's guarantees. legacy is true if a
 // member runs a release before 1.2.0.
-func (o Order) Violations(legacy bool) []string {
+func (o Order) Violations(legacy bool) []Violation {
 	if legacy {
 		return o.Wrong
 	}
@@ -257,16 +261,17 @@ func OrderOf(operations []Operation, letter string, limit time.Duration) (found 
 		}
 		switch {
 		case twice == porcupine.Illegal:
-			found.Wrong = append(found.Wrong, setting.explain(past, "is not linearizable"))
+			found.Wrong = append(found.Wrong, setting.explain(past, NotLinearizable, "is not linearizable"))
 		case strict == porcupine.Illegal:
-			found.Twice = append(found.Twice, setting.explain(past, "is not linearizable; a write may have taken effect twice"))
+			const verdict = "is not linearizable; a write may have taken effect twice"
+			found.Twice = append(found.Twice, setting.explain(past, AppliedTwice, verdict))
 		}
 	}
 	return found
 }
 
-// search looks for a linearization of one key's operations. With twice, plain writes may take effect
-// twice.
+// search looks for a linearization of one key's operations. With twice, plain writes may take
+// effect twice.
 func (s Setting) search(past []Operation, twice bool, limit time.Duration) porcupine.CheckResult {
 	switch {
 	case s.Mixed:
@@ -276,16 +281,16 @@ func (s Setting) search(past []Operation, twice bool, limit time.Duration) porcu
 		}
 		return porcupine.CheckOperationsTimeout(mixedModel, all, limit)
 	case twice:
-		return isLinearizable(asTwo(past), limit)
+		return isLinearizable(splitByVersion(past), limit)
 	}
 	return isLinearizable(past, limit)
 }
 
-// explain returns a message with a counterexample for a key that is not linearizable.
-func (s Setting) explain(past []Operation, verdict string) string {
+// explain returns a violation with a counterexample for a key that is not linearizable.
+func (s Setting) explain(past []Operation, anomaly Anomaly, verdict string) Violation {
 	example := counterExample
 	if s.Mixed {
 		example = mixedCounterExample
 	}
-	return fmt.Sprintf("%s (%v) %s:\n%s", past[0].Key, s, verdict, example(past))
+	return Violationf(anomaly, "%s (%v) %s:\n%s", past[0].Key, s, verdict, example(past))
 }

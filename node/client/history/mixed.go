@@ -12,11 +12,13 @@ import (
 )
 
 const (
-	// valueSpacing is the distance between the numbers that are written to mixed keys. It exceeds the
-	// number of increments in a history, so every number identifies the write that it derives from.
+	// valueSpacing is the distance between the numbers that are written to mixed keys. It exceeds
+	// the number of increments in a history, so every number identifies the write that it derives
+	// from.
 	valueSpacing = 1_000_000
-	// maxThinkTime is the longest pause that a client sometimes makes before a request on a mixed key.
-	// Without it, all clients of a paused node are blocked before other nodes have written anything.
+	// maxThinkTime is the longest pause that a client sometimes makes before a request on a mixed
+	// key. Without it, all clients of a paused node are blocked before other nodes have written
+	// anything.
 	maxThinkTime = 30 * time.Millisecond
 	// headStart is roughly how long a node takes to send the first messages of an update.
 	headStart = 10 * time.Millisecond
@@ -28,8 +30,8 @@ const (
 type mixedRequest struct {
 	// weight is the relative frequency.
 	weight int
-	// redis is true if the request needs the Redis protocol, and update if its effect depends on the
-	// current value.
+	// redis is true if the request needs the Redis protocol, and update if its effect depends on
+	// the current value.
 	redis, update bool
 	// send performs and records the request. o has its client, node, key and setting.
 	send func(c *Clients, o Operation) Operation
@@ -68,7 +70,8 @@ func (c *Clients) doMixed(o Operation, random *rand.Rand) Operation {
 		if r.redis && e.Redis == nil || r.update && e.Legacy {
 			continue
 		}
-		if total += r.weight; random.IntN(total) < r.weight {
+		total += r.weight
+		if random.IntN(total) < r.weight {
 			chosen = r
 		}
 	}
@@ -106,7 +109,8 @@ func overHTTP(k kind, query string) func(*Clients, Operation) Operation {
 }
 
 // addAfterRemotePut starts an increment, writes the key through another node while that is in
-// progress, and then sends a second increment. The second must see the write, although the first may not.
+// progress, and then sends a second increment. The second must see the write, although the first
+// may not.
 func (c *Clients) addAfterRemotePut(o Operation) Operation {
 	var first sync.WaitGroup
 	defer first.Wait()
@@ -158,20 +162,20 @@ func afterRejectedSet(k kind, ifAbsent bool) func(*Clients, Operation) Operation
 		o.Via = "a pipeline after a rejected SET"
 		o.Conditional = ifAbsent
 		return c.record(o, func(_, value string) Answer {
-			var strange error
+			var invalid error
 			a := o.answerOfReply(c.Nodes[o.Node].withConn(func(conn *redis.Conn) ([]byte, error) {
 				pipeline := redis.AppendCommand(nil, "SET", o.Key, "0", "EX", "0")
 				if _, err := conn.Write(redis.AppendCommand(pipeline, o.command(value)...)); err != nil {
 					return nil, err
 				}
 				if _, err := conn.ReadReply(); err == nil {
-					strange = errAccepted
+					invalid = errAccepted
 				} else if !isRefusal(err) {
 					return nil, err
 				}
 				return conn.ReadReply()
 			}))
-			a.strange = errors.Join(a.strange, strange)
+			a.invalid = errors.Join(a.invalid, invalid)
 			return a
 		})
 	}
@@ -192,8 +196,8 @@ func (c *Clients) watchAcrossWrites(o Operation) Operation {
 	})
 }
 
-// transact is watchAndExec with further requests before the MULTI, unless between is nil. between returns
-// a read of the key, whose value the condition then refers to.
+// transact is watchAndExec with further requests before the MULTI, unless between is nil. between
+// returns a read of the key, whose value the condition then refers to.
 func (c *Clients) transact(o Operation, between func() Operation) Operation {
 	e := c.Nodes[o.Node]
 	watching := make(chan *redis.Conn, 1) // gets the connection, or nil, when the GET has finished
@@ -287,7 +291,7 @@ func (o Operation) answerOfReply(reply []byte, err error) Answer {
 		return answerOfError(err)
 	case o.Kind == Put && o.Conditional && reply != nil:
 		a.Status = http.StatusPreconditionFailed
-		a.existing, a.strange = NumberOf(o.Key, a.Body)
+		a.existing, a.invalid = NumberOf(o.Key, a.Body)
 	case o.Kind == Put:
 		a.Status = http.StatusCreated
 	case reply == nil:

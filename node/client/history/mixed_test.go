@@ -82,8 +82,8 @@ func TestMixedHistories(t *testing.T) {
 	}
 }
 
-// simulate returns the history of a correct register with overlapping operations, of which some have
-// an unknown outcome and may not have happened.
+// simulate returns the history of a correct register with overlapping operations, of which some
+// have an unknown outcome and may not have happened.
 func simulate(random *rand.Rand, length int) (past []Operation) {
 	var value uint64
 	for i := range length {

@@ -14,8 +14,8 @@ import (
 // mixedState is the state of a mixed key during the search for a linearization.
 //
 // An increment or deletion with an unknown outcome may take effect at any later time, or never.
-// Trying every position for each would make the search exponential. They are interchangeable, so the
-// state counts them instead, and spends them when an observation cannot be explained otherwise.
+// Trying every position for each would make the search exponential. They are interchangeable, so
+// the state counts them instead, and spends them when an observation cannot be explained otherwise.
 type mixedState struct {
 	value         uint64 // 0 if the key is absent
 	adds, deletes uint64 // with an unknown outcome, started and not yet spent
@@ -110,7 +110,8 @@ func mixedOperations(past []Operation, twice bool) []porcupine.Operation {
 			}
 		case o.Outcome != Unknown:
 		case o.Kind != Put:
-			end, lastEnd = o.Start, o.Start // see mixedState
+			end = o.Start // see mixedState
+			lastEnd = o.Start
 		case !isSeen:
 			continue // it need not have happened
 		default:
@@ -126,8 +127,8 @@ func mixedOperations(past []Operation, twice bool) []porcupine.Operation {
 	return all
 }
 
-// firstSightings returns, for each written value that is known to have taken effect, a time by which
-// it had.
+// firstSightings returns, for each written value that is known to have taken effect, a time by
+// which it had.
 func firstSightings(past []Operation) map[uint64]time.Duration {
 	first := map[uint64]time.Duration{}
 	see := func(value uint64, by time.Duration) {
@@ -143,7 +144,8 @@ func firstSightings(past []Operation) map[uint64]time.Duration {
 			see(value, o.End)
 		}
 	}
-	// A conditional write that was seen has seen the value that it replaced, which was written earlier.
+	// A conditional write that was seen has seen the value that it replaced, which was written
+	// earlier.
 	slices.SortFunc(doubtful, func(a, b Operation) int { return cmp.Compare(b.Start, a.Start) })
 	for _, o := range doubtful {
 		if by, ok := first[o.Value]; ok {
@@ -156,8 +158,8 @@ func firstSightings(past []Operation) map[uint64]time.Duration {
 // exampleContext is how many operations before a violation are shown.
 const exampleContext = 6
 
-// mixedCounterExample returns the end of the longest valid order of a mixed key's operations, and the
-// operations of which one would have to come next.
+// mixedCounterExample returns the end of the longest valid order of a mixed key's operations, and
+// the operations of which one would have to come next.
 func mixedCounterExample(past []Operation) string {
 	all := mixedOperations(past, false)
 	_, info := porcupine.CheckOperationsVerbose(mixedModel, all, exampleLimit)

@@ -14,8 +14,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// answerLimit exceeds the time that a running node takes for any response.
-const answerLimit = 10 * time.Second
+// requestTimeout exceeds the time that a running node takes for any response.
+const requestTimeout = 10 * time.Second
 
 // errGateway reports a response that came from a proxy instead of a node.
 var errGateway = errors.New("the response came from a gateway")
@@ -25,10 +25,11 @@ type Endpoint struct {
 	URL   string
 	HTTP  *http.Client
 	Token string // is sent with each request, unless it is empty
-	// Redis holds the connections for Redis commands. If it is nil, mixed keys are used over HTTP only.
+	// Redis holds the connections for Redis commands. If it is nil, mixed keys are used over HTTP
+	// only.
 	Redis *Pool
-	// Legacy is true for a node of release 1.1.0. It gets no updates of mixed keys, because it is known
-	// to apply some of them to a stale value.
+	// Legacy is true for a node of release 1.1.0. It gets no updates of mixed keys, because it is
+	// known to apply some of them to a stale value.
 	Legacy bool
 }
 
@@ -38,16 +39,16 @@ type Answer struct {
 	Version  version.Version
 	Body     string
 	Err      error
-	strange  error  // why no correct node gives this response
+	invalid  error  // why the response is invalid
 	existing uint64 // see Operation.Existing
 	// unsent is true if the node did not get the request, and unversioned if the response is not
 	// expected to have a version.
 	unsent, unversioned bool
 }
 
-// Ask sends one request and returns its answer. It is safe for concurrent use.
+// Ask sends one HTTP request and returns the response. It is safe for concurrent use.
 func (e Endpoint) Ask(method, path, body string, header http.Header) (a Answer) {
-	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, e.URL+path, strings.NewReader(body))
 	if err != nil {
@@ -68,7 +69,7 @@ func (e Endpoint) Ask(method, path, body string, header http.Header) (a Answer) 
 		a.Err = errGateway
 	}
 	if tag := response.Header.Get("ETag"); tag != "" {
-		a.Version, a.strange = version.Parse(strings.Trim(tag, `"`))
+		a.Version, a.invalid = version.Parse(strings.Trim(tag, `"`))
 	}
 	return a
 }
@@ -79,23 +80,27 @@ func (a Answer) fillIn(o *Operation) {
 	o.Version = a.Version
 	o.Existing = a.existing
 	o.Outcome = Unknown
-	strange := a.strange
+	invalid := a.invalid
 	reads := o.Kind == Get || o.Kind == Take
 	switch {
 	case a.unsent:
 		o.Outcome = Refused
 	case a.Err != nil && (reads || o.Kind == Add || a.Status/100 != 2):
-		o.Version, o.Why = version.Version{}, a.Err.Error() // the response is missing or incomplete
+		o.Version = version.Version{} // the response is missing or incomplete
+		o.Why = a.Err.Error()
 	case reads && a.Status == http.StatusOK:
 		number, err := NumberOf(o.Key, a.Body)
-		o.Outcome, o.Value, strange = Done, number, errors.Join(strange, err)
+		o.Outcome = Done
+		o.Value = number
+		invalid = errors.Join(invalid, err)
 	case reads && a.Status == http.StatusNotFound:
-		o.Outcome, o.Version = Absent, version.Version{} // a tombstone's version identifies no value
+		o.Outcome = Absent
+		o.Version = version.Version{} // a tombstone's version identifies no value
 	case o.Kind == Add && a.Status == http.StatusOK:
 		number, err := NumberOf(o.Key, a.Body)
 		o.Outcome = Done
 		o.Value = number
-		strange = err
+		invalid = err
 	case o.Kind == Put && a.Status == http.StatusCreated, o.Kind == Remove && a.Status == http.StatusNoContent:
 		o.Outcome = Done
 	case a.Status/100 == 4, a.Status == http.StatusNotImplemented:
@@ -105,19 +110,19 @@ func (a Answer) fillIn(o *Operation) {
 			Type, Detail string
 			Written      any
 		}
-		strange = errors.Join(strange, json.Unmarshal([]byte(a.Body), &problem))
+		invalid = errors.Join(invalid, json.Unmarshal([]byte(a.Body), &problem))
 		o.Why = problem.Detail
 		o.Overloaded = strings.HasSuffix(problem.Type, ":overloaded")
 		if problem.Written == false {
 			o.Outcome = Refused
 		}
 	default:
-		strange = errors.Join(strange, fmt.Errorf("unexpected response %d %.200q", a.Status, a.Body))
+		invalid = errors.Join(invalid, fmt.Errorf("unexpected response %d %.200q", a.Status, a.Body))
 	}
 	if o.Outcome == Done && o.Version.IsZero() && !a.unversioned {
-		strange = errors.Join(strange, errors.New("the response has no ETag"))
+		invalid = errors.Join(invalid, errors.New("the response has no ETag"))
 	}
-	if strange != nil {
-		o.Note = strange.Error()
+	if invalid != nil {
+		o.Note = invalid.Error()
 	}
 }

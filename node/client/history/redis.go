@@ -16,7 +16,8 @@ import (
 	"github.com/protocol7/snakes/node/client/redis"
 )
 
-// sessionSeconds is the TTL of sessions. It is a hundred years, so that no wrong clock expires them.
+// sessionSeconds is the TTL of sessions. It is a hundred years, so that no wrong clock expires
+// them.
 const sessionSeconds = "3155760000"
 
 // ErrNotSent means that there was no connection, so that the command had no effect.
@@ -45,12 +46,12 @@ func (p *Pool) put(c *redis.Conn) {
 	p.idle = append(p.idle, c)
 }
 
-// Close closes the idle connections. Others may be opened after it.
+// Close closes the idle connections. The pool stays usable.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.idle {
-		_ = c.Close() // nothing is under way
+		_ = c.Close() // no command is in progress
 	}
 	p.idle = nil
 }
@@ -58,8 +59,8 @@ func (p *Pool) Close() {
 // Do sends a Redis command once and returns its reply, which is nil if there is no value. It dials
 // like e.HTTP does. The error is a redis.Refusal if the node rejected the command, and wraps
 // ErrNotSent if the node did not get it. Do requires e.Redis, and is safe for concurrent use.
-func (e Endpoint) Do(words ...string) ([]byte, error) {
-	return e.withConn(func(c *redis.Conn) ([]byte, error) { return c.Do(words...) })
+func (e Endpoint) Do(args ...string) ([]byte, error) {
+	return e.withConn(func(c *redis.Conn) ([]byte, error) { return c.Do(args...) })
 }
 
 // withConn is Do for any exchange that leaves the connection in its initial state.
@@ -75,7 +76,8 @@ func (e Endpoint) withConn(exchange func(*redis.Conn) ([]byte, error)) ([]byte, 
 		return nil, err
 	}
 	if refusal, ok := errors.AsType[redis.Refusal](err); ok && refusal.IsForNow() {
-		// A node that is not ready closes the connection, which would make the next outcome unknown.
+		// A node that is not ready closes the connection, which would make the next outcome
+		// unknown.
 		_ = c.Close()
 		return nil, err
 	}
@@ -93,7 +95,7 @@ func (e Endpoint) takeConn() (*redis.Conn, error) {
 			return nil, errors.Join(ErrNotSent, err)
 		}
 	}
-	_ = c.SetDeadline(time.Now().Add(answerLimit)) // on a closed connection the command fails too
+	_ = c.SetDeadline(time.Now().Add(requestTimeout)) // on a closed connection the command fails too
 	return c, nil
 }
 
@@ -104,7 +106,7 @@ func isRefusal(err error) bool {
 
 // dialRedis opens a connection and authenticates.
 func (e Endpoint) dialRedis() (*redis.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	server, err := url.Parse(e.URL)
 	if err != nil {
@@ -135,7 +137,7 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 	}
 	c := redis.NewConn(conn)
 	if e.Token != "" {
-		_ = c.SetDeadline(time.Now().Add(answerLimit))
+		_ = c.SetDeadline(time.Now().Add(requestTimeout))
 		if _, err := c.Do("AUTH", e.Token); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
@@ -146,21 +148,21 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 // askRedis sends the command that is equivalent to an HTTP request with the given method. If renews
 // is true, a read also renews the session's TTL.
 func (e Endpoint) askRedis(method, key, body string, renews bool) Answer {
-	words := []string{"GET", key}
+	args := []string{"GET", key}
 	done := http.StatusOK
 	switch {
 	case method == http.MethodPut:
-		words = []string{"SET", key, body, "EX", sessionSeconds}
+		args = []string{"SET", key, body, "EX", sessionSeconds}
 		done = http.StatusCreated
 	case method == http.MethodDelete:
-		words = []string{"DEL", key}
+		args = []string{"DEL", key}
 		done = http.StatusNoContent
 	case method == http.MethodPost:
-		words = []string{"INCR", key}
+		args = []string{"INCR", key}
 	case renews:
-		words = []string{"GETEX", key, "EX", sessionSeconds}
+		args = []string{"GETEX", key, "EX", sessionSeconds}
 	}
-	reply, err := e.Do(words...)
+	reply, err := e.Do(args...)
 	switch {
 	case err != nil:
 		return answerOfError(err)
@@ -195,9 +197,10 @@ func answerOf(refusal redis.Refusal) Answer {
 		problem.Written = false
 	case code == "ERR":
 	default:
-		a.strange = refusal
+		a.invalid = refusal
 	}
 	body, err := json.Marshal(problem)
-	a.Body, a.strange = string(body), errors.Join(a.strange, err)
+	a.Body = string(body)
+	a.invalid = errors.Join(a.invalid, err)
 	return a
 }

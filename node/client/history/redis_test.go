@@ -33,7 +33,7 @@ func TestACountIsNeitherMissingNorTwice(t *testing.T) {
 		"one that had not begun":            {[]Operation{add(2, 0, 1), unknown(2, 3)}, "twice"},
 		"a refused one that counted":        {[]Operation{op(Add, 0, 0, 0, 1, Refused), add(2, 2, 3)}, "twice"},
 	} {
-		got := strings.Join(Check(in("n", c.past...), Circumstances{}), "\n")
+		got := Summary(Check(in("n", c.past...), Circumstances{}))
 		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%s: found %q, want %q", name, got, c.want)
 		}
@@ -98,7 +98,7 @@ func TestWhatARedisReplySaysOfACommand(t *testing.T) {
 		kind    kind
 		reply   string
 		outcome outcome
-		strange bool
+		invalid bool
 	}{
 		{Add, ":7\r\n", Done, false},
 		{Add, "+OK\r\n", Done, true},
@@ -116,7 +116,7 @@ func TestWhatARedisReplySaysOfACommand(t *testing.T) {
 		o := New().Do(Operation{Kind: c.kind, Key: "count", Setting: "n"}, func(method, body string) Answer {
 			return e.askRedis(method, "count", body, false)
 		})
-		if o.Outcome != c.outcome || (o.Note != "") != c.strange {
+		if o.Outcome != c.outcome || (o.Note != "") != c.invalid {
 			t.Errorf("%s, answered %q: got %+v, want %s", c.kind, c.reply, o, c.outcome)
 		}
 	}
