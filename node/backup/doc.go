@@ -8,7 +8,7 @@
 // A file consists of one line of text followed by frames. Numbers are big-endian, and sizes in
 // parentheses are in bytes:
 //
-//	file      "snakes-backup 2\n" (1 in files that preview 1 can read), then frames
+//	file      "snakes-backup 2\n" (or 1, for the format 1 preview), then frames
 //	frame     kind (1), body length (4), body, checksum (4)
 //	kinds     h: Header, JSON
 //	          s: the seen set of the backup

@@ -15,9 +15,9 @@ import (
 const ContentType = "application/vnd.snakes.backup"
 
 const (
-	magicPrefix = "snakes-backup " // begins all files
+	magicPrefix = "snakes-backup " // the start of every backup
 	magic       = magicPrefix + "2\n"
-	magic1      = magicPrefix + "1\n" // of files that preview 1 (commit e7419cd) could read
+	magic1      = magicPrefix + "1\n" // the header of the format 1 preview
 
 	headSize     = 1 + 4 // kind and length of a frame
 	checksumSize = 4
@@ -27,9 +27,9 @@ const (
 	MaxValue = replication.MaxValue
 	// MaxContentType is the maximum length of a content type in bytes.
 	MaxContentType = replication.MaxContentType
-	// maxBody is the size of the largest body of a frame.
+	// maxBody is the maximum size of a frame's body.
 	maxBody = MaxValue + replication.LoserRoom + 1 + replication.MaxKeyBytes + version.Size + 1 + 8 + 2 + MaxContentType
-	// maxText is the size of the largest header and trailer.
+	// maxText is the maximum size of the JSON in a header or trailer.
 	maxText = 64 << 10
 
 	flagDeleted = 1 << 0
@@ -66,8 +66,8 @@ type Header struct {
 	// Time is the start time of the backup, by that node's clock. The backup contains every write
 	// that was acknowledged before this time.
 	Time time.Time `json:"time"`
-	// Format is the format of a backup that was read. It is 2, or 0 if preview 1 (commit e7419cd)
-	// can read the backup. Writers ignore it.
+	// Format is the format of a backup that was read. It is 2, or 0 for a backup from the format 1
+	// preview. Writers ignore it.
 	Format int `json:"-"`
 }
 
@@ -87,8 +87,7 @@ type Trailer struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// frameChecksum returns the checksum of a frame with this head and body. previous is the checksum
-// before it.
+// frameChecksum returns the checksum of a frame, chained to the checksum of the previous frame.
 func frameChecksum(previous uint32, head, body []byte) uint32 {
 	var seed [checksumSize]byte
 	binary.BigEndian.PutUint32(seed[:], previous)
@@ -98,12 +97,12 @@ func frameChecksum(previous uint32, head, body []byte) uint32 {
 
 // tally checks and counts the records of a file.
 type tally struct {
-	last   string // the last key
+	last   string // the key of the previous record
 	total  Trailer
 	digest uint64
 }
 
-// add counts r. The error is why r cannot be the next record.
+// add validates r as the next record, and counts it.
 func (t *tally) add(r replication.Record) error {
 	if err := r.ValidForAll(); err != nil {
 		return err
@@ -134,7 +133,8 @@ func (t *tally) newTrailer(hash []byte) Trailer {
 
 // appendRecord appends r to b, without its value.
 func appendRecord(b []byte, r replication.Record) []byte {
-	b = append(append(b, byte(len(r.Key))), r.Key...)
+	b = append(b, byte(len(r.Key)))
+	b = append(b, r.Key...)
 	b, _ = r.Version.AppendBinary(b) // the error is always nil
 	var flags byte
 	if r.Deleted {
@@ -168,7 +168,8 @@ func parseRecord(b []byte) (replication.Record, error) {
 	r.Version = v
 	b = b[version.Size:]
 	flags := b[0]
-	if b = b[1:]; flags&^(flagDeleted|flagExpires) != 0 {
+	b = b[1:]
+	if flags&^(flagDeleted|flagExpires) != 0 {
 		return replication.Record{}, fmt.Errorf("key %.80q: unknown flags %#x", r.Key, flags)
 	}
 	r.Deleted = flags&flagDeleted != 0
@@ -176,12 +177,15 @@ func parseRecord(b []byte) (replication.Record, error) {
 		if len(b) < 8+2 {
 			return replication.Record{}, short
 		}
-		if r.Ends, b = int64(binary.BigEndian.Uint64(b)), b[8:]; r.Ends == 0 {
+		r.Ends = int64(binary.BigEndian.Uint64(b))
+		b = b[8:]
+		if r.Ends == 0 {
 			return replication.Record{}, fmt.Errorf("key %.80q: expiry flag without an expiry time", r.Key)
 		}
 	}
 	size := int(binary.BigEndian.Uint16(b))
-	if b = b[2:]; size > len(b) {
+	b = b[2:]
+	if size > len(b) {
 		return replication.Record{}, short
 	}
 	r.ContentType = string(b[:size])

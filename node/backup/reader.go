@@ -34,7 +34,7 @@ type Reader struct {
 	seen      *seen.Set
 	collected *seen.Set
 	trailer   Trailer
-	err       error // the first one, which all later calls return
+	err       error // sticky: all later calls return it
 }
 
 // NewReader reads the header of the backup in r and returns a Reader for the rest. It may read
@@ -107,7 +107,8 @@ func (b *Reader) readRecord() (replication.Record, error) {
 	case err != nil:
 		return replication.Record{}, err
 	case k == kindCollected:
-		if b.collected, err = b.parseSet(body); err == nil {
+		b.collected, err = b.parseSet(body)
+		if err == nil {
 			err = b.readEnd()
 		}
 		return replication.Record{}, err
@@ -124,7 +125,7 @@ func (b *Reader) readRecord() (replication.Record, error) {
 	return r, nil
 }
 
-// readEnd reads the trailer, which must be the end of the file. It returns io.EOF if all is well.
+// readEnd reads and checks the trailer, which must be the last frame. It returns io.EOF on success.
 func (b *Reader) readEnd() error {
 	offset := b.offset
 	hash := b.sha.Sum(nil)
@@ -161,7 +162,8 @@ func (b *Reader) readMagic() error {
 		return nil
 	case err != nil && !errors.Is(err, ErrDamaged):
 		return err
-	case strings.HasPrefix(string(line[:n]), magicPrefix) && line[len(magicPrefix)] >= '3' && line[len(magicPrefix)] <= '9':
+	case strings.HasPrefix(string(line[:n]), magicPrefix) && line[len(magicPrefix)] >= '3' &&
+		line[len(magicPrefix)] <= '9':
 		return fmt.Errorf("%w: %q; use a later release of snakes to read it", ErrFormat, bytes.TrimSpace(line[:n]))
 	}
 	return damaged(0, "the file does not start with a backup header")
@@ -232,8 +234,8 @@ func (b *Reader) readFrame() (kind, []byte, error) {
 	return kind(head[0]), body, nil
 }
 
-// readBody reads a body. It allocates at most twice the memory of what was really read, as length
-// may be wrong.
+// readBody reads the body of a frame. Because length may be corrupt, it grows the buffer as data
+// arrives, to at most twice the bytes read.
 func (b *Reader) readBody(length int) ([]byte, error) {
 	body := make([]byte, 0, min(length, initialBody))
 	for len(body) < length {

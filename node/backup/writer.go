@@ -19,9 +19,9 @@ type Writer struct {
 	w        io.Writer
 	sha      hash.Hash
 	checksum uint32 // of the last frame
-	buffer   []byte // for the bodies of frames, reused
+	buffer   []byte // reused for the body of each frame
 	tally    tally
-	err      error // the first one, which all later calls return
+	err      error // sticky: all later calls return it
 }
 
 // NewWriter writes the header to w and returns a Writer for the records. seen is the set of writes
