@@ -38,8 +38,8 @@ func ParseSize(text string) (int64, error) {
 	return 0, errors.New("must be a positive size such as 1048576, 512KiB, 1MiB or 10MB")
 }
 
-// FormatSize is the inverse of [ParseSize]. It uses the first unit of which bytes is a multiple, and
-// none for zero.
+// FormatSize is the inverse of [ParseSize]. It uses the first unit of which bytes is a multiple,
+// and none for zero.
 func FormatSize(bytes int64) string {
 	for _, unit := range units {
 		if bytes != 0 && bytes%unit.bytes == 0 {

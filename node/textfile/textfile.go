@@ -7,7 +7,7 @@ import (
 	"unicode/utf16"
 )
 
-// Lines yields the lines of text that are not empty, trimmed, with their numbers from 1 on.
+// Lines yields the non-empty lines of text, trimmed, with their 1-based line numbers.
 func Lines(text []byte) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		number := 0
@@ -23,20 +23,21 @@ func Lines(text []byte) iter.Seq2[int, []byte] {
 // Normalize returns text in UTF-8, without byte-order marks, and with trimmed lines that end with
 // "\n". The lines keep their numbers.
 func Normalize(text []byte) []byte {
-	// Joined files have some inside, too.
+	// Concatenated files also have byte-order marks in the middle.
 	text = bytes.ReplaceAll(decodeUTF16(text), []byte("\uFEFF"), nil)
-	text = bytes.TrimRight(text, "\x1a") // the end of files that copy has joined
+	text = bytes.TrimRight(text, "\x1a") // the DOS copy command appends Ctrl-Z
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	var clean []byte
 	for line := range bytes.Lines(text) {
-		clean = append(append(clean, bytes.TrimSpace(line)...), '\n')
+		clean = append(clean, bytes.TrimSpace(line)...)
+		clean = append(clean, '\n')
 	}
 	return clean
 }
 
-// Unquote returns text without the pair of quotes around it, if there is one. Files of variables
-// have quotes, and some programs that read them keep these.
+// Unquote removes a matching pair of quotes around text, if there is one. Values in env files are
+// often quoted, and some tools pass the quotes on.
 func Unquote(text string) string {
 	if n := len(text); n > 1 && (text[0] == '"' || text[0] == '\'') && text[n-1] == text[0] {
 		return text[1 : n-1]
@@ -44,7 +45,7 @@ func Unquote(text string) string {
 	return text
 }
 
-// decodeUTF16 returns text in UTF-8. A part of it, or all, may be in UTF-16.
+// decodeUTF16 converts text to UTF-8. All of text, or a suffix of it, may be UTF-16.
 func decodeUTF16(text []byte) []byte {
 	narrow, wide, order := splitUTF16(text)
 	if order == nil {
@@ -54,15 +55,15 @@ func decodeUTF16(text []byte) []byte {
 	for ; len(wide) > 1; wide = wide[2:] {
 		units = append(units, order.Uint16(wide))
 	}
-	if len(wide) > 0 { // half a letter
+	if len(wide) > 0 { // an incomplete code unit
 		units = append(units, 0xFFFD)
 	}
 	return append(bytes.Clone(narrow), string(utf16.Decode(units))...)
 }
 
-// splitUTF16 splits text into a part with one byte for each character, and the rest in UTF-16. The
-// rest begins with a byte-order mark, or all its characters have a zero byte on the same side.
-// PowerShell's >> adds such a rest to any file. order is nil if there is none.
+// splitUTF16 splits text into a UTF-8 prefix and a UTF-16 suffix, such as PowerShell's >> appends
+// to any file. The suffix either starts with a byte-order mark, or has a zero byte on the same side
+// of every code unit. order is nil if there is no such suffix.
 func splitUTF16(text []byte) (narrow, wide []byte, order binary.ByteOrder) {
 	littleMark := []byte{0xFF, 0xFE}
 	zero := bytes.IndexByte(text, 0)
@@ -77,8 +78,8 @@ func splitUTF16(text []byte) (narrow, wide []byte, order binary.ByteOrder) {
 	return text, nil, nil
 }
 
-// isPadded reports whether every other byte is zero: zeros begins with the first such byte, letters
-// with the first byte of a character.
+// isPadded reports whether the bytes at even offsets are all non-zero in letters and all zero in
+// zeros. The arguments are views of the same text, one byte apart.
 func isPadded(letters, zeros []byte) bool {
 	for i := 0; i < max(len(letters), len(zeros)); i += 2 {
 		if i >= len(letters) || i >= len(zeros) || letters[i] == 0 || zeros[i] != 0 {
@@ -88,8 +89,8 @@ func isPadded(letters, zeros []byte) bool {
 	return true
 }
 
-// ToUTF8 returns text in UTF-8, without byte-order marks at the beginning of lines, and without the
-// character 0x1A at the end. All else stays as it is, so it can be used for JSON.
+// ToUTF8 converts text to UTF-8, and removes byte-order marks at the start of lines and Ctrl-Z at
+// the end. Unlike [Normalize], it changes nothing else, so it is safe for JSON.
 func ToUTF8(text []byte) []byte {
 	text = bytes.TrimPrefix(bytes.TrimRight(decodeUTF16(text), "\x1a"), []byte("\uFEFF"))
 	return bytes.ReplaceAll(text, []byte("\n\uFEFF"), []byte("\n"))
