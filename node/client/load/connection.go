@@ -14,29 +14,29 @@ import (
 )
 
 const (
-	// bufferSize lets an answer of 256 KiB be read in a few calls.
+	// bufferSize is large enough to read a 256 KiB response in a few calls.
 	bufferSize = 32 << 10
-	// manyBytes of values under way are more than the kernel should have to keep: it would keep
-	// each value whole while its server reads nothing, and slow down all connections when it has
-	// no memory for that any more (tcp_mem in tcp(7)).
-	manyBytes = 256 << 20
-	// failurePause keeps servers that refuse at once from being stormed.
+	// maxBufferedBytes is the total size of in-flight values above which socket send buffers are
+	// limited. The kernel would otherwise buffer every value while a server stalls, and throttle
+	// all connections once it runs out of TCP memory (tcp_mem in tcp(7)).
+	maxBufferedBytes = 256 << 20
+	// failurePause avoids flooding servers that reject requests immediately.
 	failurePause = 10 * time.Millisecond
-	// lastAnswer is how long answers are waited for after the end of the load: a node of snakes
-	// gives its own within 5 s.
-	lastAnswer = 6 * time.Second
+	// drainTimeout is how long a stopped load waits for outstanding responses. A snakes node
+	// responds within 5 s.
+	drainTimeout = 6 * time.Second
 )
 
-// connection sends one request after the other. It is of one goroutine.
+// connection sends requests sequentially. It is not safe for concurrent use.
 type connection struct {
 	load   *Load
 	rand   *rand.Rand
 	next   func() uint64 // the number of the next key
 	server int           // index of the server to connect to
 
-	// Of the current connection; conn is nil if there is none.
+	// The state of the current connection. conn is nil while disconnected.
 	conn     net.Conn
-	release  func() bool // undoes that the end of the load limits the wait for an answer
+	release  func() bool // unregisters the callback that applies drainTimeout
 	reader   *bufio.Reader
 	requests [Mix]request // by operation
 }
@@ -48,8 +48,8 @@ func newConnection(l *Load, index int) *connection {
 	return c
 }
 
-// sendRequests works until there is nothing more to do. It reads the answer to its last request
-// even if ctx ends first: a write without a waiting client may be done after the next request.
+// sendRequests sends requests until the load is complete or ctx is done. It reads the last response
+// even after ctx is done, because an abandoned write could be applied after the caller's next one.
 func (c *connection) sendRequests(ctx context.Context) {
 	defer c.closeConnection()
 	for {
@@ -61,7 +61,7 @@ func (c *connection) sendRequests(ctx context.Context) {
 		for again := true; again; {
 			err := c.doRequest(ctx, number)
 			if ctx.Err() != nil {
-				return // an answer after the end counts for nothing
+				return // responses after the stop are not counted
 			}
 			c.load.recordResult(time.Since(due), err)
 			if err != nil && sleep.For(ctx, failurePause) != nil {
@@ -72,7 +72,7 @@ func (c *connection) sendRequests(ctx context.Context) {
 	}
 }
 
-// doRequest sends one request for the key with this number and reads its answer.
+// doRequest sends one request for the key with this number and reads the response.
 func (c *connection) doRequest(ctx context.Context, number uint64) error {
 	op := c.load.cfg.Op
 	if op == Mix {
@@ -90,24 +90,24 @@ func (c *connection) doRequest(ctx context.Context, number uint64) error {
 	putDigits(q.digits, number)
 	err := c.conn.SetDeadline(time.Now().Add(c.load.cfg.Timeout))
 	if ctx.Err() != nil {
-		return ctx.Err() // this deadline may have replaced that of the end
+		return ctx.Err() // SetDeadline may have overwritten the drain deadline
 	}
 	last := true
 	if err == nil {
-		last, err = c.exchangeMessages(q)
+		last, err = c.roundTrip(q)
 	}
 	_, answered := err.(*statusError)
 	switch {
 	case err != nil && !answered:
-		c.changeServer()
+		c.failOver()
 	case last:
 		c.closeConnection()
 	}
 	return err
 }
 
-// exchangeMessages sends q and reads its answer; see readAnswer.
-func (c *connection) exchangeMessages(q request) (last bool, err error) {
+// roundTrip sends q and reads the response; see readResponse.
+func (c *connection) roundTrip(q request) (last bool, err error) {
 	if _, err := c.conn.Write(q.bytes); err != nil {
 		return true, err
 	}
@@ -116,7 +116,7 @@ func (c *connection) exchangeMessages(q request) (last bool, err error) {
 		if err != nil {
 			return true, err
 		}
-		if h.status >= 200 { // it does not want the body, and cannot know whether it comes
+		if h.status >= 200 { // a final response instead of 100 Continue leaves the connection unusable
 			_, err := readRest(c.reader, h)
 			return true, err
 		}
@@ -124,23 +124,24 @@ func (c *connection) exchangeMessages(q request) (last bool, err error) {
 			return true, err
 		}
 	}
-	return readAnswer(c.reader)
+	return readResponse(c.reader)
 }
 
-// openConnection opens a connection to the current server, or makes the next one current.
+// openConnection connects to the current server. If that fails, it advances to the next server.
 func (c *connection) openConnection(ctx context.Context) error {
 	server := c.load.servers[c.server]
 	conn, err := c.load.cfg.Dial(ctx, server)
 	if err != nil {
-		c.changeServer()
+		c.failOver()
 		return err
 	}
-	if tcp, ok := conn.(*net.TCPConn); ok && c.load.cfg.Connections*len(c.load.cfg.Value) > manyBytes {
-		_ = tcp.SetWriteBuffer(bufferSize) // it is a wish
+	if tcp, ok := conn.(*net.TCPConn); ok && c.load.cfg.Connections*len(c.load.cfg.Value) > maxBufferedBytes {
+		_ = tcp.SetWriteBuffer(bufferSize) // best effort
 	}
 	c.conn = conn
 	c.release = context.AfterFunc(ctx, func() {
-		_ = conn.SetDeadline(time.Now().Add(min(lastAnswer, c.load.cfg.Timeout))) // it fails only on one that is closed
+		// SetDeadline fails only if the connection is closed.
+		_ = conn.SetDeadline(time.Now().Add(min(drainTimeout, c.load.cfg.Timeout)))
 	})
 	c.reader.Reset(conn)
 	for op := range Mix {
@@ -153,7 +154,7 @@ func (c *connection) openConnection(ctx context.Context) error {
 func dialServer(ctx context.Context, server *url.URL, timeout time.Duration, trusted *x509.CertPool) (net.Conn, error) {
 	address := server.Host
 	if server.Port() == "" {
-		address = net.JoinHostPort(server.Hostname(), server.Scheme) // the names of the default ports
+		address = net.JoinHostPort(server.Hostname(), server.Scheme) // the scheme is also a service name
 	}
 	dialer := &net.Dialer{Timeout: timeout}
 	if server.Scheme == "https" {
@@ -162,8 +163,8 @@ func dialServer(ctx context.Context, server *url.URL, timeout time.Duration, tru
 	return dialer.DialContext(ctx, "tcp", address)
 }
 
-// changeServer goes to the next server.
-func (c *connection) changeServer() {
+// failOver closes the connection and advances to the next server.
+func (c *connection) failOver() {
 	c.closeConnection()
 	c.server = (c.server + 1) % len(c.load.servers)
 }
@@ -173,6 +174,6 @@ func (c *connection) closeConnection() {
 		return
 	}
 	c.release()
-	_ = c.conn.Close() // nothing is under way that will be answered
+	_ = c.conn.Close() // no response is outstanding
 	c.conn = nil
 }

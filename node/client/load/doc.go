@@ -42,7 +42,8 @@
 //
 //	l, err := load.Start(ctx, load.Config{
 //		Servers: []string{"http://127.0.0.1:9000"}, Format: load.Snakes("quorum", "quorum"),
-//		Op: load.Put, Prefix: "bench", Keys: load.Uniform(10000), Value: load.Value(256), Connections: 64,
+//		Op: load.Put, Prefix: "bench", Keys: load.Uniform(10000), Value: load.Value(256),
+//		Connections: 64,
 //	})
 //	...
 //	time.Sleep(time.Second) // warm up

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Op is what a load does with its keys.
+// Op is the operation that a load performs on its keys.
 type Op int
 
 // The operations. Mix is 95 % Get and 5 % Put.
@@ -24,24 +24,24 @@ func (o Op) String() string {
 	return [...]string{"PUT", "GET", "DELETE", "MIX"}[o]
 }
 
-// largeBody is how long a body is that is worth asking first whether the server takes it.
+// largeBody is the smallest body that is sent with "Expect: 100-continue".
 const largeBody = 64 << 10
 
-// Message is one HTTP request. ContentType is for those with a Body.
+// Message is one HTTP request. ContentType applies only if there is a Body.
 type Message struct {
 	Method, Target, ContentType string
 	Body                        []byte
-	// Ask sends "Expect: 100-continue" and the Body only if the server then wants it, as each one
-	// of HTTP/1.1 has to say (RFC 9110 section 10.1.1).
-	Ask bool
+	// ExpectContinue sends "Expect: 100-continue", and holds Body back until the server asks for
+	// it. Every HTTP/1.1 server must support this (RFC 9110, section 10.1.1).
+	ExpectContinue bool
 }
 
-// Format is an API of key and value: it returns the request of an operation, which is not Mix.
-// The key stands in Target as it is; value is for Put.
+// Format adapts a load to a key-value API. It returns the request for op, which is never Mix. The
+// key must appear verbatim in Target. value applies only to Put.
 type Format func(op Op, key string, value []byte) Message
 
-// Snakes is the API of snakes. read and write are levels, such as "1" or "quorum"; empty means
-// the default one.
+// Snakes returns the Format of the snakes API. read and write are consistency levels, such as "1"
+// or "quorum". An empty level selects the default.
 func Snakes(read, write string) Format {
 	level := func(name, text string) string {
 		if text == "" {
@@ -58,23 +58,22 @@ func Snakes(read, write string) Format {
 		default:
 			return Message{
 				Method: http.MethodPut, Target: "/" + key + level("w", write),
-				ContentType: "application/octet-stream", Body: value, Ask: len(value) >= largeBody,
+				ContentType: "application/octet-stream", Body: value, ExpectContinue: len(value) >= largeBody,
 			}
 		}
 	}
 }
 
-// request is a request as it is sent. digits are the part of it where the number of the key
-// stands, body is what to send only when asked for.
+// request is a serialized request. digits is the slice of bytes that holds the key's number. body
+// is set if the body is held back until "100 Continue".
 type request struct {
 	bytes, digits, body []byte
 }
 
-// newRequest lays out what message asks of server. message is for the key with number 0 under
-// prefix.
+// newRequest serializes message for server. message must be the request for key number 0.
 func newRequest(server *url.URL, message Message, prefix, token string) request {
 	var b bytes.Buffer
-	if !message.Ask {
+	if !message.ExpectContinue {
 		b.Grow(512 + len(message.Body))
 	}
 	b.WriteString(message.Method + " " + server.Path)
@@ -87,15 +86,16 @@ func newRequest(server *url.URL, message Message, prefix, token string) request 
 		b.WriteString("Content-Type: " + message.ContentType + "\r\n" +
 			"Content-Length: " + strconv.Itoa(len(message.Body)) + "\r\n")
 	}
-	if message.Ask {
+	if message.ExpectContinue {
 		b.WriteString("Expect: 100-continue\r\n")
 	}
 	b.WriteString("\r\n")
 	q := request{body: message.Body}
-	if !message.Ask {
+	if !message.ExpectContinue {
 		b.Write(message.Body)
 		q.body = nil
 	}
-	q.bytes, q.digits = b.Bytes(), b.Bytes()[at:at+keyDigits]
+	q.bytes = b.Bytes()
+	q.digits = q.bytes[at : at+keyDigits]
 	return q
 }

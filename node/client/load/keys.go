@@ -8,20 +8,20 @@ import (
 const (
 	// keyDigits is the width of the number in a key.
 	keyDigits = 9
-	// MaxKeys is how many keys a prefix can have: the numbers of keys are below it.
+	// MaxKeys is the number of keys under one prefix. Key numbers start at 0.
 	MaxKeys = 1_000_000_000
 )
 
-// zipfExponent is just above 1, where the most popular of 100,000 keys gets about a twelfth of
-// all requests. Common benchmarks use 0.99, which math/rand's method cannot do.
+// zipfExponent gives the hottest of 100,000 keys about a twelfth of all requests. Common benchmarks
+// use 0.99, but math/rand requires an exponent above 1.
 const zipfExponent = 1.01
 
-// Keys chooses keys. Each connection calls it once with a source of its own, and then the
-// function that it returns for the number of each next key, which is below MaxKeys.
+// Keys is a key distribution. Each connection calls it once with its own random source, and then
+// calls the returned function for the number of each key, which must be below MaxKeys.
 type Keys func(*rand.Rand) func() uint64
 
-// Sequence is first, first + 1 and so on, each once, whichever connection asks. Loads that share
-// one go on where the last one has ended.
+// Sequence yields first, first+1 and so on, each exactly once across all connections. Loads that
+// share a Sequence continue where the previous load stopped.
 func Sequence(first uint64) Keys {
 	var next atomic.Uint64
 	next.Store(first)
@@ -29,35 +29,35 @@ func Sequence(first uint64) Keys {
 	return func(*rand.Rand) func() uint64 { return number }
 }
 
-// Uniform is any of the first n keys, all equally often. n is at least 1.
+// Uniform selects among the first n keys with equal probability. n must be at least 1.
 func Uniform(n uint64) Keys {
 	return func(r *rand.Rand) func() uint64 {
 		return func() uint64 { return r.Uint64N(n) }
 	}
 }
 
-// Zipf is any of the first n keys, a few of them very often and most seldom. n is at least 1.
+// Zipf selects among the first n keys so that a few are very hot. n must be at least 1.
 func Zipf(n uint64) Keys {
 	return func(r *rand.Rand) func() uint64 { return rand.NewZipf(r, zipfExponent, 1, n-1).Uint64 }
 }
 
-// KeyName returns the key with this number, as a load asks for it.
+// KeyName returns the key with the given prefix and number.
 func KeyName(prefix string, number uint64) string {
 	digits := make([]byte, keyDigits)
 	putDigits(digits, number)
 	return prefix + string(digits)
 }
 
-// putDigits writes the last digits of number, as many as there is room for.
-func putDigits(room []byte, number uint64) {
-	for i := len(room) - 1; i >= 0; i-- {
-		room[i] = '0' + byte(number%10)
+// putDigits fills digits with the zero-padded, least significant digits of number.
+func putDigits(digits []byte, number uint64) {
+	for i := len(digits) - 1; i >= 0; i-- {
+		digits[i] = '0' + byte(number%10)
 		number /= 10
 	}
 }
 
-// Value returns n letters and digits, the same ones at every call. They compress badly and mean
-// nothing in a form or a URL.
+// Value returns n pseudo-random letters and digits, which are the same on every call. They compress
+// poorly and need no escaping in a form or a URL.
 func Value(n int) []byte {
 	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	r := rand.New(rand.NewPCG(1, 2))

@@ -16,77 +16,75 @@ import (
 	"github.com/protocol7/snakes/node/internal/sleep"
 )
 
-// DefaultTimeout is that of Config.
+// DefaultTimeout is the default of Config.Timeout.
 const DefaultTimeout = 10 * time.Second
 
-// MaxConnections keeps a slip of the finger from taking all ports of a machine.
+// MaxConnections keeps a typo from exhausting the machine's ephemeral ports.
 const MaxConnections = 10_000
 
-// Config says what a load does. It is passed by value; Value must not be changed while the load
-// runs.
+// Config describes a load. Value must not be modified while the load runs.
 type Config struct {
-	// Servers are base URLs, http or https, at least one. "host:port" means "http://host:port".
-	// Connections are spread over them in turn.
+	// Servers lists at least one http or https base URL. "host:port" means "http://host:port".
+	// Connections are assigned to the servers round-robin.
 	Servers []string
-	// Format is their API; nil means Snakes("", "").
+	// Format is the servers' API. Nil means Snakes("", "").
 	Format Format
-	// Op is what to do with the keys. Get and Mix expect that all of them have values: none is a
-	// failure.
+	// Op is the operation to perform. For Get and Mix, a missing key counts as a failure.
 	Op Op
-	// Prefix is what all keys begin with; a number of nine digits follows. ASCII letters and
-	// digits, and -._~:@ and slashes where servers take them.
+	// Prefix starts every key, and is followed by nine digits. It may contain ASCII letters, digits
+	// and, if the servers accept them, the characters -._~:@/.
 	Prefix string
-	// Keys chooses them; nil means Sequence(0).
+	// Keys is the key distribution. Nil means Sequence(0).
 	Keys Keys
-	// Value is what Put stores.
+	// Value is the value that Put stores.
 	Value []byte
-	// Dial connects to a server; nil means by TCP, and TLS for https. Each request is one Write,
-	// but for what Message.Ask holds back.
+	// Dial connects to a server. Nil means TCP, with TLS for https. Each request is sent with a
+	// single Write, except for a body that Message.ExpectContinue holds back.
 	Dial func(ctx context.Context, server *url.URL) (net.Conn, error)
-	// RootCAs are the certificates to trust of https servers; nil means those that the system
-	// trusts.
+	// RootCAs are the certificate authorities trusted for https servers. Nil means the system
+	// roots.
 	RootCAs *x509.CertPool
-	// Token is shown with each request; empty means none.
+	// Token, if not empty, is sent with each request as a bearer token.
 	Token string
-	// Connections is how many requests are under way at a time at most, 1 to MaxConnections.
+	// Connections is the maximum number of concurrent requests, from 1 to MaxConnections.
 	Connections int
-	// Rate is how many requests are due in a second, all connections together; 0 means that each
-	// connection sends the next one when it has an answer. A rate that the servers do not reach
-	// shows in the latencies.
+	// Rate is the total number of requests to schedule per second. If the servers cannot keep up,
+	// the backlog shows as latency. Zero means that each connection sends its next request as soon
+	// as it has a response.
 	Rate float64
-	// Requests ends the load after so many requests, failed ones included; 0 means that only Stop
-	// or ctx ends it.
+	// Requests is the number of requests, including failed ones, after which the load finishes.
+	// Zero means that it runs until Stop is called or its context is done.
 	Requests uint64
-	// Retry asks for a key again until it succeeds; only then it counts for Requests. Each
-	// failure is counted.
+	// Retry repeats each request until it succeeds. Retries do not count toward Requests, but every
+	// failure is recorded.
 	Retry bool
-	// Reason returns what to count answers under that are none of success, by their status and
-	// the beginning of their body, and never an empty text; nil means the status. It is called by
-	// several goroutines at a time.
+	// Reason classifies an error response by its status and the start of its body, for
+	// Result.Failed. It must be safe for concurrent use and must not return "". Nil means that the
+	// status is used.
 	Reason func(status int, body []byte) string
-	// Timeout is how long to wait for a connection, and for an answer; 0 means DefaultTimeout.
+	// Timeout applies to connecting and to each request. Zero means DefaultTimeout.
 	Timeout time.Duration
 }
 
-// Load is requests under way. It is safe for concurrent use.
+// Load is a running load. It is safe for concurrent use.
 type Load struct {
 	cfg     Config
 	servers []*url.URL
 	started time.Time
 	stop    context.CancelFunc
 
-	ended       chan struct{} // closed when all connections have ended
+	ended       chan struct{} // closed when all connections have finished
 	begun, done atomic.Uint64
 
-	mu     sync.Mutex // guards the window; never held while blocking
+	mu     sync.Mutex // guards window and cut
 	window Result
-	cut    time.Time // when it began
+	cut    time.Time // the start of the window
 }
 
-// Start checks cfg and starts its connections, which end with ctx, with Stop, or after
-// Config.Requests, and in any case after the answers to the requests under way, or 6 s, or
-// Config.Timeout if that is less. Call Wait or Stop in any case: they release what the load
-// holds. Servers that cannot be reached are failures of requests, no error of Start.
+// Start validates cfg and starts the load, which runs until ctx is done, Stop is called, or
+// Config.Requests is reached. It then waits for outstanding responses, for at most 6 s or
+// Config.Timeout. The caller must call Wait or Stop to release its resources. Unreachable servers
+// cause failed requests, not an error from Start.
 func Start(ctx context.Context, cfg Config) (*Load, error) {
 	if cfg.Format == nil {
 		cfg.Format = Snakes("", "")
@@ -101,7 +99,7 @@ func Start(ctx context.Context, cfg Config) (*Load, error) {
 		}
 	}
 	if cfg.Value == nil {
-		cfg.Value = []byte{} // a body, of no bytes
+		cfg.Value = []byte{} // nil would mean no body
 	}
 	l := &Load{cfg: cfg, ended: make(chan struct{})}
 	if err := l.checkConfig(); err != nil {
@@ -124,7 +122,7 @@ func Start(ctx context.Context, cfg Config) (*Load, error) {
 func (l *Load) checkConfig() error {
 	var errs []error
 	if len(l.cfg.Servers) == 0 {
-		errs = append(errs, errors.New("there is no server"))
+		errs = append(errs, errors.New("no server is configured"))
 	}
 	for _, text := range l.cfg.Servers {
 		if !strings.Contains(text, "://") {
@@ -132,36 +130,38 @@ func (l *Load) checkConfig() error {
 		}
 		server, err := url.Parse(text)
 		if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.Host == "" {
-			errs = append(errs, fmt.Errorf("server %q is no URL like http://127.0.0.1:9000", text))
+			errs = append(errs, fmt.Errorf("server %q is not a URL such as http://127.0.0.1:9000", text))
 			continue
 		}
 		server.Path = strings.TrimRight(server.EscapedPath(), "/")
 		l.servers = append(l.servers, server)
 	}
 	if l.cfg.Connections < 1 || l.cfg.Connections > MaxConnections {
-		errs = append(errs, fmt.Errorf("%d connections are not 1 to %d", l.cfg.Connections, MaxConnections))
+		errs = append(errs, fmt.Errorf("%d connections: must be from 1 to %d", l.cfg.Connections, MaxConnections))
 	}
 	if l.cfg.Rate < 0 {
-		errs = append(errs, fmt.Errorf("a rate of %v is below zero", l.cfg.Rate))
+		errs = append(errs, fmt.Errorf("the rate %v must not be negative", l.cfg.Rate))
 	}
 	if l.cfg.Timeout < 0 {
-		errs = append(errs, fmt.Errorf("a timeout of %v is below zero", l.cfg.Timeout))
+		errs = append(errs, fmt.Errorf("the timeout %v must not be negative", l.cfg.Timeout))
 	}
 	if strings.ContainsFunc(l.cfg.Prefix, func(c rune) bool {
-		return (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && !strings.ContainsRune("-._~:@/", c)
+		isAlphanumeric := '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+		return !isAlphanumeric && !strings.ContainsRune("-._~:@/", c)
 	}) {
-		errs = append(errs, fmt.Errorf("the prefix %q has other characters than ASCII letters, digits, -._~:@ and slashes", l.cfg.Prefix))
+		errs = append(errs,
+			fmt.Errorf("the prefix %q may contain only ASCII letters, digits and -._~:@/", l.cfg.Prefix))
 	}
 	return errors.Join(errs...)
 }
 
-// Done returns how many requests have ended, failed ones included, in all windows.
+// Done returns the number of completed requests in all windows, including failed ones.
 func (l *Load) Done() uint64 { return l.done.Load() }
 
-// Ended is closed when the load has ended, by itself, with its context, or by Stop.
+// Ended returns a channel that is closed when the load has finished, for any reason.
 func (l *Load) Ended() <-chan struct{} { return l.ended }
 
-// Cut ends the window, returns it, and begins the next one.
+// Cut returns the current window and starts a new one.
 func (l *Load) Cut() Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -173,24 +173,24 @@ func (l *Load) Cut() Result {
 	return window
 }
 
-// Wait waits until the load has ended and returns its last window.
+// Wait waits until the load has finished and returns its last window.
 func (l *Load) Wait() Result {
 	<-l.ended
 	l.stop()
 	return l.Cut()
 }
 
-// Stop ends the load, waits for the answers to the requests under way as Start says, and returns
-// the last window, without them. Stopping twice is harmless.
+// Stop stops the load and waits for the outstanding responses; see [Start]. It returns the last
+// window, which excludes those responses. It is safe to call Stop twice.
 func (l *Load) Stop() Result {
-	window := l.Cut() // before, so that it has none of the time that stopping takes
+	window := l.Cut() // first, so that the window excludes the time spent draining
 	l.stop()
 	<-l.ended
 	return window
 }
 
-// awaitTurn waits until another request is due and returns when its latency begins to count, or
-// false if there is none.
+// awaitTurn waits until the next request is due, and returns the time from which its latency is
+// measured. It returns false if the load is finished.
 func (l *Load) awaitTurn(ctx context.Context) (time.Time, bool) {
 	turn := l.begun.Add(1) - 1
 	if l.cfg.Requests > 0 && turn >= l.cfg.Requests || ctx.Err() != nil {
@@ -201,7 +201,7 @@ func (l *Load) awaitTurn(ctx context.Context) (time.Time, bool) {
 	}
 	due := l.started.Add(time.Duration(float64(turn) / l.cfg.Rate * float64(time.Second)))
 	if wait := time.Until(due); wait > 0 {
-		// That the system wakes us late is no fault of the servers: the latency counts from then.
+		// A late wake-up is not the servers' fault, so measure from the actual time.
 		ok := sleep.For(ctx, wait) == nil
 		return time.Now(), ok
 	}

@@ -402,7 +402,7 @@ func BenchmarkGet(b *testing.B) {
 }
 
 func TestLargeValuesAreSentOnlyToServersThatWantThem(t *testing.T) {
-	var asked, refused, stored, unwanted atomic.Int64
+	var asked, failure, stored, unwanted atomic.Int64
 	value := Value(1 << 20)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if asked.Add(1)%3 > 0 {
@@ -417,7 +417,7 @@ func TestLargeValuesAreSentOnlyToServersThatWantThem(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		refused.Add(1)
+		failure.Add(1)
 		fmt.Fprint(conn, "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 4\r\n\r\nbusy")
 		n, _ := io.Copy(io.Discard, buffered) // until the load closes it
 		unwanted.Add(n)
@@ -425,8 +425,8 @@ func TestLargeValuesAreSentOnlyToServersThatWantThem(t *testing.T) {
 	t.Cleanup(s.Close)
 	result := start(t, Config{Servers: []string{s.URL}, Value: value, Connections: 2, Requests: 10, Retry: true}).Wait()
 	s.Close() // which waits for those that were refused
-	if result.Requests() != 10 || stored.Load() != 10 || refused.Load() == 0 || result.Failures() != uint64(refused.Load()) {
-		t.Errorf("got %d requests, %d whole values, %s; want 10 of each, and failures for %d refusals", result.Requests(), stored.Load(), result.Reasons(), refused.Load())
+	if result.Requests() != 10 || stored.Load() != 10 || failure.Load() == 0 || result.Failures() != uint64(failure.Load()) {
+		t.Errorf("got %d requests, %d whole values, %s; want 10 of each, and failures for %d refusals", result.Requests(), stored.Load(), result.Reasons(), failure.Load())
 	}
 	if unwanted.Load() != 0 {
 		t.Errorf("got %d bytes after the refusals, want none", unwanted.Load())

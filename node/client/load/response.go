@@ -10,32 +10,32 @@ import (
 	"strconv"
 )
 
-// maxExample is how much of a refusal is kept, to show one.
+// maxExample is how many bytes of an error response are kept for Result.Example.
 const maxExample = 200
 
-// errMalformed means that what came is no HTTP/1.1 answer.
-var errMalformed = errors.New("malformed answer")
+// errMalformed means that the server sent something other than an HTTP/1.1 response.
+var errMalformed = errors.New("malformed response")
 
-// statusError is an answer that is none of success.
+// statusError is a response with a status other than 2xx.
 type statusError struct {
 	status int
-	body   []byte // the beginning of it
+	body   []byte // truncated to maxExample
 }
 
 // Error implements error.
 func (e *statusError) Error() string { return fmt.Sprintf("%d: %s", e.status, bytes.TrimSpace(e.body)) }
 
-// head is what of an answer's beginning tells where it ends.
+// head holds the status and the headers that determine where a response ends.
 type head struct {
 	status  int
-	length  int64 // of the body; -1: not told
+	length  int64 // of the body; -1 if unknown
 	chunked bool
-	last    bool // the connection ends after it
+	last    bool // the connection closes after this response
 }
 
-// readAnswer reads one answer to its end. last reports that the connection has no more of them,
-// which an error other than a *statusError means, too.
-func readAnswer(r *bufio.Reader) (last bool, err error) {
+// readResponse consumes one response. last reports whether the connection must be closed, which is
+// always the case after an error other than a *statusError.
+func readResponse(r *bufio.Reader) (last bool, err error) {
 	h, err := readHead(r)
 	for err == nil && h.status < 200 { // such as 100 Continue
 		h, err = readHead(r)
@@ -46,17 +46,17 @@ func readAnswer(r *bufio.Reader) (last bool, err error) {
 	return readRest(r, h)
 }
 
-// readRest is readAnswer after the head.
+// readRest is the part of readResponse that follows the headers.
 func readRest(r *bufio.Reader, h head) (last bool, err error) {
-	var refused *statusError
+	var failure *statusError
 	if h.status > 299 {
-		refused = &statusError{status: h.status}
+		failure = &statusError{status: h.status}
 	}
-	if err := readBody(r, h, refused); err != nil {
+	if err := readBody(r, h, failure); err != nil {
 		return true, err
 	}
-	if refused != nil {
-		return h.last, refused
+	if failure != nil {
+		return h.last, failure
 	}
 	return h.last, nil
 }
@@ -71,7 +71,8 @@ func readHead(r *bufio.Reader) (head, error) {
 	if len(line) < 12 || !bytes.HasPrefix(line, []byte("HTTP/1.")) || line[8] != ' ' {
 		return h, errMalformed
 	}
-	if h.status, err = strconv.Atoi(string(line[9:12])); err != nil || h.status < 100 {
+	h.status, err = strconv.Atoi(string(line[9:12]))
+	if err != nil || h.status < 100 {
 		return h, errMalformed
 	}
 	h.last = line[7] == '0'
@@ -87,7 +88,8 @@ func readHead(r *bufio.Reader) (head, error) {
 		case !found:
 			return h, errMalformed
 		case bytes.EqualFold(name, []byte("Content-Length")):
-			if h.length, err = strconv.ParseInt(string(value), 10, 64); err != nil || h.length < 0 {
+			h.length, err = strconv.ParseInt(string(value), 10, 64)
+			if err != nil || h.length < 0 {
 				return h, errMalformed
 			}
 		case bytes.EqualFold(name, []byte("Transfer-Encoding")):
@@ -98,31 +100,32 @@ func readHead(r *bufio.Reader) (head, error) {
 	}
 }
 
-// hasBody tells whether an answer to anything but HEAD has a body, RFC 9112 section 6.3.
+// hasBody reports whether a response to a method other than HEAD has a body (RFC 9112, section
+// 6.3).
 func (h head) hasBody() bool { return h.status >= 200 && h.status != 204 && h.status != 304 }
 
-// readBody reads the body to its end, the beginning of it into refused unless that is nil.
-func readBody(r *bufio.Reader, h head, refused *statusError) error {
+// readBody consumes the body. If failure is not nil, the start of the body is stored in it.
+func readBody(r *bufio.Reader, h head, failure *statusError) error {
 	switch {
 	case !h.hasBody():
 		return nil
 	case h.chunked:
-		if err := readAll(httputil.NewChunkedReader(r), refused); err != nil {
+		if err := readAll(httputil.NewChunkedReader(r), failure); err != nil {
 			return err
 		}
-		for { // what follows the last chunk: trailers and an empty line
+		for { // skip the trailers and the final empty line
 			if line, err := readLine(r); err != nil || len(line) == 0 {
 				return err
 			}
 		}
 	case h.length < 0:
-		return readAll(r, refused)
+		return readAll(r, failure)
 	}
 	begin := 0
-	if refused != nil {
+	if failure != nil {
 		begin = int(min(h.length, maxExample))
-		refused.body = make([]byte, begin)
-		if _, err := io.ReadFull(r, refused.body); err != nil {
+		failure.body = make([]byte, begin)
+		if _, err := io.ReadFull(r, failure.body); err != nil {
 			return err
 		}
 	}
@@ -130,20 +133,20 @@ func readBody(r *bufio.Reader, h head, refused *statusError) error {
 	return err
 }
 
-// readAll reads body until it ends by itself.
-func readAll(body io.Reader, refused *statusError) error {
-	if refused != nil {
+// readAll is readBody for a body that is read until EOF.
+func readAll(body io.Reader, failure *statusError) error {
+	if failure != nil {
 		begin, err := io.ReadAll(io.LimitReader(body, maxExample))
 		if err != nil {
 			return err
 		}
-		refused.body = begin
+		failure.body = begin
 	}
 	_, err := io.Copy(io.Discard, body)
 	return err
 }
 
-// readLine returns the next line without its end. It is valid until the next read.
+// readLine returns the next line without its line ending. It is valid until the next read.
 func readLine(r *bufio.Reader) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {

@@ -35,10 +35,10 @@ func TestAnswersEndWhereTheySayThatTheyEnd(t *testing.T) {
 		{"HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n", 503, false},
 	} {
 		r := bufio.NewReaderSize(strings.NewReader(test.answer+next), bufferSize)
-		last, err := readAnswer(r)
+		last, err := readResponse(r)
 		status := 0
-		if refused, ok := errors.AsType[*statusError](err); ok {
-			status, err = refused.status, nil
+		if failure, ok := errors.AsType[*statusError](err); ok {
+			status, err = failure.status, nil
 		}
 		if err != nil || status != test.status || last != test.last {
 			t.Errorf("%.80q: got status %d, last %t, %v; want %d, %t", test.answer, status, last, err, test.status, test.last)
@@ -51,7 +51,7 @@ func TestAnswersEndWhereTheySayThatTheyEnd(t *testing.T) {
 
 func TestAnswerWithoutLengthEndsWithTheConnection(t *testing.T) {
 	r := bufio.NewReader(strings.NewReader("HTTP/1.1 200 OK\r\n\r\nhello"))
-	if last, err := readAnswer(r); err != nil || !last {
+	if last, err := readResponse(r); err != nil || !last {
 		t.Errorf("got last %t, %v; want true", last, err)
 	}
 }
@@ -64,8 +64,8 @@ func TestWhatIsNoAnswerIsAnError(t *testing.T) {
 		"HTTP/1.1 404 No\r\nContent-Length: 9\r\n\r\nhello", "HTTP/1.1 -01 No\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nLong: " + strings.Repeat("x", 2*bufferSize) + "\r\n\r\n",
 	} {
-		last, err := readAnswer(bufio.NewReader(strings.NewReader(text)))
-		if _, refused := errors.AsType[*statusError](err); err == nil || refused || !last {
+		last, err := readResponse(bufio.NewReader(strings.NewReader(text)))
+		if _, failure := errors.AsType[*statusError](err); err == nil || failure || !last {
 			t.Errorf("%.60q: got last %t, %v; want an error and the end", text, last, err)
 		}
 	}
@@ -76,15 +76,15 @@ func FuzzAnswer(f *testing.F) {
 	f.Add("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello")
 	f.Add("HTTP/1.1 404 No\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		_, err := readAnswer(bufio.NewReader(strings.NewReader(text)))
-		refused, isRefused := errors.AsType[*statusError](err)
+		_, err := readResponse(bufio.NewReader(strings.NewReader(text)))
+		failure, isRefused := errors.AsType[*statusError](err)
 		response, otherErr := http.ReadResponse(bufio.NewReader(strings.NewReader(text)), nil)
 		if otherErr != nil || response.StatusCode < 200 {
 			return
 		}
 		defer response.Body.Close()
-		if isRefused && refused.status != response.StatusCode {
-			t.Errorf("%q: got status %d, net/http %d", text, refused.status, response.StatusCode)
+		if isRefused && failure.status != response.StatusCode {
+			t.Errorf("%q: got status %d, net/http %d", text, failure.status, response.StatusCode)
 		}
 	})
 }

@@ -19,17 +19,16 @@ const (
 	maxLatency = 2 * time.Minute
 )
 
-// Result is what came of the requests of a window. The zero Result is of none.
+// Result holds the measurements of a window. The zero Result is an empty window.
 type Result struct {
-	// Elapsed is how long the window was.
+	// Elapsed is the length of the window.
 	Elapsed time.Duration
 	// Failed counts failures by reason: a status such as "503", "timeout" or "connection".
 	Failed map[string]uint64
-	// Example is one of the failures in words, empty if there is none. It may have what a server
-	// sent.
+	// Example is the message of one failure, or empty. It may contain untrusted text from a server.
 	Example string
 
-	latencies map[string]*hdrhistogram.Histogram // by reason, which is empty for those that succeeded
+	latencies map[string]*hdrhistogram.Histogram // by failure reason; "" for successes
 }
 
 // Requests returns how many requests succeeded.
@@ -49,7 +48,7 @@ func (r Result) Failures() uint64 {
 	return n
 }
 
-// Throughput returns how many requests succeeded in a second; 0 if the window has no length.
+// Throughput returns the number of successful requests per second, or 0 if no time has elapsed.
 func (r Result) Throughput() float64 {
 	if r.Elapsed <= 0 {
 		return 0
@@ -57,11 +56,11 @@ func (r Result) Throughput() float64 {
 	return float64(r.Requests()) / r.Elapsed.Seconds()
 }
 
-// Quantile returns the latency that the part q of the requests, 0 to 1, did not exceed, with an
-// error of up to 0.1 %. It is 0 if none succeeded.
+// Quantile returns the q-quantile, from 0 to 1, of the latency of successful requests. Its error is
+// at most 0.1%. It is 0 if no request succeeded.
 func (r Result) Quantile(q float64) time.Duration { return r.FailureQuantile("", q) }
 
-// FailureQuantile is Quantile for the requests that failed for the given reason, one of Failed.
+// FailureQuantile is Quantile for the requests that failed for reason, which is a key of Failed.
 func (r Result) FailureQuantile(reason string, q float64) time.Duration {
 	h := r.latencies[reason]
 	if h == nil {
@@ -73,8 +72,8 @@ func (r Result) FailureQuantile(reason string, q float64) time.Duration {
 // Max returns the longest latency.
 func (r Result) Max() time.Duration { return r.Quantile(1) }
 
-// Reasons returns the failures in words, the most frequent first: "12 x 503, 1 x timeout". It is
-// empty if there are none.
+// Reasons summarizes the failures, most frequent first, as in "12 x 503, 1 x timeout". It is empty
+// if there are none.
 func (r Result) Reasons() string {
 	reasons := slices.SortedFunc(maps.Keys(r.Failed), func(a, b string) int {
 		if r.Failed[a] != r.Failed[b] {
@@ -88,12 +87,12 @@ func (r Result) Reasons() string {
 	return strings.Join(reasons, ", ")
 }
 
-// Add adds another window to r, as if one had followed the other.
+// Add merges other into r, as if the windows were consecutive.
 func (r *Result) Add(other Result) {
 	r.Elapsed += other.Elapsed
 	r.Example = cmp.Or(r.Example, other.Example)
 	for reason, latencies := range other.latencies {
-		r.latenciesOf(reason).Merge(latencies) // both have one range: nothing is dropped
+		r.latenciesOf(reason).Merge(latencies) // the ranges match, so nothing is dropped
 		if reason != "" {
 			r.Failed[reason] += other.Failed[reason]
 		}
@@ -111,26 +110,25 @@ func (r *Result) latenciesOf(reason string) *hdrhistogram.Histogram {
 	return r.latencies[reason]
 }
 
-// recordLatency adds one request that took so long and ended with err, which reason puts into a
-// word.
+// recordLatency records one request. reason classifies err, and is empty if err is nil.
 func (r *Result) recordLatency(took time.Duration, err error, reason string) {
-	_ = r.latenciesOf(reason).RecordValue(int64(min(max(took, unit), maxLatency) / unit)) // it is in range
+	_ = r.latenciesOf(reason).RecordValue(int64(min(max(took, unit), maxLatency) / unit)) // clamped to the range
 	if err != nil {
 		r.Failed[reason]++
 		r.Example = cmp.Or(r.Example, err.Error())
 	}
 }
 
-// reasonOf returns what failures like err are counted under. of is Config.Reason.
-func reasonOf(err error, of func(status int, body []byte) string) string {
+// reasonOf classifies err for Result.Failed. classify is Config.Reason.
+func reasonOf(err error, classify func(status int, body []byte) string) string {
 	if err == nil {
 		return ""
 	}
-	if refused, ok := errors.AsType[*statusError](err); ok {
-		if of != nil {
-			return of(refused.status, refused.body)
+	if failure, ok := errors.AsType[*statusError](err); ok {
+		if classify != nil {
+			return classify(failure.status, failure.body)
 		}
-		return strconv.Itoa(refused.status)
+		return strconv.Itoa(failure.status)
 	}
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		return "timeout"

@@ -33,7 +33,7 @@ func TestASilentServerDoesNotKeepALoadFromEnding(t *testing.T) {
 	cancel()
 	select {
 	case <-l.Ended():
-	case <-time.After(3 * lastAnswer):
-		t.Errorf("the load has not ended %v after its context", 3*lastAnswer)
+	case <-time.After(3 * drainTimeout):
+		t.Errorf("the load has not ended %v after its context", 3*drainTimeout)
 	}
 }
