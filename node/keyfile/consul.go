@@ -20,7 +20,8 @@ const consulExample = `{"key":"a","flags":0,"value":"Yg=="}`
 func (p *pass) readConsul() error {
 	isEmpty := true
 	err := p.eachDocument(func(v jsonValue) error {
-		if isEmpty = false; !v.isArray() {
+		isEmpty = false
+		if !v.isArray() {
 			return errorAt(p.lineAt(v.offset), "expected a JSON array, not %s", describeJSON(v))
 		}
 		for _, item := range v.children() {
@@ -44,7 +45,8 @@ func (p *pass) readConsul() error {
 // their values may not be base64, so the user has to specify the format for them.
 func (p *pass) readConsulPair(v jsonValue) error {
 	line := p.lineAt(v.offset)
-	fields, err := p.readFields(v, consulExample, fieldKey, fieldValue, fieldKeepSlash, "flags", "createindex", "modifyindex", "lockindex")
+	fields, err := p.readFields(v, consulExample,
+		fieldKey, fieldValue, fieldKeepSlash, "flags", "createindex", "modifyindex", "lockindex")
 	if err != nil {
 		return err
 	}
@@ -55,18 +57,24 @@ func (p *pass) readConsulPair(v jsonValue) error {
 	case fields[fieldKey].isNull():
 		return errorAt(line, "the field key is missing; expected an object such as %s", consulExample)
 	case fields["flags"].isAbsent() && !p.isExplicit:
-		return errorAt(line, "expected the field flags, as in the first entry; pass --format consul if the values are base64, or --format json if they are text")
+		return errorAt(line, "expected the field flags, as in the first entry; "+
+			"pass --format consul if the values are base64, or --format json if they are text")
 	}
-	e := Entry{Key: fields[fieldKey].String(), Flagged: fields["flags"].isNonZero(), KeepSlash: fields[fieldKeepSlash].String() == "true"}
-	if e.Value, err = decodeBase64(line, fmt.Sprintf("the value of key %.80q", e.Key), fields[fieldValue].String()); err != nil {
+	e := Entry{
+		Key:       fields[fieldKey].String(),
+		Flagged:   fields["flags"].isNonZero(),
+		KeepSlash: fields[fieldKeepSlash].String() == "true",
+	}
+	e.Value, err = decodeBase64(line, fmt.Sprintf("the value of key %.80q", e.Key), fields[fieldValue].String())
+	if err != nil {
 		return err
 	}
 	e.Folder = len(e.Value) == 0 && strings.HasSuffix(e.Key, "/")
 	return p.emit(line, e)
 }
 
-// readConsulateItem reads an item of 'consulate kv backup': the key, the flags and the value as text
-// (consulate/cli.py, kv_backup). Consul has null for every empty value, not only for folders.
+// readConsulateItem reads an item of 'consulate kv backup': the key, the flags and the value as
+// text (consulate/cli.py, kv_backup). Consul has null for every empty value, not only for folders.
 func (p *pass) readConsulateItem(v jsonValue) error {
 	line := p.lineAt(v.offset)
 	var item []jsonValue
@@ -74,7 +82,8 @@ func (p *pass) readConsulateItem(v jsonValue) error {
 		item = append(item, part)
 	}
 	if len(item) != 3 || !item[0].isString() || !item[2].isString() && !item[2].isNull() {
-		return errorAt(line, `expected an object such as %s, or [key, flags, value] as from 'consulate kv backup'`, lineExample)
+		return errorAt(line, `expected an object such as %s, or [key, flags, value] as from 'consulate kv backup'`,
+			lineExample)
 	}
 	e := Entry{Key: item[0].String(), Flagged: item[1].isNonZero()}
 	if item[2].isNull() {

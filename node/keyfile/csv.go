@@ -27,7 +27,8 @@ func (s *rowScanner) nextRow() (row []cell, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if row = append(row, c); len(s.rest) == 0 || s.rest[0] != s.delimiter {
+		row = append(row, c)
+		if len(s.rest) == 0 || s.rest[0] != s.delimiter {
 			s.skipLine()
 			return row, nil
 		}
@@ -60,7 +61,8 @@ func (s *rowScanner) nextCell() (cell, error) {
 	}
 	text := string(s.rest[:end])
 	if strings.Contains(text, `"`) {
-		return cell{}, errorAt(s.line, `the cell %.80q contains a quote; expected quotes around the cell, and "" for each quote in it`, text)
+		return cell{}, errorAt(s.line,
+			`the cell %.80q contains a quote; expected quotes around the cell, and "" for each quote in it`, text)
 	}
 	s.rest = s.rest[end:]
 	return cell{text: text}, nil
@@ -74,13 +76,17 @@ func (s *rowScanner) quotedCell(rest []byte) (cell, error) {
 		if quote < 0 {
 			return cell{}, errorAt(s.line, "the quoted cell has no closing quote")
 		}
-		if end += quote; !bytes.HasPrefix(rest[end:], []byte(`""`)) {
+		end += quote
+		if !bytes.HasPrefix(rest[end:], []byte(`""`)) {
 			break
 		}
 		end += 2
 	}
-	if s.rest = s.skipPadding(rest[end+1:]); len(s.rest) > 0 && !s.endsCell(rune(s.rest[0])) {
-		return cell{}, errorAt(s.line, `expected %q or the end of the line after the closing quote; write "" for a quote inside a cell`, s.delimiter)
+	s.rest = s.skipPadding(rest[end+1:])
+	if len(s.rest) > 0 && !s.endsCell(rune(s.rest[0])) {
+		return cell{}, errorAt(s.line,
+			`expected %q or the end of the line after the closing quote; write "" for a quote inside a cell`,
+			s.delimiter)
 	}
 	s.line += bytes.Count(rest[:end], []byte("\n"))
 	return cell{strings.ReplaceAll(strings.ReplaceAll(string(rest[:end]), `""`, `"`), "\r\n", "\n"), true}, nil

@@ -9,11 +9,13 @@ import (
 func detectFormat(text []byte) (format Format, err error) {
 	switch start := bytes.TrimSpace(text); {
 	case len(start) == 0:
-		return "", errorAt(0, "it is empty, possibly because an export failed; if that is intended, specify its format with --format")
+		return "", errorAt(0,
+			"it is empty, possibly because an export failed; if that is intended, specify its format with --format")
 	case start[0] != '{' && start[0] != '[' && start[0] != '/':
 		first, _, _ := bytes.Cut(start, []byte("\n"))
 		return "", errorAt((&pass{text: text}).lineAt(bytes.Index(text, first)),
-			"expected JSON, not %.40q; for YAML, a .env file or a table, pass --format tree, env or csv", bytes.TrimSpace(first))
+			"expected JSON, not %.40q; for YAML, a .env file or a table, pass --format tree, env or csv",
+			bytes.TrimSpace(first))
 	}
 	err = (&pass{text: text}).eachDocument(func(first jsonValue) error {
 		format = formatOfDocument(first)
@@ -47,7 +49,8 @@ func formatOfDocument(v jsonValue) Format {
 }
 
 // isLine reports whether an object describes one key, rather than settings of which one is named
-// "key". An object that could be a line with a misspelt field counts as a line, so that it is rejected.
+// "key". An object that could be a line with a misspelt field counts as a line, so that it is
+// rejected.
 func isLine(v jsonValue) bool {
 	if key := v.member(fieldKey); key.isAbsent() || key.isObject() || key.isArray() {
 		return false

@@ -20,23 +20,24 @@ const (
 	Tree   Format = "tree"
 	Env    Format = "env"
 	Table  Format = "csv"
-	// Etcdctl is only written: etcdctl does not read what it writes in JSON.
+	// Etcdctl is for export only. It exists because etcdctl cannot import its own JSON output.
 	Etcdctl Format = "etcdctl"
 )
 
-// Formats are the names of all formats that a [Reader] reads. A [Writer] writes these and [Etcdctl].
+// Formats are the names of all formats that a [Reader] reads. A [Writer] writes these and
+// [Etcdctl].
 var Formats = []string{string(Lines), string(Etcd), string(Consul), string(Tree), string(Env), string(Table)}
 
 // Entry is a key with its value.
 type Entry struct {
-	// Key is any text or bytes, without the escapes of URLs. StoredKey returns the key under which
-	// it is stored.
+	// Key is the raw name, which may contain any bytes and is not URL-encoded. StoredKey returns
+	// the encoded key.
 	Key   string
 	Value []byte
-	// Type is the media type of the value, empty if the file does not say.
+	// Type is the media type of the value, or empty if the file does not specify one.
 	Type string
-	// Ends is the expiry time, and TTL is the time to live from the moment of the import. At most one
-	// of them is set. A Writer ignores TTL.
+	// Ends is the expiry time, and TTL is the time to live from the moment of the import. At most
+	// one of them is set. A Writer ignores TTL.
 	Ends time.Time
 	TTL  time.Duration
 	// KeepSlash means that a leading slash in Key is part of the name.
@@ -44,20 +45,21 @@ type Entry struct {
 	// Tag is a custom YAML tag, such as !vault, on the value or on a node that contains it. Such a
 	// value only has its intended meaning after an application has processed it.
 	Tag string
-	// Leased: the value has a lease in etcd. The file does not say when that expires.
+	// Leased is set if the value has a lease in etcd. The file does not include its expiry time.
 	Leased bool
-	// Folder: it is an empty folder in Consul, which makes them of an empty value under a key that ends
+	// Folder is set for an empty folder in Consul, which is an empty value under a key that ends
 	// with a slash.
 	Folder bool
-	// Flagged: the pair has flags in Consul, which mean something to the program that set them.
+	// Flagged is set if the pair has non-zero flags in Consul, whose meaning is
+	// application-specific.
 	Flagged bool
 }
 
 // ErrBadKey is wrapped by the errors of StoredKey.
 var ErrBadKey = errors.New("invalid key")
 
-// Name returns the name under which an entry is stored. Unless KeepSlash is set, it omits one leading
-// slash, so that the value of /app/name is at http://HOST:PORT/app/name.
+// Name returns the name under which an entry is stored. Unless KeepSlash is set, it omits one
+// leading slash, so that the value of /app/name is at http://HOST:PORT/app/name.
 func (e Entry) Name() string {
 	if e.KeepSlash {
 		return e.Key

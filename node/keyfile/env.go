@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// envName matches the names that shells take for variables.
+// envName matches valid shell variable names.
 var envName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // envComment matches the start of a comment after an unquoted value.
@@ -47,8 +47,8 @@ func (p *pass) readEnv() error {
 	return nil
 }
 
-// nextVariable reads one line, or more if the value is in quotes. The name is empty if the line has no
-// variable.
+// nextVariable reads one line, or more if the value is in quotes. The name is empty if the line has
+// no variable.
 func nextVariable(text string) (name, value, rest string, err error) {
 	line, after, _ := strings.Cut(text, "\n")
 	trimmed := strings.TrimSpace(line)
@@ -77,12 +77,13 @@ func nextVariable(text string) (name, value, rest string, err error) {
 	}
 	behind, after, _ := strings.Cut(quoted, "\n")
 	if behind = strings.TrimSpace(behind); behind != "" && !strings.HasPrefix(behind, "#") {
-		return "", "", "", fmt.Errorf("unexpected %.80q after the quoted value; expected a comment or the end of the line", behind)
+		return "", "", "", fmt.Errorf("unexpected %.80q after the quoted value; "+
+			"expected a comment or the end of the line", behind)
 	}
 	return name, value, after, nil
 }
 
-// cutQuoted returns the text up to the closing quote, and what follows that. In double quotes a backslash
+// cutQuoted splits text at the closing quote. Inside double quotes, it also decodes backslash
 // escapes.
 func cutQuoted(text string, quote byte) (value, rest string, err error) {
 	var b strings.Builder
@@ -104,8 +105,8 @@ func cutQuoted(text string, quote byte) (value, rest string, err error) {
 	return "", "", errors.New("the quoted value has no closing quote")
 }
 
-// envWriter formats variables that shells and programs for .env files read alike.
-type envWriter struct{ names map[string]string } // the keys, by their variables
+// envWriter formats variables so that shells and dotenv libraries parse them identically.
+type envWriter struct{ names map[string]string } // maps each variable to its key
 
 // format returns the line for an entry. A key that is not a variable name is converted: db/host is
 // DB_HOST.
@@ -136,5 +137,6 @@ func (w *envWriter) format(e Entry) (string, error) {
 	if !bytes.ContainsRune(e.Value, '\'') {
 		return name + "='" + string(e.Value) + "'\n", nil
 	}
-	return name + `="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`").Replace(string(e.Value)) + "\"\n", nil
+	escaped := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`").Replace(string(e.Value))
+	return name + `="` + escaped + "\"\n", nil
 }

@@ -21,20 +21,22 @@ type etcdPage struct {
 	pairs    int // the number of keys in the response
 }
 
-// readEtcd reads one response after the other, as several calls of etcdctl write them.
+// readEtcd reads a sequence of responses, as written by one or more calls of etcdctl.
 func (p *pass) readEtcd() error {
 	var last etcdPage
 	err := p.eachDocument(func(v jsonValue) error {
 		page, err := p.readEtcdResponse(v)
 		// The count of the next page is the number of keys that the previous page lacked.
 		if last.moreLine > 0 && (page.count == 0 || page.count != last.count-last.pairs) {
-			p.notes.add(last.moreLine, `keys may be missing: the response has "more": true, and the count of the next response does not match the rest`)
+			p.notes.add(last.moreLine, `keys may be missing: the response has "more": true, `+
+				"and the count of the next response does not match the rest")
 		}
 		last = page
 		return err
 	})
 	if err == nil && last.moreLine > 0 {
-		return errorAt(last.moreLine, `the dump is truncated ("more": true); export it again without --limit, or append the remaining pages`)
+		return errorAt(last.moreLine,
+			`the dump is truncated ("more": true); export it again without --limit, or append the remaining pages`)
 	}
 	return err
 }
@@ -66,7 +68,8 @@ func (p *pass) readEtcdResponse(v jsonValue) (page etcdPage, err error) {
 
 func (p *pass) readEtcdPair(v jsonValue) error {
 	line := p.lineAt(v.offset)
-	fields, err := p.readFields(v, `{"key":"YQ==","value":"Yg=="}`, fieldKey, fieldValue, fieldKeepSlash, "lease", "create_revision", "mod_revision", "version")
+	fields, err := p.readFields(v, `{"key":"YQ==","value":"Yg=="}`,
+		fieldKey, fieldValue, fieldKeepSlash, "lease", "create_revision", "mod_revision", "version")
 	if err != nil {
 		return err
 	}
@@ -74,7 +77,11 @@ func (p *pass) readEtcdPair(v jsonValue) error {
 		return errorAt(line, "the field key is missing; expected a key in base64")
 	}
 	key, keyErr := decodeBase64(line, "the key", fields[fieldKey].String())
-	e := Entry{Key: string(key), Leased: fields["lease"].isNonZero(), KeepSlash: fields[fieldKeepSlash].String() == "true"}
+	e := Entry{
+		Key:       string(key),
+		Leased:    fields["lease"].isNonZero(),
+		KeepSlash: fields[fieldKeepSlash].String() == "true",
+	}
 	if value := fields[fieldValue]; !value.isNull() {
 		e.Value, err = decodeBase64(line, "the value", value.String())
 	}

@@ -24,7 +24,8 @@ const (
 
 var entryFields = []string{fieldKey, fieldValue, fieldBase64, fieldType, fieldEnds, fieldTTL, fieldKeepSlash}
 
-// readAttributes sets the optional attributes of an entry. field returns the text of a field, or "".
+// readAttributes sets the optional attributes of an entry. field returns the text of a field, or
+// "".
 func (p *pass) readAttributes(line int, e *Entry, field func(name string) string) (err error) {
 	if contentType := field(fieldType); isMediaType(contentType) {
 		e.Type = contentType
@@ -32,13 +33,15 @@ func (p *pass) readAttributes(line int, e *Entry, field func(name string) string
 		p.notes.add(line, "the type %.80q is not a content type such as text/plain, and is ignored", contentType)
 	}
 	if text := field(fieldEnds); text != "" {
-		if e.Ends, err = time.Parse(time.RFC3339, text); err != nil {
+		e.Ends, err = time.Parse(time.RFC3339, text)
+		if err != nil {
 			return errorAt(line, "expected a time such as 2030-01-02T15:04:05Z for ends, not %.80q", text)
 		}
 	}
 	// Redis reports the TTL -1 for a key that does not expire.
 	if text := field(fieldTTL); text != "" && text != "-1" && !strings.EqualFold(text, "none") {
-		if e.TTL, err = client.ParseTTL(text); err != nil {
+		e.TTL, err = client.ParseTTL(text)
+		if err != nil {
 			return errorAt(line, "the ttl %.80q %v; leave it empty for a key that does not expire", text, err)
 		}
 	}
@@ -46,7 +49,8 @@ func (p *pass) readAttributes(line int, e *Entry, field func(name string) string
 		return errorAt(line, "key %.80q has both ttl and ends; expected only one", e.Key)
 	}
 	if text := field(fieldKeepSlash); text != "" {
-		if e.KeepSlash, err = strconv.ParseBool(text); err != nil {
+		e.KeepSlash, err = strconv.ParseBool(text)
+		if err != nil {
 			return errorAt(line, "expected true or false for keep_slash, not %.80q", text)
 		}
 	}

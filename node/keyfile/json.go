@@ -14,8 +14,8 @@ import (
 	"unicode/utf8"
 )
 
-// jsonValue is valid JSON together with its position in the file. Unlike decoding into a struct,
-// it reveals unknown and repeated fields and the line of each part. The zero value is an absent field.
+// jsonValue is valid JSON together with its position in the file. Unlike decoding into a struct, it
+// reveals unknown and repeated fields and the line of each part. The zero value is an absent field.
 type jsonValue struct {
 	text   []byte
 	offset int
@@ -68,7 +68,8 @@ func (v jsonValue) children() iter.Seq2[string, jsonValue] {
 				return
 			}
 			if v.isObject() {
-				name, child = child.String(), next()
+				name = child.String()
+				child = next()
 			}
 			if !yield(name, child) {
 				return
@@ -128,7 +129,9 @@ func (p *pass) eachDocument(read func(jsonValue) error) error {
 		}
 		v := jsonValue{p.text[start:in.InputOffset()], start}
 		if at := findLoneSurrogate(v.text); at >= 0 {
-			return errorAt(p.lineAt(start+at), "%s is half of a surrogate pair; expected a whole character, or base64 for binary data", v.text[at:at+6])
+			return errorAt(p.lineAt(start+at),
+				"%s is half of a surrogate pair; expected a whole character, or base64 for binary data",
+				v.text[at:at+6])
 		}
 		if err := read(v); err != nil {
 			return err
@@ -184,7 +187,8 @@ var invalidCharacter = regexp.MustCompile(`^invalid character '.+?' (.*)$`)
 func (p *pass) explainSyntax(start int, err error) error {
 	startLine := p.lineAt(start)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return errorAt(p.lineAt(len(bytes.TrimRight(p.text, jsonSpace))), "unexpected end of file; expected the rest of the JSON value that starts on line %d", startLine)
+		return errorAt(p.lineAt(len(bytes.TrimRight(p.text, jsonSpace))),
+			"unexpected end of file; expected the rest of the JSON value that starts on line %d", startLine)
 	}
 	// Unmarshal reports the offset relative to its input, which a Decoder does not guarantee.
 	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(p.text[start:], new(skippedValue)))
@@ -224,7 +228,8 @@ func (p *pass) readFields(v jsonValue, example string, known ...string) (jsonFie
 		case !slices.Contains(known, lower):
 			p.notes.add(p.lineAt(child.offset), "the field %.80q is not supported and is ignored", name)
 		case !fields[lower].isAbsent():
-			return nil, errorAt(p.lineAt(child.offset), "the field %q appears twice in one object; expected it once", name)
+			return nil, errorAt(p.lineAt(child.offset), "the field %q appears twice in one object; expected it once",
+				name)
 		default:
 			fields[lower] = child
 		}

@@ -25,7 +25,8 @@ func (p *pass) readLines() error {
 			return p.readLine(v)
 		}
 		if !p.isExplicit && hasOnlyBase64Values(v) {
-			p.notes.add(p.lineAt(v.offset), "the values look like base64, but are imported unchanged; pass --format consul to decode them")
+			p.notes.add(p.lineAt(v.offset),
+				"the values look like base64, but are imported unchanged; pass --format consul to decode them")
 		}
 		for _, item := range v.children() {
 			if err := p.readLine(item); err != nil {
@@ -49,7 +50,9 @@ func (p *pass) readLine(v jsonValue) error {
 		return errorAt(line, "the field key is missing; expected an object such as %s", lineExample)
 	}
 	e := Entry{Key: unescapeKey(fields[fieldKey].String())}
-	switch value, encoded := fields[fieldValue], fields[fieldBase64]; {
+	value := fields[fieldValue]
+	encoded := fields[fieldBase64]
+	switch {
 	case value.isNull() == encoded.isNull():
 		return errorAt(line, "key %.80q must have exactly one of value and base64%s", e.Key, p.suggestTree(v))
 	case value.isNull():

@@ -16,7 +16,7 @@ type Losses struct {
 	Folders      int // the value is empty and its key ends with a slash, which is a folder in Consul
 }
 
-// Losses returns what the format could not store of the entries written so far.
+// Losses returns the losses among the entries written so far.
 func (w *Writer) Losses() Losses { return w.losses }
 
 func (w *Writer) countLosses(e Entry) {

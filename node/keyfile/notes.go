@@ -2,7 +2,8 @@ package keyfile
 
 import "fmt"
 
-// maxNotes limits the number of different notes, because each line may have a field of its own.
+// maxNotes limits the number of distinct notes, because every line could have a different unknown
+// field.
 const maxNotes = 100
 
 // Note describes a part of a file that is left out or changed.

@@ -49,7 +49,8 @@ type Reader struct {
 // NewReader returns a reader of text, which it keeps. If format is empty, it detects the format.
 func NewReader(text []byte, format Format) (*Reader, error) {
 	if bytes.HasPrefix(text, []byte("PK\x03\x04")) || bytes.HasPrefix(text, []byte("\x1f\x8b")) {
-		return nil, errorAt(0, "expected text, but the file is a workbook or is compressed; save it as CSV or decompress it")
+		return nil, errorAt(0,
+			"expected text, but the file is a workbook or is compressed; save it as CSV or decompress it")
 	}
 	text = textfile.ToUTF8(text)
 	if !bytes.ContainsRune(text, '\n') { // spreadsheets on older Macs end lines with "\r"
@@ -61,7 +62,8 @@ func NewReader(text []byte, format Format) (*Reader, error) {
 	r := &Reader{Format: format, text: text, isExplicit: format != "", last: new(pass)}
 	if format == "" {
 		var err error
-		if r.Format, err = detectFormat(text); err != nil {
+		r.Format, err = detectFormat(text)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -72,17 +74,20 @@ func NewReader(text []byte, format Format) (*Reader, error) {
 func checkEncoding(text []byte) error {
 	number := 0
 	for line := range bytes.Lines(text) {
-		if number++; bytes.IndexByte(line, 0) >= 0 {
-			return errorAt(number, "unexpected NUL byte; expected text in UTF-8 or UTF-16, with base64 for binary values")
+		number++
+		if bytes.IndexByte(line, 0) >= 0 {
+			return errorAt(number,
+				"unexpected NUL byte; expected text in UTF-8 or UTF-16, with base64 for binary values")
 		}
 		if !utf8.Valid(line) {
-			return errorAt(number, `the text is neither UTF-8 nor UTF-16; save the file as UTF-8 (in Excel, "CSV UTF-8")`)
+			return errorAt(number,
+				`the text is neither UTF-8 nor UTF-16; save the file as UTF-8 (in Excel, "CSV UTF-8")`)
 		}
 	}
 	return nil
 }
 
-// FormatOf returns the format that files with such a name have, or "" if it depends on the content.
+// FormatOf returns the format that a file name implies, or "" if it depends on the content.
 func FormatOf(name string) Format {
 	name = strings.TrimSuffix(strings.ToLower(filepath.Base(name)), ".txt") // Notepad appends it
 	switch ext := filepath.Ext(name); {
@@ -96,13 +101,19 @@ func FormatOf(name string) Format {
 	return ""
 }
 
-// Entries yields the entries of the file. It stops after the first error, which is a [*SyntaxError].
+// Entries yields the entries of the file. It stops after the first error, which is a
+// [*SyntaxError].
 func (r *Reader) Entries() iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		p := &pass{text: r.text, isExplicit: r.isExplicit, yield: yield}
 		r.last = p
 		read := map[Format]func() error{
-			Lines: p.readLines, Etcd: p.readEtcd, Consul: p.readConsul, Tree: p.readTree, Env: p.readEnv, Table: p.readTable,
+			Lines:  p.readLines,
+			Etcd:   p.readEtcd,
+			Consul: p.readConsul,
+			Tree:   p.readTree,
+			Env:    p.readEnv,
+			Table:  p.readTable,
 		}[r.Format]
 		if read == nil {
 			yield(Entry{}, errorAt(0, "cannot read format %q", r.Format))
@@ -112,10 +123,10 @@ func (r *Reader) Entries() iter.Seq2[Entry, error] {
 	}
 }
 
-// Line returns the line on which the entry starts that Entries has yielded last.
+// Line returns the starting line of the entry that Entries yielded most recently.
 func (r *Reader) Line() int { return r.last.entryLine }
 
-// Notes returns what the last call of Entries has left out of the file, or has changed.
+// Notes describes the parts of the file that the last call of Entries omitted or changed.
 func (r *Reader) Notes() []Note { return r.last.notes.list }
 
 // pass is one pass over a file.
@@ -129,12 +140,13 @@ type pass struct {
 	counted, newlines int
 }
 
-// errStopped ends a pass because the caller needs no more entries.
+// errStopped aborts a pass when the caller needs no more entries.
 var errStopped = errors.New("stopped")
 
 // emit yields an entry that starts on the given line.
 func (p *pass) emit(line int, e Entry) error {
-	if p.entryLine = line; !p.yield(e, nil) {
+	p.entryLine = line
+	if !p.yield(e, nil) {
 		return errStopped
 	}
 	return nil

@@ -7,8 +7,9 @@ import (
 	"github.com/protocol7/snakes/node/internal/collection"
 )
 
-// StoredSize returns the number of bytes that a Redis value counts towards --max-value. typeName is the
-// reply to TYPE. items are the reply to GET, HGETALL, SMEMBERS, LRANGE or ZRANGE with WITHSCORES.
+// StoredSize returns the number of bytes that a Redis value counts towards --max-value. typeName is
+// the reply to TYPE. items are the reply to GET, HGETALL, SMEMBERS, LRANGE or ZRANGE with
+// WITHSCORES.
 func StoredSize(typeName string, items []string) (int64, error) {
 	t, isKnown := collection.ParseType(typeName)
 	width := 1 // the number of items per member
@@ -28,10 +29,11 @@ func StoredSize(typeName string, items []string) (int64, error) {
 		case collection.Hash:
 			m.Value = []byte(parts[1])
 		case collection.SortedSet:
-			var isScore bool
-			if m.Score, isScore = collection.ParseScore([]byte(parts[1])); !isScore {
+			score, isScore := collection.ParseScore([]byte(parts[1]))
+			if !isScore {
 				return 0, fmt.Errorf("%.40q is not a score", parts[1])
 			}
+			m.Score = score
 		}
 		size += collection.Size(t, m)
 	}

@@ -20,8 +20,8 @@ type table struct {
 	isExport bool
 }
 
-// readTable reads CSV as spreadsheets save it and as people type it: with commas, semicolons or tabs,
-// and perhaps with title rows above the header.
+// readTable reads CSV as spreadsheets save it and as people type it: with commas, semicolons or
+// tabs, and perhaps with title rows above the header.
 func (p *pass) readTable() error {
 	t, in, err := p.findHeader()
 	if err != nil {
@@ -34,7 +34,7 @@ func (p *pass) readTable() error {
 		case err != nil:
 			return err
 		case !slices.ContainsFunc(row, cell.hasText):
-		case slices.EqualFunc(row, t.header, func(c cell, name string) bool { return strings.TrimSpace(c.text) == name }):
+		case t.isRepeatedHeader(row):
 			p.notes.add(line, "the row repeats the header and is skipped")
 		default:
 			if err := p.readRow(t, line, row); err != nil {
@@ -43,6 +43,10 @@ func (p *pass) readTable() error {
 		}
 	}
 	return nil
+}
+
+func (t *table) isRepeatedHeader(row []cell) bool {
+	return slices.EqualFunc(row, t.header, func(c cell, name string) bool { return strings.TrimSpace(c.text) == name })
 }
 
 func (c cell) hasText() bool { return c.isQuoted && c.text != "" || strings.TrimSpace(c.text) != "" }
@@ -62,7 +66,8 @@ func (p *pass) findHeader() (*table, *rowScanner, error) {
 		before := start
 		start.skipLine()
 		// Excel reads a first line such as "sep=;" as the delimiter.
-		if text := bytes.Trim(before.rest[:len(before.rest)-len(start.rest)], ",;|\" \t\r\n"); len(text) > 0 && string(text) != "sep=" {
+		skipped := before.rest[:len(before.rest)-len(start.rest)]
+		if text := bytes.Trim(skipped, ",;|\" \t\r\n"); len(text) > 0 && string(text) != "sep=" {
 			p.notes.add(before.line, "a row above the header is skipped")
 			searched++
 		}
@@ -79,7 +84,10 @@ func isHeader(row []cell) bool {
 
 func newTable(line int, header []cell, delimiter byte) (*table, error) {
 	t := &table{columns: make(map[string]int), delimiter: delimiter}
-	t.isExport = slices.EqualFunc(header[:min(len(header), len(exportHeader))], exportHeader, func(c cell, name string) bool { return c.text == name })
+	t.isExport = slices.EqualFunc(header[:min(len(header), len(exportHeader))], exportHeader,
+		func(c cell, name string) bool {
+			return c.text == name
+		})
 	for i, c := range header {
 		t.header = append(t.header, strings.TrimSpace(c.text))
 		name := strings.ToLower(t.header[i])
@@ -93,7 +101,8 @@ func newTable(line int, header []cell, delimiter byte) (*table, error) {
 	return t, nil
 }
 
-// cell returns the cell of a row in the named column, if the table has the column and the row reaches it.
+// cell returns the cell of a row in the named column, if the table has the column and the row
+// reaches it.
 func (t *table) cell(row []cell, name string) (c cell, found bool) {
 	if i, found := t.columns[name]; found && i < len(row) {
 		return row[i], true
@@ -117,13 +126,15 @@ func (p *pass) readRow(t *table, line int, row []cell) (err error) {
 	e := Entry{Key: p.cellText(t, line, key), Value: []byte(p.cellText(t, line, value))}
 	switch encoded := field(fieldBase64); {
 	case encoded == "" && !hasValue && (needsValue || !hasBase64):
-		return errorAt(line, "the row ends before its value; expected %d cells as in the header, not %d", len(t.header), len(row))
+		return errorAt(line, "the row ends before its value; expected %d cells as in the header, not %d",
+			len(t.header), len(row))
 	case e.Key == "":
 		return errorAt(line, "the row has no key")
 	case encoded != "" && len(e.Value) > 0:
 		return errorAt(line, "the row has both a value and base64; expected only one")
 	case encoded != "":
-		if e.Value, err = decodeBase64(line, "the column base64", encoded); err != nil {
+		e.Value, err = decodeBase64(line, "the column base64", encoded)
+		if err != nil {
 			return err
 		}
 	}
@@ -133,14 +144,16 @@ func (p *pass) readRow(t *table, line int, row []cell) (err error) {
 	return p.emit(line, e)
 }
 
-// checkCells adds a note for each cell in an unsupported column, and returns an error for a cell that
-// has no column. The usual cause is an unquoted delimiter, which would truncate the value.
+// checkCells adds a note for each cell in an unsupported column, and returns an error for a cell
+// that has no column. The usual cause is an unquoted delimiter, which would truncate the value.
 func (p *pass) checkCells(t *table, line int, row []cell) error {
 	for i, c := range row {
 		switch {
 		case !c.hasText():
 		case i >= len(t.header):
-			return errorAt(line, "the row has more cells than the header has columns; put double quotes around values that contain %q", t.delimiter)
+			return errorAt(line,
+				"the row has more cells than the header has columns; put double quotes around values that contain %q",
+				t.delimiter)
 		case t.header[i] == "":
 			p.notes.add(line, "column %d has no name and is ignored", i+1)
 		case !slices.Contains(entryFields, strings.ToLower(t.header[i])):
@@ -155,7 +168,8 @@ func (p *pass) checkCells(t *table, line int, row []cell) error {
 func (p *pass) cellText(t *table, line int, c cell) string {
 	text := c.text
 	if !c.isQuoted {
-		if text = strings.TrimLeftFunc(text, unicode.IsSpace); !t.isExport {
+		text = strings.TrimLeftFunc(text, unicode.IsSpace)
+		if !t.isExport {
 			text = strings.TrimRightFunc(text, unicode.IsSpace)
 		}
 	}

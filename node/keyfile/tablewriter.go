@@ -16,15 +16,17 @@ import (
 var exportHeader = []string{fieldKey, fieldValue, fieldBase64}
 
 // lookahead is the number of rows that a tableWriter inspects before it writes the header. Listings
-// return names with a leading slash first, so these rows show whether the column keep_slash is needed.
+// return names with a leading slash first, so these rows show whether the column keep_slash is
+// needed.
 const lookahead = 1000
 
-// formulaStart are the characters with which spreadsheets begin a formula, see OWASP, CSV Injection.
-// Such a value is written with a ' before it, which makes it text there, and is read without that.
+// formulaStart lists the characters that start a spreadsheet formula; see "CSV Injection" at OWASP.
+// guard prefixes such a value with an apostrophe, which spreadsheets treat as a text marker, and
+// unguard removes it on import.
 const formulaStart = "=+-@\t"
 
-// innerFormula matches a formula inside a text, such as "x;=1+1". A spreadsheet that splits lines at
-// semicolons or tabs begins a cell there, and quotes around the text do not prevent that.
+// innerFormula matches a formula inside a text, such as "x;=1+1". A spreadsheet that splits lines
+// at semicolons or tabs begins a cell there, and quotes around the text do not prevent that.
 var innerFormula = regexp.MustCompile(`[;\t\n][ "]*[=+@-]`)
 
 // tableWriter formats the rows of a table.
@@ -42,10 +44,12 @@ func (t *tableWriter) add(e Entry) (string, error) {
 		return "", err
 	}
 	if e.needsSlashMark() && t.hasHeader && !t.hasSlashColumn {
-		return "", fmt.Errorf("key %q starts with a slash, but the header was written without the column keep_slash; use --format json", e.Key)
+		return "", fmt.Errorf("key %q starts with a slash, but the header was written without the column "+
+			"keep_slash; use --format json", e.Key)
 	}
 	t.hasSlashColumn = t.hasSlashColumn || e.needsSlashMark()
-	t.pending, t.marked = append(t.pending, row), append(t.marked, e.needsSlashMark())
+	t.pending = append(t.pending, row)
+	t.marked = append(t.marked, e.needsSlashMark())
 	if !t.hasHeader && !t.hasSlashColumn && len(t.pending) < lookahead {
 		return "", nil
 	}
@@ -88,15 +92,18 @@ func formatRow(e Entry) ([]string, error) {
 		return nil, fmt.Errorf("a spreadsheet could run part of key %q as a formula; use --format json", e.Key)
 	}
 	if !isCell(string(e.Value)) || innerFormula.Match(e.Value) {
-		return []string{guard(e.Key), "", guard(base64.StdEncoding.EncodeToString(e.Value))}, nil // base64 may begin with +
+		// Base64 may start with "+", so it also needs a guard.
+		return []string{guard(e.Key), "", guard(base64.StdEncoding.EncodeToString(e.Value))}, nil
 	}
 	return []string{guard(e.Key), guard(string(e.Value)), ""}, nil
 }
 
-// isCell reports whether spreadsheets and readers of CSV return text as it is. They change line ends with
-// "\r".
+// isCell reports whether text survives a round trip through spreadsheets and CSV parsers. A
+// carriage return does not, because they normalize line endings.
 func isCell(text string) bool {
-	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(c rune) bool { return unicode.IsControl(c) && c != '\n' && c != '\t' || c == '\uFEFF' })
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(c rune) bool {
+		return unicode.IsControl(c) && c != '\n' && c != '\t' || c == '\uFEFF'
+	})
 }
 
 func guard(text string) string {

@@ -30,8 +30,10 @@ func (p *pass) readTree() error {
 	}
 	documents := 0
 	return p.eachDocument(func(v jsonValue) error {
-		if documents++; documents > 1 {
-			return errorAt(p.lineAt(v.offset), "unexpected data after the JSON object; expected one object of settings, or one object such as %s per line", lineExample)
+		documents++
+		if documents > 1 {
+			return errorAt(p.lineAt(v.offset), "unexpected data after the JSON object; "+
+				"expected one object of settings, or one object such as %s per line", lineExample)
 		}
 		return p.walkJSON(v, nil)
 	})
@@ -62,12 +64,13 @@ func (p *pass) walkJSON(v jsonValue, path []string) error {
 	return nil
 }
 
-// treeWriter gathers entries for a tree, which is written at the end.
+// treeWriter collects the entries of a tree, which can only be written once it is complete.
 type treeWriter struct{ root map[string]any }
 
 func (t *treeWriter) add(e Entry) error {
 	if !utf8.ValidString(e.Key) || !utf8.Valid(e.Value) {
-		return fmt.Errorf("key %q or its value is not valid UTF-8, which the tree format requires; use --format json", e.Key)
+		return fmt.Errorf("key %q or its value is not valid UTF-8, which the tree format requires; use --format json",
+			e.Key)
 	}
 	if t.root == nil {
 		t.root = make(map[string]any)
@@ -84,12 +87,14 @@ func (t *treeWriter) add(e Entry) error {
 		}
 		inner, isFolder := node[part].(map[string]any)
 		if !isFolder {
-			return fmt.Errorf("%q has both a value and nested keys such as %q, which the tree format cannot represent; use --format json", part, e.Key)
+			return fmt.Errorf("%q has both a value and nested keys such as %q, "+
+				"which the tree format cannot represent; use --format json", part, e.Key)
 		}
 		node = inner
 	}
 	if node[parts[last]] != nil {
-		return fmt.Errorf("%q has both a value and nested keys, which the tree format cannot represent; use --format json", e.Key)
+		return fmt.Errorf("%q has both a value and nested keys, which the tree format cannot represent; "+
+			"use --format json", e.Key)
 	}
 	node[parts[last]] = string(e.Value)
 	return nil

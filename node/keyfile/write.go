@@ -21,10 +21,10 @@ type Writer struct {
 	losses Losses
 }
 
-// NewWriter returns a writer of a file. Call its Close at the end.
+// NewWriter returns a Writer that writes format to to. The caller must call Close.
 func NewWriter(to io.Writer, format Format) *Writer { return &Writer{to: to, format: format} }
 
-// Write writes an entry. A file must not have a key twice.
+// Write writes an entry. Each key must be written at most once.
 func (w *Writer) Write(e Entry) error {
 	text, err := w.formatEntry(e)
 	if err != nil {
@@ -45,9 +45,14 @@ func (w *Writer) formatEntry(e Entry) (string, error) {
 		return w.formatItem("{\"kvs\":[\n", etcdPair{Key: []byte(e.Key), Value: e.Value, KeepSlash: e.needsSlashMark()})
 	case Consul:
 		if !utf8.ValidString(e.Key) {
-			return "", fmt.Errorf("key %q is not valid UTF-8, which the Consul format requires; exclude it or use another format", e.Key)
+			return "", fmt.Errorf("key %q is not valid UTF-8, which the Consul format requires; "+
+				"exclude it or use another format", e.Key)
 		}
-		return w.formatItem("[\n", consulPair{Key: e.Key, Value: base64.StdEncoding.EncodeToString(e.Value), KeepSlash: e.needsSlashMark()})
+		return w.formatItem("[\n", consulPair{
+			Key:       e.Key,
+			Value:     base64.StdEncoding.EncodeToString(e.Value),
+			KeepSlash: e.needsSlashMark(),
+		})
 	case Tree:
 		return "", w.tree.add(e)
 	case Env:
@@ -60,7 +65,8 @@ func (w *Writer) formatEntry(e Entry) (string, error) {
 	return "", fmt.Errorf("%w: unknown format %q", ErrFormat, w.format)
 }
 
-// formatItem returns an item of a list in JSON, with what stands before it.
+// formatItem returns an item of a JSON array, preceded by start for the first item and by a comma
+// for the others.
 func (w *Writer) formatItem(start string, item any) (string, error) {
 	text, err := json.Marshal(item)
 	if w.count > 0 {
@@ -69,18 +75,20 @@ func (w *Writer) formatItem(start string, item any) (string, error) {
 	return start + string(text), err
 }
 
-// formatPut returns a line of a shell script that puts the entry into etcd. The value goes by standard
-// input, since arguments are limited and have no zero bytes. An empty value is an argument, because
-// etcdctl refuses empty input.
+// formatPut returns a shell command that writes the entry to etcd. The value is passed on standard
+// input, because arguments have a size limit and cannot contain NUL bytes. An empty value is passed
+// as an argument, because etcdctl rejects empty input.
 func formatPut(e Entry) (string, error) {
 	if strings.ContainsRune(e.Key, 0) {
-		return "", fmt.Errorf("key %q contains a NUL byte, which a command argument cannot contain; use --format etcd", e.Key)
+		return "", fmt.Errorf("key %q contains a NUL byte, which a command argument cannot contain; use --format etcd",
+			e.Key)
 	}
 	key := "'" + strings.ReplaceAll(e.Key, "'", `'\''`) + "'"
 	if len(e.Value) == 0 {
 		return fmt.Sprintf("etcdctl put -- %s '' > /dev/null || exit\n", key), nil
 	}
-	return fmt.Sprintf("printf %%s '%s' | base64 -d | etcdctl put -- %s > /dev/null || exit\n", base64.StdEncoding.EncodeToString(e.Value), key), nil
+	return fmt.Sprintf("printf %%s '%s' | base64 -d | etcdctl put -- %s > /dev/null || exit\n",
+		base64.StdEncoding.EncodeToString(e.Value), key), nil
 }
 
 // Close writes the end of the file. It does not close the underlying writer.

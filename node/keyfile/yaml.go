@@ -18,9 +18,21 @@ import (
 const maxAliased = 100_000
 
 // standardTags are the tags whose values need no processing by an application.
-var standardTags = []string{"!!map", "!!seq", "!!str", "!!int", "!!float", "!!bool", "!!null", "!!timestamp", "!!binary", "!!merge"}
+var standardTags = []string{
+	"!!map",
+	"!!seq",
+	"!!str",
+	"!!int",
+	"!!float",
+	"!!bool",
+	"!!null",
+	"!!timestamp",
+	"!!binary",
+	"!!merge",
+}
 
-// readYAML reads a file with one YAML document. Empty documents, as after a final ---, do not count.
+// readYAML reads a file with one YAML document. Empty documents, as after a final ---, do not
+// count.
 func (p *pass) readYAML() error {
 	in := yaml.NewDecoder(bytes.NewReader(p.text))
 	var root *yaml.Node
@@ -51,10 +63,12 @@ var yamlError = regexp.MustCompile(`^(?:yaml: )?(?:line (\d+): )?(.*)`)
 
 // yamlHints has advice for errors of the YAML parser, by the start of their text.
 var yamlHints = map[string]string{
-	"found character that cannot start": "indent with spaces instead of tabs, and put quotes around a value that starts with @, % or `",
-	"unknown anchor":                    "put quotes around a value that starts with *",
-	"did not find expected key":         "check the indentation and the quotes",
-	"mapping values are not allowed":    "check the indentation and that a normal space follows each key, and put quotes around a value that contains ': '",
+	"found character that cannot start": "indent with spaces instead of tabs, and put quotes around a value that " +
+		"starts with @, % or `",
+	"unknown anchor":            "put quotes around a value that starts with *",
+	"did not find expected key": "check the indentation and the quotes",
+	"mapping values are not allowed": "check the indentation and that a normal space follows each key, " +
+		"and put quotes around a value that contains ': '",
 }
 
 // splitYAMLError returns the line in an error of the YAML parser, or 0, and the rest of its text.
@@ -64,8 +78,8 @@ func splitYAMLError(err error) (line int, problem string) {
 	return line, match[2]
 }
 
-// explainYAML converts an error of the YAML parser. The parser often reports the start of the enclosing
-// block, or no line at all, so this looks for the first line at which the error appears.
+// explainYAML converts an error of the YAML parser. The parser often reports the start of the
+// enclosing block, or no line at all, so this looks for the first line at which the error appears.
 func (p *pass) explainYAML(err error) error {
 	reported, problem := splitYAMLError(err)
 	var lineEnds []int
@@ -76,7 +90,9 @@ func (p *pass) explainYAML(err error) error {
 	}
 	// Earlier lines may fail in the same way just because they end inside brackets or quotes.
 	first := max(0, min(reported, len(lineEnds))-1)
-	line := first + 1 + sort.Search(len(lineEnds)-first-1, func(i int) bool { return firstYAMLProblem(p.text[:lineEnds[first+i]]) == problem })
+	line := first + 1 + sort.Search(len(lineEnds)-first-1, func(i int) bool {
+		return firstYAMLProblem(p.text[:lineEnds[first+i]]) == problem
+	})
 	for start, hint := range yamlHints {
 		if strings.HasPrefix(problem, start) {
 			return errorAt(line, "invalid YAML: %s; %s", problem, hint)
@@ -111,7 +127,8 @@ type yamlPlace struct {
 
 // child returns the place of an item or member that appears on the given line.
 func (at yamlPlace) child(name string, line int) yamlPlace {
-	if at.path = append(slices.Clip(at.path), name); !at.isAliased {
+	at.path = append(slices.Clip(at.path), name)
+	if !at.isAliased {
 		at.line = line
 	}
 	return at
@@ -124,7 +141,8 @@ func (w *yamlWalk) enter(n *yaml.Node, at yamlPlace) (*yaml.Node, yamlPlace, err
 		at.isAliased = true
 	}
 	if at.isAliased {
-		if w.aliased++; w.aliased > maxAliased {
+		w.aliased++
+		if w.aliased > maxAliased {
 			return nil, at, errorAt(at.line, "aliases expand to more than %d values", maxAliased)
 		}
 	}
@@ -161,11 +179,13 @@ func (w *yamlWalk) emitScalar(n *yaml.Node, at yamlPlace) (err error) {
 	value := []byte(n.Value) // as written, so that 0755 and 1.10 do not change
 	switch n.Tag {
 	case "!!null":
-		if value = nil; n.Value != "" {
+		value = nil
+		if n.Value != "" {
 			w.notes.add(at.line, noteNull)
 		}
 	case "!!binary":
-		if value, err = decodeBase64(n.Line, "a !!binary value", strings.Join(strings.Fields(n.Value), "")); err != nil {
+		value, err = decodeBase64(n.Line, "a !!binary value", strings.Join(strings.Fields(n.Value), ""))
+		if err != nil {
 			return err
 		}
 	}
@@ -173,8 +193,8 @@ func (w *yamlWalk) emitScalar(n *yaml.Node, at yamlPlace) (err error) {
 }
 
 // walkMapping emits the members of n, and then those that it merges with <<. As in
-// https://yaml.org/type/merge.html, the first mapping that has a name provides its whole value. taken
-// has the names so far, and merging has the mappings that n is being merged into.
+// https://yaml.org/type/merge.html, the first mapping that has a name provides its whole value.
+// taken has the names so far, and merging has the mappings that n is being merged into.
 func (w *yamlWalk) walkMapping(n *yaml.Node, at yamlPlace, taken map[string]bool, merging []*yaml.Node) error {
 	var merged []*yaml.Node
 	own := make(map[string]bool) // a name that n repeats is emitted again, for the caller to reject
