@@ -9,29 +9,27 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// cluster combines what all views say, by node.
+// cluster merges the views of all nodes.
 type cluster struct {
 	now        time.Time
 	nodes      map[string]*node // by id
 	responding []*node          // sorted by name
-	// isolation is why the best node does not reach enough others for a write. It is nil if that is
-	// unknown, or if it does reach enough.
+	// isolation explains why the best node cannot reach a quorum. It is nil if the node has a
+	// quorum or the cause is unknown.
 	isolation *linkDiagnosis
 }
 
-// node combines what is known of one node.
+// node holds everything that the views report about one node.
 type node struct {
 	id     string
-	server string          // the URL at which it was asked; empty if it was not
-	view   *client.Members // its response; nil if there is none, because of err
+	server string          // the URL that was queried, or empty
+	view   *client.Members // the node's response, or nil; see err
 	err    error
-	self   client.Member            // what it reports about itself
-	by     map[string]client.Member // what each responding node reports about it, itself included
-	// link is why it and other nodes do not reach each other. It is nil if they do, or if that is
-	// unknown.
+	self   client.Member            // the node's report about itself
+	by     map[string]client.Member // all reports about the node, by the reporter's ID
+	// link is the diagnosed connectivity problem at this node, or nil.
 	link *linkDiagnosis
-	// isUnreachable is set if the isolation of the best node already explains why nothing is known
-	// of it.
+	// isUnreachable is set if the best node's isolation already explains this node's absence.
 	isUnreachable bool
 }
 
@@ -82,12 +80,16 @@ func (c *cluster) selectNodes(include func(*node) bool) (selected []*node) {
 }
 
 func sortNodes(nodes []*node) {
-	slices.SortFunc(nodes, func(a, b *node) int { return cmp.Or(cmp.Compare(a.name(), b.name()), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(nodes, func(a, b *node) int {
+		return cmp.Or(cmp.Compare(a.name(), b.name()), cmp.Compare(a.id, b.id))
+	})
 }
 
-// members returns the nodes that count for N in any view.
+// members returns the nodes that count toward N in any view.
 func (c *cluster) members() []*node {
-	return c.selectNodes(func(n *node) bool { return slices.ContainsFunc(slices.Collect(maps.Values(n.by)), isCounted) })
+	return c.selectNodes(func(n *node) bool {
+		return slices.ContainsFunc(slices.Collect(maps.Values(n.by)), isCounted)
+	})
 }
 
 // silent returns the nodes that did not respond.
@@ -95,15 +97,15 @@ func (c *cluster) silent() []*node {
 	return c.selectNodes(func(n *node) bool { return n.view == nil && len(n.by) > 0 })
 }
 
-// isCounted reports whether m counts for N.
+// isCounted reports whether m counts toward N, the size of the roster.
 func isCounted(m client.Member) bool { return !m.Learner && m.State != "joining" }
 
-// isDown reports whether a member in this state does nothing.
+// isDown reports whether state means that a member is not running.
 func isDown(state string) bool { return state == "failed" || state == "stopped" }
 
-// status returns what n reports about itself. If n has not responded, it returns what the node
-// reports that has known n longest in its state. Nodes that consider n down take precedence, since
-// the others have not noticed yet.
+// status returns n's report about itself. If n has not responded, it returns the report with the
+// oldest state change. Reports that n is down take precedence, because the other nodes have not
+// noticed yet.
 func (n *node) status() client.Member {
 	if n.view != nil {
 		return n.self
@@ -134,7 +136,7 @@ func (c *cluster) uniqueName(n *node) string {
 	return n.name()
 }
 
-// label returns the name of n for people, with its address if another node has the same name.
+// label returns the display name of n, which includes its address if the name is not unique.
 func (c *cluster) label(n *node) string {
 	if c.uniqueName(n) == n.name() {
 		return n.name()
@@ -152,10 +154,9 @@ func (c *cluster) urlOf(address string) string { return client.ServerURL(address
 
 func (c *cluster) bestView() *client.Members { return c.bestNode().view }
 
-// bestNode returns the node that speaks for the cluster where only one can. This is a node that
-// accepts writes, and of several the one that has noticed the most losses. If no node accepts
-// writes, it is the one that sees the most members alive, and of several one that has everything. A
-// node that is still joining speaks only for itself.
+// bestNode returns the node whose view represents the cluster. Among writable nodes, it is the one
+// that has noticed the most failures. If no node is writable, it is the one that sees the most
+// members alive, preferably a synced one. A joining node is the last choice.
 func (c *cluster) bestNode() *node {
 	return slices.MaxFunc(c.responding, func(a, b *node) int {
 		if a.view.Writable && b.view.Writable {
@@ -191,13 +192,14 @@ func (n *node) isEstablished() bool {
 	return n.view != nil && n.self.State != "joining" && n.self.State != "syncing"
 }
 
-// reportsLost reports whether n says that it does not reach other.
+// reportsLost reports whether n considers other failed or suspect.
 func (n *node) reportsLost(other *node) bool {
 	state := other.by[n.id].State
 	return state == "failed" || state == "suspect"
 }
 
-// areSeparated reports whether neither node knows or reaches the other, although both run.
+// areSeparated reports whether a and b are both established, and each has lost or never met the
+// other.
 func areSeparated(a, b *node) bool {
 	hasLost := func(a, b *node) bool {
 		_, found := b.by[a.id]
@@ -213,7 +215,7 @@ func (c *cluster) findSides() [][]*node {
 	for len(rest) > 0 {
 		side := []*node{rest[0]}
 		rest = rest[1:]
-		for i := 0; i < len(side); i++ { // side grows meanwhile
+		for i := 0; i < len(side); i++ { // the loop appends to side
 			rest = slices.DeleteFunc(rest, func(n *node) bool {
 				if areSeparated(side[i], n) {
 					return false

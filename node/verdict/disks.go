@@ -7,10 +7,10 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// Disks has the disks that accept no values, as the sorted names of their nodes.
+// Disks lists the nodes whose disks cannot store values. Each list holds sorted node names.
 type Disks struct {
 	Full    []string // have no space left
-	Failed  []string // accept nothing until the node is restarted
+	Failed  []string // read-only until the node restarts
 	Hanging []string // do not respond
 }
 
@@ -40,18 +40,21 @@ func (d Disks) What() string {
 	return strings.Join(parts, ", ")
 }
 
-// Do says in sentences what to do about the disks. d must not be empty.
+// Do returns the advice for the disks, in complete sentences. d must not be empty.
 func (d Disks) Do() string {
 	var parts []string
 	if len(d.Full) > 0 {
-		parts = append(parts, "Free disk space on "+joinNames(d.Full)+", or delete keys. Writes then resume automatically.")
+		parts = append(parts,
+			"Free disk space on "+joinNames(d.Full)+", or delete keys. Writes then resume automatically.")
 	}
 	if len(d.Failed) > 0 {
-		parts = append(parts, adviseKernelLog(d.Failed)+". Then restart the "+plural(len(d.Failed), "node", "nodes")+".")
+		parts = append(parts,
+			adviseKernelLog(d.Failed)+". Then restart the "+plural(len(d.Failed), "node", "nodes")+".")
 	}
 	if len(d.Hanging) > 0 {
 		parts = append(parts, adviseKernelLog(d.Hanging)+
-			", and check whether the file system is frozen or its storage is unreachable. Writes resume automatically when the disk responds.")
+			", and check whether the file system is frozen or its storage is unreachable. "+
+			"Writes resume automatically when the disk responds.")
 	}
 	return strings.Join(parts, " ")
 }
@@ -60,7 +63,7 @@ func adviseKernelLog(names []string) string {
 	return "Check the kernel " + plural(len(names), "log", "logs") + " on " + joinNames(names) + " for disk errors"
 }
 
-// Add adds the disk of a node if state is one of the words for [client.Member].Disk.
+// Add adds the named node if state is "full", "failed" or "hangs", as in [client.Member].Disk.
 func (d *Disks) Add(name, state string) {
 	switch state {
 	case "full":
@@ -72,14 +75,13 @@ func (d *Disks) Add(name, state string) {
 	}
 }
 
-// diskOf returns the disk of n if it accepts no values.
+// diskOf returns a Disks that lists n if its disk cannot store values.
 func (c *cluster) diskOf(n *node) (d Disks) {
 	d.Add(c.label(n), n.diskState())
 	return d
 }
 
-// diskState returns the state of the disk of n for [Disks.Add]. What n reports itself takes
-// precedence.
+// diskState returns the state of n's disk for [Disks.Add]. The node's own report takes precedence.
 func (n *node) diskState() string {
 	switch {
 	case n.view == nil:
@@ -94,7 +96,7 @@ func (n *node) diskState() string {
 	return ""
 }
 
-// badDisks returns the disks of live members that accept no values.
+// badDisks lists the live members whose disks cannot store values.
 func (c *cluster) badDisks() (d Disks) {
 	for _, n := range c.members() {
 		if state := n.status().State; !isDown(state) && state != "suspect" {
@@ -110,27 +112,33 @@ func (c *cluster) lacksDisks() bool {
 	return !c.isWritable() && v.Alive >= v.Quorum && c.badDisks().Count() > 0 && c.countWritable() < v.Quorum
 }
 
-// noDisksProblem returns the problem that too few members can store writes. It includes the disks of
-// all.
+// noDisksProblem reports that too few members can store writes. It covers all bad disks.
 func (c *cluster) noDisksProblem() Problem {
 	disks := c.badDisks()
 	v := c.bestView()
-	p := Problem{Code: CodeTooFewDisks, Word: NoWrites, What: fmt.Sprintf("%s: %s.", c.failure(), disks.What()), Do: disks.Do()}
+	p := Problem{
+		Code: CodeTooFewDisks,
+		Word: NoWrites,
+		What: fmt.Sprintf("%s: %s.", c.failure(), disks.What()),
+		Do:   disks.Do(),
+	}
 	if v.Known > 1 {
-		p.What = fmt.Sprintf("%s: %d of %d members must store each write, but %d can: %s.", c.failure(), v.Quorum, v.Known, c.countWritable(), disks.What())
+		p.What = fmt.Sprintf("%s: %d of %d members must store each write, but %d can: %s.",
+			c.failure(), v.Quorum, v.Known, c.countWritable(), disks.What())
 	}
 	for _, n := range c.members() {
 		if n.diskState() == "" {
 			continue
 		}
-		if p.Command = examineDisk(n); n.diskState() == "full" { // the operator can fix this one immediately
+		p.Command = examineDisk(n)
+		if n.diskState() == "full" { // prefer the problem that is quickest to fix
 			break
 		}
 	}
 	return p
 }
 
-// examineDisk returns the command line that shows why a disk accepts no values, on its machine.
+// examineDisk returns a command that diagnoses n's disk when it is run on n's machine.
 func examineDisk(n *node) string {
 	var d client.Disk
 	if n.view != nil {
@@ -143,8 +151,7 @@ func examineDisk(n *node) string {
 	return "dmesg | tail -n 30"
 }
 
-// showSpace returns the command line that shows what is left of a resource of the disk, see
-// [client.Disk.Scarce].
+// showSpace returns a command that shows the usage of a disk resource; see [client.Disk.Scarce].
 func showSpace(d client.Disk, of string) string {
 	command := "df -h"
 	if of == "inodes" {

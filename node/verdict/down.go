@@ -9,10 +9,10 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// downKind is what members that are down have in common if one problem is about all of them.
+// downKind groups the down members that are reported as a single problem.
 type downKind struct {
 	learner, isStarting bool
-	cause               client.Cause // why they cannot be reached, unless they just do not run
+	cause               client.Cause // empty if the members are simply not running
 }
 
 // downProblems returns one problem for all members that are down for the same reason.
@@ -25,7 +25,7 @@ func (c *cluster) downProblems() (problems []Problem) {
 			continue
 		}
 		kind := downKind{learner: m.Learner, isStarting: startingDetail(n) != ""}
-		// If connections are refused, the node probably does not run, which is no news.
+		// A refused connection only confirms that the node is not running.
 		if n.link != nil && n.link.cause != client.CauseRefused {
 			kind.cause = n.link.cause
 		}
@@ -40,8 +40,8 @@ func (c *cluster) downProblems() (problems []Problem) {
 	return problems
 }
 
-// startingDetail returns what a node responds that others consider down, because it is starting. It
-// is empty if it is not.
+// startingDetail returns the not-ready message of a node that others consider down but that is
+// already starting. It returns "" for any other node.
 func startingDetail(n *node) string {
 	if response, ok := errors.AsType[*client.Error](n.err); ok && errors.Is(response, client.ErrNotReady) {
 		return response.Detail
@@ -49,7 +49,7 @@ func startingDetail(n *node) string {
 	return ""
 }
 
-// downProblem returns the problem that these members are down.
+// downProblem reports a group of down members.
 func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 	p := Problem{Code: CodeMemberDown, Word: Degraded, What: c.describeDown(kind, nodes)}
 	if len(nodes) == 1 {
@@ -58,7 +58,8 @@ func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 	switch {
 	case kind.isStarting:
 		p.Code = CodeMemberStarting
-		p.What += ", but " + plural(len(nodes), "it is responding", "they are responding") + ": " + startingDetail(nodes[0])
+		p.What += ", but " + plural(len(nodes), "it is responding", "they are responding") + ": " +
+			startingDetail(nodes[0])
 		p.Do, p.Command = waitReady(c.bestNode().url())
 		return p
 	case kind.cause != "":
@@ -73,21 +74,24 @@ func (c *cluster) downProblem(kind downKind, nodes []*node) Problem {
 		return p // without a majority, no member can be forgotten
 	}
 	p.LastResort = &Step{
-		"If it will never return, start a replacement with the same name and --join, or remove it from the cluster permanently:",
+		"If it will never return, start a replacement with the same name and --join, " +
+			"or remove it from the cluster permanently:",
 		snakesCommand("forget "+c.uniqueName(nodes[0]), c.bestNode().url()),
 	}
 	switch {
 	case kind.learner:
 		p.LastResort.Do = "If it does not return, the cluster forgets it after a day. To forget it now:"
 	case c.clusterSize() > 0 && c.bestView().Known >= c.clusterSize():
-		p.LastResort.Do = "If a member will never return, start a new node with --join, which replaces it. To remove the member now:"
+		p.LastResort.Do = "If a member will never return, start a new node with --join, which replaces it. " +
+			"To remove the member now:"
 	case len(nodes) > 1:
-		p.LastResort.Do = "If they will never return, start replacements with the same names and --join, or permanently remove them one at a time:"
+		p.LastResort.Do = "If they will never return, start replacements with the same names and --join, " +
+			"or permanently remove them one at a time:"
 	}
 	return p
 }
 
-// describeDown returns who is down since when, without a full stop.
+// describeDown describes which members are down and since when, without a final period.
 func (c *cluster) describeDown(kind downKind, nodes []*node) string {
 	var names []string
 	var last time.Time
@@ -124,17 +128,19 @@ func (c *cluster) describeDown(kind downKind, nodes []*node) string {
 	}
 	what := fmt.Sprintf("%s %s %s %s", subject, verb, when, c.formatTime(last))
 	if tombstones > 0 {
-		what += fmt.Sprintf(", and %s kept for %s", Count(int(tombstones), "tombstone is", "tombstones are"), plural(len(nodes), "it", "them"))
+		what += fmt.Sprintf(", and %s kept for %s",
+			Count(int(tombstones), "tombstone is", "tombstones are"), plural(len(nodes), "it", "them"))
 	}
 	return what
 }
 
-// adviseStart says how to start members again. No node knows how another one was started: the advice
-// assumes that all run in the same way as the one that responds.
+// adviseStart explains how to restart members. Nodes do not know how their peers were started, so
+// it assumes the same setup as on the best node.
 func (c *cluster) adviseStart(nodes []*node) (do, command string) {
 	it := plural(len(nodes), "it", "them")
 	if unit := c.bestView().Unit; unit != "" {
-		return fmt.Sprintf("Start %s again on the %s of %s:", it, plural(len(nodes), "machine", "machines"), joinNames(namesOf(nodes))),
+		return fmt.Sprintf("Start %s again on the %s of %s:",
+				it, plural(len(nodes), "machine", "machines"), joinNames(namesOf(nodes))),
 			"sudo systemctl start " + Quote(unit)
 	}
 	v := c.bestView()
@@ -143,12 +149,14 @@ func (c *cluster) adviseStart(nodes []*node) (do, command string) {
 		snakesCommand(fmt.Sprintf("status --wait alive=%d --timeout 10m", v.Alive+len(nodes)), c.bestNode().url())
 }
 
-// noMajorityProblem returns the problem that even the best node sees too few members for a write. It
-// includes the members that are down, unless the best node is the one that is cut off.
+// noMajorityProblem reports that even the best node lacks a quorum. It also covers the down
+// members, unless the best node is itself isolated.
 func (c *cluster) noMajorityProblem(best *node) Problem {
 	v := best.view
 	p := Problem{
-		Code: CodeNoQuorum, Word: NoWrites, What: fmt.Sprintf("Reads and writes fail: %d of %s %s alive, but a quorum is %d.",
+		Code: CodeNoQuorum,
+		Word: NoWrites,
+		What: fmt.Sprintf("Reads and writes fail: %d of %s %s alive, but a quorum is %d.",
 			v.Alive, Count(v.Known, "member", "members"), plural(v.Alive, "is", "are"), v.Quorum),
 		Do:      "Start the missing members. To wait for a quorum:",
 		Command: snakesCommand(fmt.Sprintf("status --wait alive=%d --timeout 10m", v.Quorum), best.url()),
@@ -158,12 +166,14 @@ func (c *cluster) noMajorityProblem(best *node) Problem {
 		p.What += " " + c.isolation.what
 		p.Do = c.isolation.do.Do
 		p.Command = c.isolation.do.Command
-		if lost = slices.DeleteFunc(lost, func(n *node) bool { return !n.isUnreachable }); c.isolation.cause == client.CauseNoNetwork {
+		lost = slices.DeleteFunc(lost, func(n *node) bool { return !n.isUnreachable })
+		if c.isolation.cause == client.CauseNoNetwork {
 			lost = nil
 		}
 	} else {
 		for i, down := range c.downProblems() {
-			if p.What += " " + down.What; i == 0 {
+			p.What += " " + down.What
+			if i == 0 {
 				p.Do = down.Do
 				p.Command = down.Command
 			}

@@ -1,25 +1,28 @@
 package verdict
 
-// intentProblems returns remarks on states that are usually intended, and an emergency if they are not:
-// a cluster of one node, and one that has no keys any more.
+// intentProblems returns notes for a single-node cluster and for a cluster whose keys are all gone.
+// These states are usually intended, but are emergencies otherwise.
 func (c *cluster) intentProblems() (problems []Problem) {
 	v := c.bestView()
 	server := c.bestNode().url()
 	if len(c.nodes) == 1 && v.Known == 1 && c.bestNode().self.State != "joining" {
 		p := Problem{
 			Code: CodeSingleNode, Word: OK, What: "This is a single-node cluster.",
-			Do:      "If it should be part of a larger cluster, restart it with --join and a member's address. It keeps its keys. Its events show any attempts to join:",
+			Do: "If it should be part of a larger cluster, restart it with --join and a member's address. " +
+				"It keeps its keys. Its events show any attempts to join:",
 			Command: snakesCommand("events", server),
 		}
 		if v.HasSeeds {
-			p.Do = "It was started with --join, but has not met another node yet. Start the other nodes, and check that they can reach it. Its events show any attempts to join:"
+			p.Do = "It was started with --join, but has not met another node yet. Start the other nodes, " +
+				"and check that they can reach it. Its events show any attempts to join:"
 		}
 		problems = append(problems, p)
 	}
 	if v.Tombstones > 0 && !c.hasKeys() {
 		problems = append(problems, Problem{
 			Code: CodeAllKeysDeleted, Word: OK, What: "All keys have been deleted or have expired.",
-			Do:      "If this is unexpected, restore a backup with 'snakes restore --as-new'. The events show who ran a bulk delete, and when:",
+			Do: "If this is unexpected, restore a backup with 'snakes restore --as-new'. " +
+				"The events show who ran a bulk delete, and when:",
 			Command: snakesCommand("events --all", server),
 		})
 	}

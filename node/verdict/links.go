@@ -11,8 +11,8 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// remedy describes a cause for which one node does not reach another one, and what to do about it.
-// In do, {port} is the port of the other node and {from} the name of the first.
+// remedy describes why one node cannot reach another, and how to fix it. In do, {from} is replaced
+// by the name of the connecting node and {port} by the port of the target.
 type remedy struct {
 	reason, do string
 	command    func(host, url string) string
@@ -21,12 +21,14 @@ type remedy struct {
 var remedies = map[client.Cause]remedy{
 	client.CauseRefused: {
 		"the connection is refused, so the node is not running or a firewall rejects it",
-		"Start the node if it is not running. Otherwise allow TCP and UDP to port {port} on its machine. Test the connection from the machine of {from}:",
+		"Start the node if it is not running. Otherwise allow TCP and UDP to port {port} on its machine. " +
+			"Test the connection from the machine of {from}:",
 		requestTo("/-/healthy"),
 	},
 	client.CauseSilent: {
 		"connections time out, so a firewall is dropping packets, the address is wrong, or the machine is off",
-		"Check that its machine is running, and allow TCP and UDP to port {port} there. Test the connection from the machine of {from}:",
+		"Check that its machine is running, and allow TCP and UDP to port {port} there. " +
+			"Test the connection from the machine of {from}:",
 		requestTo("/-/healthy"),
 	},
 	client.CauseNoRoute: {
@@ -67,13 +69,15 @@ var remedies = map[client.Cause]remedy{
 	},
 	client.CauseOtherNode: {
 		"a different node responds at that address",
-		"If that node is a replacement, start it with --join. Otherwise give the missing node an --advertise address that no other node uses. " +
+		"If that node is a replacement, start it with --join. Otherwise give the missing node an --advertise " +
+			"address that no other node uses. " +
 			"To see which node responds:",
 		requestTo("/-/members?format=text"),
 	},
 	client.CauseNotSnakes: {
 		"the server at that address is not a snakes node",
-		"Start the node with a different --port, or with an --advertise address that reaches it. To see which server responds:",
+		"Start the node with a different --port, or with an --advertise address that reaches it. " +
+			"To see which server responds:",
 		requestTo("/-/"),
 	},
 	client.CauseRelease: {
@@ -97,12 +101,14 @@ func command(line string) func(host, url string) string {
 	return func(string, string) string { return line }
 }
 
-// describe returns why the node named from does not reach the node to at url, and what to do.
+// describe fills in the remedy for a link from the node named from to the node to, whose URL is
+// url.
 func (r remedy) describe(to client.LinkProblem, from, url string) (reason string, do Step) {
 	host, port, _ := net.SplitHostPort(to.Address)
 	reason = r.reason
 	if to.Source != "" {
-		reason += fmt.Sprintf("; it connects from %s, so it may be behind NAT and need an --advertise address", to.Source)
+		reason += fmt.Sprintf("; it connects from %s, so it may be behind NAT and need an --advertise address",
+			to.Source)
 	}
 	return reason, Step{strings.NewReplacer("{port}", port, "{from}", from).Replace(r.do), r.command(host, url)}
 }
@@ -114,21 +120,21 @@ func findRemedy(cause client.Cause) remedy {
 	return unknownCause
 }
 
-// Why returns in words why a node does not reach another one.
+// Why explains cause, the reason why the node to is unreachable.
 func Why(to client.LinkProblem, cause client.Cause) string {
 	reason, _ := findRemedy(cause).describe(to, "", "")
 	return reason
 }
 
-// linkDiagnosis says why a node and others do not reach each other, and what to do about it.
+// linkDiagnosis describes a connectivity problem at one node, and how to fix it.
 type linkDiagnosis struct {
 	cause  client.Cause
-	what   string // a sentence that names the nodes
-	reason string // a sentence that does not
+	what   string // the cause as a sentence that names the nodes
+	reason string // the cause as a sentence without names
 	do     Step
 }
 
-// brokenLink is a node that does not reach another one.
+// brokenLink is a failed connection in one direction.
 type brokenLink struct {
 	from, to client.LinkProblem
 	cause    client.Cause
@@ -160,19 +166,19 @@ func (c *cluster) brokenLinks() []brokenLink {
 	})
 }
 
-// isReplaced reports whether a node with the name and the address of t has taken its place. The members
-// forget t within seconds.
+// isReplaced reports whether a new node has taken over the name and address of t. The members
+// forget t within seconds in that case.
 func (c *cluster) isReplaced(t client.LinkProblem) bool {
 	return slices.ContainsFunc(c.responding, func(n *node) bool {
 		return n.id != t.ID && n.name() == t.Name && n.self.Address == t.Address
 	})
 }
 
-// fault is a cause at one node that breaks its links with others.
+// fault is a cause, attributed to one node, that breaks one or more links.
 type fault struct {
 	at       client.LinkProblem
 	cause    client.Cause
-	from, to []client.LinkProblem // nodes that do not reach it, and nodes that it does not reach
+	from, to []client.LinkProblem // nodes that cannot reach at, and nodes that at cannot reach
 }
 
 // findFaults returns the faults that explain all broken links. Of the two nodes of a link, the
@@ -203,7 +209,7 @@ func (c *cluster) findFaults() (faults []*fault) {
 	return faults
 }
 
-// diagnose describes a fault for people.
+// diagnose turns a fault into a description and advice.
 func (c *cluster) diagnose(f *fault) *linkDiagnosis {
 	from := f.from
 	to := f.at
@@ -219,9 +225,9 @@ func (c *cluster) diagnose(f *fault) *linkDiagnosis {
 	return &linkDiagnosis{f.cause, what + ": " + reason + ".", capitalize(reason) + ".", do}
 }
 
-// linkProblems returns the problems of links for which the cause is known. It leaves out two kinds,
-// which other problems include: those of nodes that are down, and the one that keeps the best node
-// from a majority.
+// linkProblems reports the broken links whose cause is known. It omits faults at down nodes and the
+// fault that isolates the best node, because other problems cover them. It records its diagnoses in
+// c, so it must run before those problems are collected.
 func (c *cluster) linkProblems() (problems []Problem) {
 	for _, f := range c.findFaults() {
 		n := c.findOrAdd(f.at.ID)
@@ -229,7 +235,7 @@ func (c *cluster) linkProblems() (problems []Problem) {
 		switch {
 		case n.view == nil && isDown(n.status().State):
 			continue
-		// The others may simply not run if they refuse connections.
+		// Refused connections may just mean that the other nodes are not running.
 		case c.isolation == nil && c.lacksMajority(n) && len(f.from) == 0 && f.cause != client.CauseRefused:
 			c.isolation = n.link
 			for _, t := range f.to {
@@ -237,7 +243,14 @@ func (c *cluster) linkProblems() (problems []Problem) {
 			}
 			continue
 		}
-		problems = append(problems, Problem{Code: CodeLinkBroken, Word: Degraded, Node: f.at.Name, What: n.link.what, Do: n.link.do.Do, Command: n.link.do.Command})
+		problems = append(problems, Problem{
+			Code:    CodeLinkBroken,
+			Word:    Degraded,
+			Node:    f.at.Name,
+			What:    n.link.what,
+			Do:      n.link.do.Do,
+			Command: n.link.do.Command,
+		})
 	}
 	return problems
 }
@@ -262,15 +275,20 @@ func (c *cluster) linkLabels(nodes []client.LinkProblem) (labels []string) {
 	return labels
 }
 
-// splitProblem returns the problem that running nodes are separated. names are those of each side.
+// splitProblem reports a network partition. names holds the node names of each side.
 func (c *cluster) splitProblem(sides [][]*node, names [][]string) Problem {
-	p := Problem{Code: CodePartition, Word: Split, What: fmt.Sprintf("Network partition: these groups of nodes are running but cannot reach each other: %s.", joinSides(names))}
+	p := Problem{
+		Code: CodePartition,
+		Word: Split,
+		What: fmt.Sprintf("Network partition: these groups of nodes are running but cannot reach each other: %s.",
+			joinSides(names)),
+	}
 	p.Do, p.Command = c.testLink(sides[0][0], sides[1][0])
 	return p
 }
 
-// unreachedProblems returns a problem for each node that runs but that some others do not reach.
-// linkProblems already has those for which the cause is known.
+// unreachedProblems reports each running node that some other nodes cannot reach for an unknown
+// reason. linkProblems covers the known causes.
 func (c *cluster) unreachedProblems() (problems []Problem) {
 	for _, to := range c.responding {
 		if !to.isEstablished() || to.link != nil {
@@ -295,8 +313,9 @@ func (c *cluster) unreachedProblems() (problems []Problem) {
 	return problems
 }
 
-// testLink says how to repair and test the link between two running nodes.
+// testLink explains how to repair and test the link between two running nodes.
 func (c *cluster) testLink(from, to *node) (do, command string) {
-	return fmt.Sprintf("Allow TCP and UDP between the nodes on their advertised ports. On the machine of %s, test the connection to %s:",
+	return fmt.Sprintf("Allow TCP and UDP between the nodes on their advertised ports. "+
+		"On the machine of %s, test the connection to %s:",
 		from.name(), to.name()), curlCommand(c.urlOf(to.self.Address), "/-/healthy")
 }

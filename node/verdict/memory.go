@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// lowMemoryPercent is how much of the limit the index of a node takes when a warning is due. The
-	// alert SnakesMemoryLow has the same threshold.
+	// lowMemoryPercent is the index memory usage that triggers a warning. It matches the threshold
+	// of the SnakesMemoryLow alert.
 	lowMemoryPercent = 80
 	// maxExpiryLag is far above the few seconds that are normal, even after a member has failed.
 	maxExpiryLag = time.Minute
@@ -18,8 +18,12 @@ func (c *cluster) memoryProblems() (problems []Problem) {
 	for _, n := range c.silent() {
 		if n.status().MemoryFull {
 			problems = append(problems, Problem{
-				Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: "Restart the node with more memory, or reduce the number of keys.",
-				What: fmt.Sprintf("%s is out of memory according to other nodes, so new keys are rejected.", c.label(n)),
+				Code: CodeMemoryFull,
+				Word: Degraded,
+				Node: n.name(),
+				Do:   "Restart the node with more memory, or reduce the number of keys.",
+				What: fmt.Sprintf("%s is out of memory according to other nodes, so new keys are rejected.",
+					c.label(n)),
 			})
 		}
 	}
@@ -32,10 +36,12 @@ func (c *cluster) memoryProblems() (problems []Problem) {
 // indexProblems returns the problems with the index of a responding node.
 func (c *cluster) indexProblems(n *node) (problems []Problem) {
 	x := n.view.Index // zero for releases before 1.2.0
-	usage := fmt.Sprintf("%s and %s take", Count(int(n.self.Keys), "key", "keys"), Count(int(n.view.Tombstones), "tombstone", "tombstones"))
+	usage := fmt.Sprintf("%s and %s take",
+		Count(int(n.self.Keys), "key", "keys"), Count(int(n.view.Tombstones), "tombstone", "tombstones"))
 	do := "Restart the node with more memory, or reduce the number of keys."
 	if n.view.Tombstones > n.self.Keys {
-		do = "Restart the node with more memory, or reduce the rate of deleted and expiring keys. Their tombstones are purged after about ten minutes, " +
+		do = "Restart the node with more memory, or reduce the rate of deleted and expiring keys. " +
+			"Their tombstones are purged after about ten minutes, " +
 			"or later while a member is down."
 	}
 	switch {
@@ -43,31 +49,36 @@ func (c *cluster) indexProblems(n *node) (problems []Problem) {
 	case x.Used >= x.Limit:
 		problems = append(problems, Problem{
 			Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: do,
-			What: fmt.Sprintf("%s is out of memory, so new keys are rejected: %s all of the %d MiB available for them.", c.label(n), usage, x.Limit>>20),
+			What: fmt.Sprintf("%s is out of memory, so new keys are rejected: %s all of the %d MiB available for them.",
+				c.label(n), usage, x.Limit>>20),
 		})
 	case x.Rejecting && x.Used+x.Reusable >= x.Limit+x.Limit/4: // otherwise another node is the cause
 		problems = append(problems, Problem{
 			Code: CodeMemoryFull, Word: Degraded, Node: n.name(), Do: "Restart the node to free that memory.",
-			What: fmt.Sprintf("%s rejects some new keys, because %d MiB of its memory can be reused only by keys of about the same length as the removed keys.", c.label(n), x.Reusable>>20),
+			What: fmt.Sprintf("%s rejects some new keys, because %d MiB of its memory can be reused only by keys of "+
+				"about the same length as the removed keys.", c.label(n), x.Reusable>>20),
 		})
 	case x.Used >= x.Limit/100*lowMemoryPercent:
 		problems = append(problems, Problem{
 			Code: CodeMemoryLow, Word: OK, Node: n.name(), Do: do,
-			What: fmt.Sprintf("%s is running out of memory: %s %d%% of the %d MiB available for them. At 100%%, new keys are rejected.",
+			What: fmt.Sprintf("%s is running out of memory: %s %d%% of the %d MiB available for them. "+
+				"At 100%%, new keys are rejected.",
 				c.label(n), usage, x.Used*100/x.Limit, x.Limit>>20),
 		})
 	}
 	if lag := time.Duration(n.view.ExpiryLag * float64(time.Second)); lag > maxExpiryLag && n.self.Synced {
 		problems = append(problems, Problem{
 			Code: CodeExpiryBehind, Word: OK, Node: n.name(),
-			What: fmt.Sprintf("%s is %v behind in removing expired keys. Clients do not see them, but they take memory and disk space.", c.label(n), lag.Round(time.Second)),
-			Do:   "This is temporary after many keys have expired together. Otherwise the disks or CPUs are too slow for the rate of expiring keys.",
+			What: fmt.Sprintf("%s is %v behind in removing expired keys. Clients do not see them, "+
+				"but they take memory and disk space.", c.label(n), lag.Round(time.Second)),
+			Do: "This is temporary after many keys have expired together. " +
+				"Otherwise the disks or CPUs are too slow for the rate of expiring keys.",
 		})
 	}
 	return problems
 }
 
-// describeVacant returns a sentence, with a leading space, about those of nodes that have to copy all
+// describeVacant returns a sentence, with a leading space, that names the nodes that must copy all
 // data again. It is empty if there are none.
 func (c *cluster) describeVacant(nodes []*node) string {
 	var names []string
@@ -79,5 +90,6 @@ func (c *cluster) describeVacant(nodes []*node) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" To save memory, tombstones are no longer kept for %s, which will copy all data again on returning.", joinNames(names))
+	return fmt.Sprintf(" To save memory, tombstones are no longer kept for %s, "+
+		"which will copy all data again on returning.", joinNames(names))
 }

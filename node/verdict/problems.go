@@ -17,7 +17,8 @@ func (c *cluster) memberProblems() (problems []Problem) {
 	if !c.isWritable() {
 		problems = append(problems, c.noWritesProblem())
 	}
-	if v := c.bestView(); c.isWritable() || v.Alive >= v.Quorum || c.isolation != nil { // else noMajorityProblem has them
+	// Without a quorum, noMajorityProblem covers the down members.
+	if v := c.bestView(); c.isWritable() || v.Alive >= v.Quorum || c.isolation != nil {
 		problems = append(problems, c.downProblems()...)
 	}
 	for _, n := range c.silent() {
@@ -27,10 +28,21 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		problems = append(problems, c.unreadyProblems(n)...)
 		problems = append(problems, c.diskProblems(n)...)
 	}
-	return slices.Concat(problems, c.memoryProblems(), c.rosterProblems(), c.sizeProblems(), c.settingProblems(), c.certificateProblems(), c.fileProblems(), c.releaseProblems(), c.intentProblems(), c.rejectionProblems())
+	return slices.Concat(
+		problems,
+		c.memoryProblems(),
+		c.rosterProblems(),
+		c.sizeProblems(),
+		c.settingProblems(),
+		c.certificateProblems(),
+		c.fileProblems(),
+		c.releaseProblems(),
+		c.intentProblems(),
+		c.rejectionProblems(),
+	)
 }
 
-// noWritesProblem returns the problem that no responding node accepts writes.
+// noWritesProblem reports that no responding node accepts writes.
 func (c *cluster) noWritesProblem() Problem {
 	best := c.bestNode()
 	v := best.view
@@ -48,7 +60,10 @@ func (c *cluster) noWritesProblem() Problem {
 		return p
 	}
 	return Problem{
-		Code: CodeNoWrites, Word: NoWrites, What: c.failure() + ".", Do: "Fix the other problems in this list. To list the members:",
+		Code:    CodeNoWrites,
+		Word:    NoWrites,
+		What:    c.failure() + ".",
+		Do:      "Fix the other problems in this list. To list the members:",
 		Command: snakesCommand("members", best.url()),
 	}
 }
@@ -56,63 +71,75 @@ func (c *cluster) noWritesProblem() Problem {
 // silentProblems returns the problems of a node that did not respond, unless it is down.
 func (c *cluster) silentProblems(n *node) []Problem {
 	m := n.status()
-	p := Problem{Code: CodeMemberNotQueried, Word: Degraded, Node: n.name(), Command: curlCommand(c.urlOf(m.Address), "/-/ready")}
+	p := Problem{
+		Code:    CodeMemberNotQueried,
+		Word:    Degraded,
+		Node:    n.name(),
+		Command: curlCommand(c.urlOf(m.Address), "/-/ready"),
+	}
 	disk := c.diskOf(n)
 	switch {
 	case m.State == "joining" || n.link != nil || n.isUnreachable || isDown(m.State):
 		return nil // it is not a member yet, or another problem explains it
 	case m.State == "suspect":
 		p.Code = CodeMemberSuspect
-		p.What = fmt.Sprintf("%s has not responded to the other nodes since %s. It is not yet marked as failed.", c.label(n), c.formatTime(m.Since))
+		p.What = fmt.Sprintf("%s has not responded to the other nodes since %s. It is not yet marked as failed.",
+			c.label(n), c.formatTime(m.Since))
 		p.Do = "Check whether the node is hung or overloaded."
 	case m.State == "draining":
-		p.Code, p.What = CodeDraining, c.describeDrain(n)
+		p.Code = CodeDraining
+		p.What = c.describeDrain(n)
 		p.Do = "Wait until it has been restarted. To cancel the drain instead:"
 		p.Command = snakesCommand("undrain", c.urlOf(m.Address))
 	case m.State == "syncing":
-		p.Code, p.What = CodeCatchingUp, c.describeProgress(n)
+		p.Code = CodeCatchingUp
+		p.What = c.describeProgress(n)
 		p.Do, p.Command = waitReady(c.bestNode().url())
 		if m.Learner {
 			p.Word = OK
 		}
 	case disk.Count() > 0 && c.lacksDisks():
-		return nil // noDisksProblem has it
+		return nil // covered by noDisksProblem
 	case disk.Count() > 0:
 		p.Code = diskCode(n.diskState())
-		p.What, p.Do = fmt.Sprintf("%s, according to other nodes.", capitalize(disk.What())), disk.Do()
+		p.What = capitalize(disk.What()) + ", according to other nodes."
+		p.Do = disk.Do()
 	default:
 		p.Word = OK
 		p.What = fmt.Sprintf("%s is alive according to other nodes, but was not queried directly.", c.label(n))
 		if n.err != nil {
-			p.What = fmt.Sprintf("%s is alive according to other nodes, but is unreachable from this machine: %v.", c.label(n), n.err)
+			p.What = fmt.Sprintf("%s is alive according to other nodes, but is unreachable from this machine: %v.",
+				c.label(n), n.err)
 		}
 		p.Do = "Ignore this if this machine is not expected to reach that address."
 		if _, ok := errors.AsType[*tls.CertificateVerificationError](n.err); ok {
-			p.Do = "Its certificate must be valid for that address or for its --advertise name. This machine must also trust the certificate; pass --cacert if necessary:"
+			p.Do = "Its certificate must be valid for that address or for its --advertise name. " +
+				"This machine must also trust the certificate; pass --cacert if necessary:"
 		}
 	}
 	return []Problem{p}
 }
 
-// describeDrain says that n is draining.
 func (c *cluster) describeDrain(n *node) string {
-	return fmt.Sprintf("%s has been draining since %s; clients should use other nodes.", c.label(n), c.formatTime(n.status().Since))
+	return fmt.Sprintf("%s has been draining since %s; clients should use other nodes.",
+		c.label(n), c.formatTime(n.status().Since))
 }
 
 func waitReady(server string) (do, command string) {
 	return "Wait until it has caught up:", snakesCommand("status --wait ready --timeout 10m", server)
 }
 
-// describeProgress says that n catches up, and how far it has got.
+// describeProgress describes the progress of a node that is catching up.
 func (c *cluster) describeProgress(n *node) string {
 	p := n.status().Progress
 	if p == nil || p.Offered == 0 {
 		return fmt.Sprintf("%s is catching up.", c.label(n))
 	}
-	return fmt.Sprintf("%s is catching up: it has %d of %s.", c.label(n), p.Pulled, Count(int(p.Offered), "key", "keys"))
+	return fmt.Sprintf("%s is catching up: it has %d of %s.",
+		c.label(n), p.Pulled, Count(int(p.Offered), "key", "keys"))
 }
 
-// rosterProblems returns the problem that nodes have different lists of members.
+// rosterProblems reports nodes that disagree about the member list.
 func (c *cluster) rosterProblems() []Problem {
 	rosters := make(map[string][]string) // names of nodes, by the ids of the members they know
 	for _, n := range c.responding {
@@ -134,12 +161,16 @@ func (c *cluster) rosterProblems() []Problem {
 	}
 	var reports []string
 	for roster, names := range rosters {
-		reports = append(reports, fmt.Sprintf("%s %s %d", joinNames(names), plural(len(names), "knows", "know"), len(strings.Fields(roster))))
+		reports = append(reports, fmt.Sprintf("%s %s %d",
+			joinNames(names), plural(len(names), "knows", "know"), len(strings.Fields(roster))))
 	}
 	slices.Sort(reports)
 	return []Problem{{
-		Code: CodeRosterDisagreement, Word: Degraded, What: "The nodes disagree about the number of members: " + strings.Join(reports, ", ") + ".",
-		Do: "Wait a few seconds for gossip to converge, then check again:", Command: snakesCommand("status", c.bestNode().url()),
+		Code:    CodeRosterDisagreement,
+		Word:    Degraded,
+		What:    "The nodes disagree about the number of members: " + strings.Join(reports, ", ") + ".",
+		Do:      "Wait a few seconds for gossip to converge, then check again:",
+		Command: snakesCommand("status", c.bestNode().url()),
 	}}
 }
 
@@ -154,22 +185,28 @@ func (c *cluster) namesWhere(include func(*client.Members) bool) (names []string
 }
 
 // ClockRisk describes the risk of running on a clock that is not synchronised.
-const ClockRisk = "if the clock is wrong after all machines have been powered off, keys with a TTL expire too early or too late"
+const ClockRisk = "if the clock is wrong after all machines have been powered off, " +
+	"keys with a TTL expire too early or too late"
 
-// settingProblems are what may be wrong with how nodes were started. What has a place for the names
-// of the nodes for which affects returns true.
+// settingProblems lists risky node configurations. In What, %s is replaced by the names of the
+// nodes for which affects returns true.
 var settingProblems = []struct {
 	affects func(*client.Members) bool
 	Problem
 }{
 	{func(v *client.Members) bool { return v.Exposed }, Problem{
 		Code: CodeInsecure, Word: Insecure, What: "Any client that can connect to %s can read and write all keys.",
-		Do:      "Generate a cluster secret, copy it to every machine, and start the nodes with --secret-file instead of --insecure:",
+		Do: "Generate a cluster secret, copy it to every machine, " +
+			"and start the nodes with --secret-file instead of --insecure:",
 		Command: "snakes secret snakes.secret",
 	}},
 	{func(v *client.Members) bool { return v.Protected && v.OpenToClients && !v.OpenConfirmed }, Problem{
-		Code: CodeOpenToClients, Word: OK, What: "Any client that can connect to %s can read, write and delete all keys: the cluster secret only authenticates nodes.",
-		Do:      "If this is intended, pass --open-to-clients to silence this warning. Otherwise generate a token and start the nodes with --token-file:",
+		Code: CodeOpenToClients,
+		Word: OK,
+		What: "Any client that can connect to %s can read, write and delete all keys: " +
+			"the cluster secret only authenticates nodes.",
+		Do: "If this is intended, pass --open-to-clients to silence this warning. " +
+			"Otherwise generate a token and start the nodes with --token-file:",
 		Command: `(umask 077; echo "admin $(snakes secret)" > tokens.txt)`,
 	}},
 	{func(v *client.Members) bool { return v.ClockAlone }, Problem{
@@ -179,7 +216,7 @@ var settingProblems = []struct {
 	}},
 }
 
-// settingProblems returns one problem for all nodes that have it.
+// settingProblems reports each risky configuration once, for all affected nodes.
 func (c *cluster) settingProblems() (problems []Problem) {
 	for _, setting := range settingProblems {
 		if names := c.namesWhere(setting.affects); names != nil {
@@ -191,7 +228,7 @@ func (c *cluster) settingProblems() (problems []Problem) {
 	return problems
 }
 
-// certificateProblems returns the certificates for clients that expire soon or have expired.
+// certificateProblems reports TLS certificates that have expired or will expire soon.
 func (c *cluster) certificateProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		lifetime := n.view.Certificate
@@ -200,9 +237,14 @@ func (c *cluster) certificateProblems() (problems []Problem) {
 		}
 		expiry := lifetime.Ends.UTC().Format(time.RFC3339)
 		p := Problem{
-			Code: CodeCertificateExpiring, Word: OK, Node: n.name(), What: fmt.Sprintf("The TLS certificate of %s expires at %s.", c.label(n), expiry),
-			Do:      "Replace the certificate file; the node reloads it automatically. To show the current certificate:",
-			Command: "openssl s_client -connect " + Quote(n.self.Address) + " < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
+			Code: CodeCertificateExpiring,
+			Word: OK,
+			Node: n.name(),
+			What: fmt.Sprintf("The TLS certificate of %s expires at %s.", c.label(n), expiry),
+			Do: "Replace the certificate file; the node reloads it automatically. " +
+				"To show the current certificate:",
+			Command: "openssl s_client -connect " + Quote(n.self.Address) +
+				" < /dev/null 2> /dev/null | openssl x509 -noout -subject -dates",
 		}
 		if lifetime.Remaining(c.now) == 0 {
 			p.Code = CodeCertificateExpired
@@ -214,13 +256,17 @@ func (c *cluster) certificateProblems() (problems []Problem) {
 	return problems
 }
 
-// fileProblems returns the files that nodes could not load again.
+// fileProblems reports credential files that nodes failed to reload.
 func (c *cluster) fileProblems() (problems []Problem) {
 	for _, n := range c.responding {
 		for _, reason := range n.view.FileProblems {
 			problems = append(problems, Problem{
-				Code: CodeCredentialsInvalid, Word: Degraded, Node: n.name(), What: fmt.Sprintf("%s will fail to start if it is restarted: %s", c.label(n), sentence(reason)),
-				Do:      "On its machine, fix the file. It must be owned by the user that runs the node. The node's events show when it has been reloaded:",
+				Code: CodeCredentialsInvalid,
+				Word: Degraded,
+				Node: n.name(),
+				What: fmt.Sprintf("%s will fail to start if it is restarted: %s", c.label(n), sentence(reason)),
+				Do: "On its machine, fix the file. It must be owned by the user that runs the node. " +
+					"The node's events show when it has been reloaded:",
 				Command: snakesCommand("events", n.url()),
 			})
 		}
@@ -228,7 +274,7 @@ func (c *cluster) fileProblems() (problems []Problem) {
 	return problems
 }
 
-// releaseProblems returns the remark that members run different releases.
+// releaseProblems reports members that run different releases.
 func (c *cluster) releaseProblems() []Problem {
 	names := make(map[string][]string) // by release
 	for _, n := range c.members() {

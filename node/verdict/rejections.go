@@ -16,14 +16,19 @@ func (c *cluster) rejectionProblems() (problems []Problem) {
 				cause += " (" + r.Feature + ")"
 			}
 			kinds = append(kinds, fmt.Sprintf("%s %s with %s, last from %s at %s",
-				strings.ToUpper(r.Command), Count(int(r.Count), "time", "times"), cause, r.Client, c.formatTime(r.Last)))
+				strings.ToUpper(r.Command), Count(int(r.Count), "time", "times"), cause, r.Client,
+				c.formatTime(r.Last)))
 		}
 		if len(kinds) == 0 {
 			continue
 		}
 		problems = append(problems, Problem{
-			Code: CodeRedisRejected, Word: OK, Node: n.name(), What: fmt.Sprintf("%s has rejected Redis commands: %s.", c.label(n), strings.Join(kinds, "; ")),
-			Do: "Applications often ignore such errors. UNSUPPORTED is a command that snakes lacks, CROSSSLOT needs atomicity across keys, " +
+			Code: CodeRedisRejected,
+			Word: OK,
+			Node: n.name(),
+			What: fmt.Sprintf("%s has rejected Redis commands: %s.", c.label(n), strings.Join(kinds, "; ")),
+			Do: "Applications often ignore such errors. UNSUPPORTED is a command that snakes lacks, " +
+				"CROSSSLOT needs atomicity across keys, " +
 				"and TOOLARGE exceeds --max-value or another limit. Identify the application among the node's clients:",
 			Command: "redis-cli -u " + Quote(strings.Replace(n.url(), "http", "redis", 1)) + " client list",
 		})

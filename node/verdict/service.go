@@ -2,7 +2,7 @@ package verdict
 
 import "fmt"
 
-// Service says which requests of clients succeed at the default level.
+// Service describes which client requests succeed at the default consistency level.
 type Service string
 
 // The services.
@@ -13,7 +13,7 @@ const (
 	Nothing        Service = "nothing"
 )
 
-// service returns what the best node can do for clients.
+// service returns the service that the best node provides.
 func (c *cluster) service() Service {
 	reads := c.countReadable() >= c.bestView().Quorum
 	writes := c.isWritable()
@@ -28,7 +28,7 @@ func (c *cluster) service() Service {
 	return Nothing
 }
 
-// failure says what a cluster that accepts no writes still does.
+// failure describes which requests fail in a cluster that rejects writes.
 func (c *cluster) failure() string {
 	if c.service() == ReadsOnly {
 		return "Writes fail, but reads continue"
@@ -36,8 +36,8 @@ func (c *cluster) failure() string {
 	return "Reads and writes fail"
 }
 
-// countReadable returns how many members count for reads: those that the best node reaches and that
-// have caught up.
+// countReadable returns the number of members that count toward a read quorum, which requires them
+// to be caught up and reachable from the best node.
 func (c *cluster) countReadable() int {
 	caughtUp := 0
 	for _, n := range c.members() {
@@ -51,8 +51,7 @@ func (c *cluster) countReadable() int {
 // countWritable returns how many members can store writes.
 func (c *cluster) countWritable() int { return max(0, c.bestView().Alive-c.badDisks().Count()) }
 
-// describeService says which requests succeed in a cluster that accepts writes. Members that have
-// not caught up do not count for reads.
+// describeService describes which requests succeed in a cluster that accepts writes.
 func (c *cluster) describeService() string {
 	if c.service() == WritesOnly {
 		return "Writes continue, but most reads fail, because too few members have caught up."
@@ -60,8 +59,8 @@ func (c *cluster) describeService() string {
 	return "Reads and writes continue."
 }
 
-// tolerance says how many more members may fail before reads or writes do. ofAll stands for all
-// members in the sentence.
+// tolerance describes how many more member failures the cluster can survive. ofAll is the phrase
+// that refers to the members, such as "of them".
 func (c *cluster) tolerance(ofAll string) string {
 	v := c.bestView()
 	readable := c.countReadable()

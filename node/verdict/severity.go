@@ -53,5 +53,6 @@ func (p Problem) Label() string {
 // StatesFirstProblem reports whether v.Sentence already describes the first problem, so that a
 // display only needs to add the advice for that problem.
 func (v Verdict) StatesFirstProblem() bool {
-	return len(v.Problems) > 0 && (v.Word == Split || strings.Contains(v.Sentence, strings.TrimSuffix(v.Problems[0].What, ".")))
+	return len(v.Problems) > 0 && (v.Word == Split ||
+		strings.Contains(v.Sentence, strings.TrimSuffix(v.Problems[0].What, ".")))
 }

@@ -28,7 +28,7 @@ func (c *cluster) clusterSize() (size int) {
 	return size
 }
 
-// sizeProblems returns the problems with the number of members.
+// sizeProblems reports problems with the number of members.
 func (c *cluster) sizeProblems() []Problem {
 	if c.clusterSize() == 0 {
 		return c.replacementProblems()
@@ -36,7 +36,7 @@ func (c *cluster) sizeProblems() []Problem {
 	return slices.Concat(c.sizeDisagreementProblems(), c.sizeMismatchProblems())
 }
 
-// sizeDisagreementProblems returns the problem that nodes have different values of --cluster-size.
+// sizeDisagreementProblems reports nodes that have different values of --cluster-size.
 func (c *cluster) sizeDisagreementProblems() []Problem {
 	names := make(map[int][]string) // by size
 	for _, n := range c.responding {
@@ -55,13 +55,14 @@ func (c *cluster) sizeDisagreementProblems() []Problem {
 	}
 	return []Problem{{
 		Code: CodeSizeDisagreement, Word: OK,
-		What:    fmt.Sprintf("The nodes disagree about --cluster-size: %s. The largest value, %d, applies.", strings.Join(reports, ", "), c.clusterSize()),
+		What: fmt.Sprintf("The nodes disagree about --cluster-size: %s. The largest value, %d, applies.",
+			strings.Join(reports, ", "), c.clusterSize()),
 		Do:      "Restart the nodes one at a time with the same --cluster-size. To list them:",
 		Command: snakesCommand("members", c.bestNode().url()),
 	}}
 }
 
-// sizeMismatchProblems returns the problem that the number of members differs from --cluster-size.
+// sizeMismatchProblems reports a number of members that differs from --cluster-size.
 func (c *cluster) sizeMismatchProblems() []Problem {
 	best := c.bestNode()
 	size := c.clusterSize()
@@ -70,7 +71,8 @@ func (c *cluster) sizeMismatchProblems() []Problem {
 	}
 	p := Problem{
 		Code: CodeSizeMismatch, Word: OK,
-		What:    fmt.Sprintf("The cluster has %s, but --cluster-size is %d.", Count(best.view.Known, "member", "members"), size),
+		What: fmt.Sprintf("The cluster has %s, but --cluster-size is %d.",
+			Count(best.view.Known, "member", "members"), size),
 		Do:      "Start more nodes with --join. To wait for them:",
 		Command: snakesCommand(fmt.Sprintf("status --wait alive=%d --timeout 10m", size), best.url()),
 	}
@@ -82,14 +84,15 @@ func (c *cluster) sizeMismatchProblems() []Problem {
 	return []Problem{p}
 }
 
-// replacementProblems returns the problem that machines seem to have been replaced while the old ones
-// still count toward the quorum. Each further replacement brings the cluster closer to losing it.
+// replacementProblems reports machines that appear to have been replaced but still count toward the
+// quorum. Each further replacement brings the cluster closer to losing its quorum.
 func (c *cluster) replacementProblems() []Problem {
 	v := c.bestView()
 	var replaced []*node
 	var successor *node
 	for _, n := range c.members() {
-		if m := n.status(); n.view == nil && isDown(m.State) && startingDetail(n) == "" && c.now.Sub(m.Since) >= restartTime {
+		m := n.status()
+		if n.view == nil && isDown(m.State) && startingDetail(n) == "" && c.now.Sub(m.Since) >= restartTime {
 			if found := c.findSuccessor(m); found != nil {
 				replaced = append(replaced, n)
 				successor = found
@@ -101,9 +104,12 @@ func (c *cluster) replacementProblems() []Problem {
 	}
 	return []Problem{{
 		Code: CodeMemberReplaced, Word: OK,
-		What: fmt.Sprintf("%s is a new member, and %s %s down. If machines are being replaced, the old members still count toward the quorum, "+
-			"and further replacements will stop the cluster.", c.label(successor), joinNames(namesOf(replaced)), plural(len(replaced), "is", "are")),
-		Do: fmt.Sprintf("Start new nodes with --cluster-size %d, so that replaced members are removed automatically. To list the members:",
+		What: fmt.Sprintf("%s is a new member, and %s %s down. If machines are being replaced, "+
+			"the old members still count toward the quorum, "+
+			"and further replacements will stop the cluster.", c.label(successor), joinNames(namesOf(replaced)),
+			plural(len(replaced), "is", "are")),
+		Do: fmt.Sprintf("Start new nodes with --cluster-size %d, so that replaced members are removed "+
+			"automatically. To list the members:",
 			max(smallestSize, v.Known-len(replaced))),
 		Command: snakesCommand("members", c.bestNode().url()),
 		LastResort: &Step{
@@ -129,7 +135,8 @@ func (c *cluster) findSuccessor(down client.Member) *node {
 	oldest := members[0]
 	newest := members[len(members)-1]
 	overlap := down.Since.Sub(admitted(newest))
-	// In a cluster that was just created, all members are new. It usually has an odd number of them.
+	// In a cluster that was just created, all members are new. It usually has an odd number of
+	// them.
 	wasAddedLater := admitted(newest).Sub(admitted(oldest)) >= restartTime || c.bestView().Known%2 == 0
 	if overlap < 0 || overlap < overlapTime && wasAddedLater {
 		return newest

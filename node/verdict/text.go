@@ -34,19 +34,19 @@ func plural(n int, one, many string) string {
 	return many
 }
 
-// capitalize returns text as the beginning of a sentence.
+// capitalize converts the first letter of text to upper case.
 func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
-// sentence returns text, which may end with a full stop, with one.
+// sentence makes text end with a period.
 func sentence(text string) string { return strings.TrimSuffix(text, ".") + "." }
 
-// formatTime returns a time and how long ago that is.
+// formatTime formats a time together with its age.
 func (c *cluster) formatTime(at time.Time) string {
 	return fmt.Sprintf("%s (%s ago)", at.UTC().Format(time.RFC3339), Ago(c.now.Sub(at)))
 }
 
-// Ago returns a duration for people in at most two units, such as "4m12s" or "3d2h". Negative
-// durations are "0s".
+// Ago formats a duration with at most two units, such as "4m12s" or "3d2h". Negative durations are
+// "0s".
 func Ago(d time.Duration) string {
 	d = max(d, 0)
 	const day = 24 * time.Hour
@@ -61,7 +61,8 @@ func Ago(d time.Duration) string {
 	return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
 }
 
-// Quote returns a word for a shell, which would take brackets for a pattern.
+// Quote quotes word for a shell if it contains glob characters, such as the brackets of an IPv6
+// address, or quotes, spaces or ampersands.
 func Quote(word string) string {
 	if strings.ContainsAny(word, "[]?*&'\" ") {
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
@@ -71,7 +72,7 @@ func Quote(word string) string {
 
 func curlCommand(server, path string) string { return "curl -sS -m 5 " + Quote(server+path) }
 
-// snakesCommand returns the command line for a command of snakes at a server.
+// snakesCommand returns the command line that runs a snakes subcommand against server.
 func snakesCommand(command, server string) string {
 	return "snakes " + command + " --server " + Quote(server)
 }

@@ -15,11 +15,11 @@ type Word string
 
 // The words, from best to worst.
 const (
-	OK       Word = "OK"        // every member works
-	Insecure Word = "INSECURE"  // the same, but every program on the network has full access
+	OK       Word = "OK"        // every member is healthy
+	Insecure Word = "INSECURE"  // healthy, but anyone on the network has full access
 	Degraded Word = "DEGRADED"  // a member is missing or has a problem; reads and writes succeed
-	Split    Word = "SPLIT"     // running members do not reach each other
-	NoWrites Word = "NO WRITES" // no responding node accepts writes at the default level; see Verdict.Serves
+	Split    Word = "SPLIT"     // running members cannot reach each other
+	NoWrites Word = "NO WRITES" // no responding node accepts writes; see Verdict.Serves
 )
 
 // Words has all words, from best to worst.
@@ -31,12 +31,11 @@ func compareWords(a, b Word) int { return cmp.Compare(slices.Index(Words, a), sl
 // Verdict is the state of a cluster.
 type Verdict struct {
 	Word Word `json:"verdict"`
-	// Sentence says in one or two sentences how the cluster is, and whether reads and writes
-	// succeed.
+	// Sentence summarizes the cluster's health, including whether reads and writes succeed.
 	Sentence string `json:"sentence"`
-	// Serves says which requests succeed at the default level.
+	// Serves reports which requests succeed at the default consistency level.
 	Serves Service `json:"serves"`
-	// Problems are sorted from worst to least. Those with the word OK are warnings and notes.
+	// Problems is sorted with the worst first. Problems with the word OK are warnings and notes.
 	Problems []Problem `json:"problems"`
 	// Severity is that of the worst problem. It can be SeverityWarning although Word is OK.
 	Severity Severity `json:"severity"`
@@ -54,24 +53,24 @@ type Problem struct {
 	Severity Severity `json:"severity"`
 	// Node is the name of the member with the problem. It is empty if there are several.
 	Node string `json:"node,omitempty"`
-	// What describes the problem, and Do what to do about it. Command is the command line for that,
-	// or for an examination. If it must run on another machine, Do says so.
+	// What describes the problem, and Do describes the fix. Command applies the fix or investigates
+	// further. Do mentions it if Command must run on another machine.
 	What    string `json:"what"`
 	Do      string `json:"do"`
 	Command string `json:"command"`
-	// LastResort is what else can be done if Command does not help, or nil. Anything that cannot be
-	// undone is only ever found here, so that nobody runs it by pasting the first command.
+	// LastResort is the fallback if Command does not help, or nil. Irreversible commands appear
+	// only here, so that nobody runs one by pasting the first suggestion.
 	LastResort *Step `json:"last_resort,omitempty"`
 }
 
-// Step is something that an operator can do: when to do it, and the command line.
+// Step is an action for an operator. Do explains when to run Command.
 type Step struct {
 	Do      string `json:"do"`
 	Command string `json:"command"`
 }
 
-// Of returns the verdict on a cluster of which nodes have returned these views. It neither changes
-// nor keeps them.
+// Of returns the verdict for a cluster whose nodes returned views. It neither modifies nor retains
+// views.
 func Of(views []client.View, now time.Time) Verdict {
 	c := newCluster(views, now)
 	if len(c.responding) == 0 {
@@ -111,18 +110,27 @@ func (v *Verdict) rankProblems() {
 
 // noResponse returns the verdict if no node has responded.
 func noResponse(views []client.View) Verdict {
-	v := Verdict{Word: NoWrites, Severity: SeverityFailure, Sentence: "No node is responding.", Serves: Nothing, Problems: []Problem{}}
+	v := Verdict{
+		Word:     NoWrites,
+		Severity: SeverityFailure,
+		Sentence: "No node is responding.",
+		Serves:   Nothing,
+		Problems: []Problem{},
+	}
 	for _, view := range views {
 		v.Problems = append(v.Problems, Problem{
-			Code: CodeNoResponse, Word: NoWrites, What: fmt.Sprintf("%s is not responding: %v.", view.Server, view.Err),
-			Do: "Check that the node is running and reachable from this machine.", Command: curlCommand(view.Server, "/-/healthy"),
+			Code:    CodeNoResponse,
+			Word:    NoWrites,
+			What:    fmt.Sprintf("%s is not responding: %v.", view.Server, view.Err),
+			Do:      "Check that the node is running and reachable from this machine.",
+			Command: curlCommand(view.Server, "/-/healthy"),
 		})
 	}
 	v.rankProblems()
 	return v
 }
 
-// summarize returns the sentence for v, which is complete otherwise.
+// summarize returns the Sentence for v, whose other fields must be set.
 func (c *cluster) summarize(v Verdict) string {
 	switch v.Word {
 	case OK:
@@ -130,7 +138,8 @@ func (c *cluster) summarize(v Verdict) string {
 	case Insecure:
 		return c.describeHealthy() + " " + c.tolerance("of them") + " " + v.Problems[0].What
 	case Split:
-		return fmt.Sprintf("Some members cannot reach each other: %s. Only %s.", joinSides(v.Sides), c.describeWriters())
+		return fmt.Sprintf("Some members cannot reach each other: %s. Only %s.",
+			joinSides(v.Sides), c.describeWriters())
 	case NoWrites:
 		if v.Sides != nil {
 			return fmt.Sprintf("%s, because some members cannot reach each other: %s.", c.failure(), joinSides(v.Sides))
@@ -138,7 +147,7 @@ func (c *cluster) summarize(v Verdict) string {
 		return v.Problems[0].What
 	}
 	what := strings.TrimSuffix(v.Problems[0].What, ".")
-	others := -1 // beside the first
+	others := -1 // excludes the first problem
 	for _, p := range v.Problems {
 		if p.Word == Degraded {
 			others++
