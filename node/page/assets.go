@@ -18,18 +18,18 @@ import (
 //go:embed files
 var files embed.FS
 
-// policy is the content security policy of pages. Everything that they need comes from the node
+// policy is the content security policy of all pages. It allows resources only from the node
 // itself.
 const policy = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-// asset is a file that pages refer to. Its name has a hash of its content.
+// asset is a static file. Its name includes a hash of its content.
 type asset struct {
 	name, contentType string
 	content           []byte
 }
 
-// assets has all assets by the names that the templates use.
+// assets maps the names that the templates use to assets.
 var assets = func() map[string]asset {
 	all := make(map[string]asset)
 	add := func(name, contentType string, content []byte) {
@@ -56,7 +56,7 @@ var assets = func() map[string]asset {
 // build identifies the assets of this release.
 func build() string { return assets["page.css"].name + assets["page.js"].name }
 
-// serveAsset serves an asset, which clients may keep for ever.
+// serveAsset serves an asset, which clients may cache forever.
 func serveAsset(w *web.Response, r *http.Request) error {
 	if _, err := web.ParseQuery(r); err != nil {
 		return err
@@ -79,15 +79,21 @@ func iconName(word verdict.Word) string { return "icon-" + className(word) + ".s
 // drawIcon returns the icon for a verdict: a snake with a badge that has its own shape and colour.
 func drawIcon(word verdict.Word) []byte {
 	badge := map[verdict.Word]string{
-		verdict.OK:       `<circle cx="23" cy="23" r="8" fill="#2da567"/><path d="M19 23l3 3 5-6" fill="none" stroke="#fff" stroke-width="2.4"/>`,
-		warning:          `<circle cx="23" cy="23" r="8" fill="#e0a100"/><path d="M23 18v6m0 1.500v2" fill="none" stroke="#241a00" stroke-width="2.400"/>`,
-		verdict.Degraded: `<path d="M23 13l9 17H14z" fill="#e0a100"/><path d="M23 19v6m0 1.500v2" fill="none" stroke="#241a00" stroke-width="2.400"/>`,
-		verdict.Insecure: `<circle cx="23" cy="23" r="7" fill="none" stroke="#e0a100" stroke-width="4" stroke-dasharray="33 11"/>`,
-		verdict.Split:    `<path d="M14 15h7v16h-7z" fill="#e5484d"/><path d="M25 15h7v16h-7z" fill="#e5484d"/>`,
-		verdict.NoWrites: `<path d="M18.500 14h9L32 18.500v9L27.500 32h-9L14 27.500v-9z" fill="#e5484d"/><path d="M18 23h10" stroke="#fff" stroke-width="3"/>`,
+		verdict.OK: `<circle cx="23" cy="23" r="8" fill="#2da567"/>` +
+			`<path d="M19 23l3 3 5-6" fill="none" stroke="#fff" stroke-width="2.4"/>`,
+		warning: `<circle cx="23" cy="23" r="8" fill="#e0a100"/>` +
+			`<path d="M23 18v6m0 1.500v2" fill="none" stroke="#241a00" stroke-width="2.400"/>`,
+		verdict.Degraded: `<path d="M23 13l9 17H14z" fill="#e0a100"/>` +
+			`<path d="M23 19v6m0 1.500v2" fill="none" stroke="#241a00" stroke-width="2.400"/>`,
+		verdict.Insecure: `<circle cx="23" cy="23" r="7" fill="none" stroke="#e0a100" stroke-width="4" ` +
+			`stroke-dasharray="33 11"/>`,
+		verdict.Split: `<path d="M14 15h7v16h-7z" fill="#e5484d"/><path d="M25 15h7v16h-7z" fill="#e5484d"/>`,
+		verdict.NoWrites: `<path d="M18.500 14h9L32 18.500v9L27.500 32h-9L14 27.500v-9z" fill="#e5484d"/>` +
+			`<path d="M18 23h10" stroke="#fff" stroke-width="3"/>`,
 	}[word]
-	return []byte(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32">` +
-		`<path d="M3 20c4 4 8 1 9-4s5-9 9-7 6 0 6-3" fill="none" stroke="#7b8a83" stroke-width="4.500" stroke-linecap="round"/>` + badge + "</svg>\n")
+	const snake = `<path d="M3 20c4 4 8 1 9-4s5-9 9-7 6 0 6-3" fill="none" stroke="#7b8a83" stroke-width="4.500" ` +
+		`stroke-linecap="round"/>`
+	return []byte(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32">` + snake + badge + "</svg>\n")
 }
 
 // warning is the headline of a cluster that works, but has a problem that needs attention.

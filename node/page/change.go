@@ -13,9 +13,9 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// maxDraft is the size in bytes of the largest form with a text. Forms take up to six characters
-// for a byte. So every value that nodes accept by default fits, and a value that is slightly too
-// large is rejected with its text still on the page.
+// maxDraft is the size limit in bytes of a form that contains a value. Form encoding takes up to
+// six characters per byte, so the limit admits every value that nodes accept by default. A value
+// that is slightly too large is then rejected with its text still on the page.
 const maxDraft = 8 << 20
 
 // valuePage is the page of one key, or the form for a new one.
@@ -35,13 +35,18 @@ type valuePage struct {
 	PlainOnly bool   // new keys must be alphanumeric
 }
 
-// newValuePage returns the page of key for the user who receives w, without a value.
+// newValuePage returns the page of key for the current user, without a value.
 func (p *Page) newValuePage(w *web.Response, key string) valuePage {
 	v := valuePage{
-		dialog: p.newDialog(w, sectionKeys, displayName(key)), Now: time.Now(), Crumbs: breadcrumbs(w.Grant.Prefix, folderOf(key)),
-		MayWrite: mayWrite(w), PlainOnly: !p.api.AnyKeys,
+		dialog:    p.newDialog(w, sectionKeys, displayName(key)),
+		Now:       time.Now(),
+		Crumbs:    breadcrumbs(w.Grant.Prefix, folderOf(key)),
+		MayWrite:  mayWrite(w),
+		PlainOnly: !p.api.AnyKeys,
 	}
-	v.Key, v.Command, v.Location = key, keyCommand("get", key, p.commandOptions()), valuePath(key)
+	v.Key = key
+	v.Command = keyCommand("get", key, p.commandOptions())
+	v.Location = valuePath(key)
 	v.Back = position{Prefix: folderOf(key)}.Path()
 	return v
 }
@@ -77,8 +82,8 @@ func parseKeyQuery(r *http.Request, others ...string) (key string, parameters ma
 	return key, parameters, err
 }
 
-// showValue serves the page of a key. To resolve a conflict, the request has the ETag of all values
-// of the key.
+// showValue serves the page of a key. If the "etag" parameter identifies a set of conflicting
+// values, saving the form resolves that conflict.
 func (p *Page) showValue(w *web.Response, r *http.Request) error {
 	key, parameters, err := parseKeyQuery(r, "etag", "offset")
 	if err != nil {
@@ -112,17 +117,19 @@ func (p *Page) showNewKey(w *web.Response, r *http.Request) error {
 	}
 	prefix := parameters["prefix"]
 	v := p.newCreatePage(w, displayName(prefix))
-	v.Crumbs, v.Back, v.Location = breadcrumbs(w.Grant.Prefix, folderOf(prefix)), position{Prefix: prefix}.Path(), ""
+	v.Crumbs = breadcrumbs(w.Grant.Prefix, folderOf(prefix))
+	v.Back = position{Prefix: prefix}.Path()
+	v.Location = ""
 	v.show(nil)
 	return v.send(w, http.StatusOK)
 }
 
-// isConflictETag reports whether etag stands for all values of a key. A write with it resolves a
-// conflict.
+// isConflictETag reports whether etag identifies a set of conflicting values. A write that is
+// conditional on such an ETag resolves the conflict.
 func isConflictETag(etag string) bool { return strings.Contains(etag, "+") }
 
-// submitValue handles the forms that change a value. Whatever goes wrong, the user gets the draft
-// back.
+// submitValue handles the forms that change a value. If the draft cannot be saved, it is shown
+// again.
 func (p *Page) submitValue(w *web.Response, r *http.Request) error {
 	fields, err := p.api.ReadForm(w, r, maxDraft)
 	if err != nil {
@@ -183,9 +190,11 @@ func (p *Page) saveDraft(w *web.Response, r *http.Request, v valuePage, key stri
 	case errors.Is(put.Err, errkind.ErrPrecondition):
 		return p.showChanged(w, r, key, d)
 	case put.Err != nil && put.Status >= http.StatusInternalServerError && !errkind.IsRetryable(put.Err, true):
-		return p.showUnsaved(w, r, v, put.Status, "Your change may or may not have been saved, and is still in the form below. "+errkind.Detail(put.Err))
+		return p.showUnsaved(w, r, v, put.Status,
+			"Your change may or may not have been saved, and is still in the form below. "+errkind.Detail(put.Err))
 	case put.Err != nil:
-		return p.showUnsaved(w, r, v, put.Status, "Your change was not saved, but is still in the form below. "+errkind.Detail(put.Err))
+		return p.showUnsaved(w, r, v, put.Status,
+			"Your change was not saved, but is still in the form below. "+errkind.Detail(put.Err))
 	case !d.KeepsValue:
 		return p.showSaved(w, key, newValue(put, []byte(d.Text), d.Type))
 	}
@@ -213,13 +222,16 @@ func (p *Page) showChanged(w *web.Response, r *http.Request, key string, d *draf
 	v.Current = current
 	v.ShowBoth = current != nil && !d.KeepsValue
 	if err != nil { // the draft keeps its ETag, so saving again leads here again
-		v.Error = "This value was changed since you opened it, so your change was not saved. The current value cannot be read: " + errkind.Detail(err)
+		v.Error = "This value was changed since you opened it, so your change was not saved. " +
+			"The current value cannot be read: " + errkind.Detail(err)
 		return v.send(w, http.StatusPreconditionFailed)
 	}
 	if isConflictETag(d.ETag) {
 		if all := p.findConflict(w, r, key); all != nil {
-			d.ETag, d.Expires = all.ETag, current != nil && !current.Ends.IsZero()
-			v.Error = "The values of this key were changed since you opened it, so your text was not saved. Look up the key to see all values, or save again to replace them."
+			d.ETag = all.ETag
+			d.Expires = current != nil && !current.Ends.IsZero()
+			v.Error = "The values of this key were changed since you opened it, so your text was not saved. " +
+				"Look up the key to see all values, or save again to replace them."
 			return v.send(w, http.StatusPreconditionFailed)
 		}
 	}
@@ -227,7 +239,8 @@ func (p *Page) showChanged(w *web.Response, r *http.Request, key string, d *draf
 		return p.showSaved(w, key, current)
 	}
 	v.Error = describeChange(d, current)
-	if d.rebase(current); current == nil && d.KeepsValue {
+	d.rebase(current)
+	if current == nil && d.KeepsValue {
 		v.Draft = nil
 	}
 	return v.send(w, http.StatusPreconditionFailed)
@@ -240,13 +253,16 @@ func describeChange(d *draft, current *value) string {
 	case current == nil && d.KeepsValue:
 		return gone + "."
 	case current == nil && d.Expires && d.TTL == "":
-		return gone + ", so your text was not saved. Save again to store it anyway. It will not expire unless you enter a TTL."
+		return gone + ", so your text was not saved. Save again to store it anyway. " +
+			"It will not expire unless you enter a TTL."
 	case current == nil:
 		return gone + ", so your text was not saved. Save again to store it anyway."
 	case d.KeepsValue:
-		return "This value was changed since you opened it, so its TTL was not changed. Save again to set the TTL of the current value."
+		return "This value was changed since you opened it, so its TTL was not changed. " +
+			"Save again to set the TTL of the current value."
 	case d.ETag == "":
 		return "This key already exists, so your text was not saved. To overwrite the current value, save again."
 	}
-	return "This value was changed since you opened it, so your text was not saved. To overwrite the current value, save again."
+	return "This value was changed since you opened it, so your text was not saved. " +
+		"To overwrite the current value, save again."
 }

@@ -12,7 +12,7 @@ import (
 // maxConnections is how many Redis connections the page lists.
 const maxConnections = 200
 
-// clientList is the page that shows what each application does on this node.
+// clientList is the page that shows each application's usage of this node.
 type clientList struct {
 	dialog
 	Now         time.Time
@@ -30,11 +30,11 @@ type databaseRow struct {
 	Path string // of its keys; empty if the user may not browse them
 }
 
-// IsOther reports whether the row stands for all databases that have no row of their own.
+// IsOther reports whether the row aggregates the databases that are not listed individually.
 func (d databaseRow) IsOther() bool { return d.Number == metrics.OtherDatabases }
 
-// showClients serves the usage per token and database, and the Redis connections. All sources filter
-// by the user's grant.
+// showClients serves the usage per token and database, and the Redis connections. All sources
+// filter by the user's grant.
 func (p *Page) showClients(w *web.Response, r *http.Request) error {
 	if _, err := web.ParseQuery(r); err != nil {
 		return err

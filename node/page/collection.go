@@ -10,7 +10,7 @@ import (
 
 const (
 	tableRows = 100     // elements of a collection on one page
-	cellBytes = 1 << 10 // how much of an element is shown
+	cellBytes = 1 << 10 // bytes shown of each element
 )
 
 // table is a Redis hash, set, sorted set or list.
@@ -34,7 +34,7 @@ func (t *table) Summary() string {
 type tablePage struct {
 	Columns              []string
 	Rows                 [][]cell
-	Range                string // which rows these are
+	Range                string // such as "1 to 100 of 250"
 	HasPrevious, HasNext bool
 	Previous, Next       int // the offsets of the neighbouring pages
 }
@@ -47,9 +47,13 @@ func (t *table) Page(offset int) tablePage {
 	end := min(offset+tableRows, len(t.members))
 	page := tablePage{
 		Columns: map[collection.Type][]string{
-			collection.Hash: {"Field", "Value"}, collection.Set: {"Member"}, collection.SortedSet: {"Member", "Score"}, collection.List: {"Index", "Element"},
+			collection.Hash:      {"Field", "Value"},
+			collection.Set:       {"Member"},
+			collection.SortedSet: {"Member", "Score"},
+			collection.List:      {"Index", "Element"},
 		}[t.of],
-		Range:       fmt.Sprintf("%s to %s of %s", formatCount(offset+1), formatCount(end), formatCount(len(t.members))),
+		Range: fmt.Sprintf("%s to %s of %s",
+			formatCount(offset+1), formatCount(end), formatCount(len(t.members))),
 		HasPrevious: offset > 0, Previous: max(0, offset-tableRows), HasNext: end < len(t.members), Next: end,
 	}
 	for i, m := range t.members[offset:end] {

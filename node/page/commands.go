@@ -7,7 +7,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// command returns the command line for a command of snakes at this node.
+// command returns the command line that runs a snakes subcommand against this node.
 func (p *Page) command(command string) string { return "snakes " + command + p.commandOptions() }
 
 func (p *Page) commandOptions() string {
@@ -19,8 +19,8 @@ func (p *Page) commandOptions() string {
 	return options
 }
 
-// keyCommand returns the command line for a command with a key. In keys, shells only change a tilde
-// at the beginning.
+// keyCommand returns the command line for a subcommand that takes a key. The only part of a key
+// that needs shell quoting is a leading tilde.
 func keyCommand(command, key, options string) string {
 	switch key[0] {
 	case '-':
@@ -48,20 +48,41 @@ func (p *Page) listActions(s state) (actions []action) {
 		if m.IsDown() {
 			member, _ := p.api.Cluster.Snapshot().Member(m.ID)
 			actions = append(actions, action{
-				Path: "forget?member=" + m.ID, Title: "Forget", Label: "Forget " + m.Name + "…", Text: "Removes " + m.Name + " from the cluster permanently. Use this only if it will never return.",
+				Path:    "forget?member=" + m.ID,
+				Title:   "Forget",
+				Label:   "Forget " + m.Name + "…",
+				Text:    "Removes " + m.Name + " from the cluster permanently. Use this only if it will never return.",
 				Command: p.command("forget " + p.uniqueName(&member)),
 			})
 		}
 	}
 	drain := action{
-		Path: "drain", Title: "Drain", Text: "Moves clients away from " + p.api.Name() + " until it is restarted.", Command: p.command("drain"),
+		Path:    "drain",
+		Title:   "Drain",
+		Text:    "Moves clients away from " + p.api.Name() + " until it is restarted.",
+		Command: p.command("drain"),
 	}
 	if p.api.Drained() {
-		drain = action{Path: "undrain", Title: "Undrain", Text: "Lets clients use " + p.api.Name() + " again.", Command: p.command("undrain")}
+		drain = action{
+			Path:    "undrain",
+			Title:   "Undrain",
+			Text:    "Lets clients use " + p.api.Name() + " again.",
+			Command: p.command("undrain"),
+		}
 	}
 	return slices.Concat(actions, []action{
 		drain,
-		{Path: "leave", Title: "Leave", Text: "Removes " + p.api.Name() + " from the cluster permanently, once the other members have all its data.", Command: p.command("leave")},
-		{Title: "Status", Text: "Prints the cluster status and the members in a terminal.", Command: p.command("status")},
+		{
+			Path:  "leave",
+			Title: "Leave",
+			Text: "Removes " + p.api.Name() +
+				" from the cluster permanently, once the other members have all its data.",
+			Command: p.command("leave"),
+		},
+		{
+			Title:   "Status",
+			Text:    "Prints the cluster status and the members in a terminal.",
+			Command: p.command("status"),
+		},
 	})
 }

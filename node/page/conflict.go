@@ -15,7 +15,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// conflict has the values of a key that has conflicting ones.
+// conflict holds all values of a key that has a conflict.
 type conflict struct {
 	client.Values
 	MayWrite bool // the user may choose another value
@@ -77,18 +77,21 @@ func (p *Page) pickValue(w *web.Response, r *http.Request, key string, fields ur
 	if put.Err != nil {
 		return put.Err
 	}
-	return p.sendResult(w, "Done", "This is now the current value. The conflicting values were deleted.", valuePath(key))
+	return p.sendResult(w, "Done", "This is now the current value. The conflicting values were deleted.",
+		valuePath(key))
 }
 
 // hasValue reports whether the current value of key is the one in response.
 func (p *Page) hasValue(w *web.Response, r *http.Request, key string, response *web.SubResponse) bool {
 	current := p.api.SendSubRequest(w, r, http.MethodGet, "/"+key, make(http.Header), nil)
 	defer current.Close()
-	return current.Err == nil && bytes.Equal(current.Body, response.Body) && current.Header().Get("Content-Type") == response.Header().Get("Content-Type")
+	sameType := current.Header().Get("Content-Type") == response.Header().Get("Content-Type")
+	return current.Err == nil && sameType && bytes.Equal(current.Body, response.Body)
 }
 
-// showResolved says that the conflict was resolved before, either by the same form, sent twice, or
-// by another client.
+// showResolved reports that the conflict was already resolved, by another client or by an earlier
+// submission of the same form.
 func (p *Page) showResolved(w *web.Response, key string) error {
-	return p.sendResult(w, "Already resolved", "This conflict has already been resolved. Go back to see the current value.", valuePath(key))
+	return p.sendResult(w, "Already resolved",
+		"This conflict has already been resolved. Go back to see the current value.", valuePath(key))
 }

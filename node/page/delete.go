@@ -11,8 +11,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// parseOrigin returns the page of the list on which the user chose to delete key. from is its query.
-// Without one, the result is the folder of the key.
+// parseOrigin returns the page of the key list from which the user chose to delete key. from is
+// that page's query string. If it is empty or invalid, the result is the key's folder.
 func parseOrigin(from, key string) position {
 	query, err := url.ParseQuery(from)
 	if err != nil || from == "" {
@@ -21,17 +21,23 @@ func parseOrigin(from, key string) position {
 	return position{query.Get("prefix"), query.Get("after"), query.Has("flat")}
 }
 
-// showDeleteQuestion serves the confirmation prompt for deleting a key.
-func (p *Page) showDeleteQuestion(w *web.Response, r *http.Request) error {
+// showDeletePrompt serves the confirmation prompt for deleting a key.
+func (p *Page) showDeletePrompt(w *web.Response, r *http.Request) error {
 	key, parameters, err := parseKeyQuery(r, "etag", "from")
 	if err != nil {
 		return err
 	}
 	question := p.newDialog(w, sectionKeys, fmt.Sprintf("Delete %s?", displayName(key)))
-	question.Text = []string{"This deletes the key on all members. If another client changes the value first, nothing is deleted."}
-	question.Action, question.Key, question.ETag, question.Back = deletePath, key, parameters["etag"], valuePath(key)
+	question.Text = []string{
+		"This deletes the key on all members. If another client changes the value first, nothing is deleted.",
+	}
+	question.Action = deletePath
+	question.Key = key
+	question.ETag = parameters["etag"]
+	question.Back = valuePath(key)
 	if from, isFromList := parameters["from"]; isFromList {
-		question.From, question.Back = from, parseOrigin(from, key).Path()
+		question.From = from
+		question.Back = parseOrigin(from, key).Path()
 	}
 	question.Command = keyCommand("delete", key, p.commandOptions())
 	if mayWrite(w) {
@@ -53,10 +59,13 @@ func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, http.Header{"If-Match": {fields.Get("etag")}}, nil)
+	condition := http.Header{"If-Match": {fields.Get("etag")}}
+	deleted := p.api.SendSubRequest(w, r, http.MethodDelete, "/"+key, condition, nil)
 	defer deleted.Close()
-	// A key that is already gone fails the condition, or is a bad key if --keys does not allow creating it.
-	if isChanged := errors.Is(deleted.Err, errkind.ErrPrecondition); isChanged || errors.Is(deleted.Err, replication.ErrBadKey) {
+	// A key that is already gone fails the condition, or is a bad key if --keys does not allow
+	// creating it.
+	isChanged := errors.Is(deleted.Err, errkind.ErrPrecondition)
+	if isChanged || errors.Is(deleted.Err, replication.ErrBadKey) {
 		switch current, err := p.readValue(w, r, key); {
 		case err != nil:
 			return err
@@ -69,7 +78,8 @@ func (p *Page) deleteValue(w *web.Response, r *http.Request) error {
 		return deleted.Err
 	}
 	list, _ := p.listKeys(w, r, parseOrigin(fields.Get("from"), key)) // the delete succeeded even if the listing fails
-	list.Text, list.Location = []string{displayName(key) + " was deleted."}, list.Path()
+	list.Text = []string{displayName(key) + " was deleted."}
+	list.Location = list.Path()
 	return sendPage(w, http.StatusOK, "keys", list)
 }
 
@@ -79,7 +89,8 @@ func (p *Page) showNotDeleted(w *web.Response, key, etag string, current *value)
 	v.show(current)
 	v.Error = "This value was changed since you opened it, so it was not deleted. Below is the current value."
 	if isConflictETag(etag) {
-		v.Error = "The values of this key were changed since you opened it, so nothing was deleted. Look up the key to see all values."
+		v.Error = "The values of this key were changed since you opened it, so nothing was deleted. " +
+			"Look up the key to see all values."
 	}
 	return v.send(w, http.StatusPreconditionFailed)
 }

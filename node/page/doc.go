@@ -4,8 +4,9 @@
 // line next to each action. Other packages handle access control (api.Guard), assess the cluster's
 // health (verdict) and send responses (web).
 //
-//	p := page.New(api, ask)
-//	site := web.NewMux(web.Config{Name: api.Name, Guard: api.Check, NotFound: api.NotFound, RenderError: p.Show}, api.Routes, p.Routes)
+//	p := page.New(api, fetchView)
+//	cfg := web.Config{Name: api.Name, Guard: api.Check, NotFound: api.NotFound, RenderError: p.Show}
+//	site := web.NewMux(cfg, api.Routes, p.Routes)
 //	go p.Run(ctx, site.Requests)
 //
 // # Terms

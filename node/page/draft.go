@@ -20,12 +20,12 @@ type draft struct {
 	Text, Type string
 	// TTL is a duration, noTTL, or empty to keep the current expiry time.
 	TTL string
-	// ETag is that of the value that the draft replaces. It is empty if there was none.
+	// ETag identifies the value that the draft replaces. It is empty for a new key.
 	ETag string
 	// Expires is set if that value has a TTL.
 	Expires bool
-	// CRLF is set if the lines of the value end with CR LF. Browsers send all texts in this form,
-	// so the draft has to remember it.
+	// CRLF is set if the value has CR LF line endings. Browsers submit every text with CR LF, so
+	// the original form must be recorded.
 	CRLF bool
 	// KeepsValue is set if the form changes only the TTL, because the value is not editable.
 	KeepsValue bool
@@ -38,7 +38,9 @@ func newDraft(current *value) *draft {
 	case current == nil:
 		d.Type = web.PlainText
 	case current.IsEditable():
-		d.Text, d.Type, d.CRLF = current.Text(), current.ContentType, strings.Contains(current.Text(), "\r\n")
+		d.Text = current.Text()
+		d.Type = current.ContentType
+		d.CRLF = strings.Contains(d.Text, "\r\n")
 	default:
 		d.KeepsValue = true
 	}
@@ -51,15 +53,20 @@ func (d *draft) rebase(current *value) {
 	d.ETag = ""
 	d.Expires = false
 	if current != nil {
-		d.ETag, d.Expires = current.ETag, !current.Ends.IsZero()
+		d.ETag = current.ETag
+		d.Expires = !current.Ends.IsZero()
 	}
 }
 
 // parseDraft returns the draft in a form.
 func parseDraft(fields url.Values) *draft {
 	d := &draft{
-		Type: cmp.Or(strings.TrimSpace(fields.Get("type")), web.PlainText), TTL: strings.TrimSpace(fields.Get("ttl")), ETag: fields.Get("etag"),
-		Expires: fields.Get("ends") != "", CRLF: fields.Get("crlf") != "", KeepsValue: !fields.Has("text"),
+		Type:       cmp.Or(strings.TrimSpace(fields.Get("type")), web.PlainText),
+		TTL:        strings.TrimSpace(fields.Get("ttl")),
+		ETag:       fields.Get("etag"),
+		Expires:    fields.Get("ends") != "",
+		CRLF:       fields.Get("crlf") != "",
+		KeepsValue: !fields.Has("text"),
 	}
 	d.setText(fields.Get("text"))
 	return d
@@ -67,13 +74,14 @@ func parseDraft(fields url.Values) *draft {
 
 // setText sets the text, with the line endings of the original value.
 func (d *draft) setText(text string) {
-	if d.Text = strings.ReplaceAll(text, "\r\n", "\n"); d.CRLF {
+	d.Text = strings.ReplaceAll(text, "\r\n", "\n")
+	if d.CRLF {
 		d.Text = strings.ReplaceAll(d.Text, "\n", "\r\n")
 	}
 }
 
-// checkCollection returns an error if the content type of d is that of a collection, but Redis commands
-// could not decode its text.
+// checkCollection returns an error if the content type of d is that of a collection, but Redis
+// commands could not decode its text.
 func (d *draft) checkCollection() error {
 	of := collection.TypeOf(d.Type)
 	if d.KeepsValue || of == collection.String {
@@ -99,7 +107,8 @@ func (d *draft) query() (url.Values, error) {
 	case ttl != "" && ttl != noTTL:
 		duration, err := client.ParseTTL(ttl)
 		if err != nil {
-			return nil, errkind.Errorf(errkind.ErrBadParameter, "The TTL %v, or %s, not %q.", err, noTTL, web.Truncate(d.TTL))
+			return nil, errkind.Errorf(errkind.ErrBadParameter, "The TTL %v, or %s, not %q.",
+				err, noTTL, web.Truncate(d.TTL))
 		}
 		query.Set("ttl", duration.String())
 	}

@@ -29,10 +29,16 @@ func (p *Page) showEvents(w *web.Response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	list := eventList{dialog: p.newDialog(w, sectionEvents, "Events"), Now: time.Now(), Events: p.latestEvents(w.Grant, events.Kept), Kept: events.Kept}
+	list := eventList{
+		dialog: p.newDialog(w, sectionEvents, "Events"),
+		Now:    time.Now(),
+		Events: p.latestEvents(w.Grant, events.Kept),
+		Kept:   events.Kept,
+	}
 	switch level := parameters["level"]; level {
 	case "warn":
-		list.OnlyProblems, list.Events = true, slices.DeleteFunc(list.Events, func(e events.Event) bool { return e.Level == "info" })
+		list.OnlyProblems = true
+		list.Events = slices.DeleteFunc(list.Events, func(e events.Event) bool { return e.Level == "info" })
 	case "":
 	default:
 		return errkind.Errorf(errkind.ErrBadParameter, "level must be warn or omitted, not %q.", web.Truncate(level))

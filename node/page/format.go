@@ -44,7 +44,7 @@ func formatSize[N integer](bytes N) string {
 	return fmt.Sprintf("%.0f %s", value, units[0])
 }
 
-// formatRate returns a rate per second in few digits.
+// formatRate formats a rate per second, with one decimal if it is below 10.
 func formatRate(v float64) string {
 	if v == 0 || v >= 10 {
 		return formatCount(uint64(math.Round(v))) + "/s"
@@ -82,7 +82,7 @@ func formatTTL(ends, now time.Time) string {
 	return fmt.Sprintf("%dd %dh", left/day, left%day/time.Hour)
 }
 
-// formatMillis returns a number of milliseconds in few digits.
+// formatMillis formats a number of milliseconds with two or three significant digits.
 func formatMillis(v float64) string {
 	switch size := math.Abs(v); {
 	case size >= 10_000:
@@ -126,10 +126,10 @@ func formatRecent(t, now time.Time) string {
 
 func formatClock(t time.Time) string { return t.UTC().Format("15:04:05 UTC") }
 
-// formatDay returns date and time to the second.
+// formatDay formats the date and the time in UTC.
 func formatDay(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05") }
 
-// shortNames returns the names of members, without the domain if all have the same.
+// shortNames returns the names of members, without their domain if they all share one.
 func shortNames(members []row) (names []string) {
 	domain := ""
 	for i, m := range members {
@@ -157,8 +157,11 @@ func isNearlyFull(free, size uint64) bool { return size > 0 && 100-min(100, free
 // fact is a key/value pair of an event.
 type fact struct{ Name, Value string }
 
-// firstFacts and lastFacts are the names of facts that come first and last.
-var firstFacts, lastFacts = []string{"node", "state", "before", "peer"}, []string{"error", "address", "id"}
+// firstFacts and lastFacts name the facts that sortFacts puts first and last.
+var (
+	firstFacts = []string{"node", "state", "before", "peer"}
+	lastFacts  = []string{"error", "address", "id"}
+)
 
 // sortFacts returns the facts of an event in the order that is easiest to read. It leaves out the
 // id and address of a node that is named, since the table of members has them.

@@ -14,17 +14,17 @@ const (
 	sampleInterval = 5 * time.Second
 )
 
-// sample has what happened to requests for keys in the sampleInterval before At.
+// sample summarizes the key requests in the sampleInterval before At.
 type sample struct {
-	At int64 // seconds since 1970
-	// Reads, Writes and Failed are requests per second. Failed are those with a 5xx status.
+	At int64 // Unix time
+	// Reads, Writes and Failed are requests per second. Failed counts the responses with a 5xx
+	// status.
 	Reads, Writes, Failed float32
-	// The median and the 99th percentile of the response times, in milliseconds. 0 means that there
-	// were no requests.
+	// The p50 and p99 latencies in milliseconds, or 0 if there were no requests.
 	ReadMedian, ReadP99, WriteMedian, WriteP99 float32
 }
 
-// history has the samples of the last plotTime, 40 bytes each. It is safe for concurrent use.
+// history holds the samples of the last plotTime, at 40 bytes each. It is safe for concurrent use.
 type history struct {
 	mu      sync.Mutex // guards samples
 	samples []sample   // by ascending time
@@ -45,7 +45,7 @@ func (h *history) allSamples() []sample {
 	return slices.Clone(h.samples)
 }
 
-// Run samples the counters of requests for the plots until ctx ends.
+// Run samples the request counters for the charts until ctx is done.
 func (p *Page) Run(ctx context.Context, requests metrics.KeyRequests) {
 	ticker := time.NewTicker(sampleInterval)
 	defer ticker.Stop()

@@ -78,11 +78,15 @@ func highlightJSON(text string) (spans []span) {
 		n := len(text) - len(strings.TrimLeft(text, punctuation))
 		switch {
 		case text[0] == '"':
-			if class, n = "string", stringLength(text); strings.HasPrefix(text[n:], ":") {
+			class = "string"
+			n = stringLength(text)
+			if strings.HasPrefix(text[n:], ":") {
 				class = "field"
 			}
 		case n == 0:
-			if class, n = "literal", strings.IndexAny(text, punctuation); n < 0 {
+			class = "literal"
+			n = strings.IndexAny(text, punctuation)
+			if n < 0 {
 				n = len(text)
 			}
 		}

@@ -25,12 +25,12 @@ const (
 	newPath    = api.PagePath + "new"    // shows the form for a new key
 	filePath   = api.PagePath + "file"   // serves a value as a file
 	editPath   = api.PagePath + "value"  // shows and changes a value
-	deletePath = api.PagePath + "delete" // deletes one
+	deletePath = api.PagePath + "delete" // deletes a key
 
 	// listLimit is the number of keys and folders on one page.
 	listLimit = 50
-	// maxListedValue is the size of the largest value that a list reads to show its type and its
-	// beginning. A page holds one value in memory at a time.
+	// maxListedValue is the size of the largest value that a listing reads to show its type and an
+	// excerpt. Values are read one at a time.
 	maxListedValue = 2 << 20
 )
 
@@ -67,7 +67,8 @@ func (at position) FirstPage(flat bool) position { return position{Prefix: at.Pr
 func parsePosition(parameters map[string]string) (position, error) {
 	database, err := strconv.Atoi(cmp.Or(parameters["db"], "0"))
 	if err != nil || database < 0 || database > maxDatabase {
-		return position{}, errkind.Errorf(errkind.ErrBadParameter, "db must be a number from 0 to %d, not %q.", maxDatabase, web.Truncate(parameters["db"]))
+		return position{}, errkind.Errorf(errkind.ErrBadParameter, "db must be a number from 0 to %d, not %q.",
+			maxDatabase, web.Truncate(parameters["db"]))
 	}
 	typed := strings.TrimSuffix(strings.TrimSpace(parameters["prefix"]), "*") // Redis users type user:*
 	return position{parsePrefix(databasePrefix(database) + typed), parameters["after"], parameters["flat"] != ""}, nil
@@ -80,7 +81,7 @@ type keyList struct {
 	Now       time.Time
 	Error     string // why there is no list
 	MayWrite  bool
-	IsScoped  bool // the token reaches only some keys
+	IsScoped  bool // the token is restricted to a prefix
 	Databases []databaseOption
 	Search    string // the prefix within the selected database
 	Crumbs    []link
@@ -101,14 +102,14 @@ type databaseOption struct {
 	Selected bool
 }
 
-// folder is a row of the list that stands for all keys with a prefix.
+// folder is a row of the list that represents all keys with a prefix.
 type folder struct {
 	Name, Path string
-	Database   int // the Redis database that the folder is, or 0
+	Database   int // the Redis database stored under this prefix, or 0
 	Keys       int64
 }
 
-// entry is a row of the list that stands for a key.
+// entry is a row of the list that represents a key.
 type entry struct {
 	client.Key
 	Name    string
@@ -140,8 +141,13 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 	}
 	database := databaseOf(at.Prefix)
 	list = keyList{
-		dialog: p.newDialog(w, sectionKeys, "Keys"), position: at, Now: time.Now(), MayWrite: mayWrite(w), IsScoped: root != "",
-		Databases: p.listDatabases(w.Grant, database), Search: displayName(at.Prefix[len(databasePrefix(database)):]),
+		dialog:    p.newDialog(w, sectionKeys, "Keys"),
+		position:  at,
+		Now:       time.Now(),
+		MayWrite:  mayWrite(w),
+		IsScoped:  root != "",
+		Databases: p.listDatabases(w.Grant, database),
+		Search:    displayName(at.Prefix[len(databasePrefix(database)):]),
 	}
 	page, status, err := p.fetchKeys(w, r, at)
 	if err != nil {
@@ -153,10 +159,15 @@ func (p *Page) listKeys(w *web.Response, r *http.Request, at position) (list key
 		list.Command = keyCommand("keys -l", at.Prefix, p.commandOptions())
 	}
 	parent := list.Folder()
-	list.Crumbs, list.Partial = breadcrumbs(root, parent), displayName(at.Prefix[max(len(parent), len(root)):])
+	list.Crumbs = breadcrumbs(root, parent)
+	list.Partial = displayName(at.Prefix[max(len(parent), len(root)):])
 	list.Usage = store.Usage(at.Prefix)
 	for _, prefix := range page.Folders {
-		f := folder{Name: displayName(prefix[len(parent):]), Path: position{Prefix: prefix}.Path(), Keys: store.Usage(prefix).Keys}
+		f := folder{
+			Name: displayName(prefix[len(parent):]),
+			Path: position{Prefix: prefix}.Path(),
+			Keys: store.Usage(prefix).Keys,
+		}
 		if parent == "" {
 			f.Database = databaseOf(prefix)
 		}
@@ -202,7 +213,8 @@ func (p *Page) describeListed(w *web.Response, r *http.Request, listed client.Ke
 		record, err := p.api.For(w.Grant).Store.Get(listed.Key)
 		if err == nil && record.Version.String() == strings.Trim(listed.ETag, `"`) {
 			v := parseValue(record.Value, record.ContentType)
-			k, excerpt = v.Kind, v.Excerpt()
+			k = v.Kind
+			excerpt = v.Excerpt()
 		}
 		return err
 	})

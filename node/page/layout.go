@@ -23,16 +23,16 @@ type link struct{ Name, Path string }
 type banner struct {
 	Self, Cluster string
 	Token         string // the name of the user's token, if it has one
-	Section       string // the current one
+	Section       string // the current section
 	MayRead       bool   // the user may read keys
 }
 
-// newBanner returns the banner for the user who receives w.
+// newBanner returns the banner for the current user.
 func (p *Page) newBanner(w *web.Response, section string) banner {
 	return banner{p.api.Name(), p.api.Cluster.Snapshot().Cluster, w.Grant.Name, section, w.Grant.Role >= token.Read}
 }
 
-// mayWrite reports whether the user who receives w may change keys.
+// mayWrite reports whether the current user may change keys.
 func mayWrite(w *web.Response) bool { return w.Grant.Role >= token.Write }
 
 // Links returns the sections that the user may open.
@@ -62,7 +62,7 @@ type dialog struct {
 	Location string
 }
 
-// newDialog returns a dialog for the user who receives w.
+// newDialog returns a dialog for the current user.
 func (p *Page) newDialog(w *web.Response, section, title string) dialog {
 	return dialog{Banner: p.newBanner(w, section), Title: title}
 }

@@ -16,8 +16,8 @@ const (
 	minUpdateInterval = 500 * time.Millisecond // between updates when events happen
 )
 
-// currentFrame returns a frame that is at most maxAge old. Only one request at a time makes a
-// frame. It returns false if ctx ends first.
+// currentFrame returns a frame that is at most maxAge old. Only one request at a time renders a
+// frame, and the others reuse it. It returns false if ctx is done first.
 func (p *Page) currentFrame(ctx context.Context, maxAge time.Duration) (frame, bool) {
 	select {
 	case p.frameLock <- struct{}{}:
@@ -29,7 +29,11 @@ func (p *Page) currentFrame(ctx context.Context, maxAge time.Duration) (frame, b
 		s := p.loadState(ctx, token.Grant{Role: token.Read})
 		word := headline(s.Verdict)
 		p.lastFrame = frame{
-			at: s.Now, title: windowTitle(s), icon: assetPath(iconName(word)), class: className(word), parts: renderParts(s),
+			at:    s.Now,
+			title: windowTitle(s),
+			icon:  assetPath(iconName(word)),
+			class: className(word),
+			parts: renderParts(s),
 		}
 	}
 	return p.lastFrame, true
@@ -37,13 +41,13 @@ func (p *Page) currentFrame(ctx context.Context, maxAge time.Duration) (frame, b
 
 // liveUpdate is a message to an open page. page.js reads it.
 type liveUpdate struct {
-	Build string            `json:"build"` // if it changes, the script loads the page again
+	Build string            `json:"build"` // a change makes the script reload the page
 	Title string            `json:"title"`
 	Icon  string            `json:"icon"`
 	Class string            `json:"class"`
 	Stamp string            `json:"stamp"`
 	Clock string            `json:"clock"`
-	Parts map[string]string `json:"parts"` // those that have changed
+	Parts map[string]string `json:"parts"` // only the parts that have changed
 }
 
 // streamUpdates sends updates to an open page as long as it is open.
@@ -77,8 +81,8 @@ func (p *Page) streamUpdates(w *web.Response, r *http.Request) error {
 	return nil
 }
 
-// partsFor returns the parts of f as the holder of grant may see them. Frames are rendered for users
-// who may read all keys, and events can contain key names.
+// partsFor returns the parts of f as the holder of grant may see them. Frames are rendered for
+// users who may read all keys, and events can contain key names.
 func (p *Page) partsFor(grant token.Grant, f frame) map[string]string {
 	if grant.ReachesAll() {
 		return f.parts
@@ -90,8 +94,8 @@ func (p *Page) partsFor(grant token.Grant, f frame) map[string]string {
 	return parts
 }
 
-// awaitUpdate waits until an open page needs an update, and returns how old its frame may be. It
-// returns 0 if ctx has ended.
+// awaitUpdate waits until an open page needs an update, and returns the maximum age of its frame.
+// It returns 0 if ctx is done.
 func (p *Page) awaitUpdate(ctx context.Context) (maxAge time.Duration) {
 	_, changed := p.api.Events.After(^uint64(0))
 	soon := time.After(minUpdateInterval)

@@ -18,12 +18,13 @@ const delimiters = "/:"
 // maxDatabase is the highest Redis database number.
 const maxDatabase = 9999
 
-// displayName returns a key, or a part of one, as its application spells it: "Jörg" for
-// "J%C3%B6rg". It keeps the URL-encoded form if the name would be invisible or ambiguous.
+// displayName decodes a key, or part of one, for display: "J%C3%B6rg" becomes "Jörg". It keeps the
+// URL-encoded form if the name would be invisible or ambiguous.
 func displayName(key string) string {
 	name := client.DecodeName(key)
 	isHidden := func(c rune) bool { return !unicode.IsPrint(c) || c == '%' }
-	if name == "" || name != strings.TrimSpace(name) || !utf8.ValidString(name) || strings.ContainsFunc(name, isHidden) {
+	if name == "" || name != strings.TrimSpace(name) || !utf8.ValidString(name) ||
+		strings.ContainsFunc(name, isHidden) {
 		return key
 	}
 	return name
@@ -42,8 +43,8 @@ func parseKey(text string) (string, error) {
 	return api.ParseKey(text)
 }
 
-// parsePrefix is like parseKey for a key prefix. It returns an invalid prefix unchanged, so that the
-// listing reports the error.
+// parsePrefix is like parseKey for a key prefix. It returns an invalid prefix unchanged, so that
+// the listing reports the error.
 func parsePrefix(text string) string {
 	if !isKeyPrefix(text) {
 		if prefix, err := client.EncodePrefix(text); err == nil {
@@ -59,7 +60,8 @@ func folderOf(key string) string { return key[:strings.LastIndexAny(key, delimit
 // databaseOf returns the number of the Redis database that contains key, or 0.
 func databaseOf(key string) int {
 	first, _, found := strings.Cut(key, "/")
-	if number, err := strconv.Atoi(first); found && err == nil && number > 0 && number <= maxDatabase && strconv.Itoa(number) == first {
+	number, err := strconv.Atoi(first)
+	if found && err == nil && number > 0 && number <= maxDatabase && strconv.Itoa(number) == first {
 		return number
 	}
 	return 0

@@ -137,7 +137,7 @@ func TestASilentMemberHoldsUpNoPage(t *testing.T) {
 			t.Errorf("node-b has no view, or zoe has one, or no row: %s", a.Text)
 		}
 	}
-	if got, most := asked.Load(), 1+time.Since(began)/viewRest; int64(got) > int64(most) {
+	if got, most := asked.Load(), 1+time.Since(began)/minViewInterval; int64(got) > int64(most) {
 		t.Errorf("the silent member was asked %d times, want %d at most", got, most)
 	}
 	page.Close()
@@ -210,7 +210,7 @@ func TestOpenPagesAreToldTheSame(t *testing.T) {
 			pageNews(t, r)
 		}
 	}
-	if got, most := asked.Load(), int32(time.Since(began)/viewRest)+1; got == 0 || got > most {
+	if got, most := asked.Load(), int32(time.Since(began)/minViewInterval)+1; got == 0 || got > most {
 		t.Errorf("with 10 open pages a member was asked %d times in %v, want 1 to %d", got, time.Since(began), most)
 	}
 }

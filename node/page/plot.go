@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// The plots are drawn in a box of this many units, which the page stretches.
+// The size of a chart's SVG view box, which the browser scales to fit.
 const (
 	plotWidth  = 180
 	plotHeight = 60
 )
 
 // plotWindows are the periods that a plot can cover. The first one that includes all samples is
-// used, so that the plots of a node that has just started are readable. Each is divisible into three
-// whole minutes.
+// used, so that the plots of a node that has just started are readable. Each is divisible into
+// three whole minutes.
 var plotWindows = []time.Duration{3 * time.Minute, 6 * time.Minute, plotTime}
 
 // plot is a chart of the samples.
@@ -26,7 +26,7 @@ type plot struct {
 	Unit  string   // of the vertical axis
 	Y, X  []string // the labels of the axes, from top to bottom and from left to right
 	Lines []line
-	Words string // the content of the chart as text
+	Words string // a text alternative for screen readers
 }
 
 // line is a line of a plot.
@@ -44,19 +44,21 @@ type line struct {
 type series struct {
 	name, class string
 	value       func(sample) float32
-	hasGaps     bool // a value of 0 means that there is none
+	hasGaps     bool // a value of 0 means no data
 }
 
 // timeline has the samples within a window of time.
 type timeline struct {
 	samples []sample
-	start   int64 // seconds since 1970
+	start   int64 // Unix time
 	window  time.Duration
 }
 
 func newTimeline(samples []sample, now time.Time) (t timeline) {
-	for _, t.window = range plotWindows {
-		if t.start = now.Add(-t.window).Unix(); len(samples) == 0 || samples[0].At >= t.start {
+	for _, window := range plotWindows {
+		t.window = window
+		t.start = now.Add(-window).Unix()
+		if len(samples) == 0 || samples[0].At >= t.start {
 			break
 		}
 	}
@@ -91,7 +93,12 @@ func (t timeline) drawPlot(title, unit string, format func(float64) string, all 
 	p := plot{
 		Title: title, Unit: unit, Words: fmt.Sprintf("%s in the last %d minutes.", title, minutes),
 		Y: []string{formatTick(top), formatTick(top / 2), "0"},
-		X: []string{fmt.Sprintf("−%d min", minutes), fmt.Sprintf("−%d min", minutes*2/3), fmt.Sprintf("−%d min", minutes/3), "now"},
+		X: []string{
+			fmt.Sprintf("−%d min", minutes),
+			fmt.Sprintf("−%d min", minutes*2/3),
+			fmt.Sprintf("−%d min", minutes/3),
+			"now",
+		},
 	}
 	for _, of := range all {
 		l := line{Name: of.name, Class: of.class, Now: "–"}

@@ -12,20 +12,38 @@ import (
 )
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
-	"asset": assetPath, "icon": func(word verdict.Word) string { return assetPath(iconName(word)) },
-	"class": className, "headline": headline, "title": windowTitle, "plots": drawPlots, "facts": sortFacts, "shortNames": shortNames,
-	"width": func() int64 { return plotWidth }, "height": func() int { return plotHeight },
-	"count": func(n any) string { return formatCount(toInt64(n)) }, "quantity": formatQuantity, "ttl": formatTTL, "name": displayName,
-	"size": func(n any) string { return formatSize(toInt64(n)) }, "scarce": isNearlyFull, "ms": formatMillis, "brief": formatMillisBriefly, "signed": formatSignedMillis,
-	"ago": formatAge, "when": formatRecent, "clock": formatClock, "day": formatDay,
-	"stamp":   func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-	"command": keyCommand, "valuePath": valuePath,
+	"ago":        formatAge,
+	"asset":      assetPath,
+	"brief":      formatMillisBriefly,
+	"class":      className,
+	"clock":      formatClock,
+	"command":    keyCommand,
+	"count":      func(n any) string { return formatCount(toInt64(n)) },
+	"day":        formatDay,
+	"facts":      sortFacts,
+	"headline":   headline,
+	"height":     func() int { return plotHeight },
+	"icon":       func(word verdict.Word) string { return assetPath(iconName(word)) },
+	"ms":         formatMillis,
+	"name":       displayName,
+	"plots":      drawPlots,
+	"quantity":   formatQuantity,
+	"scarce":     isNearlyFull,
+	"shortNames": shortNames,
+	"signed":     formatSignedMillis,
+	"size":       func(n any) string { return formatSize(toInt64(n)) },
+	"stamp":      func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
+	"title":      windowTitle,
+	"ttl":        formatTTL,
+	"valuePath":  valuePath,
+	"when":       formatRecent,
+	"width":      func() int64 { return plotWidth },
 }).ParseFS(files, "files/*.html"))
 
 // toInt64 converts any integer type. Templates cannot call generic functions.
 func toInt64(n any) int64 { return reflect.ValueOf(n).Convert(reflect.TypeFor[int64]()).Int() }
 
-// partNames has the ids of all parts. Each is rendered by the template with its name.
+// partNames lists the ids of all parts. Each is rendered by the template of the same name.
 var partNames = []string{"verdict", "facts", "members", "matrix", "traffic", "actions", "events"}
 
 // windowTitle returns the title of the page.
@@ -33,9 +51,9 @@ func windowTitle(s state) string {
 	return fmt.Sprintf("%s · snakes on %s", headline(s.Verdict), s.Self)
 }
 
-// writePage writes the page to w. If findKey is not nil, it looks up a key, which may take time. So
-// writePage first writes everything that comes before the result, and sends it with flush. The
-// error is that of w.
+// writePage writes the overview to w. If findKey is not nil, it is called to look up a key. That
+// may be slow, so writePage first writes and flushes everything above the result. Any error comes
+// from w.
 func writePage(w io.Writer, s state, flush func(), findKey func() lookup) error {
 	var b bytes.Buffer
 	render(&b, "top", s)

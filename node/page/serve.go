@@ -14,7 +14,8 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// Routes registers the routes of the page. To change a value needs the same role as a PUT of its key.
+// Routes registers the routes of the web UI. Changing a value requires the same role as a PUT of
+// its key.
 func (p *Page) Routes(route web.HandleFunc) {
 	get := func(role token.Role, path string, h web.Handler) {
 		route(path, role, h, http.MethodGet, http.MethodHead)
@@ -29,17 +30,17 @@ func (p *Page) Routes(route web.HandleFunc) {
 	get(token.Read, filePath, p.serveFile)
 	get(token.Read, editPath, p.showValue)
 	route(editPath, token.Write, p.submitValue, http.MethodPost)
-	get(token.Read, deletePath, p.showDeleteQuestion)
+	get(token.Read, deletePath, p.showDeletePrompt)
 	route(deletePath, token.Write, p.deleteValue, http.MethodPost)
 	for _, name := range operationNames {
-		get(token.Monitor, api.PagePath+name, p.showQuestion)
+		get(token.Monitor, api.PagePath+name, p.showPrompt)
 		route(api.PagePath+name, token.Admin, p.runOperation, http.MethodPost)
 	}
 	get(token.Monitor, api.PagePath+"{asset}", serveAsset)
 }
 
-// showPage serves the main page. If it has to look up a key, everything before the result is sent
-// first, so that a member that does not respond delays only the result.
+// showPage serves the overview. If it has to look up a key, everything above the result is sent
+// first, so that an unresponsive member delays only the result.
 func (p *Page) showPage(w *web.Response, r *http.Request) error {
 	parameters, err := web.ParseQuery(r, "key")
 	if err != nil {
@@ -61,7 +62,7 @@ func (p *Page) showPage(w *web.Response, r *http.Request) error {
 	return nil
 }
 
-// inspectKey returns what the members have for key.
+// inspectKey returns each member's replica of key.
 func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 	found, err := p.api.For(w.Grant).Inspect(r.Context(), key)
 	if err != nil {
@@ -71,8 +72,8 @@ func (p *Page) inspectKey(w *web.Response, r *http.Request, key string) lookup {
 	return lookup{Inspection: found, Conflict: p.findConflict(w, r, found.Key)}
 }
 
-// Show sends an error as a page if the request is for the page and comes from a browser. It reports
-// whether it did.
+// Show renders an error as HTML if the request is for the web UI and comes from a browser. It
+// reports whether it did so.
 func (p *Page) Show(w *web.Response, r *http.Request, problem wire.Problem) bool {
 	if !api.IsPage(r) || !web.WantsHTML(r) {
 		return false

@@ -14,24 +14,24 @@ import (
 	"github.com/protocol7/snakes/node/verdict"
 )
 
-// errPending is the error of a view that was requested for the first time just now.
+// errPending is the error of a view whose first request is still in flight.
 var errPending = errors.New("no response yet")
 
-// state is everything that the page shows. It must not change while it is rendered.
+// state is the data for the overview. It must not change while it is rendered.
 type state struct {
 	client.Members // the view of this node
 	Banner         banner
 	Now            time.Time
 	Verdict        verdict.Verdict
-	Tokens         bool           // links to the API do not work, since it needs a token
-	Rows           []row          // the members in the order of the page
+	Tokens         bool           // the API requires a token, so links to it do not work
+	Rows           []row          // the members, in display order
 	Events         []events.Event // from newest to oldest
 	Traffic        []sample
-	Options        string // the options of command lines, such as the server
+	Options        string // flags for the suggested commands, such as --server
 	Actions        []action
 }
 
-// Own returns this node.
+// Own returns the member entry of this node.
 func (s state) Own() client.Member {
 	i := slices.IndexFunc(s.Rows, func(r row) bool { return r.ID == s.SelfID })
 	if i < 0 {
@@ -45,14 +45,13 @@ type row struct {
 	client.Member
 	IsMeasured  bool        // it has responded to this node, so Keys and Behind are known
 	IsSkewKnown bool        // ClockSkew is known
-	View        client.View // what it reports itself
+	View        client.View // the member's own view of the cluster
 }
 
 // IsDown reports whether the member has failed or was stopped, so that it can be forgotten.
 func (r row) IsDown() bool { return r.State == "failed" || r.State == "stopped" }
 
-// Sees returns what the member reports about another one. The state is empty if it does not know
-// it.
+// Sees returns this member's report about other. The State is empty if it does not know other.
 func (r row) Sees(other row) client.Member {
 	i := slices.IndexFunc(r.View.Members.Members, func(m client.Member) bool { return m.ID == other.ID })
 	if i < 0 {
@@ -61,32 +60,43 @@ func (r row) Sees(other row) client.Member {
 	return r.View.Members.Members[i]
 }
 
-// action is something that an operator can do on the page or by a command.
+// action is an administrative action that the overview lists.
 type action struct {
-	// Path is the last element of the path of its dialog, or empty if there is none. Title is the
-	// text of its link. Label says the same for screen readers if Title alone is ambiguous.
+	// Path is the last path segment of the action's dialog, or empty if it has none. Title is the
+	// link text. Label replaces it for screen readers if Title alone is ambiguous.
 	Path, Title, Label string
-	Text               string // what it does
-	Command            string // does the same
+	Text               string // a description
+	Command            string // the equivalent command line
 }
 
-// lookup is what the members have for a key. Key is empty if the user has not entered one.
+// lookup is the result of inspecting a key. Key is empty if the user has not entered one.
 type lookup struct {
 	client.Inspection
 	Error    string    // why there is no result
 	Conflict *conflict // nil if the key has no conflicting values
 }
 
-// loadState returns the present state as the holder of grant may see it. It waits at most viewWait
+// loadState returns the current state, restricted to what grant allows. It waits at most viewWait
 // for other members.
 func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	own := p.api.View()
-	s := state{Members: own, Now: time.Now(), Tokens: p.api.LookupToken != nil, Traffic: p.history.allSamples(), Options: p.commandOptions()}
+	s := state{
+		Members: own,
+		Now:     time.Now(),
+		Tokens:  p.api.LookupToken != nil,
+		Traffic: p.history.allSamples(),
+		Options: p.commandOptions(),
+	}
 	s.Events = p.latestEvents(grant, maxEvents)
 	views := p.fetchViews(ctx, own)
 	for i, m := range own.Members {
 		status, found := p.api.Monitor.Peer(m.ID)
-		s.Rows = append(s.Rows, row{Member: m, IsMeasured: found && m.ID != p.api.Self, IsSkewKnown: status.SkewKnown, View: views[i]})
+		s.Rows = append(s.Rows, row{
+			Member:      m,
+			IsMeasured:  found && m.ID != p.api.Self,
+			IsSkewKnown: status.SkewKnown,
+			View:        views[i],
+		})
 	}
 	s.Verdict = verdict.Of(views, s.Now)
 	if s.Verdict.StatesFirstProblem() {
@@ -96,8 +106,8 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	return s
 }
 
-// fetchViews returns the view of each member in own, this node included. Members that are not live
-// are not asked.
+// fetchViews returns the view of each member in own, including this node. Only live members are
+// queried.
 func (p *Page) fetchViews(ctx context.Context, own client.Members) []client.View {
 	snapshot := p.api.Cluster.Snapshot()
 	var ids []string
@@ -111,7 +121,7 @@ func (p *Page) fetchViews(ctx context.Context, own client.Members) []client.View
 	for i, m := range own.Members {
 		v := &views[i]
 		v.ID = m.ID
-		byTLS := own.TLS // other nodes probably do as this one
+		byTLS := own.TLS // assume that the other nodes match this one
 		switch cached, found := fetched[m.ID]; {
 		case m.ID == p.api.Self:
 			v.Members = own

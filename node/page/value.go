@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// maxText is the size of the largest text that can be edited, and maxImage that of the largest
-	// image that is shown.
+	// maxText is the size limit for editing a text, and maxImage is the limit for displaying an
+	// image.
 	maxText  = 64 << 10
 	maxImage = 4 << 20
 	// previewBytes is how much of a binary value or a larger text is shown.
@@ -31,7 +31,16 @@ const (
 )
 
 // imageTypes are the types of images that cannot run code. SVG can, and counts as text.
-var imageTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "image/bmp", "image/x-icon", "image/vnd.microsoft.icon"}
+var imageTypes = []string{
+	"image/png",
+	"image/jpeg",
+	"image/gif",
+	"image/webp",
+	"image/avif",
+	"image/bmp",
+	"image/x-icon",
+	"image/vnd.microsoft.icon",
+}
 
 // kind is the type of a value as the UI names it. It is one of the constants below, or the Redis
 // type of a collection.
@@ -86,7 +95,9 @@ func newValue(response *web.SubResponse, data []byte, contentType string) *value
 		return t
 	}
 	v := parseValue(data, contentType)
-	v.ETag, v.Written, v.Ends = response.Header().Get("Etag"), at("Last-Modified"), at("Expires")
+	v.ETag = response.Header().Get("Etag")
+	v.Written = at("Last-Modified")
+	v.Ends = at("Expires")
 	return v
 }
 
@@ -106,7 +117,9 @@ func (p *Page) readValue(w *web.Response, r *http.Request, key string) (*value, 
 
 // isText reports whether data is UTF-8 without control characters other than tabs and line breaks.
 func isText(data []byte) bool {
-	return utf8.Valid(data) && !bytes.ContainsFunc(data, func(c rune) bool { return unicode.IsControl(c) && c != '\t' && c != '\r' && c != '\n' })
+	return utf8.Valid(data) && !bytes.ContainsFunc(data, func(c rune) bool {
+		return unicode.IsControl(c) && c != '\t' && c != '\r' && c != '\n'
+	})
 }
 
 // isImageType reports whether contentType, which may have parameters, is one of imageTypes.
@@ -122,14 +135,15 @@ func (v *value) IsText() bool { return v.Kind == kindString || v.Kind == kindJSO
 func (v *value) IsImage() bool { return v.Kind == kindImage && len(v.Data) <= maxImage }
 
 // IsEditable reports whether a text field can hold the value without changing it. A collection is
-// edited as JSON. Browsers convert all line breaks to one form, so a value with several forms is not
-// editable.
+// edited as JSON. Browsers convert all line breaks to one form, so a value with several forms is
+// not editable.
 func (v *value) IsEditable() bool {
 	if len(v.Data) > maxText || !v.IsText() && (v.Table == nil || !isText(v.Data)) {
 		return false
 	}
 	returns := bytes.Count(v.Data, []byte("\r"))
-	return returns == 0 || returns == bytes.Count(v.Data, []byte("\n")) && returns == bytes.Count(v.Data, []byte("\r\n"))
+	return returns == 0 || returns == bytes.Count(v.Data, []byte("\n")) &&
+		returns == bytes.Count(v.Data, []byte("\r\n"))
 }
 
 // Note explains why the value is shown only in part or cannot be edited. It is usually empty.
@@ -142,7 +156,8 @@ func (v *value) Note() string {
 	case v.IsText():
 		return "This text is too large to edit here, and only its beginning is shown. Download it to see the rest."
 	case len(v.Data) > previewBytes:
-		return fmt.Sprintf("Only the first %s bytes are shown. Download the value to see the rest.", formatCount(previewBytes))
+		return fmt.Sprintf("Only the first %s bytes are shown. Download the value to see the rest.",
+			formatCount(previewBytes))
 	}
 	return ""
 }
@@ -161,8 +176,8 @@ func (v *value) Hex() string { return hex.Dump(v.Data[:min(len(v.Data), previewB
 // Size returns the size of the value in bytes.
 func (v *value) Size() int64 { return int64(len(v.Data)) }
 
-// FormattedJSON returns the value indented and highlighted, or nil if it is not JSON or is too large
-// or too deeply nested.
+// FormattedJSON returns the value indented and highlighted, or nil if it is not JSON or is too
+// large or too deeply nested.
 func (v *value) FormattedJSON() []span {
 	if v.Kind != kindJSON || len(v.Data) > maxText {
 		return nil

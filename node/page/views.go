@@ -10,20 +10,19 @@ import (
 
 const (
 	viewTimeout = time.Second // for the response of a member
-	// viewWait is how long the page waits for views. Those that arrive later are shown in the next
-	// frame.
-	viewWait = 25 * time.Millisecond
-	viewRest = 500 * time.Millisecond // between two requests to a member
+	// viewWait is how long rendering waits for views. Later responses appear in the next frame.
+	viewWait        = 25 * time.Millisecond
+	minViewInterval = 500 * time.Millisecond // the minimum pause between requests to a member
 	// maxViewAge is how long the last view of a member is shown if no newer one arrives.
 	maxViewAge = 10 * time.Second
 )
 
-// viewCache fetches the views of other members when the page needs them, and keeps the last of
-// each. It sends one request at a time to a member, each in a goroutine that close ends. It is safe
-// for concurrent use.
+// viewCache fetches the views of other members on demand, and caches the latest view of each. It
+// has at most one request in flight per member, in a goroutine that close stops. It is safe for
+// concurrent use.
 type viewCache struct {
 	fetchView func(ctx context.Context, id string) (client.Members, error)
-	ctx       context.Context // of the requests, which may outlive those of the page
+	ctx       context.Context // for the fetches, which may outlive the browser's request
 	cancel    context.CancelFunc
 
 	mu       sync.Mutex // guards the fields below, and keeps fetch from calling running.Go after close
@@ -37,8 +36,8 @@ type cachedView struct {
 	members   client.Members
 	received  time.Time     // zero if there was no response yet
 	err       error         // of the last request
-	requested time.Time     // when the last request ended
-	pending   chan struct{} // closed when the present request ends; nil if there is none
+	requested time.Time     // when the last request finished
+	pending   chan struct{} // closed when the current request finishes; nil if there is none
 }
 
 func newViewCache(fetchView func(ctx context.Context, id string) (client.Members, error)) *viewCache {
@@ -55,9 +54,8 @@ func (c *viewCache) close() {
 	c.running.Wait()
 }
 
-// fetch requests the views of the members with these ids, and forgets all others. It returns the
-// last view of each, after waiting for those that responded the last time, but no longer than
-// viewWait or until ctx ends.
+// fetch refreshes the views of the members in ids, evicts all others, and returns the latest view
+// of each. It waits for the members that responded last time, up to viewWait or until ctx is done.
 func (c *viewCache) fetch(ctx context.Context, ids []string) map[string]cachedView {
 	timeout := time.NewTimer(viewWait)
 	defer timeout.Stop()
@@ -81,9 +79,9 @@ func (c *viewCache) fetch(ctx context.Context, ids []string) map[string]cachedVi
 	return views
 }
 
-// startRequests sends a request to each member that has none and that was not asked within
-// viewRest. It returns the pending requests, except those to members that did not respond the last
-// time: the page does not wait for them.
+// startRequests starts a request to each member that has none in flight and was not queried within
+// minViewInterval. It returns the pending requests that are worth waiting for, which excludes
+// members that failed last time.
 func (c *viewCache) startRequests(ids []string) (pending []<-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,7 +92,7 @@ func (c *viewCache) startRequests(ids []string) (pending []<-chan struct{}) {
 			v = new(cachedView)
 		}
 		views[id] = v
-		if v.pending == nil && !c.isClosed && time.Since(v.requested) >= viewRest {
+		if v.pending == nil && !c.isClosed && time.Since(v.requested) >= minViewInterval {
 			v.pending = make(chan struct{})
 			c.running.Go(func() { c.update(id, v) })
 		}

@@ -1,5 +1,5 @@
 "use strict";
-// Updates the overview, copies commands and saves some clicks. Everything else works without this script.
+// Live updates for the overview, copy buttons and a few shortcuts. The UI also works without this script.
 (() => {
   const root = document.documentElement;
   const byId = (id) => document.getElementById(id);
@@ -17,7 +17,7 @@
       await navigator.clipboard.writeText(code.textContent);
       button.textContent = "copied";
     } catch {
-      button.textContent = "selected"; // browsers give pages without TLS no clipboard
+      button.textContent = "selected"; // the clipboard API requires a secure context
     }
     setTimeout(() => { button.textContent = "copy"; }, 1500);
   });
@@ -38,8 +38,8 @@
   const pause = byId("pause");
   if (!pause) return;
 
-  // morph changes node a into b. It does not touch what is the same, so that the selection, the focus and
-  // scroll positions stay.
+  // morph updates DOM node a to match b. It leaves equal nodes alone, which preserves the selection,
+  // the focus and scroll positions.
   const morph = (a, b) => {
     if (a.nodeType !== b.nodeType || a.nodeName !== b.nodeName) {
       a.replaceWith(b);
@@ -54,7 +54,8 @@
     morphChildren(a, b);
   };
   const morphChildren = (a, b) => {
-    const [old, fresh] = [[...a.childNodes], [...b.childNodes]];
+    const old = [...a.childNodes];
+    const fresh = [...b.childNodes];
     fresh.forEach((node, i) => (i < old.length ? morph(old[i], node) : a.append(node)));
     old.slice(fresh.length).forEach((node) => node.remove());
   };
@@ -65,7 +66,8 @@
     isLost = true;
     root.classList.add("lost");
     byId("lost").textContent = "No response from this node since " + document.querySelector(".asof time").textContent +
-      ". The data below is out of date. Updates resume when the node responds. Every other member also serves the web UI.";
+      ". The data below is out of date. Updates resume when the node responds." +
+      " Every other member also serves the web UI.";
     document.title = "NO RESPONSE · " + document.title.replace(/^.*? · /, "");
   };
   const showUpdate = (e) => {
