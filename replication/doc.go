@@ -52,6 +52,8 @@
 //     blank, because its data was lost, was discarded or never existed, and it must catch up first.
 //     So must a member whose store has lost writes since it saved the mark; see Config.Loss.
 //   - old copy: data that was rolled back, such as a disk restored from a snapshot.
+//   - generation: a number that increases whenever a node discards its data. Peers ignore the
+//     reports that the node made in earlier generations.
 //
 // # Invariants
 //
@@ -84,8 +86,8 @@
 //     of the key did too.
 //   - I13: a value lives for its full TTL, whatever happens to the wall clocks, as long as the
 //     machine of at least one member stays up.
-//   - I14: if all members run 1.2.0 or later and no write of a key is early, every write of that key
-//     takes effect at most once. Reads of a majority, writes and updates are then linearizable,
+//   - I14: if all members run 1.2.0 or later and no write of a key is early, every write of that
+//     key takes effect at most once. Reads of a majority, writes and updates are then linearizable,
 //     unless clocks are far apart: a failed update whose ballot is more than FenceTime ahead can
 //     outlive its promises, and a write stamped below a collected tombstone is optimistic.
 //
@@ -175,7 +177,8 @@
 // # Example
 //
 //	n, err := replication.New(replication.Config{
-//		Store: store, State: store, Members: members, Peers: peers, Clock: clock, Origin: origin, GoneBack: archiveAndRestart,
+//		Store: store, State: store, Members: members, Peers: peers,
+//		Clock: clock, Origin: origin, GoneBack: archiveAndRestart,
 //	})
 //	running.Go(func() { n.Run(ctx) })
 //	...

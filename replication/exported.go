@@ -11,114 +11,115 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Names of the layers below, for programs.
+// Constants of the internal packages, which document them in full.
 const (
-	// DefaultTimeout is the longest wait for a level. This and the two below are longer for large
-	// values, see More.
+	// DefaultTimeout is how long a request waits for its consistency level. This timeout and the
+	// next two are extended for large values; see More.
 	DefaultTimeout = kv.DefaultTimeout
-	// DefaultSilence is how long the default level waits for a replica that does not answer.
+	// DefaultSilence is how long the default level waits for an unresponsive replica.
 	DefaultSilence = kv.DefaultSilence
-	// DefaultStragglerTimeout is how long a write continues on replicas that the reply did not wait
-	// for.
+	// DefaultStragglerTimeout is how long a write continues in the background on the replicas that
+	// the request did not wait for.
 	DefaultStragglerTimeout = kv.DefaultStragglerTimeout
-	// DigestBuckets is how many buckets a digest has, for nodes of commit 9b1b01d.
+	// DigestBuckets is the number of digest buckets, which nodes of release 1.0.0 compare.
 	DigestBuckets = kv.DigestBuckets
-	// WrittenNo: no replica has the write, and none will get it.
+	// WrittenNo means that no replica has the write or will receive it.
 	WrittenNo = kv.WrittenNo
-	// WrittenUnknown: some replicas may have the write, and clients may see it later.
+	// WrittenUnknown means that some replicas may have the write, and clients may see it later.
 	WrittenUnknown = kv.WrittenUnknown
-	// FenceTime is how long a promise is kept at least.
+	// FenceTime is the minimum time for which a store keeps a promise.
 	FenceTime = kv.FenceTime
-	// Format is the highest format of records that this release knows.
+	// Format is the highest record format that this release supports.
 	Format = kv.Format
-	// MaxKeyBytes is the length of the longest key.
+	// MaxKeyBytes is the maximum length of a key in bytes.
 	MaxKeyBytes = kv.MaxKeyBytes
-	// MaxValue is the size in bytes of the largest value of a client.
+	// MaxValue is the maximum size of a client's value in bytes.
 	MaxValue = kv.MaxValue
-	// MaxContentType is the length in bytes of the longest content type.
+	// MaxContentType is the maximum length of a content type in bytes.
 	MaxContentType = kv.MaxContentType
-	// OwnPrefix begins all keys of the store's own records.
+	// OwnPrefix is the prefix of all internal keys.
 	OwnPrefix = kv.OwnPrefix
-	// OwnEnd is the first string above all keys that begin with OwnPrefix.
+	// OwnEnd is the lowest string that sorts after all internal keys.
 	OwnEnd = kv.OwnEnd
-	// DeletedType is the content type of a delete that lost a conflict, which is kept as an empty
+	// DeletedType is the content type of a delete that lost a conflict and is kept as an empty
 	// value.
 	DeletedType = kv.DeletedType
-	// LoserRoom is how many bytes the record of a conflicting value has at most beyond the value.
+	// LoserRoom is the maximum number of bytes that the record of a conflicting value adds to the
+	// value.
 	LoserRoom = kv.LoserRoom
-	// LevelDefault is 3 (the majority from six members on), lowered to the number of members that
-	// are live, for reads live and synced, but never below the majority.
+	// LevelDefault requires three replicas, or fewer if fewer members are available, but always at
+	// least a majority.
 	LevelDefault = quorum.LevelDefault
-	// LevelOne is one replica.
+	// LevelOne requires one replica.
 	LevelOne = quorum.LevelOne
-	// LevelQuorum is the majority of the members that should exist.
+	// LevelQuorum requires a majority of the roster.
 	LevelQuorum = quorum.LevelQuorum
-	// LevelAll is all the members that should exist.
+	// LevelAll requires all members of the roster.
 	LevelAll = quorum.LevelAll
-	// MaxSpan is how many keys one page of a list has at most.
+	// MaxSpan is the maximum number of keys on one page of a listing.
 	MaxSpan = kv.MaxSpan
-	// DiskFull: the disk has no room for values.
+	// DiskFull means that the disk has no space for values.
 	DiskFull = quorum.DiskFull
-	// MemoryFull: the disk works, but the node has no memory for new keys.
+	// MemoryFull means that the disk works, but the node has no memory for new keys.
 	MemoryFull = quorum.MemoryFull
-	// DiskFailed: the disk takes nothing until the node is restarted.
+	// DiskFailed means that the disk accepts no writes until the node is restarted.
 	DiskFailed = quorum.DiskFailed
-	// DiskHangs: the disk has not answered for some seconds, and a write may never end.
+	// DiskHangs means that the disk has been unresponsive for several seconds.
 	DiskHangs = quorum.DiskHangs
-	// DefaultTombstoneAge is for how long a tombstone is kept that every node is known to have seen.
+	// DefaultTombstoneAge is how long a tombstone is kept after every node is known to have it.
 	DefaultTombstoneAge = replica.DefaultTombstoneAge
-	// KeepTTL makes PutFor write a value that expires when the one before it would have, if at all.
+	// KeepTTL makes PutFor keep the expiry time of the value that it replaces.
 	KeepTTL = coordinator.KeepTTL
-	// CopyPresent: the member has a value.
+	// CopyPresent means that the member has a value.
 	CopyPresent = coordinator.CopyPresent
-	// CopyAbsent: as far as the member knows, the key was never written.
+	// CopyAbsent means that the member has no record of the key.
 	CopyAbsent = coordinator.CopyAbsent
-	// CopyDeleted: the member has a tombstone.
+	// CopyDeleted means that the member has a tombstone.
 	CopyDeleted = coordinator.CopyDeleted
-	// CopyDamaged: the member has a record that it cannot read. It is unknown, not absent.
+	// CopyDamaged means that the member cannot read its record, which is unknown, not absent.
 	CopyDamaged = coordinator.CopyDamaged
-	// CopyUnreachable: the member did not answer, or its answer made no sense.
+	// CopyUnreachable means that the member's response was missing or invalid.
 	CopyUnreachable = coordinator.CopyUnreachable
-	// DefaultLoserAge is for how long a conflicting value is kept, DefaultLoserBytes how much room
-	// all of them have.
-	DefaultLoserAge   = replica.DefaultLoserAge
+	// DefaultLoserAge is how long a conflicting value is kept.
+	DefaultLoserAge = replica.DefaultLoserAge
+	// DefaultLoserBytes limits the total size of all conflicting values.
 	DefaultLoserBytes = replica.DefaultLoserBytes
-	// MaxLosers is how many conflicting values one key keeps, the newest.
+	// MaxLosers is the maximum number of conflicting values per key. The newest ones are kept.
 	MaxLosers = repair.MaxLosers
-	// NextLifeState is the name of the piece of State that stays when the data of a node is given up.
+	// NextLifeState names the State entry that must be kept when a node's data is discarded.
 	NextLifeState = replica.NextLifeState
-	// DefaultPageBytes is how many bytes a page of a pull has at most, and DefaultPageRecords how
-	// many records.
-	DefaultPageBytes   = replica.DefaultPageBytes
+	// DefaultPageBytes is the maximum size of one page of a pull.
+	DefaultPageBytes = replica.DefaultPageBytes
+	// DefaultPageRecords is the maximum number of records on one page of a pull.
 	DefaultPageRecords = replica.DefaultPageRecords
 )
 
-// Names of the layers below, for programs.
+// Errors of the internal packages.
 var (
-	// ErrNotReady is wrapped by the errors of a node that has not joined a cluster yet, and of one
-	// that is not synced and is asked for a pull or a look-up.
+	// ErrNotReady is wrapped by the errors of a node that has not joined a cluster yet. A node that
+	// is not synced also rejects pulls and lookups with it.
 	ErrNotReady = kv.ErrNotReady
-	// ErrPullGone is returned for a pull that is not open on the answering node, or not any more.
+	// ErrPullGone is returned for a pull that the source node does not know or has closed.
 	ErrPullGone = kv.ErrPullGone
-	// ErrNotSent is wrapped by errors of Peers for a request that never left this node, because too
-	// many were waiting or its context ended first.
+	// ErrNotSent is wrapped by errors of Peers for a request that never left this node, because the
+	// queue was full or the context was done.
 	ErrNotSent = kv.ErrNotSent
-	// ErrUnheard is wrapped by errors of Peers for a request that the other node may have carried
-	// out: this node had no room for the answer, or a retry was refused.
+	// ErrUnheard is wrapped by errors of Peers for a request that the peer may have executed, but
+	// whose response was lost: this node had no memory for it, or a retry was rejected.
 	ErrUnheard = kv.ErrUnheard
-	// ErrBehind is returned for a backup, a restore as new or a watch on a node that lacks writes
-	// which other nodes have.
+	// ErrBehind is returned for a backup, a restore with AsNew or a watch on a node that lacks
+	// writes which other nodes have.
 	ErrBehind = kv.ErrBehind
-	// ErrClosed is returned by calls to a Coordinator after its Close.
+	// ErrClosed is returned by the methods of a Coordinator after Close.
 	ErrClosed = kv.ErrClosed
 	// ErrFenced is wrapped by Store errors for a record or promise whose version is below an
 	// existing promise for the same key.
 	ErrFenced = kv.ErrFenced
 	// ErrTimeless is returned by PutFor if this node has not compared its clock with enough members
-	// to know the time.
+	// to know the cluster time.
 	ErrTimeless = kv.ErrTimeless
-	// ErrUnknownRequest is wrapped by the errors of Peers for a request that the other node does
-	// not know, because it runs an older release.
+	// ErrUnknownRequest is wrapped by the errors of Peers for a request that the peer does not
+	// support because it runs an older release.
 	ErrUnknownRequest = kv.ErrUnknownRequest
 	// ErrBadLevel is wrapped by ParseLevel's errors.
 	ErrBadLevel = quorum.ErrBadLevel
@@ -141,14 +142,14 @@ var (
 	ErrDiskHangs = kv.ErrDiskHangs
 	// ErrBadSpan is wrapped by the errors that functions return for an invalid Span.
 	ErrBadSpan = kv.ErrBadSpan
-	// ErrUnknownMarker is returned by DeletePrefix if this node cannot find out what there was when
-	// the deletion began.
+	// ErrUnknownMarker is returned by DeletePrefix if this node cannot determine which writes
+	// existed when the deletion started.
 	ErrUnknownMarker = coordinator.ErrUnknownMarker
-	// ErrGoneBack is wrapped by the reason why a node takes its data for an old copy of itself.
+	// ErrGoneBack is wrapped by the error that explains why a node's data is an old copy.
 	ErrGoneBack = replica.ErrGoneBack
 )
 
-// Names of the layers below, for programs.
+// Types of the internal packages.
 type (
 	// Config configures a Node. SyncLimit and all fields after it may be zero; the others are
 	// required.
@@ -177,170 +178,169 @@ type (
 	LossError = kv.LossError
 	// ConflictError is the preferred name for LossError.
 	ConflictError = kv.ConflictError
-	// Loser is a conflicting value, a sibling in Riak: it was overwritten although the node that
-	// wrote the newer record had not seen it. It may also be a delete that lost to a newer value.
+	// Loser is a conflicting value, which Riak calls a sibling. It was overwritten by a node that
+	// had not seen it. It can also be a delete that lost to a newer value.
 	Loser = kv.Loser
-	// LoserStats are the numbers of the conflicting values on a node.
+	// LoserStats summarizes the conflicting values on a node.
 	LoserStats = replica.LoserStats
-	// State keeps small pieces of data durably, beside the records of a Store.
+	// State durably stores small named entries, separately from the records of a Store.
 	State = replica.State
 
 	// Peers carries requests to other nodes.
 	Peers = kv.Peers
-	// Call is a call to another node that was begun.
+	// Call is an asynchronous call to a peer.
 	Call = kv.Call
-	// Status is what two nodes report of themselves in an exchange.
+	// Status is the state that a node reports about itself in an exchange.
 	Status = kv.Status
-	// Reported is what one node has reported to others as seen.
+	// Reported is the set of writes that one node has reported to its peers as seen.
 	Reported = kv.Reported
-	// Pull is what one node offers to another that lacks it.
+	// Pull describes the records that a source node offers to a node that lacks them.
 	Pull = kv.Pull
-	// Page is a part of a pull.
+	// Page is one batch of records in a pull.
 	Page = kv.Page
-	// PromiseRequest is the Prepare message of Paxos: a coordinator asks a replica for the promise to
-	// accept no record of a key below a version.
+	// PromiseRequest is the Prepare message of Paxos. A coordinator asks a replica to promise that
+	// it will accept no record of a key below a version.
 	PromiseRequest = kv.PromiseRequest
 	// FencedError rejects a record or promise whose version is below an existing promise.
 	FencedError = kv.FencedError
 
-	// Members says which nodes are the replicas at this moment.
+	// Members is the interface to the cluster's membership, which determines the replicas.
 	Members = quorum.Members
-	// View is the members and rosters at one moment.
+	// View is a snapshot of the members and rosters.
 	View = quorum.View
 	// Member is one node of a View.
 	Member = quorum.Member
-	// Disk says in a word what keeps a node's disk from taking writes; it is empty if nothing is
-	// known to.
+	// Disk is a condition that prevents a node from accepting writes, or empty if there is none.
 	Disk = quorum.Disk
-	// Level is how many replicas must take part in a request: a count of 1 or more, or one of the
-	// constants.
+	// Level is a consistency level: the number of replicas that must take part in a request.
 	Level = quorum.Level
-	// Receipt says which replicas took part in a request.
+	// Receipt describes which replicas took part in a request.
 	Receipt = kv.Receipt
-	// Written is what a failed write may have left behind.
+	// Written indicates whether a failed write may have taken effect.
 	Written = kv.Written
-	// QuorumError is returned by requests in which fewer replicas took part than the level needs.
+	// QuorumError is returned for a request that did not meet its consistency level.
 	QuorumError = kv.QuorumError
-	// Cause is why one replica took no part.
+	// Cause describes why one replica did not take part in a request.
 	Cause = kv.Cause
-	// UnseenError says that this node has not seen a write that a read names.
+	// UnseenError is returned by a read that must observe a write which this node has not seen.
 	UnseenError = kv.UnseenError
 
-	// Coordinator serves requests on behalf of all replicas.
+	// Coordinator executes client requests against the replicas.
 	Coordinator = coordinator.Coordinator
-	// Result is what WriteAll and GetAll return for one key.
+	// Result is the result of WriteAll or GetAll for one key.
 	Result = coordinator.Result
-	// CoordinatorStats counts the requests that a Coordinator was given since it was made.
+	// CoordinatorStats counts the requests that a Coordinator has served since it was created.
 	CoordinatorStats = coordinator.CoordinatorStats
-	// Outcomes counts how requests of one kind ended.
+	// Outcomes counts the requests of one kind by their outcome.
 	Outcomes = coordinator.Outcomes
-	// ConditionError is returned by PutIf and DeleteIf if the condition does not hold, and by Update
-	// if the change left the record as it was.
+	// ConditionError is returned by PutIf and DeleteIf if the condition does not hold, and by
+	// Update if the change function left the record unchanged.
 	ConditionError = coordinator.ConditionError
-	// PanicError is returned by Update, PutIf and DeleteIf if their function has panicked.
+	// PanicError is returned by Update, PutIf and DeleteIf if the caller's function panicked.
 	PanicError = coordinator.PanicError
-	// Listing is a page of live keys, ascending.
+	// Listing is one page of live keys, in ascending order.
 	Listing = coordinator.Listing
-	// Conflict is a key with conflicting values.
+	// Conflict describes a key that has conflicting values.
 	Conflict = coordinator.Conflict
-	// Conflicts is a page of them.
+	// Conflicts is one page of a list of conflicts.
 	Conflicts = coordinator.Conflicts
-	// PrefixDeletion says which keys a DeletePrefix deletes: those that begin with Prefix, come
-	// after After and had their value when it began.
+	// PrefixDeletion selects the keys for DeletePrefix: those that start with Prefix, sort after
+	// After, and have not been written since the deletion started.
 	PrefixDeletion = coordinator.PrefixDeletion
-	// PrefixDeleted is what a DeletePrefix has done.
+	// PrefixDeleted is the result of DeletePrefix.
 	PrefixDeleted = coordinator.PrefixDeleted
-	// Inspection is what the members have under one key.
+	// Inspection describes every member's copy of one key.
 	Inspection = coordinator.Inspection
-	// Copy is what one member has under a key.
+	// Copy describes one member's record of a key.
 	Copy = coordinator.Copy
-	// CopyState is the state of a Copy, in the words that users see.
+	// CopyState is the state of a Copy. Its values are part of the API.
 	CopyState = coordinator.CopyState
-	// Backup is the data of this node, once the node has everything that the others had.
+	// Backup reads this node's data after the node has caught up with the other members.
 	Backup = coordinator.Backup
 	// Restore merges the records of a backup into the cluster.
 	Restore = coordinator.Restore
-	// RestoreOptions say how to restore.
+	// RestoreOptions configures a restore.
 	RestoreOptions = coordinator.RestoreOptions
-	// Restored counts what a restore made of the records of a backup.
+	// Restored counts the records of a backup by their outcome.
 	Restored = coordinator.Restored
 
-	// Replica is the storing side of a node, which serves its own coordinator and the other nodes.
+	// Replica is the storage side of a node. It serves the local coordinator and other nodes.
 	Replica = replica.Replica
-	// ClusterTime is the time by which values expire, whatever becomes of the wall clocks.
+	// ClusterTime is the clock that expiry uses. Setting the wall clocks does not affect it.
 	ClusterTime = replica.ClusterTime
-	// Memory is what a node remembers beyond the end of its process.
+	// Memory is the replication state that a node persists in addition to its records.
 	Memory = replica.Memory
-	// Watch delivers the changes on this node: it is a pull by a client that keeps no records.
+	// Watch delivers the changes on this node to a client.
 	Watch = replica.Watch
-	// Scope is the keys of a Watch: those that begin with Prefix, or Prefix alone if it is Exact.
+	// Scope selects the keys of a Watch: those that start with Prefix, or only Prefix itself if
+	// Exact is true.
 	Scope = replica.Scope
-	// Batch is what a Watch delivers at once.
+	// Batch is one delivery of a Watch.
 	Batch = replica.Batch
-	// Step is the next event of all watches that have delivered the same writes.
+	// Step is a set of changes that is computed once for all watches at the same position.
 	Step = replica.Step
-	// Marker stands for what was delivered to a client, possibly by another node.
+	// Marker is a watch marker: a position from which a watch can resume on any node.
 	Marker = replica.Marker
 
-	// Monitor is the failure detector: it exchanges Status with every other member again and again.
+	// Monitor periodically exchanges Status with the other nodes, and detects their failures.
 	Monitor = repair.Monitor
-	// PeerStatus is what is known of a peer since its last exchange with this node.
+	// PeerStatus is the state of a peer as of its last exchange with this node.
 	PeerStatus = repair.PeerStatus
-	// Syncer is the asking side of catch-up: it pulls from other nodes what this one lacks.
+	// Syncer pulls missing records from other nodes (anti-entropy).
 	Syncer = repair.Syncer
-	// SyncStats counts what a Syncer did since it was made.
+	// SyncStats counts the work of a Syncer since it was created.
 	SyncStats = repair.SyncStats
-	// SyncProgress is how far the pull under way has got, in keys.
+	// SyncProgress is the progress of the current pull, in keys.
 	SyncProgress = replica.SyncProgress
-	// Collector drops tombstones once no older write of their keys can arrive any more.
+	// Collector drops tombstones once no older write of their keys can arrive.
 	Collector = repair.Collector
-	// CollectorStats is what a Collector has done, and what it cannot do yet.
+	// CollectorStats reports the work of a Collector, and the nodes that block it.
 	CollectorStats = repair.CollectorStats
 )
 
-// More returns how much longer a call with so many bytes of values may take: the time of what is
-// above 1 MiB at 8 MiB a second.
+// More returns the additional time that a call may take to transfer values of the given total size.
+// It allows one second per 8 MiB beyond the first MiB.
 func More(bytes int) time.Duration { return kv.More(bytes) }
 
 // DigestOf returns a 64-bit hash of key and version.
 func DigestOf(key string, v version.Version) uint64 { return kv.DigestOf(key, v) }
 
-// BucketsOf returns the digest of each of the DigestBuckets buckets. It goes through all records.
+// BucketsOf returns the digest of each of the DigestBuckets buckets. It scans the whole store.
 func BucketsOf(s Store) []uint64 { return kv.BucketsOf(s) }
 
-// ContentsOf returns the undamaged records in the given buckets. It goes through all records.
+// ContentsOf returns the versions of the intact records in the given buckets. It scans the whole
+// store.
 func ContentsOf(s Store, buckets []int) []Held { return kv.ContentsOf(s, buckets) }
 
-// BucketOf returns the bucket of key in a digest, from 0 to DigestBuckets-1, the same on every
+// BucketOf returns the digest bucket of key, from 0 to DigestBuckets-1. It is the same on every
 // node.
 func BucketOf(key string) int { return kv.BucketOf(key) }
 
-// ParseFenced reads what FencedError.Error wrote.
+// ParseFenced parses the text returned by FencedError.Error.
 func ParseFenced(text string) *FencedError { return kv.ParseFenced(text) }
 
-// OwnKey reports whether key is one of the store's own keys.
+// OwnKey reports whether key is an internal key.
 func OwnKey(key string) bool { return kv.OwnKey(key) }
 
-// PlainKey reports whether key is 1 to MaxKeyBytes ASCII letters and digits.
+// PlainKey reports whether key consists of 1 to MaxKeyBytes ASCII letters and digits.
 func PlainKey(key string) bool { return kv.PlainKey(key) }
 
-// ValidKey returns nil if key is a valid key of a client or of the store, else an error that wraps
-// ErrBadKey and says what is wrong.
+// ValidKey returns nil if key is a valid client key or internal key. Otherwise it returns an error
+// that wraps ErrBadKey and describes the problem.
 func ValidKey(key string) error { return kv.ValidKey(key) }
 
-// ParseLevel reads "one", "quorum", "all", or a count of at least 1 in up to 9 decimal digits.
+// ParseLevel parses "one", "quorum", "all" or a positive count of up to 9 decimal digits.
 func ParseLevel(s string) (Level, error) { return quorum.ParseLevel(s) }
 
-// Majority returns the smallest number of n members of which any two sets share a member.
+// Majority returns the size of a majority of n members. Any two majorities share a member.
 func Majority(n int) int { return quorum.Majority(n) }
 
-// NewView returns v with all fields set. before is the View that it replaces, nil if there is none.
+// NewView returns v with its computed fields set. before is the View that it replaces, or nil.
 func NewView(v View, before *View) *View { return quorum.NewView(v, before) }
 
-// DiskOf returns the word for an error of Store.Writable.
+// DiskOf returns the disk state that corresponds to an error of Store.Writable.
 func DiskOf(err error) Disk { return quorum.DiskOf(err) }
 
-// HeldStates returns the names of the pieces of State in which a node of preview 2 (commit 8d16b80)
-// kept conflicting values while a member ran preview 1 (commit e7419cd), which refuses such
-// records.
+// HeldStates returns the names of the State entries in which the format 2 preview kept conflicting
+// values while a member ran the format 1 preview, which rejects such records.
 func HeldStates() []string { return repair.HeldStates() }

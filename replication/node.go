@@ -16,8 +16,9 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Node is one node's part in replication. The Coordinator serves its clients, the Replica answers
-// the other nodes, and the Repairs keep the nodes equal in the background. Safe for concurrent use.
+// Node combines the replication components of one node. The Coordinator serves clients, the Replica
+// serves other nodes, and the Repairs keep the replicas consistent in the background. It is safe
+// for concurrent use.
 type Node struct {
 	*Coordinator
 	*repair.Repairs
@@ -25,8 +26,8 @@ type Node struct {
 	Memory  *Memory
 }
 
-// New returns a node that can serve requests. The error says all that is wrong with cfg, or why
-// State cannot be read.
+// New returns a node that is ready to serve requests. It fails if cfg is invalid, with an error
+// that lists all problems, or if cfg.State cannot be read.
 func New(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("replication configuration: %w", err)
@@ -37,12 +38,17 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	coordinator := coordinator.New(request.NewSender(replica, cfg.Peers, cfg.OwnBytes, cfg.Logger))
-	return &Node{Coordinator: coordinator, Repairs: repair.New(cfg, replica, coordinator), Replica: replica, Memory: replica.Memory}, nil
+	return &Node{
+		Coordinator: coordinator,
+		Repairs:     repair.New(cfg, replica, coordinator),
+		Replica:     replica,
+		Memory:      replica.Memory,
+	}, nil
 }
 
-// Run keeps this node's data equal to that of the others until ctx ends, and returns when all that
-// it started has ended. It is called once. First it reports to Members whether this node is synced
-// without a pull, as a node alone in its cluster is.
+// Run runs the background tasks until ctx is done, and waits for them to exit. It must be called
+// only once. It starts by reporting to Members whether this node is synced without a pull, as the
+// only member of a cluster is.
 func (n *Node) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, run := range []func(context.Context){n.Repairs.Run, n.Memory.Run, n.Replica.KeepTime} {
@@ -52,15 +58,17 @@ func (n *Node) Run(ctx context.Context) {
 	n.Memory.SaveOrLog()
 }
 
-// arrivalTime is how long a read waits for the writes that it names. One that was lost on its way
-// is pulled within a second or two, if any live node has it.
+// arrivalTime is how long Await waits for missing writes. A write that was lost in transit is
+// pulled within a second or two, if any live node has it.
 const arrivalTime = 3 * time.Second
 
-// Await waits until this node has seen the given writes, or time is up to pull those that were lost
-// on their way. After that, GetHere and ListHere return data at least as new. For a Get, key is its
-// key, and a newer record of that key will do in place of the writes. For a List, key is empty. The
-// error is ctx's, an *UnseenError, or ErrBehind if this node cannot take part in reads at this
-// level.
+// Await waits until this node has seen the given writes, for at most the time that it takes to pull
+// a lost write. After it returns nil, GetHere and ListHere return data that is at least as new as
+// those writes.
+//
+// For a Get, key is the key to read, and a newer record of that key also satisfies a write. For a
+// List, key is empty. The error is that of ctx, an *UnseenError, or ErrBehind if this node cannot
+// take part in reads at the given level.
 func (n *Node) Await(ctx context.Context, key string, level Level, writes []version.Version) error {
 	hasArrived := func(v version.Version) bool {
 		if n.Replica.Seen().Has(v.Dot) {
@@ -77,7 +85,8 @@ func (n *Node) Await(ctx context.Context, key string, level Level, writes []vers
 		}
 		missing := slices.IndexFunc(writes, func(v version.Version) bool { return !hasArrived(v) })
 		if missing >= 0 && (view.Alone || time.Since(began) >= arrivalTime) {
-			// An exchange that ended later than this began after the write was made.
+			// Only an exchange that finished at least an interval after began is certain to have
+			// started after the write.
 			return false, n.Monitor.Unseen(writes[missing], began.Add(repair.Interval))
 		}
 		return missing < 0, nil

@@ -94,9 +94,9 @@
 //	roster merge that brings a removed id back        here
 //	left before others have it                        here
 //	tombstone collected at once                       here
-//	tombstone collected once all have it              replication.TestTombstoneGoesOnceItWasPulledFromAllForTheLeastAge
-//	roster to come, learners left out of collection   repair.TestTombstoneIsStableOnceItWasPulledFromAllWhoMayHoldARecord
-//	undurable memory of pulls                         replication.TestNothingIsCollectedOnAnUndurableMemory
+//	tombstone collected once all have it              see 1
+//	future roster, learners left out of collection    see 2
+//	pull history used before it is durable            see 3
 //	tombstones purged while the absent id stays valid here
 //	vacated seat is given up                          here
 //	vacated node rewrites its own records             TestAbsenceDetectsBrokenMechanisms
@@ -108,7 +108,7 @@
 //	newer is reported before rejected                 here
 //	refused without agreement                         here
 //	promises lost in a power cut                      here
-//	promises forgotten with a disk                    replication.TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain
+//	promises forgotten with a disk                    see 4
 //	answered 404 before the delete is stored          here
 //	expired by a clock that is ahead                  here
 //	expired by the wall clock                         here
@@ -123,7 +123,13 @@
 //	superseded write is stamped again                 here
 //	probe ignores the versions of peers               here
 //
-// The last four are in racingmutants_test.go and run in the linearizable mixes.
+// The last four are in racingmutants_test.go and run in the linearizable mixes. The numbers refer
+// to these tests:
+//
+//  1. replication.TestTombstoneGoesOnceItWasPulledFromAllForTheLeastAge
+//  2. repair.TestTombstoneIsStableOnceItWasPulledFromAllWhoMayHoldARecord
+//  3. replication.TestNothingIsCollectedOnAnUndurableMemory
+//  4. replication.TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain
 //
 // The model does not detect a pull that omits the roster, because gossip and all other replies
 // carry the roster too.

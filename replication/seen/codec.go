@@ -42,7 +42,8 @@ func Decode(b []byte) (s *Set, rest []byte, err error) {
 	d := decoder{rest: b}
 	s = new(Set)
 	var previous uint64
-	for i, n := uint64(0), d.uvarint(); i < n && d.err == nil; i++ {
+	origins := d.uvarint()
+	for i := uint64(0); i < origins && d.err == nil; i++ {
 		origin := d.uint64()
 		r := d.decodeCounters()
 		if i > 0 && origin <= previous {
@@ -57,7 +58,7 @@ func Decode(b []byte) (s *Set, rest []byte, err error) {
 	return s, d.rest, nil
 }
 
-// decoder reads from rest until the first error, which sticks.
+// decoder consumes rest and keeps the first error.
 type decoder struct {
 	rest []byte
 	err  error
@@ -67,7 +68,8 @@ func (d *decoder) decodeCounters() counterSet {
 	base := d.uvarint()
 	end := base
 	var beyond builder
-	for i, n := uint64(0), d.uvarint(); i < n && d.err == nil; i++ {
+	ranges := d.uvarint()
+	for i := uint64(0); i < ranges && d.err == nil; i++ {
 		gap := d.uvarint()
 		length := d.uvarint()
 		if gap < 2 || gap > math.MaxUint64-end || length > math.MaxUint64-end-gap {
@@ -97,7 +99,7 @@ func (d *decoder) uint64() uint64 {
 
 func (d *decoder) uvarint() uint64 {
 	x, n := binary.Uvarint(d.rest)
-	if n <= 0 || n > 1 && d.rest[n-1] == 0 { // cut, too long, or padded: one form per number
+	if n <= 0 || n > 1 && d.rest[n-1] == 0 { // truncated, too long, or padded and so not canonical
 		d.fail("invalid number")
 		return 0
 	}
@@ -105,7 +107,7 @@ func (d *decoder) uvarint() uint64 {
 	return x
 }
 
-// fail records the first error. After that, there is nothing left to read.
+// fail records the first error and discards the remaining input.
 func (d *decoder) fail(why string) {
 	if d.err == nil {
 		d.err = fmt.Errorf("%w: %s", ErrInvalid, why)

@@ -1,6 +1,6 @@
 // Package seen implements exact sets of writes.
 //
-// A [Set] holds dots (see package version). For each origin it stores a base, which stands for all
+// A [Set] holds dots (see package version). For each origin it stores a base, which represents all
 // counters from 1 to the base, and ranges of counters above it. A node adds every dot that it has
 // applied, or has discarded because it had a newer record. Comparing two sets therefore shows
 // exactly which writes one node has and the other lacks, without reading any keys. Because an
@@ -26,5 +26,5 @@
 //   - Counters start at 1, so no set contains counter 0.
 //   - [Set.Hash] depends only on the dots. It is updated incrementally, because each origin and
 //     each part of its ranges contributes independently. [Set.Checksum] iterates over all ranges in
-//     order, and matches the value that the first release computes.
+//     order, and is the same in all releases.
 package seen

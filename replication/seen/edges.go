@@ -7,21 +7,22 @@ import (
 	"sort"
 )
 
-// edgeTree is a set of counters, stored as the edges of its ranges. An edge is a counter that is in
-// the set while the one before it is not, or the other way round. Example: the set 3-5 has the
-// edges 3 and 6. nil is the empty set. Nodes of the tree never change, so sets share their common
-// parts, and equal sets have equal trees.
+// edgeTree is a set of counters, stored as the edges of its ranges. An edge is a counter whose
+// membership differs from that of the preceding counter. For example, the set 3-5 has the edges 3
+// and 6. nil is the empty set. Nodes are immutable, so sets share their common subtrees, and equal
+// sets have equal trees.
 //
-// It is a big-endian Patricia tree with bitmaps for leaves, as in Data.IntSet of Haskell's
-// containers. So a change of a range copies the nodes of one path, at most 64 and about 14 for a
-// million counters, and merging two sets costs nothing where they are the same.
+// It is a big-endian Patricia tree with bitmaps as leaves, like Data.IntSet in Haskell's containers
+// package. Each node covers an aligned block of counters whose length is a power of two. Changing a
+// range copies the nodes on one path, which are at most 64 and about 14 for a million counters.
+// Merging two sets skips the subtrees that they share.
 type edgeTree struct {
-	// at is a multiple of 64. A leaf has the edges from at to at+63. For any other node, at is the
-	// middle of its block: lower counters are left, the others right. The lowest bit set in at is half
-	// the length of the block.
+	// at is a multiple of 64. A leaf holds the edges from at to at+63. For an inner node, at is the
+	// middle of its block: lower counters are in left, and the others in right. The lowest set bit
+	// of at is then half the length of the block.
 	at uint64
-	// set has a bit for each edge of a leaf. For any other node, its lowest bit is 1 if the number of
-	// edges is odd, and the other bits are those of the XOR of hashEdges over its leaves.
+	// In a leaf, set has one bit per edge. In an inner node, its lowest bit is 1 if the number of
+	// edges is odd, and the other bits are the XOR of hashEdges over the node's leaves.
 	set uint64
 	// Invariant: both are nil, or neither.
 	left, right *edgeTree
@@ -29,8 +30,8 @@ type edgeTree struct {
 
 const leafMask = 63
 
-// isOdd reports whether the number of edges is odd. Then, of the two counters just before and just
-// after the block, one is in the set and the other is not.
+// isOdd reports whether the number of edges is odd. In that case, exactly one of the two counters
+// directly before and after the block is in the set.
 func (n *edgeTree) isOdd() bool {
 	switch {
 	case n == nil:
@@ -41,7 +42,7 @@ func (n *edgeTree) isOdd() bool {
 	return bits.OnesCount64(n.set)%2 == 1
 }
 
-// hashEdges returns a hash of the edges. Its lowest bit means nothing.
+// hashEdges returns a hash of the edges. Callers must ignore its lowest bit.
 func (n *edgeTree) hashEdges() uint64 {
 	if n.left != nil {
 		return n.set
@@ -49,8 +50,8 @@ func (n *edgeTree) hashEdges() uint64 {
 	return mixBits(n.at ^ mixBits(n.set))
 }
 
-// findFork returns the middle of the smallest block that contains both a and b, 0 if they are the
-// same leaf.
+// findFork returns the middle of the smallest block that contains both a and b, or 0 if they are
+// leaves of the same block.
 func findFork(a, b *edgeTree) uint64 {
 	half := uint64(0)
 	if a.at != b.at {
@@ -67,8 +68,8 @@ func findFork(a, b *edgeTree) uint64 {
 	return a.at&^(2*half-1) | half
 }
 
-// splitAt returns the edges of n below at and the others. at is the middle of a block that contains
-// n.
+// splitAt splits n into the edges below at and the remaining edges. at must be the middle of a
+// block that contains n.
 func (n *edgeTree) splitAt(at uint64) (left, right *edgeTree) {
 	switch {
 	case n == nil:
@@ -81,8 +82,8 @@ func (n *edgeTree) splitAt(at uint64) (left, right *edgeTree) {
 	return nil, n
 }
 
-// joinTrees is the inverse of splitAt. If the result equals one of the given nodes, it returns
-// that.
+// joinTrees is the inverse of splitAt. If one of the nodes in same equals the result, it returns
+// that node instead of allocating.
 func joinTrees(at uint64, left, right *edgeTree, same ...*edgeTree) *edgeTree {
 	if left == nil {
 		return right
@@ -123,13 +124,12 @@ func (n *edgeTree) flipEdges(leaf, set uint64) *edgeTree {
 	return joinTrees(at, left, right)
 }
 
-// toggleRange returns n with the counters from first to last added if they are not in it, and
-// removed if they are.
+// toggleRange returns n with the membership of the counters from first to last inverted.
 func (n *edgeTree) toggleRange(first, last uint64) *edgeTree {
 	leaf := first &^ leafMask
 	set := uint64(1) << (first & leafMask)
 	switch end := last + 1; {
-	case end == 0: // last is the highest counter there is
+	case end == 0: // last is the maximum counter, so the range has no closing edge
 	case end&^leafMask == leaf:
 		set |= 1 << (end & leafMask)
 	default:
@@ -138,7 +138,8 @@ func (n *edgeTree) toggleRange(first, last uint64) *edgeTree {
 	return n.flipEdges(leaf, set)
 }
 
-// hasCounter reports whether counter is in n: whether the number of edges up to it is odd.
+// hasCounter reports whether counter is in n, which is the case if the number of edges up to it is
+// odd.
 func (n *edgeTree) hasCounter(counter uint64) bool {
 	has := false
 	for n != nil && n.left != nil {
@@ -159,8 +160,8 @@ func (n *edgeTree) hasCounter(counter uint64) bool {
 	return has != (bits.OnesCount64(n.set&upTo)%2 == 1)
 }
 
-// uniteTrees returns the counters that are in a or b, within one block. inA and inB are whether the
-// counter before the block is in a and in b.
+// uniteTrees returns the union of a and b within one block. inA and inB report whether the counter
+// before the block is in a and in b.
 func uniteTrees(a, b *edgeTree, inA, inB bool) *edgeTree {
 	switch {
 	case a == nil && inA || b == nil && inB:
@@ -172,7 +173,8 @@ func uniteTrees(a, b *edgeTree, inA, inB bool) *edgeTree {
 	}
 	at := findFork(a, b)
 	if at == 0 {
-		n := &edgeTree{at: a.at, set: countersToEdges(edgesToCounters(a.set, inA)|edgesToCounters(b.set, inB), inA || inB)}
+		counters := edgesToCounters(a.set, inA) | edgesToCounters(b.set, inB)
+		n := &edgeTree{at: a.at, set: countersToEdges(counters, inA || inB)}
 		switch n.set {
 		case 0:
 			return nil
@@ -185,11 +187,13 @@ func uniteTrees(a, b *edgeTree, inA, inB bool) *edgeTree {
 	}
 	leftA, rightA := a.splitAt(at)
 	leftB, rightB := b.splitAt(at)
-	return joinTrees(at, uniteTrees(leftA, leftB, inA, inB), uniteTrees(rightA, rightB, inA != leftA.isOdd(), inB != leftB.isOdd()), b, a)
+	left := uniteTrees(leftA, leftB, inA, inB)
+	right := uniteTrees(rightA, rightB, inA != leftA.isOdd(), inB != leftB.isOdd())
+	return joinTrees(at, left, right, b, a)
 }
 
-// edgesToCounters returns the bits of the counters that are in a leaf with the given edges. before
-// is whether the counter before the leaf is in the set.
+// edgesToCounters converts a leaf's bitmap of edges to a bitmap of counters. before reports whether
+// the counter before the leaf is in the set.
 func edgesToCounters(set uint64, before bool) uint64 {
 	for shift := 1; shift < 64; shift *= 2 {
 		set ^= set << shift
@@ -224,9 +228,9 @@ func (n *edgeTree) yieldEdges(yield func(uint64) bool) bool {
 	return true
 }
 
-// yieldRanges yields the ranges of counters, ascending, each as long as it can be.
+// yieldRanges yields the maximal ranges of counters in ascending order.
 func (n *edgeTree) yieldRanges(yield func(first, last uint64) bool) {
-	first := uint64(0) // of the range that has begun; 0 is in no set
+	first := uint64(0) // start of the open range; 0 if there is none, as 0 is not a counter
 	all := n.yieldEdges(func(edge uint64) bool {
 		if first == 0 {
 			first = edge
@@ -257,7 +261,7 @@ func (n *edgeTree) countAll() (size uint64) {
 	return size
 }
 
-// lastCounter returns the highest counter, 0 if there is none.
+// lastCounter returns the highest counter, or 0 if there is none.
 func (n *edgeTree) lastCounter() uint64 {
 	if n == nil {
 		return 0
@@ -273,10 +277,14 @@ func (n *edgeTree) lastCounter() uint64 {
 
 // isSame reports whether n and m have the same counters.
 func (n *edgeTree) isSame(m *edgeTree) bool {
-	return n == m || n != nil && m != nil && n.at == m.at && n.set == m.set && n.left.isSame(m.left) && n.right.isSame(m.right)
+	if n == nil || m == nil || n == m {
+		return n == m
+	}
+	return n.at == m.at && n.set == m.set && n.left.isSame(m.left) && n.right.isSame(m.right)
 }
 
-// builder makes an edgeTree of ranges that come in ascending order. They may touch each other.
+// builder builds an edgeTree from ranges that are added in ascending order. The ranges may be
+// adjacent.
 type builder struct{ leaves []edgeTree }
 
 func (b *builder) addRange(first, last uint64) {
@@ -294,8 +302,8 @@ func (b *builder) flipEdge(edge uint64) {
 	b.leaves[len(b.leaves)-1].set ^= 1 << (edge & leafMask)
 }
 
-// build returns the tree of the ranges that were added. Where two of them touch, a leaf may have no
-// edges.
+// build returns the tree of the added ranges. It omits leaves whose edges cancelled out because two
+// ranges were adjacent.
 func (b *builder) build() *edgeTree {
 	return buildTree(slices.DeleteFunc(b.leaves, func(leaf edgeTree) bool { return leaf.set == 0 }))
 }
@@ -306,7 +314,7 @@ func buildTree(leaves []edgeTree) *edgeTree {
 		return nil
 	case 1:
 		leaf := leaves[0]
-		return &leaf // a copy: it may outlive all others
+		return &leaf // a copy, so that the leaf does not keep the slice alive
 	}
 	at := findFork(&leaves[0], &leaves[len(leaves)-1])
 	i := sort.Search(len(leaves), func(i int) bool { return leaves[i].at >= at })

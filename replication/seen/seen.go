@@ -15,11 +15,12 @@ import (
 // Set is a set of dots. The zero Set is empty and ready to use. Concurrent reads are safe, but a
 // Set must not be used concurrently with a modification.
 type Set struct {
-	counters map[uint64]counterSet // of each origin in the set; nil if there is none
+	counters map[uint64]counterSet // by origin; nil if the set is empty
 	hash     uint64                // Invariant: XOR of counterSet.hashOrigin over the origins
 }
 
-// counterSet is the set of counters of one origin: 1..base, and those beyond base+1.
+// counterSet is the set of counters of one origin. It contains 1 to base, and the counters in
+// beyond, which are all above base+1.
 type counterSet struct {
 	base   uint64
 	beyond *edgeTree
@@ -183,11 +184,12 @@ func (s *Set) setCounters(origin uint64, r counterSet) {
 	if s.counters == nil {
 		s.counters = make(map[uint64]counterSet)
 	}
-	if s.counters[origin] = r; r == (counterSet{}) {
+	s.counters[origin] = r
+	if r == (counterSet{}) {
 		delete(s.counters, origin)
 	}
 	if len(s.counters) == 0 {
-		s.counters = nil // equal sets are to be deeply equal
+		s.counters = nil // so that equal sets are deeply equal
 	}
 }
 
@@ -203,15 +205,15 @@ func (r counterSet) hasCounter(counter uint64) bool {
 	return r.beyond.hasCounter(counter)
 }
 
-// withCounter returns r with another counter.
+// withCounter returns r with counter added. r must not contain it.
 func (r counterSet) withCounter(counter uint64) counterSet {
 	if counter-1 > r.base {
 		return counterSet{r.base, r.beyond.toggleRange(counter, counter)}
 	}
-	return counterSet{counter, r.beyond}.extendBase() // the next write, as usual
+	return counterSet{counter, r.beyond}.extendBase() // the common case: counter is base+1
 }
 
-// extendBase returns r with the first range beyond the base as part of the base, if they touch.
+// extendBase merges the first range of r into the base if the two are adjacent.
 func (r counterSet) extendBase() counterSet {
 	if r.beyond == nil {
 		return r
@@ -263,8 +265,8 @@ func (r counterSet) uniteWith(t counterSet) counterSet {
 	return fromEdges(uniteTrees(r.allEdges(), t.allEdges(), false, false))
 }
 
-// without returns the counters of r that are not in t. They are those that are not in the union of t
-// with what is not in r.
+// without returns the counters of r that are not in t. It computes them as the complement of the
+// union of t and the complement of r.
 func (r counterSet) without(t counterSet) counterSet {
 	others := r.allEdges().toggleRange(1, math.MaxUint64)
 	return fromEdges(uniteTrees(others, t.allEdges(), false, false).toggleRange(1, math.MaxUint64))
@@ -296,7 +298,7 @@ func (r counterSet) hashOrigin(origin uint64) uint64 {
 	return h
 }
 
-// legacyHash is hashOrigin as all releases compute it.
+// legacyHash is like hashOrigin, but its result is the same in all releases.
 func (r counterSet) legacyHash(origin uint64) uint64 {
 	h := mixBits(mixBits(origin) ^ r.base)
 	for first, last := range r.beyond.yieldRanges {

@@ -40,7 +40,7 @@ func testBallotRange(t *testing.T, store kv.Store) {
 	}
 }
 
-// promiseOne is Store.PromiseAll for one key.
+// promiseOne calls Store.PromiseAll for a single key.
 func promiseOne(store kv.Store, key string, ballot version.Version) (kv.Meta, error) {
 	o := store.PromiseAll([]kv.PromiseRequest{{Key: key, Version: ballot}})[0]
 	return o.Current, o.Err

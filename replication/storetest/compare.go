@@ -16,8 +16,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// compareWithMemory makes the same random changes to the store and to a Memory. Both must answer
-// the same, and then return the same from all methods that read.
+// compareWithMemory applies the same random operations to the store and to a Memory. Both must
+// return the same results, and then agree in all read methods.
 func (s Suite) compareWithMemory(t *testing.T, store kv.Store) {
 	model := new(Memory)
 	isUnseen := func(loser, winner version.Version) bool { return (loser.Counter+winner.Counter)%4 == 0 }
@@ -42,15 +42,15 @@ func (s Suite) compareWithMemory(t *testing.T, store kv.Store) {
 	})
 }
 
-// round is a few changes of one store. Each round has keys and an origin of its own.
+// round is a short sequence of operations. Each round has its own keys and origin.
 type round struct {
 	*rapid.T
 	number  int
-	writes  int // versions that were drawn
+	writes  int // the last counter that was drawn
 	written []kv.Record
 }
 
-// drawVersion returns a version that no write has yet, older or newer than others of the round.
+// drawVersion returns an unused version, which may be older or newer than others of the round.
 func (r *round) drawVersion() version.Version {
 	r.writes += rapid.IntRange(1, 2).Draw(r.T, "counters") // some dots are never seen
 	v := at(rapid.IntRange(0, 3).Draw(r.T, "wall"))
@@ -87,8 +87,8 @@ func (r *round) drawDots() *seen.Set {
 	return set
 }
 
-// drawChange returns a change that can be made to several stores. It returns what the store
-// answers.
+// drawChange returns an operation that can be applied to several stores, and that returns its
+// result as text.
 func (r *round) drawChange() func(kv.Store) string {
 	switch rapid.IntRange(0, 7).Draw(r.T, "change") {
 	case 0:
@@ -127,12 +127,12 @@ func (r *round) drawChange() func(kv.Store) string {
 	}
 }
 
-// answerOf returns what a store answers, as text.
+// answerOf formats the result of an operation.
 func answerOf(current kv.Meta, err error) string {
 	return fmt.Sprintf("%+v %s", current, describe(kv.Meta{}, err))
 }
 
-// wantSame fails the test unless all that can be read from a store is the same as from a Memory.
+// wantSame fails the test unless store and model have the same contents.
 func wantSame(t *testing.T, model *Memory, store kv.Store, when string) {
 	t.Helper()
 	if diff := cmp.Diff(everything.read(model), everything.read(store), cmpopts.EquateEmpty()); diff != "" {
@@ -140,7 +140,7 @@ func wantSame(t *testing.T, model *Memory, store kv.Store, when string) {
 	}
 }
 
-// query says what to read from a store, where there is a choice.
+// query holds the arguments for the read methods of a store.
 type query struct {
 	After  string
 	Span   kv.Span
@@ -148,7 +148,7 @@ type query struct {
 	By     int64
 }
 
-// everything is all that there is in a store.
+// everything is a query for the entire contents of a store.
 var everything = query{Span: kv.Span{Limit: math.MaxInt, All: true}, Theirs: new(seen.Set), By: math.MaxInt64}
 
 // drawQuery returns a query for the records of this round, and for some others.
@@ -160,7 +160,9 @@ func (r *round) drawQuery(s kv.Store) query {
 		By:     rapid.Int64Range(-1, 4).Draw(r.T, "by"),
 		Span: kv.Span{
 			Prefix: rapid.SampledFrom([]string{"", "-", "-/", "r", fmt.Sprint("r", r.number), "s"}).Draw(r.T, "prefix"),
-			After:  key.Draw(r.T, "after"), Limit: rapid.IntRange(1, 9).Draw(r.T, "limit"), All: rapid.Bool().Draw(r.T, "all"),
+			After:  key.Draw(r.T, "after"),
+			Limit:  rapid.IntRange(1, 9).Draw(r.T, "limit"),
+			All:    rapid.Bool().Draw(r.T, "all"),
 		},
 	}
 	if rapid.Bool().Draw(r.T, "in step before") {
@@ -169,7 +171,7 @@ func (r *round) drawQuery(s kv.Store) query {
 	return q
 }
 
-// read returns what the methods of a store return, by their names.
+// read returns the results of the read methods of s, by method name.
 func (q query) read(s kv.Store) map[string]any {
 	keys, complete := s.Lacking(q.Theirs)
 	found, err := s.Range(q.Span)
@@ -185,14 +187,16 @@ func (q query) read(s kv.Store) map[string]any {
 	}
 	all["Tombstones"] = tombstones
 	count, damaged := s.Damaged()
-	all["Damaged"], all["Damaged is counted"] = maps.Collect(damaged), count
+	all["Damaged"] = maps.Collect(damaged)
+	all["Damaged is counted"] = count
 	for _, e := range found.Entries {
 		record, err := s.Get(e.Key)
 		got := textOf(record, err)
-		all["Get "+e.Key], all["Lookup "+e.Key] = got, answerOf(s.Lookup(e.Key))
+		all["Get "+e.Key] = got
+		all["Lookup "+e.Key] = answerOf(s.Lookup(e.Key))
 		if record, cached, err := s.Cached(e.Key); cached {
 			if again := textOf(record, err); again != got {
-				all["Cached "+e.Key] = again // which should be the same
+				all["Cached "+e.Key] = again // shows up as a difference
 			}
 		}
 	}
@@ -206,7 +210,8 @@ func entriesOf(records iter.Seq2[string, kv.Meta]) (entries []kv.Entry) {
 	return entries
 }
 
-// textOf returns what Get returns, as text, which is quick to compare.
+// textOf formats the result of Get as text, which is fast to compare.
 func textOf(r kv.Record, err error) string {
-	return fmt.Sprintf("%v deleted=%t ends=%d type=%q value=%q %s", r.Version, r.Deleted, r.Ends, r.ContentType, r.Value, describe(kv.Meta{}, err))
+	return fmt.Sprintf("%v deleted=%t expires=%d type=%q value=%q %s",
+		r.Version, r.Deleted, r.Ends, r.ContentType, r.Value, describe(kv.Meta{}, err))
 }

@@ -16,16 +16,16 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Memory is a Store in memory. The zero Memory is empty and ready to use.
+// Memory is an in-memory Store. The zero Memory is empty and ready to use.
 type Memory struct {
-	// BeforeApply, unless nil, is called at the start of every Apply with its records. It may
-	// block, which parks that Apply and no other call. It is set before the first use.
+	// BeforeApply, if not nil, is called with the records at the start of every Apply. It may
+	// block, which delays only that call. It must be set before the first use.
 	BeforeApply func(records []kv.Record)
 
 	mu         sync.Mutex // guards the fields below
 	records    map[string]kv.Record
 	damaged    map[string]bool
-	promises   map[string]version.Version // which never expire
+	promises   map[string]version.Version // they never expire
 	horizon    version.Version            // a promise for all keys; see LosePromises
 	seen       seen.Set
 	fault      error
@@ -34,7 +34,7 @@ type Memory struct {
 
 var _ kv.Store = (*Memory)(nil)
 
-// init makes the maps. The caller holds m.mu.
+// init allocates the maps. The caller holds m.mu.
 func (m *Memory) init() {
 	if m.records == nil {
 		m.records = make(map[string]kv.Record)
@@ -43,17 +43,16 @@ func (m *Memory) init() {
 	}
 }
 
-// FailWrites makes all writes fail with err from now on, and Writable return it. err wraps
-// kv.ErrReadOnly or kv.ErrDiskFull like that of any Store; nil makes
-// writes work again.
+// FailWrites makes all later writes fail with err, and makes Writable return it. As in any Store,
+// err should wrap kv.ErrReadOnly or kv.ErrDiskFull. nil lets writes succeed again.
 func (m *Memory) FailWrites(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fault = err
 }
 
-// Damage makes the record of key damaged, whether there is one or not, until a record that is
-// at least as new is applied.
+// Damage marks the record of key as corrupt until the same or a newer version is applied. If the
+// key has no record, it simulates a corrupt record whose key is unknown.
 func (m *Memory) Damage(key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -61,8 +60,8 @@ func (m *Memory) Damage(key string) {
 	m.damaged[key] = true
 }
 
-// Lose removes the record of key without a trace, as no store should: the record is not damaged,
-// and its dot stays in the seen set.
+// Lose removes the record of key without a trace, which simulates a bug in a store. The record is
+// not reported as corrupt, and its dot stays in the seen set.
 func (m *Memory) Lose(key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -70,8 +69,8 @@ func (m *Memory) Lose(key string) {
 	delete(m.damaged, key)
 }
 
-// Revert makes r the record of its key, even if there is a newer one, and marks no dot. No store
-// should bring an older copy back like this.
+// Revert stores r even if its key has a newer record, and marks no dot as seen. It simulates a
+// store that wrongly restores an older record.
 func (m *Memory) Revert(r kv.Record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,7 +110,8 @@ func (m *Memory) applyRecord(r kv.Record, promised version.Version) kv.Outcome {
 	}
 	old, exists := m.records[r.Key]
 	newer := r.Version.Compare(old.Version)
-	if lost := m.findLoss(r, old); lost == r.Version || !lost.IsZero() && r.Version.Compare(promised) >= 0 {
+	lost := m.findLoss(r, old)
+	if lost == r.Version || !lost.IsZero() && r.Version.Compare(promised) >= 0 {
 		return kv.Outcome{Err: &kv.ConflictError{Loser: lost}}
 	}
 	if r.Version.Compare(promised) < 0 && !(exists && newer == 0) {
@@ -140,7 +140,8 @@ func (m *Memory) RefuseConflicts(isConflict func(loser, winner version.Version) 
 	m.isConflict = isConflict
 }
 
-// findLoss returns which of r and the current record would be lost unseen, or a zero version.
+// findLoss returns the version of the older of r and old if discarding it would be a conflict, and
+// zero otherwise.
 func (m *Memory) findLoss(r, old kv.Record) version.Version {
 	loser := r
 	winner := old
@@ -148,11 +149,15 @@ func (m *Memory) findLoss(r, old kv.Record) version.Version {
 		loser = old
 		winner = r
 	}
-	counts := !loser.Version.IsZero() && !(loser.Deleted && winner.Deleted) && loser.Version != winner.Version && !(m.damaged[r.Key] && loser.Version == old.Version)
-	if m.isConflict == nil || !counts || loser.Version == r.Version && m.seen.Has(r.Version.Dot) || !m.isConflict(loser.Version, winner.Version) {
-		return version.Version{}
+	switch {
+	case m.isConflict == nil, loser.Version.IsZero(), loser.Version == winner.Version:
+	case loser.Deleted && winner.Deleted:
+	case loser.Version == old.Version && m.damaged[r.Key]: // there is nothing left to keep
+	case loser.Version == r.Version && m.seen.Has(r.Version.Dot): // it was checked before
+	case m.isConflict(loser.Version, winner.Version):
+		return loser.Version
 	}
-	return loser.Version
+	return version.Version{}
 }
 
 // highestVersion returns the higher version of a key's record and promise.
@@ -170,9 +175,9 @@ func (m *Memory) promiseFor(key string) version.Version {
 	return m.promises[key]
 }
 
-// LosePromises simulates the crash of a store that does not sync each promise. The promises are replaced
-// by one for all keys, which lies ahead of the highest by the given time and never expires. If ahead is
-// not positive, the store breaks its promises.
+// LosePromises simulates the crash of a store that does not sync each promise. The promises are
+// replaced by one for all keys, which lies ahead of the highest by the given time and never
+// expires. If ahead is not positive, the store breaks its promises.
 func (m *Memory) LosePromises(ahead time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -191,7 +196,7 @@ func (m *Memory) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
 	return outcomes
 }
 
-// Promise is PromiseAll for one key.
+// Promise is like PromiseAll for a single key.
 func (m *Memory) Promise(key string, b version.Version) (kv.Meta, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -272,7 +277,7 @@ func (m *Memory) Unite(s *seen.Set) error {
 	return nil
 }
 
-// Lacking implements kv.Store. It goes through all records.
+// Lacking implements kv.Store. It scans all records.
 func (m *Memory) Lacking(theirs *seen.Set) (keys []string, complete bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -296,13 +301,13 @@ func (m *Memory) Damaged() (count int, records iter.Seq2[string, kv.Meta]) {
 	defer m.mu.Unlock()
 	var damaged []kv.Entry
 	for key := range m.damaged {
-		r := m.records[key] // zero if its key is not to be known
+		r := m.records[key] // zero if the key is unknown
 		damaged = append(damaged, kv.Entry{Key: r.Key, Meta: r.Meta()})
 	}
 	return len(damaged), pairs(damaged, metaOf)
 }
 
-// Digest implements kv.Store. It goes through all records.
+// Digest implements kv.Store. It scans all records.
 func (m *Memory) Digest() (digest uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -314,7 +319,7 @@ func (m *Memory) Digest() (digest uint64) {
 	return digest
 }
 
-// list returns the entries that match, ascending by key. Those of damaged records are included.
+// list returns the matching entries in ascending key order, including those of corrupt records.
 func (m *Memory) list(matches func(e kv.Entry) bool) (found []kv.Entry) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -329,7 +334,7 @@ func (m *Memory) list(matches func(e kv.Entry) bool) (found []kv.Entry) {
 
 func metaOf(e kv.Entry) kv.Meta { return e.Meta }
 
-// pairs yields the key of each entry, with what valueOf returns for the entry.
+// pairs yields the key of each entry and the result of valueOf for that entry.
 func pairs[V any](entries []kv.Entry, valueOf func(kv.Entry) V) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
 		for _, e := range entries {
@@ -340,19 +345,20 @@ func pairs[V any](entries []kv.Entry, valueOf func(kv.Entry) V) iter.Seq2[string
 	}
 }
 
-// Tombstones implements kv.Store. It goes through all records.
+// Tombstones implements kv.Store. It scans all records.
 func (m *Memory) Tombstones() iter.Seq2[string, version.Version] {
-	return pairs(m.list(func(e kv.Entry) bool { return e.Deleted }), func(e kv.Entry) version.Version { return e.Version })
+	found := m.list(func(e kv.Entry) bool { return e.Deleted })
+	return pairs(found, func(e kv.Entry) version.Version { return e.Version })
 }
 
-// Ending implements kv.Store. It goes through all records.
+// Ending implements kv.Store. It scans all records.
 func (m *Memory) Ending(by int64) iter.Seq2[string, kv.Meta] {
 	found := m.list(func(e kv.Entry) bool { return e.Ends != 0 && e.Ends <= by && !m.damaged[e.Key] })
 	slices.SortStableFunc(found, func(a, b kv.Entry) int { return cmp.Compare(a.Ends, b.Ends) })
 	return pairs(found, metaOf)
 }
 
-// TombstoneCount implements kv.Store. It goes through all records.
+// TombstoneCount implements kv.Store. It scans all records.
 func (m *Memory) TombstoneCount() int { return len(m.list(func(e kv.Entry) bool { return e.Deleted })) }
 
 // Drop implements kv.Store.
@@ -381,7 +387,7 @@ func (m *Memory) Scan(after string) iter.Seq2[string, kv.Meta] {
 	return pairs(m.list(func(e kv.Entry) bool { return e.Key > after && !m.damaged[e.Key] }), metaOf)
 }
 
-// Range implements kv.Store. It goes through all records.
+// Range implements kv.Store. It scans all records.
 func (m *Memory) Range(span kv.Span) (kv.Stretch, error) {
 	found := m.list(func(e kv.Entry) bool {
 		return e.Key > span.After && strings.HasPrefix(e.Key, span.Prefix) && !span.Skips(e.Key)
@@ -393,7 +399,7 @@ func (m *Memory) Range(span kv.Span) (kv.Stretch, error) {
 	return kv.Stretch{Entries: found[:n], More: n < len(found)}, nil
 }
 
-// hasUnknown reports whether there is a damaged record of which nothing is known.
+// hasUnknown reports whether there is a corrupt record whose key is unknown.
 func (m *Memory) hasUnknown() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// race calls write with the numbers from 0 to writers-1 at the same time, and read again and again
-// until all have returned.
+// race calls write concurrently with the numbers from 0 to writers-1, and calls read repeatedly
+// until all writers have returned.
 func race(writers int, write func(writer int), read func()) {
 	var reading, writing sync.WaitGroup
 	done := make(chan struct{})
@@ -37,20 +37,21 @@ func race(writers int, write func(writer int), read func()) {
 	reading.Wait()
 }
 
-// versionOf returns the version of the i-th write of a writer, from 0 on.
+// versionOf returns the version of a writer's i-th write, counting from 0.
 func versionOf(writer, i int) version.Version {
 	v := at(i)
 	v.Dot = version.Dot{Origin: uint64(writer + 1), Counter: uint64(i + 1)}
 	return v
 }
 
-// raceOnFewKeys has writers race on few keys. A reader checks that versions only go up, and that
-// every record is one whole record.
+// raceOnFewKeys writes a few keys concurrently. A reader checks that versions never decrease and
+// that no record is torn.
 func raceOnFewKeys(t *testing.T, s kv.Store) {
 	const writers, rounds, keys = 8, 12, 3
 	record := func(writer, i int) kv.Record {
 		v := versionOf(writer, i)
-		return kv.Record{Key: fmt.Sprint("hot", (writer+i)%keys), Version: v, Value: bytes.Repeat([]byte(v.String()), 1+i*50)}
+		value := bytes.Repeat([]byte(v.String()), 1+i*50)
+		return kv.Record{Key: fmt.Sprint("hot", (writer+i)%keys), Version: v, Value: value}
 	}
 	write := func(writer int) {
 		for _, i := range rand.Perm(rounds) {
@@ -65,12 +66,14 @@ func raceOnFewKeys(t *testing.T, s kv.Store) {
 			if errors.Is(err, kv.ErrNotFound) && last[key].IsZero() {
 				continue
 			}
-			if text := []byte(r.Version.String()); err != nil || len(r.Value) == 0 || len(bytes.ReplaceAll(r.Value, text, nil)) != 0 {
+			text := []byte(r.Version.String())
+			if err != nil || len(r.Value) == 0 || len(bytes.ReplaceAll(r.Value, text, nil)) != 0 {
 				t.Errorf("get %s at %v: got %v, %.100q, want its own value", key, r.Version, err, r.Value)
 			}
 			after, err := s.Lookup(key)
 			if err != nil || r.Version.Compare(last[key]) < 0 || after.Version.Compare(r.Version) < 0 {
-				t.Errorf("%s: version went down from %v to %v and %v, %v", key, last[key], r.Version, after.Version, err)
+				t.Errorf("%s: version decreased from %v to %v and %v, %v",
+					key, last[key], r.Version, after.Version, err)
 			}
 			last[key] = after.Version
 		}
@@ -84,8 +87,8 @@ func raceOnFewKeys(t *testing.T, s kv.Store) {
 	wantSame(t, model, s, "in the end")
 }
 
-// raceWithLacking checks what makes it right to unite a seen set that was taken before: for each of
-// its dots, Lacking returns the key of its record or of a newer one.
+// raceWithLacking checks the property that pulls rely on: for each dot of an earlier seen set,
+// Lacking returns the key of its record or of a newer one.
 func raceWithLacking(t *testing.T, s kv.Store) {
 	const writers, rounds = 4, 15
 	key := func(writer, i int) string { return fmt.Sprintf("k%dof%d", i%5, writer) }
@@ -110,7 +113,7 @@ func raceWithLacking(t *testing.T, s kv.Store) {
 	})
 }
 
-// raceWithDrop deletes keys, and drops the tombstones while newer records come.
+// raceWithDrop drops tombstones while newer records of their keys are applied.
 func raceWithDrop(t *testing.T, s kv.Store) {
 	race(4, func(writer int) {
 		key := fmt.Sprint("k", writer)
@@ -131,7 +134,8 @@ func raceWithDrop(t *testing.T, s kv.Store) {
 	}, func() {})
 }
 
-// raceWithPromises checks that a promise returns each older record that is acknowledged.
+// raceWithPromises checks that a promise returns a concurrent older record exactly if the store
+// accepted that record.
 func raceWithPromises(t *testing.T, s kv.Store) {
 	race(8, func(writer int) {
 		key := fmt.Sprint("k", writer)
@@ -147,7 +151,8 @@ func raceWithPromises(t *testing.T, s kv.Store) {
 				t.Errorf("%s at %v: got %v, then %v", key, ballot, err, o.Err)
 			}
 			if accepted := o.Err == nil; accepted != (current.Version == r.Version) {
-				t.Errorf("%s at %v: the promise returned %v, and the record before it was accepted: %t", key, ballot, current.Version, accepted)
+				t.Errorf("%s at %v: the promise returned %v, and the record before it was accepted: %t",
+					key, ballot, current.Version, accepted)
 			}
 		}
 	}, func() {})

@@ -23,13 +23,14 @@ func testValues(t *testing.T, s kv.Store) {
 	for _, value := range [][]byte{nil, {}, {0}, []byte("\n"), []byte("\r\n\n"), every, long} {
 		for _, contentType := range []string{"", "text/plain; charset=utf-8", "a \"quoted\"\ttype\n\x00\xff and ü"} {
 			n := len(batch) + 1
-			batch = append(batch, kv.Record{Key: fmt.Sprint("key", n), Version: at(n), ContentType: contentType, Value: value})
+			record := kv.Record{Key: fmt.Sprint("key", n), Version: at(n), ContentType: contentType, Value: value}
+			batch = append(batch, record)
 		}
 	}
 	applyToBoth(t, s, batch)
 }
 
-// applyToBoth applies records to the store and to a Memory, which must be the same then.
+// applyToBoth applies records to the store and to a Memory, and compares their contents.
 func applyToBoth(t *testing.T, s kv.Store, batch []kv.Record) {
 	model := new(Memory)
 	apply(t, model, batch...)
@@ -42,7 +43,8 @@ func testKeys(t *testing.T, s kv.Store) {
 		"foo", "Foo", "FOO", "fOO", "0", "00", "con", "CON", "nul", "NUL", "aux", "prn", "com1", "COM1", "lpt9",
 		"metrics", "health", strings.Repeat("a", 255), strings.Repeat("A", 255), strings.Repeat("A", 254) + "a",
 		strings.Repeat("a", 254) + "b", strings.Repeat("x", 254), strings.Repeat("Zz9", 85),
-		"my-key", "my_key", "My-key", "user:1", "user/1", "user/1/name", "user", "a.", "a", ".a", "con.txt", "50%25", "%C3%A4", "%FF", "-/own", "-a", "--",
+		"my-key", "my_key", "My-key", "user:1", "user/1", "user/1/name", "user", "a.", "a", ".a", "con.txt",
+		"50%25", "%C3%A4", "%FF", "-/own", "-a", "--",
 		strings.Repeat("a/", 127) + "b", strings.Repeat("a/", 127) + "c", strings.Repeat("%20", 85),
 	}
 	var batch []kv.Record
@@ -53,7 +55,11 @@ func testKeys(t *testing.T, s kv.Store) {
 }
 
 func testBadKeys(t *testing.T, s kv.Store) {
-	for i, key := range []string{"", "..", "a/../b", "a/./b", "a//b", "/a", "a/", "-", "-/", "ä", "a\x00", "a b", "a+b", "%c3%a4", "%41", "%2F", "%", "a%2", strings.Repeat("a", 256)} {
+	keys := []string{
+		"", "..", "a/../b", "a/./b", "a//b", "/a", "a/", "-", "-/", "ä", "a\x00", "a b", "a+b",
+		"%c3%a4", "%41", "%2F", "%", "a%2", strings.Repeat("a", 256),
+	}
+	for i, key := range keys {
 		good := put("good", i+1, "v")
 		got := s.Apply([]kv.Record{put(key, 99, "v"), good})
 		if len(got) != 2 || !errors.Is(got[0].Err, kv.ErrBadKey) || got[1].Err != nil || got[1].Current != good.Meta() {
@@ -65,7 +71,7 @@ func testBadKeys(t *testing.T, s kv.Store) {
 	}
 }
 
-// testOwnership checks that neither side sees what the other one does to what it was given.
+// testOwnership checks that the store and its caller share no mutable data.
 func testOwnership(t *testing.T, s kv.Store) {
 	given := put("a", 1, "value")
 	apply(t, s, given)
@@ -90,7 +96,7 @@ func testOwnership(t *testing.T, s kv.Store) {
 	}
 }
 
-// testIterators has the consumer of each iterator change the store, and stop early.
+// testIterators modifies the store from the body of each iterator's loop, and stops the loop early.
 func testIterators(t *testing.T, s kv.Store) {
 	const keys = 700
 	batch := make([]kv.Record, keys)
@@ -115,7 +121,9 @@ func testIterators(t *testing.T, s kv.Store) {
 			t.Errorf("drop %s: got %v, %v", key, dropped, err)
 		}
 	}
-	if live, deleted := s.Len(), s.TombstoneCount(); live != keys-300 || deleted != 200 {
+	live := s.Len()
+	deleted := s.TombstoneCount()
+	if live != keys-300 || deleted != 200 {
 		t.Errorf("got %d keys and %d tombstones, want %d and 200", live, deleted, keys-300)
 	}
 }
@@ -124,7 +132,8 @@ func testIterators(t *testing.T, s kv.Store) {
 func firstOf[V any](all iter.Seq2[string, V], n int) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
 		for key, value := range all {
-			if n--; !yield(key, value) || n == 0 {
+			n--
+			if !yield(key, value) || n == 0 {
 				return
 			}
 		}

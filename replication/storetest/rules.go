@@ -9,8 +9,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// step is a change of one key at a version from 1 to 9, and what the store answers: the version of
-// the current record, 0 if there is none, or why it refuses.
+// step is one operation in the form "verb key version", and the expected result. The result is the
+// version of the current record, 0 if there is none, or the reason for a rejection.
 type step struct{ change, want string }
 
 // recordSteps show that the highest version wins, in any order.
@@ -26,7 +26,7 @@ var recordSteps = []step{
 	{"delete never 9", "9"},
 }
 
-// promiseSteps show what a promise keeps out.
+// promiseSteps show which records and ballots a promise rejects.
 var promiseSteps = []step{
 	{"promise none 5", "0"},
 	{"put none 3", "below 5, not seen"},
@@ -66,7 +66,7 @@ var dropSteps = []step{
 	{"put a 6", "6"},
 }
 
-// lossSteps are for a store that may lose nothing unseen but what is at version 9.
+// lossSteps assume that discarding any record is a conflict, except the one at version 9.
 var lossSteps = []step{
 	{"put a 4", "4"},
 	{"put a 5", "would lose 4, not seen"},
@@ -83,7 +83,8 @@ var lossSteps = []step{
 	{"put free 10", "10"},
 }
 
-// damageSteps show that a damaged record is unknown, not absent, until one that is as new comes.
+// damageSteps show that a corrupt record is unknown, not absent, until the same or a newer version
+// is applied.
 var damageSteps = []step{
 	{"put a 2", "2"},
 	{"put b 3", "3"},
@@ -103,14 +104,14 @@ var damageSteps = []step{
 	{"put a 5", "5"},
 }
 
-// testSteps makes the changes to the store and to a Memory. After each of them, all that can be
-// read must be the same.
+// testSteps returns a test that applies steps to the store and to a Memory. After each step, both
+// must have the same contents.
 func (s Suite) testSteps(steps []step) func(*testing.T, kv.Store) {
 	return func(t *testing.T, store kv.Store) {
 		model := new(Memory)
 		for _, step := range steps {
 			for _, each := range []kv.Store{model, store} {
-				if got := s.make(t, each, step.change); got != step.want {
+				if got := s.runStep(t, each, step.change); got != step.want {
 					t.Errorf("%s in a %T: got %q, want %q", step.change, each, got, step.want)
 				}
 			}
@@ -119,8 +120,8 @@ func (s Suite) testSteps(steps []step) func(*testing.T, kv.Store) {
 	}
 }
 
-// make makes the change of a step, and returns the answer in the words of step.want.
-func (s Suite) make(t *testing.T, store kv.Store, change string) string {
+// runStep executes one operation and returns its result in the format of step.want.
+func (s Suite) runStep(t *testing.T, store kv.Store, change string) string {
 	var verb, key string
 	var n int
 	_, _ = fmt.Sscan(change, &verb, &key, &n) // damage needs no number
@@ -133,7 +134,7 @@ func (s Suite) make(t *testing.T, store kv.Store, change string) string {
 		} else {
 			s.Damage(t, store, key)
 		}
-		_, err := store.Get(key) // now the store knows
+		_, err := store.Get(key) // the read detects the corruption
 		return describe(kv.Meta{}, err)
 	case "promise":
 		return describe(promiseOne(store, key, at(n)))
@@ -156,7 +157,7 @@ func (s Suite) make(t *testing.T, store kv.Store, change string) string {
 	return describe(o.Current, o.Err)
 }
 
-// describe returns the answer of a store in the words of step.want.
+// describe formats the result of an operation like step.want.
 func describe(current kv.Meta, err error) string {
 	if fenced, ok := errors.AsType[*kv.FencedError](err); ok {
 		return fmt.Sprint("below ", fenced.Highest.Counter)
@@ -177,11 +178,12 @@ func describe(current kv.Meta, err error) string {
 	return fmt.Sprint(current.Version.Counter)
 }
 
-// testLosses has a store ask before a value is lost, or a tombstone to a value.
+// testLosses checks that a store consults the conflict callback before it discards a value, or a
+// tombstone that loses to a value.
 func (s Suite) testLosses(t *testing.T, store kv.Store) {
 	store.RefuseConflicts(func(loser, _ version.Version) bool { return loser != at(9) })
 	for _, step := range lossSteps {
-		if got := s.make(t, store, step.change); got != step.want {
+		if got := s.runStep(t, store, step.change); got != step.want {
 			t.Errorf("%s: got %q, want %q", step.change, got, step.want)
 		}
 	}
@@ -200,7 +202,8 @@ func testRepeatedRecord(t *testing.T, store kv.Store) {
 	wantRecord(t, store, newest)
 
 	// The same holds for a record that the batch first stores and then replaces.
-	replaced, newest := put("b", 4, "first"), put("b", 6, "third")
+	replaced := put("b", 4, "first")
+	newest = put("b", 6, "third")
 	apply(t, store, replaced, put("b", 5, "second"), newest, replaced)
 	wantRecord(t, store, newest)
 }

@@ -11,20 +11,20 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Suite is the conformance suite with its hooks into the store under test.
+// Suite is the conformance suite. Its fields are hooks into the store under test.
 type Suite struct {
 	// Open returns an empty store, which it closes with t.Cleanup.
 	Open func(t *testing.T) kv.Store
-	// Reopen ends the use of a store that Open or Reopen returned and returns one with the
-	// same data. If it is nil, the store is not durable, and no test reopens it.
+	// Reopen closes a store that Open or Reopen returned, and opens a new one on the same data. It
+	// is nil if the store is not durable.
 	Reopen func(t *testing.T, s kv.Store) kv.Store
-	// Damage makes the data of the key's record, which is there, unreadable to the store.
-	// If it is nil, there are no tests with damaged records.
+	// Damage corrupts the existing record of key. If it is nil, the tests of corruption are
+	// omitted.
 	Damage func(t *testing.T, s kv.Store, key string)
 }
 
-// Run runs every test of the suite as a subtest of t, each with a store of its own. If the
-// store can be reopened, that is done after each test, and everything must be there as before.
+// Run runs every test of the suite as a subtest of t, each with a new store. If Reopen is set, Run
+// reopens the store after each test and checks that its contents are unchanged.
 func (s Suite) Run(t *testing.T) {
 	tests := map[string]func(*testing.T, kv.Store){
 		"ItAnswersAsMemoryDoes":                  s.compareWithMemory,
@@ -63,7 +63,7 @@ func (s Suite) Run(t *testing.T) {
 	}
 }
 
-// at returns the version that is the n-th in time of all those with n up to 9.
+// at returns a version with counter n. Versions are ordered by n.
 func at(n int) version.Version {
 	return version.Version{
 		Timestamp: version.Timestamp{Wall: 1_700_000_000_000_000_000 + int64(n)},
@@ -79,7 +79,7 @@ func tombstone(key string, n int) kv.Record {
 	return kv.Record{Key: key, Version: at(n), Deleted: true}
 }
 
-// apply applies records as one batch, which must be accepted.
+// apply applies records as one batch, and fails the test if any is rejected.
 func apply(t *testing.T, s kv.Store, records ...kv.Record) {
 	t.Helper()
 	for i, o := range s.Apply(records) {
@@ -92,7 +92,8 @@ func apply(t *testing.T, s kv.Store, records ...kv.Record) {
 // wantRecord checks that the store has exactly want.
 func wantRecord(t *testing.T, s kv.Store, want kv.Record) {
 	t.Helper()
-	if got, text := textOf(s.Get(want.Key)), textOf(want, nil); got != text {
+	text := textOf(want, nil)
+	if got := textOf(s.Get(want.Key)); got != text {
 		t.Errorf("get %.40s: got %.1000s, want %.1000s", want.Key, got, text)
 	}
 	if got, err := s.Lookup(want.Key); got != want.Meta() || err != nil {

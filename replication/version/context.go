@@ -12,7 +12,7 @@ import (
 // A version stores either a causal context or a root (see root.go), never both.
 //
 //	bit 31       30     29     28 ... 1                      0
-//	has context  early  retry  hash of the previous version  set in the timestamp right after, see Later
+//	has context  early  retry  hash of the previous version  set in the next timestamp; see Later
 const (
 	hasContext = 1 << 31
 	early      = 1 << 30
@@ -37,7 +37,8 @@ func (v Version) Over(before Version, isEarly bool) Version {
 	if isEarly && before.Origin == v.Origin && before.Logical >= hasContext {
 		hash = before.Logical & hashMask
 	}
-	if v.Logical = hasContext | hash; isEarly {
+	v.Logical = hasContext | hash
+	if isEarly {
 		v.Logical |= early
 	}
 	return v

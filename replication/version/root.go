@@ -1,19 +1,19 @@
 package version
 
-// The root of a record is the last plain write that its value derives from. A plain write is its own
-// root, and an update inherits the root of the record that it read. This corresponds to the base of a
-// carstamp in Gryff (Burke, Cheng and Lloyd, NSDI 2020). A plain write that some replicas rejected
-// uses the root of the current record to find out whether it has already taken effect.
+// The root of a record is the last plain write that its value derives from. A plain write is its
+// own root, and an update inherits the root of the record that it read. This corresponds to the
+// base of a carstamp in Gryff (Burke, Cheng and Lloyd, NSDI 2020). A plain write that some replicas
+// rejected uses the root of the current record to find out whether it has already taken effect.
 //
 // The logical part of a timestamp stores how much older the root is than the timestamp:
 //
 //	bit 31   30       29 ... 1                    0
-//	0        rooted   age of the root, in ticks   set in the timestamp right after, see Later
+//	0        rooted   age of the root, in ticks   set in the next timestamp; see Later
 //
 // An update only learns its root after the replicas have promised its ballot. A ballot therefore
-// stands for all rooted timestamps with its wall time: it is the highest of them, and [Version.Floor]
-// is the lowest. Ballots have odd wall times and plain writes have even ones, so no plain write falls
-// into the range of a ballot.
+// stands for all rooted timestamps with its wall time: it is the highest of them, and
+// [Version.Floor] is the lowest. Ballots have odd wall times and plain writes have even ones, so no
+// plain write falls into the range of a ballot.
 const (
 	rooted = 1 << 30
 	// tick is the resolution of roots, in nanoseconds.
@@ -47,15 +47,17 @@ func (v Version) AsRoot(newest Timestamp) Version {
 	return v
 }
 
-// AsBallot returns v as a ballot whose record can store its root. The floor of the result is above v.
+// AsBallot returns v as a ballot whose record can store its root. The floor of the result is above
+// v.
 func (v Version) AsBallot() Version {
 	v.Timestamp = rootedAt((v.Wall+1)|1, ballotAge)
 	return v
 }
 
 // Floor returns the lowest version that a promise for ballot v admits. A replica makes the promise
-// only if the floor is above its record and its last promise, so at most one ballot with a given wall
-// time gets promises from a majority. Unless v comes from [Version.AsBallot], the floor is v itself.
+// only if the floor is above its record and its last promise, so at most one ballot with a given
+// wall time gets promises from a majority. Unless v comes from [Version.AsBallot], the floor is v
+// itself.
 func (v Version) Floor() Version {
 	if !v.isBallot() {
 		return v
@@ -63,9 +65,9 @@ func (v Version) Floor() Version {
 	return Version{Timestamp: rootedAt(v.Wall, 0)}
 }
 
-// DerivedFrom returns the version of a record that is written under ballot v and has the same root as
-// the record at base. base may be zero, or v itself for a record that is its own root. Unless v comes
-// from [Version.AsBallot], the result is v.
+// DerivedFrom returns the version of a record that is written under ballot v and has the same root
+// as the record at base. base may be zero, or v itself for a record that is its own root. Unless v
+// comes from [Version.AsBallot], the result is v.
 func (v Version) DerivedFrom(base Version) Version {
 	switch {
 	case !v.isBallot():
@@ -79,9 +81,9 @@ func (v Version) DerivedFrom(base Version) Version {
 	return v
 }
 
-// Includes reports whether the record at v already accounts for the plain write w, whose version comes
-// from [Version.AsRoot]. That is the case if the root of v is w, or a plain write that was concurrent
-// with w or later and therefore overwrites it.
+// Includes reports whether the record at v already accounts for the plain write w, whose version
+// comes from [Version.AsRoot]. That is the case if the root of v is w, or a plain write that was
+// concurrent with w or later and therefore overwrites it.
 //
 // known is false if the root of v is too old to be stored although w is older still. This requires
 // clocks that differ by more than nine minutes. A version that stores no root includes only itself.

@@ -9,29 +9,30 @@ import (
 )
 
 // DigestOf returns a 64-bit hash of key and version. The digest of a store is the XOR of the hashes
-// of its live records: order plays no part, and a record is removed by adding it once more.
+// of its live records, so it does not depend on their order, and adding a hash a second time
+// removes it.
 func DigestOf(key string, v version.Version) uint64 {
 	b := make([]byte, 0, version.Size+MaxKeyBytes)
-	b, _ = v.AppendBinary(b) // the error is always nil, and the fixed size keeps forms apart
+	b, _ = v.AppendBinary(b) // the error is always nil; the fixed size makes the input unambiguous
 	hash := sha256.Sum256(append(b, key...))
 	return binary.BigEndian.Uint64(hash[:])
 }
 
-// DigestBuckets is how many buckets a digest has. Nodes of commit 9b1b01d compare them if their
-// digests differ, so that they need not compare all keys.
+// DigestBuckets is the number of buckets in a digest. When digests differ, nodes of release 1.0.0
+// compare the buckets to avoid comparing all keys.
 const DigestBuckets = 1 << bucketBits
 
 const bucketBits = 12
 
-// BucketOf returns the bucket of key, from 0 to DigestBuckets-1: the first bits of the SHA-256 of
-// the key, the same on every node.
+// BucketOf returns the digest bucket of key, from 0 to DigestBuckets-1. It consists of the first
+// bits of the key's SHA-256 hash and is the same on every node.
 func BucketOf(key string) int {
 	hash := sha256.Sum256([]byte(key))
 	return int(binary.BigEndian.Uint16(hash[:]) >> (16 - bucketBits))
 }
 
-// BucketsOf returns the digest of each of the DigestBuckets buckets: the XOR of DigestOf over its
-// live records. It goes through all records.
+// BucketsOf returns the digest of each of the DigestBuckets buckets, which is the XOR of DigestOf
+// over the bucket's live records. It scans the whole store.
 func BucketsOf(s Store) []uint64 {
 	buckets := make([]uint64, DigestBuckets)
 	for key, meta := range s.Scan("") {
@@ -42,8 +43,8 @@ func BucketsOf(s Store) []uint64 {
 	return buckets
 }
 
-// ContentsOf returns the versions of the undamaged records in the given buckets, ascending by key,
-// tombstones included. Numbers that are no bucket are ignored. It goes through all records.
+// ContentsOf returns the versions of the intact records in the given buckets, including tombstones,
+// in ascending key order. It ignores invalid bucket numbers. It scans the whole store.
 func ContentsOf(s Store, buckets []int) (contents []Held) {
 	for key, meta := range s.Scan("") {
 		if slices.Contains(buckets, BucketOf(key)) {

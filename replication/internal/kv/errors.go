@@ -9,100 +9,104 @@ import (
 )
 
 var (
-	// ErrNotReady is wrapped by the errors of a node that has not joined a cluster yet, and of
-	// one that is not synced and is asked for a pull or a look-up.
+	// ErrNotReady is wrapped by the errors of a node that has not joined a cluster yet. A node that
+	// is not synced also rejects pulls and lookups with it.
 	ErrNotReady = errors.New("node is not ready")
-	// ErrPullGone is returned for a pull that is not open on the answering node, or not any more.
+	// ErrPullGone is returned for a pull that the source node does not know or has closed.
 	ErrPullGone = errors.New("pull is not open")
-	// ErrNotSent is wrapped by errors of Peers for a request that never left this node, because
-	// too many were waiting or its context ended first. It says nothing about the other node.
+	// ErrNotSent is wrapped by errors of Peers for a request that never left this node, because the
+	// queue was full or the context was done. It implies nothing about the health of the peer.
 	ErrNotSent = errors.New("request was not sent")
-	// ErrUnheard is wrapped by errors of Peers for a request that the other node may have carried
-	// out: this node had no room for the answer, or a retry was refused. It says nothing about the
-	// other node.
+	// ErrUnheard is wrapped by errors of Peers for a request that the peer may have executed, but
+	// whose response was lost: this node had no memory for it, or a retry was rejected. It implies
+	// nothing about the health of the peer.
 	ErrUnheard = errors.New("no response was received")
-	// ErrBehind is returned for a backup, and for a restore as new, if writes that another node has
-	// did not arrive in time. It is also returned for a watch on a node that was away and still lacks
-	// what was written meanwhile.
+	// ErrBehind is returned for a backup, or a restore with AsNew, if this node did not receive
+	// another node's writes in time. It is also returned for a watch on a node that was absent and
+	// has not pulled the writes that it missed.
 	ErrBehind = errors.New("node is missing writes that another node has")
-	// ErrMemoryFull is wrapped by the error for a write of a new key that a member has no memory for.
-	// Nothing was written.
+	// ErrMemoryFull is wrapped by the error for a write of a new key while a member has no memory
+	// for more keys. Nothing was written.
 	ErrMemoryFull = errors.New("no memory for new keys")
-	// ErrClosed is returned by calls to a Coordinator after its Close.
+	// ErrClosed is returned by the methods of a Coordinator after Close.
 	ErrClosed = errors.New("coordinator is closed")
 
-	// ErrOwnCrowded is why a write did not reach this node's own store.
+	// ErrOwnCrowded is the error of the local replica for a write that did not fit into the queue
+	// of the local store.
 	ErrOwnCrowded = fmt.Errorf("%w: too many writes are queued for this node's disk", ErrNotSent)
 
-	// ErrForgetful is the answer of a node that has stored a record, but may have forgotten a promise
-	// not to accept it.
+	// ErrForgetful is the reply of a replica that has stored a record but must not acknowledge it,
+	// because the replica may have lost a promise that forbids the record.
 	ErrForgetful = fmt.Errorf("%w: it has the record, but cannot vote until it has recovered its promises", ErrNotReady)
 
-	// ErrPromoted is why the answer of a learner that has become a member since does not count.
+	// ErrPromoted invalidates the reply of a learner that became a member during the request.
 	ErrPromoted = fmt.Errorf("%w: it has just become a voting member, so the request is retried", ErrNotReady)
 
-	// ErrCatchingUp is the answer of a node that is not synced.
+	// ErrCatchingUp is the reply of a node that is not synced.
 	ErrCatchingUp = fmt.Errorf("%w: it has not caught up", ErrNotReady)
 
-	ErrSilent   = errors.New("no response in time")
-	ErrLate     = errors.New("too late to repair the replica")
+	// ErrSilent is the error of a replica that has not responded in time.
+	ErrSilent = errors.New("no response in time")
+	// ErrLate is the error of a replica that needs read repair after the request's deadline.
+	ErrLate = errors.New("too late to repair the replica")
+	// ErrNonsense is wrapped by the error for a response that violates the protocol.
 	ErrNonsense = errors.New("invalid response")
-	// ErrIncomplete ends a pull in which the source could not read a record.
+	// ErrIncomplete is wrapped by the error for a pull whose source could not read a record.
 	ErrIncomplete = errors.New("the peer could not read a record")
 )
 
-// Receipt says which replicas took part in a request.
+// Receipt describes which replicas took part in a request.
 type Receipt struct {
-	// Version is the version that was written or read; zero if there is none.
+	// Version is the version that was written or read, or zero if there is none.
 	Version version.Version
-	// Acks is the number of replicas that took part in time, of the N that should exist: the
-	// members of the roster in force.
+	// Acks is the number of replicas that responded in time. N is the size of the roster in force.
 	Acks, N int
-	// Missing are the names of the members that are not live or failed in this request, ascending;
-	// nil if there are none.
+	// Missing lists, in ascending order, the names of the members that are not live or that failed
+	// in this request. It is nil if there are none.
 	Missing []string
-	// Ends is Record.Ends of a value that was written with a time to live.
+	// Ends is the expiry time of a value that was written with a TTL, as in Record.Ends.
 	Ends int64
 }
 
-// Written is what a failed write may have left behind.
+// Written indicates whether a failed write may have taken effect.
 type Written string
 
 const (
-	// WrittenNo: no replica has the write, and none will get it.
+	// WrittenNo means that no replica has the write or will receive it.
 	WrittenNo Written = "no"
-	// WrittenUnknown: some replicas may have the write, and clients may see it later.
+	// WrittenUnknown means that some replicas may have the write, and clients may see it later.
 	WrittenUnknown Written = "unknown"
 )
 
-// QuorumError is returned by requests in which fewer replicas took part than the level needs. Its
-// numbers are those of the roster in which the level was missed: the one in force, except while the
-// roster changes.
+// QuorumError is returned for a request in which fewer replicas took part than its consistency
+// level requires. The counts refer to the roster in which the level was missed. That is the roster
+// in force, except possibly during a roster change.
 type QuorumError struct {
 	// Op is "put", "delete", "update", "get", "list", "backup" or "restore".
 	Op string
-	// Need is how many replicas the level asks for, Alive how many members can be asked,
-	// Known how many should exist, Acks how many took part in time.
+	// Need is the number of replicas that the level requires, Alive the number of available
+	// members, Known the size of the roster, and Acks the number of replicas that responded in
+	// time.
 	Need, Alive, Known, Acks int
 	// Written is empty for reads.
 	Written Written
-	// Receipt is the same in the terms of the roster in force.
+	// Receipt describes the request in terms of the roster in force.
 	Receipt Receipt
-	// Causes are the failures of single replicas, ascending by id.
+	// Causes lists the failures of individual replicas, sorted by id.
 	Causes []Cause
-	// Conditional: the write was conditional, which takes a majority at any level.
+	// Conditional is true for a conditional write, which requires a majority at any level.
 	Conditional bool
-	// Ended: the value has just expired, so it takes a majority at any level to tell whether it is
-	// still there.
+	// Ended is true if the value has just expired. A read then requires a majority at any level, to
+	// determine whether the value still exists.
 	Ended bool
-	// Err is nil, or the error of the caller's context that ended before the level was met.
+	// Err is the error of the caller's context if that was done before the level was met.
 	Err error
 }
 
-// Cause is why one replica took no part.
+// Cause describes why one replica did not take part in a request.
 type Cause struct {
 	ID, Name string
-	// Self: the replica is the coordinator's own store.
+	// Self is true if the replica is the coordinator's local store.
 	Self bool
 	Err  error
 }
@@ -121,8 +125,8 @@ func (e *QuorumError) Error() string {
 	return b.String()
 }
 
-// Unwrap returns why this node's own store took no part, and why the wait ended, if either is so.
-// It leaves out the causes of other replicas: a peer's full disk says nothing about this node.
+// Unwrap returns the error of the local store and e.Err, where they exist. It omits the errors of
+// other replicas, so that a peer's full disk is not mistaken for a local one.
 func (e *QuorumError) Unwrap() []error {
 	var errs []error
 	for _, cause := range e.Causes {
@@ -136,22 +140,25 @@ func (e *QuorumError) Unwrap() []error {
 	return errs
 }
 
-// IsOfRecord reports whether err, of a call to another node, is about a record in its store.
+// IsOfRecord reports whether err, returned by a call to a peer, concerns a record in the peer's
+// store.
 func IsOfRecord(err error) bool {
 	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged) || errors.Is(err, ErrFenced)
 }
 
-// IsOfDisk reports whether err, of a call to another node, is about the disk of that node, or about
-// this node's, which could not store what came with the answer. Either way the node has answered.
+// IsOfDisk reports whether err, returned by a call to a peer, is a disk error. It may come from the
+// peer's disk, or from the local disk if that could not store data from the response. In both cases
+// the peer has responded.
 func IsOfDisk(err error) bool { return errors.Is(err, ErrDiskFull) || errors.Is(err, ErrReadOnly) }
 
-// UnseenError says that this node has not seen a write that a read names. It wraps ErrBehind,
-// unless the write is lost.
+// UnseenError is returned by a read that must observe a given write if this node has not seen that
+// write. It wraps ErrBehind unless the write is lost.
 type UnseenError struct {
 	Version version.Version
-	// Missing are the names of the members that may have the write but did not answer, ascending.
+	// Missing lists, in ascending order, the names of the members that may have the write but did
+	// not respond.
 	Missing []string
-	// Lost: no member has the write.
+	// Lost is true if no member has the write.
 	Lost bool
 }
 
@@ -161,12 +168,13 @@ func (e *UnseenError) Error() string {
 	case e.Lost:
 		return fmt.Sprintf("no member has seen write %v", e.Version)
 	case len(e.Missing) > 0:
-		return fmt.Sprintf("write %v is not on this node, and members that may have it did not respond: %s", e.Version, strings.Join(e.Missing, ", "))
+		return fmt.Sprintf("write %v is not on this node, and members that may have it did not respond: %s",
+			e.Version, strings.Join(e.Missing, ", "))
 	}
 	return fmt.Sprintf("write %v did not arrive in time", e.Version)
 }
 
-// Unwrap is for errors.Is.
+// Unwrap returns ErrBehind, or nil if the write is lost.
 func (e *UnseenError) Unwrap() error {
 	if e.Lost {
 		return nil
@@ -174,8 +182,8 @@ func (e *UnseenError) Unwrap() error {
 	return ErrBehind
 }
 
-// ErrTimeless is returned by PutFor if this node does not know the time. It has compared clocks
-// with no other member, or with a single one that differs, since its machine was started.
+// ErrTimeless is returned by PutFor if this node does not know the cluster time. Since its machine
+// booted, the node has compared clocks with no other member, or only with one that disagrees.
 var ErrTimeless = errors.New("cluster time is unknown: this node has compared clocks with too few members")
 
 // LossError is the Err of an Outcome for a record that was not applied because of a conflict.

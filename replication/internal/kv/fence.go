@@ -9,8 +9,9 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// FenceTime is how long a promise is kept at least. After that, no older record is under way any
-// more: requests end within StragglerTimeout, which leaves a margin for clocks that differ.
+// FenceTime is the minimum time for which a store keeps a promise. After that, no older record is
+// in flight: requests finish within DefaultStragglerTimeout, and the remainder allows for clock
+// skew.
 const FenceTime = time.Minute
 
 // ErrFenced is wrapped by Store errors for a record or promise whose version is below an existing
@@ -25,8 +26,8 @@ type FencedError struct{ Highest version.Version }
 // ParseFenced.
 func (e *FencedError) Error() string { return fmt.Sprintf("%v: %v", ErrFenced, e.Highest) }
 
-// IsForAllKeys reports whether the rejection comes from a promise for all keys, which a store makes in
-// place of promises that it no longer has individually. Such a promise has a time but no dot.
+// IsForAllKeys reports whether the rejection comes from a promise for all keys, which replaces
+// individual promises that a store no longer has. Such a promise has a time but no dot.
 func (e *FencedError) IsForAllKeys() bool {
 	return e.Highest.Wall != 0 && e.Highest.Dot == version.Dot{}
 }
@@ -41,15 +42,16 @@ func ParseFenced(text string) *FencedError {
 // Unwrap returns ErrFenced.
 func (e *FencedError) Unwrap() error { return ErrFenced }
 
-// PromiseRequest is the Prepare message of Paxos: a coordinator asks a replica for the promise to
-// accept no record of a key below a version. Between nodes it is called a fence, and in errors the
-// promise is.
+// PromiseRequest is the Prepare message of Paxos. A coordinator asks a replica to promise that it
+// will accept no record of Key below Version. The peer protocol and error messages call a promise a
+// fence.
 type PromiseRequest struct {
 	Key     string
 	Version version.Version
-	// Queues: the coordinator asks again until it gets the promise, and keeps its place in the queue.
+	// Queues is true if the coordinator retries until it gets the promise. The replica then keeps
+	// the coordinator's place in the queue for the key's lease.
 	Queues bool
-	// Releases asks for nothing, and ends the coordinator's turn: a majority has the record for which
-	// this was promised, or none follows.
+	// Releases is true if the message requests no promise and instead releases the coordinator's
+	// lease, because a majority has the promised record or no record will follow.
 	Releases bool
 }

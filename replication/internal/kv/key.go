@@ -5,39 +5,40 @@ import (
 	"strings"
 )
 
-// MaxKeyBytes is the length of the longest key.
+// MaxKeyBytes is the maximum length of a key in bytes.
 const MaxKeyBytes = 255
 
-// The store has records of its own under keys that begin with OwnPrefix, as the paths of a node do.
-// They are replicated, repaired and backed up like all others, but no client can name them, and no
-// list, watch or count of keys has any.
+// Internal keys hold snakes' own records, such as conflicting values. They are replicated, repaired
+// and backed up like other keys. Clients cannot access them, and lists, watches and key counts
+// exclude them.
 const (
+	// OwnPrefix is the prefix of all internal keys. A node's HTTP routes have the same prefix.
 	OwnPrefix = "-/"
-	// OwnEnd is the first string above all keys that begin with OwnPrefix.
+	// OwnEnd is the lowest string that sorts after all internal keys.
 	OwnEnd = "-0"
 )
 
-// OwnKey reports whether key is one of the store's own keys.
+// OwnKey reports whether key is an internal key.
 func OwnKey(key string) bool { return strings.HasPrefix(key, OwnPrefix) }
 
-// PlainKey reports whether key is 1 to MaxKeyBytes ASCII letters and digits. Preview 1 (commit
-// e7419cd) accepts no others.
+// PlainKey reports whether key consists of 1 to MaxKeyBytes ASCII letters and digits. The format 1
+// preview accepts no other keys.
 func PlainKey(key string) bool {
 	for _, c := range []byte(key) {
-		if !isPlain(c) {
+		if !isAlphanumeric(c) {
 			return false
 		}
 	}
 	return 0 < len(key) && len(key) <= MaxKeyBytes
 }
 
-// ValidKey returns nil if key is a valid key of a client or of the store, else an error that wraps
-// ErrBadKey and says what is wrong.
+// ValidKey returns nil if key is a valid client key or internal key. Otherwise it returns an error
+// that wraps ErrBadKey and describes the problem.
 //
-// A key has 1 to MaxKeyBytes characters and is what follows the first slash of its URL, in one
-// spelling: ASCII letters, digits, -._~:@ and slashes stand for themselves, and %XX in upper case
-// for every other byte. No part between slashes is empty, . or .. , because proxies may remove such
-// parts from a URL.
+// A key has 1 to MaxKeyBytes characters. It is the path of its URL without the leading slash, in
+// canonical encoding: ASCII letters, digits, slashes and -._~:@ appear literally, and every other
+// byte is escaped as %XX in upper case. No segment between slashes may be empty, "." or "..",
+// because proxies may remove such segments from a URL.
 func ValidKey(key string) error {
 	if len(key) == 0 || len(key) > MaxKeyBytes {
 		return fmt.Errorf("%w: %d characters, want 1 to %d", ErrBadKey, len(key), MaxKeyBytes)
@@ -49,7 +50,7 @@ func ValidKey(key string) error {
 	start := 0
 	for i := 0; i <= len(key); i++ {
 		switch {
-		case i < len(key) && standsForItself(key[i]):
+		case i < len(key) && isLiteral(key[i]):
 		case i < len(key) && key[i] != '/':
 			isCanonical = isCanonical && key[i] == '%' && isEscape(key[i:])
 		case key[start:i] == "" || key[start:i] == "." || key[start:i] == "..":
@@ -64,8 +65,8 @@ func ValidKey(key string) error {
 	return nil
 }
 
-// validPrefix returns nil if a key can begin with prefix, which may be empty, else the error of
-// ValidKey.
+// validPrefix returns nil if prefix is empty or a valid key can start with it. Otherwise it returns
+// the error of ValidKey.
 func validPrefix(prefix string) error {
 	if prefix == "" || ValidKey(prefix+"0") == nil {
 		return nil
@@ -73,22 +74,22 @@ func validPrefix(prefix string) error {
 	return ValidKey(prefix)
 }
 
-func isPlain(c byte) bool {
+func isAlphanumeric(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
 }
 
-// standsForItself reports whether c needs no escape in a part of a key.
-func standsForItself(c byte) bool { return unescaped[c] }
+// isLiteral reports whether c appears unescaped in a key segment.
+func isLiteral(c byte) bool { return unescaped[c] }
 
 // unescaped is a table because every key is validated several times per request.
 var unescaped = func() (table [256]bool) {
 	for c := range table {
-		table[c] = isPlain(byte(c)) || strings.IndexByte("-._~:@", byte(c)) >= 0
+		table[c] = isAlphanumeric(byte(c)) || strings.IndexByte("-._~:@", byte(c)) >= 0
 	}
 	return table
 }()
 
-// isEscape reports whether s begins with %XX for a byte that cannot stand for itself.
+// isEscape reports whether s starts with %XX for a byte that must be escaped.
 func isEscape(s string) bool {
 	const digits = "0123456789ABCDEF"
 	if len(s) < 3 {
@@ -97,5 +98,5 @@ func isEscape(s string) bool {
 	high := strings.IndexByte(digits, s[1])
 	low := strings.IndexByte(digits, s[2])
 	c := byte(high<<4 | low)
-	return high >= 0 && low >= 0 && c != '/' && !standsForItself(c)
+	return high >= 0 && low >= 0 && c != '/' && !isLiteral(c)
 }

@@ -10,136 +10,141 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// ErrUnknownRequest is wrapped by the errors of Peers for a request that the other node does not
-// know, because it runs an older release.
+// ErrUnknownRequest is wrapped by the errors of Peers for a request that the peer does not support
+// because it runs an older release.
 var ErrUnknownRequest = errors.New("node does not support this request")
 
-// Reported is what one node has reported to others as seen.
+// Reported is the set of writes that one node has reported to its peers as seen.
 type Reported struct {
 	ID   string
-	Life uint64    // of its data, the highest that it reported
-	Seen *seen.Set // in that life; must not be changed
+	Life uint64    // the highest generation of its data that the node has reported
+	Seen *seen.Set // the writes reported in that generation; must not be modified
 }
 
-// Peers carries requests to other nodes. Safe for concurrent use.
+// Peers carries requests to other nodes. Implementations are safe for concurrent use.
 //
-// The methods that begin a call do not wait. When the call has ended, answer is called once, by any
-// goroutine, possibly before the method returns; it must not block. A call may be queued behind
-// others to the same node. If it is never sent, the error wraps ErrNotSent and says nothing about
-// the node; once the node may have carried it out, no error wraps that. Methods that take a context
-// wait, until it ends at the latest.
+// The Begin methods do not block. They invoke their callback exactly once when the call has
+// finished, from any goroutine and possibly before the method returns. The callback must not block.
+// A call may be queued behind other calls to the same node. If it is never sent, its error wraps
+// ErrNotSent and implies nothing about that node. Once the node may have executed a call, the error
+// never wraps ErrNotSent. The methods that take a context block until the call finishes or the
+// context is done.
 //
-// By the time a call has ended, Members.View contains all that the answering node knows of the
-// roster, and the local clock has observed the timestamps in the answer. So a coordinator that
-// reads the View after each answer cannot miss that a majority has moved on to another roster.
+// By the time a call finishes, Members.View includes everything that the peer knows about the
+// roster, and the local clock has observed the timestamps in the response. A coordinator that reads
+// the View after each response therefore cannot miss that a majority has switched to another
+// roster.
 //
-// An error means that there was no answer, or that it made no sense.
+// Unless a method documents otherwise, an error means that the response was missing or invalid.
 type Peers interface {
-	// BeginWrite sends records to node id, which must not be changed any more. The answer is the
-	// outcomes of Store.Apply there. The call ends at the given time, or a little later, and nothing
-	// of it is sent after that.
+	// BeginWrite sends records to node id and returns the outcomes of its Store.Apply. The records
+	// must not be modified afterwards. The call finishes at until or shortly after, and sends
+	// nothing after that time.
 	BeginWrite(id string, records []Record, until time.Time, answer func([]Outcome, error)) Call
-	// BeginLookup asks node id for the metadata of key. ErrNotFound and ErrDamaged are those of its
-	// store. An error that wraps ErrNotReady: the node is not synced.
+	// BeginLookup requests the metadata of key from node id. ErrNotFound and ErrDamaged come from
+	// the node's store. The error wraps ErrNotReady if the node is not synced.
 	BeginLookup(id, key string, answer func(Meta, error)) Call
-	// BeginLookupAll is BeginLookup for several keys, which must not be modified afterwards. The answer
-	// has an outcome for each key.
+	// BeginLookupAll is like BeginLookup, but returns one outcome for each of several keys. The
+	// keys must not be modified afterwards.
 	BeginLookupAll(id string, keys []string, answer func([]Outcome, error)) Call
-	// BeginFetch asks node id for the record of key. Errors as for BeginLookup.
+	// BeginFetch requests the record of key from node id. The errors are those of BeginLookup.
 	BeginFetch(id, key string, answer func(Record, error)) Call
-	// BeginPromise asks node id for a promise, and for the metadata of its current record, zero if it
-	// has none. Errors are those of Replica.HandlePromise.
+	// BeginPromise requests a promise from node id. It returns the metadata of the node's current
+	// record, or zero if there is none. The errors are those of Replica.HandlePromise.
 	BeginPromise(id string, f PromiseRequest, answer func(Meta, error)) Call
-	// Silent reports whether node id is to blame for a call that was begun at the given time and has
-	// no answer. It is if it has answered no call of that kind since; otherwise the call is just
-	// queued behind others. Silent does not block.
+	// Silent reports whether node id is responsible for the delay of an unanswered call that
+	// started at since. That is the case if the node has responded to no call of that kind since
+	// then. Otherwise the call is merely queued behind others. Silent does not block.
 	Silent(id string, since time.Time) bool
-	// OpenPull sends node id what this node has seen, and returns what node id offers. mine is not
-	// changed. Before node id reads its keys, it knows all that this node knew of the roster, and has
-	// saved that this node exists. An error that wraps ErrNotReady: the node is not synced.
+	// OpenPull sends this node's seen set to node id and opens a pull of the missing records. It
+	// does not modify mine. Before the peer lists its keys, it merges this node's roster and
+	// durably records that this node exists. The error wraps ErrNotReady if the peer is not synced.
 	OpenPull(ctx context.Context, id string, mine *seen.Set) (Pull, error)
-	// NextPage returns the records of a pull from number from on, 0 for the first page, as many as fit
-	// into a page. ErrPullGone: the node has restarted or has closed the pull, and another one must be
-	// opened.
+	// NextPage returns the page of a pull that starts at key number from, which is 0 for the first
+	// page. ErrPullGone means that the peer has restarted or closed the pull, and that the caller
+	// must open a new one.
 	NextPage(ctx context.Context, id string, pull, from uint64) (Page, error)
-	// Exchange sends node id the status of this node, and returns that of node id.
+	// Exchange sends this node's status to node id and returns the peer's status.
 	Exchange(ctx context.Context, id string, mine Status) (Status, error)
-	// Reported returns what other nodes have reported to node id, see Memory.Reported. An error that
-	// wraps ErrUnknownRequest: the node runs a release without this request.
+	// Reported returns the seen sets that other nodes have reported to node id; see
+	// Memory.Reported. The error wraps ErrUnknownRequest if the peer's release does not support
+	// this request.
 	Reported(ctx context.Context, id string) ([]Reported, error)
-	// Range returns Store.Range of node id. Errors as for BeginLookup.
+	// Range calls Store.Range on node id. The errors are those of BeginLookup.
 	Range(ctx context.Context, id string, span Span) (Stretch, error)
 }
 
-// Call is a call to another node that was begun. Safe for concurrent use.
+// Call is an asynchronous call to a peer. It is safe for concurrent use.
 type Call interface {
-	// Leave cancels the call if it has not ended: its answer is an error that wraps why. If it was not
-	// sent yet, the error wraps ErrNotSent as well. Otherwise the request may still arrive.
+	// Leave cancels the call unless it has finished. The call then fails with an error that wraps
+	// why, and also ErrNotSent if it had not been sent. Otherwise the request may still arrive.
 	Leave(why error)
 }
 
-// Status is what two nodes report of themselves in an exchange.
+// Status is the state that a node reports about itself in an exchange.
 type Status struct {
-	// Origin is the number the node's process drew at its start.
+	// Origin is the random number that the node's process generated at startup.
 	Origin uint64
-	// Clock is the highest timestamp the node issued or observed.
+	// Clock is the highest timestamp that the node has issued or observed.
 	Clock version.Timestamp
-	// Wall is a clock of the node: in an answer the time by which its values expire, in a request its
-	// wall clock. The two are equal unless the wall clock was set while nodes ran. Nodes of commit
-	// 9b1b01d have only the wall clock, and do not read that of a request.
+	// Wall is the node's wall clock in a request, and its uncorrected cluster time in a response.
+	// The two are equal unless the wall clock was set while the cluster was running. Nodes of
+	// release 1.0.0 have only a wall clock, and ignore this field in requests.
 	Wall time.Time
 	// Keys is the number of live keys.
 	Keys uint64
-	// Tombstones is the number of deleted keys whose tombstones the node still has.
+	// Tombstones is the number of tombstones on the node.
 	Tombstones uint64
-	// SeenHash is the checksum of the node's seen set, Digest the digest of its store soon after:
-	// of the same moment if the set did not change meanwhile.
+	// SeenHash is the checksum of the node's seen set. Digest is the digest of its store, read
+	// shortly afterwards. Both describe the same state unless the set changed in between.
 	SeenHash uint64
 	Digest   uint64
-	// Seen is the node's seen set, which must not be changed, or nil if the other side's hash is
-	// the same.
+	// Seen is the node's seen set, which must not be modified. It may be nil if the other node has
+	// the same set.
 	Seen *seen.Set
-	// Pulled and Offered are how far the pull under way of a node that is not synced has got, in keys;
-	// 0 if there is none.
+	// Pulled and Offered are the progress, in keys, of the current pull of a node that is not
+	// synced. They are 0 if there is no such pull.
 	Pulled, Offered uint64
 
-	// Recall, in a request, asks for Recalled in the answer: all that the asking node ever reported to
-	// the answering one as seen. It is not nil then, and must not be changed.
+	// Recall, in a request, asks the peer to set Recalled in its response. Recalled contains all
+	// writes that the requesting node has ever reported to the peer as seen, and is used to detect
+	// an old copy. If requested, it is not nil. It must not be modified.
 	Recall   bool
 	Recalled *seen.Set
-	// Life is how often the node has given up its data and started again without any. What it reported
-	// in an earlier life is void. RecalledLife, with Recalled, is the highest life that the asking
-	// node ever reported to the answering one.
+	// Life is the generation of the node's data, which increases whenever the node discards its
+	// data. Reports from earlier generations are void. RecalledLife accompanies Recalled, and is
+	// the highest generation that the requesting node has ever reported to the peer.
 	Life, RecalledLife uint64
 }
 
-// Pull is what one node offers to another that lacks it.
+// Pull describes the records that a source node offers to a node that lacks them.
 type Pull struct {
-	// ID names the pull at the node that offers it, until it has been idle for some time.
+	// ID identifies the pull on the source node, which closes it after an idle timeout.
 	ID uint64
-	// Seen is the offering node's seen set when the pull was opened. Once the last page is
-	// durable here and no page was incomplete, this node has seen all of it, too.
+	// Seen is the source's seen set at the time the pull was opened. The receiver may merge it into
+	// its own set once all pages are durable and none was incomplete.
 	Seen *seen.Set
-	// Collected is the offering node's Memory.Collected when the keys were listed; nil means none. The
-	// asking node gets no tombstones for these dots, so it cannot pass them on either.
+	// Collected is the source's Memory.Collected at the time it listed the keys. nil means the
+	// empty set. The receiver gets no tombstones for these dots, so it cannot pass them on either.
 	Collected *seen.Set
-	// Keys is how many keys are offered.
+	// Keys is the number of keys offered.
 	Keys uint64
 }
 
-// Page is a part of a pull.
+// Page is one batch of records in a pull.
 type Page struct {
-	// Records are the current records of the next keys, which may be newer than the pull. There
-	// may be none if those keys' records could not be read.
+	// Records are the current records of the next keys, and may be newer than the pull. The slice
+	// may be empty if the source could not read them.
 	Records []Record
-	// Next is the number to ask for next, 0 after the last page.
+	// Next is the position of the next page, or 0 after the last page.
 	Next uint64
-	// Incomplete: a record could not be read. The other records can be applied, but the pull's seen
-	// set must not be taken over.
+	// Incomplete is true if the source could not read a record. The receiver may apply the other
+	// records, but must not merge the pull's seen set.
 	Incomplete bool
 }
 
-// Await begins a call and waits for its result. If ctx ends before, the error wraps that of ctx.
+// Await starts a call with begin and waits for its result. If ctx is done first, Await cancels the
+// call, and the error wraps that of ctx.
 func Await[A any](ctx context.Context, begin func(answer func(A, error)) Call) (A, error) {
 	type result struct {
 		answer A

@@ -80,19 +80,19 @@ func (r Record) ValidForAll() error {
 	if err := r.Version.Timestamp.Valid(); err != nil {
 		return fmt.Errorf("key %s: %w", r.Key, err)
 	}
-	isOdd := func(c rune) bool { return c < ' ' || c > '~' } // HTTP headers cannot have it
+	isUnprintable := func(c rune) bool { return c < ' ' || c > '~' } // not allowed in HTTP headers
 	switch {
 	case len(r.Value) > MaxValue && !(OwnKey(r.Key) && len(r.Value) <= MaxValue+LoserRoom):
 		return fmt.Errorf("key %s: invalid value of %d bytes", r.Key, len(r.Value))
-	case len(r.ContentType) > MaxContentType || strings.ContainsFunc(r.ContentType, isOdd):
+	case len(r.ContentType) > MaxContentType || strings.ContainsFunc(r.ContentType, isUnprintable):
 		return fmt.Errorf("key %s: invalid content type %.80q", r.Key, r.ContentType)
 	}
 	return nil
 }
 
-// Format is the highest format of records. Preview 1 (commit e7419cd) knows only format 1: a value
-// that does not expire, or a tombstone, under a key of letters and digits. It refuses data and
-// backups of format 2.
+// Format is the highest record format. Format 1 covers tombstones and values without a TTL, under
+// keys that consist of letters and digits. The format 1 preview rejects data and backups in format
+// 2.
 const Format = 2
 
 // Format returns the lowest format that can represent r. It exists for external programs; nodes do

@@ -38,17 +38,18 @@ type Store interface {
 	// once, before the first Apply.
 	RefuseConflicts(isConflict func(loser, winner version.Version) bool)
 
-	// PromiseAll makes a promise for each request, in order, like a Paxos acceptor: Apply accepts no
-	// record of the key below the request's ballot. Each outcome has the metadata of the current record,
-	// or zero if there is none. If its error is nil, the promise is durable. It survives applied records
-	// and holds for at least FenceTime. A store may promise more than it was asked for: after a crash, it
-	// may reject all records and ballots up to slightly above its highest promise, whatever their keys.
+	// PromiseAll makes a promise for each request, in order, like a Paxos acceptor: Apply accepts
+	// no record of the key below the request's ballot. Each outcome has the metadata of the current
+	// record, or zero if there is none. If its error is nil, the promise is durable. It survives
+	// applied records and holds for at least FenceTime. A store may promise more than it was asked
+	// for: after a crash, it may reject all records and ballots up to slightly above its highest
+	// promise, whatever their keys.
 	//
-	// The error is a *FencedError if the current record or another promise is not below the ballot, and
-	// ErrDamaged if the record is corrupt. Other errors are the same as for Apply. After a disk error,
-	// the promise may still have been made.
+	// The error is a *FencedError if the current record or another promise is not below the ballot,
+	// and ErrDamaged if the record is corrupt. Other errors are the same as for Apply. After a disk
+	// error, the promise may still have been made.
 	//
-	// In all these comparisons, a ballot b stands for the range of versions from b.Floor() to b.
+	// In all these comparisons, a ballot b represents the range of versions from b.Floor() to b.
 	PromiseAll(requests []PromiseRequest) []Outcome
 
 	// Lookup returns the metadata of the key's current record, which may be a tombstone. The error
@@ -158,7 +159,8 @@ func Accepted(outcomes []Outcome, record Record) (Meta, error) {
 	current := outcomes[0].Current
 	err := outcomes[0].Err
 	if err == nil && current.Version.Compare(record.Version) < 0 {
-		return Meta{}, fmt.Errorf("%w: replica has %v after it was sent %v", ErrNonsense, current.Version, record.Version)
+		return Meta{}, fmt.Errorf("%w: replica has %v after it was sent %v",
+			ErrNonsense, current.Version, record.Version)
 	}
 	return current, err
 }

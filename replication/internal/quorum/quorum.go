@@ -10,20 +10,21 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Level is how many replicas must take part in a request: a count of 1 or more, or one of the
-// constants. A count above the number of members means all of them.
+// Level is a consistency level: the number of replicas that must take part in a request. It is a
+// positive count or one of the constants below. A count above the number of members means all
+// members.
 type Level int
 
 const (
-	// LevelDefault is 3 (the majority from six members on), lowered to the number of members
-	// that are live, for reads live and synced, but never below the majority. View.DefaultLevel can
-	// replace it.
+	// LevelDefault requires three replicas, or fewer if fewer members are available, but always at
+	// least a majority. A member is available if it is live and, for reads, synced.
+	// View.DefaultLevel can override this level.
 	LevelDefault Level = 0
-	// LevelOne is one replica.
+	// LevelOne requires one replica.
 	LevelOne Level = 1
-	// LevelQuorum is the majority of the members that should exist.
+	// LevelQuorum requires a majority of the roster.
 	LevelQuorum Level = -1
-	// LevelAll is all the members that should exist.
+	// LevelAll requires all members of the roster.
 	LevelAll Level = -2
 )
 
@@ -32,8 +33,8 @@ var ErrBadLevel = errors.New("bad level")
 
 const maxLevelDigits = 9
 
-// ParseLevel reads "one", "quorum", "all", or a count of at least 1 in up to 9 decimal digits.
-// Nothing else is a level, not even the empty string: without a level, use LevelDefault.
+// ParseLevel parses "one", "quorum", "all" or a positive count of up to 9 decimal digits. It
+// rejects the empty string, so callers use LevelDefault if no level was given.
 func ParseLevel(s string) (Level, error) {
 	switch s {
 	case "one":
@@ -66,11 +67,12 @@ func (l Level) String() string {
 	return strconv.Itoa(int(l))
 }
 
-// Majority returns how many of n members are a majority: any two majorities share a member.
+// Majority returns the size of a majority of n members. Any two majorities share a member.
 func Majority(n int) int { return n/2 + 1 }
 
-// needOf returns how many of n members must take part, of which live can.
-func (l Level) needOf(n, live int) int {
+// required returns how many replicas l requires in a roster of n members, of which live are
+// available.
+func (l Level) required(n, live int) int {
 	switch l {
 	case LevelDefault:
 		return max(Majority(n), min(3, n, live))
@@ -79,22 +81,23 @@ func (l Level) needOf(n, live int) int {
 	case LevelAll:
 		return max(1, n)
 	}
-	return max(1, min(int(l), n)) // no request passes in a roster without members
+	return max(1, min(int(l), n)) // at least one, so that an empty roster meets no level
 }
 
-// VoteState is how far one replica has answered one request.
+// VoteState is the state of one replica in one request.
 type VoteState uint8
 
+// The states of a replica.
 const (
-	NotAsked   VoteState = iota // was not asked, so it cannot have answered
-	Pending                     // was asked and is expected to answer
-	Silent                      // was asked and has not answered in time, but still may
-	Acked                       // took part
-	Superseded                  // has something newer than it was sent, which is no acknowledgement
-	Failed                      // will not take part: an error, or an answer that makes no sense
+	NotAsked   VoteState = iota // has not been sent the request
+	Pending                     // is expected to reply
+	Silent                      // has not replied in time, but still may
+	Acked                       // has acknowledged the request
+	Superseded                  // has a newer record than it was sent; does not count as an acknowledgement
+	Failed                      // returned an error or an invalid reply
 )
 
-// Result returns the result of a request that needs this replica.
+// Result returns the result of a request that depends on a replica in state s.
 func (s VoteState) Result() VoteResult {
 	switch s {
 	case Acked:
@@ -107,30 +110,32 @@ func (s VoteState) Result() VoteResult {
 	return VoteLost
 }
 
-// VoteResult is whether a request has met its level or still can, from worst to best.
+// VoteResult indicates whether a request has met its consistency level or still can.
 type VoteResult uint8
 
+// The results of a request, ordered from worst to best.
 const (
-	VoteLost    VoteResult = iota // the level cannot be met any more
-	VoteStalled                   // the level needs replicas that are silent
-	VotePending                   // replicas that are expected to answer can meet the level
+	VoteLost    VoteResult = iota // the level can no longer be met
+	VoteStalled                   // the level requires replicas that are silent
+	VotePending                   // the pending replicas can meet the level
 	VoteWon                       // the level is met
 )
 
-// Rule decides when enough replicas took part in a request. It is a pure value: a view of the
-// members, and the level that was asked for. Replicas are indexes of View.Members.
+// Rule decides whether enough replicas have taken part in a request. It is a plain value that
+// combines a View with the requested level. Its methods identify replicas by their index in
+// View.Members.
 //
-// While a change of the roster is under way there are several rosters, and a level is met only if
-// it is met in each of them. So two sides of a split cannot both pass, even if they take different
-// rosters for the one in force (invariant I7).
+// During a roster change there are several rosters, and a level is met only if it is met in each of
+// them. The two sides of a network partition therefore cannot both succeed, even if they disagree
+// on which roster is in force (invariant I7).
 type Rule struct {
 	*View
 	Level Level
 	Read  bool
 }
 
-// EffectiveLevel returns the level that the request must meet, which is View.DefaultLevel if it names
-// none.
+// EffectiveLevel returns the level that the request must meet. For LevelDefault, that is
+// View.DefaultLevel.
 func (q Rule) EffectiveLevel() Level {
 	if q.Level == LevelDefault {
 		return q.DefaultLevel
@@ -138,34 +143,35 @@ func (q Rule) EffectiveLevel() Level {
 	return q.Level
 }
 
-// CheckReady returns nil, or an error that wraps ErrBadLevel, or ErrNotReady: a node that has not
-// joined a cluster serves level one alone.
+// CheckReady returns an error that wraps ErrBadLevel if the level is invalid, or ErrNotReady if
+// this node cannot serve it. A node that has not joined a cluster serves only LevelOne.
 func (q Rule) CheckReady() error {
 	if q.Level < LevelAll {
 		return fmt.Errorf("%w: %d", ErrBadLevel, int(q.Level))
 	}
 	if q.Joining() && q.Level != LevelOne {
-		return fmt.Errorf("%w: it has not joined a cluster yet, and serves only level one from its local data", kv.ErrNotReady)
+		return fmt.Errorf("%w: it has not joined a cluster yet, and serves only level one from its local data",
+			kv.ErrNotReady)
 	}
 	return nil
 }
 
-// CheckMajority returns nil, or an error that wraps ErrBadLevel if less than a majority can meet
+// CheckMajority returns an error that wraps ErrBadLevel if fewer replicas than a majority can meet
 // the level.
 func (q Rule) CheckMajority() error {
 	for _, roster := range q.Indexes {
-		if n := len(roster); q.Level.needOf(n, n) < Majority(n) {
+		if n := len(roster); q.Level.required(n, n) < Majority(n) {
 			return fmt.Errorf("%w: a conditional write requires a majority, %d of %d", ErrBadLevel, Majority(n), n)
 		}
 	}
 	return nil
 }
 
-// CanAsk reports whether member i can be asked, and its answer counts.
+// CanAsk reports whether member i is available for the request and counts toward its level.
 func (q Rule) CanAsk(i int) bool { return i != NotFound && q.counts[i] && q.isUsable(i) }
 
-// isUsable reports whether member i can be asked: it is live, and for reads synced. This node can
-// always ask itself while it is joining, and at level one if no other member is live.
+// isUsable reports whether member i is available: it is live and, for reads, synced. This node is
+// also available to itself while it is joining, and at level one if no other member is live.
 func (q Rule) isUsable(i int) bool {
 	if i == q.SelfIndex && (q.Joining() || q.Level == LevelOne && q.Alone) {
 		return true
@@ -174,7 +180,7 @@ func (q Rule) isUsable(i int) bool {
 	return m.Live && (m.Synced || !q.Read)
 }
 
-// Evaluate returns the result of a request: that of the roster where it is worst.
+// Evaluate returns the result of a request, which is the worst of its results in all rosters.
 func (q Rule) Evaluate(stateOf func(i int) VoteState) VoteResult {
 	worst := VoteWon
 	for _, roster := range q.Indexes {
@@ -183,7 +189,7 @@ func (q Rule) Evaluate(stateOf func(i int) VoteState) VoteResult {
 	return worst
 }
 
-// Tally counts the states of the replicas in one of q.Indexes.
+// Tally counts the replicas of one roster by state. roster is an element of q.Indexes.
 func (q Rule) Tally(roster []int, stateOf func(i int) VoteState) Tally {
 	t := Tally{Known: len(roster)}
 	available := 0
@@ -202,19 +208,19 @@ func (q Rule) Tally(roster []int, stateOf func(i int) VoteState) Tally {
 		}
 		if q.isUsable(i) {
 			t.Alive++
-			// A member that became live after a write was sent is never sent that write, which must
-			// not fail for lack of it. A read can still ask that member.
+			// A member that became live after a write was sent never receives that write, so it
+			// must not raise the write's default level. A read can still query that member.
 			if state != Failed && state != Silent && (q.Read || state != NotAsked) {
 				available++
 			}
 		}
 	}
-	t.Need = q.EffectiveLevel().needOf(len(roster), available)
+	t.Need = q.EffectiveLevel().required(len(roster), available)
 	return t
 }
 
-// Tally is the number of replicas of one roster in each state that matters, and how many are
-// needed.
+// Tally holds the counts of one roster for one request: its size (Known), the available members
+// (Alive), the acknowledgements that the level requires (Need), and the replicas in each state.
 type Tally struct {
 	Known, Alive, Need    int
 	Acks, pending, silent int
@@ -233,15 +239,19 @@ func (t Tally) Result() VoteResult {
 	return VoteLost
 }
 
-// CommittedVersion returns the version that a majority of each roster has, and whether there is
-// one. Then no majority can have anything newer, whatever the replicas have that did not answer.
+// CommittedVersion returns the version that a majority of each roster has, if there is one. No
+// majority can then have a newer version, whatever the remaining replicas have.
 func (q Rule) CommittedVersion(versionOf func(i int) (v version.Version, known bool)) (version.Version, bool) {
 	for _, i := range q.Indexes[0] {
 		if i == NotFound {
 			continue
 		}
 		v, known := versionOf(i)
-		if known && q.HasMajority(func(i int) bool { other, known := versionOf(i); return known && other == v }) {
+		hasSame := func(j int) bool {
+			other, known := versionOf(j)
+			return known && other == v
+		}
+		if known && q.HasMajority(hasSame) {
 			return v, true
 		}
 	}

@@ -12,76 +12,78 @@ import (
 	"github.com/protocol7/snakes/replication/internal/kv"
 )
 
-// Members has the nodes that are replicas at this moment. Safe for concurrent use.
+// Members is the interface to the cluster's membership, which determines the replicas.
+// Implementations are safe for concurrent use.
 type Members interface {
-	// View returns what NewView has made, the same as before if nothing has changed: it is called
-	// several times for every request.
+	// View returns the current View, which must come from NewView. It is called several times per
+	// request, and returns the same pointer until something changes.
 	View() *View
 
-	// Failed reports that a request which was sent to a node at the given time got no answer, and
-	// err is the reason. Answered reports that a request got one. By these reports members change
-	// between live and not live in View. A failure of a request that was sent before the node
-	// returned does not count.
+	// Failed reports that a request sent to node id at the given time got no response, because of
+	// err. Answered reports that a request got a response. These reports change Member.Live. A
+	// failure is ignored if its request was sent before the node last returned.
 	Failed(id string, sent time.Time, err error)
 	Answered(id string)
 
-	// SetSynced reports whether this node has all the data that it should have: once when Node.Run
-	// begins, and whenever that changes. From then on View says the same, which is where this
-	// package reads it. SetSynced has to be called again when the node becomes a member, or a
-	// learner in another cluster. It returns within seconds: members that wait for this node are
-	// informed first.
+	// SetSynced announces whether this node is synced. It is called when Node.Run starts and
+	// whenever the state changes. Afterwards View reflects the state, and replication reads it from
+	// there. SetSynced must be called again when the node becomes a member, or a learner in another
+	// cluster. It may block for a few seconds, because it first informs the members that wait for
+	// this node.
 	SetSynced(synced bool)
 
-	// Enroll makes node id durably known, as a learner unless it is known already. From then on the
-	// node is in View().Members, here and on every node that gets the roster from this one. The
-	// error says that the node was removed from the cluster, or is the disk's. It may wait for the
-	// disk.
+	// Enroll durably records node id as a learner, unless the node is already known. From then on
+	// it is in View().Members, on this node and on every node that receives the roster from it.
+	// Enroll fails if the node was removed from the cluster, or with a disk error. It may block on
+	// the disk.
 	Enroll(id string) error
 }
 
-// View is the members of the cluster at one moment. NewView makes it. It is immutable and shared.
+// View is a snapshot of the cluster's members, created by NewView. It is immutable and shared.
 type View struct {
 	// Self is the id of this node.
 	Self string
-	// Cluster is the id of the cluster, empty while this node is joining one.
+	// Cluster is the id of the cluster. It is empty while this node is joining.
 	Cluster string
-	// Members are the nodes that are durably known here, live or not, self included, ascending by
-	// id: those of the rosters, and learners. No other node is sent records: once it was forgotten,
-	// it could bring back a value after the members have dropped its tombstone.
+	// Members lists the nodes that this node has durably recorded, live or not, sorted by id. It
+	// consists of the members of all rosters and the learners, and includes this node. Records are
+	// sent to no other node, because a forgotten node could resurrect a value after the members
+	// have dropped its tombstone.
 	Members []Member
-	// Rosters are the sets of node ids that must each have a quorum, the ids ascending: first the
-	// roster in force, then those that were proposed as its successor and may have been accepted.
-	// So while the roster changes, a level is met only in the old and the new one together, and two
-	// sides of a split cannot both pass. Empty: this node has not joined a cluster yet and serves
-	// level one alone, from itself.
+	// Rosters lists the sets of node ids that must each reach a quorum, each set sorted. The first
+	// is the roster in force, and the others are proposed successors that may have been accepted.
+	// During a roster change, a level must therefore be met in both the old and the new roster, so
+	// the two sides of a network partition cannot both succeed. Rosters is empty until this node
+	// has joined a cluster. The node then serves only level one, from its local data.
 	Rosters [][]string
-	// DefaultLevel is the level of requests at LevelDefault: LevelDefault itself or LevelQuorum.
+	// DefaultLevel is the level that requests at LevelDefault use. It is LevelDefault or
+	// LevelQuorum.
 	DefaultLevel Level
 
-	// NewView sets the fields below. Requests use indexes of Members in place of ids, because they
-	// need them several times per answer.
+	// NewView computes the fields below. Requests refer to nodes by their index in Members instead
+	// of by id, because they look them up several times per reply.
 
 	// SelfIndex is the index of this node, or NotFound.
 	SelfIndex int
-	// Indexes are LevelRosters. An index is NotFound if Members lacks that node, which then counts as
-	// absent.
+	// Indexes is LevelRosters with each id replaced by its index. A node that is not in Members has
+	// the index NotFound and counts as absent.
 	Indexes [][]int
-	counts  []bool // Counts of each member
-	// Others are the other members that count.
+	counts  []bool // the result of Counts for each index
+	// Others lists the other members that count toward levels.
 	Others []Member
-	// Alone: this node counts, and none of the Others is live.
+	// Alone is true if this node counts toward levels and none of the Others is live.
 	Alone bool
-	// Synced: this node has all the data that it should have.
+	// Synced is true if this node is synced.
 	Synced bool
-	// ServesOne: a read at LevelOne needs no other node than this one.
+	// ServesOne is true if this node can serve a read at LevelOne without any peer.
 	ServesOne bool
-	// Upgraded: none of the Members is Legacy.
+	// Upgraded is true if none of the Members is Legacy.
 	Upgraded bool
-	// Since is when these rosters replaced others; zero if there were none before.
+	// Since is when Rosters last changed, or zero if it has not changed since the first View.
 	Since time.Time
 }
 
-// NewView returns v with all fields set. before is the View that it replaces, nil if there is none.
+// NewView returns v with its computed fields set. before is the View that it replaces, or nil.
 func NewView(v View, before *View) *View {
 	if before != nil {
 		v.Since = before.Since
@@ -96,7 +98,8 @@ func NewView(v View, before *View) *View {
 	for _, ids := range v.LevelRosters() {
 		roster := make([]int, len(ids))
 		for i, id := range ids {
-			if roster[i] = v.IndexOf(id); roster[i] != NotFound {
+			roster[i] = v.IndexOf(id)
+			if roster[i] != NotFound {
 				v.counts[roster[i]] = true
 			}
 		}
@@ -108,15 +111,17 @@ func NewView(v View, before *View) *View {
 		}
 	}
 	v.Synced = v.SelfIndex != NotFound && v.Members[v.SelfIndex].Synced
-	v.Alone = v.SelfIndex != NotFound && v.counts[v.SelfIndex] && !slices.ContainsFunc(v.Others, func(m Member) bool { return m.Live })
+	hasLivePeer := slices.ContainsFunc(v.Others, func(m Member) bool { return m.Live })
+	v.Alone = v.SelfIndex != NotFound && v.counts[v.SelfIndex] && !hasLivePeer
 	v.Upgraded = !slices.ContainsFunc(v.Members, func(m Member) bool { return m.Legacy })
 	read := Rule{View: &v, Level: LevelOne, Read: true}
-	v.ServesOne = read.CanAsk(v.SelfIndex) && read.Evaluate(func(i int) VoteState {
+	onlySelf := func(i int) VoteState {
 		if i == v.SelfIndex {
 			return Acked
 		}
 		return NotAsked
-	}) == VoteWon
+	}
+	v.ServesOne = read.CanAsk(v.SelfIndex) && read.Evaluate(onlySelf) == VoteWon
 	return &v
 }
 
@@ -131,7 +136,8 @@ func (v *View) Member(id string) (Member, bool) {
 // Joining reports whether this node has not joined a cluster yet.
 func (v *View) Joining() bool { return len(v.Rosters) == 0 }
 
-// LevelRosters returns the rosters in each of which a level must be met, the one in force first.
+// LevelRosters returns the rosters in which a level must be met, starting with the one in force. A
+// joining node has one such roster, which contains only itself.
 func (v *View) LevelRosters() [][]string {
 	if v.Joining() {
 		return [][]string{{v.Self}}
@@ -139,7 +145,8 @@ func (v *View) LevelRosters() [][]string {
 	return v.Rosters
 }
 
-// Counts reports whether answers of the node with this id count: it is in a roster, and no learner.
+// Counts reports whether the replies of node id count toward levels. They do if the node is in a
+// roster, and so is not a learner.
 func (v *View) Counts(id string) bool {
 	return slices.ContainsFunc(v.LevelRosters(), func(roster []string) bool {
 		_, in := slices.BinarySearch(roster, id)
@@ -152,7 +159,7 @@ func (v *View) InForce(id string) bool {
 	return len(v.Rosters) > 0 && slices.Contains(v.Rosters[0], id)
 }
 
-// HasMajority reports whether has is true of a majority of each roster.
+// HasMajority reports whether has returns true for a majority of each roster.
 func (v *View) HasMajority(has func(i int) bool) bool {
 	for _, roster := range v.Indexes {
 		count := 0
@@ -168,8 +175,8 @@ func (v *View) HasMajority(has func(i int) bool) bool {
 	return true
 }
 
-// OrderFor yields the indexes of the live members in an order that depends on the key. Nodes that
-// see the same members live get the same order.
+// OrderFor yields the indexes of the live members of the roster in force, in an order that depends
+// on key. Nodes that agree on which members are live get the same order.
 func (v *View) OrderFor(key string) iter.Seq[int] {
 	return func(yield func(i int) bool) {
 		roster := v.Indexes[0]
@@ -182,7 +189,7 @@ func (v *View) OrderFor(key string) iter.Seq[int] {
 	}
 }
 
-// IsOnlyMember reports whether the roster in force has this node alone.
+// IsOnlyMember reports whether this node is the only member of the roster in force.
 func (v *View) IsOnlyMember() bool { return v.InForce(v.Self) && len(v.Rosters[0]) == 1 }
 
 // Member is one node of a View.
@@ -191,43 +198,45 @@ type Member struct {
 	ID string
 	// Name is the name that users see.
 	Name string
-	// Live: gossip says that the node is alive or suspect, and the node answers requests. Self is
-	// always live.
+	// Live is true if gossip reports the node as alive or suspect, and the node responds to
+	// requests. This node is always live.
 	Live bool
-	// Synced: the node has all the data that it should have, so that it counts for reads.
+	// Synced is true if the node has all the data that it should have, and so counts for reads.
 	Synced bool
-	// Draining: the node is drained, stops or leaves. It takes part where it is needed, and reads
-	// ask other nodes first.
+	// Draining is true if the node is drained, stopping or leaving. It still takes part in
+	// requests, but reads prefer other nodes.
 	Draining bool
-	// Disk is what the node reports of its disk. Nodes of the first release report nothing.
+	// Disk is the disk state that the node reports. The format 1 preview reports none.
 	Disk Disk
-	// Legacy: the node runs a release before 1.2.0, or is a member whose release is not known yet.
+	// Legacy is true if the node runs a release before 1.2.0, or is a member whose release is not
+	// known yet.
 	Legacy bool
-	// Vacant: the id belongs to no node. It counts for N, but is never live and has no records, so
-	// no tombstone waits for it. See Config.Vacate.
+	// Vacant is true if the id is a placeholder that belongs to no node. It counts toward N, but is
+	// never live and has no records, so no tombstone is kept for it. See Config.Vacate.
 	Vacant bool
 }
 
-// Disk is the state of a node's disk that keeps it from taking writes; empty if there is none. A
-// state that this release does not know, from a later one, keeps a disk from nothing.
+// Disk is a condition that prevents a node from accepting writes, or empty if there is none. An
+// unknown value from a later release is treated like the empty one.
 type Disk string
 
 const (
-	// DiskFull has no room for values. Deletes pass.
+	// DiskFull means that the disk has no space for values. It still accepts deletes.
 	DiskFull Disk = "full"
-	// DiskFailed takes no writes until the node is restarted.
+	// DiskFailed means that the disk accepts no writes until the node is restarted.
 	DiskFailed Disk = "failed"
-	// DiskHangs has not answered for some seconds: a write to it may take for ever.
+	// DiskHangs means that the disk has been unresponsive for several seconds. A write may block
+	// indefinitely.
 	DiskHangs Disk = "hangs"
-	// MemoryFull means that the disk works, but the node has no memory for new keys. It still stores
-	// all records, and coordinators reject new keys instead; see Config.Admit.
+	// MemoryFull means that the disk works, but the node has no memory for new keys. It still
+	// stores all records, and coordinators reject new keys instead; see Config.Admit.
 	MemoryFull Disk = "memory"
 )
 
-// diskErrors are the errors of stores with such disks.
+// diskErrors maps each disk state to the error that a store returns in that state.
 var diskErrors = map[Disk]error{DiskFailed: kv.ErrReadOnly, DiskHangs: kv.ErrDiskHangs, DiskFull: kv.ErrDiskFull}
 
-// DiskOf returns the state for an error of Store.Writable.
+// DiskOf returns the disk state that corresponds to an error of Store.Writable.
 func DiskOf(err error) Disk {
 	for _, disk := range []Disk{DiskFailed, DiskHangs, DiskFull} {
 		if errors.Is(err, diskErrors[disk]) {
@@ -237,8 +246,8 @@ func DiskOf(err error) Disk {
 	return ""
 }
 
-// Refusal returns why a node with this disk is not even sent a tombstone, or a value; nil if the disk
-// may take it.
+// Refusal returns an error if a node in state d is known to reject a value, or a tombstone if
+// tombstone is true. The write is then not sent to that node, so the error wraps ErrNotSent.
 func (d Disk) Refusal(tombstone bool) error {
 	err := diskErrors[d]
 	if err == nil || d == DiskFull && tombstone {
@@ -247,7 +256,7 @@ func (d Disk) Refusal(tombstone bool) error {
 	return fmt.Errorf("%w: %w", kv.ErrNotSent, err)
 }
 
-// NotFound is the index of a node that is no member.
+// NotFound is the index of a node that is not in View.Members.
 const NotFound = -1
 
 // IndexOf returns the index in Members of the node with the given id, or NotFound.

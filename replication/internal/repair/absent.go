@@ -14,15 +14,16 @@ import (
 // longer has the node's id, and from then on no member accepts anything from it.
 //
 // A node always gets Config.TombstoneAge to return, because its tombstones would be kept that long
-// anyway. Time without a live majority does not count. Otherwise, after a power failure or a network
-// partition, the members that return last would have to copy all data.
+// anyway. Time without a live majority does not count. Otherwise, after a power failure or a
+// network partition, the members that return last would have to copy all data.
 func (c *Collector) vacateAbsent(ctx context.Context, passed time.Duration) {
 	if c.cfg.TombstoneLimit == nil || c.cfg.Vacate == nil {
 		return
 	}
 	view := c.cfg.Members.View()
 	absences := make(map[string]time.Duration)
-	if view.Synced && view.InForce(view.Self) && view.HasMajority(func(i int) bool { return view.Members[i].Live && view.Members[i].Synced }) {
+	isServing := func(i int) bool { return view.Members[i].Live && view.Members[i].Synced }
+	if view.Synced && view.InForce(view.Self) && view.HasMajority(isServing) {
 		for _, m := range view.Members {
 			if m.Live || m.Vacant {
 				continue
@@ -48,8 +49,11 @@ func (c *Collector) vacateAbsent(ctx context.Context, passed time.Duration) {
 // vacate calls Config.Vacate and logs the result.
 func (c *Collector) vacate(ctx context.Context, name, id string, held uint64) {
 	if err := c.cfg.Vacate(ctx, id); err != nil {
-		c.cfg.Logger.Warn("too many tombstones are kept for an absent node, but the members cannot stop waiting for it yet", "node", name, "error", err)
+		c.cfg.Logger.Warn(
+			"too many tombstones are kept for an absent node, but the members cannot stop waiting for it yet",
+			"node", name, "error", err)
 		return
 	}
-	c.cfg.Logger.Warn("no longer keeping tombstones for an absent node; it will copy all data again when it returns", "node", name, "id", id, "tombstones", held)
+	c.cfg.Logger.Warn("no longer keeping tombstones for an absent node; it will copy all data again when it returns",
+		"node", name, "id", id, "tombstones", held)
 }

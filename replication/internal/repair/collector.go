@@ -16,31 +16,32 @@ import (
 )
 
 const (
-	// surveyAge is how old the numbers in CollectorStats may be: counting goes through all tombstones.
+	// surveyAge is the maximum age of the counts in CollectorStats. They are cached because
+	// counting scans all tombstones.
 	surveyAge = 5 * time.Second
-	// blockedLogPause is how often the log names the nodes that block the collection of tombstones.
+	// blockedLogPause is how often the nodes that block tombstone collection are logged.
 	blockedLogPause = time.Hour
 )
 
-// Collector drops tombstones of this node once no older write of their keys can arrive any more.
-// Each node does so by itself. Safe for concurrent use.
+// Collector drops this node's tombstones once no older write of their keys can arrive. Each node
+// collects independently. It is safe for concurrent use.
 //
-// It works in rounds. A round begins with the tombstones that are stable, see stability, and are in
-// no earlier round. It ends when this process has been running for another Config.TombstoneAge, and
-// drops those of them that still are. Rounds overlap, so that no tombstone waits for an earlier round
-// to end, which would double the memory that tombstones take.
+// It works in rounds. A round starts with the stable tombstones (see stability) that are not in an
+// earlier round. After this process has run for another Config.TombstoneAge, the round drops those
+// that are still stable. Rounds overlap, because waiting for an earlier round to finish would
+// double the memory that tombstones use.
 type Collector struct {
 	cfg config
 
 	rounds []*collection // in progress, oldest first; only Run uses them
-	// absences is for how long each node has not been live, counted like the age of a round. Only Run
+	// absences is how long each node has not been live, measured like the age of a round. Only Run
 	// uses it.
 	absences map[string]time.Duration
-	// blockedSince is when tombstones were first found blocked, or when the log last named the nodes
-	// that block them; zero if none are. Only Run uses it.
+	// blockedSince is when tombstones were first found to be blocked, or when the blocking nodes
+	// were last logged. It is zero if none are blocked. Only Run uses it.
 	blockedSince time.Time
-	// unlogged is how many tombstones were dropped since loggedAt. While rounds keep ending, only one
-	// line is logged per Config.TombstoneAge. Only Run uses them.
+	// unlogged is the number of tombstones dropped since loggedAt. While rounds keep finishing,
+	// only one line is logged per Config.TombstoneAge. Only Run uses these fields.
 	unlogged uint64
 	loggedAt time.Time
 
@@ -48,61 +49,63 @@ type Collector struct {
 	last      atomic.Pointer[survey]
 }
 
-// collection is one round.
+// collection is one round of a Collector.
 type collection struct {
-	tombstones *seen.Set // the dots of those that were stable when the round began
-	seen       *seen.Set // what this node had seen then
-	// age is for how long this process has been running since then, pauses included that were too
-	// short to be noticed.
+	tombstones *seen.Set // the dots of the tombstones that this round will drop
+	seen       *seen.Set // this node's seen set at the start of the round
+	// age is how long this process has run since the round started. It excludes long pauses of the
+	// process.
 	age time.Duration
 }
 
-// survey is the result of going through all tombstones. It is never changed.
+// survey is the immutable result of a scan of all tombstones.
 type survey struct {
 	at          time.Time
-	fingerprint uint64 // of all that the result depends on, but for the clock
-	stable      uint64 // how many tombstones wait for no node
-	// blocked is how many tombstones wait for each node, this one included, and oldest when the first
-	// of their keys was deleted.
+	fingerprint uint64 // a hash of the survey's inputs, except the clock
+	stable      uint64 // the number of tombstones that no node blocks
+	// blocked is the number of tombstones that each node blocks, including this node. oldest is the
+	// deletion time of the oldest of them.
 	blocked map[string]uint64
 	oldest  map[string]time.Time
-	// expired has, for each node, one tombstone of an expired value that waits for it. Their timestamps
-	// say when the values were written, so their age has to be observed.
+	// expired holds, for each node, one blocked tombstone of an expired value. The timestamp of
+	// such a tombstone is the time at which the value was written, so its age must be measured from
+	// when it was first found.
 	expired map[string]sighting
 }
 
-// sighting is when a survey first found the tombstone with a dot.
+// sighting records when a survey first found a tombstone.
 type sighting struct {
 	dot version.Dot
 	at  time.Time // by the wall clock
 }
 
-// CollectorStats is what a Collector has done, and what it cannot do yet.
+// CollectorStats reports the work of a Collector, and the nodes that block it.
 type CollectorStats struct {
-	// Tombstones is how many there are on this node.
+	// Tombstones is the number of tombstones on this node.
 	Tombstones uint64
-	// Collected is how many were dropped since the start of this process.
+	// Collected is the number of tombstones that this process has dropped.
 	Collected uint64
-	// Blocked is, by node id, how many tombstones wait for that node, because it is not known yet that
-	// this node has pulled them from there. A tombstone may wait for several nodes. It waits for this
-	// node itself if it is ahead of its clock. Nodes for which none waits are left out. The numbers
-	// may be a few seconds old. The caller owns the map.
+	// Blocked is the number of tombstones that each node blocks, by node id. A peer blocks a
+	// tombstone until this node has pulled it from that peer, and this node blocks one that is
+	// ahead of its clock. Several nodes can block the same tombstone. Nodes that block none are
+	// omitted. The counts may be a few seconds old. The caller owns the map.
 	Blocked map[string]uint64
-	// BlockedFor is how long ago the first of those keys was deleted, by the wall clock. For an
-	// expired value, it counts from when this process first noticed the tombstone. While clients
-	// delete, some tombstones always wait, but none for long. The caller owns the map.
+	// BlockedFor is the age of the oldest tombstone that each node blocks, by the wall clock. For
+	// an expired value, it counts from when this process first found the tombstone. While clients
+	// delete keys, some tombstones are always blocked, but none for long. The caller owns the map.
 	BlockedFor map[string]time.Duration
 }
 
-// Run collects until ctx ends. It starts no goroutines and is called once.
+// Run collects tombstones until ctx is done. It starts no goroutines and must be called only once.
 func (c *Collector) Run(ctx context.Context) {
 	interval := c.cfg.TombstoneAge / replica.AgeSteps
 	for last := time.Now(); wait.Sleep(ctx, interval) == nil; {
 		now := time.Now()
 		passed := now.Sub(last)
 		if passed >= 2*interval {
-			// This process was frozen or starved, and has not received what was on its way meanwhile. An
-			// older write that waits in a socket must still find the tombstone.
+			// This process was frozen or starved, and has not processed the messages that arrived
+			// in the meantime. Do not count that time, because an older write that is waiting in a
+			// socket buffer must still find the tombstone.
 			passed = 0
 		}
 		last = now
@@ -111,12 +114,12 @@ func (c *Collector) Run(ctx context.Context) {
 	}
 }
 
-// advanceRounds makes the rounds older by passed, ends those that are old enough, and begins the
-// next one.
+// advanceRounds adds passed to the age of all rounds, finishes those that are old enough, and
+// starts the next one.
 func (c *Collector) advanceRounds(ctx context.Context, passed time.Duration) {
 	if c.cfg.Store.TombstoneCount() == 0 || c.cfg.Replica.CheckSynced() != nil {
-		// A node that is not synced does not know what it lacks. What others reported to it before may
-		// not hold any more when it is synced again.
+		// A node that is not synced does not know which writes it lacks. The peers' earlier reports
+		// may no longer hold once it is synced again, so its rounds are discarded.
 		c.rounds = nil
 		c.blockedSince = time.Time{}
 		return
@@ -131,7 +134,8 @@ func (c *Collector) advanceRounds(ctx context.Context, passed time.Duration) {
 	c.beginRound()
 }
 
-// beginRound begins a round, unless all stable tombstones are in one already.
+// beginRound starts a round, unless every stable tombstone is already in one. It first saves the
+// history of pulls, because only durable pulls make a tombstone stable.
 func (c *Collector) beginRound() {
 	if err := c.cfg.Replica.Memory.Save(); err != nil {
 		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
@@ -153,16 +157,18 @@ func (c *Collector) beginRound() {
 	c.logBlocked()
 }
 
-// dropTombstones ends a round.
+// dropTombstones finishes a round by dropping those of its tombstones that are still stable.
 func (c *Collector) dropTombstones(ctx context.Context, round *collection) {
 	store := c.cfg.Store
-	// Save this before anything is dropped, so that a node or client that finds no record can know
-	// that there was one. It is what was seen when the round began: peers that keep up have that much.
+	// Record the collection before dropping anything, so that a node or client can detect that it
+	// may have missed a deletion. Use the seen set from the start of the round, which all healthy
+	// peers have reached by now.
 	if err := c.cfg.Replica.Memory.Collect(round.seen.Until(round.tombstones)); err != nil {
 		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		return
 	}
-	// Again: while the disk was awaited, a node may have been enrolled, or have given up its data.
+	// Evaluate stability again, because a node may have been enrolled or discarded its data while
+	// this node waited for the disk.
 	s := c.stability()
 	var dropped uint64
 	for key, v := range store.Tombstones() {
@@ -182,14 +188,15 @@ func (c *Collector) dropTombstones(ctx context.Context, round *collection) {
 		}
 	}
 	c.collected.Add(dropped)
-	if c.unlogged += dropped; c.unlogged > 0 && (len(c.rounds) == 1 || time.Since(c.loggedAt) >= c.cfg.TombstoneAge) {
+	c.unlogged += dropped
+	if c.unlogged > 0 && (len(c.rounds) == 1 || time.Since(c.loggedAt) >= c.cfg.TombstoneAge) {
 		c.cfg.Logger.Info("tombstones were collected", "number", c.unlogged, "left", store.TombstoneCount())
 		c.unlogged = 0
 		c.loggedAt = time.Now()
 	}
 }
 
-// logBlocked logs which nodes block the collection of tombstones, if that goes on for long.
+// logBlocked logs the nodes that block tombstones, once per blockedLogPause while any are blocked.
 func (c *Collector) logBlocked() {
 	blocked := c.last.Load().blocked
 	switch now := time.Now(); {
@@ -205,8 +212,8 @@ func (c *Collector) logBlocked() {
 	}
 }
 
-// Stats returns what was done so far, and which nodes block the collection of tombstones. If the
-// last survey is too old, it goes through all tombstones.
+// Stats returns the current counts, and the nodes that block tombstone collection. It scans all
+// tombstones if the last survey is outdated.
 func (c *Collector) Stats() CollectorStats {
 	tombstones := uint64(c.cfg.Store.TombstoneCount())
 	last := c.last.Load()
@@ -215,7 +222,12 @@ func (c *Collector) Stats() CollectorStats {
 			last = c.surveyTombstones(s, func(version.Dot) {})
 		}
 	}
-	stats := CollectorStats{Tombstones: tombstones, Collected: c.collected.Load(), Blocked: make(map[string]uint64), BlockedFor: make(map[string]time.Duration)}
+	stats := CollectorStats{
+		Tombstones: tombstones,
+		Collected:  c.collected.Load(),
+		Blocked:    make(map[string]uint64),
+		BlockedFor: make(map[string]time.Duration),
+	}
 	if tombstones > 0 {
 		maps.Copy(stats.Blocked, last.blocked)
 		for id, deletedAt := range last.oldest {
@@ -225,12 +237,15 @@ func (c *Collector) Stats() CollectorStats {
 	return stats
 }
 
-// surveyTombstones goes through all tombstones, records the result and calls addStable with the
-// dots of those that are stable.
+// surveyTombstones scans all tombstones and caches the result. It calls addStable with the dot of
+// each stable tombstone.
 func (c *Collector) surveyTombstones(s stability, addStable func(version.Dot)) *survey {
 	found := &survey{
-		at: time.Now(), fingerprint: c.fingerprint(s),
-		blocked: make(map[string]uint64), oldest: make(map[string]time.Time), expired: make(map[string]sighting),
+		at:          time.Now(),
+		fingerprint: c.fingerprint(s),
+		blocked:     make(map[string]uint64),
+		oldest:      make(map[string]time.Time),
+		expired:     make(map[string]sighting),
 	}
 	before := c.last.Load()
 	now := c.cfg.Replica.Now()
@@ -253,7 +268,7 @@ func (c *Collector) surveyTombstones(s stability, addStable func(version.Dot)) *
 	return found
 }
 
-// addBlocked counts the tombstone at v, which waits for node id.
+// addBlocked counts a tombstone with version v that node id blocks.
 func (s *survey) addBlocked(id string, v version.Version, now time.Time) {
 	s.blocked[id]++
 	deletedAt := v.Time()
@@ -268,18 +283,19 @@ func (s *survey) addBlocked(id string, v version.Version, now time.Time) {
 	}
 }
 
-// stability returns the rule as of now.
+// stability returns the stability rule for the current state.
 //
-// The View is read before the sets. A pull that is completed in between may bring a node that is
-// not in the View. A tombstone that becomes stable by that pull is checked again with a later View
-// before it is dropped.
+// It reads the View before the sets. A pull that completes in between may introduce a node that is
+// not in the View. That is safe, because each tombstone is checked again with a later View before
+// it is dropped.
 func (c *Collector) stability() stability {
 	view := c.cfg.Members.View()
 	return newStability(view, c.cfg.Replica.Seen(), c.cfg.Replica.Memory.Pulled, c.cfg.Replica.Clock.Observe)
 }
 
-// fingerprint returns a hash of all that a survey with s depends on, but for the clock. What this
-// node has seen changes with its tombstones, unless one comes back that was dropped.
+// fingerprint returns a hash of all inputs of a survey with s, except the clock. The seen set and
+// the count represent the tombstones, because a new tombstone changes the seen set unless it was
+// dropped here before.
 func (c *Collector) fingerprint(s stability) uint64 {
 	h := fnv.New64a()
 	add := func(id string, number uint64) {

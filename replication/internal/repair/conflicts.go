@@ -16,23 +16,25 @@ import (
 )
 
 const (
-	// conflictPause is the time between two checks of that room.
+	// conflictPause is the time between two checks of the limits on conflicting values.
 	conflictPause = 5 * time.Second
-	// conflictCost is what each costs beyond its value: a file, and its entry in the index.
+	// conflictCost is the overhead of a conflicting value in bytes, for its file and its index
+	// entry.
 	conflictCost = 4 << 10
-	// MaxLosers is how many conflicting values one key keeps, the newest.
+	// MaxLosers is the maximum number of conflicting values per key. The newest ones are kept.
 	MaxLosers = 100
 )
 
-// limitConflicts deletes conflicting values that take more room than they may, until ctx ends.
-// First it replicates those that preview 2 (commit 8d16b80) kept on this node alone.
+// limitConflicts periodically deletes the conflicting values that exceed their limits, until ctx is
+// done. It first migrates any values that the format 2 preview kept only on this node.
 func (e expirer) limitConflicts(ctx context.Context) {
 	r := e.cfg.Replica
 	isReplicated := false
 	for wait.Sleep(ctx, conflictPause) == nil {
 		if !isReplicated && r.CheckSynced() == nil {
-			err := e.replicateHeld()
-			if isReplicated = err == nil; !isReplicated {
+			err := e.migrateLegacyConflicts()
+			isReplicated = err == nil
+			if !isReplicated {
 				e.cfg.Logger.Warn("conflicting values are pending on this node", "error", err)
 			}
 		}
@@ -47,8 +49,8 @@ func (e expirer) limitConflicts(ctx context.Context) {
 	}
 }
 
-// deleteExcess deletes the conflicting values for which there is no room. All nodes have the same
-// ones, and each deletes those that it is responsible for.
+// deleteExcess deletes the conflicting values that exceed the limits. All nodes have the same
+// values, and each node deletes only the values that it is responsible for.
 func (e expirer) deleteExcess(ctx context.Context, conflicts []kv.Entry) {
 	var tombstones []kv.Record
 	for _, c := range chooseExcess(conflicts, e.cfg.LoserBytes) {
@@ -63,9 +65,9 @@ func (e expirer) deleteExcess(ctx context.Context, conflicts []kv.Entry) {
 	}
 }
 
-// chooseExcess returns which of all conflicting values, given the oldest first, have to go: of each
-// key all but the newest MaxLosers, and then the largest, the oldest of them first, until the
-// others take no more than maxBytes.
+// chooseExcess returns the conflicting values to delete. conflicts must be sorted oldest first. It
+// first selects all but the newest MaxLosers values of each key. It then selects the largest
+// values, oldest first among equal sizes, until the remainder fits into maxBytes.
 func chooseExcess(conflicts []kv.Entry, maxBytes int64) (excess []kv.Entry) {
 	var kept []kv.Entry
 	perKey := make(map[string]int)
@@ -91,9 +93,9 @@ func chooseExcess(conflicts []kv.Entry, maxBytes int64) (excess []kv.Entry) {
 	return excess
 }
 
-// HeldStates returns the names of the pieces of State in which a node of preview 2 (commit 8d16b80)
-// kept conflicting values while a member ran preview 1 (commit e7419cd), which refuses such
-// records. They stay when the data of a node is given up.
+// HeldStates returns the names of the State entries in which the format 2 preview kept conflicting
+// values while a member ran the format 1 preview, which rejects such records. These entries must be
+// kept when a node's data is discarded.
 func HeldStates() []string {
 	names := make([]string, 512)
 	for i := range names {
@@ -102,15 +104,16 @@ func HeldStates() []string {
 	return names
 }
 
-// replicateHeld stores the conflicting values in HeldStates as records, which all members get, and
-// removes each piece once its values are durable. A piece that cannot be read is left as it is.
-func (e expirer) replicateHeld() error {
+// migrateLegacyConflicts stores the conflicting values in HeldStates as ordinary records, which the
+// other members then pull. It removes each entry once its values are durable, and leaves unreadable
+// entries unchanged.
+func (e expirer) migrateLegacyConflicts() error {
 	for _, name := range HeldStates() {
 		saved, err := e.cfg.State.LoadState(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		var values map[string][]byte // of the records, by key
+		var values map[string][]byte // record values by key
 		if err == nil {
 			err = json.Unmarshal(saved, &values)
 		}

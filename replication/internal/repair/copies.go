@@ -11,9 +11,10 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// AllHave returns nil once every live member, and at least one, has reported that it has seen all
-// that this node had seen when AllHave was called. It asks them out of turn, because a node that
-// leaves takes no writes meanwhile, and others may need it for theirs. The error is ctx's.
+// AllHave waits until every live member, and at least one, has reported all writes that this node
+// had seen at the time of the call. A leaving node calls it to hand over its data. It starts extra
+// exchanges, because the node accepts no writes in the meantime and other coordinators may need it
+// for their quorums. Any error is that of ctx.
 func (m *Monitor) AllHave(ctx context.Context) error {
 	local := m.cfg.Replica.Seen()
 	return wait.Until(ctx, func() (bool, error) {
@@ -38,14 +39,15 @@ func (m *Monitor) AllHave(ctx context.Context) error {
 	})
 }
 
-// UnderReplicated returns how many writes of set, which this node has all seen, are on fewer members
-// than a write at the default level needs. It goes by what the others have reported.
+// UnderReplicated returns how many writes in set are on fewer members than the default level
+// requires, according to the peers' reports. This node must have seen all writes in set.
 //
-// known is false if too few members have reported or could take the writes now. Members that are
-// not live, or have disks that take no values, lower the default level as they do for any write.
+// known is false if too few members have reported or could accept the writes now. Members that are
+// not live, or whose disks accept no values, lower the default level as they do for any write.
 func (m *Monitor) UnderReplicated(set *seen.Set) (writes uint64, known bool) {
 	rule := quorum.Rule{View: m.cfg.Members.View(), Level: quorum.LevelDefault}
 	lacking := m.countLacking(rule.View, set)
+	// Find the lowest count such that the members which lack no more than that meet the level.
 	for _, most := range slices.Sorted(maps.Values(lacking)) {
 		stateOf := func(i int) quorum.VoteState {
 			member := &rule.Members[i]
@@ -63,9 +65,9 @@ func (m *Monitor) UnderReplicated(set *seen.Set) (writes uint64, known bool) {
 	return 0, false
 }
 
-// countLacking returns how many writes of set each live member lacks, by its id. It leaves out
-// members that have not reported what they have, or cannot take what they lack. This node lacks
-// none.
+// countLacking returns how many writes in set each live member lacks, by node id. It omits members
+// that have not reported a seen set, and members whose disks cannot accept the missing writes. The
+// count for this node is 0.
 func (m *Monitor) countLacking(view *quorum.View, set *seen.Set) map[string]uint64 {
 	lacking := map[string]uint64{view.Self: 0}
 	m.mu.Lock()

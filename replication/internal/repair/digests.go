@@ -7,30 +7,33 @@ import (
 	"github.com/protocol7/snakes/replication/internal/kv"
 )
 
-// mismatchAfter is how long the digest of a peer must have differed before this node acts on it. A
-// node that finds a damaged record replaces that sooner.
+// mismatchAfter is how long a peer's digest must differ before this node acts on it. A node that
+// finds a corrupt record replaces it sooner than that.
 const mismatchAfter = 10 * time.Second
 
-// mismatch says that a peer has another digest although it has seen the same writes. The zero
-// mismatch says that it has not.
+// mismatch tracks a peer that has the same seen set as this node but a different digest. That means
+// that one of the two stores has lost or changed a record. The zero mismatch means that no
+// difference is known.
 type mismatch struct {
-	seenHash uint64    // of what both had seen at the last exchange, if the digests differed then
-	since    time.Time // when two exchanges in a row had shown it first
-	isFound  bool      // it has lasted for mismatchAfter, and is counted and logged
-	// isPulled: a pull has compared all records since the digests were last seen to differ. Under
-	// load it may take long until two exchanges show whether that has helped.
+	seenHash    uint64    // the common seen hash of the last exchange, if the digests differed
+	since       time.Time // when two consecutive exchanges first showed the mismatch
+	isConfirmed bool      // whether it has lasted for mismatchAfter, and was counted and logged
+	// isPulled is true if a pull has compared all records since the digests last differed. Under
+	// load, it can take a long time until two exchanges show whether the pull has helped.
 	isPulled bool
-	// pullsInVain is how often the digests still differed after such a pull, with no damage here.
-	pullsInVain int
+	// futilePulls counts the pulls after which the digests still differed, although no local record
+	// was corrupt.
+	futilePulls int
 }
 
-// needsPull reports whether the digests are known to differ.
-func (m *mismatch) needsPull() bool { return m.isFound && !m.isPulled }
+// needsPull reports whether the mismatch is confirmed and no pull has tried to repair it since.
+func (m *mismatch) needsPull() bool { return m.isConfirmed && !m.isPulled }
 
-// compareDigests takes what this node and a peer reported of themselves in one exchange.
+// compareDigests compares the status of this node and a peer from one exchange.
 //
-// Seen set and digest are not read at the same instant, so a write in between makes equal digests
-// differ. Between two exchanges in a row with the same seen sets there was no write.
+// A node does not read its seen set and its digest atomically, so a concurrent write can make the
+// digests differ. A mismatch therefore counts only if two consecutive exchanges have the same seen
+// sets, which proves that there was no write between them.
 func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -40,7 +43,7 @@ func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 	case local.SeenHash != remote.SeenHash:
 		m.seenHash = 0
 	case local.Digest == remote.Digest:
-		if m.isFound {
+		if m.isConfirmed {
 			p.repair = retry{}
 			s.cfg.Logger.Info("digest matches the other node again", "node", id)
 		}
@@ -48,28 +51,29 @@ func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 	case m.seenHash != local.SeenHash:
 		m.seenHash = local.SeenHash
 	case m.isPulled:
-		if m.isPulled = false; s.damaged == 0 {
-			m.pullsInVain++
+		m.isPulled = false
+		if s.damaged == 0 {
+			m.futilePulls++
 		}
 	case m.since.IsZero():
 		m.since = time.Now()
-	case !m.isFound && time.Since(m.since) >= mismatchAfter:
-		m.isFound = true
+	case !m.isConfirmed && time.Since(m.since) >= mismatchAfter:
+		m.isConfirmed = true
 		s.stats.Mismatches++
 		s.cfg.Logger.Warn("digest differs from a node that has seen the same writes", "node", id,
 			"digest", fmt.Sprintf("%016x", local.Digest), "other", fmt.Sprintf("%016x", remote.Digest))
 	}
 }
 
-// Differs reports whether most members have other records than this node although they have seen
-// the same writes, and two pulls from each have not changed that. Only a bug or a wrong disk can
-// cause it, and a node that gives up its data and fetches all of it ends it.
+// Differs reports whether this node's records differ from those of a majority with the same seen
+// set, even after two pulls from each of those members. Only a bug or a faulty disk can cause that.
+// The remedy is to discard this node's data and pull everything again.
 func (s *Syncer) Differs() bool {
 	view := s.cfg.Members.View()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return view.HasMajority(func(i int) bool {
 		p := s.byID[view.Members[i].ID]
-		return p != nil && p.mismatch.pullsInVain > 1
+		return p != nil && p.mismatch.futilePulls > 1
 	})
 }

@@ -15,46 +15,51 @@ import (
 )
 
 const (
-	// expiryPause is the time between two searches for expired values.
+	// expiryPause is the time between two sweeps for expired values.
 	expiryPause = 250 * time.Millisecond
-	// expiryDelay is how long after its expiry time a value is due. By then no node returns it.
+	// expiryDelay is how long after its expiry time a value is due for a tombstone. By then no node
+	// returns it.
 	expiryDelay = 2 * replica.ExpiryMargin
-	// expiryBatch is how many tombstones are written at once while the expirer keeps up. Larger, and
-	// writes of clients wait longer behind them; smaller, and each costs more.
+	// expiryBatch is the number of tombstones per batch while the expirer keeps up. Larger batches
+	// delay client writes for longer, and smaller ones cost more per tombstone.
 	expiryBatch = 100
-	// expiryRest is how many times as long as storing such a batch took the pause after it is, to leave
-	// disks and CPUs to clients.
-	expiryRest = 3
-	// expiryOverdue is how long after it was due a value shows that the expirer is falling behind. It
-	// then writes batches of overdueBatch without pauses.
+	// expiryPauseFactor is the pause after such a batch, as a multiple of the time that it took to
+	// store. It leaves disk and CPU time for clients.
+	expiryPauseFactor = 3
+	// expiryOverdue is how long a value must have been due for the expirer to consider itself
+	// behind. It then writes batches of overdueBatch without pauses.
 	expiryOverdue = time.Second
 	overdueBatch  = 1000
-	// expiryWindow is how many batches may be in flight to other nodes, so that the round-trip time to
-	// the most distant one does not set the pace.
+	// expiryWindow is how many batches may be in flight to other nodes, so that the round-trip time
+	// to the most distant one does not set the pace.
 	expiryWindow = 8
-	// expiryTakeover is how much later than the responsible node the others expire a value, unless they
-	// are behind themselves.
+	// expiryTakeover is how much longer the other nodes wait before they expire a value in place of
+	// the responsible node. They only do so if they are not behind themselves.
 	expiryTakeover = 5 * time.Second
 )
 
-// expirer writes the tombstones of expired values that no client asks for, like the active expiry
-// of Redis. By then no node returns these values any more, whatever becomes of the tombstones. So
-// the expirer waits for no majority, and a node that misses a tombstone pulls it.
+// expirer writes the tombstones of expired values that no client reads, like the active expiry of
+// Redis. By then no node returns these values, whether or not it has the tombstones. The expirer
+// therefore does not wait for a majority, and a node that misses a tombstone pulls it later.
 type expirer struct {
 	cfg config
 }
 
+// run sweeps for expired values until ctx is done.
 func (e expirer) run(ctx context.Context) {
 	for wait.Sleep(ctx, expiryPause) == nil {
-		if e.cfg.Replica.CheckSynced() == nil && !errors.Is(e.cfg.Store.Writable(), kv.ErrReadOnly) && !e.expireValues(ctx, true) {
+		if e.cfg.Replica.CheckSynced() != nil || errors.Is(e.cfg.Store.Writable(), kv.ErrReadOnly) {
+			continue
+		}
+		if wasBehind := e.expireValues(ctx, true); !wasBehind {
 			e.expireValues(ctx, false)
 		}
 	}
 }
 
-// expireValues writes the tombstones of expired values: of those that this node is responsible for,
-// or else of those that another node should have expired a while ago. It reports whether any of them
-// was overdue.
+// expireValues writes the tombstones of expired values. If areOwn is true, it handles the values
+// that this node is responsible for. Otherwise it handles those that another node should have
+// expired at least expiryTakeover ago. It reports whether any value was overdue.
 func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool) {
 	now, known := e.cfg.Replica.ClusterTime()
 	if !known {
@@ -85,13 +90,16 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 			continue
 		}
 		if len(batch) == 0 { // values come oldest first, so this one shows the backlog
-			if size, rest = expiryBatch, expiryRest; e.cfg.Replica.SinceExpiry(current.Ends) > expiryDelay+expiryOverdue {
+			size = expiryBatch
+			rest = expiryPauseFactor
+			if e.cfg.Replica.SinceExpiry(current.Ends) > expiryDelay+expiryOverdue {
 				size = overdueBatch
 				rest = 0
 				wasBehind = true
 			}
 		}
-		if batch = append(batch, e.cfg.Replica.TombstoneAfter(key, current.Version)); len(batch) == size {
+		batch = append(batch, e.cfg.Replica.TombstoneAfter(key, current.Version))
+		if len(batch) == size {
 			took := write(batch)
 			batch = nil
 			if wait.Sleep(ctx, rest*took) != nil || ctx.Err() != nil {
@@ -105,8 +113,9 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 	return wasBehind
 }
 
-// ExpiryLag returns how long ago the oldest value expired that has no tombstone yet on this node. Up
-// to three seconds are normal. It is 0 if there is no such value, or the cluster time is unknown.
+// ExpiryLag returns the time since the expiry of the oldest value that has no tombstone on this
+// node yet. Up to three seconds is normal. It is 0 if there is no such value or the cluster time is
+// unknown.
 func (r *Repairs) ExpiryLag() time.Duration {
 	for _, current := range r.expirer.expiredValues {
 		return max(0, r.expirer.cfg.Replica.SinceExpiry(current.Ends))
@@ -114,8 +123,8 @@ func (r *Repairs) ExpiryLag() time.Duration {
 	return 0
 }
 
-// ExpiryBacklog returns how many values have expired and have no tombstone yet on this node. It
-// iterates over them.
+// ExpiryBacklog returns the number of expired values that have no tombstone on this node yet. The
+// cost is proportional to the result.
 func (r *Repairs) ExpiryBacklog() (values uint64) {
 	for range r.expirer.expiredValues {
 		values++
@@ -130,8 +139,8 @@ func (e expirer) expiredValues(yield func(string, kv.Meta) bool) {
 	}
 }
 
-// isResponsible reports whether this node is the one that expires the value of key: the first
-// synced member in the key's order.
+// isResponsible reports whether this node should expire key. That is the job of the first synced
+// member in View.OrderFor(key).
 func (e expirer) isResponsible(key string) bool {
 	current := e.cfg.Members.View()
 	for i := range current.OrderFor(key) {
@@ -142,7 +151,8 @@ func (e expirer) isResponsible(key string) bool {
 	return false
 }
 
-// storeTombstones stores tombstones on this node, except those that are fenced: below a promise.
+// storeTombstones applies tombstones locally. It returns the stored tombstones, and the ones that a
+// promise rejected although the key has no newer record.
 func (e expirer) storeTombstones(tombstones []kv.Record) (stored, fenced []kv.Record) {
 	for i, o := range e.cfg.Replica.Write(tombstones) {
 		if o.Err == nil {
@@ -154,15 +164,15 @@ func (e expirer) storeTombstones(tombstones []kv.Record) (stored, fenced []kv.Re
 	return stored, fenced
 }
 
-// replicate sends the tombstones that this node has stored to all other live nodes. A fenced
-// tombstone becomes a conditional write, on which the members agree.
+// replicate sends the stored tombstones to all other live nodes, and commits each fenced tombstone
+// through consensus.
 func (e expirer) replicate(ctx context.Context, stored, fenced []kv.Record) {
 	var others sync.WaitGroup
 	view := e.cfg.Members.View()
 	for _, m := range view.Members {
 		if m.Live && m.ID != view.Self && len(stored) > 0 && m.Disk.Refusal(true) == nil {
 			others.Go(func() {
-				// An error is ignored because the node pulls what it misses.
+				// Errors are ignored, because the peer pulls any tombstones that it misses.
 				_, _ = kv.Await(ctx, func(answer func([]kv.Outcome, error)) kv.Call {
 					return e.cfg.Peers.BeginWrite(m.ID, stored, time.Now().Add(kv.DefaultSilence), answer)
 				})
@@ -177,7 +187,7 @@ func (e expirer) replicate(ctx context.Context, stored, fenced []kv.Record) {
 			if err := e.cfg.Coordinator.BringPast(ctx, r); err != nil {
 				return err
 			}
-			return e.cfg.Store.Unite(seen.Of(r.Version.Dot)) // a newer record is here
+			return e.cfg.Store.Unite(seen.Of(r.Version.Dot)) // this node now has a newer record
 		})
 	}
 	_ = agreeing.Wait() // the next sweep retries, and a gap in the seen set is harmless

@@ -10,20 +10,20 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// A record is lost if this node has seen its dot and has neither the record nor a newer one of its
-// key: it is damaged, or digests show that one of two nodes is wrong. It is pulled like one that is
-// missing, because this node leaves its dot out of the seen set with which it asks for the pull.
+// A record is lost if this node has seen its dot but has neither the record nor a newer one of its
+// key. The store detects that as corruption, or a digest mismatch reveals it. The Syncer repairs a
+// lost record with an ordinary pull, by omitting its dot from the seen set that it sends.
 
 const (
-	// minLostPause and maxLostPause bound the pause after a pull that brought no lost record back. They
-	// are longer than those of other pulls, so that a record that no node has does not keep this one
-	// from what it missed.
+	// minLostPause and maxLostPause bound the backoff after a pull that replaced no lost record.
+	// They are longer than for other pulls, so that a record that no node has does not delay the
+	// pulls of missed writes.
 	minLostPause = 5 * time.Second
 	maxLostPause = 10 * time.Minute
 )
 
-// updateDamage has lost records pulled at once if more are damaged than before. The caller holds
-// s.mu.
+// updateDamage updates the count of corrupt records. If the count has increased, it resets the
+// backoff so that they are pulled immediately. The caller holds s.mu.
 func (s *Syncer) updateDamage() {
 	damaged, _ := s.cfg.Store.Damaged()
 	if damaged > s.damaged {
@@ -35,38 +35,42 @@ func (s *Syncer) updateDamage() {
 	s.damaged = damaged
 }
 
-// mayReplaceLost reports whether a pull from p is to bring lost records, too. The caller holds s.mu.
+// mayReplaceLost reports whether the next pull from p should also request lost records. The caller
+// holds s.mu.
 func (s *Syncer) mayReplaceLost(p *peer) bool {
 	return (s.damaged > 0 || p.mismatch.needsPull()) && !time.Now().Before(p.repair.nextAt)
 }
 
-// recordReplaced records the end of a pull from p that was to bring lost records. The caller holds
+// recordReplaced records the result of a pull from p that requested lost records. The caller holds
 // s.mu.
 func (s *Syncer) recordReplaced(p *peer, err error) {
-	if err == nil && p.mismatch.isFound {
+	if err == nil && p.mismatch.isConfirmed {
 		p.mismatch.isPulled = true
 		p.mismatch.seenHash = 0
 	}
 	before := s.damaged
-	if s.updateDamage(); s.damaged < before {
+	s.updateDamage()
+	if s.damaged < before {
 		s.stats.Mended += uint64(before - s.damaged)
 		return
 	}
 	p.repair.delay(minLostPause, maxLostPause)
 }
 
-// seenForPull returns what to report as seen to the peer that is pulled from, and whether the pull is
-// to bring lost records: then their dots are left out. Those of damaged records are known. If a key
-// is not, or the digest of the peer differs, only those dots are left that have a record here. To
-// find these takes a look at all keys.
+// seenForPull returns the seen set to send when opening a pull from peer id, and whether the pull
+// requests lost records. If it does, the set omits the dots of the corrupt records. If the key of a
+// corrupt record is unknown, or the digests differ, the lost dots are unknown too. The set then
+// contains only the dots of the intact local records, which requires a scan of all keys.
 //
-// The store takes any record for a file whose key is unknown, also an older one than it had. So
-// only a peer is asked for it that has seen all that this node had seen when it found the damage.
+// For a corrupt file with an unknown key, the store would accept any record, even one that is older
+// than the lost one. Such records are therefore requested only from a peer that has seen everything
+// that this node had seen when it detected the corruption.
 func (s *Syncer) seenForPull(id string) (local *seen.Set, replacesLost bool) {
 	isSynced := s.Synced()
 	s.mu.Lock()
 	p := s.peer(id)
-	replacesLost, comparesAll := isSynced && s.mayReplaceLost(p), p.mismatch.isFound
+	replacesLost = isSynced && s.mayReplaceLost(p)
+	comparesAll := p.mismatch.isConfirmed
 	hasSeenAll := p.seen != nil && s.seenAtDamage != nil && s.seenAtDamage.Missing(p.seen) == 0
 	s.mu.Unlock()
 	if !replacesLost {
@@ -89,9 +93,9 @@ func (s *Syncer) seenForPull(id string) (local *seen.Set, replacesLost bool) {
 	return seen.Of(held...), true
 }
 
-// withoutCollected returns the records of a page without those that this node has seen and has no
-// trace of. As likely as not their keys were deleted and the tombstones collected here. Then the peer
-// is wrong, and a copy would bring the keys back on all nodes.
+// withoutCollected removes the records whose dots this node has seen but whose keys have no record
+// here. Such a key may well have been deleted and its tombstone collected. In that case the peer is
+// wrong, and copying its record would resurrect the key on all nodes.
 func (s *Syncer) withoutCollected(id string, records []kv.Record) []kv.Record {
 	local := s.cfg.Replica.Seen()
 	var unexplained []kv.Record
@@ -108,9 +112,10 @@ func (s *Syncer) withoutCollected(id string, records []kv.Record) []kv.Record {
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(unexplained) > 0 && s.peer(id).repair.failures == 0 { // the next pulls find the same ones
+	if len(unexplained) > 0 && s.peer(id).repair.failures == 0 { // report once; retries find the same records
 		s.stats.Unexplained += uint64(len(unexplained))
-		s.cfg.Logger.Warn("another node has records that are missing here with no sign of corruption; they are not copied",
+		s.cfg.Logger.Warn(
+			"another node has records that are missing here with no sign of corruption; they are not copied",
 			"node", id, "number", len(unexplained), "key", unexplained[0].Key, "version", unexplained[0].Version)
 	}
 	return records

@@ -16,19 +16,21 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Interval is the time between two rounds of a Monitor, give or take a quarter. See contact for
-// which peers are asked in one. Lower, and the Monitor notices sooner that peers freeze and return,
-// at more traffic.
+// Interval is the time between two rounds of a Monitor, with a jitter of 25%. See contact for the
+// peers that a round contacts. A shorter interval detects frozen and returning peers sooner, but
+// causes more traffic.
 const Interval = 1 * time.Second
 
-// Monitor is the failure detector: it exchanges Status with every other member again and again,
-// live or not, so it also notices when a silent peer is back. The exchanges show how far each peer
-// has got. Safe for concurrent use.
+// Monitor periodically exchanges Status with the other nodes. It acts as a failure detector, and
+// also contacts nodes that are not live, so that it notices when they return. The exchanges supply
+// the seen sets, digests and clock readings that the other tasks of this package use. It is safe
+// for concurrent use.
 type Monitor struct {
 	cfg  config
-	wake wait.Signal // a peer is to be asked at once
-	// heard is called after each exchange with what this node and the peer reported, for several peers
-	// at a time. It must not block. The peer's seen set is there and must not be changed.
+	wake wait.Signal // signalled when a peer should be contacted immediately
+	// heard is called after each exchange with the status of this node and of the peer,
+	// concurrently for different peers. It must not block. remote.Seen is always set and must not
+	// be modified.
 	heard func(id string, local, remote kv.Status)
 
 	*peers
@@ -38,7 +40,8 @@ func newMonitor(cfg config) *Monitor {
 	return &Monitor{cfg: cfg, wake: make(wait.Signal, 1), peers: &peers{byID: make(map[string]*peer)}}
 }
 
-// Run monitors until ctx ends, and returns when all that it started has ended. It is called once.
+// Run starts exchanges until ctx is done, and then waits for them to finish. It must be called only
+// once.
 func (m *Monitor) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -48,7 +51,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		now := time.Now()
 		isRound := !now.Before(nextRound)
 		if isRound {
-			// Jitter keeps nodes that started together from asking each other at the same moments.
+			// Jitter keeps nodes that started together from contacting each other in lockstep.
 			nextRound = now.Add(Interval*3/4 + rand.N(Interval/2+1))
 		}
 		for _, id := range m.beginExchanges(now, isRound) {
@@ -59,7 +62,8 @@ func (m *Monitor) Run(ctx context.Context) {
 			m.cfg.Replica.Time.SetSkew(skew)
 		}
 		if err := m.Skew(); (err != nil) != isSkewed {
-			if isSkewed = err != nil; isSkewed {
+			isSkewed = err != nil
+			if isSkewed {
 				m.cfg.Logger.Warn("wall clock differs from the peers' clocks", "error", err)
 			} else {
 				m.cfg.Logger.Info("wall clock agrees with the peers' clocks")
@@ -67,7 +71,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 		pause := time.Until(nextRound)
 		if !m.Checked() {
-			pause = min(pause, Interval/10) // to notice new members, which this node has to compare with
+			pause = min(pause, Interval/10) // poll for new members to check this node's data against
 		}
 		if m.wake.Await(ctx, pause) != nil {
 			return
@@ -75,13 +79,17 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// beginExchanges returns the ids of the peers to ask now, and marks them as being asked.
+// beginExchanges updates the peer table from the View. It returns the ids of the peers to contact
+// now, and marks their exchanges as in flight.
 func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 	view := m.cfg.Members.View()
 	local := m.cfg.Replica.Seen()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.byID, func(id string, _ *peer) bool { _, known := view.Member(id); return !known })
+	maps.DeleteFunc(m.byID, func(id string, _ *peer) bool {
+		_, known := view.Member(id)
+		return !known
+	})
 	for _, member := range view.Members {
 		if member.ID != view.Self {
 			p := m.peer(member.ID)
@@ -98,12 +106,12 @@ func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 	return ids
 }
 
-// Urge asks the given peers out of turn, though not more often than in each interval, because their
-// state may have changed. It does not block.
+// Urge requests an exchange with the given peers before the next round, because their state may
+// have changed. A peer is still contacted at most twice per interval. Urge does not block.
 func (m *Monitor) Urge(ids ...string) {
 	m.mu.Lock()
 	for _, id := range ids {
-		if p := m.byID[id]; p != nil { // any other is asked anyway
+		if p := m.byID[id]; p != nil { // a new member is contacted immediately anyway
 			p.isUrgent = true
 		}
 	}
@@ -111,7 +119,7 @@ func (m *Monitor) Urge(ids ...string) {
 	m.wake.Send()
 }
 
-// exchangeWith does one exchange and records whether the peer answered.
+// exchangeWith performs one exchange and records whether it succeeded.
 func (m *Monitor) exchangeWith(ctx context.Context, id string) {
 	hasAnswered := m.exchange(ctx, id)
 	now := time.Now()
@@ -126,7 +134,8 @@ func (m *Monitor) exchangeWith(ctx context.Context, id string) {
 	}
 }
 
-// exchange does one exchange, records the answer, and reports whether that made sense.
+// exchange sends this node's status to peer id and processes the response. It returns false if the
+// exchange failed or proved that this node's data is an old copy.
 func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	callCtx, cancel := context.WithTimeout(ctx, kv.DefaultSilence)
 	defer cancel()
@@ -137,7 +146,7 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	p := m.peer(id)
 	status.Recall = !p.isCompared()
 	if p.seen == nil || p.seen.Hash() != local.Hash() {
-		status.Seen = local // the peer probably lacks it, and would have to ask for it
+		status.Seen = local // the peer probably has a different set, so it needs this one
 	}
 	m.mu.Unlock()
 
@@ -156,7 +165,7 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 		return false
 	}
 	if remote.Seen == nil {
-		remote.Seen = local // as it was sent; a newer set would hide what the peer lacks
+		remote.Seen = local // the set that was sent; a newer one would hide writes that the peer lacks
 	}
 	if m.provesOldCopy(id, remote) {
 		return false
@@ -175,24 +184,26 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	return true
 }
 
-// reportFailure reports to Members what a failed exchange says about a peer.
+// reportFailure reports a failed exchange to Members. A disk error counts as a response, and a
+// timeout is ignored if overload explains it.
 func (m *Monitor) reportFailure(id string, began time.Time, err error) {
-	switch isLate := errors.Is(err, context.DeadlineExceeded); {
+	isLate := errors.Is(err, context.DeadlineExceeded)
+	switch {
 	case kv.IsOfDisk(err):
 		m.cfg.Members.Answered(id)
 	case isLate && (m.cfg.Coordinator.IsBehind(began) || !m.cfg.Peers.Silent(id, began)):
-		// One of the two nodes is overloaded: the peer is slow, not gone.
+		// One of the two nodes is overloaded, so the peer is slow but not dead.
 	default:
 		m.cfg.Members.Failed(id, began, err)
 	}
 }
 
-// Answer answers an exchange that node from began. What that node reports counts here as if this
-// node had asked, so that the two need one exchange and not two.
+// Answer handles an exchange that node from started, and returns this node's status. It processes
+// the peer's status like a response, so that one exchange informs both nodes.
 func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
 	if m.cfg.Members.View().IsOnlyMember() {
-		// The peer is a learner, and takes this node's time over. An exchange that this node begins
-		// would show that, too, but the roster may grow before there is one.
+		// The peer is a learner and adopts this node's time. An outgoing exchange would establish
+		// that too, but the roster may grow before one takes place.
 		m.cfg.Replica.Time.SetAgreed()
 	}
 	answer := m.cfg.Replica.Status(from, remote)
@@ -207,8 +218,8 @@ func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
 		m.recordWall(p, remote.Wall)
 	}
 	if p == nil || !p.isCompared() || p.isSilent() {
-		// The peer is new or back. Before anything of it counts, this node compares its own data with
-		// what the peer remembers of it.
+		// The peer is new or has returned. Ignore its status until an outgoing exchange has
+		// succeeded, which also checks this node's data against its earlier reports to the peer.
 		if p != nil && p.isSilent() {
 			p.isUrgent = !p.isAsking
 		}
@@ -220,7 +231,7 @@ func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
 		p.heardAt = now
 	}
 	m.mu.Unlock()
-	remote.Recalled = nil // only answers have it
+	remote.Recalled = nil // only valid in responses
 	if remote.Seen == nil || m.provesOldCopy(from, remote) {
 		return answer
 	}
@@ -231,7 +242,7 @@ func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
 	return answer
 }
 
-// recordReport passes on the result of an exchange to the other parts of this node.
+// recordReport passes the peer's status to the other components of this node.
 func (m *Monitor) recordReport(id string, local, remote kv.Status) {
 	m.cfg.Replica.Memory.RecordSeen(id, remote.Life, remote.Seen)
 	m.cfg.Replica.Clock.Observe(remote.Clock)
@@ -239,7 +250,7 @@ func (m *Monitor) recordReport(id string, local, remote kv.Status) {
 	m.heard(id, local, remote)
 }
 
-// update records what the peer reported. The caller holds Monitor.mu.
+// update records the peer's status. The caller holds Monitor.mu.
 func (p *peer) update(remote kv.Status, at time.Time) {
 	p.seen = remote.Seen
 	p.status.Tombstones = remote.Tombstones
@@ -250,7 +261,7 @@ func (p *peer) update(remote kv.Status, at time.Time) {
 	p.status.Keys = remote.Keys
 }
 
-// Peer returns what is known of the peer with the given id; false if it has never answered.
+// Peer returns the status of peer id, or false if the peer has never responded.
 func (m *Monitor) Peer(id string) (PeerStatus, bool) {
 	local := m.cfg.Replica.Seen()
 	m.mu.Lock()
@@ -260,14 +271,15 @@ func (m *Monitor) Peer(id string) (PeerStatus, bool) {
 		return PeerStatus{}, false
 	}
 	status := p.status
-	if status.Behind = local.Missing(p.seen); status.Behind > 0 {
+	status.Behind = local.Missing(p.seen)
+	if status.Behind > 0 {
 		status.BehindFor = p.lag.duration(time.Now())
 	}
 	return status, true
 }
 
-// provesOldCopy reports whether what a peer reported proves that this node's data is an old copy.
-// Then the node gives its data up.
+// provesOldCopy reports whether a peer's status proves that this node's data is an old copy. If so,
+// it calls reportRollback.
 func (m *Monitor) provesOldCopy(id string, remote kv.Status) bool {
 	reason := m.cfg.Replica.CheckRollback(id, remote)
 	if reason != nil {
@@ -276,8 +288,8 @@ func (m *Monitor) provesOldCopy(id string, remote kv.Status) bool {
 	return reason != nil
 }
 
-// reportRollback has this node give up its data, which is an old copy. Only the first reason
-// counts.
+// reportRollback switches to the OldCopy phase and calls Config.GoneBack, which discards this
+// node's data. Only the first call has an effect.
 func (m *Monitor) reportRollback(reason error) {
 	if m.cfg.Replica.SyncState.GoBack() {
 		m.cfg.Logger.Error("this node's data is an old copy", "error", reason)
@@ -285,8 +297,9 @@ func (m *Monitor) reportRollback(reason error) {
 	}
 }
 
-// Checked reports whether this node may rely on its data: it was compared with what every live
-// member remembers of this node, and at least one, unless this node is alone in its rosters.
+// Checked reports whether this node has verified that its data is not an old copy. That requires a
+// successful exchange with every live member, and with at least one unless this node is the only
+// member.
 func (m *Monitor) Checked() bool {
 	view := m.cfg.Members.View()
 	compared := 0
@@ -298,14 +311,14 @@ func (m *Monitor) Checked() bool {
 		case p != nil && p.isCompared():
 			compared++
 		case member.Live || p == nil || p.askedAt.IsZero():
-			return false // right after the start no member is known to be live before an exchange
+			return false // after startup, only an exchange shows whether a member is live
 		}
 	}
 	return !view.Joining() && (len(view.Others) == 0 || compared > 0)
 }
 
-// Unseen returns the reason why a write is not here, by what the other members have reported since
-// the given time.
+// Unseen explains why this node lacks the write with version v, based on the seen sets that the
+// other members have reported. A member that has not reported after since counts as missing.
 func (m *Monitor) Unseen(v version.Version, since time.Time) *kv.UnseenError {
 	current := m.cfg.Members.View()
 	e := &kv.UnseenError{Version: v}

@@ -10,24 +10,25 @@ import (
 )
 
 const (
-	// maxAnswering and maxSilent are how many peers a node asks in one round, of those that answered
-	// its last exchange and of those that did not. If each node asked all others, the exchanges would
-	// grow with the square of the cluster.
+	// maxAnswering and maxSilent limit how many peers a node contacts per round, among those that
+	// did and did not respond to their last exchange. If every node contacted all others, the
+	// traffic would grow quadratically with the cluster size.
 	maxAnswering = 2
 	maxSilent    = 8
-	// maxUnasked is after how many rounds a peer is asked although it asks by itself: only an exchange
-	// that this node begins measures the peer's clock and shows that the peer can be reached.
-	// Invariant: less than skewIntervals, with jitter.
+	// maxUnasked is the number of rounds after which this node starts an exchange with a peer even
+	// if that peer keeps starting its own. Only an outgoing exchange measures the peer's clock and
+	// proves that the peer is reachable. Invariant: even with jitter, it is less than
+	// skewIntervals.
 	maxUnasked = 5
 )
 
-// peers is what this node knows of the others, by id. The Monitor and the Syncer share it.
+// peers is the table of per-peer state, by node id. The Monitor and the Syncer share it.
 type peers struct {
-	mu   sync.Mutex // guards byID, and all that is in it
+	mu   sync.Mutex // guards byID and all its entries
 	byID map[string]*peer
 }
 
-// peer returns the peer with the given id. The caller holds mu.
+// peer returns the entry for id, and creates it if necessary. The caller holds mu.
 func (p *peers) peer(id string) *peer {
 	if p.byID[id] == nil {
 		p.byID[id] = &peer{source: source{isAway: true}}
@@ -35,117 +36,121 @@ func (p *peers) peer(id string) *peer {
 	return p.byID[id]
 }
 
-// peer is what this node knows of one other node.
+// peer is this node's state for one other node.
 type peer struct {
 	contact
 	source
 	mismatch mismatch
 
-	// The fields below are what the exchanges have shown.
+	// The fields below hold the results of exchanges.
 
 	status PeerStatus
-	seen   *seen.Set // never changed
+	seen   *seen.Set // the last reported seen set; replaced, never modified
 	lag    lag
 	clock  peerClock
-	// isSynced: as Members said last.
+	// isSynced is Member.Synced as of the Monitor's last check.
 	isSynced bool
 }
 
-// contact records when this node last exchanged status with a peer.
+// contact records when this node last exchanged status with a peer, which determines the peers to
+// contact next; see choosePeers.
 //
-// An exchange informs both sides. In each round a node asks the peer that it has not heard of for
-// longest, and a random one. Among up to five nodes each hears of every other one once in an
-// interval. In larger clusters each hears of four, and gets from them what the others have written.
+// An exchange informs both sides. In each round, a node contacts the peer that it has not heard
+// from for the longest time, and a random one. In a cluster of up to five nodes, each node
+// therefore hears from every other once per interval. In a larger cluster it hears from four, and
+// learns of the remaining nodes' writes through them.
 //
-// A member of a roster that was never asked is asked at once, because a node compares its data with
-// all of them before it is synced.
+// A roster member that was never contacted is contacted immediately, because a node must check its
+// data against all members before it is synced.
 type contact struct {
-	counts   bool // the peer is in a roster
-	isAsking bool // an exchange that this node began is under way
-	isUrgent bool // the peer is to be asked out of turn
-	// askedAt is when the last exchange ended that this node began, answeredAt when the last one did
-	// that the peer answered, and heardAt when the peer last reported its status, asked or not. They
-	// are zero if that has not happened yet in this process.
+	counts   bool // whether the peer is in a roster
+	isAsking bool // whether an outgoing exchange is in flight
+	isUrgent bool // whether to contact the peer before the next round
+	// askedAt is when the last outgoing exchange finished, and answeredAt when the last successful
+	// one did. heardAt is when the peer last reported its status, in an exchange in either
+	// direction. Each is zero until that first happens in this process.
 	askedAt, answeredAt, heardAt time.Time
 }
 
-// isSilent reports whether the peer did not answer the last exchange.
+// isSilent reports whether the last outgoing exchange failed.
 func (c *contact) isSilent() bool { return c.answeredAt.Before(c.askedAt) }
 
-// isCompared reports whether this node's data was compared with what the peer remembers of it,
-// which the first answer shows.
+// isCompared reports whether this node has checked its data against its earlier reports to the
+// peer. The first successful exchange performs that check.
 func (c *contact) isCompared() bool { return !c.answeredAt.IsZero() }
 
-// PeerStatus is what is known of a peer since its last exchange with this node.
+// PeerStatus is the state of a peer as of its last exchange with this node.
 type PeerStatus struct {
-	// At is when the last exchange was, whichever of the two began it.
+	// At is the time of the last exchange in either direction.
 	At time.Time
-	// Origin is the number its process drew at its start.
+	// Origin is the random number that the peer's process generated at startup.
 	Origin uint64
-	// RTT is how long the exchange took.
+	// RTT is the round-trip time of the last outgoing exchange.
 	RTT time.Duration
-	// Skew is how far its wall clock is ahead of this node's, 0 if SkewKnown is false: no
-	// exchange was quick enough, see maxSkewRTT.
+	// Skew is how far the peer's wall clock is ahead of this node's. It is only valid if SkewKnown
+	// is true, which requires an exchange within maxSkewRTT.
 	Skew      time.Duration
 	SkewKnown bool
-	// Keys is the number of its live keys.
+	// Keys is the peer's number of live keys.
 	Keys uint64
-	// Behind is how many writes this node knows of now that the peer is not known to have.
+	// Behind is the number of writes that this node has seen and the peer is not known to have.
 	Behind uint64
-	// BehindFor is for how long, at least, the peer has lacked one of them; 0 if there is none.
-	// While clients write, Behind is hardly ever 0, and BehindFor stays at some seconds.
+	// BehindFor is a lower bound on how long the peer has lacked one of those writes, or 0 if it
+	// lacks none. While clients write, Behind is rarely 0, but BehindFor stays at a few seconds.
 	BehindFor time.Duration
-	// Tombstones is the number of deleted keys whose tombstones it still has.
+	// Tombstones is the peer's number of tombstones.
 	Tombstones uint64
-	// Pulled and Offered are how far its pull under way has got, in keys, while it is not synced; 0
-	// if there is none.
+	// Pulled and Offered are the progress, in keys, of the peer's current pull while it is not
+	// synced. They are 0 if there is no such pull.
 	Pulled, Offered uint64
 }
 
-// source is a peer as a source of records.
+// source is the Syncer's state for pulls from one peer.
 type source struct {
-	// isAway: the peer has not been heard yet, or was cut off from this node since it was.
+	// isAway is true until the peer has reported its status while synced, and again after either
+	// node was absent.
 	isAway bool
-	// pending is a set that the peer had seen at pendingSince, in that generation of its data, and
-	// that this node has not all of; nil if there is none.
-	pending      *seen.Set
-	pendingLife  uint64
-	pendingSince time.Time
-	// isPulled: a pull from the peer was completed since the start of this process, and since this
-	// node is a member if it is one.
+	// pending is a seen set of the peer with writes that this node lacks, or nil. The peer reported
+	// it at pendingSince, in generation pendingGeneration.
+	pending           *seen.Set
+	pendingGeneration uint64
+	pendingSince      time.Time
+	// isPulled is true if this process has completed a pull from the peer. It is reset when this
+	// node's membership changes.
 	isPulled bool
-	// isUpToDate: this node has all that the peer had when it was first heard after this node was
-	// away, as far as it could be read there.
+	// isUpToDate is true if this node has all readable records that the peer had at their first
+	// contact after this node's last absence.
 	isUpToDate bool
-	retry      retry
-	repair     retry // of pulls for lost records
+	retry      retry // backoff for pulls of missing writes
+	repair     retry // backoff for pulls of lost records
 }
 
-// retry delays the next pull from a source. The zero retry does not.
+// retry is the backoff state for pulls from one peer. The zero retry causes no delay.
 type retry struct {
 	failures  int // since the last complete pull
 	nextAt    time.Time
-	isPending bool // the pull that failed was for source.pending
+	isPending bool // whether the failed pull was for source.pending
 }
 
-// delay delays the next pull after one that failed, each time for longer.
+// delay schedules the next attempt after a failure, with exponential backoff and jitter.
 func (r *retry) delay(least, most time.Duration) {
 	pause := min(least<<min(r.failures, 16), most)
 	r.failures++
 	r.nextAt = time.Now().Add(pause*3/4 + rand.N(pause/2))
 }
 
-// lag measures for how long a peer has been behind. While clients write, each of two healthy nodes
-// lacks some write at nearly every moment, but never the same one for long. So lag keeps one seen
-// set until the peer has all of it. The zero lag is ready to use.
+// lag measures how long a peer has been behind. While clients write, a healthy peer lacks some
+// write at almost every moment, but never the same write for long. lag therefore keeps one seen set
+// until the peer has all of it. The zero lag is ready to use.
 type lag struct {
-	// mark is what this node had seen at the time since, and the peer had not; nil if the peer lacks
-	// nothing.
+	// mark is this node's seen set at the time since, of which the peer still lacks a part. It is
+	// nil if the peer lacks nothing.
 	mark  *seen.Set
 	since time.Time
 }
 
-// update compares what this node and the peer have seen now. Neither set is changed later.
+// update compares the current seen sets of this node and the peer. Neither may be modified
+// afterwards.
 func (l *lag) update(local, remote *seen.Set, now time.Time) {
 	switch {
 	case remote == nil || local.Missing(remote) == 0:
@@ -155,7 +160,7 @@ func (l *lag) update(local, remote *seen.Set, now time.Time) {
 	}
 }
 
-// duration returns for how long, at least, the peer has lacked something that this node has.
+// duration returns a lower bound on how long the peer has lacked a write that this node has.
 func (l *lag) duration(now time.Time) time.Duration {
 	if l.mark == nil {
 		return 0
@@ -163,8 +168,9 @@ func (l *lag) duration(now time.Time) time.Duration {
 	return now.Sub(l.since)
 }
 
-// choosePeers returns the ids of the peers to ask now. If it is not time for a round, these are
-// only the urgent ones.
+// choosePeers returns the ids of the peers to start an exchange with now. Between rounds, it
+// returns only urgent peers and members that were never contacted. It skips peers that were
+// contacted within the last half interval.
 func choosePeers(peers map[string]*peer, now time.Time, isRound bool) []string {
 	var ids, answering, silent []string
 	for id, p := range peers {
@@ -182,8 +188,8 @@ func choosePeers(peers map[string]*peer, now time.Time, isRound bool) []string {
 	slices.SortFunc(silent, func(a, b string) int { return peers[a].askedAt.Compare(peers[b].askedAt) })
 	slices.SortFunc(answering, func(a, b string) int { return peers[a].heardAt.Compare(peers[b].heardAt) })
 	if len(answering) > maxAnswering {
-		// The last one is random. Otherwise an event that made all nodes ask the same peer at once would
-		// have none of them ask it for long after that.
+		// Choose the last peer at random. Otherwise, after an event that made all nodes contact the
+		// same peer at the same time, none of them would contact it again for a long time.
 		random := maxAnswering - 1 + rand.IntN(len(answering)-maxAnswering+1)
 		answering = append(answering[:maxAnswering-1], answering[random])
 	}

@@ -15,28 +15,28 @@ import (
 )
 
 const (
-	// yieldFactor is how many times as long as the last page took the next one waits while requests
-	// of clients are under way: clients go first, and catch-up keeps a tenth of the time.
+	// yieldFactor is the pause between two pages while client requests are in flight, as a multiple
+	// of the time that the last page took. Clients have priority, and catch-up gets a tenth of the
+	// time.
 	yieldFactor = 9
-	// maxYield limits what one page counts for in that, so that a page that hung does not delay the
-	// next one for a minute.
+	// maxYield caps the page duration in that calculation, so that a page that hung does not delay
+	// the next one for a minute.
 	maxYield = time.Second
-	// maxLimitWait limits the wait that one page costs under a limit of bytes per second. It is well
-	// below replica.maxPullIdle, after which the source closes the pull. Only a record that takes
-	// longer than this by itself exceeds the limit.
+	// maxLimitWait caps the pause that Config.SyncLimit imposes after one page. It is well below
+	// replica.maxPullIdle, after which the source closes the pull. The rate limit is only exceeded
+	// by a single record that would need a longer pause.
 	maxLimitWait = 30 * time.Second
-	// fencedWorkers is how many records below a promise are handled concurrently, so that they share
-	// round trips and syncs. After a crash, a promise for all keys can reject a whole page.
+	// fencedWorkers is how many records below a promise are handled concurrently, so that they
+	// share round trips and syncs. After a crash, a promise for all keys can reject a whole page.
 	fencedWorkers = 64
 )
 
-// pullRecords pulls from a peer all that is not in local, this node's seen set. It returns the
-// peer's seen set as of the beginning, once all of that is durable here and united with this node's
-// seen set.
+// pullRecords pulls from peer id all records whose dots are not in local. Once they are durable, it
+// merges the peer's seen set as of the start of the pull into this node's, and returns that set.
 //
-// A pull that ends early is not resumed: the dots of the records that were applied are marked, so
-// the next pull does not offer these again. A cursor would be wrong, because another pull lists
-// other keys.
+// An interrupted pull is not resumed. The dots of the applied records are already marked as seen,
+// so the next pull does not offer them again. Resuming at a cursor would be wrong, because a new
+// pull lists different keys.
 func (s *Syncer) pullRecords(ctx context.Context, id string, local *seen.Set) (*seen.Set, error) {
 	started := time.Now()
 	opened, err := s.openPull(ctx, id, local)
@@ -64,7 +64,8 @@ func (s *Syncer) pullRecords(ctx context.Context, id string, local *seen.Set) (*
 	return opened.Seen, nil
 }
 
-// pullPages applies all pages of a pull, and returns how many records they had.
+// pullPages applies all pages of a pull and returns the number of records. It fails unless every
+// offered record is now durable.
 func (s *Syncer) pullPages(ctx context.Context, id string, opened kv.Pull) (uint64, error) {
 	var records, incomplete uint64
 	var noSpace error
@@ -95,15 +96,19 @@ func (s *Syncer) pullPages(ctx context.Context, id string, opened kv.Pull) (uint
 		return 0, noSpace
 	}
 	if incomplete > 0 {
-		// The unreadable record may be the only one that a dot of the peer's set stands for.
+		// The unreadable record may be the only record for a dot in the peer's seen set, so that
+		// set must not be merged.
 		return 0, fmt.Errorf("%w: on %d pages", kv.ErrIncomplete, incomplete)
 	}
 	return records, nil
 }
 
-// openPull opens a pull, unless it proves that this node's data is an old copy.
+// openPull opens a pull. It fails if the response proves that this node's data is an old copy.
+// While the node is catching up, it also records the peer as a source of its data.
 func (s *Syncer) openPull(ctx context.Context, id string, local *seen.Set) (kv.Pull, error) {
-	opened, err := callPeer(ctx, func(ctx context.Context) (kv.Pull, error) { return s.cfg.Peers.OpenPull(ctx, id, local) })
+	opened, err := callPeer(ctx, func(ctx context.Context) (kv.Pull, error) {
+		return s.cfg.Peers.OpenPull(ctx, id, local)
+	})
 	if err == nil && opened.Seen == nil {
 		err = fmt.Errorf("%w: pull without a seen set", kv.ErrNonsense)
 	}
@@ -120,11 +125,11 @@ func (s *Syncer) openPull(ctx context.Context, id string, local *seen.Set) (kv.P
 	return opened, s.cfg.Replica.Memory.AddSource(id, opened.Seen)
 }
 
-// errNoSpace marks a page of which this node has stored only the records that fit on its full disk.
+// errNoSpace means that the local disk is full, and only some records of a page were stored.
 var errNoSpace = errors.New("cannot store all records")
 
-// pullPage fetches one page and applies it. When it returns nil, all of it is durable. The page is
-// also valid with errNoSpace.
+// pullPage fetches one page and applies it. If the error is nil, all its records are durable. The
+// returned page is also valid with errNoSpace.
 func (s *Syncer) pullPage(ctx context.Context, id string, pull kv.Pull, from uint64) (kv.Page, error) {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -139,7 +144,8 @@ func (s *Syncer) pullPage(ctx context.Context, id string, pull kv.Pull, from uin
 	var fenced errgroup.Group
 	fenced.SetLimit(fencedWorkers)
 	for i, r := range page.Records {
-		if _, errs[i] = kv.Accepted(outcomes[i:i+1], r); errors.Is(errs[i], kv.ErrFenced) {
+		_, errs[i] = kv.Accepted(outcomes[i:i+1], r)
+		if errors.Is(errs[i], kv.ErrFenced) {
 			fenced.Go(func() error {
 				errs[i] = s.applyFenced(ctx, r)
 				return nil
@@ -148,7 +154,7 @@ func (s *Syncer) pullPage(ctx context.Context, id string, pull kv.Pull, from uin
 	}
 	_ = fenced.Wait() // errs has the errors
 	bytes := 0
-	noSpace := error(nil)
+	var noSpace error
 	for i, r := range page.Records {
 		if err := errs[i]; errors.Is(err, kv.ErrDiskFull) {
 			noSpace = err
@@ -168,8 +174,9 @@ func (s *Syncer) pullPage(ctx context.Context, id string, pull kv.Pull, from uin
 	return page, nil
 }
 
-// applyFenced has the members agree on a pulled record that is below a promise of this node. When
-// it returns nil, this node has the record at a newer version, or a newer record.
+// applyFenced handles a pulled record that a local promise has rejected, by committing it through
+// consensus. If it returns nil, this node has the record, possibly with a newer version, or a newer
+// record.
 func (s *Syncer) applyFenced(ctx context.Context, r kv.Record) error {
 	isHere := func() bool {
 		current, err := s.cfg.Store.Lookup(r.Key)
@@ -187,13 +194,15 @@ func (s *Syncer) applyFenced(ctx context.Context, r kv.Record) error {
 	return nil
 }
 
-// copyReported asks node id what other nodes have reported to it, and remembers that. Otherwise a
-// member that is down while all others are replaced, one by one, could come back with an old copy
-// of its data, and no node would know that it once had more.
+// copyReported copies the seen sets that other nodes have reported to peer id. Without them, a
+// member that is down while all others are replaced one by one could return with an old copy of its
+// data, and no node would detect that.
 func (s *Syncer) copyReported(ctx context.Context, id string) error {
-	reported, err := callPeer(ctx, func(ctx context.Context) ([]kv.Reported, error) { return s.cfg.Peers.Reported(ctx, id) })
+	reported, err := callPeer(ctx, func(ctx context.Context) ([]kv.Reported, error) {
+		return s.cfg.Peers.Reported(ctx, id)
+	})
 	if errors.Is(err, kv.ErrUnknownRequest) {
-		return nil // another source may know it, and a node of that release never did this
+		return nil // the peer runs an older release; another source may support the request
 	}
 	if err != nil {
 		return fmt.Errorf("request reported seen sets: %w", err)
@@ -207,25 +216,25 @@ func (s *Syncer) copyReported(ctx context.Context, id string) error {
 	return nil
 }
 
-// callPeer makes one call, which may take as long as callTimeout.
+// callPeer makes one call with a timeout of callTimeout.
 func callPeer[T any](ctx context.Context, call func(ctx context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return call(ctx)
 }
 
-// throttle delays the pages of a Syncer. Not safe for concurrent use.
+// throttle paces the pages of a Syncer. It is not safe for concurrent use.
 type throttle struct {
 	bytesPerSecond int64 // 0 means no limit
 
-	lastEnd  time.Time     // of the last page
-	lastTook time.Duration // by the last page, at most maxYield
-	nextAt   time.Time     // when the limit allows another page
+	lastEnd  time.Time     // when the last page was applied
+	lastTook time.Duration // the duration of the last page, at most maxYield
+	nextAt   time.Time     // when the rate limit allows the next page
 }
 
-// awaitPage returns when the next page may be asked for: once the limit allows it, and either no
-// request of a client is under way, as isBusy reports, or clients had their share. The error is
-// ctx's.
+// awaitPage waits until the next page may be requested. It first waits for the rate limit. It then
+// yields to clients for as long as isBusy reports requests in flight, up to yieldFactor times the
+// duration of the last page. Any error is that of ctx.
 func (t *throttle) awaitPage(ctx context.Context, isBusy func() bool) error {
 	if err := wait.Sleep(ctx, time.Until(t.nextAt)); err != nil {
 		return err
@@ -238,7 +247,7 @@ func (t *throttle) awaitPage(ctx context.Context, isBusy func() bool) error {
 	return ctx.Err()
 }
 
-// recordPage notes a page of that many bytes, which was asked for at start and has just been
+// recordPage records a page of the given size that was requested at start and has just been
 // applied.
 func (t *throttle) recordPage(start time.Time, bytes int) {
 	t.lastEnd = time.Now()

@@ -9,19 +9,19 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// CanSpare returns nil once a dead member can be removed from the roster without a quorum of the
-// remaining members missing a write that was acknowledged at level quorum.
+// CanSpare waits until a dead member can be removed from the roster safely, so that every quorum of
+// the remaining members has each write that was acknowledged at level quorum.
 //
-// Such a write is on a majority, and so in each quorum. It still is after one of its replicas was
-// removed, but not after two of five: a quorum of three may then leave the last replica out. So
-// first as many members as are a majority of the remaining ones must have all that any majority
-// had. What is acknowledged later has a majority without the dead member. Of three members two
-// remain, and both are in each quorum.
+// Such a write is on a majority, and so in every quorum. That still holds after one of its replicas
+// is removed, but not after two out of five: a quorum of the remaining three can then exclude the
+// last replica. Before each removal, a majority of the remaining members must therefore have every
+// write that any majority had. Later writes reach a majority without the dead member. A roster of
+// three needs no wait, because both remaining members are in every quorum.
 //
-// It has the Monitor ask the other members, so Run must be running. The error is ctx's.
+// CanSpare relies on the Monitor's exchanges, so Run must be running. Any error is that of ctx.
 func (m *Monitor) CanSpare(ctx context.Context) error {
 	began := m.cfg.Replica.Now()
-	// required is what each member had when it reported first.
+	// required is the union of the first seen set that each member reports after began.
 	required := new(seen.Set)
 	reported := make(map[string]bool)
 	return wait.Until(ctx, func() (bool, error) {
@@ -42,7 +42,8 @@ func (m *Monitor) CanSpare(ctx context.Context) error {
 				complete++
 			}
 		}
-		if complete >= quorum.Majority(len(view.Rosters[0])-1) && quorum.IsUpToDate(view, func(id string) bool { return reported[id] }) {
+		hasReported := func(id string) bool { return reported[id] }
+		if complete >= quorum.Majority(len(view.Rosters[0])-1) && quorum.IsUpToDate(view, hasReported) {
 			return true, nil
 		}
 		m.Urge(view.Rosters[0]...)
@@ -50,8 +51,8 @@ func (m *Monitor) CanSpare(ctx context.Context) error {
 	})
 }
 
-// seenSince returns the seen sets of this node and of the live and synced members of the roster in
-// force that have reported one after the given time.
+// seenSince returns, by node id, the seen sets of this node and of the live, synced members of the
+// roster in force that have reported one after start.
 func (m *Monitor) seenSince(view *quorum.View, start time.Time) map[string]*seen.Set {
 	sets := map[string]*seen.Set{view.Self: m.cfg.Replica.Seen()}
 	m.mu.Lock()

@@ -8,14 +8,14 @@ import (
 	"github.com/protocol7/snakes/replication/internal/replica"
 )
 
-// config is that of the node, with what the lower layers have made of it.
+// config is the node's configuration together with the lower layers that were built from it.
 type config struct {
 	replica.Config
 	Replica     *replica.Replica
 	Coordinator *coordinator.Coordinator
 }
 
-// Repairs keeps this node's data equal to that of the others, in the background.
+// Repairs combines the background tasks that keep this node's data consistent with its peers.
 type Repairs struct {
 	Monitor   *Monitor
 	Syncer    *Syncer
@@ -23,7 +23,7 @@ type Repairs struct {
 	expirer   expirer
 }
 
-// New returns Repairs that do nothing before Run.
+// New creates the background tasks. Run starts them.
 func New(node replica.Config, replica *replica.Replica, coordinator *coordinator.Coordinator) *Repairs {
 	cfg := config{node, replica, coordinator}
 	m := newMonitor(cfg)
@@ -32,11 +32,14 @@ func New(node replica.Config, replica *replica.Replica, coordinator *coordinator
 	return &Repairs{Monitor: m, Syncer: newSyncer(cfg, m), Collector: c, expirer: expirer{cfg}}
 }
 
-// Run repairs until ctx ends, and returns when all that it started has ended. It is called once.
+// Run runs the background tasks until ctx is done, and waits for them to exit. It must be called
+// only once.
 func (r *Repairs) Run(ctx context.Context) {
 	var running sync.WaitGroup
-	for _, run := range []func(context.Context){r.Monitor.Run, r.Syncer.run, r.Collector.Run, r.expirer.run, r.expirer.limitConflicts} {
-		running.Go(func() { run(ctx) })
-	}
+	running.Go(func() { r.Monitor.Run(ctx) })
+	running.Go(func() { r.Syncer.run(ctx) })
+	running.Go(func() { r.Collector.Run(ctx) })
+	running.Go(func() { r.expirer.run(ctx) })
+	running.Go(func() { r.expirer.limitConflicts(ctx) })
 	running.Wait()
 }

@@ -9,25 +9,27 @@ import (
 )
 
 const (
-	// maxSkewRTT is the longest round trip of an exchange that measures a peer's clock: the error is
-	// up to half of it.
+	// maxSkewRTT is the longest round trip for which an exchange measures a peer's clock. The error
+	// of a measurement is up to half the round trip.
 	maxSkewRTT = 100 * time.Millisecond
-	// skewIntervals is for how many intervals a measurement counts, so that a clock which was
-	// corrected since is not judged by its earlier time.
+	// skewIntervals is the number of intervals for which a measurement is valid, so that a clock
+	// that has since been corrected is not judged by an old reading.
 	skewIntervals = 10
 )
 
-// peerClock is what exchanges have shown of a peer's clocks.
+// peerClock holds the measurements of a peer's clocks. A response carries the peer's uncorrected
+// cluster time, and a request from the peer carries its wall time.
 type peerClock struct {
-	// bounds contains the peer's clock for the cluster time, by all exchanges so far.
+	// bounds contains the peer's uncorrected cluster time, based on all exchanges so far.
 	bounds replica.ClockRange
-	// at is this node's clocks at the last exchange within maxSkewRTT; zero if there was none.
+	// at is this node's reading at the last exchange within maxSkewRTT, or zero if there was none.
 	at replica.Reading
-	// ahead is how far the peer's wall clock is ahead of its cluster time, and toldAt this node's
-	// clocks when the peer told that. Until it does, the two are taken to agree since the first
-	// measurement. lastAhead is by its last request alone, which came at lastAt.
-	ahead, lastAhead time.Duration
-	toldAt, lastAt   replica.Reading
+	// ahead is how far the peer's wall clock is ahead of its cluster time, and confirmedAt is this
+	// node's reading when that was confirmed. Until then, ahead is assumed to be 0 as of the first
+	// measurement. lastAhead is the unconfirmed offset from the peer's last request, which arrived
+	// at lastAt.
+	ahead, lastAhead    time.Duration
+	confirmedAt, lastAt replica.Reading
 }
 
 // now returns the best estimate of the peer's clock at a reading of this node's clocks.
@@ -36,8 +38,8 @@ func (c *peerClock) now(local replica.Reading) time.Time {
 	return bounds.Earliest.Add(bounds.Latest.Sub(bounds.Earliest) / 2)
 }
 
-// Skew returns nil, or an error that says by how much this node's wall clock differs from the
-// median of all clocks if that is more than replica.MaxSkew.
+// Skew returns an error that describes the difference if this node's wall clock is more than
+// replica.MaxSkew away from the median of all clocks.
 func (m *Monitor) Skew() error {
 	median, peers := m.wallSkew()
 	if median.Abs() <= replica.MaxSkew {
@@ -51,8 +53,8 @@ func (m *Monitor) Skew() error {
 		median.Abs().Round(time.Millisecond), direction, peers, replica.MaxSkew)
 }
 
-// wallSkew returns how far the median of the wall clocks is ahead of this node's, and the number of
-// peers that it is of.
+// wallSkew returns how far the median wall clock is ahead of this node's, and the number of peers
+// that were measured.
 func (m *Monitor) wallSkew() (median time.Duration, peers int) {
 	local := m.cfg.Replica.Time.Read()
 	m.mu.Lock()
@@ -62,10 +64,13 @@ func (m *Monitor) wallSkew() (median time.Duration, peers int) {
 	})
 }
 
-// medianSkew returns the median of how far clocks are ahead of this node's, itself included, and of
-// how many peers they are. Of the middle two it is the earlier one. It takes at least two peers to
-// tell which clock is wrong. The caller holds m.mu.
-func (m *Monitor) medianSkew(local replica.Reading, skew func(*peer) (ahead time.Duration, known bool)) (median time.Duration, peers int) {
+// medianSkew returns the median offset of the recently measured clocks, including this node's, and
+// the number of peers among them. skew returns how far a peer's clock is ahead. With an even number
+// of clocks, the earlier of the middle two is used. With fewer than two peers the median is 0,
+// because it is impossible to determine which clock is wrong. The caller holds m.mu.
+func (m *Monitor) medianSkew(
+	local replica.Reading, skew func(*peer) (ahead time.Duration, known bool),
+) (median time.Duration, peers int) {
 	skews := []time.Duration{0}
 	for _, p := range m.byID {
 		if p.clock.at == (replica.Reading{}) || local.Up-p.clock.at.Up > skewIntervals*Interval {
@@ -75,27 +80,29 @@ func (m *Monitor) medianSkew(local replica.Reading, skew func(*peer) (ahead time
 			skews = append(skews, ahead)
 		}
 	}
-	if peers = len(skews) - 1; peers < 2 {
+	peers = len(skews) - 1
+	if peers < 2 {
 		return 0, peers
 	}
 	slices.Sort(skews)
 	return skews[peers/2], peers
 }
 
-// updateClock records the cluster time with which a peer answered an exchange, and corrects that of
-// this node. local is this node's reading after the exchange, which took rtt. The caller holds m.mu.
+// updateClock records the cluster time from a peer's response, and corrects this node's cluster
+// time. local is this node's reading after the exchange, which took rtt. The caller holds m.mu.
 func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading, rtt time.Duration) {
 	remote := answered.Add(rtt / 2)
-	p.clock.bounds = p.clock.bounds.Refine(replica.ClockRange{Earliest: answered, Latest: answered.Add(rtt), Up: local.Up})
+	measured := replica.ClockRange{Earliest: answered, Latest: answered.Add(rtt), Up: local.Up}
+	p.clock.bounds = p.clock.bounds.Refine(measured)
 	if rtt <= maxSkewRTT {
 		p.clock.at = local
-		if p.clock.toldAt == (replica.Reading{}) {
-			p.clock.toldAt = local
+		if p.clock.confirmedAt == (replica.Reading{}) {
+			p.clock.confirmedAt = local
 			p.clock.lastAt = local
 		}
 		p.status.Skew = remote.Add(p.clock.ahead).Sub(local.Wall)
-		// If this node's clock was set, that of the peer probably was, too.
-		p.status.SkewKnown = !local.IsSetSince(p.clock.toldAt)
+		// If this node's wall clock was set, the peer's probably was too, and ahead is outdated.
+		p.status.SkewKnown = !local.IsSetSince(p.clock.confirmedAt)
 	}
 	m.correctTime(p, local, remote, replica.ExpiryMargin+rtt/2)
 	m.boundClocks(local)
@@ -110,16 +117,17 @@ func (m *Monitor) updateClockBounds() {
 }
 
 // boundClocks reports the clocks of the recently measured members, from which the expiry margin is
-// derived. It reports nothing unless they are a majority of every roster. Any two majorities share a
-// clock, so the ranges of two nodes overlap even if a network partition separates the nodes later.
-// The caller holds m.mu.
+// derived. It reports nothing unless they are a majority of every roster. Any two majorities share
+// a clock, so the ranges of two nodes overlap even if a network partition separates the nodes
+// later. The caller holds m.mu.
 func (m *Monitor) boundClocks(local replica.Reading) {
 	view := m.cfg.Members.View()
 	clock := m.cfg.Replica.Time
 	own := clock.Own(local.Up)
 	clocks := map[string]replica.ClockRange{view.Self: {Earliest: own, Latest: own, Up: local.Up}}
 	for _, member := range view.Others {
-		if p := m.byID[member.ID]; p != nil && !p.clock.bounds.IsZero() && local.Up-p.clock.bounds.Up <= skewIntervals*Interval {
+		p := m.byID[member.ID]
+		if p != nil && !p.clock.bounds.IsZero() && local.Up-p.clock.bounds.Up <= skewIntervals*Interval {
 			clocks[member.ID] = p.clock.bounds
 		}
 	}
@@ -137,14 +145,14 @@ func (m *Monitor) boundClocks(local replica.Reading) {
 	clock.SetMemberClocks(view.Self, clocks)
 }
 
-// correctTime corrects this node's cluster time after an exchange in which that of p was remote.
-// margin is by how much the two may differ and still agree.
+// correctTime corrects this node's cluster time after an exchange in which p's time was remote. The
+// two times agree if they differ by at most margin.
 //
-//   - Of three clocks or more the median counts, so that one wrong clock does not expire the values of
-//     all. If only one of several others can be asked, its time has to agree.
-//   - Of two nodes, one whose machine has just started takes over the time of the other. Otherwise
-//     both go by the earlier time, so that no value expires too early.
-//   - The clock of a learner counts once the learner is synced. Two new machines could otherwise
+//   - With three or more clocks, the median counts, so that one wrong clock cannot expire values on
+//     all nodes. If only one of several peers is reachable, its time must agree.
+//   - In a cluster of two, a node that has just rebooted adopts the other node's time. Otherwise
+//     both use the earlier time, so that no value expires early.
+//   - A learner's clock counts only once the learner is synced. Otherwise two new machines could
 //     outvote the only member.
 //
 // The caller holds m.mu.
@@ -153,22 +161,23 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 	clock := m.cfg.Replica.Time
 	own := clock.Own(local.Up)
 	median, peers := m.medianSkew(local, func(p *peer) (time.Duration, bool) {
-		// Only a difference beyond the measurement error counts, so that the result does not jitter.
+		// Only a difference beyond the measurement error counts, so that the result does not
+		// jitter.
 		return p.clock.bounds.At(local.Up).Nearest(own).Sub(own), p.isSynced || p.counts && !current.Synced
 	})
 	skew := remote.Sub(own)
-	areTwo := len(current.Others) == 1
+	isPair := len(current.Others) == 1
 	agrees := skew.Abs() <= margin
 	switch {
 	case peers >= 2:
 		clock.Correct(median)
 	case agrees:
-		if areTwo {
+		if isPair {
 			clock.Correct(0)
 		}
-	case areTwo && p.isSynced && !clock.IsAgreed():
+	case isPair && p.isSynced && !clock.IsAgreed():
 		clock.Correct(skew)
-	case areTwo && (p.isSynced || !clock.IsAgreed()):
+	case isPair && (p.isSynced || !clock.IsAgreed()):
 		clock.Correct(min(0, skew))
 	default:
 		return
@@ -179,10 +188,10 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 	}
 }
 
-// recordWall records by a request of a peer how far its wall clock is ahead of its cluster time. A
-// request may be old when this process was paused, or from before all clocks were set. So two
-// requests in a row have to agree, with no setting of this node's clock between them. The caller
-// holds m.mu.
+// recordWall uses the wall time in a peer's request to measure how far the peer's wall clock is
+// ahead of its cluster time. A request can be stale, because this process was paused or because all
+// clocks were set after it was sent. Two consecutive requests must therefore agree, and this node's
+// clock must not have been set between them. The caller holds m.mu.
 func (m *Monitor) recordWall(p *peer, wall time.Time) {
 	if p.clock.at == (replica.Reading{}) {
 		return
@@ -194,7 +203,7 @@ func (m *Monitor) recordWall(p *peer, wall time.Time) {
 	}
 	if (ahead-p.clock.lastAhead).Abs() <= replica.ExpiryMargin && !local.IsSetSince(p.clock.lastAt) {
 		p.clock.ahead = ahead
-		p.clock.toldAt = local
+		p.clock.confirmedAt = local
 	}
 	p.clock.lastAhead = ahead
 	p.clock.lastAt = local

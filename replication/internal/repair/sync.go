@@ -15,73 +15,80 @@ import (
 )
 
 const (
-	// grace is how long a write that a peer has seen may be missing here before it is pulled.
-	// Lower, and writes that are on their way are transferred twice; higher, and lost ones are
-	// missing for longer.
+	// grace is how long the Syncer waits for a write that a peer has seen before it pulls the
+	// write. With a lower value, writes in flight are transferred twice. With a higher value, lost
+	// writes are missing for longer.
 	grace = 500 * time.Millisecond
-	// callTimeout is how long a peer may take to open a pull or to make a page. Lower, and slow peers
-	// cannot be pulled from; higher, and one that hangs holds up others for longer.
+	// callTimeout is how long a peer may take to open a pull or return a page. With a lower value,
+	// pulls from slow peers fail. With a higher value, a hanging peer delays other pulls for
+	// longer.
 	callTimeout = 10 * time.Second
-	// minBackoff and maxBackoff bound the pause after a pull that failed.
+	// minBackoff and maxBackoff bound the delay after a failed pull.
 	minBackoff = 250 * time.Millisecond
 	maxBackoff = 30 * time.Second
-	// awayAfter is how long this node must have heard of no peer to count as having been away: a few
-	// exchanges.
+	// awayAfter is how long this node must have had no contact with any peer to consider itself
+	// absent. It spans a few exchanges.
 	awayAfter = 3 * time.Second
-	// pollPause is how often a Syncer checks for work that no exchange announces, such as a change of
-	// the roster. idlePause is for a node that has all it should have: each check wakes an idle
-	// process, which costs more than the check itself.
+	// pollPause is how often the Syncer checks for work that no exchange announces, such as a
+	// roster change. idlePause replaces it on a node that is up to date, because waking an idle
+	// process costs more than the check itself.
 	pollPause = 100 * time.Millisecond
 	idlePause = time.Second
 )
 
-// Syncer is the asking side of catch-up: it pulls from other nodes what this one lacks, from one at
-// a time. Safe for concurrent use.
+// Syncer is the receiving side of catch-up. It pulls missing records from its peers, one peer at a
+// time, and advances this node's replica.Phase. It is safe for concurrent use.
 type Syncer struct {
 	cfg     config
 	monitor *Monitor
 	Busy    func() bool   // Coordinator.Busy; tests replace it before Run
 	Grace   time.Duration // see the constant; tests replace it before the first exchange
-	wake    wait.Signal   // there may be something to do
+	wake    wait.Signal   // signalled when there may be work to do
 
-	// isLossAccepted: the operator has given up what only absent members have.
+	// isLossAccepted is true after AcceptLoss, until the node is synced.
 	isLossAccepted atomic.Bool
 
 	// Only run uses these fields.
 	throttle  throttle
 	syncError error // the last result of SyncState.Sync
 
-	*peers               // whose mutex guards the fields below, too
-	lastHeard  time.Time // of any peer
-	returnedAt time.Time // when this node heard of a peer again after it had been away
-	damaged    int       // how many records were damaged at the last check
-	// seenAtDamage is what this node had seen when it last found more damage; nil if it never did.
+	*peers               // its mutex also guards the fields below
+	lastHeard  time.Time // when any peer last reported its status
+	returnedAt time.Time // when this node last regained contact after an absence
+	damaged    int       // the number of corrupt records at the last check
+	// seenAtDamage is this node's seen set when damaged last increased, or nil if it never did.
 	seenAtDamage *seen.Set
 	stats        SyncStats
 }
 
-// SyncStats counts what a Syncer did since it was made.
+// SyncStats counts the work of a Syncer since it was created.
 type SyncStats struct {
-	// Complete, Incomplete and Failed are numbers of pulls: those that brought all, those in
-	// which a record could not be read where it came from, and those that ended before.
+	// Complete, Incomplete and Failed count pulls by outcome. A pull is incomplete if the source
+	// could not read a record, and failed after any other error.
 	Complete, Incomplete, Failed uint64
-	// Records and Bytes are what came and was applied, or discarded as something newer was here.
+	// Records and Bytes count the pulled records, including those that were discarded because this
+	// node had a newer one.
 	Records, Bytes uint64
-	// LastComplete is when the last pull was completed; zero if none was.
+	// LastComplete is when the last complete pull finished, or zero if there was none.
 	LastComplete time.Time
-	// Mismatches is how often a peer was found that has seen the same but has another digest. One that
-	// lasts counts once.
+	// Mismatches counts how often a peer had the same seen set but a different digest. A persistent
+	// mismatch counts once.
 	Mismatches uint64
-	// Mended is how many damaged records were replaced.
+	// Mended counts the corrupt records that were replaced.
 	Mended uint64
-	// Unexplained is how many records peers have under keys for which this node has none, although it
-	// has seen their dots. They were not copied.
+	// Unexplained counts the records that a peer offered for keys that have no record on this node,
+	// although this node has seen their dots. They were not copied.
 	Unexplained uint64
 }
 
 func newSyncer(cfg config, monitor *Monitor) *Syncer {
 	s := &Syncer{
-		cfg: cfg, monitor: monitor, peers: monitor.peers, Busy: cfg.Coordinator.Busy, Grace: grace, wake: make(wait.Signal, 1),
+		cfg:      cfg,
+		monitor:  monitor,
+		peers:    monitor.peers,
+		Busy:     cfg.Coordinator.Busy,
+		Grace:    grace,
+		wake:     make(wait.Signal, 1),
 		throttle: throttle{bytesPerSecond: cfg.SyncLimit},
 	}
 	monitor.heard = func(id string, local, remote kv.Status) {
@@ -91,20 +98,22 @@ func newSyncer(cfg config, monitor *Monitor) *Syncer {
 	return s
 }
 
-// Heard takes what a peer has seen, which must not be changed any more. It does not block.
+// Heard processes the seen set that peer id reported in an exchange. The set must not be modified
+// afterwards. Heard does not block.
 //
-// A write that was just made is on its way from its coordinator to both nodes, and must not be
-// pulled only because the peer was quicker. So the first set with something new is kept as pending
-// until all of it has arrived. What is still missing after the grace time will not arrive by
-// itself.
+// A recent write may still be in flight from its coordinator to this node, and should not be pulled
+// merely because the peer received it first. The first reported set with a missing write is
+// therefore kept as pending until all its writes have arrived. Writes that are still missing after
+// the grace period are assumed to be lost, and are pulled.
 func (s *Syncer) Heard(id string, remote *seen.Set) {
 	member, _ := s.cfg.Members.View().Member(id)
 	local := s.cfg.Replica.Seen()
 	now := time.Now()
-	life := s.cfg.Replica.Memory.LifeOf(id)
+	generation := s.cfg.Replica.Memory.LifeOf(id)
 	s.mu.Lock()
 	p := s.peer(id)
 	if now.Sub(s.lastHeard) > awayAfter {
+		// This node was partitioned from all peers, or has just started.
 		for _, each := range s.byID {
 			each.isAway = true
 			each.isUpToDate = false
@@ -116,14 +125,18 @@ func (s *Syncer) Heard(id string, remote *seen.Set) {
 	s.clearPending(id, p, local)
 	switch {
 	case !member.Synced:
-		// Its seen set does not show which records it has.
+		// The seen set of a peer that is not synced does not show which records it has.
 	case p.isAway:
-		// The peer is new or back, or this node is. What is missing is not on its way.
-		p.pending, p.pendingLife, p.pendingSince, p.retry = remote, life, now.Add(-s.Grace), retry{}
+		// One of the two nodes is new or has returned. The missing writes are not in flight, so
+		// skip the grace period and any backoff.
+		p.pending = remote
+		p.pendingGeneration = generation
+		p.pendingSince = now.Add(-s.Grace)
+		p.retry = retry{}
 		p.repair = retry{}
 	case p.pending == nil:
 		p.pending = remote
-		p.pendingLife = life
+		p.pendingGeneration = generation
 		p.pendingSince = now
 	}
 	p.isAway = p.isAway && !member.Synced
@@ -132,13 +145,13 @@ func (s *Syncer) Heard(id string, remote *seen.Set) {
 	s.wake.Send()
 }
 
-// clearPending records the pending set of a peer as pulled if all of it is in local, this node's
-// seen set. The caller holds s.mu.
+// clearPending clears a peer's pending set if local, this node's seen set, contains all of it. That
+// is equivalent to a pull with nothing to transfer, and is recorded as one. The caller holds s.mu.
 func (s *Syncer) clearPending(id string, p *peer, local *seen.Set) {
 	if p.pending == nil || p.pending.Missing(local) > 0 {
 		return
 	}
-	s.cfg.Replica.Memory.RecordPull(id, p.pendingLife, p.pending) // as a pull that finds nothing to transfer
+	s.cfg.Replica.Memory.RecordPull(id, p.pendingGeneration, p.pending)
 	p.pending = nil
 	p.isUpToDate = p.isUpToDate || !p.isAway
 	if p.retry.isPending {
@@ -146,8 +159,8 @@ func (s *Syncer) clearPending(id string, p *peer, local *seen.Set) {
 	}
 }
 
-// pause returns how long to wait before the next check. It is short while something can become due
-// that no exchange announces: a pull, or that this node counts.
+// pause returns how long to wait before the next check. It is short while a pull or a phase change
+// can become due without an exchange that would wake the Syncer.
 func (s *Syncer) pause() time.Duration {
 	if view := s.cfg.Members.View(); !view.InForce(view.Self) || s.cfg.Replica.SyncState.Phase() != replica.Current {
 		return pollPause
@@ -162,19 +175,20 @@ func (s *Syncer) pause() time.Duration {
 	return idlePause
 }
 
-// AcceptLoss gives up what only absent members have: this node becomes synced once it has pulled
-// from every live synced member, however few those are. It is for an operator who knows that the
-// others are gone for good, and does nothing on a node that is synced.
+// AcceptLoss accepts the loss of data that only absent members have. This node then becomes synced
+// once it has pulled from every live, synced member, however few there are. It is meant for an
+// operator who knows that the other members are permanently gone. It does nothing on a synced node.
 func (s *Syncer) AcceptLoss() {
 	s.isLossAccepted.Store(!s.Synced())
 	s.wake.Send()
 }
 
-// Synced reports whether this node has all that it should have, as Members say. Once it has, that
-// stays so, but for a moment when it becomes a member, and if its data turns out to be an old copy.
+// Synced reports whether this node is synced, according to Members. A synced node stays synced,
+// except briefly when it becomes a member, or if its data turns out to be an old copy.
 func (s *Syncer) Synced() bool { return s.cfg.Replica.CheckSynced() == nil }
 
-// Progress returns how far the pull under way has got, and for how many members this node waits.
+// Progress returns the progress of the current pull, and the number of members that this node is
+// waiting for.
 func (s *Syncer) Progress() (p replica.SyncProgress) {
 	if pulling := s.cfg.Replica.SyncState.Pulling.Load(); pulling != nil {
 		p = *pulling
@@ -187,22 +201,23 @@ func (s *Syncer) Progress() (p replica.SyncProgress) {
 	return p
 }
 
-// isPulled reports whether a pull from a member was completed that counts. The caller holds s.mu.
+// isPulled returns source.isPulled for peer id. The caller holds s.mu.
 func (s *Syncer) isPulled(id string) bool {
 	p := s.byID[id]
 	return p != nil && p.isPulled
 }
 
-// Stats returns what was done so far.
+// Stats returns the current counts.
 func (s *Syncer) Stats() SyncStats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stats
 }
 
-// run catches up until ctx ends. It starts no goroutines and is called once.
+// run pulls from peers and updates the phase until ctx is done. It must be called only once.
 func (s *Syncer) run(ctx context.Context) {
-	for s.updatePhase(); ; s.updatePhase() {
+	for {
+		s.updatePhase()
 		for id := s.nextSource(); id != "" && ctx.Err() == nil; id = s.nextSource() {
 			s.pullFrom(ctx, id)
 			s.updatePhase()
@@ -213,15 +228,16 @@ func (s *Syncer) run(ctx context.Context) {
 	}
 }
 
-// updatePhase leads this node to the phase that it is ready for, see replica.Phase, and reports to
-// Members whether it is synced.
+// updatePhase advances this node to the phase that it is ready for (see replica.Phase), and
+// announces through Members whether it is synced.
 func (s *Syncer) updatePhase() {
-	view, state := s.cfg.Members.View(), s.cfg.Replica.SyncState // one View, so that all is said of the same member
+	view := s.cfg.Members.View() // read once, so that all decisions refer to the same roster
+	state := s.cfg.Replica.SyncState
 	hasEntered := state.Enter(view)
 	s.mu.Lock()
 	if hasEntered {
-		// The peers may not have known of the change when this node pulled from them, so that a majority
-		// without this node has acknowledged writes since.
+		// Earlier pulls no longer count. The peers may not have known of the change when they
+		// served those pulls, so a majority without this node may have acknowledged writes since.
 		for _, p := range s.byID {
 			p.isPulled = false
 		}
@@ -235,14 +251,21 @@ func (s *Syncer) updatePhase() {
 		}
 		s.syncError = err
 	}
+	isUpToDate := func(id string) bool {
+		p := s.byID[id]
+		return p != nil && p.isUpToDate
+	}
 	s.mu.Lock()
-	if quorum.IsUpToDate(view, func(id string) bool { p := s.byID[id]; return p != nil && p.isUpToDate }) {
+	if quorum.IsUpToDate(view, isUpToDate) {
 		state.CatchUp()
 	}
 	s.mu.Unlock()
 	isSynced := state.Phase() <= replica.Behind
-	if isSynced != view.Synced {
-		s.cfg.Logger.Info(map[bool]string{true: "node has caught up", false: "node has to catch up"}[isSynced])
+	switch {
+	case isSynced && !view.Synced:
+		s.cfg.Logger.Info("node has caught up")
+	case !isSynced && view.Synced:
+		s.cfg.Logger.Info("node has to catch up")
 	}
 	if isSynced != view.Synced || hasEntered {
 		s.isLossAccepted.Store(s.isLossAccepted.Load() && !isSynced)
@@ -250,23 +273,27 @@ func (s *Syncer) updatePhase() {
 	}
 }
 
-// nextSource returns the id of a peer to pull from now, empty if there is none.
+// nextSource returns the id of a peer to pull from now, or an empty string if no pull is due. Pulls
+// of missing writes take precedence over pulls of lost records.
 func (s *Syncer) nextSource() string {
 	if errors.Is(s.cfg.Store.Writable(), kv.ErrReadOnly) {
-		return "" // nothing can be stored until a restart; a full disk may have room again
+		return "" // nothing can be stored until a restart, whereas a full disk may recover
 	}
 	view := s.cfg.Members.View()
 	local := s.cfg.Replica.Seen()
 	now := time.Now()
 	if len(view.Rosters) > 0 {
-		s.cfg.Replica.Memory.Retain(func(id string) bool { _, known := view.Member(id); return known })
+		s.cfg.Replica.Memory.Retain(func(id string) bool {
+			_, known := view.Member(id)
+			return known
+		})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	phase := s.cfg.Replica.SyncState.Phase()
 	s.updateDamage()
-	hasLost := ""                                 // it may replace lost records, which is less urgent than what is missing
-	start := rand.IntN(max(1, len(view.Members))) // so that not all nodes pull from the same one
+	repairSource := ""                            // a peer that may replace lost records
+	start := rand.IntN(max(1, len(view.Members))) // so that not all nodes pull from the same peer
 	for i := range view.Members {
 		m := view.Members[(start+i)%len(view.Members)]
 		if m.ID == view.Self {
@@ -274,32 +301,36 @@ func (s *Syncer) nextSource() string {
 		}
 		p := s.peer(m.ID)
 		p.isAway = p.isAway || !m.Live
-		// A node that is not synced answers no pulls. Before the first exchange, a pull could hide that
-		// this node's data is an old copy.
+		// A peer that is not synced serves no pulls. A pull before the first exchange could hide
+		// that this node's data is an old copy.
 		if !m.Live || !m.Synced || !p.isCompared() {
 			continue
 		}
 		s.clearPending(m.ID, p, local)
 		if phase == replica.Behind && !p.isUpToDate && p.pending == nil && view.Counts(m.ID) {
-			p.isUrgent = true // it was not synced when it was heard, so its seen set did not count
+			// The peer was not synced at the last exchange, so its seen set was ignored. Request it
+			// again.
+			p.isUrgent = true
 			s.monitor.wake.Send()
 		}
-		// A node that catches up pulls from each member even if no exchange showed anything missing: that
-		// may be outdated.
-		isDue := p.pending != nil && now.Sub(p.pendingSince) >= s.Grace || phase == replica.CatchingUp && !p.isPulled && view.Counts(m.ID)
-		if isDue && !now.Before(p.retry.nextAt) {
+		isOverdue := p.pending != nil && now.Sub(p.pendingSince) >= s.Grace
+		// A node that is catching up pulls from each member even if no write appears to be missing,
+		// because the last exchange may be outdated.
+		needsFirstPull := phase == replica.CatchingUp && !p.isPulled && view.Counts(m.ID)
+		if (isOverdue || needsFirstPull) && !now.Before(p.retry.nextAt) {
 			return m.ID
 		}
 		if view.Synced && s.mayReplaceLost(p) {
-			hasLost = m.ID
+			repairSource = m.ID
 		}
 	}
-	return hasLost
+	return repairSource
 }
 
 // pullFrom pulls from one peer and records the result.
 func (s *Syncer) pullFrom(ctx context.Context, id string) {
-	life := s.cfg.Replica.Memory.LifeOf(id) // if the peer is in a later one by now, what is recorded is void
+	// If the peer starts a new generation during the pull, RecordPull ignores the result.
+	generation := s.cfg.Replica.Memory.LifeOf(id)
 	began := time.Now()
 	local, replacesLost := s.seenForPull(id)
 	set, err := s.pullRecords(ctx, id, local)
@@ -315,11 +346,11 @@ func (s *Syncer) pullFrom(ctx context.Context, id string) {
 	}
 	p.isUpToDate = p.isUpToDate || !began.Before(s.returnedAt) && (err == nil || errors.Is(err, kv.ErrIncomplete))
 	if err == nil {
-		s.cfg.Replica.Memory.RecordPull(id, life, set)
+		s.cfg.Replica.Memory.RecordPull(id, generation, set)
 		p.isPulled = true
 		p.retry = retry{}
-		// The pull was newer than what was pending. A peer that has lost some of that would otherwise be
-		// pulled from again and again.
+		// The pull is more recent than the pending set. If the peer has lost part of that set,
+		// keeping it would cause an endless series of pulls.
 		p.pending = nil
 		s.stats.Complete++
 		s.stats.LastComplete = time.Now()
@@ -332,11 +363,16 @@ func (s *Syncer) pullFrom(ctx context.Context, id string) {
 	}
 	if replacesLost {
 		s.cfg.Logger.Warn("cannot replace all lost records", "node", id, "error", err)
-		return // a pull of what is missing may be completed without them
+		return // no backoff: a pull of only the missing writes may still succeed
 	}
 	p.retry.delay(minBackoff, maxBackoff)
-	if next := time.Now().Add(yieldFactor * time.Since(began)); errors.Is(err, errNoSpace) && next.After(p.retry.nextAt) {
-		p.retry.nextAt = next // each attempt transfers all the values that do not fit
+	if errors.Is(err, errNoSpace) {
+		// Each attempt transfers all values that do not fit, so back off in proportion to its
+		// duration.
+		next := time.Now().Add(yieldFactor * time.Since(began))
+		if next.After(p.retry.nextAt) {
+			p.retry.nextAt = next
+		}
 	}
 	p.retry.isPending = p.pending != nil
 	s.cfg.Logger.Warn("pull failed", "node", id, "error", err, "again_in", time.Until(p.retry.nextAt))

@@ -5,48 +5,52 @@ import (
 	"time"
 )
 
-// ClusterTime is the time by which values expire. It starts as wall time, and is then counted by
-// how long the machine is up. So each value lives for as long as it was given, also if the clocks
-// of all nodes are set meanwhile:
+// ClusterTime is the clock that expiry uses. It starts at wall time and then advances with the
+// machine's uptime. A value therefore lives for its full TTL, even if the wall clocks of all nodes
+// are set in the meantime:
 //
 //	wall clock      10:00 ─────▶ 10:05 ── is set to ──▶ 12:05 ─────▶ 12:10
 //	cluster time    10:00 ─────▶ 10:05 ───────────────────────────▶ 10:10
 //
-// From then on the wall clock is two hours ahead of the cluster time, for good: there may always be
-// values that were written before. Clients are told wall time, see ToWall. The members agree on the
-// cluster time, see package repair, and each saves it. Safe for concurrent use.
+// In this example the wall clock stays two hours ahead of the cluster time permanently, because
+// values from before the change may always exist. Clients see wall time; see ToWall.
+//
+// Each node has a local clock for the cluster time, which it saves and reports to its peers.
+// Package repair corrects it to the median of all members. ClusterTime is safe for concurrent use.
 type ClusterTime struct {
 	wall   func() time.Time
 	uptime func() time.Duration
 
 	mu sync.RWMutex // guards the fields below
-	// base is what this node's own clock for the cluster time showed when the machine started.
+	// base is the value of the local clock at uptime 0.
 	base time.Time
-	// ahead is how far the wall clock is ahead of that clock. Invariant: it is 0 or more than
-	// ExpiryMargin.
+	// ahead is how far the wall clock is ahead of the local clock. Invariant: it is 0, or its
+	// magnitude exceeds ExpiryMargin.
 	ahead time.Duration
-	// correction is how far the median clock is ahead of this node's clock, up to ExpiryMargin.
+	// correction is how far the median clock is ahead of the local clock, up to ExpiryMargin.
 	correction time.Duration
 	// steady is the cluster time at uptime 0. It follows base + correction with a delay.
 	steady steadyClock
 	// clocks is the last report by SetMemberClocks, and members the range that contains them all.
 	clocks  map[string]ClockRange
 	members ClockRange
-	// skew is how far the wall clocks of most members are ahead of this one, 0 if unknown.
+	// skew is how far the median wall clock is ahead of this node's, or 0 if that is unknown.
 	skew time.Duration
-	// isAgreed: see IsAgreed.
+	// isAgreed is the result of IsAgreed.
 	isAgreed bool
 }
 
-// maxReadTime is how long it may take to read the clocks one after the other. It takes longer if
-// the process is paused in between, and then they say nothing about each other.
+// maxReadTime is the maximum time between reading the uptime and the wall clock. A longer gap means
+// that the process was paused, and the two readings are not comparable.
 const maxReadTime = time.Millisecond
 
-// openClusterTime returns the time that goes on from what was saved. While the machine is up, it
-// does so exactly. After that, the wall clock tells how long all was off, if it is not behind.
+// openClusterTime resumes the cluster time from its saved state. Within the same boot, the uptime
+// gives the exact time. After a reboot, the wall clock estimates the downtime, but the cluster time
+// never starts before the saved time.
 func openClusterTime(cfg Config, saved savedTime) *ClusterTime {
-	// Without a monotonic reading, so that it can be compared with the clocks of other nodes.
-	t := &ClusterTime{wall: func() time.Time { return cfg.Now().Round(0) }, uptime: cfg.Uptime, ahead: saved.ahead}
+	// Round strips the monotonic reading, so that the time is comparable with other nodes' clocks.
+	readWall := func() time.Time { return cfg.Now().Round(0) }
+	t := &ClusterTime{wall: readWall, uptime: cfg.Uptime, ahead: saved.ahead}
 	wall := t.wall()
 	uptime := t.uptime()
 	if cfg.Boot != noBoot && saved.boot == cfg.Boot && uptime >= saved.uptime {
@@ -56,7 +60,7 @@ func openClusterTime(cfg Config, saved savedTime) *ClusterTime {
 		return t
 	}
 	now := wall.Add(-saved.ahead)
-	if now.Before(saved.at) { // as on a machine without a battery for its clock
+	if now.Before(saved.at) { // for example, on a machine without a battery-backed clock
 		now = saved.at
 	}
 	t.setAhead(now.Add(-uptime), wall.Sub(now))
@@ -64,16 +68,17 @@ func openClusterTime(cfg Config, saved savedTime) *ClusterTime {
 	return t
 }
 
-// Reading is what the clocks of this node's machine show at one moment.
+// Reading is a simultaneous reading of this machine's wall clock and uptime.
 type Reading struct {
 	Wall time.Time
-	Up   time.Duration // for how long the machine is up
+	Up   time.Duration // the uptime
 }
 
-// Read reads the clocks.
+// Read reads the wall clock and the uptime.
 func (t *ClusterTime) Read() Reading { return Reading{Up: t.uptime(), Wall: t.wall()} }
 
-// IsSetSince reports whether the wall clock was set between r and an earlier reading.
+// IsSetSince reports whether the wall clock was set by more than ExpiryMargin between an earlier
+// reading and r.
 func (r Reading) IsSetSince(before Reading) bool {
 	return (r.Wall.Sub(before.Wall) - (r.Up - before.Up)).Abs() > ExpiryMargin
 }
@@ -85,18 +90,19 @@ func (t *ClusterTime) Now() time.Time {
 	return t.steady.base.Add(t.uptime())
 }
 
-// Own returns what this node's clock for the cluster time shows when the machine is up for so long.
-// Others are told this, not the corrected time: otherwise all would follow each other anywhere.
+// Own returns the value of the local clock at the given uptime. Peers are sent this value instead
+// of the corrected time. Otherwise the nodes would follow each other's corrections and drift
+// without bound.
 func (t *ClusterTime) Own(up time.Duration) time.Time {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.base.Add(up)
 }
 
-// ToWall returns what the wall clocks of most members show at a cluster time, as that of
-// Record.Ends. The two are equal unless clocks were set.
+// ToWall converts a cluster time in Unix milliseconds, such as Record.Ends, to the wall time of
+// most members. The two are equal unless the wall clocks were set.
 func (t *ClusterTime) ToWall(at int64) int64 {
-	if at == 0 { // never
+	if at == 0 { // no expiry
 		return 0
 	}
 	return at + t.wallAhead().Milliseconds()
@@ -110,8 +116,8 @@ func (t *ClusterTime) FromWall(wall int64) int64 {
 	return max(1, wall-t.wallAhead().Milliseconds())
 }
 
-// wallAhead returns how far the wall clocks of most members are ahead of the cluster time. It is 0
-// or the same for long, so that clients are told the same time again.
+// wallAhead returns how far the wall clocks of most members are ahead of the cluster time. It
+// ignores small differences, so that clients get the same expiry time on every request.
 func (t *ClusterTime) wallAhead() time.Duration {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -125,20 +131,21 @@ func (t *ClusterTime) wallAhead() time.Duration {
 	return ahead
 }
 
-// SetSkew records how far the wall clocks of most members are ahead of this node's.
+// SetSkew records how far the median wall clock is ahead of this node's.
 func (t *ClusterTime) SetSkew(skew time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.skew = skew
 }
 
-// Correct records how far the median clock is ahead of this node's clock. A difference of more than
-// ExpiryMargin sets this node's clock and the cluster time immediately. A smaller one is followed
-// with a delay, see steadyClock.
+// Correct records how far the median clock is ahead of the local clock. A difference of more than
+// ExpiryMargin sets the local clock and the cluster time immediately. A smaller one is applied with
+// a delay; see steadyClock.
 func (t *ClusterTime) Correct(by time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.correction = by; by.Abs() > ExpiryMargin {
+	t.correction = by
+	if by.Abs() > ExpiryMargin {
 		t.correction = 0
 		t.setAhead(t.base.Add(by), t.ahead-by)
 		t.steady.reset(t.base, t.uptime())
@@ -149,8 +156,8 @@ func (t *ClusterTime) Correct(by time.Duration) {
 // follow passes the corrected clock on to the cluster time. The caller holds t.mu.
 func (t *ClusterTime) follow() { t.steady.follow(t.base.Add(t.correction), t.uptime()) }
 
-// setAhead sets this node's clock for the cluster time. If it is near the wall clock, the two become
-// one. The caller holds t.mu.
+// setAhead sets the local clock and its offset from the wall clock. If the offset is within
+// ExpiryMargin, the local clock snaps to the wall clock. The caller holds t.mu.
 func (t *ClusterTime) setAhead(base time.Time, ahead time.Duration) {
 	if ahead.Abs() <= ExpiryMargin {
 		base = base.Add(ahead)
@@ -160,14 +167,14 @@ func (t *ClusterTime) setAhead(base time.Time, ahead time.Duration) {
 	t.ahead = ahead
 }
 
-// SetAgreed records that other members agree on this time, or that a learner takes it over.
+// SetAgreed records that other members agree with this time, or that a learner is adopting it.
 func (t *ClusterTime) SetAgreed() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.isAgreed = true
 }
 
-// IsAgreed reports whether other members have agreed on this time since the machine has started.
+// IsAgreed reports whether other members have agreed with this time since the machine booted.
 func (t *ClusterTime) IsAgreed() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -175,8 +182,8 @@ func (t *ClusterTime) IsAgreed() bool {
 }
 
 // followWall returns by how much the wall clock was set since the last call. A change of up to
-// ExpiryMargin counts as an adjustment by NTP: this node's clock follows it, and followWall returns
-// 0. A larger change leaves the cluster time as it is.
+// ExpiryMargin counts as an adjustment by NTP: the local clock follows it, and followWall returns
+// 0. A larger change does not affect the cluster time.
 func (t *ClusterTime) followWall() (set time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,79 +15,84 @@ import (
 )
 
 const (
-	// DefaultTombstoneAge is for how long a tombstone is kept that every node is known to have seen.
-	// An older write of the key that is under way for longer than that would bring the key back.
-	// Requests have deadlines well below it, after which Peers sends nothing more of them.
+	// DefaultTombstoneAge is how long a tombstone is kept after every node is known to have it. An
+	// older write of the key that stayed in flight for longer would resurrect the key. Requests
+	// have much shorter deadlines, after which Peers stops sending them.
 	DefaultTombstoneAge = 10 * time.Minute
-	// AgeSteps is in how many steps the least age is counted, see repair.Collector.
+	// AgeSteps is the number of times that repair.Collector wakes up per Config.TombstoneAge.
 	AgeSteps = 10
-	// DefaultLoserAge is for how long a conflicting value is kept, DefaultLoserBytes how much room
-	// all of them have.
-	DefaultLoserAge   = 30 * 24 * time.Hour
+	// DefaultLoserAge is how long a conflicting value is kept.
+	DefaultLoserAge = 30 * 24 * time.Hour
+	// DefaultLoserBytes limits the total size of all conflicting values.
 	DefaultLoserBytes = 1 << 30
 )
 
-// Config configures a node: this package and those above it. SyncLimit and all fields after it may
-// be zero; the others are required.
+// Config configures this package and the layers above it. SyncLimit and all fields after it may be
+// zero; the others are required.
 type Config struct {
-	// Store keeps this node's records, State the other data that it has to remember.
+	// Store holds this node's records, and State its other persistent data.
 	Store kv.Store
 	State State
-	// Members says which nodes are the replicas, Peers carries requests to the other ones.
+	// Members determines the replicas, and Peers carries requests to them.
 	Members quorum.Members
 	Peers   kv.Peers
-	// Clock stamps writes. Origin is the random number that this process drew for their dots.
+	// Clock issues the timestamps of writes. Origin is the random number that identifies this
+	// process in their dots.
 	Clock  *version.Clock
 	Origin uint64
-	// SyncLimit limits what is pulled, in bytes of keys and values per second, on average over a
-	// page; 0 means no limit. Below 64 KiB it slows down large values no further.
+	// SyncLimit limits pulls, in bytes of keys and values per second, averaged over a page. 0 means
+	// no limit. A limit below 64 KiB does not slow down large values any further.
 	SyncLimit int64
-	// TombstoneAge is for how long a tombstone is kept after every node is known to have it, counted
-	// while this process runs; 10 min by default. Lower, and a write that was delayed for that long
-	// may bring back a key that was deleted after it; higher, and tombstones take up room for longer.
+	// TombstoneAge is how long a tombstone is kept after every node is known to have it. Only time
+	// in which this process runs counts. The default is 10 minutes. With a lower value, a write
+	// that was delayed for that long can resurrect a deleted key. With a higher value, tombstones
+	// use memory and disk space for longer.
 	TombstoneAge time.Duration
-	// TombstoneLimit returns how many tombstones this node keeps for one absent node. If there are
-	// more, and the node has been absent for TombstoneAge, Vacate is called with its id. Vacate has the
-	// members remove that id permanently, and replace it by a Vacant one if it is in the roster. It
-	// may take seconds, and is retried after an error. If either is nil, there is no limit.
+	// TombstoneLimit returns the maximum number of tombstones that this node keeps for one absent
+	// node. If there are more, and the node has been absent for TombstoneAge, Vacate is called with
+	// its id. Vacate makes the members remove that id permanently, and replace it by a Vacant one
+	// if it is in the roster. It may take seconds, and is retried after an error. If either
+	// function is nil, there is no limit.
 	TombstoneLimit func() uint64
 	Vacate         func(ctx context.Context, id string) error
-	// Admit is called before a client's write of a key is sent. An error, which wraps ErrMemoryFull,
-	// rejects the write. Records from other nodes are always stored, because the replicas could not
-	// converge otherwise. Admit must not block. nil admits all writes.
+	// Admit is called before a client's write of a key is sent. An error, which wraps
+	// ErrMemoryFull, rejects the write. Records from other nodes are always stored, because the
+	// replicas could not converge otherwise. Admit must not block. nil admits all writes.
 	Admit func(key string, deleted bool) error
-	// LoserAge is for how long a conflicting value is kept; 30 days by default. LoserBytes is how much
-	// room all of them have; 1 GiB by default. The largest are deleted first, and the oldest of those.
+	// LoserAge is how long a conflicting value is kept, 30 days by default. LoserBytes limits the
+	// total size of all conflicting values, 1 GiB by default. Above the limit, the largest values
+	// are deleted first, and among values of equal size the oldest.
 	LoserAge   time.Duration
 	LoserBytes int64
-	// OwnBytes limits the writes that wait for this node's Store, in bytes of values plus an overhead
-	// for each; 64 MiB by default. So a store that hangs takes no more memory than that. Further
-	// writes fail here, as on an overloaded peer, and this node pulls them later. A lone write may
-	// have any size.
+	// OwnBytes limits the writes that are queued for the local Store, in bytes of values plus an
+	// overhead per write. The default is 64 MiB. It bounds the memory that is used while the store
+	// hangs. Further writes fail locally, as on an overloaded peer, and this node pulls them later.
+	// A write of any size is accepted if the queue is empty.
 	OwnBytes int64
-	// Loss names the last time that Store lost acknowledged writes, empty if it never has. After that,
-	// this node counts for no read until it has caught up with the others, like a blank one. GoneBack
-	// is called as usual.
+	// Loss identifies the last event in which Store lost acknowledged writes, and is empty if there
+	// was none. After a new loss, this node does not count for reads until it has caught up, like a
+	// blank node. The detection of old copies still applies.
 	Loss string
-	// GoneBack is called once, if what others remember of this node proves that its data is an old
-	// copy. The reason wraps ErrGoneBack. The node must stop, give that data up (Memory.GiveUp) and
-	// start again without any. GoneBack must not block.
+	// GoneBack is called once if the records that peers keep about this node prove that its data is
+	// an old copy. The reason wraps ErrGoneBack. The node must then stop, discard its data (see
+	// Memory.GiveUp) and restart without it. GoneBack must not block.
 	GoneBack func(reason error)
-	// Now reads the wall clock, the one that Clock reads; nil means time.Now.
+	// Now reads the same wall clock as Clock. nil means time.Now.
 	Now func() time.Time
-	// Uptime returns for how long the machine is up, or something else that goes on evenly, whatever
-	// becomes of the wall clock. Without the time in which the machine sleeps, values live longer by
-	// that. nil means the monotonic clock of this process.
+	// Uptime returns the machine's uptime, or reads another clock that advances steadily even if
+	// the wall clock is set. If it excludes the time that the machine is suspended, values outlive
+	// their TTL by that time. nil means the monotonic clock of this process.
 	Uptime func() time.Duration
-	// Boot names the start of the machine, by a word: as long as it is the same, Uptime goes on when a
-	// process ends and another one begins. Empty if it does not.
+	// Boot identifies the current boot of the machine, and must not contain spaces. Processes with
+	// the same Boot can compare their Uptime. It is empty if Uptime does not continue across
+	// processes.
 	Boot string
-	// Logger gets pulls, repairs and collections, failures of other nodes, and how far this node's
-	// clock differs from theirs.
+	// Logger receives messages about pulls, repairs, tombstone collection, peer failures and clock
+	// skew.
 	Logger hclog.Logger
 }
 
-// Validate returns all that is wrong with the configuration, joined, and changes nothing.
+// Validate returns all problems of the configuration, joined into one error.
 func (cfg Config) Validate() error {
 	var errs []error
 	require := func(ok bool, format string, args ...any) {
@@ -104,14 +109,16 @@ func (cfg Config) Validate() error {
 	require(cfg.SyncLimit >= 0, "SyncLimit %d is negative", cfg.SyncLimit)
 	require(cfg.LoserAge >= 0, "LoserAge %v is negative", cfg.LoserAge)
 	require(cfg.LoserBytes >= 0, "LoserBytes %d is negative", cfg.LoserBytes)
-	require(cfg.TombstoneAge == 0 || cfg.TombstoneAge >= AgeSteps, "TombstoneAge %v is below %v", cfg.TombstoneAge, time.Duration(AgeSteps))
+	require(cfg.TombstoneAge == 0 || cfg.TombstoneAge >= AgeSteps,
+		"TombstoneAge %v is below %v", cfg.TombstoneAge, time.Duration(AgeSteps))
 	return errors.Join(errs...)
 }
 
-// WithDefaults returns the configuration with the defaults for fields that are zero.
+// WithDefaults returns a copy of cfg in which zero fields have their default values.
 func (cfg Config) WithDefaults() Config {
 	cfg.TombstoneAge = cmp.Or(cfg.TombstoneAge, DefaultTombstoneAge)
-	cfg.LoserAge, cfg.LoserBytes = cmp.Or(cfg.LoserAge, DefaultLoserAge), cmp.Or(cfg.LoserBytes, DefaultLoserBytes)
+	cfg.LoserAge = cmp.Or(cfg.LoserAge, DefaultLoserAge)
+	cfg.LoserBytes = cmp.Or(cfg.LoserBytes, DefaultLoserBytes)
 	cfg.OwnBytes = cmp.Or(cfg.OwnBytes, 64<<20)
 	if cfg.GoneBack == nil {
 		cfg.GoneBack = func(error) {}

@@ -11,51 +11,51 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// conflictDetector finds values and deletes that would be lost although the node which overwrote
-// them had not seen them. Riak returns these as siblings. Here the newer record wins, and the older
-// one is kept beside the key first, see conflicts.go.
+// conflictDetector detects values and deletes that are about to be overwritten by a node that had
+// not seen them. Riak returns such values as siblings. Here the newer record wins, and the older
+// one is first stored under an internal key; see conflicts.go.
 //
-// Only an early write can conflict, see version.Version.Early. Other writes were acknowledged by a
-// majority each, so they have one order that every client could follow.
+// Only early writes can conflict; see version.Version.Early. All other writes were acknowledged by
+// a majority, so all clients observe them in the same order.
 type conflictDetector struct {
-	// processes are the processes (*process) of other nodes, by origin.
+	// processes maps each origin of another node to its *process.
 	processes sync.Map
-	// kept are the versions that may be overwritten now, because their records are kept.
+	// kept holds the versions that may now be overwritten, because their records have been kept.
 	kept sync.Map
-	// merged are the versions of the records that Merge is applying, nil if there are none.
+	// merged holds the versions of the records that Merge is applying. It is nil outside Merge.
 	merged atomic.Pointer[map[version.Version]bool]
-	// onMajority are the counters of the last early writes of this process that a majority has, each
-	// at the index counter % len.
+	// onMajority holds the counters of this process's recent early writes that have reached a
+	// majority. Each counter is stored at the index counter % len(onMajority).
 	onMajority [1 << 10]atomic.Uint64
 
-	age     time.Duration // for how long a conflicting value is kept
-	Dropped atomic.Uint64 // conflicting values for which there was no room
+	age     time.Duration // how long a conflicting value is kept
+	Dropped atomic.Uint64 // conflicting values dropped for lack of space
 	stats   atomic.Pointer[LoserStats]
 }
 
 // process is a process of another node.
 type process struct {
 	node string    // id
-	seen *seen.Set // as it reported last
+	seen *seen.Set // the seen set that it last reported
 }
 
-// RecordSeen records what the process that drew origin has seen, on node id.
+// RecordSeen records the seen set of the process with the given origin, which runs on node id.
 func (d *conflictDetector) RecordSeen(id string, origin uint64, set *seen.Set) {
 	if _, known := d.processes.Swap(origin, &process{id, set}); known {
 		return
 	}
-	for other, p := range d.processes.Range { // of the node's earlier processes only the id is needed
+	for other, p := range d.processes.Range { // earlier processes of the node need only their id
 		if p.(*process).node == id && other != origin {
 			d.processes.Store(other, &process{id, new(seen.Set)})
 		}
 	}
 }
 
-// isConcurrent reports whether the node that wrote newer might not have seen older. The store asks
-// before it gives up older, see Store.RefuseConflicts.
+// isConcurrent reports whether the node that wrote newer might not have seen older. The store calls
+// it before it discards older; see Store.RefuseConflicts.
 //
-// Each line that is false proves that there is no conflict. Without a proof the older record is
-// kept, which does no harm.
+// Each condition that is false proves that there is no conflict. Without such a proof the older
+// record is kept, which is harmless.
 func (r *Replica) isConcurrent(older, newer version.Version) bool {
 	d := &r.Conflicts
 	return (older.Early() || newer.Early() || d.isMerged(older, newer)) &&
@@ -65,16 +65,15 @@ func (r *Replica) isConcurrent(older, newer version.Version) bool {
 		!d.hasWriterChecked(newer.Origin, older.Dot)
 }
 
-// isMerged reports whether one of two records comes from data that no node here has seen, see
-// Merge.
+// isMerged reports whether Merge is applying either of two records.
 func (d *conflictDetector) isMerged(a, b version.Version) bool {
 	merged := d.merged.Load()
 	return merged != nil && ((*merged)[a] || (*merged)[b])
 }
 
-// isSuccessor reports whether one process wrote older and then newer, and older may go. Older must
-// stay if it alone is early and no majority is known to have it. Then newer could be overwritten in turn
-// without being kept, and both would be lost.
+// isSuccessor reports whether one process wrote older and then newer, so that older may be
+// discarded. The exception is that only older is an early write and no majority is known to have
+// it. newer could then be overwritten in turn without being kept, and both would be lost.
 func (r *Replica) isSuccessor(newer, older version.Version) bool {
 	return newer.Succeeds(older) && (newer.Early() || !older.Early() || r.IsOnMajority(older.Dot))
 }
@@ -84,29 +83,31 @@ func (d *conflictDetector) isKept(v version.Version) bool {
 	return kept
 }
 
-// hasWriterChecked reports whether the process that drew origin has seen a write by now. Then its
-// node has checked that write for conflicts itself.
+// hasWriterChecked reports whether the process with the given origin has seen write by now. If so,
+// its node has already checked that write for conflicts.
 func (d *conflictDetector) hasWriterChecked(origin uint64, write version.Dot) bool {
 	p, known := d.processes.Load(origin)
 	return known && p.(*process).seen.Has(write)
 }
 
-// RecordMajority records that a majority has a write of this process.
+// RecordMajority records that a write of this process has reached a majority.
 func (d *conflictDetector) RecordMajority(v version.Version) {
-	if v.Early() { // IsOnMajority is asked of no others
+	if v.Early() { // IsOnMajority is only called for early writes
 		d.onMajority[v.Counter%uint64(len(d.onMajority))].Store(v.Counter)
 	}
 }
 
 // IsOnMajority reports whether a majority of each roster that may be in force is known to have seen
-// a write: each of these nodes had it, or has kept it.
+// a write. Each of those nodes has applied the write or kept it as a conflicting value.
 func (r *Replica) IsOnMajority(write version.Dot) bool {
 	d := &r.Conflicts
 	if write.Origin == r.origin && d.onMajority[write.Counter%uint64(len(d.onMajority))].Load() == write.Counter {
-		return true // before any exchange reports it
+		return true // known from the replies, before any exchange reports it
 	}
 	view := r.Members.View()
-	return view.HasMajority(func(i int) bool { return i == view.SelfIndex || r.Memory.hasSeen(view.Members[i].ID, write) })
+	return view.HasMajority(func(i int) bool {
+		return i == view.SelfIndex || r.Memory.hasSeen(view.Members[i].ID, write)
+	})
 }
 
 // isOnAll reports whether all other members are known to have seen a write.
@@ -117,8 +118,8 @@ func (r *Replica) isOnAll(write version.Dot) bool {
 	})
 }
 
-// WriterName returns the name of the node with the process that drew origin, empty if that is not
-// known.
+// WriterName returns the name of the node whose process has the given origin, or an empty string if
+// it is unknown.
 func (r *Replica) WriterName(origin uint64) string {
 	view := r.Members.View()
 	if origin == r.origin {

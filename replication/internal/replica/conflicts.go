@@ -14,35 +14,39 @@ import (
 )
 
 const (
-	// maxRetries is how often a record is applied again: each time another one has come in between.
+	// maxRetries limits how often a record is applied again. Each retry means that a concurrent
+	// write has caused a new conflict.
 	maxRetries = 100
-	// maxConflictBytes is how many bytes of conflicting values are in memory at a time, unless one is
-	// larger.
+	// maxConflictBytes is the total size of conflicting values at which a batch is stored, to limit
+	// memory use.
 	maxConflictBytes = 4 << 20
 )
 
-// conflictBatch is some records that the store refused, with the values that they would overwrite.
+// applyFunc applies records to the store, like Store.Apply.
+type applyFunc func([]kv.Record) []kv.Outcome
+
+// conflictBatch holds records that the store rejected with a *ConflictError.
 type conflictBatch struct {
-	indexes  []int // of the records
-	versions []version.Version
-	values   []kv.Loser // those to be kept
+	indexes  []int             // of the rejected records
+	versions []version.Version // of the records that lose the conflicts
+	values   []kv.Loser        // the losing records that must be kept
 	bytes    int
 }
 
-// applyKeeping calls apply, which is a method of the store, but keeps each conflicting value before
-// it is overwritten: the store refuses the newer record with a *ConflictError, and takes it when it is
-// applied again. source is what the node had seen that the records were pulled from, nil if they
-// were not pulled.
-func (r *Replica) applyKeeping(records []kv.Record, source *seen.Set, apply func([]kv.Record) []kv.Outcome) []kv.Outcome {
+// applyKeeping applies records, and keeps each conflicting value before it is overwritten. The
+// store first rejects the record with a *ConflictError, and accepts it on a retry once the
+// conflicting value is stored. For pulled records, source is the seen set of the source node.
+// Otherwise it is nil.
+func (r *Replica) applyKeeping(records []kv.Record, source *seen.Set, apply applyFunc) []kv.Outcome {
 	outcomes := apply(records)
 	r.resolveConflicts(records, outcomes, source, apply)
 	return outcomes
 }
 
-// resolveConflicts keeps the values for which the store refused records, and applies these again,
-// until it refuses none. Within applyKeeping, its variables would be on the stack while the store
-// applies records, and the stack of a write's goroutine would have to grow.
-func (r *Replica) resolveConflicts(records []kv.Record, outcomes []kv.Outcome, source *seen.Set, apply func([]kv.Record) []kv.Outcome) {
+// resolveConflicts stores the conflicting values of the rejected records and retries those records,
+// until the store reports no more conflicts. It is separate from applyKeeping so that its variables
+// are not on the stack during an ordinary write, which would force the goroutine's stack to grow.
+func (r *Replica) resolveConflicts(records []kv.Record, outcomes []kv.Outcome, source *seen.Set, apply applyFunc) {
 	for range maxRetries {
 		var b conflictBatch
 		isDone := true
@@ -75,9 +79,10 @@ func (r *Replica) resolveConflicts(records []kv.Record, outcomes []kv.Outcome, s
 	}
 }
 
-// applyAgain keeps the conflicting values of a batch and applies its records again. If there is no
-// room for the values the records fail, except for tombstones, which free space.
-func (r *Replica) applyAgain(b conflictBatch, records []kv.Record, outcomes []kv.Outcome, apply func([]kv.Record) []kv.Outcome) {
+// applyAgain stores the conflicting values of a batch and retries its records. If the values cannot
+// be stored, the records fail. On a full disk, tombstones are still applied, because they free
+// space.
+func (r *Replica) applyAgain(b conflictBatch, records []kv.Record, outcomes []kv.Outcome, apply applyFunc) {
 	err := r.keepConflicts(b.values)
 	var indexes []int
 	var again []kv.Record
@@ -105,9 +110,9 @@ func (r *Replica) applyAgain(b conflictBatch, records []kv.Record, outcomes []kv
 	}
 }
 
-// loadConflict returns the value or delete at version lost if it has to be kept, else nil. That is
-// either record itself, which arrives after a newer one, or the record that it would overwrite
-// here.
+// loadConflict returns the value or delete with version lost, or nil if it need not be kept. That
+// is either record itself, if it arrived after a newer one, or the stored record that it would
+// overwrite.
 func (r *Replica) loadConflict(record kv.Record, lost version.Version, source *seen.Set) (*kv.Loser, error) {
 	current, err := r.Store.Get(record.Key)
 	isGone := errors.Is(err, kv.ErrDamaged) && !errors.Is(err, kv.ErrUnread) || errors.Is(err, kv.ErrNotFound)
@@ -127,27 +132,28 @@ func (r *Replica) loadConflict(record kv.Record, lost version.Version, source *s
 	if !isGone && IsSameValue(newer, older) || r.IsExpired(older.Ends) || kv.OwnKey(older.Key) {
 		return nil, nil
 	}
-	// Members that have collected a tombstone write values that do not follow it. Before that, all of
-	// them have seen it, and have kept the delete if they had a newer value.
+	// Once a member has collected a tombstone, its writes no longer name that tombstone as their
+	// predecessor. That is not a conflict: all members had seen the delete by then, and have
+	// already kept it if they had a newer value.
 	if older.Deleted && (!canConflict(older.Version, newer.Version) || isStored && r.isOnAll(lost.Dot)) {
 		return nil, nil
 	}
 	return &kv.Loser{Record: older, Node: r.WriterName(lost.Origin)}, nil
 }
 
-// canConflict reports whether a delete may be kept that is lost to newer. An expiry is not, because
-// no client asked for it. Nor is a delete if neither record is early: then one is from Merge, whose
-// deletes may be old.
+// canConflict reports whether a delete that loses to newer may be kept. The tombstone of an expired
+// value is not kept, because no client requested it. Neither is a delete if neither record is an
+// early write. One of them then comes from Merge, whose deletes may be old.
 func canConflict(deleted, newer version.Version) bool {
 	return !IsExpiry(deleted) && (deleted.Early() || newer.Early())
 }
 
-// IsSameValue reports whether two records of a key have the same value, or none.
+// IsSameValue reports whether two records of a key have the same value, or are both tombstones.
 func IsSameValue(a, b kv.Record) bool {
 	return a.Deleted == b.Deleted && a.ContentType == b.ContentType && bytes.Equal(a.Value, b.Value)
 }
 
-// keepConflicts stores conflicting values beside their keys, durably when it returns nil.
+// keepConflicts durably stores conflicting values under their internal keys.
 func (r *Replica) keepConflicts(values []kv.Loser) error {
 	records := make([]kv.Record, len(values))
 	for i, value := range values {
@@ -156,8 +162,9 @@ func (r *Replica) keepConflicts(values []kv.Loser) error {
 	return r.KeepRecords(records)
 }
 
-// KeepRecords stores records that contain conflicting values, unless they are or were here. They
-// expire after Config.LoserAge, or when the value itself would have expired if that is earlier.
+// KeepRecords stores records that contain conflicting values, except those whose key already has a
+// record or tombstone. They expire after Config.LoserAge, or at the value's own expiry time if that
+// is earlier.
 func (r *Replica) KeepRecords(records []kv.Record) error {
 	fresh := slices.DeleteFunc(records, func(record kv.Record) bool {
 		_, err := r.Store.Lookup(record.Key)
@@ -169,7 +176,7 @@ func (r *Replica) KeepRecords(records []kv.Record) error {
 	now, known := r.ClusterTime()
 	for i := range fresh {
 		fresh[i].Version = version.Version{Timestamp: r.Clock.Next(), Dot: r.NextDot()}
-		if !known { // the wall clock of a machine that has just started may be weeks behind
+		if !known { // after a reboot, the wall clock may be weeks behind
 			now = time.Unix(0, fresh[i].Version.Wall)
 		}
 		fresh[i].Ends = now.Add(r.Conflicts.age).UnixMilli()
@@ -186,12 +193,12 @@ func (r *Replica) KeepRecords(records []kv.Record) error {
 	return nil
 }
 
-// Merge is Write for records that no node of this cluster has seen, such as those of another
-// cluster. If a key has a value already, the older one of the two is kept as a conflicting value.
-// Only one call may be under way at a time.
+// Merge is like Write, but for records that no node of this cluster has seen, such as those of
+// another cluster. If a key already has a value, the older of the two is kept as a conflicting
+// value. Calls of Merge must not overlap.
 //
-// No coordinator counts these writes, so promises only keep records out for which there is nothing
-// newer yet.
+// No coordinator counts acknowledgements for these writes. A record that a promise rejects is
+// therefore only an error if the key has no newer record.
 func (r *Replica) Merge(records []kv.Record) []kv.Outcome {
 	merged := make(map[version.Version]bool, len(records))
 	for i := range records {
@@ -203,16 +210,16 @@ func (r *Replica) Merge(records []kv.Record) []kv.Outcome {
 	for i := range outcomes {
 		o := &outcomes[i]
 		isSuperseded := errors.Is(o.Err, kv.ErrFenced) && o.Current.Version.Compare(records[i].Version) > 0
-		if isSuperseded || errors.Is(o.Err, kv.ErrForgetful) { // which says that the record is stored
+		if isSuperseded || errors.Is(o.Err, kv.ErrForgetful) { // in which case the record is stored
 			o.Err = nil
 		}
 	}
 	return outcomes
 }
 
-// Keep stores the values of records as conflicting values, durably when it returns nil, and does
-// not change their keys. It leaves out tombstones, expired values, and values that their keys have
-// already. Conflicting values among the records stay what they are.
+// Keep durably stores the values of records as conflicting values, without changing their keys. It
+// skips tombstones, expired values, and values that equal the current value of their key. Records
+// that already contain conflicting values are kept as such.
 func (r *Replica) Keep(records []kv.Record) error {
 	var values []kv.Loser
 	for _, record := range records {
@@ -230,17 +237,17 @@ func (r *Replica) Keep(records []kv.Record) error {
 	return r.keepConflicts(values)
 }
 
-// LoserStats are the numbers of the conflicting values on this node.
+// LoserStats summarizes the conflicting values on this node.
 type LoserStats struct {
-	// Keys is how many keys have conflicting values, Values how many these are, and Bytes the space
-	// that they take.
+	// Keys is the number of keys with conflicting values, Values the number of these values, and
+	// Bytes their total size.
 	Keys, Values int
 	Bytes        int64
-	// Dropped is how many were deleted for want of room since this process began.
+	// Dropped is the number of conflicting values that this process has dropped for lack of space.
 	Dropped uint64
 }
 
-// LoserStats returns the numbers of some seconds ago.
+// LoserStats returns statistics that may be a few seconds old.
 func (r *Replica) LoserStats() LoserStats {
 	var s LoserStats
 	if last := r.Conflicts.stats.Load(); last != nil {
@@ -250,7 +257,7 @@ func (r *Replica) LoserStats() LoserStats {
 	return s
 }
 
-// UpdateStats counts all records with conflicting values.
+// UpdateStats recomputes the statistics from the entries of all conflicting values.
 func (d *conflictDetector) UpdateStats(conflicts []kv.Entry) {
 	s := &LoserStats{Values: len(conflicts)}
 	keys := make(map[string]bool)
@@ -262,7 +269,7 @@ func (d *conflictDetector) UpdateStats(conflicts []kv.Entry) {
 	d.stats.Store(s)
 }
 
-// Losers returns the entries of all records with conflicting values, the oldest first.
+// Losers returns the entries of all records that store conflicting values, oldest first.
 func (r *Replica) Losers() (conflicts []kv.Entry, err error) {
 	span := kv.Span{Prefix: kv.LoserPrefix, Limit: kv.MaxSpan}
 	for more := true; more; {
@@ -271,7 +278,8 @@ func (r *Replica) Losers() (conflicts []kv.Entry, err error) {
 			return nil, err
 		}
 		for _, e := range page.Entries {
-			if span.After = e.Key; !e.Deleted {
+			span.After = e.Key
+			if !e.Deleted {
 				conflicts = append(conflicts, e)
 			}
 		}
@@ -281,6 +289,6 @@ func (r *Replica) Losers() (conflicts []kv.Entry, err error) {
 	return conflicts, nil
 }
 
-// ConflictGroup returns what the names of all conflicting values of a key have in common, and no
-// others.
+// ConflictGroup returns the internal key of a conflicting value without its version. Two
+// conflicting values have the same group exactly if they belong to the same key.
 func ConflictGroup(name string) string { return name[:strings.LastIndexByte(name, '/')] }

@@ -35,15 +35,15 @@ const (
 	ExpiryMargin = 2 * MaxSkew
 )
 
-// ClusterTime returns the time by which values expire. With two other members or more, it is
-// unknown from the start of the machine until this node has compared it with theirs: by its own
-// clock alone, a node with a wrong one could expire the values of all others too early.
+// ClusterTime returns the cluster time and whether it is known. With two or more other members, the
+// time is unknown after a reboot until this node has compared it with theirs. Otherwise a node with
+// a wrong clock could expire values early on all nodes.
 func (r *Replica) ClusterTime() (now time.Time, known bool) {
 	return r.Time.Now(), len(r.Members.View().Others) < 2 || r.Time.IsAgreed()
 }
 
-// SinceExpiry returns how long ago a value with the given expiry time expired, less than 0 if it
-// has not. While this node does not know the time it is 0, so that a majority decides.
+// SinceExpiry returns the time elapsed since the given expiry time, which is negative if the value
+// has not expired. While the cluster time is unknown it returns 0, so that a majority decides.
 func (r *Replica) SinceExpiry(ends int64) time.Duration {
 	if ends == 0 {
 		return math.MinInt64
@@ -52,16 +52,16 @@ func (r *Replica) SinceExpiry(ends int64) time.Duration {
 	if !known {
 		return 0
 	}
-	since := max(now.UnixMilli()-ends, math.MinInt64/int64(time.Millisecond)) // it may be in ages
+	since := max(now.UnixMilli()-ends, math.MinInt64/int64(time.Millisecond)) // avoids an overflow
 	return time.Duration(since) * time.Millisecond
 }
 
-// SeemsExpired reports whether a value has expired by the time of a node that does not know whether
-// that is right.
+// SeemsExpired reports whether a value has expired by this node's cluster time, even if that time
+// has not been confirmed by peers.
 func (r *Replica) SeemsExpired(ends int64) bool { return r.Time.Now().UnixMilli() >= ends }
 
 // IsExpired reports whether a value with the given expiry time is known to have expired. Watches
-// leave it out, and so do restores.
+// and restores skip such values.
 func (r *Replica) IsExpired(ends int64) bool {
 	if ends == 0 {
 		return false
@@ -88,9 +88,9 @@ func (r *Replica) CanExpire(ends int64) bool {
 	return since > 0 && since >= r.margin()
 }
 
-// ExpiryWait returns how long a request that arrived at the given time has to wait until CanExpire
-// is true, if the value had expired on arrival. Otherwise isDue is false, and the request may see
-// the value. A node that does not know the time cannot tell, and lets no request wait.
+// ExpiryWait reports whether a value had already expired when a request arrived. If so, wait is the
+// time until CanExpire becomes true. Otherwise the request may see the value. isDue is always false
+// while the cluster time is unknown.
 func (r *Replica) ExpiryWait(ends int64, arrived time.Time) (wait time.Duration, isDue bool) {
 	if !r.IsExpired(ends) {
 		return 0, false
@@ -112,11 +112,12 @@ func (r *Replica) margin() time.Duration {
 	return min((behind + 2*time.Millisecond - 1).Truncate(time.Millisecond), ExpiryMargin)
 }
 
-// TombstoneAfter returns the tombstone that replaces the record of key at v, and none that follows
-// it. No clock issues its timestamp, see version.Timestamp.Later.
+// TombstoneAfter returns a tombstone that replaces the record of key with version v, but no later
+// write. No clock issues its timestamp; see version.Timestamp.Later.
 func (r *Replica) TombstoneAfter(key string, v version.Version) kv.Record {
-	return kv.Record{Key: key, Version: version.Version{Timestamp: v.Timestamp.Next(), Dot: r.NextDot()}, Deleted: true}
+	next := version.Version{Timestamp: v.Timestamp.Next(), Dot: r.NextDot()}
+	return kv.Record{Key: key, Version: next, Deleted: true}
 }
 
-// IsExpiry reports whether a tombstone at v is one that TombstoneAfter returned.
+// IsExpiry reports whether a tombstone with version v comes from TombstoneAfter.
 func IsExpiry(v version.Version) bool { return v.Logical%2 == 1 }

@@ -17,72 +17,74 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// State keeps small pieces of data durably, beside the records of a Store. Safe for concurrent
-// use.
+// State durably stores small named entries, separately from the records of a Store. Implementations
+// are safe for concurrent use.
 type State interface {
-	// LoadState returns what SaveState was given last under name. The error wraps
-	// fs.ErrNotExist if there is nothing.
+	// LoadState returns the data that was last saved under name. The error wraps fs.ErrNotExist if
+	// there is no such entry.
 	LoadState(name string) ([]byte, error)
-	// SaveState keeps data under name: durably when it returns nil, else that or what was there
-	// before. It may wait for the disk and keeps no reference to data.
+	// SaveState atomically and durably stores data under name. After an error, the entry has either
+	// the old or the new data. SaveState may block on the disk and does not retain data.
 	SaveState(name string, data []byte) error
-	// RemoveState removes what is there under name: durably when it returns nil.
+	// RemoveState durably removes the entry with the given name.
 	RemoveState(name string) error
 }
 
 const (
-	// The names of the pieces of State that a Memory keeps, beside those in life.go.
+	// The names of the State entries of a Memory. generation.go has two more.
 	peersState     = "peers"
 	collectedState = "collected"
 	sourcesState   = "provenance"
 	timeState      = "cluster-time"
-	wallTimeState  = "time" // of nodes of commit 9b1b01d, see parseSavedTime
-	// saveInterval is how often a Memory is saved if it has changed. Rarer, and tombstones are kept
-	// for longer than necessary; more often costs more writes to the disk.
+	wallTimeState  = "time" // written by release 1.0.0; see parseSavedTime
+	// saveInterval is how often a Memory is saved if it has changed. A longer interval keeps
+	// tombstones for longer, and a shorter one causes more disk writes.
 	saveInterval = 30 * time.Second
 )
 
-// Memory is what a node remembers beyond the end of its process. Of each other node, that is what
-// it reported as seen, and what was pulled from it. Of itself, it is which tombstones it has
-// collected, the life of its data and where that comes from, and the time. Safe for concurrent use.
+// Memory is the replication state that a node persists in addition to its records. For each peer,
+// it holds the writes that the peer has reported as seen, which reveal an old copy, and the writes
+// that were pulled from the peer, which tombstone collection needs. For this node, it holds the set
+// of collected tombstones, the generation and provenance of the data, and the last saved cluster
+// time. It is safe for concurrent use.
 type Memory struct {
 	state     State
 	logger    hclog.Logger
-	Life      uint64                  // of this node's data, see openLife
+	Life      uint64                  // the generation of this node's data; see openGeneration
 	sources   map[string]*peerHistory // see AddSource; only the Syncer uses it
-	savedTime savedTime               // of an earlier process
+	savedTime savedTime               // saved by the previous process
 
-	saving sync.Mutex // held while something is being saved
+	saving sync.Mutex // serializes Save and Collect
 
-	mu         sync.Mutex // guards the fields below
-	peers      map[string]*peerHistory
-	hasChanged bool   // peers, since they were saved last
-	latestLife uint64 // the highest life of this node's data that another node remembers
-	// collected is what Collected returns. It is replaced, never changed.
+	mu               sync.Mutex // guards the fields below
+	peers            map[string]*peerHistory
+	hasChanged       bool   // whether peers has changed since it was last saved
+	latestGeneration uint64 // the highest generation of this node's data that a peer remembers
+	// collected is the result of Collected. It is replaced, never modified.
 	collected *seen.Set
 }
 
-// peerHistory is what is remembered of one node, in the highest life of its data that it reported.
+// peerHistory is the history of one peer in the highest generation that the peer has reported.
 //
-// Invariant: it is never emptied, because Save may wait for the disk with a copy of it. A new life
-// gets a new peerHistory, so that Save cannot bring back what is void.
+// Invariant: it is never cleared, because Save keeps a pointer to it while it waits for the disk. A
+// new generation gets a new peerHistory, so that Save cannot restore void data.
 type peerHistory struct {
-	life     uint64
-	reported seen.Set // all that it ever reported as seen, in that life
-	pulled   seen.Set // Invariant: pulled is part of reported
-	// durable is the part of pulled that the last successful Save kept. It is never changed.
+	generation uint64
+	reported   seen.Set // all writes that the peer has reported as seen
+	pulled     seen.Set // the subset of reported that this node has pulled from the peer
+	// durable is pulled as of the last successful Save. It is replaced, never modified.
 	durable *seen.Set
 }
 
-// OpenMemory returns what cfg.State remembers, nothing if that is new. An error is one of reading
-// it, or says that it makes no sense.
+// OpenMemory loads the Memory from cfg.State. Missing entries are treated as empty. It fails if an
+// entry is unreadable or invalid.
 func OpenMemory(cfg Config) (*Memory, error) {
 	state := cfg.State
 	m := &Memory{state: state, logger: cfg.Logger}
 	var errs [4]error
 	m.peers, errs[0] = loadPeers(state, peersState)
 	m.collected, errs[1] = load(state, collectedState, new(seen.Set), decodeCollected)
-	m.Life, errs[2] = openLife(state)
+	m.Life, errs[2] = openGeneration(state)
 	m.sources, errs[3] = loadPeers(state, sourcesState)
 	m.loadTime()
 	if err := errors.Join(errs[:]...); err != nil {
@@ -91,43 +93,44 @@ func OpenMemory(cfg Config) (*Memory, error) {
 	return m, nil
 }
 
-// RecordSeen remembers that node id has seen set, in the given life of its data. What it reported
-// in an earlier life than the highest is ignored. set is not changed or kept.
-func (m *Memory) RecordSeen(id string, life uint64, set *seen.Set) {
+// RecordSeen records that node id has seen set in the given generation of its data. It ignores a
+// report from an earlier generation than the highest known one. It neither modifies nor retains
+// set.
+func (m *Memory) RecordSeen(id string, generation uint64, set *seen.Set) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.peer(id, life); life == p.life {
+	if p := m.peer(id, generation); generation == p.generation {
 		m.addSet(&p.reported, set)
 	}
 }
 
-// RecordPull remembers that node id has seen set, and that all of it is here durably: the records
-// that node had, or newer ones. life and set are as for RecordSeen.
-func (m *Memory) RecordPull(id string, life uint64, set *seen.Set) {
+// RecordPull is like RecordSeen, but also records that this node durably has the peer's record, or
+// a newer one, for every write in set.
+func (m *Memory) RecordPull(id string, generation uint64, set *seen.Set) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.peer(id, life); life == p.life {
+	if p := m.peer(id, generation); generation == p.generation {
 		m.addSet(&p.pulled, set)
 		m.addSet(&p.reported, set)
 	}
 }
 
-// addSet adds set to what is remembered. The caller holds m.mu.
+// addSet merges set into to. The caller holds m.mu.
 func (m *Memory) addSet(to, set *seen.Set) {
-	if before := to.Hash(); before != set.Hash() { // most often it is the same again
+	if before := to.Hash(); before != set.Hash() { // usually the peer reports the same set again
 		to.Union(set)
 		m.hasChanged = m.hasChanged || to.Hash() != before
 	}
 }
 
-// peer returns the history of a node whose data is in the given life, an empty one if that life is
-// new. The caller holds m.mu.
-func (m *Memory) peer(id string, life uint64) *peerHistory {
+// peer returns the history of node id. It starts an empty one if the node is unknown or has
+// reached a higher generation. The caller holds m.mu.
+func (m *Memory) peer(id string, generation uint64) *peerHistory {
 	p := m.peers[id]
-	if p == nil || life > p.life {
-		p = &peerHistory{life: life, durable: new(seen.Set)}
+	if p == nil || generation > p.generation {
+		p = &peerHistory{generation: generation, durable: new(seen.Set)}
 		m.peers[id] = p
-		m.hasChanged = m.hasChanged || life > 0
+		m.hasChanged = m.hasChanged || generation > 0
 	}
 	return p
 }
@@ -140,28 +143,29 @@ func (m *Memory) hasSeen(id string, d version.Dot) bool {
 	return p != nil && p.reported.Has(d)
 }
 
-// reportedBy returns what node id has reported as seen in its highest life, and that life. life is
-// the one it has now.
-func (m *Memory) reportedBy(id string, life uint64) (reported *seen.Set, highest uint64) {
+// reportedBy returns the highest generation of node id and the writes that the node has reported in
+// it. generation is the one that the node currently claims.
+func (m *Memory) reportedBy(id string, generation uint64) (reported *seen.Set, highest uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.peer(id, life)
-	return p.reported.Clone(), p.life
+	p := m.peer(id, generation)
+	return p.reported.Clone(), p.generation
 }
 
-// Reported returns what each other node has reported to this one, ascending by id.
+// Reported returns the writes that each peer has reported to this node, sorted by id.
 func (m *Memory) Reported() []kv.Reported {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	reported := make([]kv.Reported, 0, len(m.peers))
 	for _, id := range slices.Sorted(maps.Keys(m.peers)) {
-		reported = append(reported, kv.Reported{ID: id, Life: m.peers[id].life, Seen: m.peers[id].reported.Clone()})
+		p := m.peers[id]
+		reported = append(reported, kv.Reported{ID: id, Life: p.generation, Seen: p.reported.Clone()})
 	}
 	return reported
 }
 
-// Pulled returns the durable part of what was pulled from node id: what came since the last Save is
-// not in it. The set must not be changed.
+// Pulled returns the writes that were pulled from node id, as of the last successful Save. The set
+// must not be modified.
 func (m *Memory) Pulled(id string) *seen.Set {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -171,7 +175,8 @@ func (m *Memory) Pulled(id string) *seen.Set {
 	return new(seen.Set)
 }
 
-// Retain forgets the nodes that are not known any more. isKnown must not call the Memory.
+// Retain deletes the history of the nodes for which isKnown returns false. isKnown must not call
+// methods of m.
 func (m *Memory) Retain(isKnown func(id string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -180,8 +185,8 @@ func (m *Memory) Retain(isKnown func(id string) bool) {
 	m.hasChanged = m.hasChanged || len(m.peers) != before
 }
 
-// Save makes what is remembered of other nodes durable, if it has changed since it was saved last.
-// It waits for the disk. After an error, which is the disk's, all that was durable before still is.
+// Save durably stores the history of all peers if it has changed. It blocks on the disk. After a
+// disk error, the previously saved history remains valid.
 func (m *Memory) Save() error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
@@ -191,7 +196,7 @@ func (m *Memory) Save() error {
 		return nil
 	}
 	m.hasChanged = false
-	data := encodeMemory(m.peers)
+	data := encodeHistory(m.peers)
 	saved := make(map[*peerHistory]*seen.Set)
 	for _, p := range m.peers {
 		saved[p] = p.pulled.Clone()
@@ -210,33 +215,34 @@ func (m *Memory) Save() error {
 	return nil
 }
 
-// Run saves what has changed every 30 s until ctx ends.
+// Run calls SaveOrLog every saveInterval until ctx is done.
 func (m *Memory) Run(ctx context.Context) {
 	for wait.Sleep(ctx, saveInterval) == nil {
 		m.SaveOrLog()
 	}
 }
 
-// SaveOrLog is Save, but logs the error.
+// SaveOrLog calls Save and logs any error.
 func (m *Memory) SaveOrLog() {
 	if err := m.Save(); err != nil {
 		m.logger.Warn("cannot persist peer state", "error", err)
 	}
 }
 
-// Collected returns a set that contains the dot of every tombstone that was dropped here or where
-// this node pulled from. A node or client that lacks any of it may have missed a deletion that this
-// node cannot deliver any more. The set also has other dots: for each origin, everything that was
-// seen up to its last such tombstone, because a set of tombstones alone would have a gap for each
-// live key. It must not be changed.
+// Collected returns a set that contains the dot of every tombstone that was dropped on this node or
+// on a node that it has pulled from. A node or client that lacks part of the set may have missed a
+// deletion that this node can no longer deliver.
+//
+// For each origin, the set also contains all other seen dots up to the last such tombstone, because
+// a set of only tombstones would have a gap for each live key. It must not be modified.
 func (m *Memory) Collected() *seen.Set {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.collected
 }
 
-// Collect adds set to what Collected returns: durably when it returns nil, else not at all. It
-// waits for the disk, unless all of set is there. set is not changed or kept.
+// Collect durably adds set to the result of Collected. After an error, that result is unchanged.
+// Collect blocks on the disk unless set adds nothing. It neither modifies nor retains set.
 func (m *Memory) Collect(set *seen.Set) error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
@@ -245,7 +251,7 @@ func (m *Memory) Collect(set *seen.Set) error {
 		return nil
 	}
 	after := uniteSets(before, set)
-	data, _ := after.AppendBinary([]byte{memoryForm}) // the error is always nil
+	data, _ := after.AppendBinary([]byte{historyFormat}) // the error is always nil
 	if err := m.state.SaveState(collectedState, data); err != nil {
 		return fmt.Errorf("save the set of purged tombstones: %w", err)
 	}

@@ -14,19 +14,19 @@ func FuzzDecodeMemory(f *testing.F) {
 	var told, pulled seen.Set
 	told.Add(version.Dot{Origin: 1, Counter: 2})
 	pulled.Add(version.Dot{Origin: 3, Counter: 1})
-	f.Add(encodeMemory(nil))
-	f.Add(encodeMemory(map[string]*peerHistory{"b": {life: 7, reported: told, pulled: pulled}, "a": {}}))
+	f.Add(encodeHistory(nil))
+	f.Add(encodeHistory(map[string]*peerHistory{"b": {generation: 7, reported: told, pulled: pulled}, "a": {}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		peers, err := decodeMemory(b)
+		peers, err := decodeHistory(b)
 		if err != nil {
 			return
 		}
-		written := encodeMemory(peers)
-		again, err := decodeMemory(written)
+		written := encodeHistory(peers)
+		again, err := decodeHistory(written)
 		if err != nil {
 			t.Fatalf("written again it is refused: %v", err)
 		}
-		if got := encodeMemory(again); !bytes.Equal(got, written) {
+		if got := encodeHistory(again); !bytes.Equal(got, written) {
 			t.Errorf("written twice: got %x, want %x", got, written)
 		}
 	})

@@ -12,71 +12,71 @@ import (
 )
 
 const (
-	// memoryForm is the first byte of a saved piece.
-	memoryForm = 1
-	// maxMemoryID limits the length of a node id in what is read back.
-	maxMemoryID = 1 << 10
+	// historyFormat is the format version, stored in the first byte of an entry.
+	historyFormat = 1
+	// maxIDBytes limits the length of a node id when an entry is decoded.
+	maxIDBytes = 1 << 10
 )
 
-// encodeMemory returns the binary form: memoryForm, then for each node, ascending by id, the length
-// of the id as an unsigned varint, the id, its life as an unsigned varint, what it reported as seen
-// and what was pulled from it.
-func encodeMemory(peers map[string]*peerHistory) []byte {
-	b := []byte{memoryForm}
+// encodeHistory encodes the history of all peers. The encoding starts with historyFormat. Each peer
+// follows in order of id, as the length of the id, the id, the generation, the reported set and the
+// pulled set. The length and the generation are unsigned varints.
+func encodeHistory(peers map[string]*peerHistory) []byte {
+	b := []byte{historyFormat}
 	for _, id := range slices.Sorted(maps.Keys(peers)) {
 		p := peers[id]
 		b = append(binary.AppendUvarint(b, uint64(len(id))), id...)
-		b = binary.AppendUvarint(b, p.life)
+		b = binary.AppendUvarint(b, p.generation)
 		b, _ = p.reported.AppendBinary(b) // the error is always nil
 		b, _ = p.pulled.AppendBinary(b)
 	}
 	return b
 }
 
-var errBadMemory = errors.New("invalid encoding")
+var errBadHistory = errors.New("invalid encoding")
 
-func decodeMemory(b []byte) (map[string]*peerHistory, error) {
-	if len(b) == 0 || b[0] != memoryForm {
-		return nil, fmt.Errorf("%w: unknown format", errBadMemory)
+func decodeHistory(b []byte) (map[string]*peerHistory, error) {
+	if len(b) == 0 || b[0] != historyFormat {
+		return nil, fmt.Errorf("%w: unknown format", errBadHistory)
 	}
 	peers := make(map[string]*peerHistory)
 	for b = b[1:]; len(b) > 0; {
 		length, n := binary.Uvarint(b)
-		if n <= 0 || length > min(maxMemoryID, uint64(len(b)-n)) {
-			return nil, fmt.Errorf("%w: truncated node id", errBadMemory)
+		if n <= 0 || length > min(maxIDBytes, uint64(len(b)-n)) {
+			return nil, fmt.Errorf("%w: truncated node id", errBadHistory)
 		}
 		id := string(b[n : n+int(length)])
 		b = b[n+int(length):]
-		life, n := binary.Uvarint(b)
+		generation, n := binary.Uvarint(b)
 		if n <= 0 {
-			return nil, fmt.Errorf("%w: truncated life of %.40q", errBadMemory, id)
+			return nil, fmt.Errorf("%w: truncated generation of %.40q", errBadHistory, id)
 		}
 		reported, rest, err := seen.Decode(b[n:])
 		if err != nil {
-			return nil, fmt.Errorf("%w: reported by %.40q: %w", errBadMemory, id, err)
+			return nil, fmt.Errorf("%w: reported by %.40q: %w", errBadHistory, id, err)
 		}
 		pulled, rest, err := seen.Decode(rest)
 		if err != nil {
-			return nil, fmt.Errorf("%w: pulled from %.40q: %w", errBadMemory, id, err)
+			return nil, fmt.Errorf("%w: pulled from %.40q: %w", errBadHistory, id, err)
 		}
-		peers[id] = &peerHistory{life: life, reported: *reported, pulled: *pulled, durable: pulled.Clone()}
+		peers[id] = &peerHistory{generation: generation, reported: *reported, pulled: *pulled, durable: pulled.Clone()}
 		b = rest
 	}
 	return peers, nil
 }
 
 func decodeCollected(b []byte) (*seen.Set, error) {
-	if len(b) == 0 || b[0] != memoryForm {
-		return nil, fmt.Errorf("%w: unknown format", errBadMemory)
+	if len(b) == 0 || b[0] != historyFormat {
+		return nil, fmt.Errorf("%w: unknown format", errBadHistory)
 	}
 	set, rest, err := seen.Decode(b[1:])
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%w: %d trailing bytes", errBadMemory, len(rest))
+		err = fmt.Errorf("%w: %d trailing bytes", errBadHistory, len(rest))
 	}
 	return set, err
 }
 
-// load returns what decode makes of a piece of State, or none if there is no such piece.
+// load reads and decodes a State entry. It returns none if the entry does not exist.
 func load[T any](state State, name string, none T, decode func([]byte) (T, error)) (T, error) {
 	data, err := state.LoadState(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -93,5 +93,5 @@ func load[T any](state State, name string, none T, decode func([]byte) (T, error
 }
 
 func loadPeers(state State, name string) (map[string]*peerHistory, error) {
-	return load(state, name, make(map[string]*peerHistory), decodeMemory)
+	return load(state, name, make(map[string]*peerHistory), decodeHistory)
 }

@@ -11,46 +11,51 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Coordinators that propose for one key at the same time can keep each other from finishing, as the
-// proposers of Paxos can: each one's Prepare voids the promise that the other one needs. So they
-// take turns. Safety does not depend on that: a failed lease costs time or leaves an outcome unknown.
+// Coordinators that propose concurrently for one key can livelock, like duelling proposers in
+// Paxos: each Prepare invalidates the promise that the other proposer needs. Leases make them take
+// turns. Safety does not depend on leases. A failed lease only costs time or leaves an outcome
+// unknown.
 //
-//   - One coordinator has one proposal for a key under way at a time, see wait.KeyMutex.
-//   - A replica that has promised something to one coordinator leases the key to it: it refuses the
-//     others until the coordinator says that a majority has the record or that none follows, or
-//     until the lease expires.
-//   - A coordinator that was refused queues at one member, the same for all coordinators. It asks
-//     the other members once that one has given it the lease. A coordinator that this member has
-//     rejected joins the queue even if the others have given it a majority.
+//   - A coordinator has at most one proposal per key in flight; see wait.KeyMutex.
+//   - A replica that makes a promise also leases the key to that coordinator. It rejects other
+//     coordinators until the lease expires or is released, which happens when a majority has the
+//     record or no record will follow.
+//   - A rejected coordinator queues at the key's arbiter, a member that all coordinators choose
+//     alike. It contacts the other members once the arbiter has granted it the lease. A coordinator
+//     that the arbiter has rejected joins the queue even if the other members have given it a
+//     majority.
 
 const (
-	// LeaseTime is the minimum duration of a lease, and its duration on a fast disk. It is longer than a
-	// round takes under load. When a coordinator dies, the others wait until its lease expires.
+	// LeaseTime is the minimum duration of a lease, and its duration on a fast disk. It is longer
+	// than a round takes under load. When a coordinator dies, the others wait until its lease
+	// expires.
 	LeaseTime = 250 * time.Millisecond
-	// writesPerLease is the duration of a lease on a slow disk, as a multiple of the write latency. A
-	// contended round waits for three syncs in a row, and each message can queue behind another batch.
+	// writesPerLease is the duration of a lease on a slow disk, as a multiple of the write latency.
+	// A contended round waits for three syncs in a row, and each message can queue behind another
+	// batch.
 	writesPerLease = 8
-	// maxLeaseTime leaves a proposer that waits for a dead coordinator enough time for its own round.
+	// maxLeaseTime leaves a proposer that waits for a dead coordinator enough time for its own
+	// round.
 	maxLeaseTime = 2 * time.Second
-	// commitTime is how long the lease lasts after the record has come, for the coordinator to say
-	// that a majority has it.
+	// commitTime is how long a lease lasts after the promised record has arrived. It gives the
+	// coordinator time to report that a majority has the record.
 	commitTime = 20 * time.Millisecond
-	// queueTime is for how long a coordinator that does not ask again keeps its place in the queue.
+	// queueTime is how long a coordinator keeps its place in the queue without retrying.
 	queueTime = 25 * time.Millisecond
 )
 
-// leases are the leases of coordinators on keys.
+// leases tracks which coordinator holds the lease on each key.
 type leases struct {
 	writeLatency atomic.Int64 // moving average of this node's store, in nanoseconds
 
-	areSome atomic.Bool // whether byKey has any, so that plain writes need no lock
-	mu      sync.Mutex  // guards byKey
-	byKey   map[string]*lease
-	swept   time.Time // when expired leases were last removed
+	nonEmpty atomic.Bool // whether byKey is non-empty, so that plain writes need no lock
+	mu       sync.Mutex  // guards byKey
+	byKey    map[string]*lease
+	swept    time.Time // when expired leases were last removed
 }
 
 type lease struct {
-	promised version.Version // to the coordinator with the lease; zero if none has it
+	promised version.Version // the ballot of the lease holder; zero if there is none
 	expires  time.Time
 	queue    []waiter
 }
@@ -61,21 +66,22 @@ type waiter struct {
 	askedAt time.Time
 }
 
-// observeWrite adds a sample to the write latency. Capping the sample limits leases to maxLeaseTime.
-// Concurrent samples may overwrite each other, which does not matter for an estimate.
+// observeWrite adds a sample to the write latency. Capping the sample limits leases to
+// maxLeaseTime. Concurrent samples may overwrite each other, which does not matter for an estimate.
 func (l *leases) observeWrite(took time.Duration) {
 	old := l.writeLatency.Load()
 	l.writeLatency.Store(old + (int64(min(took, maxLeaseTime/writesPerLease))-old)/4)
 }
 
-// duration returns how long a new lease lasts. If a lease expired during its round, another proposer
-// could overtake that round, and the outcome of its updates would be unknown.
+// duration returns how long a new lease lasts. If a lease expired during its round, another
+// proposer could overtake that round, and the outcome of its updates would be unknown.
 func (l *leases) duration() time.Duration {
 	return max(LeaseTime, writesPerLease*time.Duration(l.writeLatency.Load()))
 }
 
-// acquire gives the lease on a key to the coordinator that asks for a promise, if it is free and no
-// other coordinator is first in the queue. It reports whether the coordinator has it.
+// acquire grants the lease on a key to the coordinator that requests a promise, if the lease is
+// free and no other coordinator is first in the queue. It reports whether the coordinator holds the
+// lease.
 func (l *leases) acquire(f kv.PromiseRequest) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,26 +89,31 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 	origin := f.Version.Origin
 	k := l.byKey[f.Key]
 	if k == nil {
-		if len(l.byKey) >= 1<<10 && now.Sub(l.swept) >= LeaseTime { // coordinators that died may have left some
+		// Remove the leases that dead coordinators have left behind.
+		if len(l.byKey) >= 1<<10 && now.Sub(l.swept) >= LeaseTime {
 			l.swept = now
 			maps.DeleteFunc(l.byKey, func(_ string, k *lease) bool { return !now.Before(k.expires) })
 		}
 		k = new(lease)
 		l.byKey[f.Key] = k
-		l.areSome.Store(true)
+		l.nonEmpty.Store(true)
 	}
-	k.queue = slices.DeleteFunc(k.queue, func(w waiter) bool { return w.origin != origin && now.Sub(w.askedAt) > queueTime })
+	k.queue = slices.DeleteFunc(k.queue, func(w waiter) bool {
+		return w.origin != origin && now.Sub(w.askedAt) > queueTime
+	})
 	i := slices.IndexFunc(k.queue, func(w waiter) bool { return w.origin == origin })
 	isLeased := !k.promised.IsZero() && now.Before(k.expires)
 	switch {
 	case isLeased && k.promised.Origin == origin && f.Version.Compare(k.promised) <= 0:
-		// The request was overtaken or duplicated. The store would reject it, which would release the
-		// lease of the current round.
-	case isLeased && k.promised.Origin == origin: // the next round of its proposal, which takes as long
-		k.promised, k.expires = f.Version, now.Add(l.duration())
+		// The request was overtaken or duplicated. The store would reject it, which would release
+		// the lease of the current round.
+	case isLeased && k.promised.Origin == origin: // the holder's next round renews the lease
+		k.promised = f.Version
+		k.expires = now.Add(l.duration())
 		return true
 	case !isLeased && (i == 0 || len(k.queue) == 0):
-		k.promised, k.expires = f.Version, now.Add(l.duration())
+		k.promised = f.Version
+		k.expires = now.Add(l.duration())
 		k.queue = k.queue[min(1, len(k.queue)):]
 		return true
 	case i >= 0:
@@ -113,9 +124,10 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 	return false
 }
 
-// shorten lets the lease expire soon, because the promised record has come. It does not end at
-// once: if the next coordinator went ahead before a majority has this record, the other replicas
-// could get the next one first, and no node would know any more that there was this one.
+// shorten makes a lease expire soon, because the promised record has arrived. The lease does not
+// end immediately. If the next coordinator proceeded before a majority had this record, the other
+// replicas could receive the next record first, and no node could tell afterwards that this one
+// existed.
 func (l *leases) shorten(key string, v version.Version) {
 	l.update(key, v.Origin, func(k *lease) {
 		if k.promised.Dot == v.Dot { // a plain write through the same coordinator must not shorten it
@@ -124,23 +136,24 @@ func (l *leases) shorten(key string, v version.Version) {
 	})
 }
 
-// release ends the lease of the coordinator that has the promise for v or an older version, because
-// a majority has its record or none follows.
+// release ends the lease of the coordinator that was promised v or a lower ballot. It is called
+// when a majority has the record or no record will follow.
 func (l *leases) release(key string, v version.Version) {
 	l.update(key, v.Origin, func(k *lease) {
 		if v.Compare(k.promised) < 0 {
 			return
 		}
-		if k.promised = (version.Version{}); len(k.queue) == 0 {
+		k.promised = version.Version{}
+		if len(k.queue) == 0 {
 			delete(l.byKey, key)
-			l.areSome.Store(len(l.byKey) > 0)
+			l.nonEmpty.Store(len(l.byKey) > 0)
 		}
 	})
 }
 
 // update calls change if the coordinator with the given origin has the lease on key.
 func (l *leases) update(key string, origin uint64, change func(*lease)) {
-	if !l.areSome.Load() {
+	if !l.nonEmpty.Load() {
 		return
 	}
 	l.mu.Lock()
@@ -150,11 +163,13 @@ func (l *leases) update(key string, origin uint64, change func(*lease)) {
 	}
 }
 
-// HandlePromise answers the Prepare of Paxos: it promises to accept no record of the key below a
-// version, and returns the current record's metadata, see Store.PromiseAll. A coordinator without the
-// lease on the key gets a *FencedError, as if there were a higher promise. ErrNotReady: this node
-// is not synced, so it may have forgotten what it accepted or promised. After Freeze it promises
-// nothing either. A request that releases a promise always succeeds.
+// HandlePromise handles the Prepare message of Paxos. It promises to accept no record of the key
+// below f.Version, and returns the metadata of the current record; see Store.PromiseAll.
+//
+// A coordinator that cannot get the lease on the key receives a *FencedError, as if there were a
+// higher promise. ErrNotReady means that this node is not synced and may have lost records or
+// promises. A frozen replica makes no promises either. A request that releases a lease always
+// succeeds.
 func (r *Replica) HandlePromise(f kv.PromiseRequest) (kv.Meta, error) {
 	if f.Releases {
 		r.leases.release(f.Key, f.Version)
@@ -164,8 +179,8 @@ func (r *Replica) HandlePromise(f kv.PromiseRequest) (kv.Meta, error) {
 	return o.Current, o.Err
 }
 
-// HandlePromises is PromiseAll for other nodes. The outcome of a key without a record is ErrNotFound,
-// although the promise was made.
+// HandlePromises serves PromiseAll to other nodes. For a key without a record, the outcome is
+// ErrNotFound even though the promise was made.
 func (r *Replica) HandlePromises(requests []kv.PromiseRequest) []kv.Outcome {
 	outcomes := r.PromiseAll(requests)
 	for i := range outcomes {
@@ -176,7 +191,8 @@ func (r *Replica) HandlePromises(requests []kv.PromiseRequest) []kv.Outcome {
 	return outcomes
 }
 
-// PromiseAll is HandlePromise for several requests, in their order. They share one sync of the disk.
+// PromiseAll is like HandlePromise for several requests, which it handles in order. They share one
+// disk sync.
 func (r *Replica) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
 	rejected := r.beginWrite()
 	if rejected == nil {
@@ -191,10 +207,12 @@ func (r *Replica) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
 			r.leases.release(f.Key, f.Version)
 			continue
 		}
-		if outcomes[i].Err = rejected; rejected != nil {
+		if rejected != nil {
+			outcomes[i].Err = rejected
 			continue
 		}
-		if r.Clock.Observe(f.Version.Timestamp); r.leases.acquire(f) {
+		r.Clock.Observe(f.Version.Timestamp)
+		if r.leases.acquire(f) {
 			leased = append(leased, f)
 			indexes = append(indexes, i)
 		} else {
@@ -205,7 +223,8 @@ func (r *Replica) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
 		return outcomes
 	}
 	for n, o := range r.Store.PromiseAll(leased) {
-		if outcomes[indexes[n]] = o; o.Err != nil {
+		outcomes[indexes[n]] = o
+		if o.Err != nil {
 			r.leases.release(leased[n].Key, leased[n].Version)
 		}
 	}

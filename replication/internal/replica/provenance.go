@@ -8,28 +8,28 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// AddSource remembers, durably, that this node takes records from node id before it is synced, and
-// what that node had seen. It is called before the first record is stored. Later pulls from the
-// node bring nothing that is older.
+// AddSource durably records that this node pulls from node id before it is synced, along with the
+// source's seen set. It must be called before the first record is stored. Only the first call for a
+// source counts, because later pulls return nothing older.
 //
-// Members that do not know this node collect tombstones without it. That happens if it joins
-// through a member that is cut off, and that member is removed before the others learn of the new
-// node. What this node pulled from there may be the older values of those tombstones. While the
-// source is a member, the others wait for it and keep the tombstones.
+// Members that do not know this node collect tombstones without waiting for it. That happens if it
+// joins through a partitioned member, and that member is removed before the others learn of the new
+// node. This node may then have pulled values that those tombstones had deleted, which CheckSources
+// detects. While the source is still a member, the others keep the tombstones for it.
 func (m *Memory) AddSource(id string, had *seen.Set) error {
 	if m.sources[id] != nil {
 		return nil
 	}
 	m.sources[id] = &peerHistory{reported: *had.Clone()}
-	if err := m.state.SaveState(sourcesState, encodeMemory(m.sources)); err != nil {
+	if err := m.state.SaveState(sourcesState, encodeHistory(m.sources)); err != nil {
 		delete(m.sources, id)
 		return fmt.Errorf("save record provenance: %w", err)
 	}
 	return nil
 }
 
-// CheckSources returns nil, or an error that wraps ErrGoneBack if this node may have older values
-// of tombstones that are collected. local is what this node had seen when it asked for the pull.
+// CheckSources returns an error that wraps ErrGoneBack if this node may have values whose
+// tombstones were already collected. local is this node's seen set at the time it opened the pull.
 func (m *Memory) CheckSources(view *quorum.View, local *seen.Set, opened kv.Pull) error {
 	if opened.Collected == nil || opened.Collected.Missing(local) == 0 {
 		return nil
@@ -39,7 +39,8 @@ func (m *Memory) CheckSources(view *quorum.View, local *seen.Set, opened kv.Pull
 			continue
 		}
 		if missing := opened.Collected.Missing(uniteSets(local, &source.reported)); missing > 0 {
-			return fmt.Errorf("%w: it comes from node %s, which was removed while missing %d writes, including deletes whose tombstones the members have purged",
+			return fmt.Errorf("%w: it comes from node %s, which was removed while missing %d writes, "+
+				"including deletes whose tombstones the members have purged",
 				ErrGoneBack, id, missing)
 		}
 	}

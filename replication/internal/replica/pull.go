@@ -12,33 +12,35 @@ import (
 )
 
 const (
-	// DefaultPageBytes is how many bytes a page of a pull has at most, keys and types included, and
-	// DefaultPageRecords how many records. Larger pages make fewer round trips and larger group
-	// commits at the asking node, but take more memory on both sides and delay requests of clients.
-	DefaultPageBytes   = 1 << 20
+	// DefaultPageBytes is the maximum size of one page of a pull, including keys and content types.
+	// Larger pages need fewer round trips and allow larger group commits on the receiver, but use
+	// more memory on both nodes and delay client requests.
+	DefaultPageBytes = 1 << 20
+	// DefaultPageRecords is the maximum number of records on one page of a pull.
 	DefaultPageRecords = 1000
-	// maxPulls is how many pulls are open at a time, one per asking node. An open pull has a list of
-	// keys in memory, so there must be a limit. A node whose pull was closed for another one starts
-	// over, and is offered only what it still lacks.
+	// maxPulls limits the number of open pulls, because each holds a list of keys in memory. A peer
+	// has at most one. A peer whose pull was evicted opens a new one, and is offered only the
+	// records that it still lacks.
 	maxPulls = 16
-	// maxPullIdle is how long a pull stays open without a request for a page: well above any pause
-	// that a Syncer makes between two pages.
+	// maxPullIdle is how long a pull stays open without a request for a page. It is well above any
+	// pause that a Syncer makes between two pages.
 	maxPullIdle = time.Minute
-	// recordOverhead is what a record counts for in a page beyond its key, type and value.
+	// recordOverhead is added to the size of each record on a page.
 	recordOverhead = 64
 )
 
-// openPulls are the pulls of other nodes from this one.
+// openPulls holds the pulls that this node serves.
 type openPulls struct {
 	mu   sync.Mutex // guards byID
 	byID map[uint64]*openPull
 }
 
-// openPull is a pull as seen from the node that is pulled from.
+// openPull is the state of a pull on the source node.
 type openPull struct {
-	to string // id of the asking node
-	// keys are those offered, isComplete is whether they are all. Neither ever changes: a page depends
-	// only on its number and on the current records, so it can be asked for again.
+	to string // id of the receiving node
+	// keys are the offered keys, and isComplete is false if corrupt records hide some. Both are
+	// immutable. A page depends only on its position and the current records, so a request for it
+	// can be retried.
 	keys       []string
 	isComplete bool
 
@@ -46,41 +48,43 @@ type openPull struct {
 	expiry *time.Timer // closes the pull after maxPullIdle
 }
 
-// OpenPull offers node from, which has seen remote, all that it lacks of what this node has. An
-// earlier pull of the same node is closed. remote is not changed or kept.
+// OpenPull offers node from all records whose dots are not in remote, which is that node's seen
+// set. It closes any earlier pull of the same node, and neither modifies nor retains remote.
 //
-// The error wraps ErrNotReady if this node is not synced: a node that lacks records must not have
-// its seen set taken over. Else it is that of Members.Enroll. OpenPull may wait for the disk.
+// The error wraps ErrNotReady if this node is not synced, because peers must not merge the seen set
+// of a node that lacks records. Other errors come from Members.Enroll. OpenPull may block on the
+// disk.
 func (r *Replica) OpenPull(from string, remote *seen.Set) (kv.Pull, error) {
 	if err := r.CheckSynced(); err != nil {
 		return kv.Pull{}, err
 	}
-	// Before any record is read: a node that takes over a dot of this node's set must know, from the
-	// roster that comes with the set, all nodes that may have the records which the dot has
-	// superseded.
+	// Enroll the receiver before any record is read. A node that later merges a dot from this
+	// node's seen set must learn, from the roster that accompanies the set, of every node that may
+	// have an older record of that key.
 	if err := r.Members.Enroll(from); err != nil {
 		return kv.Pull{}, fmt.Errorf("enroll the requesting node: %w", err)
 	}
-	r.pulls.closeFor(from) // first, so that there are never two lists of keys for one node
-	// Read the seen set first and then the keys. A dot in the set stands for a record that is here, or
-	// for a newer one. When the keys are listed, the dot of the current record is in remote, or its
-	// key is offered. So a node that takes all that is offered lacks nothing of the set. A write
-	// between the two reads is offered without being in the set, and is in the set of the next pull.
-	// In the other order, it would be in the set without being offered, and the asking node would
-	// never get it.
+	r.pulls.closeFor(from) // first, so that a node never has two lists of keys in memory
+	// Read the seen set before the keys. For each dot in the set, this node has its record or a
+	// newer one. When the keys are listed, that record is either in remote or offered, so a
+	// receiver that applies all offered records has every write in the set.
+	//
+	// A write between the two reads is offered without being in the set, which is harmless. In the
+	// opposite order it would be in the set without being offered, and the receiver would never get
+	// it.
 	snapshot := r.Store.Seen()
 	keys, isComplete := r.Store.Lacking(remote)
-	// Read this after the keys: it contains each tombstone that was dropped before. One that is
-	// dropped later makes its page incomplete.
+	// Read this set after the keys, so that it contains every tombstone that was dropped before
+	// they were listed. A tombstone that is dropped later makes its page incomplete.
 	collected := r.Memory.Collected()
 
-	id := rand.Uint64() // random, so that no pull is taken for one of the previous process
+	id := rand.Uint64() // random, so that it differs from the ids of earlier processes
 	r.pulls.add(id, &openPull{to: from, keys: keys, isComplete: isComplete, usedAt: time.Now()})
 	return kv.Pull{ID: id, Seen: snapshot, Collected: collected, Keys: uint64(len(keys))}, nil
 }
 
-// add opens a pull. It closes those of the same node and, if there are too many, the one that has
-// been idle for longest.
+// add registers a pull and closes any other pull of the same node. At maxPulls, it also closes the
+// least recently used pull.
 func (o *openPulls) add(id uint64, p *openPull) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -122,7 +126,8 @@ func (o *openPulls) remove(id uint64) {
 	}
 }
 
-// use returns an open pull and postpones its expiry; ErrPullGone if there is none.
+// use returns an open pull and resets its idle timeout. It returns ErrPullGone if the pull is not
+// open.
 func (o *openPulls) use(id uint64) (*openPull, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -135,12 +140,12 @@ func (o *openPulls) use(id uint64) (*openPull, error) {
 	return p, nil
 }
 
-// NextPage returns the records of the keys of a pull from number from on, each as it is now, even
-// if it is newer than the pull: the older one that the pull's seen set stands for is gone. A page
-// has at least one record, whatever its size. The same page can be asked for again.
+// NextPage returns the page of a pull that starts at key number from. It returns the current record
+// of each key even if that is newer than the pull, because the older record no longer exists. The
+// first record of a page may exceed the size limit. A page can be requested more than once.
 //
-// ErrPullGone: this node knows no such pull, or not any more. Other errors mean that the request
-// makes no sense, or are the disk's.
+// ErrPullGone means that the pull is not open. Other errors indicate an invalid request or come
+// from the disk.
 func (r *Replica) NextPage(pull, from uint64) (kv.Page, error) {
 	p, err := r.pulls.use(pull)
 	if err != nil {
@@ -155,9 +160,9 @@ func (r *Replica) NextPage(pull, from uint64) (kv.Page, error) {
 	for _, key := range p.keys[from:min(total, from+uint64(r.PageRecords))] {
 		record, err := r.Store.Get(key)
 		switch {
-		// The record may be a tombstone that was collected, which proves that the asking node has seen it
-		// since, unless its data went back in time. This node cannot tell the two apart, and another pull
-		// is cheap.
+		// A missing record may be a collected tombstone. The receiver has then seen it in the
+		// meantime, unless its data was rolled back. This node cannot tell these cases apart, and
+		// another pull is cheap.
 		case errors.Is(err, kv.ErrDamaged), errors.Is(err, kv.ErrNotFound):
 			page.Incomplete = true
 			page.Next++
@@ -167,7 +172,7 @@ func (r *Replica) NextPage(pull, from uint64) (kv.Page, error) {
 		}
 		bytes += len(record.Key) + len(record.ContentType) + len(record.Value) + recordOverhead
 		if bytes > r.PageBytes && len(page.Records) > 0 {
-			return page, nil // it is the first record of the next page
+			return page, nil // this record starts the next page
 		}
 		page.Records = append(page.Records, record)
 		page.Next++

@@ -16,11 +16,11 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Replica is the storing side of a node: it serves this node's coordinator and the other nodes.
-// Safe for concurrent use.
+// Replica is the storage side of a node. It serves the local coordinator and other nodes, and is
+// safe for concurrent use.
 type Replica struct {
-	// PageBytes and PageRecords limit a page of a pull, see DefaultPageBytes. They may be changed
-	// before the first one.
+	// PageBytes and PageRecords limit a page of a pull; see DefaultPageBytes. They may be changed
+	// before the first pull.
 	PageBytes, PageRecords int
 
 	Store        kv.Store
@@ -33,35 +33,35 @@ type Replica struct {
 	boot         string                               // Config.Boot
 	logger       hclog.Logger
 	origin       uint64
-	counter      atomic.Uint64 // of the dot that was allotted last
-	freeCounters chan uint64   // of allotted dots that no record got
+	counter      atomic.Uint64 // the highest counter allocated so far
+	freeCounters chan uint64   // counters that were allocated but not used for a record
 
-	lastSeen  atomic.Pointer[seen.Set] // what Seen returned last
+	lastSeen  atomic.Pointer[seen.Set] // the last result of Seen
 	SyncState *SyncState
 	pulls     openPulls
 
-	Changed  wait.Notifier // notifies after records were applied
+	Changed  wait.Notifier // broadcasts after records were applied
 	watchHub *watchHub
 
-	leases leases // of coordinators on keys, for conditional writes
+	leases leases // the key leases of coordinators that run updates
 
 	Conflicts conflictDetector
 
-	writing  sync.WaitGroup // writes under way
-	freezing sync.RWMutex   // guards frozen, and writing against Add after Wait
+	writing  sync.WaitGroup // writes in flight
+	freezing sync.RWMutex   // guards frozen, and orders writing.Add before writing.Wait
 	frozen   error          // see Freeze
 }
 
 const (
-	// comparePause is how often a write of a node that has just started checks whether others have
-	// confirmed its data.
+	// comparePause is how often a write on a newly started node checks whether peers have confirmed
+	// the node's data.
 	comparePause = 5 * time.Millisecond
-	// maxFreeCounters is more than there are conditional writes at a time.
+	// maxFreeCounters exceeds the number of conditional writes that are in flight at one time.
 	maxFreeCounters = 1 << 12
 )
 
-// New returns the storing side of a node, or what keeps State from being read. cfg is valid and has
-// its defaults.
+// New returns a replica. cfg must be valid and have its defaults set. New fails if cfg.State cannot
+// be read.
 func New(cfg Config) (*Replica, error) {
 	memory, err := OpenMemory(cfg)
 	if err != nil {
@@ -72,11 +72,22 @@ func New(cfg Config) (*Replica, error) {
 		return nil, err
 	}
 	r := &Replica{
-		PageBytes: DefaultPageBytes, PageRecords: DefaultPageRecords, Store: cfg.Store, Memory: memory, Members: cfg.Members, Clock: cfg.Clock,
-		// Without a monotonic reading, so that it can be compared with the clocks of other nodes.
-		Now:  func() time.Time { return cfg.Now().Round(0) },
-		Time: openClusterTime(cfg, memory.savedTime), Admit: cfg.Admit, boot: cfg.Boot, logger: cfg.Logger,
-		origin: cfg.Origin, freeCounters: make(chan uint64, maxFreeCounters), SyncState: state,
+		PageBytes:   DefaultPageBytes,
+		PageRecords: DefaultPageRecords,
+		Store:       cfg.Store,
+		Memory:      memory,
+		Members:     cfg.Members,
+		Clock:       cfg.Clock,
+		// Round strips the monotonic reading, so that the time is comparable with other nodes'
+		// clocks.
+		Now:          func() time.Time { return cfg.Now().Round(0) },
+		Time:         openClusterTime(cfg, memory.savedTime),
+		Admit:        cfg.Admit,
+		boot:         cfg.Boot,
+		logger:       cfg.Logger,
+		origin:       cfg.Origin,
+		freeCounters: make(chan uint64, maxFreeCounters),
+		SyncState:    state,
 	}
 	r.pulls.byID = make(map[uint64]*openPull)
 	r.leases.byKey = make(map[string]*lease)
@@ -84,12 +95,13 @@ func New(cfg Config) (*Replica, error) {
 	r.lastSeen.Store(new(seen.Set))
 	r.Conflicts.age = cfg.LoserAge
 	r.Store.RefuseConflicts(r.isConcurrent)
-	// Not 0 if this origin wrote before: a dot must never name two writes.
+	// Continue after any earlier writes of this origin, because a dot must never identify two
+	// writes.
 	r.counter.Store(cfg.Store.Seen().Last(cfg.Origin))
 	return r, nil
 }
 
-// CheckSynced returns nil if this node is synced, else an error that wraps ErrNotReady.
+// CheckSynced returns an error that wraps ErrNotReady unless this node is synced.
 func (r *Replica) CheckSynced() error {
 	if r.Members.View().Synced {
 		return nil
@@ -97,7 +109,7 @@ func (r *Replica) CheckSynced() error {
 	return kv.ErrCatchingUp
 }
 
-// NextDot allots the dot of a new write of this process.
+// NextDot allocates the dot for a new write of this process.
 func (r *Replica) NextDot() version.Dot {
 	select {
 	case counter := <-r.freeCounters:
@@ -107,17 +119,17 @@ func (r *Replica) NextDot() version.Dot {
 	}
 }
 
-// RecycleDot gives a dot that no record got to the next write. Otherwise it would leave a gap in
-// all seen sets.
+// RecycleDot makes an unused dot available to the next write. Otherwise the dot would leave a gap
+// in all seen sets.
 func (r *Replica) RecycleDot(d version.Dot) {
 	select {
 	case r.freeCounters <- d.Counter:
-	default: // there are enough
+	default: // the pool is full
 	}
 }
 
-// Seen returns this node's seen set, which is shared and never changed. It copies the set only if
-// that has grown since the last call.
+// Seen returns this node's seen set, which is shared and must not be modified. It copies the
+// store's set only if that has grown since the last call.
 func (r *Replica) Seen() *seen.Set {
 	set := r.lastSeen.Load()
 	if set.Hash() != r.Store.SeenHash() {
@@ -127,13 +139,14 @@ func (r *Replica) Seen() *seen.Set {
 	return set
 }
 
-// Write applies records, see Store.Apply, whose outcomes it returns. It moves the clock past their
-// timestamps, as far as version.Clock allows. It waits for the disk. After Freeze every record
-// fails until Thaw.
+// Write applies records and returns the outcomes of Store.Apply. It advances the clock past their
+// timestamps, as far as version.Clock allows, and blocks on the disk. Between Freeze and Thaw,
+// every record fails.
 func (r *Replica) Write(records []kv.Record) []kv.Outcome { return r.WriteThen(records, func() {}) }
 
-// WriteThen is Write. It calls applied when the store is done with the records. WriteThen may take
-// longer, because a node that has just started waits until others have confirmed its data.
+// WriteThen is like Write, but calls applied as soon as the store has finished. It may return later
+// than that, because a newly started node waits briefly for peers to confirm its data before it
+// acknowledges a write.
 func (r *Replica) WriteThen(records []kv.Record, applied func()) []kv.Outcome {
 	if err := r.beginWrite(); err != nil {
 		applied()
@@ -148,7 +161,8 @@ func (r *Replica) WriteThen(records []kv.Record, applied func()) []kv.Outcome {
 	outcomes := r.ApplyCopies(records, nil)
 	r.leases.observeWrite(time.Since(start))
 	applied()
-	for began := time.Now(); r.SyncState.Phase() == Comparing && r.SyncState.mayBreakPromise(0) && time.Since(began) < kv.DefaultSilence/2; {
+	began := time.Now()
+	for r.SyncState.Phase() == Comparing && r.SyncState.mayBreakPromise(0) && time.Since(began) < kv.DefaultSilence/2 {
 		time.Sleep(comparePause)
 	}
 	for i := range outcomes {
@@ -159,7 +173,7 @@ func (r *Replica) WriteThen(records []kv.Record, applied func()) []kv.Outcome {
 	return outcomes
 }
 
-// Adopt applies a record that a majority has, whatever this node has promised.
+// Adopt applies a record that a majority has stored, regardless of this node's promises.
 func (r *Replica) Adopt(record kv.Record) error {
 	adopt := func(records []kv.Record) []kv.Outcome { return []kv.Outcome{r.Store.Adopt(records[0])} }
 	outcomes := r.applyKeeping([]kv.Record{record}, nil, adopt)
@@ -167,11 +181,11 @@ func (r *Replica) Adopt(record kv.Record) error {
 	return outcomes[0].Err
 }
 
-// ApplyCopies applies records that another node has already. It is Write, but works after Freeze,
-// too. source is what that node had seen if they were pulled from it, else nil.
+// ApplyCopies applies records that another node already has. Unlike Write, it also works after
+// Freeze. For pulled records, source is the seen set of the source node. Otherwise it is nil.
 func (r *Replica) ApplyCopies(records []kv.Record, source *seen.Set) []kv.Outcome {
 	for i := range records {
-		// A timestamp from too far ahead moves no clock. The record is stored like any other.
+		// The clock ignores a timestamp that is too far ahead, but the record is still stored.
 		r.Clock.Observe(records[i].Version.Timestamp)
 	}
 	outcomes := r.applyKeeping(records, source, r.Store.Apply)
@@ -182,9 +196,8 @@ func (r *Replica) ApplyCopies(records []kv.Record, source *seen.Set) []kv.Outcom
 	return outcomes
 }
 
-// Freeze makes Write fail with err, which is not nil, for every record from now on until Thaw, and
-// returns when the writes under way have ended. So a node that is about to leave for good can hand
-// all that it has to the others.
+// Freeze makes Write fail with err until Thaw, and waits for the writes in flight. err must not be
+// nil. A node that is leaving the cluster uses it to hand over a final state of its data.
 func (r *Replica) Freeze(err error) {
 	r.freezing.Lock()
 	r.frozen = err
@@ -192,15 +205,15 @@ func (r *Replica) Freeze(err error) {
 	r.writing.Wait()
 }
 
-// Thaw undoes Freeze: Write takes records again. Without a Freeze before it does nothing.
+// Thaw undoes Freeze. It does nothing if the replica is not frozen.
 func (r *Replica) Thaw() {
 	r.freezing.Lock()
 	defer r.freezing.Unlock()
 	r.frozen = nil
 }
 
-// beginWrite returns nil, or the error of Freeze. After nil the caller calls r.writing.Done at the
-// end.
+// beginWrite registers a write in flight, or returns the error passed to Freeze. If it returns nil,
+// the caller must call r.writing.Done.
 func (r *Replica) beginWrite() error {
 	r.freezing.RLock()
 	defer r.freezing.RUnlock()
@@ -210,9 +223,9 @@ func (r *Replica) beginWrite() error {
 	return r.frozen
 }
 
-// Lookup is Store.Lookup, for reads of other nodes. ErrNotReady: this node is not synced, so its
-// records count for no read. The asking node may not know that yet: a process that restarted with
-// an old copy of its data answers before gossip has spread that it is not synced.
+// Lookup serves Store.Lookup to other nodes. It returns ErrNotReady if this node is not synced and
+// so does not count for reads. The requesting node may not know that yet, because a process that
+// restarted with an old copy of its data is reachable before gossip has spread its state.
 func (r *Replica) Lookup(key string) (kv.Meta, error) {
 	if err := r.CheckSynced(); err != nil {
 		return kv.Meta{}, err
@@ -220,11 +233,11 @@ func (r *Replica) Lookup(key string) (kv.Meta, error) {
 	return r.Store.Lookup(key)
 }
 
-// Fetch is Store.Get.
+// Fetch calls Store.Get.
 func (r *Replica) Fetch(key string) (kv.Record, error) { return r.Store.Get(key) }
 
-// Range is Store.Range, for reads of other nodes. ErrNotReady as for Lookup; an error that wraps
-// ErrBadSpan: span is none.
+// Range serves Store.Range to other nodes. The error wraps ErrBadSpan if span is invalid, and
+// ErrNotReady as for Lookup.
 func (r *Replica) Range(span kv.Span) (kv.Stretch, error) {
 	if err := span.Valid(); err != nil {
 		return kv.Stretch{}, err
@@ -235,18 +248,18 @@ func (r *Replica) Range(span kv.Span) (kv.Stretch, error) {
 	return r.Store.Range(span)
 }
 
-// Reported is Memory.Reported, for nodes that join.
+// Reported serves Memory.Reported to nodes that are catching up.
 func (r *Replica) Reported() []kv.Reported { return r.Memory.Reported() }
 
-// Buckets returns the digests of all buckets. Nodes of commit 9b1b01d ask for them, and then for
-// Contents, if their digest differs from that of this node.
+// Buckets returns the digests of all buckets. A node of release 1.0.0 requests them, and then
+// Contents, if its digest differs from this node's.
 func (r *Replica) Buckets() []uint64 { return kv.BucketsOf(r.Store) }
 
 // Contents returns the versions of the records in the given buckets.
 func (r *Replica) Contents(buckets []int) []kv.Held { return kv.ContentsOf(r.Store, buckets) }
 
-// Status returns the answer to an exchange that node from began with remote. Its Seen is nil if the
-// hash of the remote seen set is the same, and Recalled is there if it was asked for.
+// Status returns the response to an exchange in which node from sent remote. The response omits the
+// seen set if both nodes have the same one, and includes Recalled if remote requests it.
 func (r *Replica) Status(from string, remote kv.Status) kv.Status {
 	s := r.OwnStatus()
 	if s.SeenHash != remote.SeenHash {
@@ -257,7 +270,7 @@ func (r *Replica) Status(from string, remote kv.Status) kv.Status {
 	if remote.Recall {
 		s.Recalled, s.RecalledLife = r.Memory.reportedBy(from, remote.Life)
 	}
-	s.Wall = r.Time.Own(r.Time.Read().Up) // last: a long copy must not look like a slow clock
+	s.Wall = r.Time.Own(r.Time.Read().Up) // read last, so that slow copying is not seen as skew
 	return s
 }
 
@@ -280,26 +293,30 @@ func (r *Replica) OwnStatus() kv.Status {
 	return s
 }
 
-// ErrGoneBack is wrapped by the reason why a node takes its data for an old copy of itself.
+// ErrGoneBack is wrapped by the error that explains why a node's data is an old copy.
 var ErrGoneBack = errors.New("data went back in time")
 
-// CheckRollback returns nil, or an error that wraps ErrGoneBack if another node's status proves
-// that this node's data is an old copy. Recalled, unless it is nil, is all that this node ever
-// reported to that node.
+// CheckRollback returns an error that wraps ErrGoneBack if the status of peer id proves that this
+// node's data is an old copy. If remote.Recalled is not nil, it contains all writes that this node
+// has ever reported to that peer.
 func (r *Replica) CheckRollback(id string, remote kv.Status) error {
-	// The counter moves before a dot is sent anywhere, so no node can know one beyond it, unless this
+	// The counter advances before a dot is sent, so a peer can only know a higher counter if this
 	// process was resumed from a snapshot.
-	if last, own := remote.Seen.Last(r.origin), r.counter.Load(); last > own {
-		return fmt.Errorf("%w: node %s has seen write %d of this process, which has made %d", ErrGoneBack, id, last, own)
+	last := remote.Seen.Last(r.origin)
+	own := r.counter.Load()
+	if last > own {
+		return fmt.Errorf("%w: node %s has seen write %d of this process, which has made %d",
+			ErrGoneBack, id, last, own)
 	}
 	if remote.Recalled == nil {
 		return nil
 	}
-	if r.Memory.recordOwnLife(remote.RecalledLife); remote.RecalledLife > r.Memory.Life {
-		return fmt.Errorf("%w: node %s remembers life %d of this data, which is in life %d",
+	r.Memory.recordOwnGeneration(remote.RecalledLife)
+	if remote.RecalledLife > r.Memory.Life {
+		return fmt.Errorf("%w: node %s remembers generation %d of this data, but the data is from generation %d",
 			ErrGoneBack, id, remote.RecalledLife, r.Memory.Life)
 	}
-	// What was reported was durable, and the seen set never shrinks.
+	// A node reports only durable writes, and its seen set never shrinks.
 	if missing := remote.Recalled.Missing(r.Seen()); missing > 0 {
 		return fmt.Errorf("%w: %d writes that this node had reported to node %s are missing", ErrGoneBack, missing, id)
 	}

@@ -11,24 +11,24 @@ import (
 const (
 	// followInterval is how often the cluster time is compared with the wall clock.
 	followInterval = time.Second
-	// saveTimeInterval is how often the cluster time is saved, beside when the wall clock was set.
-	// Rarer, and values live longer after a power cut if the wall clock starts in the past.
+	// saveTimeInterval is how often the cluster time is saved. It is also saved whenever the wall
+	// clock is set. With a longer interval, values live longer after a power failure if the wall
+	// clock restarts in the past.
 	saveTimeInterval = 10 * time.Minute
 )
 
-// savedTime is the cluster time at one moment.
+// savedTime is a snapshot of the cluster time.
 type savedTime struct {
 	at     time.Time
-	ahead  time.Duration // of the wall clock
+	ahead  time.Duration // how far the wall clock is ahead
 	uptime time.Duration
 	boot   string // Config.Boot, or noBoot
 }
 
-// noBoot stands for a start of the machine that has no name.
+// noBoot is the placeholder for an empty Config.Boot.
 const noBoot = "-"
 
-// parseSavedTime parses what savedTime.encode returned. Nodes of commit 9b1b01d save the first
-// number alone.
+// parseSavedTime parses the result of savedTime.encode. Release 1.0.0 saves only the first number.
 func parseSavedTime(text []byte) (s savedTime, err error) {
 	var at, ahead, uptime int64
 	n, err := fmt.Sscan(string(text), &at, &ahead, &uptime, &s.boot)
@@ -53,8 +53,8 @@ func (t *ClusterTime) snapshot() savedTime {
 	return savedTime{at: t.base.Add(up), ahead: t.ahead, uptime: up}
 }
 
-// KeepTime compares the cluster time with the wall clock, and saves it, until ctx ends and once
-// more then.
+// KeepTime tracks changes of the wall clock and periodically saves the cluster time, until ctx is
+// done. It saves the time once more before it returns.
 func (r *Replica) KeepTime(ctx context.Context) {
 	var last savedTime
 	for hasEnded := false; !hasEnded; {
@@ -63,22 +63,25 @@ func (r *Replica) KeepTime(ctx context.Context) {
 			r.logger.Warn("wall clock was changed; expiry ignores the change", "by", set.Round(time.Millisecond))
 		}
 		now := r.Time.snapshot()
-		isDue := hasEnded || last.at.IsZero() || now.uptime-last.uptime >= saveTimeInterval || (now.ahead-last.ahead).Abs() > ExpiryMargin
+		wasWallSet := (now.ahead - last.ahead).Abs() > ExpiryMargin
+		isDue := hasEnded || last.at.IsZero() || now.uptime-last.uptime >= saveTimeInterval || wasWallSet
 		if _, known := r.ClusterTime(); !known || !isDue {
 			continue
 		}
-		if now.boot = r.boot; r.Memory.saveTime(now) {
+		now.boot = r.boot
+		if r.Memory.saveTime(now) {
 			last = now
 		}
 	}
 }
 
-// loadTime reads the time that an earlier process saved. Without it, the wall clock alone counts at
-// the start.
+// loadTime loads the time that the previous process saved. If there is none, the cluster time
+// starts at the wall clock.
 func (m *Memory) loadTime() {
 	for _, name := range []string{timeState, wallTimeState} {
 		var err error
-		if m.savedTime, err = load(m.state, name, savedTime{}, parseSavedTime); err != nil {
+		m.savedTime, err = load(m.state, name, savedTime{}, parseSavedTime)
+		if err != nil {
 			m.logger.Warn("cannot read the last saved time", "error", err)
 		}
 		if !m.savedTime.at.IsZero() {
@@ -87,7 +90,7 @@ func (m *Memory) loadTime() {
 	}
 }
 
-// saveTime reports whether t was saved.
+// saveTime saves t and reports whether it succeeded.
 func (m *Memory) saveTime(t savedTime) bool {
 	if err := m.state.SaveState(timeState, t.encode()); err != nil {
 		m.logger.Warn("cannot save the time", "error", err)

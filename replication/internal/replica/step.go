@@ -11,65 +11,69 @@ import (
 )
 
 const (
-	// maxStepChanges is how many changes a step has at most, and all steps together. If there are
-	// more, each watch scans all keys by itself, which takes longer and no memory.
+	// maxStepChanges limits the changes in one step, and in all cached steps together. If a step
+	// would have more, each watch scans all keys instead, which is slower but uses no memory.
 	maxStepChanges = 10_000
-	// maxSteps is how many steps are kept, with changes or without. Each has a seen set of its own, of
-	// about 50 bytes for each process that ever wrote. They cover at least 5 s, see minStepInterval.
+	// maxSteps is the maximum number of cached steps, including empty ones. Each has its own seen
+	// set, which takes about 50 bytes per origin. They cover at least 5 s; see minStepInterval.
 	maxSteps = 500
 )
 
-// Step is the next event of all watches that have delivered the same writes. It is built once for
-// all of them and never changed after that, except for the field that watchHub.mu guards.
+// Step is the next set of changes for all watches that have delivered the same writes. It is built
+// once for all of them and is immutable afterwards, except for the field that watchHub.mu guards.
 type Step struct {
-	// Before are the writes that these watches had delivered, Told those that they have delivered
-	// after the step.
+	// Before and Told are the sets of writes that a watch has delivered before and after the step.
 	Before, Told *seen.Set
-	// Changes are the current records of the writes that are not in Before, ascending by key.
+	// Changes are the current records whose dots are not in Before, in ascending key order.
 	Changes []kv.Held
-	// expiresAt is when the first of their values expires, as Record.Ends; 0 if none does. The step is
-	// not delivered any more from then on.
+	// expiresAt is the earliest expiry time of the changed values, as in Record.Ends, or 0 if none
+	// has a TTL. The step is not delivered after that time.
 	expiresAt int64
-	// isTooLarge: there were too many changes, or not all are known. Each watch has to scan by itself.
+	// isTooLarge is true if there are too many changes, or if some are unknown. Each watch must
+	// then scan the keys instead.
 	isTooLarge bool
 
-	// number is the position of the step among all. latest was the highest number when the step had
-	// read its records, so a step with a higher one has read all records after that.
+	// number is the sequence number of the step. latest is the highest sequence number at the time
+	// the step finished reading its records, so any step with a higher number read its records
+	// later.
 	number, latest uint64
 	seenHash       uint64 // of this node's seen set before any record was read
 	build          sync.Once
-	built          chan struct{} // closed when all but form is there
+	built          chan struct{} // closed when all fields except encoded are set
 	builtAt        time.Time
 	size           int // len(Changes); guarded by watchHub.mu
 
-	once sync.Once
-	form any
+	once    sync.Once
+	encoded any
 }
 
-// Once returns what encode returns when it is called first, so that the step is encoded once for
-// all watches.
+// Once calls encode on the first call and returns its result on every call, so that the step is
+// encoded once for all watches.
 func (s *Step) Once(encode func() any) any {
-	s.once.Do(func() { s.form = encode() })
-	return s.form
+	s.once.Do(func() { s.encoded = encode() })
+	return s.encoded
 }
 
-// findScope returns the range of Changes with keys in scope, from first up to end.
+// findScope returns the bounds of the changes whose keys are in scope, as Changes[first:end].
 func (s *Step) findScope(scope Scope) (first, end int) {
-	first, _ = slices.BinarySearchFunc(s.Changes, scope.Prefix, func(c kv.Held, p string) int { return strings.Compare(c.Key, p) })
+	first, _ = slices.BinarySearchFunc(s.Changes, scope.Prefix, func(c kv.Held, prefix string) int {
+		return strings.Compare(c.Key, prefix)
+	})
 	for end = first; end < len(s.Changes) && scope.contains(s.Changes[end].Key); {
 		end++
 	}
 	return first, end
 }
 
-// stepCache are the last steps, ascending by number. watchHub.mu guards it.
+// stepCache holds the most recent steps in ascending order. watchHub.mu guards it.
 type stepCache []*Step
 
-// find returns a step for a watch that has delivered the given writes, nil if there is none.
+// find returns a step for a watch that has delivered the given writes, or nil if there is none.
 //
-// Invariant: a watch never delivers an older record of a key than before. The records that it has
-// delivered may be newer than its seen set. So the step must have a number above latest, that of
-// the watch's last step, unless nothing was written since the step was built, as seenHash shows.
+// Invariant: a watch never delivers an older record of a key after a newer one. The records that it
+// has delivered may be newer than its set of writes. The step's number must therefore be above
+// latest, which comes from the watch's previous step, unless seenHash shows that nothing was
+// written since the step was built.
 func (c stepCache) find(delivered *seen.Set, latest, seenHash uint64) *Step {
 	isLater := func(s *Step) bool { return s.number > latest || s.seenHash == seenHash }
 	for _, s := range slices.Backward(c) {
@@ -77,7 +81,7 @@ func (c stepCache) find(delivered *seen.Set, latest, seenHash uint64) *Step {
 			return s
 		}
 	}
-	if len(c) > 0 { // a watch that has delivered a little more joins the others with their last step
+	if len(c) > 0 { // a watch that is slightly ahead can join the others at their last step
 		if s := c[len(c)-1]; isLater(s) && s.Before.Missing(delivered) == 0 && delivered.Missing(s.Told) == 0 {
 			return s
 		}
@@ -85,11 +89,13 @@ func (c stepCache) find(delivered *seen.Set, latest, seenHash uint64) *Step {
 	return nil
 }
 
-// trim removes the oldest steps if there are too many, or too many changes in them.
+// trim evicts the oldest steps while the cache exceeds maxSteps or maxStepChanges. It keeps the
+// newest step.
 func (c *stepCache) trim() {
 	changes := 0
 	for i, s := range slices.Backward(*c) {
-		if changes += s.size; len(*c)-i > maxSteps || changes > maxStepChanges && i < len(*c)-1 {
+		changes += s.size
+		if len(*c)-i > maxSteps || changes > maxStepChanges && i < len(*c)-1 {
 			*c = slices.Delete(*c, 0, i+1)
 			return
 		}

@@ -10,37 +10,37 @@ import (
 	"github.com/protocol7/snakes/replication/internal/quorum"
 )
 
-// Phase is how far the others may rely on this node.
+// Phase describes how far other nodes may rely on this node's data.
 //
 //	the node starts, becomes a member, or becomes a learner in another cluster
-//	    │ it was synced before as this member,         │ otherwise
+//	    │ it was last synced as this member,           │ otherwise
 //	    ▼ with this data                               ▼
 //	Comparing                                     CatchingUp
-//	    │ the others remember no more                  │ the same, and it has pulled
-//	    │ of the node than it has                      │ what any majority had
+//	    │ it still has all writes that                 │ the same, and it has pulled the
+//	    │ it ever reported to its peers                │ writes of every majority
 //	    └─────────────────────┬────────────────────────┘
-//	                          ▼   it has what the others had
+//	                          ▼   it has pulled the missed writes
 //	                        Behind ──────────────────────────▶ Current
 //	                          ▲                                   │
-//	                          └─── it heard of no other for 3 s ──┘
+//	                          └── no contact with peers for 3 s ──┘
 //
-//	any phase ── another node remembers more of the node than it has ──▶ OldCopy, for good
+//	any phase ── it lacks a write that it once reported ──▶ OldCopy (final)
 //
-// What each phase decides:
+// The phase determines what the node serves:
 //
-//	            answers reads and pulls   its writes count   watches begin
-//	Comparing   no                        after 6 s          no
-//	CatchingUp  no                        after 6 s          no
-//	Behind      yes                       yes                no
-//	Current     yes                       yes                yes
-//	OldCopy     no: it gives its data up and starts again
+//	            serves reads and pulls   acknowledges writes   accepts watches
+//	Comparing   no                       after 6 s             no
+//	CatchingUp  no                       after 6 s             no
+//	Behind      yes                      yes                   no
+//	Current     yes                      yes                   yes
+//	OldCopy     no: the node discards its data and restarts
 //
-// The node stores all writes that it is sent, and those of a learner never count. A write that does
-// not count yet may be older than something that the node has promised to a coordinator and
-// forgotten. After kv.UnderWay such writes have ended.
+// A node stores every write that it receives, but a learner's acknowledgements never count. A
+// member delays its acknowledgements because it may have lost a promise that forbids the write.
+// After kv.UnderWay, no such write is in flight any more.
 type Phase = uint32
 
-// The phases of a node. Before Node.Run it is Current.
+// The phases of a node. The phase is Current until Node.Run starts.
 const (
 	Current Phase = iota
 	Behind
@@ -49,28 +49,29 @@ const (
 	OldCopy
 )
 
-// SyncState is the phase of this node. The Syncer leads from one to the next, and the Replica acts
-// on it. The node is synced in Current and Behind, which it tells the others by Members.SetSynced.
+// SyncState holds the phase of this node. The Syncer drives the transitions, and the Replica acts
+// on the phase. The node is synced in Current and Behind, and announces that through
+// Members.SetSynced.
 type SyncState struct {
 	phase atomic.Uint32
-	// Pulling is the progress of the pull under way, nil if there is none.
+	// Pulling is the progress of the current pull, or nil if there is none.
 	Pulling atomic.Pointer[SyncProgress]
-	// forgottenBefore is nil if this node knows all that it has promised as the member that it is. Else
-	// it may have forgotten what it promised before this time.
-	forgottenBefore atomic.Pointer[time.Time]
+	// promisesLostBefore is the time before which this member may have made promises that it has
+	// lost. It is nil if the member has all its promises.
+	promisesLostBefore atomic.Pointer[time.Time]
 
 	// Only the Syncer uses the fields below.
 	cfg    Config
 	memory *Memory
-	mark   string // that of the member that this node was when it was last synced as one, see markOf
-	// isMember: this node has been in the roster in force of that cluster since then. The same holds
-	// for one that is no member.
+	mark   string // the mark saved when this node was last synced as a member; see markOf
+	// isMember is whether this node is in the roster in force, and cluster is the id of its
+	// cluster. since is when either of them last changed.
 	isMember bool
 	cluster  string
 	since    time.Time
 }
 
-// syncedState is the name of the piece of State that has SyncState.mark.
+// syncedState names the State entry that stores SyncState.mark.
 const syncedState = "synced"
 
 func openSyncState(cfg Config, memory *Memory) (*SyncState, error) {
@@ -78,17 +79,18 @@ func openSyncState(cfg Config, memory *Memory) (*SyncState, error) {
 	return &SyncState{cfg: cfg, memory: memory, mark: mark}, err
 }
 
-// markOf returns the mark of a synced member: its cluster, its id, and the last loss of its store, if
-// there was one. It does not hold for data that is used under another id, or has lost writes since.
+// markOf returns the mark that a member saves when it becomes synced. It consists of the cluster
+// id, the node id and Config.Loss, so it no longer matches if the data is used under another id or
+// has lost writes since.
 func (s *SyncState) markOf(view *quorum.View) string {
 	return strings.TrimSuffix(view.Cluster+" "+view.Self+" "+s.cfg.Loss, " ")
 }
 
-// Phase returns the phase that the node is in.
+// Phase returns the current phase.
 func (s *SyncState) Phase() Phase { return s.phase.Load() }
 
-// Enter leads to Comparing or CatchingUp if the node has started, has become or ceased to be a
-// member, or is in another cluster. Otherwise it returns false.
+// Enter switches to Comparing or CatchingUp if the node has just started, has become or ceased to
+// be a member, or is in another cluster. It reports whether any of these happened.
 func (s *SyncState) Enter(view *quorum.View) bool {
 	isMember := view.InForce(view.Self)
 	if !s.since.IsZero() && isMember == s.isMember && view.Cluster == s.cluster {
@@ -97,9 +99,9 @@ func (s *SyncState) Enter(view *quorum.View) bool {
 	s.isMember = isMember
 	s.cluster = view.Cluster
 	s.since = time.Now()
-	s.forgottenBefore.Store(nil)
+	s.promisesLostBefore.Store(nil)
 	if isMember && !view.IsOnlyMember() {
-		s.forgottenBefore.Store(new(s.since))
+		s.promisesLostBefore.Store(new(s.since))
 	}
 	next := CatchingUp
 	if isMember && s.mark == s.markOf(view) {
@@ -111,21 +113,21 @@ func (s *SyncState) Enter(view *quorum.View) bool {
 	return true
 }
 
-// Sync leads from Comparing or CatchingUp to Behind, and does nothing in another phase. A node whose
-// data was given up or lost first waits until promises that it has forgotten do not matter any more.
-// The error is that of the disk, which has to remember that a member was synced: others rely on it
-// from then on.
+// Sync switches from Comparing or CatchingUp to Behind, and does nothing in other phases. If the
+// node's data was discarded or lost, Sync also does nothing until the promises lost with it no
+// longer matter. A member first saves its mark, because peers rely on it from then on. Any error
+// comes from the disk.
 func (s *SyncState) Sync(view *quorum.View) error {
 	before := s.Phase()
 	if before != Comparing && before != CatchingUp {
 		return nil
 	}
-	remembers := before == Comparing || view.IsOnlyMember() || s.memory.Life == 0 && s.cfg.Loss == ""
-	if !remembers && s.mayBreakPromise(0) {
+	hasPromises := before == Comparing || view.IsOnlyMember() || s.memory.Life == 0 && s.cfg.Loss == ""
+	if !hasPromises && s.mayBreakPromise(0) {
 		return nil
 	}
 	if mark := s.markOf(view); s.isMember && mark != s.mark {
-		err := s.memory.Save() // what other nodes reported: these may be gone from now on
+		err := s.memory.Save() // peers' reports, because those peers may never return
 		if err == nil {
 			err = s.cfg.State.SaveState(syncedState, []byte(mark))
 		}
@@ -134,36 +136,36 @@ func (s *SyncState) Sync(view *quorum.View) error {
 		}
 		s.mark = mark
 	}
-	if remembers {
-		s.forgottenBefore.Store(nil)
+	if hasPromises {
+		s.promisesLostBefore.Store(nil)
 	}
-	s.phase.CompareAndSwap(before, Behind) // unless it has turned out to be an old copy meanwhile
+	s.phase.CompareAndSwap(before, Behind) // fails if the phase has changed to OldCopy meanwhile
 	return nil
 }
 
-// CatchUp leads from Behind to Current.
+// CatchUp switches from Behind to Current.
 func (s *SyncState) CatchUp() { s.phase.CompareAndSwap(Behind, Current) }
 
-// FallBehind leads from Current to Behind.
+// FallBehind switches from Current to Behind.
 func (s *SyncState) FallBehind() { s.phase.CompareAndSwap(Current, Behind) }
 
-// GoBack leads to OldCopy. It returns false if the node was there.
+// GoBack switches to OldCopy. It returns false if the node was already in that phase.
 func (s *SyncState) GoBack() bool { return s.phase.Swap(OldCopy) != OldCopy }
 
-// mayBreakPromise reports whether a write with so many bytes of values may be older than something
-// that this node has promised and forgotten. Larger writes are under way for longer.
+// mayBreakPromise reports whether a write with a value of the given size could violate a promise
+// that this node has lost. Larger writes stay in flight for longer.
 func (s *SyncState) mayBreakPromise(bytes int) bool {
-	since := s.forgottenBefore.Load()
+	since := s.promisesLostBefore.Load()
 	return since != nil && time.Since(*since) < kv.UnderWay+kv.More(bytes)
 }
 
-// SyncProgress is how far the pull under way has got, in keys.
+// SyncProgress is the progress of the current pull, in keys.
 type SyncProgress struct {
-	// From is the id of the node pulled from, empty if no pull is under way.
+	// From is the id of the source node, or empty if no pull is in progress.
 	From string
-	// Pulled is how many of the Offered keys were dealt with.
+	// Pulled is the number of keys processed so far, out of Offered.
 	Pulled, Offered uint64
-	// Awaited is how many more members have to be live and synced before this node can become
-	// synced. It is 0 once the node is synced, or its operator has accepted the loss.
+	// Awaited is how many more members must be live and synced before this node can become synced.
+	// It is 0 once the node is synced or an operator has accepted the loss.
 	Awaited int
 }

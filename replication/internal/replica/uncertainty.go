@@ -3,8 +3,8 @@ package replica
 import "time"
 
 const (
-	// maxDrift is the assumed limit on how fast two clocks drift apart, as a divisor: 200 ppm, which
-	// is several times the error of an ordinary crystal.
+	// maxDrift is the assumed limit on how fast two clocks drift apart, as a divisor: 200 ppm,
+	// which is several times the error of an ordinary crystal.
 	maxDrift = 5000
 	// maxRangeAge is how long a report by SetMemberClocks may be used to expire values. The monitor
 	// renews the report about once a second while it can measure a majority.
@@ -72,16 +72,16 @@ func later(a, b time.Time) time.Time {
 // steadyClock follows a target clock without passing on the small steps that NTP makes, which would
 // otherwise shorten TTLs. All its times are clock readings at uptime 0.
 //
-//   - A step is followed only after it has persisted for settleTime. By then all nodes have measured
-//     it, so their margins cover the expiry times that this node computes afterwards.
-//   - After a step forward, floor stays behind and catches up at the rate of maxDrift. Values expire
-//     by floor, so those written before the step keep their full TTL.
+//   - A step is followed only after it has persisted for settleTime. By then all nodes have
+//     measured it, so their margins cover the expiry times that this node computes afterwards.
+//   - After a step forward, floor stays behind and catches up at the rate of maxDrift. Values
+//     expire by floor, so those written before the step keep their full TTL.
 type steadyClock struct {
 	base time.Time
 	// floor is the lowest recent base, see also lowerFloor. Invariant: it is not after base.
 	floor time.Time
-	// past holds base as it was in the last two periods, the older one first. floor does not rise above
-	// either, because other nodes may follow the same step that much later.
+	// past holds base as it was in the last two periods, the older one first. floor does not rise
+	// above either, because other nodes may follow the same step that much later.
 	past [2]time.Time
 	// targets spans the targets since the uptime targets.Up.
 	targets ClockRange
@@ -95,7 +95,8 @@ func (c *steadyClock) reset(base time.Time, up time.Duration) {
 // follow records the current target. Once per settleTime it moves the clock as far as all targets
 // of that period agree. The clock never trails the target by more than ExpiryMargin.
 func (c *steadyClock) follow(target time.Time, up time.Duration) {
-	c.targets.Earliest, c.targets.Latest = earlier(c.targets.Earliest, target), later(c.targets.Latest, target)
+	c.targets.Earliest = earlier(c.targets.Earliest, target)
+	c.targets.Latest = later(c.targets.Latest, target)
 	if elapsed := up - c.targets.Up; elapsed >= settleTime {
 		c.floor = earlier(c.floor.Add(elapsed/maxDrift), earlier(c.past[0], c.past[1]))
 		c.past = [2]time.Time{c.past[1], c.base}
@@ -117,8 +118,8 @@ func (c *steadyClock) lowerFloor(other time.Time) {
 // SetMemberClocks records the clocks of this node and of all recently measured members, by node id.
 // They must include a majority. The map must not be changed afterwards.
 //
-// A member that was behind may have written expiry times by that clock. If it is no longer measured,
-// or its clock has jumped forward, the floor therefore takes its place.
+// A member that was behind may have written expiry times by that clock. If it is no longer
+// measured, or its clock has jumped forward, the floor therefore takes its place.
 func (t *ClusterTime) SetMemberClocks(self string, clocks map[string]ClockRange) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -148,7 +149,8 @@ func (t *ClusterTime) uncertainty() (behind, ahead time.Duration) {
 	up := t.uptime()
 	now := t.steady.base.Add(up)
 	all := ClockRange{t.steady.floor.Add(up), now, up}.Union(t.members)
-	behind, ahead = min(now.Sub(all.Earliest), ExpiryMargin), min(all.Latest.Sub(now), ExpiryMargin)
+	behind = min(now.Sub(all.Earliest), ExpiryMargin)
+	ahead = min(all.Latest.Sub(now), ExpiryMargin)
 	if up-t.members.Up > maxRangeAge {
 		behind = ExpiryMargin
 	}

@@ -13,16 +13,18 @@ import (
 )
 
 const (
-	// scanKeys is how many keys a watch that scans by itself reads for one batch.
+	// scanKeys is the number of keys that a scanning watch reads per batch.
 	scanKeys = 250
-	// markerTimeout is how long a watch waits until its node has seen what was delivered elsewhere. A
-	// write that was lost on its way is here after a second or two, if any live node has it.
+	// markerTimeout is how long a resumed watch waits for this node to see the writes in its
+	// marker. A write that was lost in transit is pulled within a second or two, if any live node
+	// has it.
 	markerTimeout = 5 * time.Second
-	// markerPoll is how often it checks that.
+	// markerPoll is how often the watch checks for those writes.
 	markerPoll = 50 * time.Millisecond
 )
 
-// Scope is the keys of a Watch: those that begin with Prefix, or Prefix alone if it is Exact.
+// Scope selects the keys of a Watch: those that start with Prefix, or only Prefix itself if Exact
+// is true.
 type Scope struct {
 	Prefix string
 	Exact  bool
@@ -32,77 +34,82 @@ func (s Scope) contains(key string) bool {
 	return strings.HasPrefix(key, s.Prefix) && !(s.Exact && len(key) > len(s.Prefix))
 }
 
-// Batch is what a Watch delivers at once.
+// Batch is one delivery of a Watch.
 type Batch struct {
-	// Reset, unless empty, says why what was delivered before does not count any more: the current
-	// state follows, from nothing. There are no Changes then.
+	// Reset, if not empty, is the reason why the client must discard its state. The following
+	// batches deliver the full current state. A batch with a Reset has no Changes.
 	Reset string
-	// Changes are records of keys, ascending by key, tombstones included. They must not be changed.
+	// Changes are the changed records in ascending key order, including tombstones. They must not
+	// be modified.
 	Changes []kv.Held
 	// Step, if not nil, is shared by all watches that had delivered the same writes, whatever their
-	// scope. Changes are a part of its Changes, from First on.
+	// scope. Changes is then the part of Step.Changes that starts at index First.
 	Step  *Step
 	First int
-	// Complete: with this batch, the watch has delivered all that the node had seen when the watch
-	// began from a marker, or after a Reset. It comes once for each. There may be no Changes then.
+	// Complete is true if this batch finishes the backlog, which consists of the writes that the
+	// node had seen when the watch resumed from a marker or was reset. It is set once per backlog,
+	// possibly on a batch without Changes.
 	Complete bool
 }
 
-// Marker stands for what was delivered to a client, possibly by another node.
+// Marker is a watch marker. It represents the writes that were delivered to a client, possibly by
+// another node.
 type Marker interface {
-	// Told returns what was delivered. It is nil if that cannot be derived from known, which is what
-	// this node has seen: then the node may be behind. Neither set is changed.
+	// Told returns the delivered writes, reconstructed with the help of known, which is this node's
+	// seen set. It returns nil if that is not possible, for example because this node is behind.
+	// Neither set may be modified.
 	Told(known *seen.Set) *seen.Set
 }
 
-// Watch delivers the changes on this node: it is a pull by a client that keeps no records. What was
-// delivered is a seen set, with the rule of all pulls: for each of its dots the client got that
-// record or a newer one of the same key. So the set is valid on any node, and nothing is buffered
-// for a client. Of a key that changes faster than the client reads, it gets only later states. An
-// expired value is not delivered; its tombstone follows.
+// Watch delivers the changes on this node to a client. It works like a pull by a node that stores
+// no records. Its position is a seen set with the usual invariant: for each dot, the client has
+// received that record or a newer one of the same key. The position is therefore valid on any node,
+// and nothing is buffered per client. If a key changes faster than the client reads, intermediate
+// states are skipped. An expired value is not delivered, but its tombstone is.
 //
-//	from a marker ──▶ waiting ──────────────────────────────▶ steps ◀── from now on
+//	with a marker ──▶ waiting ──────────────────────────────▶ steps ◀── without a marker
 //	                     │                                    │   ▲
-//	  the node lacks what│              too many changes, or  │   │
-//	  the marker stands  │              not all are known     ▼   │
-//	  for                └──▶ reset ──────────────────────▶ scan of all keys
+//	  the node lacks     │              too many changes, or  │   │
+//	  writes in the      │              some are unknown      ▼   │
+//	  marker             └──▶ reset ──────────────────────▶ scan of all keys
 //	                            ▲                             │
-//	                            └── a tombstone was collected ┘ that was not delivered
+//	                            └── an undelivered tombstone ─┘
+//	                                was collected
 //
-// Not safe for concurrent use.
+// A Watch is not safe for concurrent use.
 type Watch struct {
 	replica *Replica
 	scope   Scope
-	// delivered is what was delivered, and what is out of scope; nil as long as marker is not. It is
-	// replaced, never changed.
+	// delivered is the set of writes that were delivered or are out of scope. It is nil while
+	// marker is set. It is replaced, never modified.
 	delivered *seen.Set
-	// marker stands for what was delivered elsewhere, nil once this node has seen all of it. At
-	// deadline the watch gives up waiting for that.
+	// marker is the position to resume from, and becomes nil once this node has seen all its
+	// writes. If that has not happened by deadline, the watch is reset.
 	marker   Marker
 	deadline time.Time
-	// backlog is what the node had seen when the watch began from a marker, or was reset; nil once all
-	// of it is delivered, see Batch.Complete.
+	// backlog is the node's seen set at the time the watch resumed or was reset. It becomes nil
+	// once all of it is delivered; see Batch.Complete.
 	backlog *seen.Set
 	latest  uint64        // Step.latest of the step that was delivered last
-	delay   time.Duration // after a step is built, until this watch delivers it
-	scan    *scan         // nil unless the watch goes through all keys
+	delay   time.Duration // how long this watch waits after a step is built
+	scan    *scan         // nil unless the watch is scanning all keys
 }
 
-// scan is the position of a watch that goes through all keys. It has no list of the remaining keys,
-// which would take much memory while a client is slow.
+// scan is the position of a watch that scans all keys. It holds no list of the remaining keys,
+// which would use a lot of memory for a slow client.
 type scan struct {
-	seen    *seen.Set // by this node before the first key was read; nil until then
-	isReset bool      // the client gets the current state, from nothing
+	seen    *seen.Set // this node's seen set before the first key was read; nil until then
+	isReset bool      // whether the scan delivers the full state after a reset
 	after   string    // the last key that was read
 }
 
-// Watch returns a watch of the keys in scope. It continues after what the marker stands for. A nil
-// marker means all that was seen here, so that only later changes are delivered. If the marker
-// stands for nothing, the watch begins with a reset. Call Close when the watch is not needed any
-// more.
+// Watch starts a watch of the keys in scope, which resumes after marker. With a nil marker, it
+// delivers only future changes. With an empty marker, it starts with a reset. The caller must call
+// Close.
 //
-// Errors: one that wraps ErrNotReady if this node is not synced; ErrBehind if it was away and may
-// have values that were deleted meanwhile; ErrBadSpan if no key can begin with the scope's prefix.
+// The error wraps ErrNotReady if this node is not synced, ErrBehind if it was absent and may have
+// values that were deleted in the meantime, and ErrBadSpan if the scope's prefix is invalid or
+// selects internal keys.
 func (r *Replica) Watch(scope Scope, marker Marker) (*Watch, error) {
 	if err := (kv.Span{Prefix: scope.Prefix, Limit: 1}).Valid(); err != nil {
 		return nil, fmt.Errorf("watch: %w", err)
@@ -126,16 +133,16 @@ func (r *Replica) Watch(scope Scope, marker Marker) (*Watch, error) {
 	return w, nil
 }
 
-// Close ends the watch. It must not be used any more.
+// Close releases the watch, which must not be used afterwards.
 func (w *Watch) Close() { w.replica.watchHub.removeWatch() }
 
-// Told returns what was delivered with the batches that Next has returned, nil as long as that is
-// not known. It is valid on any node, and must not be changed.
+// Told returns the position after the batches that Next has returned, or nil while the watch waits
+// for the writes in its marker. The set is valid on any node and must not be modified.
 func (w *Watch) Told() *seen.Set { return w.delivered }
 
-// Next waits for the next batch and returns it. After an error of ctx it can be called again and
-// has lost nothing. Other errors wrap ErrNotReady if this node is not synced any more, or
-// ErrDamaged if it does not know all its keys; another node can continue.
+// Next waits for the next batch and returns it. After an error of ctx, it can be called again
+// without losing changes. Other errors wrap ErrNotReady if this node is no longer synced, or
+// ErrDamaged if it does not know all its keys. The client can then resume on another node.
 func (w *Watch) Next(ctx context.Context) (Batch, error) {
 	for {
 		if err := ctx.Err(); err != nil {
@@ -157,8 +164,9 @@ func (w *Watch) Next(ctx context.Context) (Batch, error) {
 	}
 }
 
-// awaitMarker waits until this node has seen all that the marker stands for. Before that, the node
-// may have an older record of a key than the client got, with a dot that the marker lacks.
+// awaitMarker waits until this node has seen all writes in the marker. Before that, the node could
+// deliver an older record of a key than the client already has, if the marker lacks that record's
+// dot.
 func (w *Watch) awaitMarker(ctx context.Context) (Batch, error) {
 	for tried := (*seen.Set)(nil); ; {
 		if known := w.replica.Seen(); known != tried {
@@ -186,7 +194,7 @@ func (w *Watch) awaitMarker(ctx context.Context) (Batch, error) {
 	}
 }
 
-// readMarker returns Marker.Told, which may take some milliseconds.
+// readMarker calls Marker.Told. That can take milliseconds, so it counts as a scan.
 func (w *Watch) readMarker(ctx context.Context, known *seen.Set) (*seen.Set, error) {
 	if err := w.replica.watchHub.beginScan(ctx); err != nil {
 		return nil, err
@@ -195,14 +203,17 @@ func (w *Watch) readMarker(ctx context.Context, known *seen.Set) (*seen.Set, err
 	return w.marker.Told(known), nil
 }
 
-// reset makes the watch begin from nothing, for the given reason.
+// reset restarts the watch from an empty state, and returns the batch that announces the reason.
 func (w *Watch) reset(reason string) Batch {
-	w.delivered, w.marker, w.backlog, w.scan = new(seen.Set), nil, w.replica.Seen(), &scan{isReset: true}
+	w.delivered = new(seen.Set)
+	w.marker = nil
+	w.backlog = w.replica.Seen()
+	w.scan = &scan{isReset: true}
 	return Batch{Reset: reason}
 }
 
-// isBacklogDelivered reports, once, that all of the backlog is delivered. One step may not be
-// enough for that, since it may be older than the watch.
+// isBacklogDelivered returns true once, when the whole backlog has been delivered. That can take
+// more than one step, because a cached step may be older than the watch.
 func (w *Watch) isBacklogDelivered() bool {
 	if w.backlog == nil || w.backlog.Missing(w.delivered) > 0 {
 		return false
@@ -211,7 +222,8 @@ func (w *Watch) isBacklogDelivered() bool {
 	return true
 }
 
-// deliverStep returns the next step.
+// deliverStep waits for the next step and returns its changes in scope. The batch is empty if the
+// step cannot be used.
 func (w *Watch) deliverStep(ctx context.Context) (Batch, error) {
 	s, err := w.replica.watchHub.nextStep(ctx, w.delivered, w.latest)
 	if err == nil {
@@ -229,8 +241,11 @@ func (w *Watch) deliverStep(ctx context.Context) (Batch, error) {
 	}
 	first, end := s.findScope(w.scope)
 	b := Batch{Changes: s.Changes[first:end], Step: s, First: first}
-	if delivered := w.delivered; delivered.Hash() != s.Before.Hash() { // the watch joins others
-		b = Batch{Changes: slices.DeleteFunc(slices.Clone(b.Changes), func(c kv.Held) bool { return delivered.Has(c.Version.Dot) })}
+	if w.delivered.Hash() != s.Before.Hash() {
+		// The watch is joining others that are slightly behind it, so omit the changes that it has
+		// already delivered.
+		isDelivered := func(c kv.Held) bool { return w.delivered.Has(c.Version.Dot) }
+		b = Batch{Changes: slices.DeleteFunc(slices.Clone(b.Changes), isDelivered)}
 	}
 	w.delivered = s.Told
 	w.latest = s.latest
@@ -238,8 +253,8 @@ func (w *Watch) deliverStep(ctx context.Context) (Batch, error) {
 	return b, nil
 }
 
-// deliverScan returns the changes among the next keys. The number of watches that scan at a time is
-// limited, so that they leave the processors to other requests between two batches.
+// deliverScan returns the changes among the next keys of a scan. The number of concurrent scans is
+// limited, to leave CPU time for other requests.
 func (w *Watch) deliverScan(ctx context.Context) (Batch, error) {
 	if err := w.replica.watchHub.beginScan(ctx); err != nil {
 		return Batch{}, err
@@ -254,22 +269,24 @@ func (w *Watch) deliverScan(ctx context.Context) (Batch, error) {
 	}
 	b := Batch{Changes: changes}
 	if isLast {
-		// After the last key, so that a tombstone counts that was dropped during the scan.
+		// Check after the last key, to detect tombstones that were dropped during the scan.
 		if !w.scan.isReset && w.replica.hasLostTombstones(w.delivered, w.scan.seen) {
 			return w.reset("the marker is too old: deletes since then were forgotten"), nil
 		}
 		if w.delivered.Missing(w.scan.seen) > 0 {
 			w.scan.seen = uniteSets(w.delivered, w.scan.seen)
 		}
-		w.delivered, w.latest, w.scan = w.scan.seen, w.replica.watchHub.latestStep(), nil
+		w.delivered = w.scan.seen
+		w.latest = w.replica.watchHub.latestStep()
+		w.scan = nil
 		b.Complete = w.isBacklogDelivered()
 	}
 	return b, nil
 }
 
-// Record returns the current record of a key that was delivered, which may be newer. The value must
-// not be changed. ErrNotFound: the key has no value, and a change that says so follows if it had
-// one. ErrDamaged as for Store.Get.
+// Record returns the current record of a delivered key, which may be newer than the delivered
+// change. The value must not be modified. ErrNotFound means that the key has no value. If it had
+// one, a later change reports the deletion. ErrDamaged has the same meaning as for Store.Get.
 func (w *Watch) Record(key string) (kv.Record, error) {
 	r, err := w.replica.Fetch(key)
 	if err == nil && w.replica.IsExpired(r.Ends) {
@@ -278,7 +295,7 @@ func (w *Watch) Record(key string) (kv.Record, error) {
 	return r, err
 }
 
-// scanPage returns the changes among the next keys, and whether these were the last ones.
+// scanPage returns the changes among the next scanKeys keys, and whether the scan has finished.
 func (w *Watch) scanPage() (changes []kv.Held, isLast bool, err error) {
 	span := kv.Span{Prefix: w.scope.Prefix, After: w.scan.after, Limit: scanKeys}
 	if w.scope.Exact {
@@ -289,19 +306,23 @@ func (w *Watch) scanPage() (changes []kv.Held, isLast bool, err error) {
 		return nil, false, err
 	}
 	for _, e := range page.Entries {
-		if w.scope.contains(e.Key) && !w.delivered.Has(e.Version.Dot) && !(w.scan.isReset && e.Deleted) && !w.replica.IsExpired(e.Ends) {
-			changes = append(changes, kv.Held{Key: e.Key, Version: e.Version, Deleted: e.Deleted})
+		if !w.scope.contains(e.Key) || w.delivered.Has(e.Version.Dot) {
+			continue
 		}
+		if w.scan.isReset && e.Deleted || w.replica.IsExpired(e.Ends) {
+			continue
+		}
+		changes = append(changes, kv.Held{Key: e.Key, Version: e.Version, Deleted: e.Deleted})
 	}
-	if isLast = !page.More || w.scope.Exact; !isLast {
+	isLast = !page.More || w.scope.Exact
+	if !isLast {
 		w.scan.after = page.Entries[len(page.Entries)-1].Key
 	}
 	return changes, isLast, nil
 }
 
-// hasLostTombstones reports whether a tombstone may have been collected that a client which got the
-// delivered writes did not get. Only the writes count that this node had seen before it read its
-// keys.
+// hasLostTombstones reports whether a tombstone that is not in delivered may have been collected.
+// Only the writes in local count, which is this node's seen set from before it read the keys.
 func (r *Replica) hasLostTombstones(delivered, local *seen.Set) bool {
 	collected := r.Memory.Collected()
 	undelivered := collected.Missing(delivered)

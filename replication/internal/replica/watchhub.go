@@ -14,46 +14,53 @@ import (
 )
 
 const (
-	// minStepInterval is the least time between two steps, so that under load each has many changes,
-	// and a key that changes all the time is delivered at most a hundred times a second. Each watch
-	// adds watchInterval: they deliver a step one after the other, so that thousands of them leave the
-	// processors to other requests.
+	// minStepInterval is the minimum time between two steps. It batches changes under load, and
+	// limits a hot key to a hundred events per second. Each open watch adds watchInterval. The
+	// watches deliver a step at staggered times, so that thousands of them leave CPU time for other
+	// requests.
 	minStepInterval = 10 * time.Millisecond
 	watchInterval   = 200 * time.Microsecond
-	// stepRest is how many times as long as the last step took to build the next one waits at least.
-	stepRest = 10
+	// stepPauseFactor is the minimum time between two steps, as a multiple of the time that the
+	// last step took to build.
+	stepPauseFactor = 10
 )
 
 // watchHub lets all watches of a node share the search for changes. Like the synced watchers of
-// etcd, watches that have delivered the same writes get the same Step. The last steps are kept for
-// slow clients. Safe for concurrent use.
+// etcd, watches that have delivered the same writes get the same Step. Recent steps are cached for
+// slow clients. It is safe for concurrent use.
 //
-// It has no goroutine of its own: one of the watches waits for writes, and one builds the step.
+// The hub runs no goroutine. One of the watches acts as the poller and waits for writes, and one
+// builds each step.
 type watchHub struct {
 	replica *Replica
-	scans   chan struct{} // has an element for each watch that reads records; its capacity limits them
-	poller  chan struct{} // has an element while a watch waits for writes
-	moved   wait.Notifier // notifies of another target
+	scans   chan struct{} // semaphore that limits how many watches read records concurrently
+	poller  chan struct{} // semaphore held by the watch that waits for writes
+	moved   wait.Notifier // broadcasts when target changes
 
 	mu      sync.Mutex // guards the fields below; not held while records are read
-	watches int        // that are open; without any, nothing is kept
+	watches int        // number of open watches; at 0, the steps are dropped
 	steps   stepCache
 	latest  uint64        // number of the last step
-	target  *seen.Set     // what is to be delivered now; nil without watches
+	target  *seen.Set     // the writes that watches should deliver now; nil without watches
 	movedAt time.Time     // when target was read
-	took    time.Duration // to build the last step
+	took    time.Duration // how long the last step took to build
 }
 
 func newWatchHub(r *Replica) *watchHub {
-	return &watchHub{replica: r, scans: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), poller: make(chan struct{}, 1)}
+	return &watchHub{
+		replica: r,
+		scans:   make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		poller:  make(chan struct{}, 1),
+	}
 }
 
-// addWatch counts a watch. It returns by how much the watch delays each step, and the number of the
-// last step.
+// addWatch registers a watch. It returns the delay with which the watch delivers each step, and the
+// number of the last step.
 func (h *watchHub) addWatch() (delay time.Duration, latest uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.watches++; h.target == nil {
+	h.watches++
+	if h.target == nil {
 		h.target = h.replica.Seen()
 	}
 	return time.Duration(h.watches-1) * watchInterval, h.latest
@@ -62,13 +69,15 @@ func (h *watchHub) addWatch() (delay time.Duration, latest uint64) {
 func (h *watchHub) removeWatch() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.watches--; h.watches == 0 {
+	h.watches--
+	if h.watches == 0 {
 		h.steps = nil
 		h.target = nil
 	}
 }
 
-// beginScan waits until the calling watch may read records. endScan must follow.
+// beginScan waits until the calling watch may read records. If it returns nil, the caller must call
+// endScan.
 func (h *watchHub) beginScan(ctx context.Context) error {
 	select {
 	case h.scans <- struct{}{}:
@@ -80,16 +89,15 @@ func (h *watchHub) beginScan(ctx context.Context) error {
 
 func (h *watchHub) endScan() { <-h.scans }
 
-// latestStep returns the number of the last step. No step up to it has newer records than there
-// are.
+// latestStep returns the number of the last step.
 func (h *watchHub) latestStep() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.latest
 }
 
-// nextStep waits for the next step of a watch that has delivered the given writes. The records that
-// it has delivered were read before step latest+1 began.
+// nextStep waits for the next step of a watch that has delivered the given writes. The watch must
+// have read all records that it delivered before step latest+1 started.
 func (h *watchHub) nextStep(ctx context.Context, delivered *seen.Set, latest uint64) (*Step, error) {
 	for {
 		moved := h.moved.Wait() // before the target is read, so that no change is missed
@@ -111,8 +119,8 @@ func (h *watchHub) nextStep(ctx context.Context, delivered *seen.Set, latest uin
 	}
 }
 
-// findStep returns the next step of a watch, which may have to be built yet. It is nil if the watch
-// has delivered all of target.
+// findStep returns the next step of a watch, which may not be built yet, and the current target.
+// The step is nil if the watch has delivered all of the target.
 func (h *watchHub) findStep(delivered *seen.Set, latest uint64) (s *Step, target *seen.Set) {
 	seenHash := h.replica.Store.SeenHash()
 	h.mu.Lock()
@@ -120,28 +128,36 @@ func (h *watchHub) findStep(delivered *seen.Set, latest uint64) (s *Step, target
 	if h.target.Missing(delivered) == 0 {
 		return nil, h.target
 	}
-	if s = h.steps.find(delivered, latest, seenHash); s == nil {
+	s = h.steps.find(delivered, latest, seenHash)
+	if s == nil {
 		h.latest++
-		s = &Step{number: h.latest, seenHash: seenHash, Before: delivered, Told: h.replica.Seen(), built: make(chan struct{})}
+		s = &Step{
+			number:   h.latest,
+			seenHash: seenHash,
+			Before:   delivered,
+			Told:     h.replica.Seen(),
+			built:    make(chan struct{}),
+		}
 		h.steps = append(h.steps, s)
 		h.steps.trim()
 	}
 	return s, h.target
 }
 
-// removeStep keeps a step from being delivered to further watches.
+// removeStep evicts a step, so that no further watch delivers it.
 func (h *watchHub) removeStep(s *Step) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.steps = slices.DeleteFunc(h.steps, func(other *Step) bool { return other == s })
 }
 
-// awaitWrites waits until this node has seen more than target, and then makes that the next target.
-// It returns at once if there is another one already. The caller is the poller.
+// awaitWrites waits until this node has seen writes beyond target and the next step is due, and
+// then advances the target. It returns immediately if the target has already advanced. The caller
+// holds h.poller.
 func (h *watchHub) awaitWrites(ctx context.Context, target *seen.Set) error {
 	h.mu.Lock()
 	hasMoved := h.target != target
-	next := h.movedAt.Add(max(minStepInterval+time.Duration(h.watches)*watchInterval, stepRest*h.took))
+	next := h.movedAt.Add(max(minStepInterval+time.Duration(h.watches)*watchInterval, stepPauseFactor*h.took))
 	h.mu.Unlock()
 	if hasMoved {
 		return nil
@@ -168,7 +184,7 @@ func (h *watchHub) awaitWrites(ctx context.Context, target *seen.Set) error {
 	return nil
 }
 
-// awaitStep returns when the step is built. One of the watches that wait for it builds it.
+// awaitStep waits until s is built. The first waiting watch that may read records builds it.
 func (h *watchHub) awaitStep(ctx context.Context, s *Step) error {
 	select {
 	case <-s.built:
@@ -186,10 +202,11 @@ func (h *watchHub) buildStep(s *Step) {
 	defer close(s.built)
 	began := time.Now()
 	h.mu.Lock()
-	s.Told = h.replica.Seen() // again, since the watch may have waited
+	s.Told = h.replica.Seen() // read again, because the watch may have waited
 	h.mu.Unlock()
 	keys, isComplete := h.replica.Store.Lacking(s.Before)
-	// hasLostTombstones comes last, so that a tombstone counts that was dropped meanwhile.
+	// hasLostTombstones comes last, so that it detects tombstones that were dropped in the
+	// meantime.
 	s.isTooLarge = !isComplete || len(keys) > maxStepChanges || !h.readChanges(s, keys) ||
 		h.replica.hasLostTombstones(s.Before, s.Told)
 
@@ -217,7 +234,7 @@ func (h *watchHub) readChanges(s *Step, keys []string) bool {
 			if current.Ends != 0 && (s.expiresAt == 0 || current.Ends < s.expiresAt) {
 				s.expiresAt = current.Ends
 			}
-		case !errors.Is(err, kv.ErrNotFound): // else a tombstone was collected, see hasLostTombstones
+		case !errors.Is(err, kv.ErrNotFound): // a missing record is a collected tombstone; see hasLostTombstones
 			return false
 		}
 	}

@@ -6,23 +6,24 @@ import (
 	"time"
 )
 
-// KeyMutex is a mutex for each key. The zero KeyMutex is ready to use.
+// KeyMutex provides a separate mutex for each key. The zero KeyMutex is ready to use.
 type KeyMutex struct {
 	mu    sync.Mutex // guards locks, and keyLock.users
 	locks map[string]*keyLock
 }
 
 type keyLock struct {
-	free  chan struct{} // has an element while the key is not locked; nil until a second user arrives
-	users int           // callers of Lock that wait or have the key; the last one removes the lock
+	free  chan struct{} // holds an element while the key is unlocked; nil until it is contended
+	users int           // goroutines that hold or wait for the key; the last one removes the lock
 }
 
-// Lock waits until key is not locked and locks it, or returns the error of ctx if that ends first.
+// Lock blocks until it has locked key. If ctx is done first, it returns the error of ctx.
 func (m *KeyMutex) Lock(ctx context.Context, key string) (unlock func(), err error) {
 	return m.LockBefore(ctx, key, time.Time{})
 }
 
-// LockBefore is Lock with a deadline, unless that is zero. It needs no timer if the key is free.
+// LockBefore is like Lock, but also fails at deadline unless that is zero. It allocates no timer if
+// the key is unlocked.
 func (m *KeyMutex) LockBefore(ctx context.Context, key string, deadline time.Time) (unlock func(), err error) {
 	m.mu.Lock()
 	if m.locks == nil {
@@ -53,11 +54,12 @@ func (m *KeyMutex) LockBefore(ctx context.Context, key string, deadline time.Tim
 	return func() { m.leave(key, l, true) }, nil
 }
 
-// leave removes a user of l, and passes the key on if that user had it.
+// leave removes a user of l. If that user held the lock, it passes the lock to a waiting one.
 func (m *KeyMutex) leave(key string, l *keyLock, hadKey bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if l.users--; l.users == 0 {
+	l.users--
+	if l.users == 0 {
 		delete(m.locks, key)
 	} else if hadKey {
 		l.free <- struct{}{}

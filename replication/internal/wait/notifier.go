@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Notifier wakes all goroutines that wait for a change. The zero Notifier is ready to use. Safe for
-// concurrent use.
+// Notifier wakes all goroutines that wait for a change. The zero Notifier is ready to use. It is
+// safe for concurrent use.
 type Notifier struct {
 	next atomic.Pointer[chan struct{}] // nil while no goroutine waits
 }
 
-// Broadcast closes the channels that Wait has returned so far. It costs next to nothing if there
-// are none.
+// Broadcast closes all channels that Wait has returned so far. Without waiters it costs one atomic
+// load.
 func (n *Notifier) Broadcast() {
 	if c := n.next.Load(); c != nil && n.next.CompareAndSwap(c, nil) {
 		close(*c)
@@ -31,19 +31,20 @@ func (n *Notifier) Wait() <-chan struct{} {
 	return fresh
 }
 
-// Signal wakes one goroutine. It is a channel with room for one element, so that no signal is lost
-// that comes before the goroutine waits.
+// Signal wakes one goroutine. Create it with a capacity of one, so that a signal is not lost if it
+// is sent before the goroutine waits.
 type Signal chan struct{}
 
-// Send does not block.
+// Send signals s without blocking.
 func (s Signal) Send() {
 	select {
 	case s <- struct{}{}:
-	default: // the goroutine has yet to receive the signal before
+	default: // a signal is already pending
 	}
 }
 
-// Await returns after the next signal or after d, or when ctx ends, with its error.
+// Await blocks until s is signalled or d has elapsed. If ctx is done first, it returns the error of
+// ctx.
 func (s Signal) Await(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
