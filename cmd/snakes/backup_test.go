@@ -63,7 +63,7 @@ func TestBackupThatIsNotWholeIsNotSaved(t *testing.T) {
 		if left := names(t, dir); len(left) > 0 {
 			t.Errorf("%s: left %q", name, left)
 		}
-		// What was there before stays.
+		// The existing file is left unchanged.
 		cluster.Must(t, os.WriteFile(file, []byte("before"), 0o600))
 		got = runHere(t.Context(), nil, "backup", file, "--server", url, "--yes")
 		if text, err := os.ReadFile(file); got.code != 1 || err != nil || string(text) != "before" || len(names(t, dir)) != 1 {
@@ -129,7 +129,7 @@ func TestBackupAndRestoreEndWhenNothingMoves(t *testing.T) {
 	}
 }
 
-// A slow pipe is no reason to give up on the server.
+// A slow source must not trigger the idle timeout for the server.
 func TestRestoreWaitsForItsInput(t *testing.T) {
 	url := fake(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -138,7 +138,7 @@ func TestRestoreWaitsForItsInput(t *testing.T) {
 	in, out := io.Pipe()
 	go func() {
 		for _, part := range []string{"a", "b"} {
-			time.Sleep(600 * time.Millisecond) // longer than the patience with the server
+			time.Sleep(600 * time.Millisecond) // longer than the idle timeout
 			_, _ = io.WriteString(out, part)
 		}
 		_ = out.Close()

@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/client/load"
 )
 
-// benchNode answers as a node does and remembers its keys.
+// benchNode is a fake node that records its keys.
 type benchNode struct {
 	mu   sync.Mutex
 	keys map[string]bool
@@ -139,7 +139,7 @@ func TestBenchGoesOnOnlyAfterYes(t *testing.T) {
 	if _, err := readYes(ctx, r); !errors.Is(err, errInterrupted) {
 		t.Errorf("interrupted: got %v", err)
 	}
-	_ = w.Close() // ends the read
+	_ = w.Close() // unblocks the read
 }
 
 func TestBarShowsHowFarItIsInLessThanALine(t *testing.T) {

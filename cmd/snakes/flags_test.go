@@ -60,8 +60,7 @@ func TestLimitsAreSizesOrNone(t *testing.T) {
 	}
 }
 
-// configOf returns the configuration of a node for a command line and an environment, and what is
-// logged.
+// configOf returns a node's configuration and log output for a command line and an environment.
 func configOf(t *testing.T, env map[string]string, args ...string) (node.Config, string, error) {
 	t.Helper()
 	var stderr bytes.Buffer
@@ -96,7 +95,7 @@ func TestFlagBeatsEnvironmentBeatsDefault(t *testing.T) {
 	}
 	fromFlags := node.Config{
 		Port: 7, Data: "x", Join: []string{"s", "t,u"}, Bind: "127.0.0.2", Advertise: "i",
-		// zero is Config's default, not what was asked for
+		// Zero would select Config's default instead of the requested value.
 		Name: "m", Cluster: "k", SecretFile: "f", TLSCert: "d.pem", TLSKey: "l.pem", MaxValue: 5, CacheBytes: 80e6, TombstoneAge: 2 * time.Second, ConflictAge: 3 * time.Hour, ForgetAfter: 7 * 24 * time.Hour, AllowOrigins: []string{"http://c", "http://d"}, DrainTimeout: 1,
 		CheckpointBytes: 5 << 20,
 	}
@@ -121,7 +120,7 @@ func TestFlagBeatsEnvironmentBeatsDefault(t *testing.T) {
 	}
 }
 
-// TestPlainKeysByHandAreForAllClients: without the flag, Redis clients may use any.
+// Without the flag, Redis clients may use any key.
 func TestPlainKeysByHandAreForAllClients(t *testing.T) {
 	for _, row := range []struct {
 		env        map[string]string

@@ -84,7 +84,8 @@ func TestTextsOfManualPagesAreNoCommands(t *testing.T) {
 	}
 }
 
-// A new user reads one screen: how to run a node, to store, to read and to lock, and to look after a cluster.
+// The first screen of the help must show a new user how to run a node, how to store, read and lock
+// keys, and how to operate a cluster.
 func TestTheFirstScreenOfHelpHasWhatPeopleNeedFirst(t *testing.T) {
 	help := runHere(context.Background(), strings.NewReader(""), "--help").stdout
 	screen := strings.Join(strings.Split(help, "\n")[:24], "\n")

@@ -17,7 +17,7 @@ import (
 
 const leavingID = "0123456789abcdef0123456789abcdef"
 
-// membersOf writes the answer of the node with the id self, in a cluster of two. leavingToo says
+// membersOf writes the member list of the node self in a cluster of two. leavingToo controls
 // whether the leaving node is still listed.
 func membersOf(w io.Writer, self string, leavingToo bool, other string) {
 	leaving := ""

@@ -42,7 +42,7 @@ func TestLogThatTakesNothingIsWaitedForOnce(t *testing.T) {
 		close(reader.until)
 		synctest.Wait()
 		fmt.Fprintln(&log, "the last line")
-		text := reader.String() // nothing had to be waited for
+		text := reader.String() // no write had to wait
 		if !strings.HasPrefix(text, "line 0\n") || !strings.HasSuffix(text, "the last line\n") || !strings.Contains(text, fmt.Sprintf("dropped %d log lines", dropped)) {
 			t.Errorf("the log does not tell what happened: %.200s ... %s", text, text[max(0, len(text)-200):])
 		}

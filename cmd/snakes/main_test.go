@@ -39,8 +39,8 @@ func runHere(ctx context.Context, stdin io.Reader, args ...string) result {
 	return result{code, stdout.String(), stderr.String()}
 }
 
-// fake starts a server that calls h for each request and sets the header of a node, and returns its
-// URL.
+// fake starts a server that sets the node header and calls h for each request. It returns the
+// server's URL.
 func fake(t *testing.T, h http.HandlerFunc) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -155,7 +155,7 @@ func TestInterruptEndsWhateverAClientWaitsFor(t *testing.T) {
 	}
 
 	in, writer := io.Pipe()
-	t.Cleanup(func() { _ = writer.Close() }) // ends the read; it returns nil always
+	t.Cleanup(func() { _ = writer.Close() }) // unblocks the read; always returns nil
 	ctx, cancel = context.WithCancel(t.Context())
 	go func() {
 		_, _ = io.WriteString(writer, "x") // returns once the command reads
@@ -166,7 +166,7 @@ func TestInterruptEndsWhateverAClientWaitsFor(t *testing.T) {
 	}
 }
 
-// A number that is filled up with zeros is not one of base 8.
+// A number with leading zeros is not octal.
 func TestNumbersAreDecimal(t *testing.T) {
 	for given, want := range map[string]string{"010": "10", "10": "10", "0xa": "10", "00000000000000000000009": "9"} {
 		url := fake(t, func(w http.ResponseWriter, r *http.Request) {
@@ -181,7 +181,7 @@ func TestNumbersAreDecimal(t *testing.T) {
 	}
 }
 
-// The first token is shown, whatever stands above it and however the file was saved.
+// The first token in the file is sent, regardless of preceding lines and the file's encoding.
 func TestTheTokenOfAFileIsShown(t *testing.T) {
 	const token = "#Wc5yDpYxSbcX8eA9rXcw3q1GZbYV0kq" // which looks like a comment
 	url := fake(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Authorization")) })
@@ -288,7 +288,7 @@ func TestDemoTakesFreePortsWhenOneIsTaken(t *testing.T) {
 	defer l.Close()
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
-	t.Setenv("TMP", tmp) // where TMPDIR means nothing
+	t.Setenv("TMP", tmp) // where TMPDIR has no effect
 
 	// The second port is the one that is taken.
 	first := l.Addr().(*net.TCPAddr).Port - 1

@@ -12,7 +12,7 @@ import (
 )
 
 func TestMemoryHighLimitsTheMemory(t *testing.T) {
-	t.Setenv("GOMEMLIMIT", "") // for the cleanup, which puts its value back
+	t.Setenv("GOMEMLIMIT", "") // registers a cleanup that restores the value
 	cluster.Must(t, os.Unsetenv("GOMEMLIMIT"))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	root := t.TempDir()

@@ -16,14 +16,14 @@ import (
 
 var garbage []byte
 
-// TestALargeHeapGrowsInLargePages unless there is little memory.
+// A large heap grows in huge pages, unless memory is scarce.
 func TestALargeHeapGrowsInLargePages(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
 		t.Skip("this kernel has none: ", err)
 	}
 	const variable = "SNAKES_TEST_HEAP"
 	switch os.Getenv(variable) {
-	case "": // other tests have left room in the heap of this process
+	case "": // other tests have left free space in this process's heap
 		for _, memory := range []string{"much", "little"} {
 			child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 			child.Env = append(os.Environ(), variable+"="+memory)
@@ -48,7 +48,7 @@ func growsInLargePages(t *testing.T) {
 	live := bytes.Repeat([]byte{1}, minLargeHeap)
 	garbage = bytes.Repeat([]byte{1}, minLargeHeap/2)
 	garbage = nil
-	runtime.GC() // its room becomes part of what the heap grows by
+	runtime.GC() // its memory becomes part of the heap's growth
 	tuneCollector()
 	cluster.Await(t, patience, "large pages for half as much as is in use", func() error {
 		runtime.GC()
@@ -64,8 +64,9 @@ func growsInLargePages(t *testing.T) {
 	runtime.KeepAlive(live)
 }
 
-// largePagesNear returns for how many bytes the heap that contains b requests large pages, and how
-// many of these take memory, see proc_pid_smaps(5). Go's runtime requests some for other memory.
+// largePagesNear returns the bytes of the heap around b for which huge pages are requested, and how
+// many of those bytes are resident; see proc_pid_smaps(5). The Go runtime also requests huge pages
+// for other memory.
 func largePagesNear(t *testing.T, b *byte) (asked, inUse int) {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/smaps")

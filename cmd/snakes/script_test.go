@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 type withoutLeaks struct{ *testing.M }
 
 func (m withoutLeaks) Run() int {
-	// Programs that scripts start get SIGHUP, also where these tests run under nohup: a signal that is
-	// ignored stays so in a child, and one that is handled does not.
+	// Child processes must receive SIGHUP even if the tests run under nohup. A child inherits an
+	// ignored signal, but not a handled one.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	_ = flag.Set("test.parallel", "8") // scripts wait most of the time; a flag on the command line overrides this
 	code := m.M.Run()
@@ -45,25 +45,25 @@ func (m withoutLeaks) Run() int {
 	return code
 }
 
-// patience is how long a background process may take for what a script waits for.
+// patience is the timeout for a script's wait on a background process.
 const patience = 30 * time.Second
 
-// The scripts share two nodes: SNAKES_SERVER is a cluster of one, JOINING has a seed that never
-// answers.
+// The scripts share two nodes. SNAKES_SERVER is a single-node cluster, and JOINING has a seed that
+// never responds. They can use these additional commands:
 //
-// exits CODE snakes ARG...: like exec, with the exit code that is expected.
+// exits CODE snakes ARG...: like exec, but expects the given exit code.
 //
-// start NAME PATTERN [VARIABLE=VALUE]... ARG...: runs snakes in the background until what it prints
-// matches PATTERN; named groups become variables of the script.
+// start NAME PATTERN [VARIABLE=VALUE]... ARG...: starts snakes in the background, and waits until its
+// output matches PATTERN. Named groups become variables of the script.
 //
-// signal NAME SIGNAL CODE: sends TERM, INT or HUP, and awaits the exit code. What it printed is
-// stderr then.
+// signal NAME SIGNAL CODE: sends TERM, INT or HUP, and waits for the exit code. The process's output
+// becomes stderr.
 //
-// shows NAME PATTERN: awaits that what it printed in all matches PATTERN.
+// shows NAME PATTERN: waits until the process's whole output matches PATTERN.
 //
-// reload NAME PATTERN: sends HUP, and awaits more output that matches PATTERN.
+// reload NAME PATTERN: sends HUP, and waits for new output that matches PATTERN.
 //
-// await NAME CODE: awaits that it ends by itself. What it printed is stderr then.
+// await NAME CODE: waits for the process to exit. Its output becomes stderr.
 //
 // rmdir DIRECTORY: removes an empty directory.
 func TestScripts(t *testing.T) {
@@ -121,7 +121,7 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// goRace returns a setting without which each process with the race detector takes a second to end.
+// goRace returns a setting that removes the race detector's one-second delay at exit.
 func goRace() string { return strings.TrimSpace(os.Getenv("GORACE") + " atexit_sleep_ms=0") }
 
 // background has the processes that a script has started, by name.
@@ -131,7 +131,7 @@ const backgroundKey = "background"
 
 type process struct {
 	cmd  *exec.Cmd
-	done chan struct{} // closed at its end
+	done chan struct{} // closed when the process exits
 
 	mu     sync.Mutex // guards output
 	output bytes.Buffer
@@ -168,11 +168,11 @@ func start(ts *testscript.TestScript, neg bool, args []string) {
 	p.cmd.Dir, p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = ts.MkAbs("."), env, p, p
 	ts.Check(p.cmd.Start())
 	go func() {
-		_ = p.cmd.Wait() // the exit code says all
+		_ = p.cmd.Wait() // the exit code is checked instead
 		close(p.done)
 	}()
 	ts.Defer(func() {
-		_ = p.cmd.Process.Kill() // it may have ended already
+		_ = p.cmd.Process.Kill() // it may have exited already
 		<-p.done
 	})
 	ts.Value(backgroundKey).(background)[name] = p

@@ -15,21 +15,21 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// A node executes itself once more to get its timer slack. Tools such as pgrep must still find the
-// process by the name with which it was started, here that of a link.
+// A node re-executes itself to set its timer slack. Tools such as pgrep must still find the process
+// under its original name, which here is that of a symbolic link.
 func TestANodeHasTimerSlackAndKeepsItsName(t *testing.T) {
 	self, err := os.Executable()
 	cluster.Must(t, err)
 	link := filepath.Join(t.TempDir(), "snakes")
 	cluster.Must(t, os.Symlink(self, link))
 	cmd := exec.Command(link, "-p", "0", "-d", t.TempDir())
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=2") // also where there is one processor
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=2") // even on a machine with one CPU
 	log, err := cmd.StderrPipe()
 	cluster.Must(t, err)
 	cluster.Must(t, cmd.Start())
 	defer func() {
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it ends by the signal
+		_ = cmd.Wait() // the signal stops it
 	}()
 	_, err = log.Read(make([]byte, 1)) // the first line comes after the second start
 	cluster.Must(t, err)

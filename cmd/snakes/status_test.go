@@ -155,7 +155,7 @@ func TestWaitKnowsWhenAllAreReady(t *testing.T) {
 	}
 }
 
-// One wrong clock is the one that differs, whichever node is asked first.
+// A single wrong clock is shown as the outlier, whichever node is queried first.
 func TestStatusComparesClocksWithTheMedian(t *testing.T) {
 	members := func(self string, skews ...float64) client.Members {
 		m := client.Members{Self: self, SelfID: self, Writable: true}
@@ -192,7 +192,7 @@ func TestStatusPrintsCommandsWithTheFlagsThatWereGiven(t *testing.T) {
 	}
 }
 
-// The options and the data of a node that is down name the others.
+// The other members are found through the options and data of the stopped node.
 func TestLocalNodeIsFoundByItsUnitItsOptionsAndItsData(t *testing.T) {
 	root := t.TempDir()
 	write := func(name, text string) {
@@ -215,9 +215,10 @@ func TestLocalNodeIsFoundByItsUnitItsOptionsAndItsData(t *testing.T) {
 	}
 }
 
-// A node that hangs, listens elsewhere or shows an unknown certificate needs no start.
+// A node that hangs, listens on another address or has an untrusted certificate is already running,
+// so the advice must not be to start it.
 func TestStatusTakesNoRunningNodeForOneThatIsDown(t *testing.T) {
-	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the system accepts, and no program answers
+	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but nothing responds
 	cluster.Must(t, err)
 	defer hanging.Close()
 	address := hanging.Addr().String()

@@ -26,7 +26,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// someHeader is that of all backups of these tests.
+// someHeader is the header of all test backups.
 var someHeader = backup.Header{
 	Cluster: "snakes", ClusterID: "c1", Node: "node-a", NodeID: "a", Release: "1.0.0",
 	Time:   time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC),
@@ -37,7 +37,7 @@ func at(n uint64) version.Version {
 	return version.Version{Timestamp: version.Timestamp{Wall: int64(n) << 32, Logical: 1}, Dot: version.Dot{Origin: 7, Counter: n}}
 }
 
-// someRecords have all that a record can have.
+// someRecords cover every field of a record.
 func someRecords() []replication.Record {
 	return []replication.Record{
 		{Key: "a", Version: at(3), ContentType: "text/plain; charset=utf-8", Value: []byte("first")},
@@ -47,7 +47,7 @@ func someRecords() []replication.Record {
 	}
 }
 
-// someEnds are records of which one has an end.
+// someEnds are records of which one has an expiry time.
 func someEnds() []replication.Record {
 	return append(someRecords(), replication.Record{Key: "e", Version: at(5), ContentType: "a/b", Value: []byte("short"), Ends: 1_798_761_600_000})
 }
@@ -80,7 +80,7 @@ func written(t testing.TB, records ...replication.Record) []byte {
 	return file.Bytes()
 }
 
-// read returns the records of a file up to its end or what is wrong with it.
+// read returns the records of a file, up to its end or the first error.
 func read(r io.Reader) (b *backup.Reader, records []replication.Record, err error) {
 	b, err = backup.NewReader(r)
 	for err == nil {
@@ -204,7 +204,7 @@ func TestFlippedByteIsFoundWhereverItIs(t *testing.T) {
 	}
 }
 
-// frames cuts a file into its first line and its frames.
+// frames splits a file into its first line and its frames.
 func frames(t *testing.T, file []byte) (parts [][]byte) {
 	t.Helper()
 	line := bytes.IndexByte(file, '\n') + 1
@@ -240,7 +240,8 @@ func TestFramesThatAreLeftOutRepeatedOrMovedAreFound(t *testing.T) {
 	refused("another backup behind it", 0, append(parts, parts...)...)
 }
 
-// A record that is missing is noticed at the next one, and not only at the end: what comes by a pipe is restored as it comes.
+// A missing record is detected at the next record, not just at the trailer, because a piped backup
+// is restored as it arrives.
 func TestGoodRecordsComeBeforeTheDamage(t *testing.T) {
 	parts := frames(t, written(t, someRecords()...))
 	for name, row := range map[string]struct {
@@ -254,7 +255,7 @@ func TestGoodRecordsComeBeforeTheDamage(t *testing.T) {
 	}
 }
 
-// resealed returns the file of these parts with sums as doc.go describes them.
+// resealed assembles a file from parts and recomputes the checksums as doc.go describes.
 func resealed(parts [][]byte) []byte {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	sum := crc32.Checksum(parts[0], table)
@@ -267,7 +268,8 @@ func resealed(parts [][]byte) []byte {
 	return file
 }
 
-// All sums are right, and the trailer is one of another file: the writer lost a record, say.
+// All checksums are valid, but the trailer belongs to another file, as if the writer had lost a
+// record.
 func TestTrailerMustFitWhatWasRead(t *testing.T) {
 	all := frames(t, written(t, someRecords()...))
 	if file := resealed(all); !bytes.Equal(file, bytes.Join(all, nil)) {
@@ -343,7 +345,7 @@ func TestWriterTakesNoRecordThatIsNone(t *testing.T) {
 	}
 }
 
-// TestLargestValueIsWrittenAndRead, also where it is kept with a head as what lost a conflict.
+// The largest value also fits with the extra header of a conflicting value.
 func TestLargestValueIsWrittenAndRead(t *testing.T) {
 	value := make([]byte, backup.MaxValue+replication.LoserRoom+1)
 	for _, c := range []struct {
@@ -376,7 +378,8 @@ func TestErrorOfTheDestinationSticks(t *testing.T) {
 	}
 }
 
-// FuzzVerify: whatever it is, reading it ends, and what is taken for whole is the same when it is written again.
+// FuzzVerify checks that reading any input terminates, and that an accepted file survives a round
+// trip.
 func FuzzVerify(f *testing.F) {
 	f.Add(written(f, someRecords()...))
 	f.Add(written(f, someEnds()...))
@@ -412,8 +415,8 @@ func record(key string) replication.Record {
 	return replication.Record{Key: key, Version: at(5), ContentType: "a/b", Value: []byte("value")}
 }
 
-// The files of earlier builds are read by this one, and written as they are unless they have format
-// 1.
+// Files from earlier releases are readable. Except for format 1, writing their content reproduces
+// them exactly.
 func TestGoldenFilesAreRead(t *testing.T) {
 	for name, records := range map[string][]replication.Record{
 		"format1.backup": someRecords(), "format2.backup": someEnds(), "format2-keys.backup": append(someRecords(), record("user/ann@example.com"), record("~J%C3%B6rg")),

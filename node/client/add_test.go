@@ -23,7 +23,7 @@ func TestAddReturnsTheSum(t *testing.T) {
 	}
 }
 
-// TestAddIsNotRepeated when a server may have done it: neither there nor at the next one.
+// If a server may have applied an addition, it is retried neither on that server nor on the next.
 func TestAddIsNotRepeated(t *testing.T) {
 	for name, answer := range map[string]http.HandlerFunc{
 		"no answer": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
@@ -40,7 +40,7 @@ func TestAddIsNotRepeated(t *testing.T) {
 			}
 		}
 		c := newClient(t, serve(t, add), serve(t, add))
-		_, _, _ = c.Get(t.Context(), "visits", client.Default) // so that there is an idle connection, on which net/http would send again
+		_, _, _ = c.Get(t.Context(), "visits", client.Default) // leaves an idle connection, on which net/http would retry
 		_, _, err := c.Add(t.Context(), "visits", 1, 0, client.Default)
 		if err == nil || asked.Load() != 1 {
 			t.Errorf("%s: asked %d times, and got %v, want once and an error", name, asked.Load(), err)
@@ -48,7 +48,7 @@ func TestAddIsNotRepeated(t *testing.T) {
 	}
 }
 
-// TestASessionReadsWhatItHasAddedTo, though the answer has no ETag.
+// A session reads its own addition, although the response has no ETag.
 func TestASessionReadsWhatItHasAddedTo(t *testing.T) {
 	var seen string
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {

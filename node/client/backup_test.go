@@ -25,7 +25,7 @@ func TestBackupIsAStreamFromTheNextServerThatAnswers(t *testing.T) {
 		w.Header().Set("Snakes-Acks", "2/3; missing=c")
 		_, _ = io.WriteString(w, large)
 	})
-	// What a value may have at most does not matter for a backup.
+	// Config.MaxValue does not apply to a backup.
 	c := configured(t, client.Config{Servers: []string{refusing(t), url}, MaxValue: 100})
 	body, receipt, err := c.Backup(t.Context())
 	if err != nil {
@@ -67,8 +67,8 @@ func TestRestoreSendsTheBackupAndReadsTheCounts(t *testing.T) {
 		got = seen{r.Method, r.RequestURI, r.Header.Get("Expect"), string(body)}
 		_, _ = io.WriteString(w, answer)
 	})
-	// The first server hangs up; a body that can seek goes to the next one from its beginning, and so does one of which
-	// nothing was read.
+	// The first server hangs up. The body is sent to the next server from the start if it is
+	// seekable or has not been read yet.
 	for name, row := range map[string]struct {
 		first string
 		body  io.Reader
@@ -90,10 +90,10 @@ func TestRestoreSendsTheBackupAndReadsTheCounts(t *testing.T) {
 	}
 }
 
-// readers of what was half sent: the next server would get the rest only.
+// A partly read body cannot be retried, because the next server would receive only the rest.
 type unseekable struct{ io.Reader }
 
-// What is restored as new would also undo what others have written since the first time.
+// Retrying with AsNew would overwrite values that other clients wrote after the first attempt.
 func TestRestoreSendsNoHalfBackupToTheNextServer(t *testing.T) {
 	reads := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = r.Body.Read(make([]byte, 1))

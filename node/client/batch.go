@@ -170,13 +170,13 @@ func (c *Client) encodeOperation(o Operation) []byte {
 
 // sendBatch sends body, which contains the operations, and sets their results.
 func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []byte, results []Result) {
-	var answers []operationResponse
+	var responses []operationResponse
 	q := request{
 		method: http.MethodPost,
 		path:   "/-/batch",
 		body:   body,
 		want:   http.StatusOK,
-		result: &answers,
+		result: &responses,
 		isBulk: true,
 		header: http.Header{"Content-Type": {"application/json"}},
 	}
@@ -193,8 +193,8 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 		}
 		return
 	}
-	if err == nil && len(answers) != len(operations) {
-		err = fmt.Errorf("%w: %d results for %d operations", ErrNotSnakes, len(answers), len(operations))
+	if err == nil && len(responses) != len(operations) {
+		err = fmt.Errorf("%w: %d results for %d operations", ErrNotSnakes, len(responses), len(operations))
 	}
 	if err != nil {
 		for i, o := range operations {
@@ -205,12 +205,12 @@ func (c *Client) sendBatch(ctx context.Context, operations []Operation, body []b
 	var rejected []int                // indexes of operations that the node was too busy for
 	tooLarge := make(map[string]bool) // keys whose remaining operations the node skipped
 	for i, o := range operations {
-		if answers[i].Status == http.StatusRequestEntityTooLarge && (o.isRead() || tooLarge[o.Key]) {
+		if responses[i].Status == http.StatusRequestEntityTooLarge && (o.isRead() || tooLarge[o.Key]) {
 			tooLarge[o.Key] = true
 			results[i] = c.doOperation(ctx, o)
 			continue
 		}
-		results[i] = c.parseResult(o, answers[i], r)
+		results[i] = c.parseResult(o, responses[i], r)
 		if e, ok := errors.AsType[*Error](results[i].Err); ok && e.Code == codeOverloaded {
 			rejected = append(rejected, i)
 		}
@@ -256,25 +256,25 @@ type operationResponse struct {
 	Content
 }
 
-// parseResult converts answer, which is the part of the batch response for o, to a Result.
-func (c *Client) parseResult(o Operation, answer operationResponse, batch response) (r Result) {
+// parseResult converts reply, which is the part of the batch response for o, to a Result.
+func (c *Client) parseResult(o Operation, reply operationResponse, batch response) (r Result) {
 	header := make(http.Header)
 	for name, value := range map[string]string{
-		"ETag": answer.ETag, "Last-Modified": answer.Modified, "Expires": answer.Expires, "Snakes-Acks": answer.Acks,
+		"ETag": reply.ETag, "Last-Modified": reply.Modified, "Expires": reply.Expires, "Snakes-Acks": reply.Acks,
 		nodeHeader: batch.header.Get(nodeHeader),
 	} {
 		header.Set(name, value)
 	}
 	r.Receipt = parseReceipt(header)
 	var err error
-	if answer.Status >= http.StatusMultipleChoices {
-		e := parseError(answer.Status, "application/problem+json", answer.Error)
+	if reply.Status >= http.StatusMultipleChoices {
+		e := parseError(reply.Status, "application/problem+json", reply.Error)
 		if !o.isRead() {
 			batch.noteRetry(e)
 		}
 		err = e
 		r.Err = fmt.Errorf("%s %s: %w", strings.ToLower(cmp.Or(o.Method, http.MethodGet)), quoteKey(o.Key), err)
-	} else if value := answer.Value(); value != nil {
+	} else if value := reply.Value(); value != nil {
 		r.Value = *value
 		r.Value.Ends = r.Receipt.Ends
 		if int64(len(value.Data)) > c.maxValue {
@@ -282,6 +282,6 @@ func (c *Client) parseResult(o Operation, answer operationResponse, batch respon
 			r.Err = fmt.Errorf("get %s: %w: the value exceeds %d bytes", quoteKey(o.Key), ErrTooLarge, c.maxValue)
 		}
 	}
-	c.session.recordResult(o.Key, o.isRead(), answer.ETag, err)
+	c.session.recordResult(o.Key, o.isRead(), reply.ETag, err)
 	return r
 }

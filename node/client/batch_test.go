@@ -16,7 +16,8 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// batchServer answers batches by what each has under a key, and other requests with 201. It keeps what came.
+// batchServer responds to a batch with the result of each for every key, and to other requests with
+// 201. It records the requests.
 type batchServer struct {
 	got    []string
 	answer map[string]string
@@ -96,7 +97,7 @@ func TestABatchHasWhatTheCallsAloneHave(t *testing.T) {
 	}
 }
 
-// What a node did not do of a batch is done later, in its order.
+// Operations that a node skipped are executed later, in their original order.
 func TestWhatIsLeftOfABatchIsDone(t *testing.T) {
 	const late = `{"status":503,"error":{"type":"urn:snakes:error:overloaded","written":false}}`
 	const full = `{"status":413,"error":{"type":"urn:snakes:error:too-large"}}`
@@ -197,7 +198,7 @@ func TestTheLargestValueDoesNotLimitAnswersOfMany(t *testing.T) {
 	}
 }
 
-// TestABatchThatANodeHasNoRoomForGoesToTheNext, as far as there is one.
+// A batch that an overloaded node rejects fails over to the next server, if there is one.
 func TestABatchThatANodeHasNoRoomForGoesToTheNext(t *testing.T) {
 	full := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Snakes-Node", "full")

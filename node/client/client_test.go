@@ -24,11 +24,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "8") // tests wait nearly all the time; the command line is read later, and wins
+	_ = flag.Set("test.parallel", "8") // tests mostly wait; a flag on the command line overrides this
 	goleak.VerifyTestMain(m)
 }
 
-// serve runs a server that answers like a node where h does not say otherwise, and returns its URL.
+// serve starts a server that responds like a node unless h overrides it, and returns its URL.
 func serve(t *testing.T, h http.HandlerFunc) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -73,7 +73,7 @@ func configured(t *testing.T, cfg client.Config) *client.Client {
 	return c
 }
 
-// accept answers as a node that has done what it was asked.
+// accept responds like a node that has executed the request.
 func accept(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodPut:
@@ -85,7 +85,7 @@ func accept(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// calls are those that one request does, by what they are for.
+// calls lists the client methods that send a single request, by name.
 var calls = map[string]func(ctx context.Context, c *client.Client, key string) error{
 	"get": func(ctx context.Context, c *client.Client, key string) error {
 		_, _, err := c.Get(ctx, key, client.Default)
@@ -106,7 +106,7 @@ var calls = map[string]func(ctx context.Context, c *client.Client, key string) e
 	"members": func(ctx context.Context, c *client.Client, _ string) error { _, err := c.Members(ctx); return err },
 }
 
-// seen is what a server was asked.
+// seen is a request that a server received.
 type seen struct{ Method, Target, ContentType, Body string }
 
 func TestRequestsAreThoseOfTheAPI(t *testing.T) {
@@ -305,7 +305,8 @@ func TestServerThatAnsweredIsAskedFirst(t *testing.T) {
 	}
 }
 
-// A node that is busy, or comes back to many clients at once, shakes hands late; one that hangs never does.
+// A node that is busy, or to which many clients reconnect, completes the handshake late. A hung
+// node never completes it.
 func TestOnlyServerMayTakeItsTimeToShakeHands(t *testing.T) {
 	t.Parallel()
 	start := func(delay time.Duration) *httptest.Server {
@@ -314,28 +315,28 @@ func TestOnlyServerMayTakeItsTimeToShakeHands(t *testing.T) {
 			fmt.Fprint(w, "bar")
 		}))
 		server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			time.Sleep(delay) // what is tested is a server that is this slow
-			return nil, nil   // that of the server
+			time.Sleep(delay) // the delay is the condition under test
+			return nil, nil   // the server's handshake
 		}}
 		server.StartTLS()
 		t.Cleanup(server.Close)
 		return server
 	}
-	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the system accepts, nobody answers
+	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but nothing responds
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = hanging.Close() })
 	late, prompt := start(2500*time.Millisecond), start(0)
 	trusted := x509.NewCertPool()
-	trusted.AddCert(late.Certificate()) // that of all of httptest
+	trusted.AddCert(late.Certificate()) // shared by all httptest servers
 	for name, servers := range map[string][]string{
 		"only one, late":     {late.URL},
 		"first of two hangs": {"https://" + hanging.Addr().String(), prompt.URL},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // that of a command
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // the default of the command line
 			defer cancel()
 			c := configured(t, client.Config{Servers: servers, RootCAs: trusted})
 			if v, _, err := c.Get(ctx, "foo", client.Default); err != nil || string(v.Data) != "bar" {
@@ -381,10 +382,11 @@ func TestAnAnswerIsFinal(t *testing.T) {
 	}
 }
 
-// A node that stops or joins, or reaches too few, speaks for itself alone, and a gateway that reaches no node for no
-// other. What may have been written is not written again without a word, and on a condition not at all: the next server
-// would answer that the condition does not hold. If nobody does better, a node's word counts more than a gateway's, and
-// the first one's most.
+// The client fails over from a node that is stopping, joining or lacks a quorum, and from a gateway
+// without a backend. A write that may have been applied is never retried silently. A conditional
+// write is then not retried at all, because the next server would report a failed condition. If no
+// server succeeds, a node's error takes precedence over a gateway's, and the first node's over
+// later ones.
 func TestTheNextServerIsAskedWhereItMayDoBetter(t *testing.T) {
 	says := func(text string) string {
 		return serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 503, `{"type":"urn:snakes:error:`+text+`}`) })
@@ -458,7 +460,7 @@ func TestNobodyAnswersNamesAllCauses(t *testing.T) {
 func TestCallsEndWithTheirContext(t *testing.T) {
 	release := make(chan struct{})
 	silent := serve(t, func(http.ResponseWriter, *http.Request) { <-release })
-	t.Cleanup(func() { close(release) }) // before the server's end, which waits for its requests
+	t.Cleanup(func() { close(release) }) // before the server closes, which waits for its requests
 	c := newClient(t, silent, serve(t, accept))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -502,7 +504,7 @@ func TestValuesAreReadUpToTheLimit(t *testing.T) {
 func TestALargeValueIsSentOnlyToAServerThatWantsIt(t *testing.T) {
 	unwanted := make(chan int64, 1)
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		conn, buffered, err := http.NewResponseController(w).Hijack() // nobody asks for the body, or throws it away
+		conn, buffered, err := http.NewResponseController(w).Hijack() // the body is neither requested nor discarded
 		if err != nil {
 			t.Error(err)
 			return

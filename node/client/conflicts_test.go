@@ -7,7 +7,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// TestToPickADeleteDeletesTheKey on the condition that there are still the values that were read.
+// Picking a delete deletes the key, on the condition that its values have not changed.
 func TestToPickADeleteDeletesTheKey(t *testing.T) {
 	var got *http.Request
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {

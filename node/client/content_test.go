@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// Whatever the bytes are, JSON brings them back, as text wherever a person could read them.
+// Any bytes survive a JSON round trip, and readable values are encoded as text.
 func TestContentKeepsEveryByte(t *testing.T) {
 	for data, want := range map[string]string{
 		"":            `{"type":"a/b","value":""}`,

@@ -31,7 +31,7 @@ func TestTextsAreSpelledAsKeys(t *testing.T) {
 	}
 }
 
-// TestEveryTextIsAPartOfItsOwn: whatever users are called, no two of them share a key, and none has that of something else.
+// Different user names never share a key, and never collide with the key of anything else.
 func TestEveryTextIsAPartOfItsOwn(t *testing.T) {
 	part := rapid.OneOf(rapid.StringMatching(`[./%2EF5a-]{1,4}`), rapid.StringN(1, 8, -1), rapid.Map(rapid.SliceOfN(rapid.Byte(), 1, 8), func(b []byte) string { return string(b) }))
 	rapid.Check(t, func(t *rapid.T) {
@@ -46,7 +46,7 @@ func TestEveryTextIsAPartOfItsOwn(t *testing.T) {
 	})
 }
 
-// TestNoKeyAsksForSomethingElse: what is no key goes to no server, which could take it for a path of its own.
+// An invalid key is never sent, because a server could interpret it as another path.
 func TestNoKeyAsksForSomethingElse(t *testing.T) {
 	asked := ""
 	c := configured(t, client.Config{HTTPClient: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {

@@ -148,7 +148,7 @@ func TestAnyWebServerIsNoNode(t *testing.T) {
 	}
 }
 
-// A node with TLS answers a request without it as every server of net/http does.
+// A node with TLS responds to plain HTTP like any net/http server.
 func TestAServerWithTLSIsNotSaidToBeNoNode(t *testing.T) {
 	s := httptest.NewTLSServer(http.HandlerFunc(accept))
 	t.Cleanup(s.Close)
@@ -185,7 +185,7 @@ func TestErrorTextsControlNoTerminal(t *testing.T) {
 	}
 }
 
-// What a proxy does is not blamed on the server, which people then look at in vain.
+// Errors from a proxy must name the proxy, so that users do not debug the wrong server.
 func TestErrorsNameTheProxy(t *testing.T) {
 	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {

@@ -53,7 +53,7 @@ func TestPagesGoOnWhereTheLastOneEnded(t *testing.T) {
 	}
 }
 
-// A server that never gets further must not keep the client for ever.
+// A server whose cursor never advances must not make the client loop forever.
 func TestPagesEndAtNonsense(t *testing.T) {
 	for _, body := range []string{`{"keys":[],"next":"a"}`, `{"keys":[],"next":"0"}`, `no json`} {
 		url := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(body)) })

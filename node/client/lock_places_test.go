@@ -23,7 +23,8 @@ func lockPlace(t *testing.T, c *client.Client, holders int, ttl time.Duration) (
 	return c.Lock(ctx, "k", client.LockConfig{TTL: ttl, Holders: holders, Purpose: "test"})
 }
 
-// TestAPlaceOfALockHasOneHolder, with a token above that of the one before, and all places are used.
+// Each slot has one holder at a time, whose token exceeds that of the previous holder. All slots
+// are used.
 func TestAPlaceOfALockHasOneHolder(t *testing.T) {
 	_, c := newKey(t)
 	var mu sync.Mutex // guards the two below
@@ -69,7 +70,8 @@ func isClosed(c chan struct{}) bool {
 	}
 }
 
-// TestALockForSeveralIsNoPlainLock, for clients of before neither, which look for a token.
+// A semaphore cannot be acquired as a plain lock, even by older clients, which look for a top-level
+// token.
 func TestALockForSeveralIsNoPlainLock(t *testing.T) {
 	k, c := newKey(t)
 	l, err := lockPlace(t, c, 3, time.Hour)
@@ -97,7 +99,7 @@ func TestALockForSeveralIsNoPlainLock(t *testing.T) {
 	}
 }
 
-// TestAHolderFreesThePlacesOfTheDead, since the value does not expire while it renews its own.
+// A holder frees the slots of dead holders, because the key does not expire while it is renewed.
 func TestAHolderFreesThePlacesOfTheDead(t *testing.T) {
 	t.Parallel()
 	k, c := newKey(t)
@@ -153,7 +155,7 @@ func TestALockTellsWhoHasItAndWhoWaits(t *testing.T) {
 	}
 }
 
-// TestTheLockOfAStateIsListed, which OpenTofu and Terraform have taken.
+// ListLock also shows the state locks of OpenTofu and Terraform.
 func TestTheLockOfAStateIsListed(t *testing.T) {
 	c := newClient(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"ID":"1","Operation":"OperationTypeApply","Info":"","Who":"ann@host","Version":"1.11.5","Created":"2026-01-02T03:04:05Z","Path":""}`))

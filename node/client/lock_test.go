@@ -14,19 +14,21 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// oneKey is a server with one key, which it changes on conditions and lets be watched.
+// oneKey is a fake server with a single key. It supports conditional writes and watches.
 type oneKey struct {
 	mu      sync.Mutex // guards the fields below
 	value   string     // empty: there is none
 	version int
 	ttl     string        // of the last write
 	changed chan struct{} // closed at the next change
-	// hangsUp: the next write is done, and not answered. silent: nothing is answered any more.
+	// With hangsUp, the next write is applied but gets no response. With silent, no request gets a
+	// response.
 	hangsUp bool
 	silent  bool
-	// refusal is the code of the answer to all that is asked, unless it is empty.
+	// refusal, if not empty, is the error code for all requests.
 	refusal string
-	// delays: the next write is not answered, and done when late is called, which reports whether its condition held.
+	// With delays, the next write gets no response and is applied only when late is called. late
+	// reports whether its condition held.
 	delays bool
 	late   func() bool
 }
@@ -37,7 +39,7 @@ func (k *oneKey) set(value string) {
 	k.changed = make(chan struct{})
 }
 
-// change is set by somebody who asks for no condition.
+// change simulates an unconditional write by another client.
 func (k *oneKey) change(value string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -127,7 +129,7 @@ func (k *oneKey) watch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// lives returns for how long the last write asked the value to live.
+// lives returns the TTL of the last write.
 func (k *oneKey) lives() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -155,7 +157,7 @@ func unlock(t *testing.T, l *client.Lock) {
 	}
 }
 
-// TestALockGoesToWhoWaitsWhenItIsFree, and not when a time is over, which is an hour here.
+// A waiter acquires the lock as soon as it is released, not after the TTL, which is an hour here.
 func TestALockGoesToWhoWaitsWhenItIsFree(t *testing.T) {
 	_, c := newKey(t)
 	l := lock(t, c, time.Hour)
@@ -171,7 +173,7 @@ func TestALockGoesToWhoWaitsWhenItIsFree(t *testing.T) {
 			if next.Token() <= token {
 				t.Errorf("got token %d after %d", next.Token(), token)
 			}
-			token = next.Token() // whoever has the lock may
+			token = next.Token() // the lock protects it
 			unlock(t, next)
 		})
 	}
@@ -193,7 +195,7 @@ func TestALockWhoseAnswerWasLostIsHeld(t *testing.T) {
 	}
 }
 
-// TestWhoGivesUpDoesNotGetTheLockLater, when a write is done that was on its way.
+// A client that stops waiting must not acquire the lock through a write that was still in flight.
 func TestWhoGivesUpDoesNotGetTheLockLater(t *testing.T) {
 	for name, before := range map[string]string{
 		"no value":      "",
@@ -218,7 +220,8 @@ func TestWhoGivesUpDoesNotGetTheLockLater(t *testing.T) {
 	}
 }
 
-// TestALockThatNobodyWaitsForEndsByItself after its holder has died. One that is free stays.
+// Without waiters, the key expires after its holder has died. The key of a free lock does not
+// expire.
 func TestALockThatNobodyWaitsForEndsByItself(t *testing.T) {
 	for ttl, want := range map[time.Duration]string{time.Second: "1m1s", time.Hour: "2h0m0s"} {
 		k, c := newKey(t)
@@ -233,13 +236,13 @@ func TestALockThatNobodyWaitsForEndsByItself(t *testing.T) {
 	}
 }
 
-// TestADeadHolderKeepsTheLockForItsTime, and a live one as long as it likes.
+// A dead holder keeps the lock for its TTL, and a live holder keeps it indefinitely.
 func TestADeadHolderKeepsTheLockForItsTime(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, _ *machine, c *client.Client) {
 		k.change(`{"token":7,"holder":{"id":"dead","ttl":"1s"}}`)
 		k.hangsUp = true // when it is told that somebody waits, as a node does that dies
 		began := time.Now()
-		time.AfterFunc(600*time.Millisecond, func() { k.again() }) // as nodes write a value anew: nobody is told more of the holder
+		time.AfterFunc(600*time.Millisecond, func() { k.again() }) // nodes may rewrite a value, which must not count as a renewal
 		l := lock(t, c, time.Second)
 		if took := time.Since(began); took < time.Second || l.Token() != 8 {
 			t.Errorf("got token %d after %v", l.Token(), took)
@@ -253,7 +256,7 @@ func TestADeadHolderKeepsTheLockForItsTime(t *testing.T) {
 	})
 }
 
-// TestAHolderKnowsBeforeOthersThatItHasLostTheLock.
+// A holder learns that it has lost the lock before another client can acquire it.
 func TestAHolderKnowsBeforeOthersThatItHasLostTheLock(t *testing.T) {
 	for name, lose := range map[string]func(*oneKey){
 		"nobody answers": func(k *oneKey) { k.mu.Lock(); defer k.mu.Unlock(); k.silent = true },

@@ -11,10 +11,10 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// held is the value of a lock that somebody has for an hour at least.
+// held is the value of a lock that is held for at least an hour.
 const held = `{"token":7,"holder":{"id":"other","ttl":"1h"}}`
 
-// keyOnAMachine runs f with a key, the machine of the only server that has it, and a client, in the time of the test.
+// keyOnAMachine runs f in fake time, with a key, the machine of its only server, and a client.
 func keyOnAMachine(t *testing.T, f func(t *testing.T, k *oneKey, m *machine, c *client.Client)) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &oneKey{changed: make(chan struct{})}
@@ -30,7 +30,7 @@ func keyOnAMachine(t *testing.T, f func(t *testing.T, k *oneKey, m *machine, c *
 	})
 }
 
-// TestALockIsWaitedForThroughAnOutage of all nodes, for as long as the context lets it.
+// Lock waits through an outage of all nodes for as long as its context allows.
 func TestALockIsWaitedForThroughAnOutage(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, m *machine, c *client.Client) {
 		k.change(held)
@@ -46,7 +46,7 @@ func TestALockIsWaitedForThroughAnOutage(t *testing.T) {
 	})
 }
 
-// TestLockSaysWhatWasInTheWay when its time is up.
+// After a timeout, the error explains why the lock was not acquired.
 func TestLockSaysWhatWasInTheWay(t *testing.T) {
 	for name, row := range map[string]struct {
 		happens func(k *oneKey, m *machine)
@@ -80,7 +80,7 @@ func TestLockSaysWhatWasInTheWay(t *testing.T) {
 	}
 }
 
-// TestOutagesAreToldOnce to whoever waits for a lock or a change, also if no server was there to begin with.
+// An outage is reported once to a lock waiter or a watch, even if no server has ever responded.
 func TestOutagesAreToldOnce(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, m *machine, c *client.Client) {
 		m.stop()
@@ -111,11 +111,12 @@ func TestOutagesAreToldOnce(t *testing.T) {
 	})
 }
 
-// TestALockCanBeTriedOnce: others keep it and are told of nobody who waits, and an answer that was lost is found out.
+// With NoWait, the holder keeps the lock and no waiter is recorded. A lost response is still
+// resolved.
 func TestALockCanBeTriedOnce(t *testing.T) {
 	for name, row := range map[string]struct {
 		happens func(k *oneKey, m *machine)
-		want    error // nil: it is got
+		want    error // nil if the lock is acquired
 	}{
 		"free":                  {func(*oneKey, *machine) {}, nil},
 		"left to who waited":    {func(k *oneKey, _ *machine) { k.change(`{"token":7,"awaited":true}`) }, nil},
@@ -144,7 +145,7 @@ func TestALockCanBeTriedOnce(t *testing.T) {
 	}
 }
 
-// TestALockIsGivenBackOnce: to do it again, as a deferred call does, is no error, whoever has the lock by then.
+// A second Unlock, as from a deferred call, succeeds whoever holds the lock by then.
 func TestALockIsGivenBackOnce(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, _ *machine, c *client.Client) {
 		l := lock(t, c, time.Minute)

@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// machine serves HTTP over connections without a network, so that its time is that of the test.
+// machine serves HTTP over in-memory connections, so that it works with fake time.
 type machine struct {
 	handler http.Handler
 
@@ -25,14 +25,14 @@ func (m *machine) start() {
 	defer m.mu.Unlock()
 	m.conns = make(chan net.Conn)
 	m.server = &http.Server{Handler: m.handler}
-	go func(s *http.Server, l net.Listener) { _ = s.Serve(l) }(m.server, listener(m.conns)) // it ends with the server
+	go func(s *http.Server, l net.Listener) { _ = s.Serve(l) }(m.server, listener(m.conns)) // returns when the server closes
 }
 
 func (m *machine) stop() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.server != nil {
-		_ = m.server.Close() // which ends all connections
+		_ = m.server.Close() // closes all connections
 		m.server = nil
 	}
 }
@@ -48,7 +48,7 @@ func (m *machine) dial() (net.Conn, error) {
 	return here, nil
 }
 
-// listener accepts what is sent to it.
+// listener accepts the connections that are sent to it.
 type listener chan net.Conn
 
 func (l listener) Accept() (net.Conn, error) {
@@ -60,10 +60,11 @@ func (l listener) Accept() (net.Conn, error) {
 func (l listener) Close() error   { close(l); return nil }
 func (l listener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// machines are those that a client can reach, by HOST:PORT.
+// machines maps HOST:PORT to the machines that a client can reach.
 type machines map[string]*machine
 
-// client returns one that asks the given servers. The caller closes it before the time of the test ends.
+// client returns a client for the given servers. The caller must close it before leaving the
+// synctest bubble.
 func (m machines) client(t *testing.T, servers ...string) *client.Client {
 	t.Helper()
 	dial := func(_ context.Context, _, address string) (net.Conn, error) { return m[address].dial() }

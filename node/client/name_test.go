@@ -31,8 +31,7 @@ func TestNamesAreSpelledAsKeys(t *testing.T) {
 	}
 }
 
-// TestNamesAndKeysAreOneToOne: every name has a key that nodes take, and every key is that of one
-// name.
+// Every name maps to a valid key, and every key belongs to exactly one name.
 func TestNamesAndKeysAreOneToOne(t *testing.T) {
 	text := rapid.OneOf(rapid.StringMatching(`(\x01|/|-|\.|%|a| ){0,7}`), rapid.Map(rapid.SliceOfN(rapid.Byte(), 0, 40), func(b []byte) string { return string(b) }))
 	rapid.Check(t, func(t *rapid.T) {
@@ -57,7 +56,8 @@ func TestNamesAndKeysAreOneToOne(t *testing.T) {
 	})
 }
 
-// TestAPrefixOfNamesFindsTheirKeys, and those of no others, but for parts that are marked.
+// An encoded prefix matches exactly the keys of the names with that prefix, except for marked
+// segments.
 func TestAPrefixOfNamesFindsTheirKeys(t *testing.T) {
 	for prefix, want := range map[string]string{"": "", "/": "%01/", "a b/": "a%20b/", "50%": "50%25", "a/.": "a/.", "a//b": "a/%01/b", "-": "-", "-/a": "%01-/a"} {
 		if got, err := client.EncodePrefix(prefix); got != want || err != nil {

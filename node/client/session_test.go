@@ -48,7 +48,7 @@ func TestASessionNamesTheNewestThatItKnowsOfAKey(t *testing.T) {
 	put("foo", `"9.0.1.2"`)
 	put("bar", `"a.0.1.3"`)
 	want(s, "foo", `"10.0.2.1"`, `"5.0.1.1","9.0.1.2"`)
-	put("foo", `"f.0.1.4"`) // the answer was late
+	put("foo", `"f.0.1.4"`) // the response arrived out of order
 	want(s, "foo", `"10.0.2.1"`, `"5.0.1.1","10.0.2.1"`)
 	want(s, "bar", `"a.0.1.3"`, `"5.0.1.1","a.0.1.3"`)
 	want(c, "foo", `"10.0.2.1"`, "")
@@ -100,7 +100,7 @@ func TestABatchOfASessionReadsWhatItWrote(t *testing.T) {
 	if _, err := c.Batch(t.Context(), operations); err != nil || requests != 3 {
 		t.Errorf("without a session: got %v after %d requests, want 1", err, requests-2)
 	}
-	get.Level = client.Quorum // which finds the write by itself
+	get.Level = client.Quorum // finds the write without an ETag
 	if _, err := c.Session().Batch(t.Context(), []client.Operation{put, get}); err != nil || requests != 4 {
 		t.Errorf("at levels that meet: got %v after %d requests, want 1", err, requests-3)
 	}

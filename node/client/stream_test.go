@@ -14,23 +14,23 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// teller is a node that tells of changes with the numbers 1 and up.
+// teller is a fake node that streams changes, numbered from 1.
 type teller struct {
 	machine
 	name string
 	log  *changes
-	// lifetime is for how long something between it and its clients lets a connection live; 0 means for ever.
+	// lifetime is how long a middlebox lets a connection live. Zero means no limit.
 	lifetime time.Duration
 
 	mu     sync.Mutex // guards the field below
 	frozen chan struct{}
 }
 
-// changes are what all nodes know.
+// changes is the state that all nodes share.
 type changes struct {
 	mu   sync.Mutex // guards the fields below
 	n    int
-	more chan struct{} // closed at the next one
+	more chan struct{} // closed at the next change
 }
 
 func (c *changes) add() {
@@ -47,7 +47,7 @@ func (c *changes) now() (int, <-chan struct{}) {
 	return c.n, c.more
 }
 
-// freeze has the node neither answer nor hang up until thaw is called.
+// freeze makes the node neither respond nor hang up until thaw is called.
 func (n *teller) freeze() (thaw func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -74,7 +74,7 @@ func (n *teller) await(ctx context.Context) {
 	}
 }
 
-// ServeHTTP tells what is after the marker, with the heartbeats of a node.
+// ServeHTTP streams the changes after the marker, with heartbeats like a real node.
 func (n *teller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.await(r.Context())
 	w.Header().Set("Snakes-Node", n.name)
@@ -107,7 +107,7 @@ func (n *teller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// told yields the numbers of what a stream tells, and last why it ended.
+// told yields the numbers of the streamed changes, followed by the error that stopped the stream.
 func told(ctx context.Context, c *client.Client, what string, patience time.Duration) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		if what == "events" {
@@ -139,7 +139,7 @@ func TestStreamsGoOnAfterWhatHappensToServers(t *testing.T) {
 		lifetime time.Duration // of connections
 		quiet    time.Duration // since the last heartbeat
 		patience time.Duration // of a watch
-		within   time.Duration // the change has to be told after the fault
+		within   time.Duration // the change must be delivered after the fault
 	}{
 		{name: "restart", happens: restart, quiet: 14 * time.Second, patience: 5 * time.Second, within: 3 * time.Second},
 		{name: "cut connections", happens: restart, lifetime: 8 * time.Second, patience: 5 * time.Second, within: 3 * time.Second},
@@ -157,7 +157,7 @@ func TestStreamsGoOnAfterWhatHappensToServers(t *testing.T) {
 	} {
 		for servers := 1; servers <= 2; servers++ {
 			if fault.name == "frozen for good" && servers == 1 {
-				continue // nobody can go on
+				continue // no server can resume the stream
 			}
 			for _, what := range []string{"watch", "events"} {
 				t.Run(fmt.Sprintf("%s/%d/%s", fault.name, servers, what), func(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// seer returns the address of a server that says it is the member with an id and knows those that knows returns, each
-// "ID ADDRESS", once it is asked.
+// seer starts a server that reports the given ID as its own, and returns its address. For each
+// request it calls knows, which returns the other members as "ID ADDRESS".
 func seer(t *testing.T, id string, knows func() []string) string {
 	return strings.TrimPrefix(serve(t, func(w http.ResponseWriter, r *http.Request) {
 		var members []string
@@ -38,8 +38,8 @@ func summary(views []client.View) (lines []string) {
 	return lines
 }
 
-// Who is only known to somebody who had to be asked first is asked, too; nobody twice; and another node at a member's
-// address does not pass for it.
+// Members are discovered transitively, and each is queried once. A different node at a member's
+// address is not mistaken for that member.
 func TestSurveyAsksAllThatAnybodyKnows(t *testing.T) {
 	var a, b, c string
 	a = seer(t, "a", func() []string { return []string{"a " + a, "b " + b, "gone 127.0.0.1:1"} })
@@ -73,7 +73,7 @@ func TestSurveyTellsWhyNobodyAnswers(t *testing.T) {
 	}
 }
 
-// A token that is to go by TLS alone must not reach the members' own addresses.
+// A token that is sent only over TLS must not be sent to members in clear text.
 func TestSurveyKeepsTokensOutOfTheClear(t *testing.T) {
 	member := serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("a member was asked, with %q", r.Header.Get("Authorization"))
@@ -91,7 +91,7 @@ func TestSurveyKeepsTokensOutOfTheClear(t *testing.T) {
 	}
 }
 
-// Members that clients reach by TLS are asked by TLS, and may be shown the token.
+// Members that require TLS are queried over TLS, and may receive the token.
 func TestSurveyAsksMembersByTLSWhereClientsComeByTLS(t *testing.T) {
 	member := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if got := r.Header.Get("Authorization"); got != "Bearer secret" {

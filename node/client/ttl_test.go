@@ -73,7 +73,7 @@ func TestValuesAreSentWithTheirTimeToLive(t *testing.T) {
 	}
 }
 
-// TestSetTTLSendsNoValue, and is done once if it has a condition.
+// SetTTL sends no value, and is not retried if it has a condition.
 func TestSetTTLSendsNoValue(t *testing.T) {
 	var asked, match string
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -93,8 +93,8 @@ func TestSetTTLSendsNoValue(t *testing.T) {
 	}
 }
 
-// TestUpdateSeesWhenAValueEnds, and keeps that if it is told to. What a program makes by changing
-// the old value stays, as it always has.
+// Update sees the expiry time, and preserves it with KeepTTL. A value derived from the old one does
+// not expire, as in earlier releases.
 func TestUpdateSeesWhenAValueEnds(t *testing.T) {
 	var asked string
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// telling returns a server that sends the given text to each watch, and then ends the stream.
+// telling returns a server that sends the given text to each watch, and then closes the stream.
 func telling(t *testing.T, asked *[]string, texts ...string) string {
 	t.Helper()
 	var n atomic.Int32
@@ -34,7 +34,8 @@ func telling(t *testing.T, asked *[]string, texts ...string) string {
 	})
 }
 
-// watched returns the first n events of a watch, each with what it has of key, ETag, reason, node, marker and value.
+// watched returns the first n events of a watch, each formatted with its key, ETag, reason, node,
+// marker and value.
 func watched(t *testing.T, c *client.Client, watch client.Watch, n int) (events []string) {
 	t.Helper()
 	for e, err := range c.Watch(t.Context(), watch) {
@@ -85,7 +86,7 @@ func TestWatchEndsWhenNobodyAnswersForLong(t *testing.T) {
 	}
 }
 
-// Gateways answer 404 for what they have no server for at the moment.
+// Some gateways respond with 404 while they have no backend.
 func TestWatchGoesOnWhateverAGatewaySaysMeanwhile(t *testing.T) {
 	t.Parallel()
 	var n atomic.Int32
@@ -136,7 +137,7 @@ func TestWatchEndsAtWhatIsNoUse(t *testing.T) {
 	}
 }
 
-// A deadline ends a watch that is well, and nothing is wrong with the server.
+// A deadline that stops a healthy watch must not be reported as a server failure.
 func TestDeadlineOfAWatchIsNotTheServers(t *testing.T) {
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -186,10 +187,11 @@ func TestWatchBringsValuesWhereverTheyAre(t *testing.T) {
 	}
 }
 
-// What a client got by itself may be newer than what the watch tells next, and may have been deleted since.
+// A value that the client fetched may be newer than the next event, and may have been deleted
+// since.
 func TestWatchNeverGoesBack(t *testing.T) {
 	for _, row := range []struct {
-		deleted bool     // what the client gets by itself at version 5
+		deleted bool     // the result of the client's own fetch, at version 5
 		told    []string // by the stream: type, version and value
 		want    []string
 	}{
@@ -220,7 +222,7 @@ func TestWatchNeverGoesBack(t *testing.T) {
 	}
 }
 
-// answering answers requests by itself, so that the time of a test can be that of synctest.
+// answering handles requests in memory, so that tests can use synctest.
 type answering func(r *http.Request) io.Reader
 
 func (a answering) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -233,7 +235,7 @@ func (a answering) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(body), Request: r}, nil
 }
 
-// dripping is a body of which a byte comes every 15 s, until it is silent for good after so many.
+// dripping is a body that yields one byte every 15 s, and then stalls permanently.
 type dripping struct {
 	ctx   context.Context
 	bytes int
@@ -253,7 +255,8 @@ func (d *dripping) Read(p []byte) (int, error) {
 	return copy(p, "v"), nil
 }
 
-// A node may be frozen when it is asked for a value that an event came without, or while it sends it. A slow one is not.
+// A node may freeze before or while it sends the value for an event. A slow node must not be
+// treated as frozen.
 func TestWatchGoesOnElsewhereWhenAValueDoesNotCome(t *testing.T) {
 	for name, row := range map[string]struct {
 		value  func(r *http.Request) io.Reader
@@ -298,11 +301,12 @@ func TestWatchGoesOnElsewhereWhenAValueDoesNotCome(t *testing.T) {
 	}
 }
 
-// The node that is asked for a value may not have seen the write that the watch told of. Once nobody has it any more, what there is counts.
+// The node that is asked for a value may not have seen the event's write yet. If no node has that
+// write any more, the available value is used.
 func TestWatchTellsNoValueFromBeforeTheEvent(t *testing.T) {
 	const old, now = `"3.0.1.1"`, `"5.0.1.2"`
 	for _, row := range []struct {
-		name, plain, named string // the ETag that is answered; empty: 404, lost: 412, old: 400
+		name, plain, named string // the response's ETag; empty means 404, lost 412, and old 400
 		want               string
 	}{
 		{"an older value", old, now, "put k " + now + " m1"},
@@ -341,7 +345,8 @@ func TestWatchTellsNoValueFromBeforeTheEvent(t *testing.T) {
 	}
 }
 
-// A watch does not stand still for a write that one server alone has and cannot read: what the others have counts. If there is nothing, it says so.
+// A watch does not stall on a write whose only copy is unreadable. It uses the value of the other
+// servers, or reports that there is none.
 func TestWatchGivesUpAValueThatNobodyCanRead(t *testing.T) {
 	const old, now = `"3.0.1.1"`, `"5.0.1.2"`
 	refusal := func(r *http.Request) *http.Response {

@@ -146,7 +146,7 @@ func TestAnAnswerOfEtcdWithoutKeysIsRead(t *testing.T) {
 	}
 }
 
-// KeyOf has the rules of the store, and a slash before the key means nothing.
+// The store's key rules apply, and a leading slash is ignored.
 func TestStoredKeyReturnsKeys(t *testing.T) {
 	for text, want := range map[string]string{
 		"/registry/pods/a": "registry/pods/a", "a b": "a%20b", "a%20b": "a%2520b", "/größe": "gr%C3%B6%C3%9Fe", "\xff": "%FF",
@@ -165,7 +165,7 @@ func TestStoredKeyReturnsKeys(t *testing.T) {
 	})
 }
 
-// FuzzEntries reads any text, and reads again what it has written of that.
+// FuzzEntries reads arbitrary text, writes the entries, and reads them back.
 func FuzzEntries(f *testing.F) {
 	for _, text := range []string{
 		`[{"key":"a","value":{"b":"\ud83d\ude00"},"ttl":5}]`, "a: &a {b: !x 1}\nc: {<<: [*a], d: 2}", "title\nkey; value; ttl\na; \"b\" ; 1h",
@@ -313,7 +313,7 @@ func TestSettingsVariablesAndTablesNameWhatIsWrong(t *testing.T) {
 	}
 }
 
-// What is written for people and spreadsheets is read back as it was, and no cell begins as a formula does.
+// The human-readable formats survive a round trip, and no CSV cell starts like a formula.
 func TestWhatIsWrittenIsReadBack(t *testing.T) {
 	word := rapid.StringMatching(`[a-z=+@'" -]{1,6}`)
 	rapid.Check(t, func(t *rapid.T) {
@@ -323,7 +323,7 @@ func TestWhatIsWrittenIsReadBack(t *testing.T) {
 			w := keyfile.NewWriter(&file, format)
 			written := make(map[string]string)
 			for key, value := range values {
-				if err := w.Write(keyfile.Entry{Key: key, Value: []byte(value)}); err == nil { // else it cannot say it, and says so
+				if err := w.Write(keyfile.Entry{Key: key, Value: []byte(value)}); err == nil { // otherwise the format cannot represent it, and reports that
 					written[key] = value
 				}
 			}
@@ -382,7 +382,7 @@ func TestNoCellIsAFormulaWhereverLinesAreSplit(t *testing.T) {
 	}
 }
 
-// Shells read the variables and the commands for etcdctl as they were.
+// A shell parses the exported variables and etcdctl commands back to the original values.
 func TestShellsReadWhatIsWritten(t *testing.T) {
 	shell, err := exec.LookPath("sh")
 	if err != nil {

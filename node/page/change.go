@@ -18,7 +18,7 @@ import (
 // that is slightly too large is then rejected with its text still on the page.
 const maxDraft = 8 << 20
 
-// valuePage is the page of one key, or the form for a new one.
+// valuePage is the editor for one key, or the form for a new key.
 type valuePage struct {
 	dialog
 	Now      time.Time
@@ -28,14 +28,14 @@ type valuePage struct {
 	Current  *value // nil if there is none, or if it is unknown
 	Offset   int    // the first row of a collection that is shown
 	Draft    *draft // nil if the user may not write
-	ShowBoth bool   // the draft is not based on the current value, so the page shows both
+	ShowBoth bool   // the draft is not based on the current value, so both are shown
 
 	IsNew     bool   // the form has a field for the key
 	NewKey    string // the content of that field
 	PlainOnly bool   // new keys must be alphanumeric
 }
 
-// newValuePage returns the page of key for the current user, without a value.
+// newValuePage returns the editor for key, without a value.
 func (p *Page) newValuePage(w *web.Response, key string) valuePage {
 	v := valuePage{
 		dialog:    p.newDialog(w, sectionKeys, displayName(key)),
@@ -82,7 +82,7 @@ func parseKeyQuery(r *http.Request, others ...string) (key string, parameters ma
 	return key, parameters, err
 }
 
-// showValue serves the page of a key. If the "etag" parameter identifies a set of conflicting
+// showValue serves the editor for a key. If the "etag" parameter identifies a set of conflicting
 // values, saving the form resolves that conflict.
 func (p *Page) showValue(w *web.Response, r *http.Request) error {
 	key, parameters, err := parseKeyQuery(r, "etag", "offset")
@@ -205,7 +205,7 @@ func (p *Page) saveDraft(w *web.Response, r *http.Request, v valuePage, key stri
 	return p.showSaved(w, key, current)
 }
 
-// showSaved shows the page of key after a draft was saved as current.
+// showSaved shows the editor for key after a draft was saved as current.
 func (p *Page) showSaved(w *web.Response, key string, current *value) error {
 	v := p.newValuePage(w, key)
 	v.show(current)

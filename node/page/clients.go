@@ -9,10 +9,10 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// maxConnections is how many Redis connections the page lists.
+// maxConnections is the maximum number of Redis connections that are listed.
 const maxConnections = 200
 
-// clientList is the page that shows each application's usage of this node.
+// clientList is the Clients section, which shows each application's usage of this node.
 type clientList struct {
 	dialog
 	Now         time.Time
@@ -24,7 +24,7 @@ type clientList struct {
 	ByToken     map[string]int        // the number of connections by token name
 }
 
-// databaseRow is a Redis database on the page.
+// databaseRow is a row in the table of Redis databases.
 type databaseRow struct {
 	metrics.DatabaseReport
 	Path string // of its keys; empty if the user may not browse them

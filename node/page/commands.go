@@ -42,7 +42,7 @@ func (p *Page) uniqueName(m *membership.Member) string {
 	return m.Name
 }
 
-// listActions returns the actions that the page offers.
+// listActions returns the actions that the overview offers.
 func (p *Page) listActions(s state) (actions []action) {
 	for _, m := range s.Rows {
 		if m.IsDown() {

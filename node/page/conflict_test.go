@@ -11,13 +11,13 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// loses has a key with a conflicting value, until somebody settles that.
+// loses has a key with a conflicting value, until the conflict is resolved.
 type loses struct {
 	*holds
 	loser *replication.Record
 }
 
-// losing has node keep values, of which loser conflicts with the current one.
+// losing makes node serve values, with loser as a conflicting value.
 func losing(node *node, loser *replication.Record) *loses {
 	kept := &loses{keeping(node), loser}
 	node.losers.Keys = 1
@@ -52,7 +52,8 @@ func (l *loses) Settle(context.Context, string, []version.Version) error {
 
 func (l *loses) Writer(version.Version) string { return "node-a" }
 
-// TestWhatLostAConflictCanBeChosenAtTheLookUp, unless somebody was quicker.
+// A conflicting value can be picked from the key lookup, unless another client has resolved the
+// conflict first.
 func TestWhatLostAConflictCanBeChosenAtTheLookUp(t *testing.T) {
 	node := threeMembers()
 	kept := losing(node, nil)
@@ -86,7 +87,7 @@ func TestWhatLostAConflictCanBeChosenAtTheLookUp(t *testing.T) {
 	}
 }
 
-// TestADeleteThatLostAConflictCanBeChosen, which deletes the key, unless another value has come.
+// Picking a conflicting delete deletes the key, unless another value has been written.
 func TestADeleteThatLostAConflictCanBeChosen(t *testing.T) {
 	node := threeMembers()
 	lost := replication.Record{Key: "foo", Version: someVersion(50), Deleted: true, ContentType: replication.DeletedType}
@@ -108,7 +109,8 @@ func TestADeleteThatLostAConflictCanBeChosen(t *testing.T) {
 	}
 }
 
-// TestWhatSomebodyMakesOfAllValuesSettlesTheConflict: the form that the look-up leads to stands for all of them.
+// The form that the lookup links to carries the ETag of all values, so saving it resolves the
+// conflict.
 func TestWhatSomebodyMakesOfAllValuesSettlesTheConflict(t *testing.T) {
 	node := threeMembers()
 	kept := losing(node, &replication.Record{Key: "foo", Version: someVersion(50), Value: []byte("lost")})

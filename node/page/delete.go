@@ -11,8 +11,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// parseOrigin returns the page of the key list from which the user chose to delete key. from is
-// that page's query string. If it is empty or invalid, the result is the key's folder.
+// parseOrigin returns the position in the key list from which the user chose to delete key. from is
+// its query string. If it is empty or invalid, the result is the key's folder.
 func parseOrigin(from, key string) position {
 	query, err := url.ParseQuery(from)
 	if err != nil || from == "" {

@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// noTTL is what a user enters in the TTL field to remove the TTL, as in 'snakes put --ttl none'.
+// noTTL is the value of the TTL field that removes the TTL, as in 'snakes put --ttl none'.
 const noTTL = "none"
 
 // draft is the content of the form that changes a key.

@@ -14,7 +14,7 @@ import (
 // maxEvents is how many events the overview shows.
 const maxEvents = 10
 
-// eventList is the page with all events that the node keeps.
+// eventList is the Events section, which shows all events that the node keeps.
 type eventList struct {
 	dialog
 	Now          time.Time

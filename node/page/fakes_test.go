@@ -29,7 +29,7 @@ const (
 	idZoe = "00000000000000000000000000000001"
 )
 
-// node is what the node is made of whose page is tested, as far as the page asks for it.
+// node holds the fake components that the web UI uses.
 type node struct {
 	api.Config
 	*coordinator
@@ -143,23 +143,23 @@ func threeMembers() *node {
 
 func sameTime(ends int64) int64 { return ends }
 
-// seenFrom is what a member with an id says of the cluster.
+// seenFrom returns the view of the member with the given ID.
 func (n *node) seenFrom(id string) client.Members {
 	config := n.Config
 	config.Self = id
 	return api.New(config).View()
 }
 
-// page returns that of the node.
+// page returns the node's web UI.
 func (n *node) page() *Page { return New(api.New(n.Config), n.ask) }
 
-// start serves the page of the node until the end of the test, and then looks for goroutines left over.
+// start serves the node's web UI until the test finishes, and then checks for leaked goroutines.
 func (n *node) start(t *testing.T) *webtest.Node {
 	t.Helper()
 	return start(t, n.page())
 }
 
-// start serves p until the end of the test, and then looks for goroutines left over.
+// start serves p until the test finishes, and then checks for leaked goroutines.
 func start(t *testing.T, p *Page) *webtest.Node {
 	t.Helper()
 	site := web.NewMux(web.Config{Name: p.api.Name, Guard: p.api.Check, NotFound: p.api.NotFound, RenderError: p.Show}, p.api.Routes, p.Routes)
@@ -168,7 +168,7 @@ func start(t *testing.T, p *Page) *webtest.Node {
 	return served
 }
 
-// someVersion returns a version, the n-th of one origin.
+// someVersion returns the nth version of a fixed origin.
 func someVersion(n uint64) version.Version {
 	return version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 0xabc, Counter: n}}
 }

@@ -56,7 +56,7 @@ func (at position) Query() string {
 	return query.Encode()
 }
 
-// Path returns the path of the page.
+// Path returns the URL path and query for the position.
 func (at position) Path() string { return strings.TrimSuffix(keysPath+"?"+at.Query(), "?") }
 
 // FirstPage returns the first page of the same keys, with or without folders.
@@ -92,7 +92,7 @@ type keyList struct {
 	NextPath  string // empty on the last page
 }
 
-// Folder returns the folder that the page shows.
+// Folder returns the folder that is being listed.
 func (l keyList) Folder() string { return folderOf(l.Prefix) }
 
 // databaseOption is an entry of the database selector.

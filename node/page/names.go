@@ -97,5 +97,5 @@ func crumbName(parent, folder string) string {
 	return displayName(folder[len(parent):])
 }
 
-// valuePath returns the path of the page of key.
+// valuePath returns the URL of the editor for key.
 func valuePath(key string) string { return editPath + "?key=" + url.QueryEscape(key) }

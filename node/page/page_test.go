@@ -23,8 +23,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// awaitPage returns the page once it has all of words: what the others see is shown when it has come, and nobody waits long
-// for it.
+// awaitPage polls the overview until it contains all of words. Polling is needed because rendering
+// does not wait long for the views of other members.
 func awaitPage(n *webtest.Node, words ...string) webtest.Answer {
 	n.T.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
@@ -66,7 +66,7 @@ func TestThePageIsWholeWithoutAScript(t *testing.T) {
 	}
 }
 
-// TestALargeClusterFitsOnThePage: everything that the page can show, of a node that has seen much.
+// This test renders every part of the overview for a node with a long history.
 func TestALargeClusterFitsOnThePage(t *testing.T) {
 	node := threeMembers()
 	snapshot := membership.Snapshot{Cluster: "snakes", ClusterID: "c1", Self: idA}
@@ -116,7 +116,7 @@ func TestNothingThatOthersSayIsMarkup(t *testing.T) {
 	}
 }
 
-// TestASilentMemberHoldsUpNoPage: what is known of the others is there, and it is asked once at a time.
+// A silent member does not delay the other members' rows, and has at most one request in flight.
 func TestASilentMemberHoldsUpNoPage(t *testing.T) {
 	node := threeMembers()
 	var asked atomic.Int32
@@ -146,7 +146,7 @@ func TestASilentMemberHoldsUpNoPage(t *testing.T) {
 	}
 }
 
-// pageNews returns what an open page is told next.
+// pageNews returns the next live update.
 func pageNews(t *testing.T, r *webtest.Stream) (told liveUpdate) {
 	t.Helper()
 	e, ok := r.Next()
@@ -186,8 +186,8 @@ func TestAnOpenPageIsToldWhatHasChangedAtOnce(t *testing.T) {
 	}
 }
 
-// TestOpenPagesAreToldTheSame: others are asked for all of them at once, and for none if there is none (start looks for goroutines
-// left).
+// Open pages share the requests to other members. Without an open page there are no requests, which
+// the leak check in start verifies.
 func TestOpenPagesAreToldTheSame(t *testing.T) {
 	node := threeMembers()
 	var asked atomic.Int32
@@ -317,7 +317,7 @@ func TestForgettingIsAskedForFirst(t *testing.T) {
 	}
 }
 
-// TestOnlyThePageItselfMayDoThings: not that of another site, and not somebody at another machine.
+// Operations are rejected if they come from another site or another machine.
 func TestOnlyThePageItselfMayDoThings(t *testing.T) {
 	node := threeMembers()
 	*node.operations = operations{leave: func() error { t.Error("it leaves"); return nil }}
@@ -361,7 +361,7 @@ func TestADrainedNodeOffersToCallThatOff(t *testing.T) {
 	}
 }
 
-// TestThePageLeadsToOthersAsTheyAreAsked: by TLS where they have it.
+// Links to other members use https if those members require TLS.
 func TestThePageLeadsToOthersAsTheyAreAsked(t *testing.T) {
 	node := threeMembers()
 	node.ask = func(_ context.Context, id string) (client.Members, error) {

@@ -46,7 +46,7 @@ func toInt64(n any) int64 { return reflect.ValueOf(n).Convert(reflect.TypeFor[in
 // partNames lists the ids of all parts. Each is rendered by the template of the same name.
 var partNames = []string{"verdict", "facts", "members", "matrix", "traffic", "actions", "events"}
 
-// windowTitle returns the title of the page.
+// windowTitle returns the browser title of the overview.
 func windowTitle(s state) string {
 	return fmt.Sprintf("%s · snakes on %s", headline(s.Verdict), s.Self)
 }
@@ -76,7 +76,7 @@ func writePage(w io.Writer, s state, flush func(), findKey func() lookup) error 
 	return nil
 }
 
-// renderParts returns the parts of the page by id.
+// renderParts renders the parts of the overview, by id.
 func renderParts(s state) map[string]string {
 	parts := make(map[string]string, len(partNames))
 	var b bytes.Buffer

@@ -131,7 +131,7 @@ func TestAWarningIsNotLabelledOK(t *testing.T) {
 	}
 }
 
-// brokenWriter takes nothing.
+// brokenWriter fails every write.
 type brokenWriter struct{}
 
 func (brokenWriter) Write([]byte) (int, error) { return 0, fmt.Errorf("closed") }

@@ -19,7 +19,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// holds has the only value there is, of a key of any name. It is for one request at a time.
+// holds is a fake coordinator with a single value, which it returns for every key. It is not safe
+// for concurrent use.
 type holds struct {
 	value *replication.Record
 	wrote uint64
@@ -37,7 +38,7 @@ func (h *holds) meta() (m replication.Meta) {
 	return m
 }
 
-// Get implements what package api asks of a coordinator, as do the others.
+// Get and the following methods implement the coordinator interface of package api.
 func (h *holds) Get(context.Context, string, replication.Level) (replication.Record, replication.Receipt, error) {
 	if h.value == nil {
 		return replication.Record{}, replication.Receipt{}, replication.ErrNotFound
@@ -109,13 +110,13 @@ func (h *holds) UpdateAlone(
 	return replication.Receipt{Version: h.value.Version, Ends: next.Ends}, nil
 }
 
-// set has somebody else write.
+// set simulates a write by another client.
 func (h *holds) set(key, text, contentType string) {
 	h.wrote++
 	h.value = &replication.Record{Key: key, Version: someVersion(h.wrote), Value: []byte(text), ContentType: contentType}
 }
 
-// keeping has node keep values.
+// keeping makes node serve values.
 func keeping(node *node) *holds {
 	h := new(holds)
 	node.Coordinator = struct {
@@ -126,7 +127,7 @@ func keeping(node *node) *holds {
 	return h
 }
 
-// keeps is the store of a node with the value that there is.
+// keeps is a fake store that contains the single value.
 type keeps struct {
 	store
 	has *holds
@@ -146,7 +147,8 @@ func (k keeps) Usage(string) disk.Usage {
 
 func (keeps) Databases() map[int]disk.Usage { return map[int]disk.Usage{10: {Keys: 7}, 2: {Keys: 1}} }
 
-// formIn returns what a browser sends of the form on a page that posts, if nobody types anything; nil if there is none.
+// formIn returns the fields that a browser submits for the unedited POST form on a page, or nil if
+// there is no such form.
 func formIn(t rapid.TB, text string) url.Values {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(text))
@@ -187,7 +189,7 @@ func password(token string) []string {
 	return []string{"Authorization", r.Header.Get("Authorization")}
 }
 
-// Whatever a value is: either there is a text field that keeps it, or none.
+// Any value either has a text field that preserves it exactly, or has no text field.
 func TestWhatIsSavedUntouchedStaysAsItWas(t *testing.T) {
 	node := threeMembers()
 	kept := keeping(node)
@@ -261,7 +263,7 @@ func TestNothingThatWasTypedIsLost(t *testing.T) {
 	form = expect(post(n, "/-/ui/value", form), 400, "is not a valid media type", "\nmine</textarea>")
 	form.Set("type", "")
 	expect(post(n, "/-/ui/value", form), 200, "Saved.")
-	expect(post(n, "/-/ui/value", form), 200, "Saved.") // as browsers do when they load the page anew
+	expect(post(n, "/-/ui/value", form), 200, "Saved.") // as browsers do on reload
 	if kept.wrote != 2 || string(kept.value.Value) != "mine" {
 		t.Errorf("after %d writes the value is %q", kept.wrote, kept.value.Value)
 	}
@@ -297,7 +299,7 @@ func TestADeleteIsOfWhatSomebodyLookedAt(t *testing.T) {
 	}
 }
 
-// TestOnlyWhoMayWriteChangesValues: and whoever may do that may not change the cluster by it.
+// Changing values requires the write role, which does not allow changing the cluster.
 func TestOnlyWhoMayWriteChangesValues(t *testing.T) {
 	set, err := token.Parse([]byte("read the-token-that-reads\nwrite the-token-that-writes\n"))
 	if err != nil {
@@ -327,7 +329,8 @@ func TestOnlyWhoMayWriteChangesValues(t *testing.T) {
 			t.Errorf("%s without a token: got %d", path, a.StatusCode)
 		}
 	}
-	// Behind a proxy with TLS the node has another name than in the browser, which tells that the page is the node's own all the same.
+	// Behind a TLS proxy, the node's host name differs from the browser's. The browser still
+	// reports the request as same-origin.
 	if a := post(n, "/-/ui/value", form, append(writes, "Sec-Fetch-Site", "same-origin", "Origin", "https://snakes.example")...); a.StatusCode != 200 || kept.wrote != 2 {
 		t.Errorf("who may write: got %d", a.StatusCode)
 	}
@@ -336,7 +339,7 @@ func TestOnlyWhoMayWriteChangesValues(t *testing.T) {
 	}
 }
 
-// TestAFileIsNoPageOfTheNode, whatever it says that it is.
+// A value is never served as a page, whatever its content type.
 func TestAFileIsNoPageOfTheNode(t *testing.T) {
 	node := threeMembers()
 	node.AnyKeys = true

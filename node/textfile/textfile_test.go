@@ -59,7 +59,7 @@ func TestOnePairOfQuotesIsTakenOff(t *testing.T) {
 	}
 }
 
-// FuzzClean cleans anything: once is enough, and plain text stays what it is.
+// FuzzClean checks that normalization is idempotent and leaves plain text unchanged.
 func FuzzClean(f *testing.F) {
 	f.Add([]byte("one\ntwo\n"))
 	f.Add([]byte("\xff\xfeo\x00\r\x00\n\x00"))

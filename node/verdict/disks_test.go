@@ -9,7 +9,8 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// ail has the disks of nodes full (f), failed (F) or hanging (h), as they say themselves and as others have heard, by the place in the text.
+// ail marks disks as full (f), failed (F) or hanging (h), with one character per node. It updates
+// both the nodes' own reports and those of their peers.
 func ail(all []client.View, disks string) {
 	words := map[rune]string{'f': "full", 'F': "failed", 'h': "hangs"}
 	for i, sign := range disks {

@@ -10,7 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// does not reach: who, whom, and why, as in "a>c silent".
+// A broken link is written as source, target and cause, such as "a>c silent".
 func withTroubles(all []client.View, troubles ...string) []client.View {
 	at := func(name string) client.LinkProblem {
 		i := int(name[0] - 'a')
@@ -19,7 +19,7 @@ func withTroubles(all []client.View, troubles ...string) []client.View {
 	for _, line := range troubles {
 		who, cause, _ := strings.Cut(line, " ")
 		from, to, _ := strings.Cut(who, ">")
-		for _, end := range []struct{ by, of string }{{from, to}, {to, from}} { // both know it, unless they cannot be asked
+		for _, end := range []struct{ by, of string }{{from, to}, {to, from}} { // both nodes report it, unless they do not respond
 			m := &all[end.by[0]-'a'].Members
 			t := at(end.of)
 			if end.by == from {

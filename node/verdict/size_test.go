@@ -25,7 +25,8 @@ func TestStatusRecognisesAReplacedMachine(t *testing.T) {
 	five := []string{"a", "b:-++++|w", "c:-++++|w", "d:-++++|w", "e:-++++|w"}
 	for name, test := range map[string]struct {
 		picture []string
-		// The last node became a member newest ago, and the others older ago. 0 means unknown.
+		// newest is how long ago the last node was admitted, and older is the same for the other
+		// nodes. Zero means unknown.
 		older, newest time.Duration
 		earlier       time.Duration // how long before now the status is taken
 		size          int

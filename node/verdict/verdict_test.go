@@ -16,16 +16,17 @@ import (
 
 var now = time.Date(2026, 11, 22, 12, 4, 12, 0, time.UTC)
 
-// states are the signs of a picture.
+// states maps the symbols in a picture to member states.
 var states = map[rune]string{
 	'+': "alive", '-': "failed", '.': "stopped", '?': "suspect", '~': "syncing", 'l': "syncing", 'L': "failed", 'd': "draining", 'j': "joining",
 }
 
-// learners are the signs of those that do not count yet.
+// learners lists the symbols for nodes that do not count toward N yet.
 const learners = "lL"
 
-// views returns what a picture shows. A line is a node: its name; what it says of the nodes a, b, c, ..., a sign each and
-// a blank for one that it does not know, or nothing if it does not answer; and "w" if it takes writes.
+// views converts a picture to views. Each line describes one node: its name, its reports on the
+// nodes a, b, c and so on, and "w" if it accepts writes. A report is one symbol, or a space for an
+// unknown node. A node without reports does not respond.
 func views(picture ...string) (all []client.View) {
 	for i, line := range picture {
 		name, says, _ := strings.Cut(line, ":")
@@ -64,8 +65,8 @@ func views(picture ...string) (all []client.View) {
 
 func addressOf(i int) string { return fmt.Sprintf("10.0.0.%d:9000", i+1) }
 
-// told returns the word and the sentence, and what of each problem with its word, but for the first
-// one if the sentence begins with it.
+// told returns the word and the sentence, followed by the word and description of each problem. It
+// omits the first problem if the sentence starts with it.
 func told(v Verdict) []string {
 	lines := []string{fmt.Sprintf("%s: %s", v.Word, v.Sentence)}
 	for i, p := range v.Problems {
@@ -205,7 +206,7 @@ func checkInvariants(t *testing.T, name string, v Verdict) {
 	}
 }
 
-// What a node says of itself and of its disk.
+// These problems come from a node's reports about itself and its disk.
 func TestVerdictTellsWhatANodeHasWithItself(t *testing.T) {
 	for _, row := range []struct {
 		name    string
@@ -339,10 +340,10 @@ func TestVerdictTellsOfANodeThatIsStarting(t *testing.T) {
 	}
 }
 
-// No member is left, and of the nodes that were joining only f has all data.
+// No member is left, and f is the only joining node that has all data.
 func TestVerdictLeadsOutThroughANodeThatHasTheData(t *testing.T) {
 	all := views("a", "b", "c", "d:   j", "e:--- ll", "f:--- ll")
-	all[3].Members.Known, all[3].Members.Alive = 1, 1 // it knows of itself alone
+	all[3].Members.Known, all[3].Members.Alive = 1, 1 // it knows only itself
 	all[5].Members.Members[4].Synced = true
 	got := Of(all, now).Problems[0]
 	if want := "Reads and writes fail: 0 of 3 members are alive"; !strings.HasPrefix(got.What, want) {
@@ -405,7 +406,7 @@ func TestAgoHasTwoUnits(t *testing.T) {
 	}
 }
 
-// What clients can do is said in the sentence and, for programs, in a field.
+// The available service appears both in the sentence and in a machine-readable field.
 func TestVerdictSaysWhatWorks(t *testing.T) {
 	for _, row := range []struct {
 		picture []string
@@ -433,7 +434,7 @@ func TestVerdictSaysWhatWorks(t *testing.T) {
 	}
 }
 
-// The command that comes first brings a member back: the one that starts services where the node that answers is one.
+// The first command restarts the member. It uses systemd if the responding node runs as a service.
 func TestVerdictStartsMissingMembersAsTheOthersRun(t *testing.T) {
 	for _, row := range []struct{ unit, want string }{
 		{"", "snakes status --wait alive=3 --timeout 10m --server http://10.0.0.1:9000"},

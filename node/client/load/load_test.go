@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// server counts what it is asked.
+// server counts its requests.
 type server struct {
 	*httptest.Server
 	mu     sync.Mutex
@@ -36,7 +36,7 @@ func newServer(t *testing.T, answer http.HandlerFunc) *server {
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
-			return // the load has ended
+			return // the load has finished
 		}
 		s.mu.Lock()
 		s.asked[r.Method+" "+r.RequestURI]++
@@ -231,7 +231,7 @@ func TestADeadServerCostsOneFailureForEachConnection(t *testing.T) {
 		if arrived.Add(1) <= connections {
 			all.Done()
 		}
-		all.Wait() // else the first ones might do everything before the last one has begun
+		all.Wait() // otherwise the first connections might finish before the last has started
 	})
 	result := start(t, Config{Servers: []string{dead.URL, s.URL}, Connections: connections, Requests: 100}).Wait()
 	if result.Failed["connection"] != 2 || result.Requests() != 98 {
@@ -244,7 +244,7 @@ func TestASilentServerIsATimeout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close() // it accepts nobody: the kernel does
+	defer silent.Close() // only the kernel accepts connections
 	result := start(t, Config{
 		Servers: []string{"http://" + silent.Addr().String()}, Connections: 1, Requests: 2, Timeout: 20 * time.Millisecond,
 	}).Wait()
@@ -253,8 +253,8 @@ func TestASilentServerIsATimeout(t *testing.T) {
 	}
 }
 
-// A write that is done after the end of its load would undo what is done next, such as deleting
-// the key.
+// A write that is applied after its load has stopped could undo the next operation, such as
+// deleting the key.
 func TestNothingIsUnderWayAfterTheEndNorCounted(t *testing.T) {
 	for name, end := range map[string]func(*Load, context.CancelFunc) Result{
 		"stop":   func(l *Load, _ context.CancelFunc) Result { return l.Stop() },
@@ -312,8 +312,7 @@ func TestRateIsKept(t *testing.T) {
 	}
 }
 
-// A server that stalls once makes all requests late that were due meanwhile, not only the one
-// that it was asked.
+// A single stall delays all requests that were due during it, not just the one in flight.
 func TestWithARateAStallIsMetByAllThatWereDue(t *testing.T) {
 	const stall = 200 * time.Millisecond
 	for rate, least := range map[float64]uint64{0: 1, 500: 40} {
@@ -411,7 +410,7 @@ func TestLargeValuesAreSentOnlyToServersThatWantThem(t *testing.T) {
 			}
 			return
 		}
-		conn, buffered, err := http.NewResponseController(w).Hijack() // nobody asks for the body, or throws it away
+		conn, buffered, err := http.NewResponseController(w).Hijack() // the body is neither requested nor discarded
 		if err != nil {
 			t.Error(err)
 			return
@@ -424,7 +423,7 @@ func TestLargeValuesAreSentOnlyToServersThatWantThem(t *testing.T) {
 	}))
 	t.Cleanup(s.Close)
 	result := start(t, Config{Servers: []string{s.URL}, Value: value, Connections: 2, Requests: 10, Retry: true}).Wait()
-	s.Close() // which waits for those that were refused
+	s.Close() // waits for the rejected requests
 	if result.Requests() != 10 || stored.Load() != 10 || failure.Load() == 0 || result.Failures() != uint64(failure.Load()) {
 		t.Errorf("got %d requests, %d whole values, %s; want 10 of each, and failures for %d refusals", result.Requests(), stored.Load(), result.Reasons(), failure.Load())
 	}

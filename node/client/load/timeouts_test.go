@@ -15,7 +15,7 @@ func TestASilentServerDoesNotKeepALoadFromEnding(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close() // which ends the load in any case
+	defer silent.Close() // stops the load in any case
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	l, err := Start(ctx, Config{Servers: []string{silent.Addr().String()}, Connections: 1, Timeout: time.Hour})
@@ -27,7 +27,7 @@ func TestASilentServerDoesNotKeepALoadFromEnding(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if _, err := conn.Read(make([]byte, 1)); err != nil { // the request is under way
+	if _, err := conn.Read(make([]byte, 1)); err != nil { // the request is in flight
 		t.Fatal(err)
 	}
 	cancel()
