@@ -98,3 +98,42 @@ func TestRaisingTheSizeLimitAppliesToOpenConnections(t *testing.T) {
 	n.reload(t, "write "+cacheToken+" prefix=cache: max-size=12KiB")
 	c.want("set cache:c 1", "+OK", "set cache:d 1", "-OOM...")
 }
+
+// Each way to write gets the same verdict and the same message in both protocols.
+func TestBothProtocolsShareOneScopeAndSizeLimit(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, "write "+cacheToken+" name=cache prefix=cache/ max-size=8KiB")
+	c := n.dialAs(t, cacheToken)
+	wantHTTP := func(method, target, status, detail string) {
+		t.Helper()
+		body := ""
+		if method == "PUT" {
+			body = "1"
+		}
+		got := n.askAs(t, cacheToken, method, target, body)
+		if !strings.HasPrefix(got, status) || !strings.Contains(got, detail) {
+			t.Errorf("%s %s: got %s, want %s %s", method, target, got, status, detail)
+		}
+	}
+	wantHTTP("PUT", "/cache/a", "201", "")
+	c.want("set cache/b 1", "+OK") // each protocol has now used half of the limit
+
+	const full = "The token cache has reached its limit of max-size=8KiB"
+	const foreign = "The token cache can access only keys that start with cache/"
+	for _, row := range []struct{ command, method, target string }{
+		{"set KEY 1", "PUT", "/KEY"},
+		{"set KEY 1 ex 100", "PUT", "/KEY?ttl=100s"},
+		{"incr KEY", "POST", "/KEY?add=1"},
+	} {
+		c.want(strings.Replace(row.command, "KEY", "cache/c", 1), "-OOM "+full+"...")
+		wantHTTP(row.method, strings.Replace(row.target, "KEY", "cache/c", 1), "507", full)
+		c.want(strings.Replace(row.command, "KEY", "other", 1), "-NOPERM "+foreign+"...")
+		wantHTTP(row.method, strings.Replace(row.target, "KEY", "other", 1), "403", foreign)
+	}
+
+	// A delete in either protocol frees space for the other one.
+	c.want("del cache/a", ":1")
+	wantHTTP("PUT", "/cache/c", "201", "")
+	wantHTTP("DELETE", "/cache/b", "204", "")
+	c.want("set cache/d 1", "+OK")
+}

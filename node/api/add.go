@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -34,7 +35,7 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 	var refused error
 	var receipt replication.Receipt
 	err = a.limitUpdate(w, r, args.key, func(ctx context.Context) error {
-		receipt, err = a.Coordinator.Update(ctx, args.key, args.level, func(current replication.Record) (replication.Record, bool) {
+		change := func(current replication.Record) (replication.Record, bool) {
 			next, err := more.addTo(current)
 			if err == nil && next.Ends == 0 {
 				next.Ends, err = a.expiryAfter(more.ttl)
@@ -42,7 +43,8 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 			sum = next.Value
 			refused = err
 			return next, err == nil
-		})
+		}
+		receipt, err = a.Coordinator.Update(ctx, access.Update{Key: args.key, Change: change, Level: args.level})
 		return err
 	})
 	w.SetAcks(receipt)

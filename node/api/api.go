@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
@@ -18,8 +17,6 @@ import (
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
-	"github.com/protocol7/snakes/replication/seen"
-	"github.com/protocol7/snakes/replication/version"
 )
 
 // defaultHeartbeat is how long a stream may be silent before the node sends a comment. It tells the
@@ -38,59 +35,6 @@ const (
 	maxWrites = 512
 )
 
-// coordinator serves the requests of clients for keys.
-type coordinator interface {
-	Put(ctx context.Context, key string, value []byte, contentType string, level replication.Level) (replication.Receipt, error)
-	Delete(ctx context.Context, key string, level replication.Level) (replication.Receipt, error)
-	// PutIf and DeleteIf write only if precondition is true for what they replace.
-	PutIf(
-		ctx context.Context, key string, value []byte, contentType string, level replication.Level, precondition func(current replication.Meta) bool,
-	) (replication.Receipt, error)
-	DeleteIf(ctx context.Context, key string, level replication.Level, precondition func(current replication.Meta) bool) (replication.Receipt, error)
-	// PutFor writes a value that expires after ttl. precondition may be nil.
-	PutFor(
-		ctx context.Context, ttl time.Duration, key string, value []byte, contentType string, level replication.Level, precondition func(replication.Meta) bool,
-	) (replication.Receipt, error)
-	// Update writes what change makes of the current record, which may take several calls of it.
-	Update(
-		ctx context.Context, key string, level replication.Level, change func(current replication.Record) (next replication.Record, write bool),
-	) (replication.Receipt, error)
-	// UpdateAlone is Update for an answer with an ETag.
-	UpdateAlone(
-		ctx context.Context, key string, level replication.Level, change func(current replication.Record) (next replication.Record, write bool),
-	) (replication.Receipt, error)
-	// EndsAfter returns the Ends of a record that expires after ttl.
-	EndsAfter(ttl time.Duration) (int64, error)
-	DeletePrefix(ctx context.Context, d replication.PrefixDeletion) (replication.PrefixDeleted, replication.Receipt, error)
-	// Get returns a receipt also with replication.ErrNotFound.
-	Get(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error)
-	Inspect(ctx context.Context, key string) (replication.Inspection, error)
-	List(ctx context.Context, span replication.Span, level replication.Level) (replication.Listing, replication.Receipt, error)
-	// ListFolders lists one level of a tree. If here is true, it does so like ListHere.
-	ListFolders(
-		ctx context.Context, span replication.Span, delimiter string, level replication.Level, here bool,
-	) (replication.Listing, replication.Receipt, error)
-	// Await waits until this node has seen writes, or something newer of key. GetHere and ListHere
-	// are Get and List for which this node has to be one of the replicas that answer.
-	Await(ctx context.Context, key string, level replication.Level, writes []version.Version) error
-	GetHere(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error)
-	ListHere(ctx context.Context, span replication.Span, level replication.Level) (replication.Listing, replication.Receipt, error)
-	// ConflictsWithin lists the keys with conflicting values, Losers the versions of those of one key.
-	// Loser returns one of them, and LargestLoser the size of the largest. Settle discards them.
-	ConflictsWithin(ctx context.Context, prefix, after string, limit int, level replication.Level) (replication.Conflicts, replication.Receipt, error)
-	Losers(ctx context.Context, key string, level replication.Level) ([]version.Version, replication.Receipt, error)
-	Loser(ctx context.Context, key string, v version.Version) (replication.Loser, error)
-	LargestLoser(key string) int64
-	Settle(ctx context.Context, key string, losers []version.Version) error
-	LoserStats() replication.LoserStats
-	// Writer returns the name of the node that coordinated a write, "" if it is not known.
-	Writer(v version.Version) string
-	Backup(ctx context.Context) (*replication.Backup, replication.Receipt, error)
-	Restore(ctx context.Context, options replication.RestoreOptions) (*replication.Restore, error)
-	// Writable returns why a write at the default level would fail now, or nil.
-	Writable() error
-}
-
 // cluster has the members.
 type cluster interface {
 	Snapshot() *membership.Snapshot
@@ -106,23 +50,6 @@ type monitor interface {
 	// Skew returns how far this node's clock is from those of the others if that is too far, or
 	// nil.
 	Skew() error
-}
-
-// localStore has the records of this node.
-type localStore interface {
-	Lookup(key string) (replication.Meta, error)
-	Get(key string) (replication.Record, error)
-	// Usage returns the totals of the keys with a prefix, and Databases those of each Redis database.
-	Usage(prefix string) disk.Usage
-	Databases() map[int]disk.Usage
-	Len() int
-	TombstoneCount() int
-	Seen() *seen.Set
-	Digest() uint64
-	Writable() error
-	Stats() disk.Stats
-	// Space returns the free space; zero if it is not known.
-	Space() disk.Room
 }
 
 // eventLog has the last events of this node.
@@ -164,10 +91,10 @@ type Config struct {
 	// Unit is the systemd unit that runs this node, if any, and Directory the data directory.
 	Unit, Directory string
 
-	Coordinator coordinator
+	Coordinator access.Backend
 	Cluster     cluster
 	Monitor     monitor
-	Store       localStore
+	Store       access.LocalStore
 	Syncer      interface {
 		Progress() replication.SyncProgress
 		Differs() bool
@@ -227,7 +154,11 @@ type Config struct {
 type API struct {
 	Config
 	*shared
-	policy *access.Policy // nil unless this is a view, see For
+	// Coordinator and Store reach only the keys that the policy allows. They hide the fields of Config with
+	// the same names. See [API.For].
+	Coordinator *access.Coordinator
+	Store       *access.Store
+	policy      *access.Policy
 }
 
 // shared is the state that an API has in common with its views.
@@ -254,6 +185,7 @@ func New(config Config) *API {
 		requestMemory:  backpressure.NewLimiter(config.MaxBodyBytes),
 		responseMemory: backpressure.NewLimiter(config.MaxBodyBytes),
 	}}
+	a.applyPolicy(config.Quotas.Policy(token.Grant{Role: token.Admin}))
 	a.unrestricted = a
 	a.views.Quotas = config.Quotas
 	a.views.New = a.newView

@@ -18,6 +18,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/web"
@@ -35,6 +36,8 @@ const (
 )
 
 type fakeCoordinator struct {
+	access.Backend // nil, for the methods that only the Redis server calls
+
 	put    func(key string, value []byte, contentType string, level replication.Level) (replication.Receipt, error)
 	delete func(key string, level replication.Level) (replication.Receipt, error)
 	// deletePrefix deletes all keys that begin alike.
@@ -212,6 +215,8 @@ func (f *fakeMonitor) Peer(id string) (replication.PeerStatus, bool) {
 func (f *fakeMonitor) Skew() error { return f.skew }
 
 type fakeStore struct {
+	access.LocalStore // nil, for the methods that only the Redis server calls
+
 	size       int64 // of each value
 	keys       int
 	tombstones int
@@ -226,7 +231,7 @@ func (f *fakeStore) Lookup(string) (replication.Meta, error) {
 	return replication.Meta{Size: f.size}, nil
 }
 
-// Get implements localStore. What there is, the coordinator has.
+// Get implements access.LocalStore. What there is, the coordinator has.
 func (f *fakeStore) Get(string) (replication.Record, error) {
 	return replication.Record{}, replication.ErrNotFound
 }

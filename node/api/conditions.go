@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"time"
 
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -65,29 +65,12 @@ func (c precondition) isMet(current replication.Meta) bool {
 	return (c.match == nil || matchesTag(c.match, tag, false)) && !matchesTag(c.noneMatch, tag, false)
 }
 
-// putValue writes v if the condition is met. The value expires after ttl, unless that is 0.
-func (c precondition) putValue(ctx context.Context, to coordinator, ttl time.Duration, v replication.Record, level replication.Level) (replication.Receipt, error) {
-	return c.settleConflict(ctx, to, v.Key, func() (replication.Receipt, error) {
-		switch {
-		case ttl != 0 && c.isSet():
-			return to.PutFor(ctx, ttl, v.Key, v.Value, v.ContentType, level, c.isMet)
-		case ttl != 0:
-			return to.PutFor(ctx, ttl, v.Key, v.Value, v.ContentType, level, nil)
-		case c.isSet():
-			return to.PutIf(ctx, v.Key, v.Value, v.ContentType, level, c.isMet)
-		}
-		return to.Put(ctx, v.Key, v.Value, v.ContentType, level)
-	})
-}
-
-// deleteValue deletes a value if the condition is met.
-func (c precondition) deleteValue(ctx context.Context, to coordinator, key string, level replication.Level) (replication.Receipt, error) {
-	return c.settleConflict(ctx, to, key, func() (replication.Receipt, error) {
-		if c.isSet() {
-			return to.DeleteIf(ctx, key, level, c.isMet)
-		}
-		return to.Delete(ctx, key, level)
-	})
+// write executes w if the condition is met.
+func (c precondition) write(ctx context.Context, to *access.Coordinator, w access.Write) (replication.Receipt, error) {
+	if c.isSet() {
+		w.If = c.isMet
+	}
+	return c.settleConflict(ctx, to, w.Key, func() (replication.Receipt, error) { return to.Write(ctx, w) })
 }
 
 // explainFailure returns the error for the client if a write with condition c has failed with err. If that

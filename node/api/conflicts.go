@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -167,7 +168,7 @@ func checksumVersions(versions []version.Version) string {
 
 // settleConflict calls write. If the condition is for all values of key, it does so only if the
 // conflicting ones are still the same, and then discards them.
-func (c precondition) settleConflict(ctx context.Context, to coordinator, key string, write func() (replication.Receipt, error)) (replication.Receipt, error) {
+func (c precondition) settleConflict(ctx context.Context, to *access.Coordinator, key string, write func() (replication.Receipt, error)) (replication.Receipt, error) {
 	if !c.settles {
 		return write()
 	}

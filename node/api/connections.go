@@ -1,18 +1,6 @@
 package api
 
-import "time"
+import "github.com/protocol7/snakes/node/internal/clientconn"
 
 // RedisConnection describes the connection of a Redis client, for the web UI.
-type RedisConnection struct {
-	ID        int64
-	Addr      string
-	Connected time.Time
-	// User is the name of the client's token.
-	User string
-	// Name, Library and LibraryVersion are chosen by the client.
-	Name, Library, LibraryVersion string
-	Database                      int
-	// Idle is the time since the last command, whose name is LastCommand.
-	Idle        time.Duration
-	LastCommand string
-}
+type RedisConnection = clientconn.RedisClient

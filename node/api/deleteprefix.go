@@ -7,12 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/requestlog"
-	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 )
@@ -75,15 +72,8 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 		}
 		grant := w.Grant
 		grant.Role = a.roleOf(r) // also recognises a local operator
-		LogDeletion(a.EventLog, keys, all, grant, address)
+		requestlog.LogDeletion(a.EventLog, keys, all, grant, address)
 	}
-}
-
-// LogDeletion writes a line to log, which makes an event of it, for a deletion of many keys: all
-// keys, or those that begin alike. grant and address describe the client.
-func LogDeletion(log hclog.Logger, keys int, all bool, grant token.Grant, address string) {
-	fields := []any{"keys", keys, "all", all, "role", grant.Role.String(), "address", address}
-	log.Info("many keys deleted", requestlog.AppendTokenName(fields, grant)...)
 }
 
 // parseDeletion returns which keys the client wants to delete.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -70,7 +71,8 @@ func (a *API) writeValue(
 	w *web.Response, r *http.Request, condition precondition, ttl time.Duration, v replication.Record, level replication.Level,
 ) (receipt replication.Receipt, err error) {
 	err = a.limitWrite(w, r, int64(len(v.Value)), func(ctx context.Context) error {
-		receipt, err = condition.putValue(ctx, a.Coordinator, ttl, v, level)
+		write := access.Write{Key: v.Key, Value: v.Value, ContentType: v.ContentType, TTL: ttl, Level: level}
+		receipt, err = condition.write(ctx, a.Coordinator, write)
 		return err
 	})
 	return receipt, err
@@ -99,7 +101,8 @@ func (a *API) deleteKey(w *web.Response, r *http.Request, args arguments) error 
 	}
 	var receipt replication.Receipt
 	err = w.WithLimit(r.Context(), a.writeLimiter, 0, func() error {
-		receipt, err = condition.deleteValue(context.WithoutCancel(r.Context()), a.Coordinator, args.key, args.level)
+		write := access.Write{Key: args.key, Delete: true, Level: args.level}
+		receipt, err = condition.write(context.WithoutCancel(r.Context()), a.Coordinator, write)
 		return err
 	})
 	w.SetAcks(receipt)

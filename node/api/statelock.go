@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -85,14 +86,15 @@ func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) erro
 func (a *API) updateLock(w *web.Response, r *http.Request, key string, change func(lock []byte) (next []byte)) (lock []byte, err error) {
 	key += stateLockSuffix
 	err = a.limitUpdate(w, r, key, func(ctx context.Context) error {
-		_, err := a.Coordinator.Update(ctx, key, replication.LevelDefault, func(current replication.Record) (next replication.Record, write bool) {
+		change := func(current replication.Record) (next replication.Record, write bool) {
 			var before []byte
 			if !current.Version.IsZero() && !current.Deleted {
 				before = current.Value
 			}
 			lock = change(before)
 			return replication.Record{Value: lock, ContentType: "application/json", Deleted: lock == nil}, !bytes.Equal(lock, before)
-		})
+		}
+		_, err := a.Coordinator.Update(ctx, access.Update{Key: key, Change: change})
 		return err
 	})
 	if _, stays := errors.AsType[*replication.ConditionError](err); stays {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -50,12 +51,13 @@ func (a *API) renewValue(
 	var noTime error
 	err = a.limitUpdate(w, r, key, func(ctx context.Context) error {
 		receipt, err = condition.settleConflict(ctx, a.Coordinator, key, func() (replication.Receipt, error) {
-			return a.Coordinator.UpdateAlone(ctx, key, level, func(current replication.Record) (next replication.Record, write bool) {
+			change := func(current replication.Record) (next replication.Record, write bool) {
 				exists := !current.Version.IsZero() && !current.Deleted
 				next = current
 				next.Ends, noTime = a.expiryAfter(ttl)
 				return next, noTime == nil && exists && condition.isMet(current.Meta())
-			})
+			}
+			return a.Coordinator.Update(ctx, access.Update{Key: key, Change: change, Alone: true, Level: level})
 		})
 		return err
 	})

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/protocol7/snakes/disk"
-	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -65,9 +65,9 @@ func (s *Server) Connections(viewer token.Grant) (connections []command.Connecti
 }
 
 // Clients is [Server.Connections] in the form that the web UI uses.
-func (s *Server) Clients(viewer token.Grant) (clients []api.RedisConnection) {
+func (s *Server) Clients(viewer token.Grant) (clients []clientconn.RedisClient) {
 	for _, c := range s.Connections(viewer) {
-		clients = append(clients, api.RedisConnection{
+		clients = append(clients, clientconn.RedisClient{
 			ID: c.ID, Addr: c.Addr, Connected: c.Connected, User: c.User, Name: c.Name, Library: c.Library, LibraryVersion: c.LibraryVersion,
 			Database: c.Database, Idle: c.Idle, LastCommand: c.LastCommand,
 		})

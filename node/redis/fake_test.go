@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/metrics"
@@ -30,6 +31,8 @@ import (
 
 // cluster is an in-memory coordinator and store. It responds after a short random delay.
 type cluster struct {
+	access.Backend // nil, for the methods that only the HTTP API calls
+
 	mu      sync.Mutex // guards the fields below
 	records map[string]replication.Record
 	counter uint64
@@ -38,6 +41,22 @@ type cluster struct {
 	fails func(op, key string) error
 	ops   []string // the executed operations and their keys
 }
+
+// clusterStore presents a cluster as the store of a node.
+type clusterStore struct {
+	access.LocalStore // nil, for the methods that only the HTTP API calls
+	keys              *cluster
+}
+
+func (s clusterStore) Lookup(key string) (replication.Meta, error) { return s.keys.Lookup(key) }
+
+func (s clusterStore) Range(span replication.Span) (replication.Stretch, error) {
+	return s.keys.Range(span)
+}
+
+func (s clusterStore) Usage(prefix string) disk.Usage { return s.keys.Usage(prefix) }
+
+func (s clusterStore) RandomKey(prefix string) (string, bool) { return s.keys.RandomKey(prefix) }
 
 func newCluster() *cluster { return &cluster{records: make(map[string]replication.Record), acks: 3} }
 
@@ -255,7 +274,7 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 	t.Helper()
 	m := metrics.New("")
 	config := Config{
-		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Store: c,
+		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Store: clusterStore{keys: c},
 		Now: func() (time.Time, bool) { return time.Now(), true }, ToWall: toWall, FromWall: func(wall int64) int64 { return 2*wall - toWall(wall) }, Ready: func() error { return nil }, Members: func() int { return 3 }, MaxValue: 1 << 20,
 		Limits: backpressure.Limits{
 			Reads: backpressure.NewRequestLimiter(512, 64<<20), Writes: backpressure.NewRequestLimiter(512, 64<<20), Requests: backpressure.NewLimiter(64 << 20), Responses: backpressure.NewLimiter(64 << 20),

@@ -35,18 +35,6 @@ const (
 	errTLSRequired    = errreply.Error("ERR this node requires TLS: use rediss:// instead of redis://")
 )
 
-// coordinator executes operations across the cluster.
-type coordinator interface {
-	executor.Coordinator
-	keyspace.Coordinator
-}
-
-// localStore holds the records of this node.
-type localStore interface {
-	executor.Store
-	keyspace.Store
-}
-
 // Config configures a Server. Fields are required unless noted otherwise.
 type Config struct {
 	// Name returns the name of this node. Version is its release.
@@ -54,8 +42,8 @@ type Config struct {
 	Version string
 	Port    int
 
-	Coordinator coordinator
-	Store       localStore
+	Coordinator access.Backend
+	Store       access.LocalStore
 	// Now returns the cluster time, by which values expire, and whether this node knows it. ToWall converts
 	// an expiry time to wall time, and FromWall is its inverse. See replication.ClusterTime.
 	Now              func() (now time.Time, known bool)
@@ -132,19 +120,20 @@ func New(config Config) *Server {
 	return s
 }
 
+// view is the data as the connections with one grant may use it. A session reaches keys only through
+// its view. Each view has its own scan cursors.
+type view struct {
+	keyspace  keyspace.Keyspace
+	execution executor.Config
+}
+
 // newView returns the view for the connections with a policy.
 func (s *Server) newView(policy *access.Policy) *view {
 	c := &s.config
-	coordinator := c.Coordinator
-	store := c.Store
-	checkKey := (func(string) error)(nil)
-	if !access.IsUnrestricted(policy.Grant) {
-		coordinator = scopedCoordinator{policy, coordinator}
-		store = scopedStore{policy, store}
-		checkKey = policy.CheckRead
-	}
+	coordinator := access.NewCoordinator(policy, c.Coordinator)
+	store := access.NewStore(policy, c.Store)
 	return &view{
-		keyspace: keyspace.Keyspace{Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: checkKey},
+		keyspace: keyspace.Keyspace{Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead},
 		execution: executor.Config{
 			Coordinator: coordinator, Store: store, MaxValue: c.MaxValue,
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall, FromWall: c.FromWall},

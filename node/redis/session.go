@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
@@ -164,7 +164,7 @@ func (s *session) Flush(all bool) error {
 	}
 	deleted, err := flush(ctx)
 	if deleted > 0 {
-		api.LogDeletion(s.server.config.EventLog, deleted, all && s.client.Grant.ReachesAll(), s.client.Grant, s.client.Addr)
+		requestlog.LogDeletion(s.server.config.EventLog, deleted, all && s.client.Grant.ReachesAll(), s.client.Grant, s.client.Addr)
 	}
 	if err != nil && deleted == 0 && !errreply.MayHaveTakenEffect(err) {
 		return err

@@ -3,8 +3,16 @@
 //
 // Package token parses a token's role, scope and size limit into a grant. The guards in packages api
 // and redis check that the role is sufficient for a route or command. They then give the handler a
-// view of the coordinator and the store that consults a [Policy] on every call. A handler therefore
-// needs no checks of its own, and a new one is confined like all others.
+// [Coordinator] and a [Store] that consult the grant's [Policy] on every call. A handler therefore
+// needs no checks of its own, and a new one is confined like all others. Unrestricted tokens use the
+// same types, so every operation of a client passes through this package.
+//
+// # Writes
+//
+// Values are written through three methods: [Coordinator.Write] for one key, [Coordinator.WriteAll]
+// for a batch, and [Coordinator.Update] for a read-modify-write operation. Each checks the scope and
+// the size limit. The other methods that change data only remove it, except for
+// [Coordinator.Restore], which restricted tokens cannot call.
 //
 // # Invariants
 //

@@ -6,13 +6,14 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
-	"github.com/protocol7/snakes/replication"
 )
 
 // Policy applies the scope and the size limit of one grant. It is safe for concurrent use.
 type Policy struct {
 	Grant token.Grant
-	meter *meter // nil without a size limit
+
+	isUnrestricted bool   // if set, all checks pass, because the guards have checked the role
+	meter          *meter // nil without a size limit
 }
 
 // IsUnrestricted reports whether a grant has neither a scope nor a size limit, so that its role is all
@@ -21,16 +22,16 @@ func IsUnrestricted(g token.Grant) bool { return g.ReachesAll() && g.MaxSize == 
 
 // CheckRead returns an error that wraps [errkind.ErrForbidden] unless the token may read key.
 func (p *Policy) CheckRead(key string) error {
-	if !p.Grant.Reaches(key) {
+	if !p.isUnrestricted && !p.Grant.Reaches(key) {
 		return p.Forbidden()
 	}
 	return nil
 }
 
 // CheckWrite returns an error that wraps [errkind.ErrForbidden] unless the token may change key. It ignores
-// the size limit; see [Policy.Admit].
+// the size limit.
 func (p *Policy) CheckWrite(key string) error {
-	if err := p.CheckRead(key); err != nil || p.Grant.Role >= token.Write {
+	if err := p.CheckRead(key); err != nil || p.isUnrestricted || p.Grant.Role >= token.Write {
 		return err
 	}
 	return errkind.Errorf(errkind.ErrForbidden, "%s cannot change keys, because it has the %s role.", p.subject(), p.Grant.Role)
@@ -45,8 +46,8 @@ func (p *Policy) Narrow(prefix string) (string, error) {
 	return prefix, p.CheckRead(prefix)
 }
 
-// NarrowWrite is like Narrow, for an operation that deletes the keys.
-func (p *Policy) NarrowWrite(prefix string) (string, error) {
+// narrowWrite is like Narrow, for an operation that deletes the keys.
+func (p *Policy) narrowWrite(prefix string) (string, error) {
 	prefix, _ = p.Narrow(prefix) // CheckWrite repeats the check
 	return prefix, p.CheckWrite(prefix)
 }
@@ -70,9 +71,6 @@ func (p *Policy) subject() string {
 	}
 	return "The token " + p.Grant.Name
 }
-
-// Change computes the next record of a key from the current one, as in the coordinator's Update.
-type Change = func(current replication.Record) (next replication.Record, write bool)
 
 // Views creates and caches one view of type V for each grant. It is safe for concurrent use.
 type Views[V any] struct {

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"errors"
 	"sync"
 	"time"
 
@@ -22,15 +21,9 @@ const (
 	warnInterval = time.Minute
 )
 
-// Store holds the records of this node.
-type Store interface {
-	Lookup(key string) (replication.Meta, error)
-	Usage(prefix string) disk.Usage
-}
-
 // Quotas tracks the disk usage of the scopes with a size limit. It is safe for concurrent use.
 type Quotas struct {
-	store Store
+	store LocalStore
 	log   hclog.Logger
 
 	mu     sync.Mutex        // guards meters
@@ -38,14 +31,14 @@ type Quotas struct {
 }
 
 // NewQuotas returns the Quotas of a node. log receives a warning when a limit rejects writes.
-func NewQuotas(store Store, log hclog.Logger) *Quotas {
+func NewQuotas(store LocalStore, log hclog.Logger) *Quotas {
 	return &Quotas{store: store, log: log, meters: make(map[string]*meter)}
 }
 
 // Policy returns the policy for a grant. q may be nil if the grant has no size limit.
 func (q *Quotas) Policy(grant token.Grant) *Policy {
 	if grant.MaxSize == 0 {
-		return &Policy{Grant: grant}
+		return &Policy{Grant: grant, isUnrestricted: IsUnrestricted(grant)}
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -57,7 +50,7 @@ func (q *Quotas) Policy(grant token.Grant) *Policy {
 
 // meter tracks the usage of one scope, for all tokens and protocols.
 type meter struct {
-	store  Store
+	store  LocalStore
 	log    hclog.Logger
 	prefix string
 
@@ -89,92 +82,69 @@ func (m *meter) reserve(bytes, limit int64) (ok, shouldWarn bool) {
 	return false, shouldWarn
 }
 
-// Reservation is the disk space of a write in flight. The zero value holds none.
-type Reservation struct {
+// reservation is the disk space of a write in flight. The zero value holds none.
+type reservation struct {
 	meter *meter
 	bytes int64
 }
 
-// Add merges another reservation of the same policy into r.
-func (r *Reservation) Add(other Reservation) {
+// add merges another reservation of the same policy into r.
+func (r *reservation) add(other reservation) {
 	if other.meter != nil {
 		r.meter = other.meter
 		r.bytes += other.bytes
 	}
 }
 
-// Release must be called once when the write has finished, whatever its outcome.
-func (r Reservation) Release() {
+// release must be called once when the write has finished, whatever its outcome.
+func (r reservation) release() {
 	if m := r.meter; m != nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.pending = m.pending - r.bytes
+		m.pending -= r.bytes
 		m.stored += r.bytes
 	}
 }
 
-// Admit checks a write that replaces the value of key with one of the given size. The error wraps
+// admit checks a write that deletes key, or replaces its value by one of the given size. The error wraps
 // [errkind.ErrForbidden] or [errkind.ErrQuota].
-func (p *Policy) Admit(key string, size int) (Reservation, error) {
-	if err := p.CheckWrite(key); err != nil || p.meter == nil {
-		return Reservation{}, err
+func (p *Policy) admit(key string, size int, isDelete bool) (reservation, error) {
+	if err := p.CheckWrite(key); err != nil || isDelete || p.meter == nil {
+		return reservation{}, err
 	}
-	growth := disk.FileBytes(key, int64(size))
-	if old, err := p.meter.store.Lookup(key); err == nil && !old.Deleted && !old.Version.IsZero() {
-		growth -= disk.FileBytes(key, old.Size)
+	old, err := p.meter.store.Lookup(key)
+	if err != nil {
+		old = replication.Meta{} // an unreadable record frees no space
 	}
-	return p.reserve(growth)
+	return p.reserve(growth(key, old, size))
 }
 
-// Update runs update, which must pass its argument to the coordinator, and checks each record that
-// change returns. The error wraps [errkind.ErrForbidden] or [errkind.ErrQuota], or is that of update.
-func (p *Policy) Update(key string, change Change, update func(Change) (replication.Receipt, error)) (replication.Receipt, error) {
-	if err := p.CheckWrite(key); err != nil {
-		return replication.Receipt{}, err
+// growth returns the additional disk space that key needs if a value of the given size replaces old.
+func growth(key string, old replication.Meta, size int) int64 {
+	bytes := disk.FileBytes(key, int64(size))
+	if !old.Deleted && !old.Version.IsZero() {
+		bytes -= disk.FileBytes(key, old.Size)
 	}
-	if p.meter == nil {
-		return update(change)
-	}
-	var reservation Reservation
-	var rejection error
-	defer func() { reservation.Release() }()
-	receipt, err := update(func(current replication.Record) (replication.Record, bool) {
-		reservation.Release() // of an earlier attempt
-		reservation = Reservation{}
-		rejection = nil
-		next, write := change(current)
-		if write && next.Meta().AddsData(current.Meta()) {
-			growth := disk.FileBytes(key, int64(len(next.Value)))
-			if !current.Deleted && !current.Version.IsZero() {
-				growth -= disk.FileBytes(key, int64(len(current.Value)))
-			}
-			reservation, rejection = p.reserve(growth)
-		}
-		return next, write && rejection == nil
-	})
-	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp && rejection != nil {
-		return receipt, rejection
-	}
-	return receipt, err
+	return bytes
 }
 
 // reserve admits a write that increases the usage of the scope by growth bytes.
-func (p *Policy) reserve(growth int64) (Reservation, error) {
+func (p *Policy) reserve(growth int64) (reservation, error) {
 	if growth <= 0 {
-		return Reservation{}, nil
+		return reservation{}, nil
 	}
 	ok, shouldWarn := p.meter.reserve(growth, p.Grant.MaxSize)
 	if ok {
-		return Reservation{p.meter, growth}, nil
+		return reservation{p.meter, growth}, nil
 	}
 	limit := textfile.FormatSize(p.Grant.MaxSize)
 	if shouldWarn {
 		p.meter.log.Warn("rejecting writes that exceed the size limit of a token", "token", p.Grant.Label(), "max_size", limit)
 	}
 	if growth > p.Grant.MaxSize {
-		return Reservation{}, errkind.Errorf(errkind.ErrQuota, "%s is limited to max-size=%s, and this value alone needs more disk space. Raise the limit in the token file.",
+		return reservation{}, errkind.Errorf(errkind.ErrQuota, "%s is limited to max-size=%s, and this value alone needs more disk space. Raise the limit in the token file.",
 			p.subject(), limit)
 	}
-	return Reservation{}, errkind.Errorf(errkind.ErrQuota, "%s has reached its limit of max-size=%s, so it cannot add data. Delete keys, or raise the limit in the token file.",
+	return reservation{}, errkind.Errorf(errkind.ErrQuota, "%s has reached its limit of max-size=%s, so it cannot add data. Delete keys, or raise the limit in the token file.",
 		p.subject(), limit)
 }

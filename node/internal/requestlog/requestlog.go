@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/protocol7/snakes/node/token"
 )
 
@@ -32,4 +34,11 @@ func (l *LineLimiter) Allow(now time.Time) bool {
 		l.written.Store(0)
 	}
 	return l.written.Add(1) <= maxSlowLines
+}
+
+// LogDeletion logs that a client has deleted all keys, or those with a prefix. log should be the event
+// log. grant and address identify the client.
+func LogDeletion(log hclog.Logger, keys int, all bool, grant token.Grant, address string) {
+	fields := []any{"keys", keys, "all", all, "role", grant.Role.String(), "address", address}
+	log.Info("many keys deleted", AppendTokenName(fields, grant)...)
 }

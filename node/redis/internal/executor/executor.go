@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -23,15 +24,13 @@ const (
 	scriptCost  = 4 << 20
 )
 
-// Coordinator reads and writes keys across the cluster. See package replication.
+// Coordinator reads and writes keys across the cluster. See [access.Coordinator].
 type Coordinator interface {
 	Recall(key string) (record replication.Record, known bool)
 	Get(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error)
 	GetAll(ctx context.Context, keys []string, level replication.Level) []replication.Result
 	WriteAll(ctx context.Context, records []replication.Record, level replication.Level) []replication.Result
-	Update(
-		ctx context.Context, key string, level replication.Level, change func(current replication.Record) (next replication.Record, write bool),
-	) (replication.Receipt, error)
+	Update(ctx context.Context, u access.Update) (replication.Receipt, error)
 	Inspect(ctx context.Context, key string) (replication.Inspection, error)
 }
 

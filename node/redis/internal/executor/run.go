@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -193,11 +194,11 @@ func (e *Executor) applyBlind(t *task, now time.Time) (record replication.Record
 func (e *Executor) update(t *task) {
 	defer e.failOnPanic(t)
 	var rejected error
-	receipt, err := e.Coordinator.Update(context.Background(), t.key, replication.LevelDefault,
-		func(current replication.Record) (next replication.Record, write bool) {
-			next, write, rejected = e.applyTo(t, current)
-			return next, write
-		})
+	change := func(current replication.Record) (next replication.Record, write bool) {
+		next, write, rejected = e.applyTo(t, current)
+		return next, write
+	}
+	receipt, err := e.Coordinator.Update(context.Background(), access.Update{Key: t.key, Change: change})
 	t.receipt = receipt
 	t.written = err == nil
 	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp {

@@ -2,11 +2,13 @@ package keyspace
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"strings"
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/internal/glob"
 	"github.com/protocol7/snakes/replication"
 )
@@ -127,6 +129,9 @@ func (d *Database) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 // and after an error.
 func (d *Database) list(span replication.Span, pattern []byte) (names [][]byte, last string, err error) {
 	listing, _, err := d.Coordinator.List(context.Background(), span, d.Level)
+	if errors.Is(err, errkind.ErrForbidden) {
+		return nil, "", nil // a pattern outside the scope of the token matches nothing
+	}
 	if err != nil {
 		return nil, "", err
 	}

@@ -1,0 +1,100 @@
+package access
+
+import (
+	"context"
+	"time"
+
+	"github.com/protocol7/snakes/disk"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// Backend is the coordinator of a node, without access control. Package replication implements it and
+// documents its methods.
+type Backend interface {
+	ClusterStatus
+	backendReader
+	backendWriter
+
+	ConflictsWithin(ctx context.Context, prefix, after string, limit int, l level) (conflictPage, receipt, error)
+	Losers(ctx context.Context, key string, l level) ([]version.Version, receipt, error)
+	Loser(ctx context.Context, key string, v version.Version) (replication.Loser, error)
+	LargestLoser(key string) int64
+	Settle(ctx context.Context, key string, versions []version.Version) error
+
+	Backup(ctx context.Context) (*replication.Backup, receipt, error)
+	Restore(ctx context.Context, options replication.RestoreOptions) (*replication.Restore, error)
+}
+
+// ClusterStatus has the methods of a Backend that reveal no keys, and that every token may therefore call.
+type ClusterStatus interface {
+	// EndsAfter returns the expiry time for a TTL that starts now.
+	EndsAfter(ttl time.Duration) (int64, error)
+	// LoserStats returns the totals of this node's conflicting values.
+	LoserStats() replication.LoserStats
+	// Writer returns the name of the node that coordinated a write, or "" if it is unknown.
+	Writer(v version.Version) string
+	// Writable returns why a write at the default consistency level would fail now, or nil.
+	Writable() error
+}
+
+type backendReader interface {
+	Recall(key string) (r record, known bool)
+	Get(ctx context.Context, key string, l level) (record, receipt, error)
+	GetHere(ctx context.Context, key string, l level) (record, receipt, error)
+	GetAll(ctx context.Context, keys []string, l level) []replication.Result
+	Inspect(ctx context.Context, key string) (replication.Inspection, error)
+	Await(ctx context.Context, key string, l level, writes []version.Version) error
+	List(ctx context.Context, span replication.Span, l level) (listing, receipt, error)
+	ListHere(ctx context.Context, span replication.Span, l level) (listing, receipt, error)
+	ListFolders(ctx context.Context, span replication.Span, delimiter string, l level, here bool) (listing, receipt, error)
+}
+
+type backendWriter interface {
+	Put(ctx context.Context, key string, value []byte, contentType string, l level) (receipt, error)
+	PutIf(ctx context.Context, key string, value []byte, contentType string, l level, c Condition) (receipt, error)
+	PutFor(
+		ctx context.Context, ttl time.Duration, key string, value []byte, contentType string, l level, c Condition,
+	) (receipt, error)
+	Delete(ctx context.Context, key string, l level) (receipt, error)
+	DeleteIf(ctx context.Context, key string, l level, c Condition) (receipt, error)
+	WriteAll(ctx context.Context, records []record, l level) []replication.Result
+	Update(ctx context.Context, key string, l level, change Change) (receipt, error)
+	UpdateAlone(ctx context.Context, key string, l level, change Change) (receipt, error)
+	DeletePrefix(ctx context.Context, d replication.PrefixDeletion) (replication.PrefixDeleted, receipt, error)
+	Flush(ctx context.Context, prefix string, skip func(key string) bool, l level) (deleted int, err error)
+}
+
+// LocalStore holds the records of this node, without access control. Package disk implements it and
+// documents its methods.
+type LocalStore interface {
+	StoreStatus
+
+	Lookup(key string) (replication.Meta, error)
+	Get(key string) (record, error)
+	Range(span replication.Span) (replication.Stretch, error)
+	RandomKey(prefix string) (key string, found bool)
+	Usage(prefix string) disk.Usage
+	Databases() map[int]disk.Usage
+}
+
+// StoreStatus has the methods of a LocalStore that reveal no keys, and that every token may therefore call.
+type StoreStatus interface {
+	Len() int
+	TombstoneCount() int
+	Seen() *seen.Set
+	Digest() uint64
+	Writable() error
+	Stats() disk.Stats
+	Space() disk.Room
+}
+
+// Short names for the signatures in this package.
+type (
+	level        = replication.Level
+	receipt      = replication.Receipt
+	record       = replication.Record
+	listing      = replication.Listing
+	conflictPage = replication.Conflicts
+)

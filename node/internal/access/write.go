@@ -1,0 +1,162 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// Condition reports whether a write may replace the current record. It receives the zero Meta if there is
+// none. It may be called more than once, and must not block.
+type Condition = func(current replication.Meta) bool
+
+// Change computes the next record of a key from the current one, or returns false to leave the key
+// unchanged. It may be called more than once.
+type Change = func(current replication.Record) (next replication.Record, write bool)
+
+// Write describes a write whose result does not depend on the current value.
+type Write struct {
+	Key string
+	// Delete stores a tombstone. Value, ContentType and TTL are then ignored.
+	Delete bool
+	// Value must not be modified afterwards.
+	Value       []byte
+	ContentType string
+	// TTL is 0 for a value that does not expire. It may be replication.KeepTTL.
+	TTL time.Duration
+	// If makes the write conditional, unless it is nil.
+	If    Condition
+	Level replication.Level
+}
+
+// Write stores or deletes one key. It fails with [errkind.ErrQuota] if the value exceeds the size limit.
+func (c *Coordinator) Write(ctx context.Context, w Write) (receipt, error) {
+	reserved, err := c.policy.admit(w.Key, len(w.Value), w.Delete)
+	if err != nil {
+		return receipt{}, err
+	}
+	defer reserved.release()
+	switch {
+	case w.Delete && w.If != nil:
+		return c.backend.DeleteIf(ctx, w.Key, w.Level, w.If)
+	case w.Delete:
+		return c.backend.Delete(ctx, w.Key, w.Level)
+	case w.TTL != 0:
+		return c.backend.PutFor(ctx, w.TTL, w.Key, w.Value, w.ContentType, w.Level, w.If)
+	case w.If != nil:
+		return c.backend.PutIf(ctx, w.Key, w.Value, w.ContentType, w.Level, w.If)
+	}
+	return c.backend.Put(ctx, w.Key, w.Value, w.ContentType, w.Level)
+}
+
+// WriteAll stores or deletes distinct keys unconditionally in one batch, and returns one result for each
+// record. The batch is not atomic: only the records that violate the scope or the size limit fail.
+func (c *Coordinator) WriteAll(ctx context.Context, records []record, l level) []replication.Result {
+	if c.policy.isUnrestricted {
+		return c.backend.WriteAll(ctx, records, l)
+	}
+	var reserved reservation
+	defer func() { reserved.release() }()
+	admit := func(r record) error {
+		more, err := c.policy.admit(r.Key, len(r.Value), r.Deleted)
+		reserved.add(more)
+		return err
+	}
+	return runPermitted(records, admit, func(records []record) []replication.Result {
+		return c.backend.WriteAll(ctx, records, l)
+	})
+}
+
+// Update describes an atomic read-modify-write operation.
+type Update struct {
+	Key    string
+	Change Change
+	// Alone keeps later updates of the key out of the same commit, so that the version in the receipt is
+	// suitable as an ETag. It lowers the throughput of a hot key.
+	Alone bool
+	Level replication.Level
+}
+
+// Update changes one key. It fails with [errkind.ErrQuota] if the new record exceeds the size limit, and
+// with a *replication.ConditionError if u.Change leaves the key unchanged.
+func (c *Coordinator) Update(ctx context.Context, u Update) (receipt, error) {
+	if err := c.policy.CheckWrite(u.Key); err != nil {
+		return receipt{}, err
+	}
+	if c.policy.meter != nil {
+		return c.updateWithinLimit(ctx, u)
+	}
+	return c.update(ctx, u)
+}
+
+func (c *Coordinator) update(ctx context.Context, u Update) (receipt, error) {
+	if u.Alone {
+		return c.backend.UpdateAlone(ctx, u.Key, u.Level, u.Change)
+	}
+	return c.backend.Update(ctx, u.Key, u.Level, u.Change)
+}
+
+// updateWithinLimit checks the size limit inside the update, where the size of the new record is known.
+func (c *Coordinator) updateWithinLimit(ctx context.Context, u Update) (receipt, error) {
+	var reserved reservation
+	var rejection error
+	defer func() { reserved.release() }()
+	key := u.Key
+	change := u.Change
+	u.Change = func(current record) (record, bool) {
+		reserved.release() // of an earlier attempt
+		reserved = reservation{}
+		rejection = nil
+		next, write := change(current)
+		if write && next.Meta().AddsData(current.Meta()) {
+			reserved, rejection = c.policy.reserve(growth(key, current.Meta(), len(next.Value)))
+		}
+		return next, write && rejection == nil
+	}
+	r, err := c.update(ctx, u)
+	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp && rejection != nil {
+		return r, rejection
+	}
+	return r, err
+}
+
+// DeletePrefix deletes the keys that start with d.Prefix, within the limits of d.
+func (c *Coordinator) DeletePrefix(
+	ctx context.Context, d replication.PrefixDeletion,
+) (replication.PrefixDeleted, receipt, error) {
+	prefix, err := c.policy.narrowWrite(d.Prefix)
+	if err != nil {
+		return replication.PrefixDeleted{}, receipt{}, err
+	}
+	d.Prefix = prefix
+	return c.backend.DeletePrefix(ctx, d)
+}
+
+// Flush deletes all keys that start with prefix, except those for which skip returns true. skip may be
+// nil. Unlike DeletePrefix, it also deletes values that clients update in the meantime.
+func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key string) bool, l level) (int, error) {
+	prefix, err := c.policy.narrowWrite(prefix)
+	if err != nil {
+		return 0, err
+	}
+	return c.backend.Flush(ctx, prefix, skip, l)
+}
+
+// Settle discards the conflicting values of key that have the given versions.
+func (c *Coordinator) Settle(ctx context.Context, key string, versions []version.Version) error {
+	if err := c.policy.CheckWrite(key); err != nil {
+		return err
+	}
+	return c.backend.Settle(ctx, key, versions)
+}
+
+// Restore starts restoring a backup. It needs an unrestricted grant, which an admin always has.
+func (c *Coordinator) Restore(ctx context.Context, options replication.RestoreOptions) (*replication.Restore, error) {
+	if !c.policy.isUnrestricted {
+		return nil, c.policy.Forbidden()
+	}
+	return c.backend.Restore(ctx, options)
+}
