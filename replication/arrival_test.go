@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/test/seed"
 )
 
-// cut has nothing get from a node to the others, nor back, until heal.
+// cut isolates a node from all others until heal is called.
 func (cl cluster) cut(id string) (heal func()) {
 	set := func(l link) {
 		for other, n := range cl {
@@ -27,7 +27,8 @@ func (cl cluster) cut(id string) (heal func()) {
 	return func() { set(nil) }
 }
 
-// readSeen reads foo at node n as HTTP does it for clients that name writes.
+// readSeen reads foo through n as the HTTP API does for a client that must observe the given
+// writes.
 func readSeen(t *testing.T, n *node, level replication.Level, writes ...version.Version) (string, error) {
 	t.Helper()
 	if err := n.Await(t.Context(), "foo", level, writes); err != nil {
@@ -134,7 +135,7 @@ func TestWhyAWriteIsUnseen(t *testing.T) {
 	})
 }
 
-// Another replica is quicker, and has not seen it.
+// Another replica responds faster, but has not seen the write.
 func TestAReadThatNamesWritesGoesByThisNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := func(id string, s replication.Store, _ *version.Clock) replication.Store {
@@ -154,7 +155,7 @@ func TestAReadThatNamesWritesGoesByThisNode(t *testing.T) {
 	})
 }
 
-// slowDisk is a store whose disk takes its time. Nothing is in its memory.
+// slowDisk is a store with slow reads and no cache.
 type slowDisk struct{ replication.Store }
 
 func (d slowDisk) Get(key string) (replication.Record, error) {
@@ -164,8 +165,8 @@ func (d slowDisk) Get(key string) (replication.Record, error) {
 
 func (slowDisk) Cached(string) (record replication.Record, cached bool, err error) { return }
 
-// Clients write and delete one key at level one, and read it elsewhere, while nodes are cut off in
-// turn: none reads what is older than its own.
+// Clients write and delete one key at level one and read it through other nodes, while nodes are
+// isolated in turn. No client reads a state older than its own last write.
 func TestASessionReadsNothingOlderThanItsOwn(t *testing.T) {
 	for seed := range seed.Series(5) {
 		synctest.Test(t, func(t *testing.T) {

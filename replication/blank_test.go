@@ -13,9 +13,8 @@ import (
 	"github.com/protocol7/snakes/replication/storetest"
 )
 
-// TestNewMemberPullsOnceMoreBeforeItCounts, because majorities before and after a replacement need
-// not share a member: learner d has caught up before a write is acknowledged by b and c, and then
-// takes the place of c.
+// Majorities before and after a replacement need not share a member. Here learner d catches up, b
+// and c then acknowledge a write, and d replaces c.
 func TestNewMemberPullsOnceMoreBeforeItCounts(t *testing.T) {
 	inCluster(t, "abcd", setup{blank: "d"}, func(t *testing.T, cl cluster) {
 		for _, n := range cl {
@@ -50,8 +49,7 @@ func TestNewMemberPullsOnceMoreBeforeItCounts(t *testing.T) {
 	})
 }
 
-// TestMemberThatLostWritesCountsForNoRead: a and c have a write that b missed; c loses its data, and
-// a dies.
+// Nodes a and c have a write that b missed. Then c loses its data, and a dies.
 func TestMemberThatLostWritesCountsForNoRead(t *testing.T) {
 	for name, loss := range map[string]string{"it is blank": "", "it was synced before its store lost writes": "a loss"} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
@@ -132,7 +130,7 @@ func TestAllMembersBlankCanBeSavedByAcceptingTheLoss(t *testing.T) {
 	})
 }
 
-// Else it could be forgotten that others rely on it.
+// Otherwise the member could forget in a crash that its peers rely on it.
 func TestMemberBecomesSyncedOnlyOnceThatIsDurable(t *testing.T) {
 	inCluster(t, "ab", setup{blank: "b"}, func(t *testing.T, cl cluster) {
 		b := cl["b"]
@@ -156,7 +154,7 @@ func openMemoryMarked(t testing.TB, n *node) bool {
 	return err == nil && string(mark) == clusterID+" "+n.id
 }
 
-// What it was in another cluster means nothing here.
+// Having been synced in another cluster does not count.
 func TestMarkOfAnotherClusterDoesNotCount(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		c := cl["c"]
@@ -243,7 +241,8 @@ func TestFrozenReplicaTakesNoMoreWritesAndWaitsForThoseUnderWay(t *testing.T) {
 	})
 }
 
-// Two nodes that leave at once, each with a write that the other lacks, would else wait for ever.
+// Otherwise two nodes that leave concurrently, each with a write that the other lacks, would wait
+// forever.
 func TestFrozenReplicaStillCatchesUp(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		var all [2]chan error

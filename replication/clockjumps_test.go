@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestAValueLivesForAsLongAsItWasGiven, whichever clocks are set meanwhile, also while no node runs.
+// A value lives for its full TTL whichever clocks are set, even while no node runs.
 func TestAValueLivesForAsLongAsItWasGiven(t *testing.T) {
 	for _, ids := range []string{"a", "ab", "abc", "abcd"} {
 		for _, jumping := range []string{"a", ids} {
@@ -28,8 +28,8 @@ func TestAValueLivesForAsLongAsItWasGiven(t *testing.T) {
 	}
 }
 
-// TestANewMachineTakesTheTimeOver that the others count since their clocks were set, before it
-// expires anything.
+// A new machine adopts the cluster time before it expires anything, even if the wall clocks were
+// set earlier.
 func TestANewMachineTakesTheTimeOver(t *testing.T) {
 	for _, ids := range []string{"ab", "abc"} {
 		for _, jump := range []time.Duration{2 * time.Hour, -2 * time.Hour} {
@@ -68,8 +68,7 @@ func TestANewMachineTakesTheTimeOver(t *testing.T) {
 	}
 }
 
-// TestAValueOutlastsTheClocksAfterAPowerCut: machines without a battery start two hours behind, or
-// further, until NTP answers.
+// Machines without a battery-backed clock start two or more hours behind, until NTP responds.
 func TestAValueOutlastsTheClocksAfterAPowerCut(t *testing.T) {
 	const off, ttl = 2 * time.Hour, time.Hour
 	for _, behind := range []time.Duration{off, off + 24*time.Hour} {

@@ -28,11 +28,10 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// bubble returns f as a function that runs it in a synctest bubble, each time in the same one: a
-// process that uses the race detector has room for a few thousand bubbles only. What f is given
-// and returns must come from outside and stay alive outside, and all that it started must have
-// ended when it returns. A panic of f is raised again in the caller, because rapid uses panics while
-// it shrinks a failing input.
+// bubble returns a function that runs f in a synctest bubble. All calls share one bubble, because
+// the race detector supports only a few thousand per process. The arguments and results of f must
+// not be tied to the bubble, and all its goroutines must have exited when it returns. A panic in f
+// is raised again in the caller, because rapid uses panics while it shrinks a failing input.
 func bubble[In, Out any](t *testing.T, f func(t *testing.T, in In) Out) func(In) Out {
 	type result struct {
 		out      Out
@@ -78,10 +77,11 @@ func runInCluster(t *testing.T, name, ids string, with setup, test func(t *testi
 	t.Run(name, func(t *testing.T) { inCluster(t, ids, with, test) })
 }
 
-// cluster is some nodes in memory, called a, b, c, ...: their ids, and node-a, ... their names.
+// cluster is an in-memory cluster by node id. The ids are a, b, c and so on, and the names are
+// node-a, node-b and so on. Helpers take a set of ids as a string, such as "bc".
 type cluster map[string]*node
 
-// node is one of them. What others get from it goes through net, so that a test can spoil it.
+// node is one node of a cluster. Its outgoing calls go through peers, where tests inject faults.
 type node struct {
 	id      string
 	with    setup
@@ -90,18 +90,18 @@ type node struct {
 	members *members
 	peers   *peers
 	state   states
-	// goneBack are the reasons that monitors gave for taking the node's data for an old copy.
+	// goneBack collects the arguments of Config.GoneBack.
 	goneBack list[error]
-	// watching is its monitor, if it has one.
+	// watching is the node's monitor while it is running.
 	watching atomic.Pointer[replication.Monitor]
 
 	mu sync.Mutex // guards the fields below against start, which the test's goroutine calls
 	*replication.Node
-	config replication.Config // of it
+	config replication.Config // the configuration of Node
 	origin uint64
 }
 
-// list is what happened so far. The zero list is empty and ready to use.
+// list is a log of events that is safe for concurrent use. The zero list is empty and ready to use.
 type list[T any] struct {
 	mu    sync.Mutex // guards items
 	items []T
@@ -123,8 +123,8 @@ func (l *list[T]) all() []T {
 type states struct {
 	mu     sync.Mutex // guards the fields below
 	pieces map[string][]byte
-	saves  int // that there were
-	// disk, unless nil, is called by every save, which waits for it and fails with its error.
+	saves  int // the number of successful saves
+	// disk, if not nil, is called by every save, and can delay it or make it fail.
 	disk func(name string) error
 }
 
@@ -178,12 +178,12 @@ func (s *states) saved() int {
 	return s.saves
 }
 
-// link is what becomes of a call to a node: nil answers it, else an error or a long wait.
+// link simulates the network for one call. It can delay the call, and returns an error to drop it.
 type link func(ctx context.Context) error
 
 var errRefused = errors.New("connection refused")
 
-// soon is after everything that takes no time.
+// soon is a delay after which all instantaneous work has finished.
 const soon = time.Millisecond
 
 func refuses(ctx context.Context) error {
@@ -203,8 +203,8 @@ func freezes(ctx context.Context) error {
 func takes(d time.Duration) link {
 	return func(ctx context.Context) error {
 		if d <= 0 {
-			// Timers that are due at once crash the race detector when two goroutines of a bubble
-			// run theirs at the same time.
+			// Timers that are due immediately crash the race detector if two goroutines of a bubble
+			// run theirs concurrently.
 			return ctx.Err()
 		}
 		select {
@@ -216,33 +216,33 @@ func takes(d time.Duration) link {
 	}
 }
 
-// setup changes how a cluster is made, before it is.
+// setup holds the options of newCluster.
 type setup struct {
 	// store, unless nil, wraps a node's store.
 	store func(id string, s replication.Store, c *version.Clock) replication.Store
 	// skew is how far a node's wall clock is ahead.
 	skew map[string]time.Duration
-	// jumps, unless nil, is how far the clocks of jumping, or else that of a, are ahead besides, in
-	// ns. Then no node knows what time it is before a Monitor has run.
+	// jumps, if not nil, is an additional offset in nanoseconds for the wall clocks of the nodes in
+	// jumping, or of node a by default. The cluster time is then unknown until a Monitor has run.
 	jumps   *atomic.Int64
 	jumping string
-	// boot is that of replication.Config.
+	// boot sets Config.Boot.
 	boot string
-	// slept, unless nil, is for how long the machine of all nodes has slept, in ns.
+	// slept, if not nil, is how long all machines have been suspended, in nanoseconds.
 	slept *atomic.Int64
 	// pageBytes and pageRecords are the size of a page, 0 for the default.
 	pageBytes, pageRecords int
 	// legacy makes the nodes behave as they do while a member runs 1.1.0, so that plain writes are
 	// optimistic and send no probe.
 	legacy bool
-	// instantProbes exempts probes from spoiled links, so that a test affects only the writes.
+	// instantProbes exempts probes from link faults, so that a test affects only the writes.
 	instantProbes bool
 	// blank are the nodes that were never synced.
 	blank string
-	// ownBytes, syncLimit, loserBytes, tombstoneAge and loserAge are those of replication.Config.
+	// These fields set the Config fields of the same names.
 	ownBytes, syncLimit, loserBytes int64
 	tombstoneAge, loserAge          time.Duration
-	// loss is that of replication.Config.
+	// loss sets Config.Loss.
 	loss string
 }
 
@@ -285,7 +285,7 @@ func (n *node) now() time.Time {
 	return time.Now().Add(skew)
 }
 
-// uptime is for how long the machine of a node is up: since the bubble began.
+// uptime returns the uptime of the node's machine, which booted when the bubble started.
 func (n *node) uptime() time.Duration {
 	up := time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC))
 	if n.with.slept != nil {
@@ -294,8 +294,7 @@ func (n *node) uptime() time.Duration {
 	return up
 }
 
-// start starts the process of a node, again if it had one: what its store holds is still there,
-// and the new process draws another origin.
+// start starts or restarts the node's process. A restart keeps the store and uses a new origin.
 func (n *node) start(t testing.TB) {
 	t.Helper()
 	n.mu.Lock()
@@ -306,7 +305,7 @@ func (n *node) start(t testing.TB) {
 	}
 	if n.Node != nil {
 		n.origin += 100
-		n.watching.Store(nil) // that was the old process's
+		n.watching.Store(nil) // it belonged to the old process
 	}
 	n.config = replication.Config{
 		Store: store, State: &n.state, Members: n.members, Peers: n.peers, Clock: n.clock, Origin: n.origin, Now: n.now, Uptime: n.uptime, Boot: n.with.boot,
@@ -317,15 +316,15 @@ func (n *node) start(t testing.TB) {
 	paginate(n.Replica, n.with.pageBytes, n.with.pageRecords)
 }
 
-// goByOwnClock has a node go by its own clock, as if the others had the same time.
+// goByOwnClock marks the cluster time of r as agreed, as if all nodes had the same clock.
 func goByOwnClock(r *replication.Replica) { r.Time.SetAgreed() }
 
-// paginate changes the size of pages; 0 leaves it.
+// paginate sets the page limits of pulls. 0 keeps a limit unchanged.
 func paginate(r *replication.Replica, bytes, records int) {
 	r.PageBytes, r.PageRecords = cmp.Or(bytes, r.PageBytes), cmp.Or(records, r.PageRecords)
 }
 
-// made returns a node of replication with this configuration.
+// made calls replication.New and fails the test on an error.
 func made(t testing.TB, cfg replication.Config) *replication.Node {
 	t.Helper()
 	n, err := replication.New(cfg)
@@ -335,7 +334,7 @@ func made(t testing.TB, cfg replication.Config) *replication.Node {
 	return n
 }
 
-// answers returns what answers the requests of peers now.
+// answers returns the replica of the node's current process.
 func (n *node) answers() *replication.Replica {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -348,7 +347,7 @@ func (cl cluster) close() {
 	}
 }
 
-// put stores a record at some nodes behind the backs of all coordinators.
+// put stores a record directly on the given nodes, without a coordinator.
 func (cl cluster) put(t testing.TB, ids string, r replication.Record) {
 	t.Helper()
 	for id := range strings.SplitSeq(ids, "") {
@@ -358,14 +357,14 @@ func (cl cluster) put(t testing.TB, ids string, r replication.Record) {
 	}
 }
 
-// spoil makes all nodes' calls to some of them go through l.
+// spoil routes all calls to the given nodes through l.
 func (cl cluster) spoil(ids string, l link) {
 	for _, n := range cl {
 		n.peers.set(ids, l)
 	}
 }
 
-// mustPut has a node take a value for a key.
+// mustPut writes a value through n, and fails the test on an error.
 func (n *node) mustPut(t testing.TB, key, value string, level replication.Level) replication.Receipt {
 	t.Helper()
 	receipt, err := n.Put(t.Context(), key, []byte(value), "", level)
@@ -375,7 +374,7 @@ func (n *node) mustPut(t testing.TB, key, value string, level replication.Level)
 	return receipt
 }
 
-// mustDelete has a node delete a key.
+// mustDelete deletes a key through n, and fails the test on an error.
 func (n *node) mustDelete(t testing.TB, key string, level replication.Level) replication.Receipt {
 	t.Helper()
 	receipt, err := n.Delete(t.Context(), key, level)
@@ -385,7 +384,8 @@ func (n *node) mustDelete(t testing.TB, key string, level replication.Level) rep
 	return receipt
 }
 
-// holds returns what a node's store has under key: its value, "gone", "damaged" or "nothing".
+// holds describes the record of key in the node's store: its value, "gone" for a tombstone,
+// "damaged" or "nothing".
 func (n *node) holds(key string) string {
 	r, err := n.store.Get(key)
 	switch {
@@ -410,8 +410,8 @@ func (cl cluster) wantHeld(t testing.TB, key, want string, ids string) {
 	}
 }
 
-// at returns a version of an origin that no node has, from some seconds after 2000, the start
-// of time in a synctest bubble.
+// at returns a version from an origin that belongs to no node. Its time is the given number of
+// seconds after the start of a synctest bubble.
 func at(seconds int) version.Version {
 	return version.Version{
 		Timestamp: version.Timestamp{Wall: time.Date(2000, 1, 1, 0, 0, seconds, 0, time.UTC).UnixNano()},
@@ -427,15 +427,15 @@ func tombstone(key string, v version.Version) replication.Record {
 	return replication.Record{Key: key, Version: v, Deleted: true}
 }
 
-// members is what one node knows of the cluster. A node that fails is not live, and one that
-// answers is.
+// members is a fake replication.Members. A failure marks a node as not live, and a response marks
+// it as live.
 type members struct {
 	mu   sync.Mutex // guards the fields below
 	view *replication.View
 
 	failures list[string] // "b: why" per failure reported
-	told     list[bool]   // whether the node is synced, each time that SetSynced was called
-	// enroll, unless nil, is called by Enroll, tell by SetSynced.
+	told     list[bool]   // the arguments of SetSynced
+	// If they are not nil, Enroll calls enroll and SetSynced calls tell.
 	enroll func(id string) error
 	tell   func(synced bool)
 }
@@ -527,18 +527,20 @@ type peers struct {
 
 	calls list[string] // "write b", "lookup c", ...
 
-	// Unless nil these replace what the node would answer.
+	// If they are not nil, these hooks replace the peer's response.
 	write func(id string, records []replication.Record) []replication.Outcome
 	fetch func(id, key string) (replication.Record, error)
 	open  func(id string, mine *seen.Set) (replication.Pull, error)
 	page  func(id string, pull, from uint64) (replication.Page, error)
-	// stretch, unless nil, changes what a node tells of a span of keys.
+	// stretch, if not nil, modifies the result of Range.
 	stretch func(id string, found replication.Stretch) replication.Stretch
-	// lost, unless nil, is asked what becomes of each answer of a node to what: nil delivers it.
+	// lost, if not nil, is called for each response, and returns an error to drop it. what is the
+	// kind of call.
 	lost func(ctx context.Context, what, id string) error
-	// answers, unless nil, reports whether a node has answered other calls since then.
+	// answers, if not nil, reports whether a node has responded to other calls since the given
+	// time.
 	answers func(id string, since time.Time) bool
-	// answered, unless nil, is called after each answer of a node to what.
+	// answered, if not nil, is called after each response.
 	answered func(what, id string)
 }
 
@@ -550,7 +552,7 @@ func (p *peers) set(ids string, l link) {
 	}
 }
 
-// setHook sets p.open, p.page or p.lost while the node runs, which then reads them by hookOf.
+// setHook sets p.open, p.page or p.lost while the node is running. hookOf reads them.
 func setHook[F any](p *peers, hook *F, to F) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -563,7 +565,7 @@ func hookOf[F any](p *peers, hook *F) F {
 	return *hook
 }
 
-// ask has a node answer a request, unless the request or its answer is lost.
+// ask simulates a call to node id, applying the link and the hooks for its response.
 func ask[A any](ctx context.Context, p *peers, what, id string, answer func(r *replication.Replica) (A, error)) (A, error) {
 	p.calls.add(what + " " + id)
 	p.mu.Lock()
@@ -586,18 +588,19 @@ func ask[A any](ctx context.Context, p *peers, what, id string, answer func(r *r
 	return got, err
 }
 
-// hear takes in the clock of an answer.
+// hear advances the local clock past the timestamp in a response.
 func (p *peers) hear(held replication.Meta, err error) (replication.Meta, error) {
 	p.self.clock.Observe(held.Version.Timestamp)
 	return held, err
 }
 
-// begun is a call in a goroutine of its own.
+// begun is a replication.Call that runs in its own goroutine.
 type begun struct{ end context.CancelCauseFunc }
 
 func (b begun) Leave(why error) { b.end(why) }
 
-// begin calls call, whose error is why its context was ended, if it was.
+// begin runs call in a goroutine and passes its result to answer. If the call is cancelled, the
+// error is the cause of the cancellation.
 func begin[A any](until time.Time, call func(ctx context.Context) (A, error), answer func(A, error)) begun {
 	ctx, end := context.WithCancelCause(context.Background())
 	go func() {
@@ -715,12 +718,12 @@ func (p *peers) NextPage(ctx context.Context, id string, pull, from uint64) (rep
 	})
 }
 
-// paged is what the node itself answers to a NextPage.
+// paged returns the peer's real response to NextPage, bypassing the hooks.
 func (p *peers) paged(id string, pull, from uint64) (replication.Page, error) {
 	return p.cluster[id].answers().NextPage(pull, from)
 }
 
-// drop drops a tombstone that a node has.
+// drop drops a tombstone from the node's store.
 func (n *node) drop(t testing.TB, key string, v version.Version) {
 	t.Helper()
 	if dropped, err := n.store.Drop(key, v); !dropped || err != nil {
@@ -728,7 +731,7 @@ func (n *node) drop(t testing.TB, key string, v version.Version) {
 	}
 }
 
-// forget has a node collect a tombstone.
+// forget collects a tombstone as the Collector would.
 func (n *node) forget(t testing.TB, key string, v version.Version) {
 	t.Helper()
 	if err := n.Memory.Collect(n.store.Seen().Until(seen.Of(v.Dot))); err != nil {
@@ -737,7 +740,7 @@ func (n *node) forget(t testing.TB, key string, v version.Version) {
 	n.drop(t, key, v)
 }
 
-// promise has nodes promise to take no record of k from before the 60th second.
+// promise makes the given nodes promise to accept no record of key k below at(60).
 func (cl cluster) promise(t testing.TB, ids string) {
 	t.Helper()
 	for id := range strings.SplitSeq(ids, "") {
@@ -747,8 +750,8 @@ func (cl cluster) promise(t testing.TB, ids string) {
 	}
 }
 
-// wantGoneBack checks that a node has been found to have an old copy of its data, once, and that
-// neither it nor the others take it for synced.
+// wantGoneBack checks that the node's data was reported as an old copy exactly once, and that no
+// node considers it synced.
 func (n *node) wantGoneBack(t testing.TB) {
 	t.Helper()
 	if got := n.goneBack.all(); len(got) != 1 || !errors.Is(got[0], replication.ErrGoneBack) {
@@ -759,7 +762,7 @@ func (n *node) wantGoneBack(t testing.TB) {
 	}
 }
 
-// wantNoneBlamed checks that a node has reported no other one as failed.
+// wantNoneBlamed checks that the node has reported no peer as failed.
 func (n *node) wantNoneBlamed(t testing.TB) {
 	t.Helper()
 	if failures := n.members.failures.all(); len(failures) > 0 {
@@ -775,7 +778,7 @@ func wantTook(t testing.TB, began time.Time, want time.Duration) {
 	}
 }
 
-// wantWritten checks that err is a quorum error, and what it says that may have been written.
+// wantWritten checks that err is a quorum error with the given Written.
 func wantWritten(t testing.TB, err error, want replication.Written) {
 	t.Helper()
 	if missed, ok := errors.AsType[*replication.QuorumError](err); !ok || missed.Written != want {

@@ -16,8 +16,8 @@ func TestAValueKeepsItsTTLWhenAllClocksJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { livesThroughJump(t, "abc", "abc", 2*time.Hour, "abc") })
 }
 
-// livesThroughJump puts values before and after the clocks of some nodes jump, which all end at the
-// same time, and restarts nodes meanwhile.
+// livesThroughJump writes values with the same expiry time before and after the clocks of some
+// nodes jump, and restarts nodes in between.
 func livesThroughJump(t *testing.T, ids, jumping string, jump time.Duration, restarting string) {
 	jumps := new(atomic.Int64)
 	cl := newCluster(t, ids, setup{jumps: jumps, jumping: jumping, boot: "1"})
@@ -78,8 +78,8 @@ func livesThroughJump(t *testing.T, ids, jumping string, jump time.Duration, res
 	wantAll("gone")
 }
 
-// The first node knows the time even if the roster grows before that node has asked any learner.
-// The learners take that time over.
+// The first node knows the time even if the roster grows before that node has contacted any
+// learner. The learners adopt its time.
 func TestTheFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
 	for _, ahead := range []time.Duration{0, time.Hour, -time.Hour} {
 		runInCluster(t, ahead.String(), "abc", setup{jumps: new(atomic.Int64), skew: map[string]time.Duration{"a": ahead}, blank: "bc"}, func(t *testing.T, cl cluster) {
@@ -103,8 +103,8 @@ func TestTheFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
 	}
 }
 
-// A node that starts alone may yet become a learner in another cluster, as a seed does that has
-// lost its disk. That node must then take the time of the other cluster over.
+// A node that starts alone may still become a learner in another cluster, for example a seed that
+// has lost its disk. It must then adopt that cluster's time.
 func TestANodeThatStartsAloneHasAgreedWithNoOther(t *testing.T) {
 	inCluster(t, "a", setup{jumps: new(atomic.Int64)}, func(t *testing.T, cl cluster) {
 		cl.run(t)
@@ -115,8 +115,8 @@ func TestANodeThatStartsAloneHasAgreedWithNoOther(t *testing.T) {
 	})
 }
 
-// TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp after their machines have started, if their clocks
-// agree. The clock of a learner does not count.
+// After a reboot, two of three nodes know the time once they have caught up, if their clocks agree.
+// A learner's clock does not count.
 func TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp(t *testing.T) {
 	for name, row := range map[string]struct {
 		skew map[string]time.Duration

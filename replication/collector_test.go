@@ -20,7 +20,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// grave is the tombstone of most tests, over a value that was written before it.
+// grave is the tombstone that most tests use. It replaces an earlier value.
 var (
 	grave = tombstone("k", at(-10))
 	older = record("k", "v", at(-20))
@@ -35,7 +35,7 @@ type collecting struct {
 	*replication.Collector
 }
 
-// collect starts a collector on node a of a cluster, which ends with the test.
+// collect runs a collector on node a until the end of the test.
 func collect(t *testing.T, cl cluster) *collecting {
 	t.Helper()
 	c := &collecting{cluster: cl, a: cl["a"]}
@@ -48,7 +48,7 @@ func collect(t *testing.T, cl cluster) *collecting {
 	return c
 }
 
-// whileCollecting runs a test on fake time with a new cluster of which node a collects.
+// whileCollecting runs a test on fake time with a new cluster in which node a runs a collector.
 func whileCollecting(t *testing.T, ids string, test func(t *testing.T, c *collecting)) {
 	t.Helper()
 	inCluster(t, ids, setup{}, func(t *testing.T, cl cluster) { test(t, collect(t, cl)) })
@@ -63,7 +63,7 @@ func inBackground(t *testing.T, run func(ctx context.Context)) {
 	t.Cleanup(func() { cancel(); running.Wait() })
 }
 
-// logged is what went to a log.
+// logged captures log output.
 type logged struct {
 	mu   sync.Mutex // guards text
 	text bytes.Buffer
@@ -81,14 +81,14 @@ func (l *logged) String() string {
 	return l.text.String()
 }
 
-// pull lets node a have all that node id has, as a pull that is complete does.
+// pull simulates a complete pull by node a from node id.
 func (c *collecting) pull(id string) {
 	from := c.cluster[id].store
 	pull(c.a.store, from)
 	c.memory.RecordPull(id, 0, from.Seen())
 }
 
-// pull gives to what from has and it lacks, and what from has seen.
+// pull copies the missing records and the seen set from one store to another.
 func pull(to, from *storetest.Memory) {
 	keys, _ := from.Lacking(to.Seen())
 	for _, key := range keys {
@@ -118,7 +118,7 @@ func (c *collecting) wantStats(t *testing.T, want string) {
 	}
 }
 
-// What makes a tombstone stable may end while the disk is awaited.
+// A tombstone can stop being stable while the collector waits for the disk.
 func TestTombstoneStaysIfANodeGivesUpItsDataOrComesWhileTheDiskIsAwaited(t *testing.T) {
 	for name, change := range map[string]func(c *collecting){
 		"gives up its data": func(c *collecting) {
@@ -176,7 +176,7 @@ func TestTombstoneGoesOnceItWasPulledFromAllForTheLeastAge(t *testing.T) {
 		if !c.a.store.Seen().Has(grave.Version.Dot) {
 			t.Error("what was collected is not seen any more")
 		}
-		// A node that still has it may give it back, as a read repair does.
+		// A node that still has the tombstone may send it back, for example in a read repair.
 		c.put(t, "a", grave)
 		time.Sleep(13 * time.Minute)
 		c.wantHeld(t, "k", "nothing", "a")
@@ -267,7 +267,7 @@ func TestNodeThatIsNotSyncedCollectsNothing(t *testing.T) {
 	})
 }
 
-// freezing are the members as a process asks for them that is frozen then, for some time, once.
+// freezing is a Members that blocks once, to simulate a frozen process.
 type freezing struct {
 	replication.Members
 	next *atomic.Int64
@@ -278,7 +278,7 @@ func (m freezing) View() *replication.View {
 	return m.Members.View()
 }
 
-// While a process is frozen, what others send it waits, however long that is.
+// Messages to a frozen process stay queued, however long it is frozen.
 func TestTimeInWhichTheProcessWasFrozenDoesNotCount(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		var frozen atomic.Int64
@@ -291,7 +291,7 @@ func TestTimeInWhichTheProcessWasFrozenDoesNotCount(t *testing.T) {
 			frozen.Store(int64(time.Hour))
 			time.Sleep(61 * time.Minute)
 		}
-		// Five looks were late, and so was the one after each of them.
+		// Five checks were late, and so was the one after each of them.
 		time.Sleep(2 * time.Minute)
 		c.wantHeld(t, "k", "gone", "a")
 		c.put(t, "a", older) // it waited in a socket
@@ -330,7 +330,7 @@ func TestNothingIsCollectedOnAnUndurableMemory(t *testing.T) {
 	})
 }
 
-// A client or node that finds no record must be able to know that there was a tombstone.
+// A client or node that finds no record must be able to detect that there was a tombstone.
 func TestWhatIsCollectedIsRememberedFirst(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		c.a.state.onSave(func(name string) error {
@@ -373,7 +373,7 @@ func TestFailingDiskEndsARoundAndTheNextGoesOn(t *testing.T) {
 	})
 }
 
-// counting counts the looks at all tombstones.
+// counting is a store that counts the scans of all tombstones.
 type counting struct {
 	replication.Store
 	looks *atomic.Int64
@@ -447,7 +447,7 @@ func TestStatsAreUpToDateWithinSeconds(t *testing.T) {
 	})
 }
 
-// While clients delete, tombstones wait for each node at any time.
+// While clients delete keys, every node blocks some tombstones at any time.
 func TestTombstonesThatPassAreToldFromThoseThatStay(t *testing.T) {
 	whileCollecting(t, "abc", func(t *testing.T, c *collecting) {
 		began := time.Now()
@@ -495,7 +495,7 @@ func TestLogTellsOnceAnHourWhoBlocksHowMany(t *testing.T) {
 	})
 }
 
-// All parts together, each node with its own.
+// This test runs all components on every node.
 func TestTombstonesGoEverywhereOnceTheAwayMemberIsBack(t *testing.T) {
 	inCluster(t, "abc", setup{tombstoneAge: time.Minute}, func(t *testing.T, cl cluster) {
 		cl.run(t)

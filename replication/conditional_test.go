@@ -67,7 +67,7 @@ func TestAConditionIsTrueWhenTheWriteTakesPlace(t *testing.T) {
 	})
 }
 
-// TestAConditionGoesByWhatAMajorityHas, though the node that is asked has something older.
+// This holds even if the coordinator has an older record.
 func TestAConditionGoesByWhatAMajorityHas(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", record("k", "old", at(-9)))
@@ -81,7 +81,8 @@ func TestAConditionGoesByWhatAMajorityHas(t *testing.T) {
 	})
 }
 
-// TestWhatAConditionWasRefusedForStays, though one node alone had it: a client was told of it.
+// A record that made a condition fail is kept even if only one node had it, because a client has
+// observed it.
 func TestWhatAConditionWasRefusedForStays(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", record("k", "old", at(-9)))
@@ -94,8 +95,7 @@ func TestWhatAConditionWasRefusedForStays(t *testing.T) {
 	})
 }
 
-// TestWhatAMajorityHasKeepsItsVersionWhenAConditionIsRefused, though a member that has it is busy
-// with another conditional write.
+// This holds even if a member with the record is busy with another conditional write.
 func TestWhatAMajorityHasKeepsItsVersionWhenAConditionIsRefused(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "bc", record("k", "v", at(-9)))
@@ -113,8 +113,7 @@ func TestWhatAMajorityHasKeepsItsVersionWhenAConditionIsRefused(t *testing.T) {
 	})
 }
 
-// TestAllOfManyWritesReachEverybody, though a replica may have something newer by then: no client
-// gets an unknown outcome.
+// No client gets an unknown outcome, even if a replica already has a newer record.
 func TestAllOfManyWritesReachEverybody(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.spoil("abc", takes(time.Millisecond))
@@ -131,7 +130,7 @@ func TestAllOfManyWritesReachEverybody(t *testing.T) {
 	})
 }
 
-// TestOneOfManyFirstWritesPasses whatever the others do, and all others learn which.
+// Exactly one concurrent create succeeds, and all other clients learn which.
 func TestOneOfManyFirstWritesPasses(t *testing.T) {
 	for _, level := range []replication.Level{replication.LevelDefault, replication.LevelAll} {
 		t.Run(level.String(), func(t *testing.T) { oneOfManyFirstWritesPasses(t, level) })
@@ -195,8 +194,7 @@ func TestACounterCountsEachIncrement(t *testing.T) {
 	})
 }
 
-// TestAPlainWriteBelowAPromiseGoesAboveIt, so that the conditional write which has the promise has
-// seen all there was.
+// The conditional write that holds the promise has then seen all earlier writes.
 func TestAPlainWriteBelowAPromiseGoesAboveIt(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.promise(t, "abc")
@@ -212,8 +210,7 @@ func TestAPlainWriteBelowAPromiseGoesAboveIt(t *testing.T) {
 	})
 }
 
-// TestAPromiseRefusesASecondRoundToo: the write has to go above each promise that is made
-// meanwhile.
+// The write must be stamped above each promise that is made in the meantime.
 func TestAPromiseRefusesASecondRoundToo(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, id := range []string{"b", "c"} {
@@ -234,8 +231,7 @@ func TestAPromiseRefusesASecondRoundToo(t *testing.T) {
 	})
 }
 
-// TestPromisesMustBeAMajorityInTheEnd: members that have not promised may have accepted something
-// older.
+// Members that have not promised may have accepted an older record.
 func TestPromisesMustBeAMajorityInTheEnd(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -252,7 +248,7 @@ func TestPromisesMustBeAMajorityInTheEnd(t *testing.T) {
 	})
 }
 
-// TestAPlainWriteThatAMajorityTookIsNotSentAgain: it would undo what another client did in between.
+// Sending it again would undo another client's write.
 func TestAPlainWriteThatAMajorityTookIsNotSentAgain(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.promise(t, "c")
@@ -264,8 +260,8 @@ func TestAPlainWriteThatAMajorityTookIsNotSentAgain(t *testing.T) {
 	})
 }
 
-// fencedOff returns three nodes of which one alone has a record, and the others have promised to
-// take none that is so old.
+// fencedOff returns three nodes. Only one has a record, and the other two have promised a higher
+// ballot.
 func fencedOff(t *testing.T) cluster {
 	t.Helper()
 	cl := newCluster(t, "abc", setup{})
@@ -274,7 +270,7 @@ func fencedOff(t *testing.T) cluster {
 	return cl
 }
 
-// TestAReadBringsARecordPastFences: what one node alone has is read, and stays.
+// A record that only one node has is returned and kept.
 func TestAReadBringsARecordPastFences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := fencedOff(t)
@@ -286,7 +282,7 @@ func TestAReadBringsARecordPastFences(t *testing.T) {
 	})
 }
 
-// TestWhatAReadWritesAgainTakesAMajority, whatever its level: it does not count as early.
+// At any read level, the rewritten record requires a majority and is not an early write.
 func TestWhatAReadWritesAgainTakesAMajority(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("k", "v", at(1)))
@@ -299,7 +295,7 @@ func TestWhatAReadWritesAgainTakesAMajority(t *testing.T) {
 	})
 }
 
-// TestCloseWaitsForAReadThatHasToAgree, as for all other requests.
+// Close waits for such a read like for any other request.
 func TestCloseWaitsForAReadThatHasToAgree(t *testing.T) {
 	for after := range 40 {
 		synctest.Test(t, func(t *testing.T) {
@@ -323,7 +319,7 @@ func TestCloseWaitsForAReadThatHasToAgree(t *testing.T) {
 	}
 }
 
-// TestWhatIsPulledGetsPastFences: it is agreed on, and not taken below them.
+// A pulled record below a promise is committed through consensus instead of being applied directly.
 func TestWhatIsPulledGetsPastFences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := fencedOff(t)
@@ -341,8 +337,8 @@ func TestWhatIsPulledGetsPastFences(t *testing.T) {
 	})
 }
 
-// TestWhatAMajorityHasKeepsItsVersion past promises: the client that wrote it may be about to name
-// that version in a condition.
+// A committed record keeps its version despite promises, because its client may use that version in
+// a condition.
 func TestWhatAMajorityHasKeepsItsVersion(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "ac", record("k", "v", at(1)))
@@ -435,7 +431,7 @@ func TestValuesBelowAHorizonExpireConcurrently(t *testing.T) {
 	})
 }
 
-// TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays: only what it has counts at level one.
+// At level one, such a node acknowledges only records that its disk has stored.
 func TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -453,7 +449,7 @@ func TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays(t *testing.T) {
 	})
 }
 
-// TestWhoHasForgottenItsPromisesCountsForNoMajority, though it has the record.
+// This holds even though the node has stored the record.
 func TestWhoHasForgottenItsPromisesCountsForNoMajority(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["b"].Replica.SyncState.Enter(cl["b"].members.View())
@@ -463,8 +459,8 @@ func TestWhoHasForgottenItsPromisesCountsForNoMajority(t *testing.T) {
 	})
 }
 
-// TestALargeWriteIsOlderThanItSeems: it may have begun before others that have ended, and be older
-// than what a node has promised and forgotten.
+// A large write stays in flight for longer, so it can be older than a promise that a node has lost
+// even after smaller writes have finished.
 func TestALargeWriteIsOlderThanItSeems(t *testing.T) {
 	inCluster(t, "abc", setup{blank: "c"}, func(t *testing.T, cl cluster) {
 		c := cl["c"]
@@ -495,8 +491,7 @@ func TestALargeWriteIsOlderThanItSeems(t *testing.T) {
 	})
 }
 
-// TestAConditionalWriteThatArrivedTwiceMayHaveBeenDone, though it is refused the second time:
-// something newer is there by then.
+// The second delivery is rejected because of a newer record, but the first may have succeeded.
 func TestAConditionalWriteThatArrivedTwiceMayHaveBeenDone(t *testing.T) {
 	for name, promotes := range map[string]bool{"by the network": false, "at learners that were promoted": true} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {

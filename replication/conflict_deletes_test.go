@@ -9,22 +9,22 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// remove has a node delete a key.
+// remove deletes a key through node id.
 func (cl cluster) remove(t *testing.T, id, key string, level replication.Level) {
 	t.Helper()
 	cl[id].mustDelete(t, key, level)
 	time.Sleep(time.Millisecond)
 }
 
-// write has a node take a value for a key.
+// write writes a value through node id.
 func (cl cluster) write(t *testing.T, id, key, value string, level replication.Level) {
 	t.Helper()
 	cl[id].mustPut(t, key, value, level)
 	time.Sleep(time.Millisecond)
 }
 
-// TestADeleteThatLostIsKept on all nodes, like a value, where both sides of a split have written
-// the key, and one of them has deleted it.
+// One side of a partition deletes a key and the other writes it. The losing delete is kept on all
+// nodes, like a value.
 func TestADeleteThatLostIsKept(t *testing.T) {
 	const deleted = ""
 	rows := []struct {
@@ -90,7 +90,7 @@ func TestADeleteThatLostIsKept(t *testing.T) {
 	})
 }
 
-// TestADeleteIsKeptThatAllOthersHaveSeen before it comes to the node that has the newer value.
+// The other nodes see the delete before it reaches the node with the newer value.
 func TestADeleteIsKeptThatAllOthersHaveSeen(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
@@ -112,8 +112,7 @@ func TestADeleteIsKeptThatAllOthersHaveSeen(t *testing.T) {
 	})
 }
 
-// TestOrdinaryDeletesMakeNoConflict, whatever the levels, where a client deletes a key and then
-// writes it again.
+// A client deletes a key and then writes it again, at any levels.
 func TestOrdinaryDeletesMakeNoConflict(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
@@ -139,7 +138,7 @@ func TestOrdinaryDeletesMakeNoConflict(t *testing.T) {
 	})
 }
 
-// TestTheEndOfAValueIsNoDelete: a lone node ends its value while the others write a newer one.
+// An isolated node expires its value while the others write a newer one.
 func TestTheEndOfAValueIsNoDelete(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
@@ -162,8 +161,8 @@ func TestTheEndOfAValueIsNoDelete(t *testing.T) {
 	})
 }
 
-// TestACollectedDeleteLosesNothing: nodes collect a tombstone at different times, and the first
-// one to do so writes the key while the others still have it.
+// Nodes collect a tombstone at different times. The first one to do so writes the key while the
+// others still have the tombstone.
 func TestACollectedDeleteLosesNothing(t *testing.T) {
 	for name, restarts := range map[string]bool{"by the same process": false, "by a new process": true} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
@@ -188,8 +187,8 @@ func TestACollectedDeleteLosesNothing(t *testing.T) {
 	}
 }
 
-// TestOldDeletesOfOtherDataAreNotKept when data that was set aside is written again, but for one
-// that a majority may not have had.
+// When archived data is merged, its deletes are not kept, except those that may not have reached a
+// majority.
 func TestOldDeletesOfOtherDataAreNotKept(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]

@@ -7,8 +7,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestOneClientMakesNoConflict, whatever levels it takes: each write has seen the one before, which
-// may have been answered by another node's disk.
+// At any levels, each write of a single client follows its previous one, even if another node's
+// disk acknowledged that.
 func TestOneClientMakesNoConflict(t *testing.T) {
 	for name, disk := range map[string]time.Duration{"quick disk": 0, "slow disk": 200 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) { testOneClient(t, disk) })

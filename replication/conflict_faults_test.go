@@ -15,7 +15,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// cramped is a store that cannot read, or has no room for what lost a conflict.
+// cramped is a store that can fail reads, or have no space for conflicting values.
 type cramped struct {
 	replication.Store
 	reads, keeps error
@@ -51,8 +51,8 @@ func newCramped(t *testing.T, value string, keys ...string) (cluster, *cramped) 
 	return cl, s
 }
 
-// putEarly has a node take a value for each of keys that was acknowledged before a majority had it,
-// by processes that know nothing of each other.
+// putEarly applies an early write of each key to n. The writes come from processes that know
+// nothing of each other.
 func putEarly(t *testing.T, n *node, value string, keys ...string) {
 	t.Helper()
 	for _, key := range keys {
@@ -64,8 +64,7 @@ func putEarly(t *testing.T, n *node, value string, keys ...string) {
 	}
 }
 
-// TestNothingTakesThePlaceOfAValueThatCannotBeKept but a deletion where the disk is full, which
-// makes room.
+// The exception is a delete on a full disk, because it frees space.
 func TestNothingTakesThePlaceOfAValueThatCannotBeKept(t *testing.T) {
 	busy := errors.New("too many open files")
 	for _, c := range []struct {
@@ -95,7 +94,7 @@ func TestNothingTakesThePlaceOfAValueThatCannotBeKept(t *testing.T) {
 	}
 }
 
-// TestADamagedLoserIsKeptAnew where the same comes again from another node.
+// This happens when the same conflicting value arrives again from another node.
 func TestADamagedLoserIsKeptAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := newCramped(t, "lone", "k")
@@ -120,7 +119,7 @@ func TestADamagedLoserIsKeptAnew(t *testing.T) {
 	})
 }
 
-// TestLargeLosersAreKeptInPortions however many come at once.
+// The batches are bounded however many conflicts arrive together.
 func TestLargeLosersAreKeptInPortions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keys := strings.Split(strings.Repeat("k", 12), "")
@@ -147,7 +146,7 @@ func TestLargeLosersAreKeptInPortions(t *testing.T) {
 	})
 }
 
-// TestAKeyKeepsItsNewestLosers and no more than so many.
+// A key keeps at most MaxLosers conflicting values.
 func TestAKeyKeepsItsNewestLosers(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -167,8 +166,7 @@ func TestAKeyKeepsItsNewestLosers(t *testing.T) {
 	})
 }
 
-// TestALoserEndsWhenItsValueWouldHave: what was to live for a minute is not there for a month
-// because it lost a conflict.
+// A value with a TTL of a minute must not be kept for a month because it lost a conflict.
 func TestALoserEndsWhenItsValueWouldHave(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a, ends := cl["a"], time.Now().Add(time.Minute).UnixMilli()
@@ -193,7 +191,7 @@ func TestALoserEndsWhenItsValueWouldHave(t *testing.T) {
 	})
 }
 
-// TestALoserOutlivesAWrongClock that the machine of its node started with.
+// The node's machine boots with a wrong wall clock.
 func TestALoserOutlivesAWrongClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ahead := new(atomic.Int64)
@@ -213,8 +211,8 @@ func TestALoserOutlivesAWrongClock(t *testing.T) {
 	})
 }
 
-// Else one early write would make all writes after it early, and all of them would be kept as
-// conflicting values until the nodes exchange what they have seen.
+// Otherwise one early write would make all later writes early, and all would be kept as conflicting
+// values until the next exchange.
 func TestAWriteAfterOneThatAMajorityHasIsNotEarly(t *testing.T) {
 	for _, retries := range []bool{false, true} { // others may have something newer instead of a retry
 		runInCluster(t, fmt.Sprint("after a retry: ", retries), "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
@@ -235,7 +233,7 @@ func TestAWriteAfterOneThatAMajorityHasIsNotEarly(t *testing.T) {
 	}
 }
 
-// TestARetryHasNotSeenWhatCameMeanwhile: its client did not mean to replace that.
+// The client did not intend to replace a write that arrived between the attempts.
 func TestARetryHasNotSeenWhatCameMeanwhile(t *testing.T) {
 	for name, write := range map[string]func(t *testing.T, n *node){
 		"through the same node": func(t *testing.T, n *node) { n.mustPut(t, "k", "meanwhile", replication.LevelOne) },

@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// split cuts node a off from the others, or ends that.
+// split partitions node a from the others, or heals the partition.
 func (cl cluster) split(cut bool) {
 	var l link
 	if cut {
@@ -30,7 +30,7 @@ func (cl cluster) split(cut bool) {
 	}
 }
 
-// losers returns what a node tells of the values of key that lost a conflict, the oldest first.
+// losers returns the conflicting values of key through node id, oldest first.
 func (cl cluster) losers(t testing.TB, id, key string) (values []string) {
 	t.Helper()
 	versions, _, err := cl[id].Losers(t.Context(), key, replication.LevelDefault)
@@ -47,7 +47,7 @@ func (cl cluster) losers(t testing.TB, id, key string) (values []string) {
 	return values
 }
 
-// TestTheLoserOfASplitIsOnAllNodes, whichever side wins, and until a client settles it.
+// The conflicting value is kept whichever side wins, until a client resolves the conflict.
 func TestTheLoserOfASplitIsOnAllNodes(t *testing.T) {
 	inCluster(t, "abc", setup{loserAge: 5 * time.Minute}, func(t *testing.T, cl cluster) {
 		cl.run(t)
@@ -113,11 +113,12 @@ func TestTheLoserOfASplitIsOnAllNodes(t *testing.T) {
 	})
 }
 
-// TestValuesThatTheReleaseBeforeHeldBackAreReplicated, once each, and removed where they were held.
+// Each value is migrated once, and then removed from its State entry.
 func TestValuesThatTheReleaseBeforeHeldBackAreReplicated(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
-		// As commit 8d16b80 writes them. "null" is what it leaves of a piece without values.
+		// This is the format of the format 2 preview, which writes "null" for an entry without
+		// values.
 		held := func(key, value string) string {
 			text, _ := json.Marshal(map[string][]byte{
 				kv.LoserName(key, at(1)): []byte(`{"key":"` + key + `","type":"text/plain","node":"node-c"}` + "\n" + value),
@@ -148,7 +149,7 @@ func TestValuesThatTheReleaseBeforeHeldBackAreReplicated(t *testing.T) {
 	})
 }
 
-// TestTheLargestLosersGoFirst where there is no room for all.
+// This applies when the conflicting values exceed their size limit.
 func TestTheLargestLosersGoFirst(t *testing.T) {
 	inCluster(t, "a", setup{loserBytes: 2500 + 4*4096}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -176,7 +177,7 @@ func TestTheLargestLosersGoFirst(t *testing.T) {
 	})
 }
 
-// TestALoserHasANameOfItsOwn that tells its key, unless that is too long.
+// The internal key contains the original key, unless that is too long.
 func TestALoserHasANameOfItsOwn(t *testing.T) {
 	keys := rapid.StringMatching(`(-/lost/|a/-/|x)?[a-z0-9.~:@_-]{1,8}(/-/[0-9a-f]{1,3}[.]0[.]1[.]1|/-){0,2}|(a/){60,120}b`).Filter(func(key string) bool {
 		return replication.ValidKey(key) == nil && !replication.OwnKey(key)
@@ -196,8 +197,8 @@ func TestALoserHasANameOfItsOwn(t *testing.T) {
 	})
 }
 
-// A lock that is renewed again and again always has a promise, and a node that has just become a
-// member may have forgotten some.
+// A lock that is renewed continuously always has a promise, and a new member may have lost
+// promises.
 func TestPromisesHoldUpNoMerge(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -222,7 +223,7 @@ func TestPromisesHoldUpNoMerge(t *testing.T) {
 	})
 }
 
-// Until the conditional write is there, the record might take its place.
+// Until the conditional write arrives, the merged record could take its place.
 func TestAPromiseKeepsOutWhatIsMergedBeforeTheConditionalWrite(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		cl.promise(t, "a")

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// fifty are the ids of as many nodes.
+// fifty holds the ids of fifty nodes.
 const fifty = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx"
 
-// exchanges returns how many a node has asked for.
+// exchanges returns the number of exchanges that n has started.
 func (n *node) exchanges() (count int) {
 	for id := range n.peers.cluster {
 		count += n.count("exchange " + id)
@@ -41,7 +41,7 @@ func TestOneOfManyThatMissesAWriteHasItSoon(t *testing.T) {
 	})
 }
 
-// A write that only one node has reaches two others from there, which pass it on.
+// A write that only one node has spreads to two peers, which pass it on.
 func TestAWriteThatOneOfManyHasSpreads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := settledFifty(t)
@@ -51,7 +51,7 @@ func TestAWriteThatOneOfManyHasSpreads(t *testing.T) {
 	})
 }
 
-// A node that leaves does not wait until it is the turn of each.
+// A leaving node contacts all peers without waiting for their regular exchanges.
 func TestAllOfManyAreAskedWhetherTheyHaveEverything(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := settledFifty(t)
@@ -63,8 +63,8 @@ func TestAllOfManyAreAskedWhetherTheyHaveEverything(t *testing.T) {
 	})
 }
 
-// All ask a member when it begins to count, and each would ask it again when it is its turn, at the
-// same moment.
+// All nodes contact a new member at the same moment, and without randomness would all contact it
+// again at the same later moment.
 func TestThatAllHaveJustAskedAPeerHidesNoDeath(t *testing.T) {
 	inCluster(t, fifty, setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)

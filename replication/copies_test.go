@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// A picture has how many of the same nine writes each node has: a all, b the next digit, ...
+// Each digit of a picture is how many of the same nine writes a node has. Node a has all of them.
 func TestUnderReplicatedCountsWhatADefaultWriteWouldReach(t *testing.T) {
 	for _, tc := range []struct {
 		have, full, down string

@@ -14,8 +14,7 @@ import (
 	"github.com/protocol7/snakes/test/seed"
 )
 
-// TestDeletePrefixDeletesWhatWasThereWhenItBegan and no newer write, whatever the clocks say and
-// through which node it goes on.
+// Newer writes survive, whatever the clocks show and whichever node continues the deletion.
 func TestDeletePrefixDeletesWhatWasThereWhenItBegan(t *testing.T) {
 	inBubble := bubble(t, deletesWhatWasThere)
 	for seed := range seed.Series(30) {
@@ -50,7 +49,8 @@ func deletesWhatWasThere(t *testing.T, seed uint64) error {
 	written := make(map[int]bool)
 	var clients sync.WaitGroup
 	failed := make(chan error, keys)
-	// Each key once: a conditional write that another write overtakes may not know what became of it.
+	// Write each key once, because a conditional write that is overtaken may have an unknown
+	// outcome.
 	for _, i := range dice.Perm(keys)[:100] {
 		node, after := anyNode(), time.Duration(dice.IntN(60))*time.Millisecond
 		conditional := dice.IntN(4) == 0
@@ -96,7 +96,7 @@ func deletesWhatWasThere(t *testing.T, seed uint64) error {
 	return nil
 }
 
-// TestDeletePrefixDeletesWhatItsNodeHasYetToGet from the others.
+// The deletion covers writes that the coordinator has not pulled yet.
 func TestDeletePrefixDeletesWhatItsNodeHasYetToGet(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		written(t, cl["b"], record("k", "v", at(1)))
@@ -107,8 +107,7 @@ func TestDeletePrefixDeletesWhatItsNodeHasYetToGet(t *testing.T) {
 	})
 }
 
-// TestDeletePrefixCountsAndEndsWhereItIsTold by its limit, by a failure and by an
-// unreadable marker.
+// A call can stop at its limit, on a failure or on an unreadable marker.
 func TestDeletePrefixCountsAndEndsWhereItIsTold(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for i := range 250 {

@@ -42,7 +42,7 @@ func ExampleNew() {
 	// bar <nil>
 }
 
-// prompt are peers that answer at once, so that a benchmark shows what the coordinator costs.
+// prompt is a Peers that responds immediately, so that benchmarks measure only the coordinator.
 type prompt struct {
 	replication.Peers
 	cluster cluster

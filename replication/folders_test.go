@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestListFoldersFindsEachFolderOnce and each key beside them, wherever pages end.
+// Each folder and each key is listed once, wherever the pages end.
 func TestListFoldersFindsEachFolderOnce(t *testing.T) {
 	part := rapid.SampledFrom([]string{"a", "b", "~", "a~", "0", "a-b", "-a"})
 	inBubble := bubble(t, func(t *testing.T, in *rapid.T) string {
@@ -118,8 +118,7 @@ func TestADeletedKeyHidesNoFolderOfTheSameName(t *testing.T) {
 	}
 }
 
-// TestListFoldersCostsNothingForWhatIsBelow: the replicas are asked as often whether a folder has
-// many keys or very many.
+// The number of requests does not depend on the number of keys in a folder.
 func TestListFoldersCostsNothingForWhatIsBelow(t *testing.T) {
 	asked := make(map[int]int)
 	for _, below := range []int{500, 1500} {

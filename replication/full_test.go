@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// sick makes the disks of nodes refuse, full or failed. Others are told if told is true.
+// sick makes the disks of some nodes full or failed. Their peers know it if told is true.
 func (cl cluster) sick(told bool, disks map[string]error) {
 	for id, err := range disks {
 		cl[id].store.FailWrites(err)
@@ -25,7 +25,7 @@ func (cl cluster) sick(told bool, disks map[string]error) {
 	}
 }
 
-// twoOfThree are the ways in which two disks can refuse.
+// twoOfThree are the ways in which two disks can reject writes.
 var twoOfThree = map[string]map[string]error{
 	"full":        {"b": replication.ErrDiskFull, "c": replication.ErrDiskFull},
 	"failed":      {"b": replication.ErrReadOnly, "c": replication.ErrReadOnly},
@@ -84,7 +84,7 @@ func TestDeletesAreGivenToFullDisksAndNotToFailedOnes(t *testing.T) {
 	})
 }
 
-// The first writes find out that disks refuse, when another one has taken them.
+// The first writes discover the failing disks only after another replica has stored them.
 func TestAWriteThatDisksRefusedLeavesTheOldValueReadable(t *testing.T) {
 	for name, disks := range twoOfThree {
 		for _, old := range []string{"old", "nothing"} {
@@ -103,13 +103,13 @@ func TestAWriteThatDisksRefusedLeavesTheOldValueReadable(t *testing.T) {
 						wantReceipt(t, wantRead(t, n, replication.LevelDefault, old), "2/3") // one has something newer
 						wantRead(t, n, replication.LevelQuorum, old)
 					}
-					// A read that names the write wants nothing older.
+					// A read that must observe the write rejects older records.
 					got, _, err := cl["a"].GetHere(t.Context(), "foo", replication.LevelDefault)
 					if !errors.As(err, new(*replication.QuorumError)) {
 						t.Errorf("with what a has: got %q, %v, want a quorum error", got.Value, err)
 					}
 				}
-				// With room on one more disk a majority can have it.
+				// With space on one more disk, a majority can store the write.
 				cl["b"].store.FailWrites(nil)
 				cl["a"].members.changeMember("b", func(m *replication.Member) { m.Disk = "" })
 				wantRead(t, cl["a"], replication.LevelDefault, "new")

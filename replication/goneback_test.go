@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// backup is what a node's disk held at some time.
+// backup is a snapshot of a node's disk.
 type backup struct {
 	store *storetest.Memory
 	state map[string][]byte
@@ -32,7 +32,7 @@ func (n *node) backup(t testing.TB) backup {
 	return b
 }
 
-// restore puts a backup in place of what a node's disk holds, and starts its process.
+// restore replaces the node's disk by a snapshot, and restarts its process.
 func (n *node) restore(t testing.TB, b backup) {
 	t.Helper()
 	n.store = b.store
@@ -42,7 +42,7 @@ func (n *node) restore(t testing.TB, b backup) {
 	n.start(t)
 }
 
-// giveUp does what a node with an old copy does: it starts again without data.
+// giveUp restarts the node without data, as after the detection of an old copy.
 func (n *node) giveUp(t testing.TB) {
 	t.Helper()
 	if err := n.Memory.GiveUp(); err != nil {
@@ -55,7 +55,7 @@ func (n *node) giveUp(t testing.TB) {
 	n.restore(t, backup{store: new(storetest.Memory), state: map[string][]byte{replication.NextLifeState: next}})
 }
 
-// told returns what all nodes but n take n for.
+// told reports whether the other nodes consider n synced.
 func (n *node) told() (synced bool) {
 	for id, other := range n.peers.cluster {
 		if id != n.id {
@@ -66,9 +66,9 @@ func (n *node) told() (synced bool) {
 	return synced
 }
 
-// TestOldCopyOfANodeIsFoundOutAndNeverReliedOn: node c starts from a copy of its data that is older
-// than a deletion whose tombstone is collected since. The copy is from before c was synced, so c has
-// to pull from all others. A pull before the first exchange has ended would hide what is missing.
+// Node c starts from a copy of its data that predates a deletion whose tombstone has been
+// collected. The copy is from before c was synced, so c must pull from all peers. A pull before the
+// first exchange has finished would hide the missing writes.
 func TestOldCopyOfANodeIsFoundOutAndNeverReliedOn(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, id := range []string{"a", "b"} {
@@ -118,7 +118,7 @@ func TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain(t *testing.T) {
 		}
 		a, c := cl["a"], cl["c"]
 		_, stop := c.catchUp()
-		// What only c ever had, and told of, is lost for good.
+		// A write that c reported, but that no other node had, is permanently lost.
 		lost := seen.Of(version.Dot{Origin: 77, Counter: 5})
 		a.put(t, 3, "k", "v")
 		if err := c.store.Unite(lost); err != nil {
@@ -163,8 +163,8 @@ func TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain(t *testing.T) {
 	})
 }
 
-// Node a gave its data up once, and starts from a copy of what it had before. The next life is above
-// both, or what it reported in the one that the others remember would count again.
+// Node a discarded its data once, and now starts from an earlier copy. Its next generation must be
+// above both, or its reports from the generation that the peers remember would count again.
 func TestDataOfAnEarlierLifeIsAnOldCopy(t *testing.T) {
 	a, none := newCluster(t, "ab", setup{})["a"], new(seen.Set)
 	if err := a.Replica.CheckRollback("b", replication.Status{Seen: none, Recalled: none, RecalledLife: 1}); !errors.Is(err, replication.ErrGoneBack) {
@@ -178,7 +178,8 @@ func TestDataOfAnEarlierLifeIsAnOldCopy(t *testing.T) {
 	}
 }
 
-// A copy from before the first write has nothing that could be wrong, but counts for what it lost.
+// A copy from before the first write has no wrong records, but would count toward quorums for
+// writes that it has lost.
 func TestOldCopyWithoutAnyWritesIsFoundOut(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].syncer(t)
@@ -196,7 +197,8 @@ func TestOldCopyWithoutAnyWritesIsFoundOut(t *testing.T) {
 	})
 }
 
-// A virtual machine that is resumed from a snapshot does not know that it went on before.
+// A virtual machine that is resumed from a snapshot does not know of the writes that it made after
+// the snapshot.
 func TestProcessThatIsBehindItsOwnWritesHasGoneBack(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -219,7 +221,7 @@ func TestProcessThatIsBehindItsOwnWritesHasGoneBack(t *testing.T) {
 	})
 }
 
-// Once a node has said that it is synced, others rely on it.
+// Once a node has announced that it is synced, its peers rely on it.
 func TestOldCopyThatIsFoundOutWhileTheDiskIsAwaitedNeverCounts(t *testing.T) {
 	inCluster(t, "ab", setup{blank: "a"}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -240,7 +242,7 @@ func TestOldCopyThatIsFoundOutWhileTheDiskIsAwaitedNeverCounts(t *testing.T) {
 	})
 }
 
-// The exchange is one way to find out. A pull must not take over what proves it either.
+// A pull must detect an old copy just like an exchange, and must not merge the set that proves it.
 func TestPullDoesNotUniteWritesOfThisProcessThatItDidNotMake(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -299,7 +301,7 @@ func TestNodeReliesOnItsDataOnceEveryLiveMemberWasCompared(t *testing.T) {
 	}
 }
 
-// takesFrom refuses for some time and answers then.
+// takesFrom is a link that refuses calls for d and delivers them afterwards.
 func takesFrom(d time.Duration) link {
 	var begins time.Time
 	return func(ctx context.Context) error {

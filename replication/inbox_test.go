@@ -7,8 +7,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Replies that decide nothing are left lying. One that comes with the news that fewer are enough
-// must not be.
+// Replies that decide nothing are queued without waking the request. A reply that lowers the
+// required count must wake it.
 func TestAWriteEndsOnceFewerReplicasAreEnough(t *testing.T) {
 	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		cl.spoil("b", takes(100*time.Millisecond))

@@ -13,14 +13,14 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// spelled returns how the bytes of text are spelled in a key, by the rule of net/url: of all that
-// it leaves as it is in a query, keys have colons and such, too.
+// spelled returns the URL encoding of text in a key. It is based on the query escaping of net/url,
+// but also leaves characters such as colons unescaped.
 func spelled(text string) string {
 	return strings.NewReplacer("+", "%20", "%3A", ":", "%40", "@", "%2F", "/").Replace(url.QueryEscape(text))
 }
 
-// checkKey compares the rule with a slow one: a key is what its own text is spelled like, and no
-// part of it leads elsewhere.
+// checkKey compares ValidKey with a slow reference: a key equals the encoding of its decoded text,
+// and has no segment that a proxy could remove.
 func checkKey(t rapid.TB, key string) {
 	t.Helper()
 	text, err := url.PathUnescape(key)
@@ -47,8 +47,7 @@ func FuzzValidKey(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key string) { checkKey(t, key) })
 }
 
-// TestWhatBeginsAKeyIsAPrefix: of every key, each beginning is one, but for those that end within
-// an escape.
+// Every prefix of a valid key is a valid prefix, unless it ends within an escape sequence.
 func TestWhatBeginsAKeyIsAPrefix(t *testing.T) {
 	for _, key := range []string{"user/ann@example.com", "a.b/..c/.d", "-/lost/cart", "--a", strings.Repeat("a/", 127) + "b"} {
 		for i := range len(key) + 1 {
@@ -64,8 +63,8 @@ func TestWhatBeginsAKeyIsAPrefix(t *testing.T) {
 	}
 }
 
-// TestTheStoresOwnKeysAreEverywhereAndToldToNobody, whichever way a watch learns what has changed:
-// with all others, from a marker, or from nothing.
+// Internal keys are replicated but never delivered, whether a watch shares steps with others,
+// resumes from a marker or starts with a reset.
 func TestTheStoresOwnKeysAreEverywhereAndToldToNobody(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		defer cl.close()

@@ -14,7 +14,7 @@ import (
 // layers are the packages below internal, from the bottom up.
 var layers = []string{"wait", "kv", "quorum", "replica", "request", "coordinator", "repair"}
 
-// TestLayersImportOnlyWhatIsBelow looks at the imports of each file that is no test.
+// Only the imports of non-test files are checked.
 func TestLayersImportOnlyWhatIsBelow(t *testing.T) {
 	const module = "github.com/protocol7/snakes/"
 	below := []string{module + "replication/version", module + "replication/seen"}

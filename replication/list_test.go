@@ -47,8 +47,8 @@ func listed(t rapid.TB, n *node, span replication.Span, level replication.Level)
 	}
 }
 
-// The replicas differ in everything: each has some of the keys, at some versions, deleted or not.
-// What is listed must be what one look at all of it tells, wherever the pages end.
+// Each replica has a random subset of the keys, with random versions and tombstones. The listing
+// must equal the merge of all replicas, wherever the pages end.
 func TestListIsTheNewestOfAllReplicas(t *testing.T) {
 	inBubble := bubble(t, func(t *testing.T, in *rapid.T) string {
 		cl := newCluster(t, "abc", setup{})
@@ -123,7 +123,7 @@ func TestListAsksAnotherReplicaForOneThatFails(t *testing.T) {
 	}
 }
 
-// TestListHereFailsWithoutItsOwnNode, which alone is known to have what the client names.
+// Only the local node is known to have the writes that the client must observe.
 func TestListHereFailsWithoutItsOwnNode(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].store.Damage("unknown")
@@ -159,7 +159,7 @@ func TestListGoesOnWhenAReplicaFailsBetweenTwoStretches(t *testing.T) {
 	})
 }
 
-// However much was deleted, one page asks so often and no more, and tells where to go on.
+// However many keys were deleted, one page makes a bounded number of requests and returns a cursor.
 func TestListOfDeletedKeysIsBounded(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		var batch []replication.Record
@@ -227,14 +227,14 @@ func TestBadSpansAreRefused(t *testing.T) {
 	}
 }
 
-// blank makes a node one that is not synced, which it knows and the others do not.
+// blank marks a node as not synced without informing its peers.
 func (cl cluster) blank(id string) {
 	for _, n := range cl {
 		n.peers.set(id, func(context.Context) error { return replication.ErrNotReady })
 	}
 }
 
-// retold has all nodes be told something else by a node than what it knows of a span.
+// retold modifies the Range responses of node id for all nodes.
 func (cl cluster) retold(id string, change func(replication.Stretch) replication.Stretch) {
 	for _, n := range cl {
 		n.peers.stretch = func(from string, s replication.Stretch) replication.Stretch {

@@ -16,8 +16,8 @@ import (
 // atSecond is the time by which all nodes of these tests have compared their data and are idle.
 const atSecond = 10 * time.Second
 
-// twins returns nodes that run, log what they do, and have the same: k0, k1, ... with their names as
-// values, d0, d1, ... deleted, and old, which was written twice.
+// twins returns running nodes with identical data, and their logs. The keys k0, k1, ... have their
+// names as values, d0, d1, ... are deleted, and old was written twice.
 func twins(t *testing.T, ids string, keys int) (cluster, map[string]*logged) {
 	cl, logs := newCluster(t, ids, setup{}), make(map[string]*logged)
 	for id, n := range cl {
@@ -42,12 +42,12 @@ func twins(t *testing.T, ids string, keys int) (cluster, map[string]*logged) {
 	return cl, logs
 }
 
-// refusePulls has all pulls of a node fail.
+// refusePulls makes all pulls of n fail.
 func (n *node) refusePulls() {
 	setHook(n.peers, &n.peers.open, func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, errRefused })
 }
 
-// wantLost checks what a node has counted.
+// wantLost checks the node's counts of mismatches, repaired records and unexplained records.
 func (n *node) wantLost(t *testing.T, mismatches, mended, unexplained uint64) {
 	t.Helper()
 	got := n.Syncer.Stats()
@@ -89,8 +89,7 @@ func TestDamagedRecordsArePulledWithinSeconds(t *testing.T) {
 	})
 }
 
-// TestRecordsOfUnknownKeysArePulled: Damage of a key without a record is a file of which nothing can
-// be read.
+// Damaging a key that has no record simulates a completely unreadable file.
 func TestRecordsOfUnknownKeysArePulled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "ab", 50)
@@ -107,7 +106,7 @@ func TestRecordsOfUnknownKeysArePulled(t *testing.T) {
 	})
 }
 
-// The store would take the older record of b, and a read of a and b would return it.
+// The store would accept the older record from b, and a read of a and b would return it.
 func TestARecordOfAnUnknownKeyIsNotPulledFromANodeThatLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "abc", 5)
@@ -126,7 +125,7 @@ func TestARecordOfAnUnknownKeyIsNotPulledFromANodeThatLags(t *testing.T) {
 	})
 }
 
-// Differs leads to the advice to give up all data of the node.
+// A false positive would advise the operator to discard all data of the node.
 func TestANodeDoesNotDifferForWhatIsRepairedOrKnownDamage(t *testing.T) {
 	for name, happen := range map[string]func(t *testing.T, cl cluster){
 		"repaired, and no exchange with equal seen sets since": func(t *testing.T, cl cluster) {
@@ -159,7 +158,7 @@ func TestANodeDoesNotDifferForWhatIsRepairedOrKnownDamage(t *testing.T) {
 	}
 }
 
-// A node that has an older record than its seen set says finds out by digest.
+// The digest reveals a record that is older than the node's seen set implies.
 func TestRevertedRecordsArePulled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, logs := twins(t, "ab", 50)
@@ -198,7 +197,8 @@ func TestWhatIsDamagedOnBothNodesIsPulledFromAThird(t *testing.T) {
 	})
 }
 
-// What no node has does not keep others from what they missed, and comes back with a node that has it.
+// A record that no live node has does not delay the pulls of missed writes, and is repaired when a
+// node that has it returns.
 func TestDamageOnAllLiveNodesDelaysNoOtherPull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "abc", 50)
@@ -241,7 +241,7 @@ func TestOnlyNodesThatHaveAllReplaceLostRecords(t *testing.T) {
 	})
 }
 
-// Writes that arrive during a pull are not taken for records that are missing without a trace.
+// Writes that arrive during a pull are not mistaken for records that are missing without a trace.
 func TestWritesOnTheirWayAreNotTakenForLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "ab", 5)

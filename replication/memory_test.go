@@ -24,7 +24,7 @@ func openMemory(t testing.TB, s *states) *replication.Memory {
 	return m
 }
 
-// toldBy returns all that a node told it has seen, whether or not that is durable here yet.
+// toldBy returns all writes that node id has reported, whether or not they are saved yet.
 func toldBy(m *replication.Memory, id string) *seen.Set {
 	for _, r := range m.Reported() {
 		if r.ID == id {
@@ -50,8 +50,8 @@ func wantSet(t testing.TB, what string, got, want *seen.Set) {
 	}
 }
 
-// The disk may take its time, and meanwhile a peer tells that it gave up its data: what was pulled
-// from it before says nothing of what it has.
+// While a save waits for the disk, a peer reports that it has discarded its data. Earlier pulls
+// from that peer must not count afterwards.
 func TestSaveBringsNothingBackThatBecameVoidMeanwhile(t *testing.T) {
 	var disk states
 	m := openMemory(t, &disk)
@@ -122,13 +122,13 @@ func TestWhatANodeLearnedLastIsKept(t *testing.T) {
 	})
 }
 
-// remembered is what a Memory should know of one node, nil for nothing. Its sets are never changed.
+// remembered is the expected history of one node, or nil if there is none. Its sets are immutable.
 type remembered struct {
 	life                  uint64
 	told, pulled, durable *seen.Set
 }
 
-// union returns a new set with all dots of others, which may be nil.
+// union returns the union of sets, which may be nil.
 func union(sets ...*seen.Set) *seen.Set {
 	all := new(seen.Set)
 	for _, s := range sets {
@@ -139,8 +139,8 @@ func union(sets ...*seen.Set) *seen.Set {
 	return all
 }
 
-// TestMemoryIsWhatHappenedAndSurvivesCrashes. What was pulled counts only once it is durable: else a
-// tombstone could be collected because of something that a crash makes forgotten.
+// A pull counts only once it is saved. Otherwise a tombstone could be collected on the basis of a
+// pull that is forgotten in a crash.
 func TestMemoryIsWhatHappenedAndSurvivesCrashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var disk states
@@ -231,8 +231,8 @@ func TestMemoryThatMakesNoSenseIsAnError(t *testing.T) {
 	}
 }
 
-// A node that gives up its data says so by a higher life, but only once it has: a process that
-// ends before that still has the data, and must be found out if it is an old copy.
+// A node announces a higher generation only after it has discarded its data. A process that exits
+// before that still has the data, which must remain detectable as an old copy.
 func TestNextLifeBeginsOnlyWhenTheRestIsGone(t *testing.T) {
 	var disk states
 	if err := openMemory(t, &disk).GiveUp(); err != nil {

@@ -55,7 +55,7 @@ func TestMonitorNoticesWhoIsSilentAndWhoIsBack(t *testing.T) {
 	})
 }
 
-// What came with the answer may be too much for this node's own disk.
+// The disk error may also come from the local disk, while it stores data from the response.
 func TestMonitorHoldsADiskAgainstNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, disk := range []error{replication.ErrDiskFull, replication.ErrReadOnly} {
@@ -68,8 +68,7 @@ func TestMonitorHoldsADiskAgainstNobody(t *testing.T) {
 	})
 }
 
-// On a machine with more to do than it can, an exchange takes longer than silence may, and the peer
-// does its writes all the same.
+// On an overloaded machine an exchange can time out although the peer keeps serving writes.
 func TestMonitorTakesNobodyForGoneWhoAnswersOthers(t *testing.T) {
 	for _, answers := range []bool{true, false} {
 		inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
@@ -152,7 +151,7 @@ func TestBehindCountsExactlyWhatAPeerIsNotKnownToHave(t *testing.T) {
 		if got := behind(); got != 7 {
 			t.Errorf("cut off: behind %d, want 7", got)
 		}
-		// It is back, and another node brings two of the seven.
+		// The peer returns, and another node delivers two of the seven writes.
 		r, err := a.store.Get("foo")
 		if err != nil {
 			t.Fatal(err)
@@ -172,14 +171,14 @@ func TestBehindCountsExactlyWhatAPeerIsNotKnownToHave(t *testing.T) {
 	})
 }
 
-// While clients write, a peer lacks something whenever one looks, and is not behind for that. What
-// it lacks for long is told apart, also while other writes come and arrive.
+// While clients write, a peer always lacks some write, but that does not make it lag. A write that
+// stays missing is detected even while other writes arrive.
 func TestWhatIsOnItsWayIsToldFromWhatStaysMissing(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		m := a.monitor(t)
 		var number uint64
-		// write has a write seen by a now and by b some time later.
+		// write makes a see a write now, and b after the given delay.
 		write := func(later time.Duration) {
 			number++
 			r := record(fmt.Sprint("k", number), "v", at(int(number)))
@@ -208,7 +207,7 @@ func TestWhatIsOnItsWayIsToldFromWhatStaysMissing(t *testing.T) {
 	})
 }
 
-// A nil set in an answer means the set as it was when its hash was sent.
+// A nil set in a response means the set whose hash was in the request.
 func TestWritesDuringAnExchangeAreNotTakenForKnownToThePeer(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -253,7 +252,7 @@ func TestClockThatIsFarFromTheMedianOfItsPeersSaysSo(t *testing.T) {
 		"slow enough to mislead": {map[string]time.Duration{"b": 30 * ms, "c": 30 * ms}, 100 * ms, ""},
 	} {
 		runInCluster(t, name, "abc", setup{skew: row.skew}, func(t *testing.T, cl cluster) {
-			// Half of the round trip before the answer, half after it.
+			// Half of the round trip passes before the response is created, and half after.
 			cl.spoil("bc", takes(row.rtt/2))
 			cl["a"].peers.answered = func(string, string) { time.Sleep(row.rtt / 2) }
 			m := cl["a"].monitor(t)
@@ -272,8 +271,8 @@ func TestClockThatIsFarFromTheMedianOfItsPeersSaysSo(t *testing.T) {
 	}
 }
 
-// TestAClockThatIsSetIsReported by its node if others differ, and by none if all were set alike,
-// also while the nodes have hardly heard of each other.
+// A node reports that its clock was set if the other clocks differ. No node does if all clocks were
+// set alike, even if the nodes have had few exchanges.
 func TestAClockThatIsSetIsReported(t *testing.T) {
 	for _, jumping := range []string{"a", "abcde"} {
 		for _, when := range []struct{ after, jump time.Duration }{
@@ -307,7 +306,7 @@ func TestAClockThatIsSetIsReported(t *testing.T) {
 	}
 }
 
-// Requests that were under way when all clocks were set have the wall clock of before.
+// Requests that were in flight when all clocks were set carry the old wall time.
 func TestRequestsFromBeforeClocksWereSetShowNoSkew(t *testing.T) {
 	inCluster(t, "abc", setup{jumps: new(atomic.Int64), jumping: "abc"}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -365,7 +364,8 @@ func TestStatusTellsTheSeenSetOnlyIfItDiffers(t *testing.T) {
 	})
 }
 
-// A node alone answers its first client at once, since there is no other node to compare data with.
+// The only member serves its first client immediately, because it has no peer to check its data
+// against.
 func TestNodeAloneNeedsNoComparison(t *testing.T) {
 	for ids, want := range map[string]bool{"a": true, "ab": false} {
 		a := newCluster(t, ids, setup{})["a"]

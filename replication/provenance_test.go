@@ -8,13 +8,13 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// knows has a node know these nodes, the first of which are in the roster in force.
+// knows sets the roster in force and the learners that a node knows.
 func (m *members) knows(roster, learners string) {
 	known := newMembers(m.View().Self, roster+learners).View().Members
 	m.change(func(v *replication.View) { v.Members, v.Rosters = known, [][]string{strings.Split(roster, "")} })
 }
 
-// know has the given nodes know a roster, and learners, which are not synced.
+// know sets the roster and the learners on the given nodes. The learners are not synced.
 func (cl cluster) know(roster, learners, ids string) {
 	for id := range strings.SplitSeq(ids, "") {
 		cl[id].members.knows(roster, learners)
@@ -24,7 +24,7 @@ func (cl cluster) know(roster, learners, ids string) {
 	}
 }
 
-// cutApart lets nodes of different groups not reach each other.
+// cutApart partitions the network into the given groups.
 func (cl cluster) cutApart(groups ...string) {
 	for _, n := range cl {
 		for to := range cl {
@@ -38,17 +38,18 @@ func (cl cluster) cutApart(groups ...string) {
 	}
 }
 
-// joining is how d gets its first data: it pulls from c, which is removed before d meets a and b.
+// joining is a scenario in which d pulls its first data from c, which is removed before d meets a
+// and b.
 type joining struct {
 	cut     bool // c and d are cut off from a and b, which delete k001 and collect its tombstone meanwhile
 	partly  bool // d gets only the first page from c
 	restart bool // of d, before it meets a and b
 }
 
-// joins is the setup of such a cluster.
+// joins is the setup for a joining scenario.
 var joins = setup{blank: "d", tombstoneAge: 10 * time.Second, pageRecords: 2}
 
-// run returns d.
+// run plays the scenario and returns node d.
 func (j joining) run(t *testing.T, cl cluster) *node {
 	d := cl["d"]
 	cl.know("abc", "", "ab")
@@ -96,7 +97,7 @@ func (j joining) run(t *testing.T, cl cluster) *node {
 	return d
 }
 
-// The members did not wait for d with the tombstone, because they did not know of it.
+// The members collected the tombstone without waiting for d, because they did not know d.
 func TestDataFromARemovedMemberBringsNoDeletedKeyBack(t *testing.T) {
 	for name, j := range map[string]joining{
 		"all of it":                {cut: true},
@@ -108,7 +109,7 @@ func TestDataFromARemovedMemberBringsNoDeletedKeyBack(t *testing.T) {
 	}
 }
 
-// A machine that is replaced hands its data on and goes.
+// A machine that is replaced passes its data on and leaves.
 func TestNothingIsFetchedTwiceBecauseItsSourceHasLeft(t *testing.T) {
 	for name, j := range map[string]joining{
 		"all of it": {}, "a part of it": {partly: true}, "a part, and a restart": {partly: true, restart: true},
@@ -121,8 +122,7 @@ func TestNothingIsFetchedTwiceBecauseItsSourceHasLeft(t *testing.T) {
 	}
 }
 
-// Member c is down while others take the place of all that knew it, and comes back with an old
-// copy.
+// Member c is down while all nodes that knew it are replaced, and then returns with an old copy.
 func TestOldCopyIsFoundOutByNodesThatNeverMetTheMember(t *testing.T) {
 	inCluster(t, "abcd", setup{blank: "d", tombstoneAge: 10 * time.Second}, func(t *testing.T, cl cluster) {
 		c, d := cl["c"], cl["d"]

@@ -18,7 +18,7 @@ import (
 // paging is the size of pages, 0 for the default.
 type paging struct{ bytes, records int }
 
-// offersOf returns the answering side over a store of its own, of node a of abc.
+// offersOf returns the replica of node a in the cluster abc, backed by store.
 func offersOf(t *testing.T, store replication.Store, with paging) *replication.Replica {
 	t.Helper()
 	return offersAmong(t, newMembers("a", "abc"), store, with)
@@ -132,7 +132,7 @@ func TestPageHoldsTheRecordsOfItsTimeAndCanBeAskedForAgain(t *testing.T) {
 	}
 }
 
-// meddled runs between two calls that the answering side makes to its store.
+// meddled is a store that lets a test intervene between two calls of the replica.
 type meddled struct {
 	replication.Store
 	between func()
@@ -202,7 +202,7 @@ func TestUnreadableRecordsMakeAPullIncomplete(t *testing.T) {
 	})
 }
 
-// forgetful has dropped one record.
+// forgetful is a store that has dropped one record.
 type forgetful struct {
 	*storetest.Memory
 	gone string
@@ -217,7 +217,7 @@ func (f *forgetful) Get(key string) (replication.Record, error) {
 
 func (f *forgetful) Cached(string) (record replication.Record, cached bool, err error) { return }
 
-// The asking node may not know yet that it is not synced.
+// The requesting node may not know yet that the peer is not synced.
 func TestNodeThatIsNotSyncedAnswersNothingThatCounts(t *testing.T) {
 	members, store := newMembers("a", "abc"), new(storetest.Memory)
 	store.Apply([]replication.Record{record("k", "v", at(1))})
@@ -284,8 +284,8 @@ func TestPullOfAnEarlierProcessIsGone(t *testing.T) {
 	}
 }
 
-// A puller that has not seen a tombstone when it opens the pull, and sees it before its page is
-// made, finds it gone. What it got by then it need not get again.
+// A tombstone can be collected between the opening of a pull and the request for its page. The pull
+// is then incomplete, and the next one does not repeat the records that have arrived.
 func TestPullFromWhichATombstoneWasCollectedIsCompleteTheSecondTime(t *testing.T) {
 	store := new(storetest.Memory)
 	for i, key := range []string{"a", "b", "c"} {
@@ -323,7 +323,7 @@ func TestPullFromWhichATombstoneWasCollectedIsCompleteTheSecondTime(t *testing.T
 	}
 }
 
-// dropping is a store that drops a tombstone just before it says what another node lacks.
+// dropping is a store that drops a tombstone just before Lacking runs.
 type dropping struct {
 	replication.Store
 	drop func()
@@ -334,7 +334,8 @@ func (s dropping) Lacking(remote *seen.Set) ([]string, bool) {
 	return s.Store.Lacking(remote)
 }
 
-// TestAPullTellsOfATombstoneCollectedMeanwhile, or the key would come back at the asking node.
+// A pull must report a tombstone that was collected while it was being opened. Otherwise the
+// receiver could resurrect the key.
 func TestAPullTellsOfATombstoneCollectedMeanwhile(t *testing.T) {
 	cl := make(cluster)
 	cl = newCluster(t, "a", setup{store: func(_ string, s replication.Store, _ *version.Clock) replication.Store {

@@ -46,7 +46,7 @@ func TestReadOfOneAsksTheOwnStoreAlone(t *testing.T) {
 	})
 }
 
-// hungDisk is a store whose disk does not answer readers for a minute. Nothing is in its memory.
+// hungDisk is a store without a cache whose reads block for a minute.
 type hungDisk struct{ replication.Store }
 
 func (d hungDisk) Get(key string) (replication.Record, error) {
@@ -79,7 +79,7 @@ func TestAHungDiskHoldsUpNoReader(t *testing.T) {
 	})
 }
 
-// TestRecallAnswersWhatAReadOfOneWould, if that asked no other node and no disk.
+// Recall returns the result of a read at level one, if that needs neither a peer nor the disk.
 func TestRecallAnswersWhatAReadOfOneWould(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -155,8 +155,8 @@ func TestReadsSpreadOverPeers(t *testing.T) {
 	})
 }
 
-// A member that is about to stop would take what it was asked with it; but while it is there it
-// counts.
+// A member that is about to stop may drop a request, so reads prefer other members. It still counts
+// when it is needed.
 func TestReadsAskMembersThatStopOnlyIfTheyMust(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].members.changeMember("bd", func(m *replication.Member) { m.Draining = true })
@@ -182,7 +182,7 @@ func TestReadsAskNoLearner(t *testing.T) {
 		if slices.Contains(cl["a"].peers.calls.all(), "lookup b") {
 			t.Error("a learner was asked")
 		}
-		// A learner itself asks those that count, even at level one.
+		// A learner queries the members, even at level one.
 		cl["b"].members.rosters("ac")
 		wantReceipt(t, wantRead(t, cl["b"], replication.LevelOne, "nothing"), "1/2")
 	})
@@ -239,7 +239,7 @@ func TestReplicaThatCannotBeRepairedDoesNotCount(t *testing.T) {
 		wantMissed(t, err, "need 3, alive 3, known 3, acks 2, written ")
 		wantReceipt(t, receipt, "2/3 missing node-b")
 
-		// The own store is no exception.
+		// The same applies to the local store.
 		_, _, err = cl["b"].Get(t.Context(), "foo", replication.LevelAll)
 		if !errors.Is(err, replication.ErrReadOnly) {
 			t.Errorf("got %v, want a quorum error that tells of the own disk", err)
@@ -248,7 +248,7 @@ func TestReplicaThatCannotBeRepairedDoesNotCount(t *testing.T) {
 	})
 }
 
-// replacedWithin is how long after a read has met a damaged record that is replaced at the latest.
+// replacedWithin is the maximum time from a read that finds a corrupt record until its repair.
 const replacedWithin = 1500 * time.Millisecond
 
 func TestDamagedRecordIsUnknownAndMendedFromAnother(t *testing.T) {
@@ -423,8 +423,8 @@ func TestReadAsksAnotherWhenAReplicaIsLate(t *testing.T) {
 func TestSilenceIsCountedFromWhenEachWasAsked(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
-		// b and c are asked first; d after half a second instead of b, and takes longer than
-		// what is left until c has been silent for too long.
+		// b and c are queried first. After half a second d replaces b, and responds only after c
+		// has timed out.
 		cl.spoil("b", func(ctx context.Context) error { return errors.Join(takes(time.Second/2)(ctx), errRefused) })
 		cl.spoil("c", freezes)
 		cl.spoil("d", takes(700*time.Millisecond))
@@ -500,7 +500,7 @@ func TestRosterThatGrowsUnderWayMakesAReadAskMore(t *testing.T) {
 func TestReadFollowsNoWriterForEver(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "new", at(-9)))
-		// Whenever b is repaired another client has written there already.
+		// Another client always writes to b before the repair arrives.
 		next := version.Version{Timestamp: at(0).Timestamp, Dot: version.Dot{Origin: 98}}
 		cl["b"].store.BeforeApply = func(records []replication.Record) {
 			if records[0].Version == at(-9) {
@@ -513,8 +513,8 @@ func TestReadFollowsNoWriterForEver(t *testing.T) {
 	})
 }
 
-// A node that restarts with an old copy of its data is asked by others that have not heard yet
-// that it is not synced any more.
+// A node that restarts with an old copy of its data receives requests from peers that still
+// consider it synced.
 func TestANodeThatIsNotSyncedCountsForNoReadThoughOthersTakeItForSynced(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, c := cl["a"], cl["c"]
@@ -541,8 +541,8 @@ func TestANodeThatIsNotSyncedCountsForNoReadThoughOthersTakeItForSynced(t *testi
 	})
 }
 
-// A value of 64 MiB takes disks and networks longer than others may take, and that is no fault of
-// theirs.
+// Transferring a value of 64 MiB takes longer than the usual timeouts, which must not count as a
+// failure.
 func TestLargeValuesAreFetchedAndRepairedInTheirTime(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -565,7 +565,7 @@ func TestLargeValuesAreFetchedAndRepairedInTheirTime(t *testing.T) {
 	})
 }
 
-// pausing is a store whose process is paused when it is about to write.
+// pausing is a store that pauses its process just before a write.
 type pausing struct {
 	replication.Store
 	pause func()
@@ -576,7 +576,7 @@ func (p pausing) Writable() error {
 	return p.Store.Writable()
 }
 
-// fencing is a store that lets no record pass, and says so late.
+// fencing is a store that rejects every record after a delay.
 type fencing struct {
 	replication.Store
 	wait func()
@@ -591,7 +591,7 @@ func (f fencing) Apply(records []replication.Record) []replication.Outcome {
 	return outcomes
 }
 
-// TestALateReadHasNothingToAgreeOn: there is no record then that it could write past a fence.
+// A read past its deadline has no record that it could commit above a promise.
 func TestALateReadHasNothingToAgreeOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ahead := new(atomic.Int64)
@@ -612,7 +612,7 @@ func TestALateReadHasNothingToAgreeOn(t *testing.T) {
 	})
 }
 
-// pauses are the ways in which a process can stand still for ten minutes.
+// pauses are the ways in which a process can be paused for ten minutes.
 var pauses = map[string]func(ahead *atomic.Int64){
 	"frozen": func(*atomic.Int64) { time.Sleep(10 * time.Minute) },
 	"asleep": func(ahead *atomic.Int64) { ahead.Add(int64(10 * time.Minute)) }, // the clock of the process stood still, too
@@ -622,8 +622,8 @@ var pauses = map[string]func(ahead *atomic.Int64){
 	},
 }
 
-// TestAReadThatWasPausedWritesNothing: its node was frozen, or asleep, while the answers waited.
-// What they tell of may have been deleted everywhere since, and the tombstone forgotten.
+// The node was frozen or suspended while the replies were queued. The records that they describe
+// may since have been deleted everywhere, and their tombstones collected.
 func TestAReadThatWasPausedWritesNothing(t *testing.T) {
 	for name, pause := range pauses {
 		t.Run(name, func(t *testing.T) {
@@ -646,7 +646,7 @@ func TestAReadThatWasPausedWritesNothing(t *testing.T) {
 	}
 }
 
-// TestAReadIsServedAlthoughTheClockLeaps ahead when it is about to bring a replica up to date.
+// The clock jumps forward just before a read repair.
 func TestAReadIsServedAlthoughTheClockLeaps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ahead := new(atomic.Int64)

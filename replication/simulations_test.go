@@ -12,8 +12,8 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// A key that a peer has may be one that was deleted: the tombstone was collected here, and the peer is
-// what is wrong.
+// The key may have been deleted and its tombstone collected on this node, in which case the peer is
+// wrong.
 func TestRecordThatIsMissingWithoutATraceIsNotCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, logs := twins(t, "abc", 50)
@@ -50,11 +50,11 @@ func TestRecordThatIsMissingWithoutATraceIsNotCopied(t *testing.T) {
 	})
 }
 
-// What each of fifty did for each other would be done 2,450 times.
+// If each of fifty nodes contacted every other, there would be 2,450 exchanges per round.
 func TestExchangesOfANodeDoNotGrowWithTheCluster(t *testing.T) {
 	for _, row := range []struct{ nodes, most, heard int }{
-		// most is how many exchanges each node asks for in a minute, heard after how many seconds
-		// it has heard again of all others.
+		// most is the maximum number of exchanges that a node starts per minute, and heard the
+		// number of seconds within which it hears from all peers.
 		{2, 45, 3}, {3, 75, 3}, {5, 130, 4}, {10, 135, 6}, {50, 135, 25},
 	} {
 		runInCluster(t, fmt.Sprint(row.nodes), fifty[:row.nodes], setup{}, func(t *testing.T, cl cluster) {

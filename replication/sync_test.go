@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// catchUp runs a node until stop is called. What its syncer says of it all nodes know at once.
+// catchUp runs a node until stop is called. All nodes learn immediately whether it is synced.
 func (n *node) catchUp() (s *replication.Syncer, stop func()) {
 	n.members.tell = func(synced bool) {
 		for _, other := range n.peers.cluster {
@@ -31,7 +31,7 @@ func (n *node) catchUp() (s *replication.Syncer, stop func()) {
 	return node.Syncer, func() { n.watching.Store(nil); cancel(); running.Wait() }
 }
 
-// syncer is catchUp until the end of the test.
+// syncer is like catchUp, but stops the node at the end of the test.
 func (n *node) syncer(t *testing.T) *replication.Syncer {
 	t.Helper()
 	s, stop := n.catchUp()
@@ -39,7 +39,7 @@ func (n *node) syncer(t *testing.T) *replication.Syncer {
 	return s
 }
 
-// run is syncer for all nodes.
+// run calls syncer for all nodes.
 func (cl cluster) run(t *testing.T) {
 	t.Helper()
 	for _, n := range cl {
@@ -47,7 +47,7 @@ func (cl cluster) run(t *testing.T) {
 	}
 }
 
-// pulled returns what a node remembers to have pulled from another.
+// pulled returns the writes that n has recorded as pulled from node id.
 func (n *node) pulled(t testing.TB, id string) *seen.Set {
 	t.Helper()
 	if err := n.Memory.Save(); err != nil {
@@ -66,7 +66,7 @@ func (n *node) put(t testing.TB, count int, prefix, value string) {
 	}
 }
 
-// count returns how often a node called what.
+// count returns how many calls of the given kind n has made.
 func (n *node) count(what string) (count int) {
 	for _, call := range n.peers.calls.all() {
 		if call == what {
@@ -76,7 +76,7 @@ func (n *node) count(what string) (count int) {
 	return count
 }
 
-// wantEqual checks that the nodes have seen the same and hold the same.
+// wantEqual checks that the nodes have the same seen sets and records.
 func (cl cluster) wantEqual(t testing.TB, ids string) {
 	t.Helper()
 	first := cl[ids[:1]].store
@@ -91,7 +91,7 @@ func (cl cluster) wantEqual(t testing.TB, ids string) {
 	}
 }
 
-// wantPulled checks how many records a node got by pulls.
+// wantPulled checks how many records a node has pulled.
 func wantPulled(t testing.TB, s *replication.Syncer, want uint64) {
 	t.Helper()
 	if got := s.Stats(); got.Records != want {
@@ -302,7 +302,7 @@ func TestIncompletePullIsNotUnitedAndHealsFromAnotherPeer(t *testing.T) {
 		if got := c.pulled(t, "a"); !got.Equal(a.store.Seen()) {
 			t.Errorf("pulled from a, all of which is here now: got %v, want %v", got, a.store.Seen())
 		}
-		// What is past does not delay what comes.
+		// Earlier failures do not delay later pulls.
 		a.peers.set("bc", refuses)
 		a.put(t, 1, "later", "v")
 		time.Sleep(2 * time.Second)
@@ -510,7 +510,7 @@ func TestClientsGoFirstButSyncKeepsATenth(t *testing.T) {
 	}
 }
 
-// busyFor returns a Busy that holds for some time after its first call.
+// busyFor returns a Busy function that reports true for d after its first call.
 func busyFor(d time.Duration) func() bool {
 	var since time.Time
 	return func() bool {
@@ -664,7 +664,8 @@ func TestPulledIsWhatAPeerHadSeenAndThisNodeHas(t *testing.T) {
 	})
 }
 
-// It says nothing of what the peer has, and no tombstone may be dropped because of it.
+// A report from an earlier generation does not show which records the peer has, so it must not make
+// a tombstone stable.
 func TestWhatAPeerHadBeforeItGaveUpItsDataIsNotRemembered(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a, b := cl["a"], cl["b"]
@@ -707,7 +708,7 @@ func TestPeerThatIsNotSyncedCountsForNothing(t *testing.T) {
 	})
 }
 
-// So does one whose data went back in time between an exchange and a pull.
+// This happens if the peer's data is rolled back between an exchange and a pull.
 func TestPeerThatToldMoreThanItHasIsNotAskedInALoop(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		b := cl["b"]

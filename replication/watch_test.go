@@ -482,7 +482,7 @@ func TestWatchTellsOfDamagedRecords(t *testing.T) {
 	})
 }
 
-// damaging damages foo whenever it has told what is lacking.
+// damaging is a store that corrupts foo after each call of Lacking.
 type damaging struct{ *storetest.Memory }
 
 func (d damaging) Lacking(theirs *seen.Set) ([]string, bool) {
@@ -490,7 +490,7 @@ func (d damaging) Lacking(theirs *seen.Set) ([]string, bool) {
 	return d.Memory.Lacking(theirs)
 }
 
-// A record is damaged between the look at what changed and the look at the record.
+// A record is corrupted between the search for changes and the lookup of the record.
 func TestWatchTellsOfRecordsThatAreDamagedMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newCluster(t, "a", setup{store: func(_ string, s replication.Store, _ *version.Clock) replication.Store {
@@ -560,7 +560,7 @@ func TestWatchNeedsASyncedNodeAndAPrefix(t *testing.T) {
 	})
 }
 
-// Many at once, with real goroutines, for the race detector.
+// This test uses real concurrency, for the race detector.
 func TestWatchesAmongWritesAllSeeTheEnd(t *testing.T) {
 	a := newCluster(t, "a", setup{})["a"]
 	watchers := make([]*watcher, 8)
@@ -598,7 +598,7 @@ func TestWatchesAmongWritesAllSeeTheEnd(t *testing.T) {
 	}
 }
 
-// crowded counts how many look through its keys at once.
+// crowded is a store that counts concurrent scans.
 type crowded struct {
 	*storetest.Memory
 	looking, most atomic.Int32
@@ -613,7 +613,7 @@ func (c *crowded) Range(s replication.Span) (replication.Stretch, error) {
 	return c.Memory.Range(s)
 }
 
-// TestACrowdOfWatchesTakesTurns: else each request would wait for all of them to have looked.
+// Otherwise each client request would wait for the scans of all watches.
 func TestACrowdOfWatchesTakesTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var store *crowded
@@ -648,8 +648,8 @@ func (q *questioned) Lacking(theirs *seen.Set) ([]string, bool) {
 	return q.Memory.Lacking(theirs)
 }
 
-// Watches that keep up share each step. So do those that come together from a node that was lost,
-// with the few markers that it sent last.
+// Watches that keep up share each step. So do watches that fail over together from a dead node,
+// because they resume from the same few markers.
 func TestWatchesShareTheirLooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var store *questioned
@@ -719,8 +719,8 @@ func many(from int) (records []replication.Record) {
 	return records
 }
 
-// While one watch is still looking, another one is told more and becomes the first in step. The
-// first must not go on from there.
+// While one watch is still scanning, another delivers more and creates the first step. The scanning
+// watch must not continue from that step.
 func TestWatchGoesOnWithNoStepThatIsAheadOfIt(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -752,7 +752,7 @@ func (h *hesitant) Lookup(key string) (replication.Meta, error) {
 	return meta, err
 }
 
-// A step that is being made may have an older record than a watch has found by itself.
+// A step that is being built may have an older record than a watch has found in its own scan.
 func TestStepsTakeNothingBackFromAWatchThatHasLookedByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var store *hesitant
@@ -777,7 +777,7 @@ func TestStepsTakeNothingBackFromAWatchThatHasLookedByItself(t *testing.T) {
 	})
 }
 
-// If a deletion is forgotten before the next step, even a watch that keeps up is reset.
+// If a tombstone is collected before the next step, even a watch that keeps up is reset.
 func TestWatchInStepBeginsAnewAfterADeleteThatNobodyRemembers(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -808,7 +808,7 @@ func TestWatchFromNowOnIsNotToldWhatOthersHaveYetToHear(t *testing.T) {
 	})
 }
 
-// Complete comes once after all that there was, be there anything to tell or not.
+// Complete is reported once after the backlog, whether or not that has changes.
 func TestWatchSaysWhenTheCurrentStateWasTold(t *testing.T) {
 	for name, row := range map[string]struct {
 		prefix string
@@ -862,8 +862,7 @@ func TestWatchIsCompleteWithWhatThereWasWhenItBegan(t *testing.T) {
 	}
 }
 
-// A node that is back knows no deletes of the time when it was away, and would tell what is gone as
-// values.
+// A returning node lacks the deletes from its absence, and would deliver deleted keys as values.
 func TestWatchBeginsAtANodeThatWasAwayOnceItHasCaughtUp(t *testing.T) {
 	for _, restarted := range []bool{true, false} {
 		inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
@@ -923,8 +922,9 @@ func TestWatchBeginsAtANodeThatWasAwayOnceItHasCaughtUp(t *testing.T) {
 	}
 }
 
-// TestWatchIsNeverToldAnOlderState than it had of a key, nor is one that goes on from its marker.
-// It finds the last keys later than another watch with the same seen set, which has a step then.
+// A watch never delivers an older state of a key after a newer one, even when it resumes from its
+// marker. Here it scans the last keys later than another watch with the same seen set, which has
+// already built a step.
 func TestWatchIsNeverToldAnOlderState(t *testing.T) {
 	for _, reconnects := range []bool{false, true} {
 		inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {

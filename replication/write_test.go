@@ -45,7 +45,7 @@ func TestDeleteWritesATombstoneWhetherOrNotThereIsAValue(t *testing.T) {
 	})
 }
 
-// A peer that misbehaves in whatever way costs its own acknowledgement and nothing else.
+// However a peer misbehaves, the write loses only that peer's acknowledgement.
 func TestOneBadPeerCostsItsOwnAcknowledgementAlone(t *testing.T) {
 	nonsense := func(outcomes ...replication.Outcome) func(cl cluster) {
 		return func(cl cluster) {
@@ -67,7 +67,7 @@ func TestOneBadPeerCostsItsOwnAcknowledgementAlone(t *testing.T) {
 	}
 	for name, row := range map[string]struct {
 		spoil func(cl cluster)
-		// How long it takes to answer at the default level, and to fail at level all.
+		// The time until success at the default level, and until failure at level all.
 		byDefault, all time.Duration
 		reported       bool // to Members, as having failed
 	}{
@@ -212,7 +212,7 @@ func TestFullDiskOfASingleNodeHasWrittenNothing(t *testing.T) {
 	})
 }
 
-// The disk that is full may be that of this node, which has no room for what came with the answer.
+// The full disk may be the local one, which could not store data from the response.
 func TestCallThatEndsOnAFullDiskIsNoProofThatNothingWasWritten(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].store.FailWrites(replication.ErrDiskFull)
@@ -255,8 +255,7 @@ func TestSlowOwnDiskHoldsUpTheDefaultLevelNoLongerThanAPeer(t *testing.T) {
 	})
 }
 
-// TestSupersededWriteIsStampedAnewAboveWhatIsInTheWay at two of three replicas: newer versions, from
-// a clock far ahead of all others.
+// Two of three replicas have newer versions, from a clock that is far ahead of the others.
 func TestSupersededWriteIsStampedAnewAboveWhatIsInTheWay(t *testing.T) {
 	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "old", at(3600)))
@@ -276,8 +275,7 @@ func TestSupersededWriteIsStampedAnewAboveWhatIsInTheWay(t *testing.T) {
 	})
 }
 
-// TestAWriteIsAboveAllThatWasAcknowledgedBefore, also above what only a replica has whose answer
-// comes late. The clock of a is behind.
+// The version is also above a record that only a slow replica has. The clock of a is behind.
 func TestAWriteIsAboveAllThatWasAcknowledgedBefore(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "older", at(3600)))
@@ -296,8 +294,7 @@ func TestAWriteIsAboveAllThatWasAcknowledgedBefore(t *testing.T) {
 	})
 }
 
-// TestTheSecondRoundBeginsWithTheLastAnswerThatItNeeds, though that is an acknowledgement, and
-// though it is slow to come.
+// This holds even if that reply is a slow acknowledgement.
 func TestTheSecondRoundBeginsWithTheLastAnswerThatItNeeds(t *testing.T) {
 	for name, test := range map[string]struct {
 		spoil func(cl cluster)
@@ -347,7 +344,7 @@ func TestSilentPeersDoNotKeepAWriteFromBeingStampedAnew(t *testing.T) {
 
 func TestSupersededCountsInTheSecondRoundWhichIsTheLast(t *testing.T) {
 	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
-		// At b and c another client is always faster, by more than the clocks follow.
+		// On b and c, another client is always ahead by more than the clocks follow.
 		for _, id := range []string{"b", "c"} {
 			cl[id].store.BeforeApply = func(records []replication.Record) {
 				if v := records[0].Version; v.Origin == 1 {
@@ -363,7 +360,7 @@ func TestSupersededCountsInTheSecondRoundWhichIsTheLast(t *testing.T) {
 	})
 }
 
-// TestAWriteThatArrivedTwiceMayHaveBeenDone, though there is no room for it the second time.
+// The second delivery fails on a full disk, but the first may have succeeded.
 func TestAWriteThatArrivedTwiceMayHaveBeenDone(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, twice := range []bool{false, true} {
@@ -455,7 +452,7 @@ func TestLearnersReceiveWritesAndCountForNothing(t *testing.T) {
 		wantMissed(t, err, "need 2, alive 1, known 2, acks 1, written unknown")
 		wantReceipt(t, receipt, "1/2 missing node-b")
 
-		// A learner coordinates, but has no voice of its own.
+		// A learner coordinates, but its own acknowledgement does not count.
 		cl.spoil("a", refuses)
 		_, err = cl["c"].Put(t.Context(), "foo", []byte("newer"), "", replication.LevelOne)
 		wantMissed(t, err, "need 1, alive 0, known 2, acks 0, written unknown")
@@ -472,7 +469,7 @@ func TestRosterThatGrowsUnderWayRaisesTheNeed(t *testing.T) {
 		})
 		a.peers.set("d", takes(time.Second/2))
 		a.peers.set("c", refuses)
-		// b's answer brings the news.
+		// The reply from b carries the roster change.
 		a.peers.answered = func(what, id string) {
 			if what == "write" && id == "b" {
 				a.members.rosters(rosters...)
@@ -487,7 +484,8 @@ func TestRosterThatGrowsUnderWayRaisesTheNeed(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantReceipt(t, receipt, "3/4 missing node-c")
-		// What d took as a learner does not count, so that it is asked twice.
+		// The acknowledgement that d gave as a learner does not count, so the write is sent to it
+		// twice.
 		wantTook(t, start, time.Second)
 
 		_, err = grow(t, replication.LevelQuorum, "abc", "abcd")
@@ -516,7 +514,7 @@ func TestASecondRoundHasNoMoreTime(t *testing.T) {
 	})
 }
 
-// TestAnAcknowledgementIsOfTheMemberThatGaveIt, though the members have other indexes by then.
+// An acknowledgement stays with its member even if the indexes of the members change.
 func TestAnAcknowledgementIsOfTheMemberThatGaveIt(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		c := cl["c"]
@@ -663,7 +661,7 @@ func TestMemberThatComesBackUnderWayDoesNotFailTheWrite(t *testing.T) {
 	})
 }
 
-// A version that wrapped round to the distant past would be superseded by everything.
+// A version that overflowed into the distant past would be superseded by every other.
 func TestNoWriteIsStampedBeyondTheLastTimestamp(t *testing.T) {
 	last := version.Version{
 		Timestamp: version.Timestamp{Wall: version.MaxWall, Logical: 1<<30 - 4}, Dot: version.Dot{Origin: 99, Counter: 1},
@@ -698,7 +696,7 @@ func TestNoWriteIsStampedBeyondTheLastTimestamp(t *testing.T) {
 	}
 }
 
-// What could not leave this node says nothing about the one that it was for.
+// A call that never left this node implies nothing about the peer.
 func TestAWriteThatWasNotSentAccusesNobody(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -715,7 +713,7 @@ func TestAWriteThatWasNotSentAccusesNobody(t *testing.T) {
 	})
 }
 
-// That this node had no room for an answer is no fault of the other one.
+// The peer is not at fault if this node had no memory for its response.
 func TestAnAnswerThatWasNotHeardAccusesNobody(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -732,7 +730,8 @@ func TestAnAnswerThatWasNotHeardAccusesNobody(t *testing.T) {
 	})
 }
 
-// A call that waits behind others which the node answers is slow, but that is no silence.
+// A call that is queued behind others is slow, but the peer is not silent as long as it responds to
+// them.
 func TestASlowAnswerOfANodeThatAnswersOthersAccusesNobody(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -755,8 +754,7 @@ func TestASlowAnswerOfANodeThatAnswersOthersAccusesNobody(t *testing.T) {
 	})
 }
 
-// When a process was paused, the answers that wait for it and the end of its patience come at the
-// same moment.
+// After a process was paused, the queued replies and the timeout arrive at the same moment.
 func TestAnAnswerThatComesWithTheAccusationCounts(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]

@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// A disk that hangs would otherwise keep every write in memory that the others have long
+// Otherwise a hanging disk would keep in memory every write that the peers have already
 // acknowledged.
 func TestWhatWaitsForTheOwnDiskIsBounded(t *testing.T) {
 	inCluster(t, "abc", setup{ownBytes: 10 << 20}, func(t *testing.T, cl cluster) {
@@ -50,8 +50,8 @@ func TestAWriteThatNoDiskWasGivenHasWrittenNothing(t *testing.T) {
 	})
 }
 
-// While all disks have more to do than they can, no peer is to blame for slow writes; or all
-// nodes would take each other for failed.
+// While all disks are overloaded, slow writes are not a peer's fault. Otherwise all nodes would
+// report each other as failed.
 func TestNobodyIsAccusedWhileTheOwnDiskIsAsSlow(t *testing.T) {
 	for name, tc := range map[string]struct {
 		own    time.Duration
@@ -71,7 +71,7 @@ func TestNobodyIsAccusedWhileTheOwnDiskIsAsSlow(t *testing.T) {
 	}
 }
 
-// A value of 64 MiB takes disks and networks longer than others may take.
+// Transferring a value of 64 MiB takes longer than the usual timeouts.
 func TestLargeValuesHaveMoreTime(t *testing.T) {
 	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -150,7 +150,7 @@ func TestAWriteThatTakesLongHoldsBackNoOthers(t *testing.T) {
 	})
 }
 
-// picky refuses the record of one key.
+// picky is a store that rejects the record of one key.
 type picky struct {
 	replication.Store
 	key string
@@ -184,7 +184,8 @@ func TestAWriteThatTheOwnDiskRefusesFailsAlone(t *testing.T) {
 	})
 }
 
-// A node that has just started waits with its answers, and not with what others write meanwhile.
+// A newly started node delays its acknowledgements, but does not delay concurrent writes behind
+// them.
 func TestWritesToANodeThatHasJustStartedWaitSideBySide(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -206,7 +207,7 @@ func TestWritesToANodeThatHasJustStartedWaitSideBySide(t *testing.T) {
 	})
 }
 
-// putting starts a Put of each key, one after the other, and returns how to wait for them.
+// putting starts a Put for each key in order, and returns a function that waits for them.
 func putting(t *testing.T, n *node, level replication.Level, keys ...string) *sync.WaitGroup {
 	running := new(sync.WaitGroup)
 	for _, key := range keys {
@@ -298,7 +299,7 @@ func TestWritesOfClientsThatComeBackSoonLeaveTogether(t *testing.T) {
 	})
 }
 
-// Other conditional writes of its key wait for it, and its peers keep a promise only for so long.
+// Other conditional writes of its key wait for it, and promises expire.
 func TestAConditionalWriteWaitsForNoOthers(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, began := cl["a"], time.Now()

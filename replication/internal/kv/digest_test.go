@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// TestDigestOfIsTheSameInAllReleases, because nodes of two releases compare their digests.
+// Nodes of different releases compare their digests.
 func TestDigestOfIsTheSameInAllReleases(t *testing.T) {
 	v := version.Version{Timestamp: version.Timestamp{Wall: 1, Logical: 2}, Dot: version.Dot{Origin: 3, Counter: 4}}
 	// printf '\0\0\0\0\0\0\0\1\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4foo' | sha256sum | cut -c1-16
@@ -45,7 +45,7 @@ func TestDigestOfTellsKeysAndVersionsApart(t *testing.T) {
 	}
 }
 
-// TestBucketOfIsTheSameInAllReleases, because nodes of two releases compare their buckets.
+// Nodes of different releases compare their buckets.
 func TestBucketOfIsTheSameInAllReleases(t *testing.T) {
 	// printf foo | sha256sum | cut -c1-3
 	for key, want := range map[string]int{"foo": 0x2c2, "Foo": 0x1cb, "a": 0xca9} {

@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// What is agreed is compared with all that those may hold who did not tell.
+// The committed version must hold for every possible state of the replicas that did not respond.
 func TestAgreedIsWhatAMajorityHoldsAndNothingNewerIs(t *testing.T) {
 	const versions, untold = 4, 4
 	rapid.Check(t, func(t *rapid.T) {
@@ -22,8 +22,8 @@ func TestAgreedIsWhatAMajorityHoldsAndNothingNewerIs(t *testing.T) {
 		numbered := func(i int) version.Version { return version.Version{Dot: version.Dot{Counter: uint64(i)}} }
 		got, sure := q.CommittedVersion(func(place int) (version.Version, bool) { return numbered(held[place]), held[place] != untold })
 
-		// passes reports whether a majority of each roster holds v or newer, if the others hold
-		// what is given.
+		// passes reports whether a majority of each roster has v or newer, given the version of the
+		// replicas that did not respond.
 		passes := func(v, others int) bool {
 			for _, roster := range q.Indexes {
 				have := 0

@@ -41,7 +41,7 @@ func picture(level Level, read bool, replicas string, rosters ...string) (Rule, 
 	}
 }
 
-// byPlace returns of for the places of members.
+// byPlace adapts a function of member ids to member indexes.
 func (q Rule) byPlace(of func(id string) VoteState) func(place int) VoteState {
 	return func(place int) VoteState { return of(q.View.Members[place].ID) }
 }
@@ -73,7 +73,7 @@ func TestOutlookOfPictures(t *testing.T) {
 		{4, "++?", nil, VotePending},
 		{4, "+++..", nil, VoteLost},
 
-		// Three of three; who does not answer, by whatever evidence, lowers that to two.
+		// The level needs three of three. An unavailable member lowers that to two.
 		{LevelDefault, "+++", nil, VoteWon},
 		{LevelDefault, "++?", nil, VotePending},
 		{LevelDefault, "++.", nil, VoteWon},
@@ -90,7 +90,7 @@ func TestOutlookOfPictures(t *testing.T) {
 		{LevelDefault, "++++...", nil, VoteWon},
 		{LevelDefault, "+++--", nil, VoteWon},
 
-		// Nobody is left who could say yes, if members were forced out by each other.
+		// An empty roster, left by members that forcibly removed each other, meets no level.
 		{LevelOne, "-", []string{""}, VoteLost},
 		{LevelAll, "-", []string{""}, VoteLost},
 		{4, "-", []string{""}, VoteLost},
@@ -129,8 +129,8 @@ func TestDefaultReadsCountOnTheSyncedAlone(t *testing.T) {
 	}
 }
 
-// A node that restarted while nobody else is there has compared its data with nobody, so it is not
-// synced; what it has it still tells those who ask it alone.
+// A node that restarts while all peers are down cannot verify its data, so it is not synced. It
+// still serves reads at level one.
 func TestMemberThatIsAloneReadsWhatItHasAtLevelOneOnly(t *testing.T) {
 	for _, row := range []struct {
 		level    Level
@@ -159,7 +159,7 @@ func TestMemberThatIsAloneReadsWhatItHasAtLevelOneOnly(t *testing.T) {
 	}
 }
 
-// dumbNeed says the contract's sentences about levels one after the other.
+// dumbNeed is a literal implementation of the documented levels.
 func dumbNeed(level Level, n, live int) int {
 	majority := 0
 	for 2*majority <= n {
@@ -190,7 +190,7 @@ func dumbNeed(level Level, n, live int) int {
 	return need
 }
 
-// dumbOutlook tries out what would be if the replicas that may still answer did.
+// dumbOutlook computes the result by assuming that the outstanding replicas respond.
 func dumbOutlook(q Rule, of func(id string) VoteState) VoteResult {
 	passes := func(counting ...VoteState) bool {
 		for _, roster := range q.View.Rosters {
@@ -244,8 +244,8 @@ func TestOutlookAgreesWithTheDumbOne(t *testing.T) {
 	})
 }
 
-// Invariant I7: whoever is taken for live on either side, and whichever of two rosters that
-// are both possible a side takes for the one in force, the sides share a replica.
+// Invariant I7: any two sets of replicas that meet a level overlap, whichever members each side
+// considers live, and whichever of two possible rosters it considers in force.
 func TestNoTwoSidesOfASplitBothPass(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		q, _, _ := drawPicture(t)

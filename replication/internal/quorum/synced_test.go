@@ -9,9 +9,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A row is a picture: who is in which roster, who is up, and what this node, x, has pulled. In
-// members a capital letter is live and synced, a small one is not live, and one in brackets is
-// live but not synced.
+// Each row gives the rosters, the state of the members, and the members that this node, x, has
+// pulled from. In members, a capital letter is live and synced, a lower-case letter is not live,
+// and a letter in brackets is live but not synced.
 func TestNodeIsSyncedOnceItHasPulledFromEnoughOthers(t *testing.T) {
 	for name, row := range map[string]struct {
 		members string
@@ -64,7 +64,7 @@ func TestNodeIsSyncedOnceItHasPulledFromEnoughOthers(t *testing.T) {
 	}
 }
 
-// viewOf returns the view that members and rosters are a picture of.
+// viewOf returns the view that members and rosters describe.
 func viewOf(members, rosters string) *View {
 	view := &View{Self: "x"}
 	synced := true
@@ -165,8 +165,8 @@ func TestAcceptedLossTakesAllLiveSyncedMembersHoweverFew(t *testing.T) {
 	}
 }
 
-// The second implementation asks what the rule is for: it tries all majorities that may have
-// acknowledged a write, and looks whether each has one of those that were pulled from.
+// The reference implementation checks the purpose of the rule directly: every majority that may
+// have acknowledged a write must contain a member that was pulled from.
 func TestSyncedNodeHasPulledFromEveryMajority(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ids := "abcdefx"[7-rapid.IntRange(1, 7).Draw(t, "n"):]

@@ -18,7 +18,8 @@ func tick(counter uint64) version.Version {
 	return version.Version{Timestamp: version.Timestamp{Wall: int64(counter)}, Dot: version.Dot{Origin: 1, Counter: counter}}
 }
 
-// A row is a picture: whom this node, x, knows, and from whom it has pulled the tombstone.
+// Each row gives the nodes that this node, x, knows, and those that it has pulled the tombstone
+// from.
 func TestTombstoneIsStableOnceItWasPulledFromAllWhoMayHoldARecord(t *testing.T) {
 	for name, row := range map[string]struct {
 		members string // known; a small letter is not live, which makes no difference
@@ -75,7 +76,7 @@ func TestTombstoneIsStableOnceItWasPulledFromAllWhoMayHoldARecord(t *testing.T) 
 	}
 }
 
-// The rule in sets: the intersection of what was pulled from all who are known anywhere.
+// The reference implementation intersects the sets pulled from all known nodes.
 func TestStableIsTheIntersectionOverAllWhoAreKnown(t *testing.T) {
 	const dots = 8
 	ids := strings.Split("abcdex", "")

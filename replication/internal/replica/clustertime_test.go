@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestTheClusterTimeGoesOnAfterARestart of the process, or of the machine, whose clock may then be
-// behind.
+// The cluster time continues after a restart of the process, and after a reboot that leaves the
+// wall clock behind.
 func TestTheClusterTimeGoesOnAfterARestart(t *testing.T) {
 	const minute, hour = time.Minute, time.Hour
 	saved := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -44,7 +44,7 @@ func TestTheClusterTimeGoesOnAfterARestart(t *testing.T) {
 	}
 }
 
-// TestTheTimeOfAnEarlierReleaseIsRead, and nothing else is taken for a time.
+// The format of release 1.0.0 is accepted, and invalid text is rejected.
 func TestTheTimeOfAnEarlierReleaseIsRead(t *testing.T) {
 	got, err := parseSavedTime([]byte("1767323045000"))
 	if err != nil || !got.at.Equal(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)) || got.boot != "" {

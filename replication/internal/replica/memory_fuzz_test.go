@@ -8,8 +8,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// FuzzDecodeMemory reads anything as what a node saved of its peers: what is accepted is written
-// and read again as the same.
+// FuzzDecodeMemory checks that any accepted peer history survives encoding and decoding unchanged.
 func FuzzDecodeMemory(f *testing.F) {
 	var told, pulled seen.Set
 	told.Add(version.Dot{Origin: 1, Counter: 2})

@@ -14,7 +14,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// alone are the members of a cluster of one node.
+// alone is the Members of a single-node cluster.
 type alone struct{ quorum.Members }
 
 func (alone) View() *quorum.View {
@@ -26,7 +26,7 @@ type forgetful struct{ State }
 
 func (forgetful) LoadState(string) ([]byte, error) { return nil, fs.ErrNotExist }
 
-// Each step takes memory, though it may tell of nothing.
+// Each step uses memory, even if it has no changes.
 func TestStepsThatAreKeptForSlowWatchesAreLimited(t *testing.T) {
 	for name, key := range map[string]string{"with changes": "foo", "without": "-/own"} {
 		synctest.Test(t, func(t *testing.T) {
