@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// buildDir is the directory of the binary; empty until it is built. Main removes it.
+// buildDir is the directory of the binary, or empty until it is built. Main removes it.
 var buildDir string
 
 var buildBinary = sync.OnceValues(func() (string, error) {
@@ -30,7 +30,8 @@ var buildBinary = sync.OnceValues(func() (string, error) {
 		path = path + ".exe"
 		copier = "cmd /c copy"
 	}
-	// "go run" keeps the linked program for the next package, which "go build" does not.
+	// Unlike "go build", "go run" caches the linked binary, so other test packages need not link
+	// it.
 	cmd := exec.Command("go", "run", "-race="+strconv.FormatBool(raceEnabled), "-exec", copier, "./cmd/snakes", path)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -73,8 +74,8 @@ func Binary(t testing.TB) string {
 	return path
 }
 
-// RaceEnabled reports whether nodes are built with the race detector. They then need several times
-// the memory and the time.
+// RaceEnabled reports whether nodes are built with the race detector, which makes them several
+// times larger and slower.
 func RaceEnabled() bool { return raceEnabled }
 
 // Seed returns the seed for random values in tests: the number in RAPID_SEED, as in property tests,
@@ -101,8 +102,8 @@ func NeedPrograms(t testing.TB, names ...string) {
 	}
 }
 
-// SkipMissing skips the test because this machine lacks something that the test needs. With CI=true
-// it fails the test instead, because a skipped test would look like a passed one.
+// SkipMissing skips the test because this machine lacks a requirement. With CI=true it fails the
+// test instead, because a skipped test would look like a passed one.
 func SkipMissing(t testing.TB, format string, args ...any) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {

@@ -15,16 +15,16 @@ import (
 	"time"
 )
 
-// requestDeadline ends requests without an answer. It is longer than any time that a node may take.
+// requestDeadline is the timeout of a request. It exceeds every timeout of a node.
 const requestDeadline = 15 * time.Second
 
-// Response is the answer of a node, or the reason why there was none.
+// Response is a node's HTTP response, or the error that prevented it.
 type Response struct {
-	Status int // 0: no answer
+	Status int // 0 if there was no response
 	Header http.Header
 	Body   string
-	Took   time.Duration // from before the connection to the end of the body
-	Err    error         // why there was no answer
+	Took   time.Duration // from before dialing until the body was read
+	Err    error         // why the response is missing or incomplete
 
 	request string // node, method and path, for messages
 }
@@ -39,10 +39,10 @@ func newClient(dial func(ctx context.Context, network, address string) (net.Conn
 	}
 }
 
-// dial connects to the node as a program on the same machine does.
+// dial connects to the node like a client on the same machine.
 func (n *Node) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if n.cluster.options.Secret {
-		// works even if the machine has no other address
+		// The loopback address works even if the test has removed the node's other address.
 		address = net.JoinHostPort("127.0.0.1", strconv.Itoa(n.Port))
 	}
 	return n.namespace.dial(ctx, network, address)
@@ -53,12 +53,12 @@ func (n *Node) Dial(ctx context.Context, network, address string) (net.Conn, err
 	return n.namespace.dial(ctx, network, address)
 }
 
-// NewClient returns a client for this node that keeps its connections, to generate load. The caller
-// sets deadlines by contexts and closes idle connections at the end.
+// NewClient returns a client for this node that reuses connections, for generating load. It has no
+// timeout. The caller must close its idle connections.
 func (n *Node) NewClient() *http.Client { return newLoadClient(n.dial) }
 
-// NewClient returns such a client for all nodes. It reaches each node as a program on the same
-// machine does, whatever Cut has changed.
+// NewClient is like [Node.NewClient] for all nodes. It connects from each node's own machine, so
+// Cut does not affect it.
 func (c *Cluster) NewClient() *http.Client {
 	return newLoadClient(func(ctx context.Context, network, address string) (net.Conn, error) {
 		for _, n := range c.nodes {
@@ -88,7 +88,7 @@ func (n *Node) Get(key string) Response { return n.Do(http.MethodGet, "/"+key, "
 // Delete deletes key, which may have a query.
 func (n *Node) Delete(key string) Response { return n.Do(http.MethodDelete, "/"+key, "") }
 
-// Do sends a request. headers are lines of the form "Name: value". Safe for concurrent use.
+// Do sends a request. headers have the form "Name: value". It is safe for concurrent use.
 func (n *Node) Do(method, pathAndQuery, body string, headers ...string) Response {
 	req, err := http.NewRequest(method, "http://"+n.Addr()+pathAndQuery, strings.NewReader(body))
 	if err != nil {
@@ -101,23 +101,23 @@ func (n *Node) Do(method, pathAndQuery, body string, headers ...string) Response
 	return n.Send(req)
 }
 
-// Send sends a request that the caller has built for the address of this node. Safe for concurrent
+// Send sends a request that the caller has built for this node's address. It is safe for concurrent
 // use.
 func (n *Node) Send(req *http.Request) Response {
 	start := time.Now()
 	r := Response{request: fmt.Sprintf("%s: %s %s", n, req.Method, req.URL.RequestURI())}
-	answer, err := n.client.Do(req)
+	response, err := n.client.Do(req)
 	if err != nil {
 		r.Err = err
 		r.Took = time.Since(start)
 		return r
 	}
-	r.read(answer, start)
+	r.read(response, start)
 	return r
 }
 
-// SendRaw sends text over a new connection, with CRLF for each newline, and reads one answer. It is
-// for requests that net/http would not send. Safe for concurrent use.
+// SendRaw sends text over a new connection, with each newline replaced by CRLF, and reads one
+// response. It is meant for requests that net/http would not send, and is safe for concurrent use.
 func (n *Node) SendRaw(text string) Response {
 	line, _, _ := strings.Cut(text, "\n")
 	r := Response{request: fmt.Sprintf("%s: %s", n, line)}
@@ -133,33 +133,34 @@ func (n *Node) SendRaw(text string) Response {
 	_, writeErr := io.WriteString(conn, strings.ReplaceAll(text, "\n", "\r\n"))
 	deadlineErr := conn.SetReadDeadline(start.Add(requestDeadline))
 	method, _, _ := strings.Cut(line, " ")
-	answer, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
+	response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
 	if err != nil {
-		// A node may answer before it has read everything, so that a write error alone means nothing.
+		// A write error only matters without a response, because a node may respond before it has
+		// read the whole request.
 		r.Err = errors.Join(writeErr, deadlineErr, err)
 		return r
 	}
-	r.read(answer, start)
+	r.read(response, start)
 	return r
 }
 
-func (r *Response) read(answer *http.Response, start time.Time) {
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
-	r.Status = answer.StatusCode
-	r.Header = answer.Header
+func (r *Response) read(response *http.Response, start time.Time) {
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	r.Status = response.StatusCode
+	r.Header = response.Header
 	r.Body = string(body)
 	r.Took = time.Since(start)
 	if err != nil {
-		r.Err = fmt.Errorf("read the answer %d: %w", answer.StatusCode, err)
+		r.Err = fmt.Errorf("read the body of a response with status %d: %w", response.StatusCode, err)
 	}
 }
 
-// String returns the request and its answer in one line.
+// String formats the request and its response in one line.
 func (r Response) String() string {
 	took := r.Took.Round(time.Millisecond)
 	if r.Err != nil {
-		return fmt.Sprintf("%s: no answer after %v: %v", r.request, took, r.Err)
+		return fmt.Sprintf("%s: no response after %v: %v", r.request, took, r.Err)
 	}
 	body := r.Body
 	if len(body) > 300 {
@@ -168,7 +169,7 @@ func (r Response) String() string {
 	return fmt.Sprintf("%s: %d %q after %v", r.request, r.Status, body, took)
 }
 
-// Expect returns an error unless the answer has this status and, if a body is given, exactly that
+// Expect returns an error unless the response has this status and, if a body is given, exactly that
 // body.
 func (r Response) Expect(status int, body ...string) error {
 	if r.Err != nil || r.Status != status {
@@ -180,7 +181,7 @@ func (r Response) Expect(status int, body ...string) error {
 	return nil
 }
 
-// Problem is the body of an error answer, see node/docs/api.md.
+// Problem is the body of an error response, see node/docs/api.md.
 type Problem struct {
 	Type      string `json:"type"`
 	Title     string `json:"title"`
@@ -189,7 +190,7 @@ type Problem struct {
 	Node      string `json:"node"`
 	RequestID string `json:"request_id"`
 
-	// Only in quorum errors. Written is false or "unknown".
+	// The remaining fields are only set in quorum errors. Written is false or "unknown".
 	Need    *int `json:"need"`
 	Alive   *int `json:"alive"`
 	Known   *int `json:"known"`
@@ -197,14 +198,15 @@ type Problem struct {
 	Written any  `json:"written"`
 }
 
-// ExpectProblem returns an error unless the answer is a well-formed problem with this status and
+// ExpectProblem returns an error unless the response is a well-formed problem with this status and
 // one of these codes. It also returns the decoded problem, or the zero value if there is none.
 func (r Response) ExpectProblem(status int, codes ...string) (Problem, error) {
 	if err := r.Expect(status); err != nil {
 		return Problem{}, err
 	}
-	if media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || media != "application/problem+json" {
-		return Problem{}, fmt.Errorf("%s: Content-Type %q, want application/problem+json", r, r.Header.Get("Content-Type"))
+	contentType := r.Header.Get("Content-Type")
+	if media, _, err := mime.ParseMediaType(contentType); err != nil || media != "application/problem+json" {
+		return Problem{}, fmt.Errorf("%s: Content-Type %q, want application/problem+json", r, contentType)
 	}
 	if strings.Count(r.Body, "\n") != 1 || !strings.HasSuffix(r.Body, "\n") {
 		return Problem{}, fmt.Errorf("%s, want one line and a newline", r)
@@ -224,7 +226,7 @@ func (r Response) ExpectProblem(status int, codes ...string) (Problem, error) {
 	return p, fmt.Errorf("%s, want type urn:snakes:error: and one of %v", r, codes)
 }
 
-// Members is the answer of /-/members, see node/docs/api.md.
+// Members is the response of /-/members, see node/docs/api.md.
 type Members struct {
 	Cluster  string `json:"cluster"`
 	Self     string `json:"self"`
@@ -232,12 +234,12 @@ type Members struct {
 	Alive    int    `json:"alive"`
 	Quorum   int    `json:"quorum"`
 	Writable bool   `json:"writable"`
-	// Tombstones is the number at the node that answers.
+	// Tombstones is the number of tombstones on the responding node.
 	Tombstones int      `json:"tombstones"`
 	Members    []Member `json:"members"`
 }
 
-// Member is one member as another sees it.
+// Member is the responding node's view of one member.
 type Member struct {
 	ID        string    `json:"id"`
 	Name      string    `json:"name"`
@@ -252,13 +254,14 @@ type Member struct {
 	Synced    bool      `json:"synced"`
 	// Learner means that the member is not counted in Known yet.
 	Learner bool `json:"learner"`
-	// Blocks is how many tombstones the node that answers keeps because of this member.
+	// Blocks is the number of tombstones that the responding node cannot purge because of this
+	// member.
 	Blocks int `json:"blocks"`
-	// Progress is nil unless the member catches up.
+	// Progress is nil unless the member is catching up.
 	Progress *Progress `json:"progress"`
 }
 
-// Progress is how many keys a member that catches up has pulled, and how many there are.
+// Progress counts the keys that a member has pulled while catching up, and the keys on offer.
 type Progress struct {
 	Pulled  int `json:"pulled"`
 	Offered int `json:"offered"`
@@ -274,7 +277,7 @@ func (m Members) Find(n *Node) (Member, bool) {
 	return Member{}, false
 }
 
-// Me returns the member that answered.
+// Me returns the member that sent the response.
 func (m Members) Me() (Member, bool) {
 	for _, member := range m.Members {
 		if member.Name == m.Self {
@@ -307,7 +310,7 @@ func (n *Node) Members() (Members, error) {
 	return m, err
 }
 
-// Digest is the answer of /-/digest, see node/docs/api.md.
+// Digest is the response of /-/digest, see node/docs/api.md.
 type Digest struct {
 	Digest string            `json:"digest"`
 	Keys   int               `json:"keys"`

@@ -21,37 +21,39 @@ const (
 	// Loopback gives each node its own port on 127.0.0.1. It works everywhere.
 	Loopback Network = iota
 
-	// Namespaces gives each node its own network stack, port 9000, and an address 10.77.0.x that only
-	// its cluster can reach. Cut and Heal need it. Nodes are started with --bind ADDRESS --insecure.
-	// It needs Linux, root and iproute2; without them, the test is skipped, or fails with CI=true.
+	// Namespaces gives each node its own network stack, port 9000, and an address 10.77.0.x that
+	// only its cluster can reach. Cut and Heal need it. Nodes are started with --bind ADDRESS
+	// --insecure. It requires Linux, root and iproute2; without them, the test is skipped, or fails
+	// with CI=true.
 	Namespaces
 
-	// Relayed is Namespaces with a relay: all packets pass through the test process. Shape needs it.
-	// It also needs TUN devices, and takes more processor time.
+	// Relayed is like Namespaces, but all packets pass through the test process. Shape needs it. It
+	// also requires TUN devices, and uses more CPU time.
 	Relayed
 )
 
-// Link describes what happens to the packets from one node to another. The zero Link delivers all
-// of them at once.
+// Link describes the faults of the packets from one node to another. The zero Link delivers all
+// packets immediately.
 type Link struct {
-	// Delay is added to each packet, and a random time up to Jitter. With jitter, packets overtake
-	// each other.
+	// Each packet is delayed by Delay plus a random time of up to Jitter. Jitter also reorders
+	// packets.
 	Delay, Jitter time.Duration
 	// Loss, Duplicated and Reordered are the shares of packets, from 0 to 1, that are lost, arrive
 	// twice, or arrive after later ones.
 	Loss, Duplicated, Reordered float64
 	// MTU is the size in bytes of the largest packet that arrives; 0 means no limit.
 	MTU int
-	// NoUDP drops all UDP packets. NoGossip drops these and the TCP connections of memberlist. NoHTTP
-	// drops all other TCP connections, from the first data on.
+	// NoUDP drops all UDP packets. NoGossip also drops memberlist's TCP connections. NoHTTP drops
+	// all other TCP connections. The TCP handshake passes, because the first byte of data
+	// identifies the protocol.
 	NoUDP, NoGossip, NoHTTP bool
 }
 
-// startDeadline is how long a process may take until its first answer. It is generous: tests that
-// measure the start check the time themselves.
+// startDeadline is how long a process may take to send its first response. It is generous, because
+// tests of the startup time check that themselves.
 const startDeadline = time.Minute
 
-// Options declares a cluster. The zero value declares one without nodes.
+// Options configures a cluster. The zero value is a cluster without nodes.
 type Options struct {
 	// Nodes is the initial number of nodes. They are named n0, n1, ...
 	Nodes int
@@ -59,33 +61,33 @@ type Options struct {
 	// Network selects how nodes reach each other, and how the test reaches them.
 	Network Network
 
-	// ClusterName is --cluster of all nodes; empty means a unique name.
+	// ClusterName is the --cluster flag of all nodes. If it is empty, a unique name is generated.
 	ClusterName string
 
 	// Unnamed starts nodes without --name, so that they choose their own names.
 	Unnamed bool
 
-	// Secret gives the nodes a shared secret and no --bind, as on real machines: each listens on all
-	// addresses of its namespace and finds out under which address others reach it. The test uses
-	// 127.0.0.1 in the namespace. It does not work on Loopback.
+	// Secret gives the nodes a shared secret and no --bind, as in production. Each node listens on
+	// all addresses of its namespace, and detects the address to advertise. The test connects to
+	// 127.0.0.1 in the namespace. Secret does not work on Loopback.
 	Secret bool
 
 	// Args are added to the command line of each node.
 	Args []string
 
-	// Binary is the program to run; empty means the one built from ./cmd/snakes. Env is added to its
-	// environment.
+	// Binary is the executable of the nodes; by default it is built from ./cmd/snakes. Env is added
+	// to its environment.
 	Binary string
 	Env    []string
 
-	// Memory limits the memory of each node, in bytes, by a control group; 0 means no limit. If the
-	// kernel kills a node for it, the test fails. It needs Linux and root; without them, the test is
-	// skipped, or fails with CI=true.
+	// Memory is the memory limit of each node in bytes, enforced by a control group; 0 means no
+	// limit. The test fails if the kernel kills a node for exceeding it. It requires Linux and
+	// root; without them, the test is skipped, or fails with CI=true.
 	Memory int64
 }
 
-// Cluster is a set of declared nodes, of which some run. Its methods must be called in the
-// goroutine of the test.
+// Cluster is a set of nodes, each of which may or may not be running. Its methods must be called
+// from the test's goroutine.
 type Cluster struct {
 	t       testing.TB
 	options Options
@@ -94,10 +96,10 @@ type Cluster struct {
 	network *virtualNetwork // nil on loopback
 }
 
-var clustersMade atomic.Int64
+var clusterCount atomic.Int64
 
-// Start starts a cluster on loopback, in which all nodes join the first, and returns when each node
-// sees all of them alive. The nodes end with the test.
+// Start starts a cluster on loopback, in which all nodes join the first, and waits until each node
+// sees all of them alive. The nodes are killed when the test finishes.
 func Start(t testing.TB, nodes int) *Cluster {
 	t.Helper()
 	c := New(t, Options{Nodes: nodes})
@@ -105,17 +107,18 @@ func Start(t testing.TB, nodes int) *Cluster {
 	return c
 }
 
-// New declares a cluster without starting nodes. Nodes that are started later end with the test.
+// New creates a cluster without starting its nodes. Nodes that are started later are killed when
+// the test finishes.
 func New(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	if o.ClusterName == "" {
-		o.ClusterName = fmt.Sprintf("t%d-%d", os.Getpid(), clustersMade.Add(1))
+		o.ClusterName = fmt.Sprintf("t%d-%d", os.Getpid(), clusterCount.Add(1))
 	}
 	c := &Cluster{t: t, options: o, dir: t.TempDir()}
 	if o.Network != Loopback {
 		w, err := newVirtualNetwork(o.Network)
 		if err != nil {
-			SkipMissing(t, "this test cuts networks and lacks %v", err)
+			SkipMissing(t, "this test partitions networks and requires %v", err)
 		}
 		c.network = w
 	}
@@ -126,7 +129,7 @@ func New(t testing.TB, o Options) *Cluster {
 	}
 	if o.Secret {
 		if out, err := exec.Command(c.options.Binary, "secret", c.secretFile()).CombinedOutput(); err != nil {
-			t.Fatalf("make a secret: %v\n%s", err, out)
+			t.Fatalf("generate a secret: %v\n%s", err, out)
 		}
 	}
 	for range o.Nodes {
@@ -137,8 +140,8 @@ func New(t testing.TB, o Options) *Cluster {
 
 func (c *Cluster) secretFile() string { return filepath.Join(c.dir, "secret.txt") }
 
-// AddNode declares another node, with an empty data directory and its own address. args are added
-// to its command line.
+// AddNode adds a node with an empty data directory and its own address, but does not start it. args
+// are added to its command line.
 func (c *Cluster) AddNode(args ...string) *Node {
 	c.t.Helper()
 	i := len(c.nodes)
@@ -161,11 +164,12 @@ func (c *Cluster) AddNode(args ...string) *Node {
 		n.Port, err = processPorts.allocate()
 	}
 	if err != nil {
-		c.t.Fatalf("declare node %s: %v", name, err)
+		c.t.Fatalf("add node %s: %v", name, err)
 	}
 	if c.options.Memory > 0 {
-		if n.group, err = newMemoryGroup(c.options.ClusterName+"-"+name, c.options.Memory); err != nil {
-			SkipMissing(c.t, "this test limits memory and lacks %v", err)
+		n.group, err = newMemoryGroup(c.options.ClusterName+"-"+name, c.options.Memory)
+		if err != nil {
+			SkipMissing(c.t, "this test limits memory and requires %v", err)
 		}
 	}
 	n.client = newClient(n.dial)
@@ -173,13 +177,13 @@ func (c *Cluster) AddNode(args ...string) *Node {
 	return n
 }
 
-// Node returns the declared node with an index, from 0.
+// Node returns the node with the zero-based index i.
 func (c *Cluster) Node(i int) *Node { return c.nodes[i] }
 
-// Nodes returns all declared nodes, running or not.
+// Nodes returns all nodes, whether or not they are running.
 func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 
-// Running returns the nodes whose process has not ended, including frozen ones.
+// Running returns the nodes whose process has not exited, including frozen ones.
 func (c *Cluster) Running() []*Node {
 	return slices.DeleteFunc(c.Nodes(), func(n *Node) bool { return !n.Running() })
 }
@@ -198,8 +202,8 @@ func (c *Cluster) Start() {
 	c.AwaitMembers(time.Minute)
 }
 
-// StartAll starts all nodes that do not run, with args added to their command lines, and waits
-// until each answers. It adds no --join.
+// StartAll starts all stopped nodes with args added to their command lines, and waits until each
+// responds. It does not add --join.
 func (c *Cluster) StartAll(args ...string) {
 	c.t.Helper()
 	var started []*Node
@@ -214,9 +218,9 @@ func (c *Cluster) StartAll(args ...string) {
 	}
 }
 
-// Cut drops all packets between the sides, in both directions, until Heal. Each side lists the
-// indexes of nodes. Connections see silence, not errors. Nodes on no side still reach all others.
-// Cuts accumulate. It does not work on Loopback.
+// Cut partitions the network until Heal is called, by dropping all packets between the sides. Each
+// side lists node indexes, and nodes that are not listed still reach all others. Connections time
+// out instead of failing. Cuts accumulate. Cut does not work on Loopback.
 func (c *Cluster) Cut(sides ...[]int) {
 	c.t.Helper()
 	c.requireNetwork("Cut")
@@ -242,12 +246,12 @@ func (c *Cluster) CutOneWay(from, to int) {
 	c.t.Helper()
 	c.requireNetwork("CutOneWay")
 	if err := c.network.block(from, to); err != nil {
-		c.t.Fatalf("cut the way from n%d to n%d: %v", from, to, err)
+		c.t.Fatalf("cut the link from n%d to n%d: %v", from, to, err)
 	}
 }
 
-// Shape sets what happens to the packets from one node to another, until Heal. It works only with
-// Relayed.
+// Shape sets the faults of the link from one node to another, until Heal is called. It only works
+// with Relayed.
 func (c *Cluster) Shape(from, to int, w Link) {
 	c.t.Helper()
 	if c.options.Network != Relayed {
@@ -272,11 +276,11 @@ func (c *Cluster) requireNetwork(method string) {
 	}
 }
 
-// close ends all processes and fails the test if their logs show crashes.
+// close kills all nodes, and fails the test if one has crashed or exceeded its memory limit.
 func (c *Cluster) close() {
 	for _, n := range c.nodes {
-		if err := n.endProcess(); err != nil {
-			c.t.Errorf("end %s: %v", n, err)
+		if err := n.killAtCleanup(); err != nil {
+			c.t.Errorf("stop %s: %v", n, err)
 		}
 	}
 	for _, n := range c.nodes {
@@ -285,7 +289,8 @@ func (c *Cluster) close() {
 		}
 		killed, err := countMemoryKills(n.group)
 		if err = errors.Join(err, removeControlGroup(n.group)); err != nil || killed > 0 {
-			c.t.Errorf("%s, which may have %d MiB of memory: killed %d times because it needed more, %v", n, c.options.Memory>>20, killed, err)
+			c.t.Errorf("%s was killed %d times for exceeding its memory limit of %d MiB; error: %v",
+				n, killed, c.options.Memory>>20, err)
 		}
 	}
 	for _, n := range c.nodes {
@@ -307,24 +312,23 @@ func (c *Cluster) close() {
 	}
 }
 
-// lastLines returns the last lines of text, and how many it left out.
+// lastLines returns the last lines of text, preceded by the number of omitted lines.
 func lastLines(text string, lines int) string {
 	all := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	if cut := len(all) - lines; cut > 0 {
-		all = append([]string{fmt.Sprintf("... %d lines before", cut)}, all[cut:]...)
+		all = append([]string{fmt.Sprintf("... %d lines omitted", cut)}, all[cut:]...)
 	}
 	return strings.Join(all, "\n")
 }
 
-// Await does what the function Await does. If it fails, the logs of all nodes follow, as in each
-// failed test.
+// Await calls the function [Await] with the cluster's test.
 func (c *Cluster) Await(d time.Duration, what string, condition func() error) {
 	c.t.Helper()
 	Await(c.t, d, what, condition)
 }
 
-// Await calls condition until it returns nil. If that takes longer than d, it fails the test with
-// the last error. what names the state in the message.
+// Await polls condition until it returns nil. If that takes longer than d, it fails the test with
+// the last error. what describes the expected state in the message.
 func Await(t testing.TB, d time.Duration, what string, condition func() error) {
 	t.Helper()
 	start := time.Now()
@@ -335,15 +339,15 @@ func Await(t testing.TB, d time.Duration, what string, condition func() error) {
 			return
 		}
 		if waited := time.Since(start); waited > d {
-			t.Fatalf("no %q after %v: %v", what, waited.Round(time.Millisecond), err)
+			t.Fatalf("timed out after %v waiting for %q: %v", waited.Round(time.Millisecond), what, err)
 		}
 		time.Sleep(pause)
 		pause = min(pause*3/2, 100*time.Millisecond)
 	}
 }
 
-// Throughout calls condition repeatedly for d, and fails the test at the first error. what names
-// the state in the message.
+// Throughout polls condition for d, and fails the test at the first error. what describes the
+// expected state in the message.
 func (c *Cluster) Throughout(d time.Duration, what string, condition func() error) {
 	c.t.Helper()
 	for start := time.Now(); time.Since(start) < d; time.Sleep(50 * time.Millisecond) {
@@ -353,8 +357,7 @@ func (c *Cluster) Throughout(d time.Duration, what string, condition func() erro
 	}
 }
 
-// AwaitMembers waits until CheckMembers returns nil for nodes, or for all that run if none are
-// given.
+// AwaitMembers waits until CheckMembers succeeds for the given nodes, by default all running nodes.
 func (c *Cluster) AwaitMembers(d time.Duration, nodes ...*Node) {
 	c.t.Helper()
 	if len(nodes) == 0 {
@@ -364,7 +367,7 @@ func (c *Cluster) AwaitMembers(d time.Duration, nodes ...*Node) {
 }
 
 // CheckMembers returns an error unless each of the nodes sees exactly these nodes as members, all
-// alive and synced, at their addresses. The error has what each node sees instead.
+// alive, synced and at their addresses. The error describes each differing view.
 func CheckMembers(nodes ...*Node) error {
 	var errs []error
 	for _, observer := range nodes {
@@ -374,7 +377,8 @@ func CheckMembers(nodes ...*Node) error {
 			continue
 		}
 		if m.Known != len(nodes) || m.Alive != len(nodes) || len(m.Members) != len(nodes) {
-			errs = append(errs, fmt.Errorf("%s sees known=%d alive=%d, want %d of each: %s", observer, m.Known, m.Alive, len(nodes), m))
+			errs = append(errs, fmt.Errorf("%s sees known=%d alive=%d, want %d of each: %s",
+				observer, m.Known, m.Alive, len(nodes), m))
 			continue
 		}
 		for _, n := range nodes {
@@ -386,8 +390,8 @@ func CheckMembers(nodes ...*Node) error {
 	return errors.Join(errs...)
 }
 
-// AwaitState waits until each observer sees subject in state. Without observers, all other running
-// nodes observe.
+// AwaitState waits until each observer sees subject in the given state. The default observers are
+// all other running nodes.
 func (c *Cluster) AwaitState(d time.Duration, state string, subject *Node, observers ...*Node) {
 	c.t.Helper()
 	if len(observers) == 0 {
@@ -409,7 +413,7 @@ func (c *Cluster) AwaitState(d time.Duration, state string, subject *Node, obser
 	})
 }
 
-// AwaitConverged waits until the nodes, or all that run if none are given, have equal digests.
+// AwaitConverged waits until the given nodes, by default all running nodes, have equal digests.
 func (c *Cluster) AwaitConverged(d time.Duration, nodes ...*Node) {
 	c.t.Helper()
 	if len(nodes) == 0 {
@@ -434,8 +438,8 @@ func (c *Cluster) AwaitConverged(d time.Duration, nodes ...*Node) {
 	})
 }
 
-// Repeat calls do repeatedly, with a pause before each call, until the caller calls stop. stop
-// waits for the last call to return.
+// Repeat calls do in a loop in a new goroutine, with a pause before each call. stop terminates the
+// loop and waits for the last call to return.
 func Repeat(pause time.Duration, do func()) (stop func()) {
 	end := make(chan struct{})
 	var running sync.WaitGroup
@@ -449,7 +453,10 @@ func Repeat(pause time.Duration, do func()) (stop func()) {
 			}
 		}
 	})
-	return func() { close(end); running.Wait() }
+	return func() {
+		close(end)
+		running.Wait()
+	}
 }
 
 // Must fails the test if err is not nil.

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// recorder is a test whose failures are recorded instead of reported. Its cleanups run when fails
-// returns.
+// recorder is a testing.TB that records failures instead of reporting them. Its cleanups run when
+// fails returns.
 type recorder struct {
 	testing.TB
 	mu       sync.Mutex // guards messages
@@ -51,7 +51,7 @@ func (r *recorder) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// fails runs story as a separate test and returns what it reported: empty if it passed.
+// fails runs story as a separate test and returns its failure messages, or "" if it passed.
 func fails(t *testing.T, story func(testing.TB)) string {
 	t.Helper()
 	r := &recorder{TB: t}
@@ -96,21 +96,25 @@ func TestFailuresOfNodesFailTheTest(t *testing.T) {
 		story func(testing.TB)
 		want  string
 	}{
-		{"all well", func(t testing.TB) { fakeCluster(t, 1, Loopback, "good").Start() }, ""},
-		{"ends at start", func(t testing.TB) { fakeCluster(t, 1, Loopback, "exits").Node(0).Start() }, "exit code 1 before its first answer"},
-		{"its log is shown", func(t testing.TB) { fakeCluster(t, 1, Loopback, "exits").Node(0).Start() }, "exit by request"},
-		{"ends by itself", func(t testing.TB) {
+		{"no failure", func(t testing.TB) { fakeCluster(t, 1, Loopback, "good").Start() }, ""},
+		{"exit at startup", func(t testing.TB) {
+			fakeCluster(t, 1, Loopback, "exits").Node(0).Start()
+		}, "code 1 before its first response"},
+		{"the log is shown", func(t testing.TB) {
+			fakeCluster(t, 1, Loopback, "exits").Node(0).Start()
+		}, "exit by request"},
+		{"unexpected exit", func(t testing.TB) {
 			n := fakeCluster(t, 1, Loopback, "good").Node(0)
 			n.Start()
 			Must(t, terminate(n.lastStarted().cmd.Process))
-			<-n.lastStarted().ended
-		}, "ended by itself with exit code 0"},
-		{"ends badly", func(t testing.TB) {
+			<-n.lastStarted().exited
+		}, "exited unexpectedly with code 0"},
+		{"failed shutdown", func(t testing.TB) {
 			n := fakeCluster(t, 1, Loopback, "dies badly").Node(0)
 			n.Start()
 			n.Stop()
-		}, "exit code 1 after SIGTERM, want 0"},
-		{"wanted bad end", func(t testing.TB) {
+		}, "code 1 after SIGTERM, want 0"},
+		{"expected exit", func(t testing.TB) {
 			n := fakeCluster(t, 1, Loopback, "exits").Node(0)
 			n.Launch()
 			if got := n.AwaitExit(time.Minute); got != 1 {
@@ -121,7 +125,7 @@ func TestFailuresOfNodesFailTheTest(t *testing.T) {
 		{"state never comes", func(t testing.TB) {
 			c := fakeCluster(t, 1, Loopback, "good")
 			c.Await(10*time.Millisecond, "miracle", func() error { return errors.New("not yet") })
-		}, `no "miracle" after`},
+		}, `timed out after`},
 		{"state does not last", func(t testing.TB) {
 			c := fakeCluster(t, 0, Loopback, "good")
 			c.Throughout(time.Second, "peace", func() error { return errors.New("over") })
@@ -165,7 +169,8 @@ func TestNoProcessOutlivesItsTest(t *testing.T) {
 	}
 }
 
-// TestNoProcessOutlivesACrashedTest runs the next function in its own test process and kills that.
+// TestNoProcessOutlivesACrashedTest runs TestHelperStartsNodeAndHangs in a separate process, and
+// kills that process.
 func TestNoProcessOutlivesACrashedTest(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {

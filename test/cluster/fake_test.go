@@ -18,9 +18,9 @@ import (
 	"time"
 )
 
-// The test binary is its own fake node: with SNAKES_FAKE in its environment it serves HTTP instead
-// of running tests. Fake nodes know each other by files beside their data directories and call a
-// member alive when it takes connections.
+// If SNAKES_FAKE is set, the test binary runs as a fake node instead of running tests. Fake nodes
+// discover each other through files next to their data directories, and consider a member alive if
+// it accepts connections.
 func TestMain(m *testing.M) {
 	if mode := os.Getenv("SNAKES_FAKE"); mode != "" {
 		if err := runFake(mode, os.Args[1:]); err != nil {
@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 	os.Exit(Main(m))
 }
 
-// fakeCluster declares a cluster of fake nodes. The mode is "good", or what is wrong with them.
+// fakeCluster creates a cluster of fake nodes. mode is "good", or names their defect.
 func fakeCluster(t testing.TB, nodes int, network Network, mode string) *Cluster {
 	t.Helper()
 	self, err := os.Executable()

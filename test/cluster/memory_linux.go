@@ -11,23 +11,22 @@ import (
 	"time"
 )
 
-// memoryRoots are the directories for control groups that limit memory, with the name of the file
-// for the limit: of cgroup v1, then v2 (Documentation/admin-guide/cgroup-v1/memory.rst and
-// cgroup-v2.rst of Linux).
+// memoryRoots lists the root directory and the memory limit file of cgroup v1 and v2. See
+// Documentation/admin-guide/cgroup-v1/memory.rst and cgroup-v2.rst in the Linux sources.
 var memoryRoots = []struct{ root, limit string }{
 	{"/sys/fs/cgroup/memory", "memory.limit_in_bytes"},
 	{"/sys/fs/cgroup", "memory.max"},
 }
 
-// newMemoryGroup creates a control group for processes that may together use that many bytes of
-// memory, and returns its directory.
+// newMemoryGroup creates a control group with a memory limit, and returns its directory.
 func newMemoryGroup(name string, bytes int64) (string, error) {
 	var errs []error
 	for _, at := range memoryRoots {
 		dir := filepath.Join(at.root, name)
 		err := os.Mkdir(dir, 0o755)
 		if err == nil {
-			// Only v2 has this file, and needs it to be written.
+			// Enable the memory controller on v2. The file does not exist on v1, so the error is
+			// ignored.
 			_ = os.WriteFile(filepath.Join(at.root, "cgroup.subtree_control"), []byte("+memory"), 0)
 			err = writeLimit(filepath.Join(dir, at.limit), bytes)
 			if err == nil {
@@ -55,8 +54,8 @@ func inControlGroup(group string, line []string) []string {
 	return append([]string{"/bin/sh", "-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, group}, line...)
 }
 
-// removeControlGroup removes a control group. The kernel allows that only a moment after its last
-// process has ended.
+// removeControlGroup removes a control group. It retries, because the kernel keeps the group busy
+// for a moment after its last process has exited.
 func removeControlGroup(dir string) error {
 	for tries := 0; ; tries++ {
 		err := os.Remove(dir)
@@ -67,8 +66,7 @@ func removeControlGroup(dir string) error {
 	}
 }
 
-// countMemoryKills returns how often the kernel has killed a process of the group because it had no
-// memory left.
+// countMemoryKills returns how often the OOM killer has killed a process of the group.
 func countMemoryKills(dir string) (int, error) {
 	for _, file := range []string{"memory.oom_control", "memory.events"} { // v1, v2
 		text, err := os.ReadFile(filepath.Join(dir, file))

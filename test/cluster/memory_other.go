@@ -5,7 +5,7 @@ package cluster
 import "errors"
 
 func newMemoryGroup(string, int64) (string, error) {
-	return "", errors.New("control groups, which Linux has")
+	return "", errors.New("control groups, which only Linux has")
 }
 
 func inControlGroup(_ string, line []string) []string { return line }

@@ -14,17 +14,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unusedMAC is a link address that no interface has: packets to it are lost without an error.
+// unusedMAC is a MAC address that no interface has, so packets to it are silently lost.
 const unusedMAC = "02:00:00:00:00:00"
 
-// virtualNetwork is the network of a cluster in namespaces: one for the bridge and one for each
-// node. None has a name in the file system, so that the kernel removes each with all that is in it
-// when its last process and open file are gone.
+// virtualNetwork consists of one network namespace for the bridge, and one for each node. The
+// namespaces are anonymous, so the kernel removes each when its last process and file descriptor
+// are gone.
 type virtualNetwork struct {
 	hub   *namespace
 	nodes []*namespace
 	cut   map[[2]int]bool // pairs (from, to) whose packets are dropped
-	relay *relay          // forwards all packets instead of the bridge; nil: there is none
+	relay *relay          // replaces the bridge, unless it is nil
 }
 
 // namespace is a network stack, which exists as long as its file is open.
@@ -32,8 +32,8 @@ type namespace struct {
 	file *os.File
 }
 
-// newVirtualNetwork creates the bridge, or the relay for Relayed. Its error says what this machine
-// lacks.
+// newVirtualNetwork creates the bridge, or the relay for Relayed. Its error names the missing
+// requirement.
 func newVirtualNetwork(n Network) (*virtualNetwork, error) {
 	if _, err := exec.LookPath("ip"); err != nil {
 		return nil, fmt.Errorf("the ip command of iproute2: %w", err)
@@ -81,7 +81,7 @@ func (w *virtualNetwork) addNode() (*namespace, string, error) {
 func nodeAddress(i int) string { return fmt.Sprintf("10.77.0.%d", i+1) }
 
 // block drops the packets from one node to another. It gives the sender a wrong, permanent entry in
-// its neighbour table, because a route that refuses packets would return errors to connections.
+// its neighbour table, because a rejecting route would make connections fail instead of time out.
 func (w *virtualNetwork) block(from, to int) error {
 	if w.relay != nil {
 		w.relay.shape(from, to, Link{Loss: 1})
@@ -95,7 +95,7 @@ func (w *virtualNetwork) block(from, to int) error {
 	return w.nodes[from].ip("neigh replace " + nodeAddress(to) + " lladdr " + unusedMAC + " nud permanent dev eth0")
 }
 
-// shape sets what happens to the packets from one node to another. It needs a relay.
+// shape sets the faults of the link from one node to another. It needs a relay.
 func (w *virtualNetwork) shape(from, to int, how Link) { w.relay.shape(from, to, how) }
 
 // heal undoes block and shape.
@@ -130,7 +130,7 @@ func newNamespace() (*namespace, error) {
 	}
 	made := make(chan result, 1)
 	go func() {
-		// Never unlocked: the thread is in the new namespace and must end with this goroutine.
+		// Never unlock the thread. It is in the new namespace, and must exit with this goroutine.
 		runtime.LockOSThread()
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			made <- result{err: os.NewSyscallError("unshare", err)}
@@ -159,7 +159,7 @@ func newLoopbackNamespace(t testing.TB) (*namespace, error) {
 const ownNamespace = "/proc/thread-self/ns/net"
 
 // do calls f on a thread in the namespace, so that sockets and processes that f creates belong to
-// it. A nil namespace is that of the test.
+// it. A nil namespace is the test's own.
 func (ns *namespace) do(f func() error) error {
 	if ns == nil {
 		return f()

@@ -14,7 +14,7 @@ var errNoNamespaces = errors.New("network namespaces: only Linux has them")
 // virtualNetwork does not exist on this system: newVirtualNetwork always fails.
 type virtualNetwork struct{}
 
-// namespace is always nil on this system, which stands for the network of the test.
+// namespace is always nil on this system, which means the test's own network.
 type namespace struct{}
 
 func newVirtualNetwork(Network) (*virtualNetwork, error)     { return nil, errNoNamespaces }

@@ -17,26 +17,26 @@ import (
 	"time"
 )
 
-// Node is one declared node. Its exported fields configure its next process, and may be changed
-// while it does not run. Methods that start and end processes must be called in the goroutine of
-// the test.
+// Node is one node of a Cluster. Its exported fields configure its next process, and may be changed
+// while it is not running. Methods that start or stop a process must be called from the test's
+// goroutine.
 type Node struct {
 	Name string   // --name; empty leaves it out
 	Host string   // IP address
 	Port int      // --port
 	Data string   // --data
 	Args []string // added at every start
-	// Binary is the program to run; empty means that of the cluster.
+	// Binary is the executable. If it is empty, Options.Binary applies.
 	Binary string
-	// Hosts is a file that the next process sees as /etc/hosts; empty means that of this machine. It
-	// may be written while the process runs. It needs Linux and root.
+	// Hosts, unless empty, is a file that the next process sees as /etc/hosts. It may be rewritten
+	// while the process runs. It requires Linux and root.
 	Hosts string
-	// Crashes means that the test makes the node crash, so that its log may show that.
+	// Crashes allows a panic or fatal error in the node's log, for tests that crash it on purpose.
 	Crashes bool
 
 	cluster   *Cluster
 	namespace *namespace // nil on loopback
-	group     string     // directory of its control group; empty: none
+	group     string     // the directory of its control group, empty if it has none
 	client    *http.Client
 	logPath   string
 
@@ -46,12 +46,12 @@ type Node struct {
 
 // process is one run of a node.
 type process struct {
-	cmd     *exec.Cmd
-	started time.Time
-	wanted  bool          // the test expects it to end; only used in its goroutine
-	ended   chan struct{} // closed when the process has ended
-	code    int           // exit code, -1 after a signal; valid once ended is closed
-	dumped  bool          // the kernel wrote a core dump; valid once ended is closed
+	cmd          *exec.Cmd
+	started      time.Time
+	exitExpected bool          // the test expects it to exit; only used by the test's goroutine
+	exited       chan struct{} // closed when the process has exited
+	code         int           // exit code, -1 after a signal; valid once exited is closed
+	dumped       bool          // the kernel wrote a core dump; valid once exited is closed
 }
 
 // String returns the name of the node, or its address if it has none.
@@ -75,8 +75,8 @@ func (n *Node) NewPort() {
 	n.Port = port
 }
 
-// Launch starts the process of the node and returns at once. args are added to the command line of
-// this process.
+// Launch starts the node's process without waiting for it. args are added to the command line of
+// this process only.
 func (n *Node) Launch(args ...string) {
 	t := n.cluster.t
 	t.Helper()
@@ -90,7 +90,8 @@ func (n *Node) Launch(args ...string) {
 	defer log.Close()
 	line := append([]string{cmp.Or(n.Binary, n.cluster.options.Binary)}, n.commandLine(args)...)
 	if n.Hosts != "" {
-		line = append([]string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/hosts && exec "$@"`, n.Hosts}, line...)
+		const script = `mount --bind "$0" /etc/hosts && exec "$@"`
+		line = append([]string{"unshare", "--mount", "sh", "-c", script, n.Hosts}, line...)
 	}
 	if n.group != "" {
 		line = inControlGroup(n.group, line)
@@ -102,25 +103,26 @@ func (n *Node) Launch(args ...string) {
 	cmd.Stderr = log
 	killWithTest(cmd)
 
-	p := &process{cmd: cmd, started: time.Now(), ended: make(chan struct{})}
+	p := &process{cmd: cmd, started: time.Now(), exited: make(chan struct{})}
 	if err := runOnStarter(func() error { return n.namespace.do(cmd.Start) }); err != nil {
 		t.Fatalf("launch %s: %v", n, err)
 	}
 	go func() {
-		// Wait only returns the exit code as an error: the streams are files, so that nothing is copied.
+		// The error only repeats the exit code. The output goes directly to a file, so no copy can
+		// fail.
 		_ = cmd.Wait()
 		p.code = cmd.ProcessState.ExitCode()
 		status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus)
 		p.dumped = ok && status.CoreDump()
-		close(p.ended)
+		close(p.exited)
 	}()
 	n.mu.Lock()
 	n.process = p
 	n.mu.Unlock()
 }
 
-// Exec runs a program on the machine of the node and returns its output. On Loopback, that is the
-// machine of the test. Commands of snakes send their requests to the node. Safe for concurrent use.
+// Exec runs a program in the node's network namespace and returns its output. SNAKES_SERVER is set,
+// so snakes commands connect to this node. It is safe for concurrent use.
 func (n *Node) Exec(program string, args ...string) (string, error) {
 	cmd := exec.Command(program, args...)
 	cmd.Dir = n.cluster.dir
@@ -130,7 +132,8 @@ func (n *Node) Exec(program string, args ...string) (string, error) {
 	cmd.Stderr = &out
 	err := n.namespace.do(cmd.Run)
 	if err != nil {
-		err = fmt.Errorf("%s on the machine of %s: %w: %s", strings.Join(cmd.Args, " "), n, err, strings.TrimSpace(out.String()))
+		err = fmt.Errorf("%s on the machine of %s: %w: %s",
+			strings.Join(cmd.Args, " "), n, err, strings.TrimSpace(out.String()))
 	}
 	return out.String(), err
 }
@@ -152,8 +155,7 @@ func (n *Node) commandLine(more []string) []string {
 	return append(line, more...)
 }
 
-// cleanEnvironment returns the environment of the test without the settings of snakes, and with
-// more.
+// cleanEnvironment returns the test's environment without the SNAKES_ variables, followed by more.
 func cleanEnvironment(more []string) []string {
 	var env []string
 	for _, e := range os.Environ() {
@@ -164,16 +166,15 @@ func cleanEnvironment(more []string) []string {
 	return append(env, more...)
 }
 
-// Start starts the process of the node and waits until it answers HTTP, with any status. It returns
-// the time that this took. args are added to the command line of this process.
+// Start is Launch followed by AwaitAnswer, and returns the startup time.
 func (n *Node) Start(args ...string) time.Duration {
 	n.cluster.t.Helper()
 	n.Launch(args...)
 	return n.AwaitAnswer(startDeadline)
 }
 
-// AwaitAnswer waits until the process answers HTTP, with any status, and returns the time since its
-// start. It fails the test if the process ends before, or after d.
+// AwaitAnswer waits until the process responds to an HTTP request with any status, and returns the
+// time since its start. It fails the test if the process exits first, or takes longer than d.
 func (n *Node) AwaitAnswer(d time.Duration) time.Duration {
 	t := n.cluster.t
 	t.Helper()
@@ -184,17 +185,17 @@ func (n *Node) AwaitAnswer(d time.Duration) time.Duration {
 		switch {
 		case r.Err == nil:
 			return since
-		case p.hasEnded():
-			p.wanted = true // reported here
-			t.Fatalf("%s ended with exit code %d before its first answer", n, p.code)
+		case p.hasExited():
+			p.exitExpected = true // reported here
+			t.Fatalf("%s exited with code %d before its first response", n, p.code)
 		case since > d:
-			t.Fatalf("%s has not answered %v after its start: %v", n, since.Round(time.Millisecond), r.Err)
+			t.Fatalf("%s has not responded %v after its start: %v", n, since.Round(time.Millisecond), r.Err)
 		}
 		time.Sleep(2 * time.Millisecond)
 	}
 }
 
-// Kill ends the process as kill -9 does, and waits until it has ended.
+// Kill sends SIGKILL and waits until the process has exited. The process must be running.
 func (n *Node) Kill() {
 	n.cluster.t.Helper()
 	p := n.requireRunning("kill")
@@ -203,54 +204,54 @@ func (n *Node) Kill() {
 	}
 }
 
-// End does what Kill does, but allows that the process has ended by itself.
+// End is like Kill, but the process may already have exited.
 func (n *Node) End() {
 	n.cluster.t.Helper()
 	if err := n.lastStarted().kill(); err != nil {
-		n.cluster.t.Fatalf("end %s: %v", n, err)
+		n.cluster.t.Fatalf("kill %s: %v", n, err)
 	}
 }
 
-// Stop sends SIGTERM and waits until the process has ended. It fails the test if the exit code is
+// Stop sends SIGTERM and waits until the process has exited. It fails the test if the exit code is
 // not 0.
 func (n *Node) Stop() {
 	n.cluster.t.Helper()
 	n.Terminate()
 	if code := n.AwaitExit(time.Minute); code != 0 {
-		n.cluster.t.Fatalf("%s ended with exit code %d after SIGTERM, want 0", n, code)
+		n.cluster.t.Fatalf("%s exited with code %d after SIGTERM, want 0", n, code)
 	}
 }
 
-// Terminate sends SIGTERM and returns at once.
+// Terminate sends SIGTERM without waiting for the process to exit.
 func (n *Node) Terminate() {
 	n.cluster.t.Helper()
 	p := n.requireRunning("terminate")
-	p.wanted = true
+	p.exitExpected = true
 	if err := terminate(p.cmd.Process); err != nil {
 		n.cluster.t.Fatalf("terminate %s: %v", n, err)
 	}
 }
 
-// AwaitExit waits until the process has ended by itself and returns its exit code, -1 after a
-// signal. It fails the test after d.
+// AwaitExit waits until the process exits and returns its exit code, or -1 after a signal. It fails
+// the test after d.
 func (n *Node) AwaitExit(d time.Duration) int {
 	n.cluster.t.Helper()
 	p := n.lastStarted()
-	p.wanted = true
+	p.exitExpected = true
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		return p.code
 	case <-time.After(d):
-		n.cluster.t.Fatalf("%s has not ended after %v", n, d)
+		n.cluster.t.Fatalf("%s has not exited after %v", n, d)
 		return -1
 	}
 }
 
-// DumpedCore reports whether the last process has ended and the kernel wrote a core dump of it.
+// DumpedCore reports whether the last process has exited with a core dump.
 func (n *Node) DumpedCore() bool {
 	n.cluster.t.Helper()
 	p := n.lastStarted()
-	return p.hasEnded() && p.dumped
+	return p.hasExited() && p.dumped
 }
 
 // Restart stops the node and starts it again, with the same address, data and arguments.
@@ -260,7 +261,7 @@ func (n *Node) Restart() {
 	n.Start()
 }
 
-// Freeze stops the process as SIGSTOP does: its connections stay open, but nothing answers.
+// Freeze suspends the process with SIGSTOP. Its connections stay open, but it does not respond.
 func (n *Node) Freeze() {
 	n.cluster.t.Helper()
 	p := n.requireRunning("freeze").cmd.Process
@@ -273,7 +274,7 @@ func (n *Node) Freeze() {
 	}
 }
 
-// Thaw continues a frozen process.
+// Thaw resumes a frozen process.
 func (n *Node) Thaw() {
 	n.cluster.t.Helper()
 	if err := thaw(n.requireRunning("thaw").cmd.Process); err != nil {
@@ -281,7 +282,7 @@ func (n *Node) Thaw() {
 	}
 }
 
-// HangUp sends SIGHUP, which makes a node read its secret file again, and returns at once.
+// HangUp sends SIGHUP, which makes a node reload its secret file. It does not wait for the reload.
 func (n *Node) HangUp() {
 	n.cluster.t.Helper()
 	if err := signalHangup(n.requireRunning("hang up").cmd.Process); err != nil {
@@ -289,7 +290,7 @@ func (n *Node) HangUp() {
 	}
 }
 
-// Wipe removes the data directory of a node that does not run, as if its disk were replaced.
+// Wipe removes the data directory of a stopped node, as if its disk had been replaced.
 func (n *Node) Wipe() {
 	n.cluster.t.Helper()
 	if n.Running() {
@@ -300,8 +301,8 @@ func (n *Node) Wipe() {
 	}
 }
 
-// CopyData copies the data directory of a node that does not run, as a backup of its disk would,
-// and returns the path of the copy. The copy is removed at the end of the test.
+// CopyData copies the data directory of a stopped node, like a disk snapshot, and returns the path
+// of the copy. The copy is removed at the end of the test.
 func (n *Node) CopyData() string {
 	t := n.cluster.t
 	t.Helper()
@@ -315,20 +316,20 @@ func (n *Node) CopyData() string {
 	return dir
 }
 
-// PutBack replaces the data directory of a node that does not run by a copy of CopyData, as if an
-// old backup were restored. It leaves the copy as it is.
+// PutBack replaces the data directory of a stopped node with a copy from CopyData, as if an old
+// snapshot were restored. The copy can be used again.
 func (n *Node) PutBack(dir string) {
 	n.cluster.t.Helper()
 	n.Wipe()
 	if err := os.CopyFS(n.Data, os.DirFS(dir)); err != nil {
-		n.cluster.t.Fatalf("put back the data of %s: %v", n, err)
+		n.cluster.t.Fatalf("restore the data of %s: %v", n, err)
 	}
 }
 
 // Running reports whether the process of the node exists, frozen or not.
 func (n *Node) Running() bool {
 	p := n.lastProcess()
-	return p != nil && !p.hasEnded()
+	return p != nil && !p.hasExited()
 }
 
 // PID returns the id of the current or last process, 0 before the first start.
@@ -349,8 +350,8 @@ func (n *Node) Log() string {
 	return string(data)
 }
 
-// LogFrom returns Log without its first offset bytes, for tests that read it repeatedly. Safe for
-// concurrent use.
+// LogFrom returns Log without its first offset bytes, for tests that read it repeatedly. It is safe
+// for concurrent use.
 func (n *Node) LogFrom(offset int64) (string, error) {
 	file, err := os.Open(n.logPath)
 	if errors.Is(err, os.ErrNotExist) {
@@ -384,22 +385,22 @@ func (n *Node) lastStarted() *process {
 func (n *Node) requireRunning(purpose string) *process {
 	n.cluster.t.Helper()
 	p := n.lastStarted()
-	if p.hasEnded() {
-		n.cluster.t.Fatalf("%s %s: it has ended with exit code %d", purpose, n, p.code)
+	if p.hasExited() {
+		n.cluster.t.Fatalf("%s %s: it has exited with code %d", purpose, n, p.code)
 	}
 	return p
 }
 
-// endProcess ends the process if it runs. It returns an error if the process has ended by itself
-// although the test did not expect that.
-func (n *Node) endProcess() error {
+// killAtCleanup kills the process if it is running. It returns an error if the process has exited
+// unexpectedly.
+func (n *Node) killAtCleanup() error {
 	p := n.lastProcess()
 	if p == nil {
 		return nil
 	}
-	if p.hasEnded() {
-		if !p.wanted {
-			return fmt.Errorf("it had ended by itself with exit code %d", p.code)
+	if p.hasExited() {
+		if !p.exitExpected {
+			return fmt.Errorf("it had exited unexpectedly with code %d", p.code)
 		}
 		return nil
 	}
@@ -411,28 +412,27 @@ func (n *Node) describeState() string {
 	if p == nil {
 		return "never started"
 	}
-	if p.hasEnded() {
-		return fmt.Sprintf("%s, ended with exit code %d", n.Addr(), p.code)
+	if p.hasExited() {
+		return fmt.Sprintf("%s, exited with code %d", n.Addr(), p.code)
 	}
 	return n.Addr() + ", running"
 }
 
-func (p *process) hasEnded() bool {
+func (p *process) hasExited() bool {
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		return true
 	default:
 		return false
 	}
 }
 
-// kill ends the process and waits until it has ended. It succeeds if the process has ended by
-// itself meanwhile.
+// kill kills the process and waits for it. It also succeeds if the process has already exited.
 func (p *process) kill() error {
-	p.wanted = true
+	p.exitExpected = true
 	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	<-p.ended
+	<-p.exited
 	return nil
 }

@@ -12,9 +12,8 @@ import (
 	"testing"
 )
 
-// The ports are below the ranges from which Linux (32768), macOS and Windows (49152) take the ports
-// of outgoing connections. Otherwise such a connection could take the port of a node that is down
-// for a moment.
+// These ports are below the ephemeral ranges of Linux (32768), macOS and Windows (49152). Otherwise
+// an outgoing connection could take the port of a node that is briefly down.
 const (
 	firstPort = 16000
 	lastPort  = 32000
@@ -25,8 +24,8 @@ const (
 type ports struct {
 	mu sync.Mutex // guards all fields
 
-	// guards listen on the first port of each block, so that other test processes see that the block
-	// is taken. They are closed when the process ends, also by a crash.
+	// guards listen on the first port of each block, which reserves the block against other test
+	// processes. The kernel closes them when this process exits, even if it crashes.
 	guards []net.Listener
 	next   int // next port to try
 	end    int // first port beyond the block
@@ -35,7 +34,7 @@ type ports struct {
 var processPorts ports
 
 // allocate returns a port that is free for TCP and UDP on the loopback address. It never returns a
-// port twice, because members of an ended cluster may still be known to a slow node.
+// port twice, because a slow node may still contact the members of an earlier cluster.
 func (p *ports) allocate() (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,8 +52,8 @@ func (p *ports) allocate() (int, error) {
 	}
 }
 
-// claimBlock takes the next block that no other process has. Where it starts to search depends on
-// the process, so that test processes seldom compete.
+// claimBlock reserves the next free block. The search starts at a position that depends on the pid,
+// so that test processes rarely compete.
 func (p *ports) claimBlock() error {
 	const blocks = (lastPort - firstPort) / blockSize
 	var last error
@@ -73,8 +72,8 @@ func (p *ports) claimBlock() error {
 	return fmt.Errorf("no free block of ports between %d and %d: %w", firstPort, lastPort, last)
 }
 
-// FreeAddress returns an address on loopback on which nothing listens, by TCP or UDP. Other calls
-// and the nodes of clusters never get its port.
+// FreeAddress returns a loopback address that is free for TCP and UDP. Its port is never assigned
+// to another call or to a node.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	port, err := processPorts.allocate()
@@ -86,8 +85,8 @@ func FreeAddress(t testing.TB) string {
 
 // CheckPort returns an error unless port is free for TCP and UDP on the loopback address.
 func CheckPort(port int) error {
-	// A process that another test forks meanwhile would inherit these sockets, and keep the port bound
-	// until it calls exec. On some other systems package net takes this lock itself.
+	// A process that another test forks meanwhile would inherit these sockets, and keep the port
+	// bound until it calls exec. On some other systems package net takes this lock itself.
 	if runtime.GOOS == "linux" {
 		finishPidfdCheck()
 		syscall.ForkLock.RLock()

@@ -7,7 +7,7 @@ import (
 
 func TestPortsAreNeverHandedOutTwice(t *testing.T) {
 	t.Parallel()
-	// Two holders stand for two test processes.
+	// Two allocators simulate two test processes.
 	var one, two ports
 	t.Cleanup(func() {
 		for _, l := range append(one.guards, two.guards...) {
@@ -51,8 +51,8 @@ func TestPortTakenByTCPOrUDPIsNotFree(t *testing.T) {
 	}
 }
 
-// takePort returns a port that CheckPort found free, and that the test listens on by TCP. Any program of the
-// machine may take a port in between, so it tries a few.
+// takePort listens by TCP on a port that CheckPort found free. It retries, because another process
+// may take the port first.
 func takePort(t *testing.T) (int, net.Listener) {
 	t.Helper()
 	for range 10 {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// PrivateNetwork is a network stack that has only a loopback interface. Tests that need the same fixed
-// port can run in parallel, each in its own PrivateNetwork.
+// PrivateNetwork is a network stack that has only a loopback interface. Tests that need the same
+// fixed port can run in parallel, each in its own PrivateNetwork.
 //
 // The zero value is the network of the test process.
 type PrivateNetwork struct{ ns *namespace }

@@ -8,13 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// killWithTest makes the kernel kill the process when the thread ends that starts it. See starter.
+// killWithTest makes the kernel kill the process when the thread that started it exits. See
+// starter.
 func killWithTest(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }
 
 // awaitFrozen waits until all threads of a child have stopped after SIGSTOP, or the child has
-// ended. WNOWAIT leaves the status of the child for cmd.Wait.
+// exited. WNOWAIT leaves the child's status for cmd.Wait.
 func awaitFrozen(p *os.Process) error {
 	for {
 		err := unix.Waitid(unix.P_PID, p.Pid, nil, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)

@@ -7,8 +7,8 @@ import (
 	"os/exec"
 )
 
-// killWithTest does nothing on this system: only the cleanup of the test ends processes.
+// killWithTest does nothing on this system, where only the test's cleanup kills processes.
 func killWithTest(*exec.Cmd) {}
 
-// awaitFrozen does not wait on this system: the process may run on for a moment.
+// awaitFrozen does not wait on this system, so the process may keep running for a moment.
 func awaitFrozen(*os.Process) error { return nil }

@@ -14,25 +14,25 @@ import (
 )
 
 // relay forwards all packets between nodes, each of which has a TUN device as its network
-// interface. It drops, delays and duplicates IP packets, to which the TCP of the kernel reacts as
-// in a real network.
+// interface. It drops, delays and duplicates IP packets, and the kernel's TCP stack reacts as in a
+// real network.
 type relay struct {
 	readers sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
 	devices []*os.File
-	links   map[[2]int]Link // by sender and receiver; others deliver all packets at once
+	links   map[[2]int]Link // by sender and receiver; other links have no faults
 	random  *rand.Rand
-	gossip  map[flow]bool // TCP connections that have sent data: whether it is gossip
+	gossip  map[flow]bool // whether a TCP connection is gossip, once it has sent data
 }
 
 // flow identifies a TCP connection by the address that opened it and the one that accepted it.
 type flow struct{ from, to netip.AddrPort }
 
 const (
-	// relayPacket is more than the size of the largest packet of a device.
+	// relayPacket is the size of the read buffer, which exceeds the MTU of the devices.
 	relayPacket = 4 << 10
-	// gossipMark is the first byte of connections of memberlist.
+	// gossipMark is the first byte of memberlist's connections.
 	gossipMark = 0xF4
 	// reorderDelay is the delay of a reordered packet, during which later ones arrive.
 	reorderDelay = 5 * time.Millisecond
@@ -105,8 +105,8 @@ func sendDelayed(to *os.File, packet []byte, delays []time.Duration) {
 	}
 }
 
-// route returns where a packet goes and after which delays: none if it is lost, several if it is
-// duplicated.
+// route returns a packet's destination, and one delay for each copy to deliver. There are no delays
+// if the packet is lost.
 func (r *relay) route(from int, packet []byte) (device *os.File, delays []time.Duration) {
 	p, ok := parsePacket(packet)
 	if !ok {
@@ -146,14 +146,14 @@ func (r *relay) route(from int, packet []byte) (device *os.File, delays []time.D
 	return r.devices[to], delays
 }
 
-// classify reports whether a packet belongs to a connection of memberlist. known is false until the
-// side that opened the connection has sent its first byte, which decides it. The caller holds r.mu.
+// classify reports whether a packet belongs to one of memberlist's connections. known is false
+// until the client has sent its first byte, which identifies the protocol. r.mu must be held.
 func (r *relay) classify(p packet) (gossip, known bool) {
 	if p.protocol != protocolTCP {
 		return false, false
 	}
 	f := flow{p.from, p.to}
-	if p.begins {
+	if p.isSYN {
 		delete(r.gossip, f) // an old connection between the same ports
 	}
 	if gossip, known = r.gossip[f]; known {
@@ -166,14 +166,14 @@ func (r *relay) classify(p packet) (gossip, known bool) {
 	return r.gossip[f], true
 }
 
-// shape sets what happens to the packets from one node to another.
+// shape sets the faults of the link from one node to another.
 func (r *relay) shape(from, to int, w Link) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.links[[2]int{from, to}] = w
 }
 
-// heal makes all links deliver all packets at once.
+// heal removes the faults of all links.
 func (r *relay) heal() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -189,11 +189,11 @@ func (r *relay) close() error {
 	return errors.Join(errs...)
 }
 
-// packet has what the relay needs to know about an IPv4 packet.
+// packet holds the fields of an IPv4 packet that the relay needs.
 type packet struct {
 	protocol byte
 	from, to netip.AddrPort
-	begins   bool // opens a TCP connection
+	isSYN    bool // opens a TCP connection
 	payload  []byte
 }
 
@@ -211,7 +211,7 @@ func parsePacket(data []byte) (p packet, ok bool) {
 		p.to = netip.AddrPortFrom(destination, binary.BigEndian.Uint16(body[2:]))
 		if p.protocol == protocolTCP && len(body) >= 20 {
 			const syn, ack = 2, 16
-			p.begins = body[13]&(syn|ack) == syn
+			p.isSYN = body[13]&(syn|ack) == syn
 			p.payload = body[min(int(body[12]>>4)*4, len(body)):]
 		}
 	}

@@ -16,7 +16,8 @@ var sources = []string{"go.mod", "go.sum", "cmd", "deploy", "disk", "membership"
 // The go command records which files a test process opens, and reuses a cached result only if
 // those are unchanged. For a directory, it records the size and modification time of each entry.
 var readSources = sync.OnceValue(func() error {
-	// go test puts itself on the PATH. Without it, as on a copy of the machine, nothing caches the result.
+	// go test puts itself on the PATH. Without it, as on a copy of the machine, nothing caches the
+	// result.
 	if _, err := exec.LookPath("go"); err != nil {
 		return nil
 	}
@@ -25,7 +26,8 @@ var readSources = sync.OnceValue(func() error {
 		return err
 	}
 	for _, name := range sources {
-		if err := filepath.WalkDir(filepath.Join(root, name), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+		visit := func(_ string, _ fs.DirEntry, err error) error { return err }
+		if err := filepath.WalkDir(filepath.Join(root, name), visit); err != nil {
 			return fmt.Errorf("read the source tree: %w", err)
 		}
 	}

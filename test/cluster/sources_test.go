@@ -9,7 +9,8 @@ import (
 )
 
 // The go command decides from the test log whether a cached result still holds. Every package of
-// the binary must be in the log of a test that starts nodes, or changing it would not rerun the test.
+// the binary must be in the log of a test that starts nodes, or changing it would not rerun the
+// test.
 func TestCachedResultsDependOnEverySourceOfTheBinary(t *testing.T) {
 	if os.Getenv("SNAKES_LOGGED_TEST") != "" {
 		Binary(t)

@@ -5,9 +5,8 @@ import (
 	"sync"
 )
 
-// starter executes functions on one OS thread that never ends. The kernel kills a process started
-// by killWithTest when the thread ends that started it, and Go ends a thread when a goroutine that
-// is locked to it returns.
+// starter executes functions on one OS thread that never exits. killWithTest ties a process to the
+// thread that started it, and Go terminates a thread when a goroutine that is locked to it returns.
 var starter = sync.OnceValue(func() chan<- func() {
 	calls := make(chan func())
 	go func() {
@@ -19,7 +18,7 @@ var starter = sync.OnceValue(func() chan<- func() {
 	return calls
 })
 
-// runOnStarter calls f on the thread of starter and returns its error. Calls wait for each other.
+// runOnStarter calls f on the starter's thread and returns its error. Calls are serialized.
 func runOnStarter(f func() error) error {
 	done := make(chan error, 1)
 	starter() <- func() { done <- f() }
