@@ -20,7 +20,7 @@ import (
 // Nodes of this release coordinate everything.
 func TestMixedReleasesAreAsConsistentAsTheEarlierOne(t *testing.T) {
 	t.Parallel()
-	earlier, _, err := release.Build(t.Context(), release.Fourth, t.TempDir())
+	earlier, _, err := release.Build(t.Context(), "1.1.0", t.TempDir())
 	if errors.Is(err, release.ErrNoHistory) {
 		cluster.SkipMissing(t, "%v", err)
 	}

@@ -14,7 +14,7 @@ import (
 
 // Release 1.1.0 has no commands for collections, but stores and replicates them like any other value.
 func TestCollectionsSurviveAMixedClusterAndADowngrade(t *testing.T) {
-	earlier, _, err := release.Build(t.Context(), release.Fourth, t.TempDir())
+	earlier, _, err := release.Build(t.Context(), "1.1.0", t.TempDir())
 	if errors.Is(err, release.ErrNoHistory) {
 		cluster.SkipMissing(t, "%v", err)
 	}
@@ -44,4 +44,28 @@ func TestCollectionsSurviveAMixedClusterAndADowngrade(t *testing.T) {
 	wantSamplesOverHTTP(t, switchable)
 	switchTo(cluster.Binary(t))
 	wantSamples(t, switchable)
+}
+
+// From 1.2.0 on, nodes of each release read the collections that nodes of the other wrote.
+func TestReleasesReadEachOthersCollections(t *testing.T) {
+	for _, r := range release.Since("1.2.0") {
+		t.Run(r.Version, func(t *testing.T) {
+			earlier, _, err := release.Build(t.Context(), r.Version, t.TempDir())
+			if errors.Is(err, release.ErrNoHistory) {
+				cluster.SkipMissing(t, "%v", err)
+			}
+			cluster.Must(t, err)
+			for writer, name := range []string{"written by the old node", "written by a new node"} {
+				t.Run(name, func(t *testing.T) {
+					nodes := cluster.New(t, cluster.Options{Nodes: 3})
+					nodes.Node(0).Binary = earlier
+					nodes.Start()
+					writeSamples(t, nodes.Node(writer))
+					for _, n := range nodes.Nodes() {
+						wantSamples(t, n)
+					}
+				})
+			}
+		})
+	}
 }

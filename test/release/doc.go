@@ -1,5 +1,6 @@
-// Package release builds snakes from earlier commits, for tests that run two versions together or
-// compare them.
+// Package release lists the releases of snakes and builds them, for tests that run two versions
+// together or compare them.
 //
-// It requires git and this module's history, and must run in a directory within the module.
+// The list is in releases.txt. Building requires git and this module's history, and must run in a
+// directory within the module.
 package release

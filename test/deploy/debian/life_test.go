@@ -74,7 +74,7 @@ func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 	m.Run("dpkg -i " + released)
 	m.Run("echo SNAKES_NAME=ann >> /etc/default/snakes && systemctl restart snakes")
 	m.Run("snakes put greeting 'hello there'")
-	for _, step := range []struct{ file, version string }{{current, "9.9.9"}, {released, "1.1.0"}} {
+	for _, step := range []struct{ file, version string }{{current, "9.9.9"}, {released, previous}} {
 		process := m.Run("cat /var/lib/snakes/data/lock")
 		m.Run("dpkg -i " + step.file + " < /dev/null") // as in an unattended upgrade, nobody can answer a prompt
 		if again := m.Run("cat /var/lib/snakes/data/lock"); again == process {

@@ -21,11 +21,16 @@ import (
 
 const root = "../../.."
 
-// Paths of the packages on a machine: of this release, and of the one before it.
+// Paths of the packages on a machine.
 const (
 	packages = "/srv/packages"
 	current  = packages + "/snakes_9.9.9-1_amd64.deb"
-	released = packages + "/snakes_1.1.0-1_amd64.deb"
+)
+
+// The version of the previous release, and the path of its package on a machine.
+var (
+	previous = release.Previous().Version
+	released = packages + "/snakes_" + previous + "-1_amd64.deb"
 )
 
 var dir string // of the packages; TestMain removes it
@@ -55,11 +60,7 @@ var buildReleased = sync.OnceValue(func() error {
 		return err
 	}
 	defer os.RemoveAll(files)
-	commit, err := release.Before(context.Background())
-	if err != nil {
-		return err
-	}
-	source, _, err := release.Extract(context.Background(), commit, files)
+	source, _, err := release.Extract(context.Background(), previous, files)
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ var buildReleased = sync.OnceValue(func() error {
 	if err != nil {
 		return fmt.Errorf("find the history: %w", err)
 	}
-	return buildPackage(source, "1.1.0", "GIT_DIR="+string(history[:len(history)-1])) // for the time of the commit
+	return buildPackage(source, previous, "GIT_DIR="+string(history[:len(history)-1])) // for the time of the commit
 })
 
 func buildPackage(source, version string, environment ...string) error {

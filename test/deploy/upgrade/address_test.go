@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/protocol7/snakes/test/machines"
+	"github.com/protocol7/snakes/test/release"
 )
 
-// A memberlist refuses another address of a node that it takes for alive, in the release before
-// this one too.
+// memberlist rejects a new address for a node that it considers alive, in the previous release too.
 func TestTheReleaseBeforeFollowsAMemberToAnotherAddress(t *testing.T) {
-	old := before.build(t)
+	old := build(t, release.Previous().Version)
 	m := machines.New(t)
 	m.Node(1).Binary = old
 	m.StartAll()

@@ -20,7 +20,11 @@ import (
 // rolling downgrade. No increment may be lost or applied twice.
 func TestConcurrentIncrementsCountOnceInMixedClusters(t *testing.T) {
 	t.Parallel()
-	old, current := before.build(t), cluster.Binary(t)
+	forReleasesSince(t, "1.1.0", incrementInMixedClusters)
+}
+
+func incrementInMixedClusters(t *testing.T, old string) {
+	current := cluster.Binary(t)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Binary: old})
 	c.Start()
 	tally := counter{returned: make(map[int]bool)}
@@ -45,7 +49,7 @@ func TestConcurrentIncrementsCountOnceInMixedClusters(t *testing.T) {
 // must fall back to a promise for all keys, and after a graceful stop it must find ordinary promises.
 func TestADowngradeKeepsThePromisesOfUpdates(t *testing.T) {
 	t.Parallel()
-	old := buildFourth(t)
+	old := build(t, "1.1.0")
 	for name, isCrash := range map[string]bool{"after a crash": true, "after a graceful stop": false} {
 		t.Run(name, func(t *testing.T) {
 			c := cluster.New(t, cluster.Options{Nodes: 1})

@@ -14,12 +14,15 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestDamagedValuesComeBackBetweenReleases: a node of the release before compares its records with
-// those of this one by key, and one of this release pulls what it cannot read.
+// A node of either release replaces a corrupt value with the copy from a node of the other.
 func TestDamagedValuesComeBackBetweenReleases(t *testing.T) {
 	t.Parallel()
+	forReleasesSince(t, "1.1.0", repairBetweenReleases)
+}
+
+func repairBetweenReleases(t *testing.T, old string) {
 	c := cluster.New(t, cluster.Options{Nodes: 2})
-	c.Node(0).Binary = before.build(t)
+	c.Node(0).Binary = old
 	c.Start()
 	value := strings.Repeat("v", 1<<20) // too large for a node to keep it in memory
 	for i, n := range c.Nodes() {

@@ -3,23 +3,20 @@
 package upgrade
 
 import (
-	"context"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"testing"
 
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/protocol7/snakes/test/cluster"
-	"github.com/protocol7/snakes/test/release"
 )
 
 // Release 1.1.0 rejects SENTINEL and ROLE, so clients must not learn of its nodes as master or Sentinel.
 func TestSentinelNamesOnlyUpgradedNodes(t *testing.T) {
 	t.Parallel()
-	old, current := buildFourth(t), cluster.Binary(t)
+	old, current := build(t, "1.1.0"), cluster.Binary(t)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Binary: old})
 	c.Start()
 	members, err := c.Node(0).Members()
@@ -65,14 +62,4 @@ func checkSentinels(t *testing.T, c *cluster.Cluster, name string, upgraded []*c
 		}
 		return nil
 	})
-}
-
-// buildFourth returns the path of release 1.1.0. While that is the previous release, it shares its build.
-func buildFourth(t *testing.T) string {
-	if commit, _ := release.Before(t.Context()); commit == release.Fourth { // build reports the error
-		return before.build(t)
-	}
-	fourth := &program{commit: func(context.Context) (string, error) { return release.Fourth, nil }}
-	t.Cleanup(func() { cluster.Must(t, os.RemoveAll(fourth.dir)) })
-	return fourth.build(t)
 }

@@ -11,7 +11,11 @@ import (
 // An autoscaling group upgrades by replacing its machines, so at first only the new ones have the flag.
 func TestNewNodesWithAClusterSizeReplaceThoseOfThePreviousRelease(t *testing.T) {
 	t.Parallel()
-	s := newStory(t, before.build(t))
+	forReleasesSince(t, "1.1.0", replaceOldNodes)
+}
+
+func replaceOldNodes(t *testing.T, oldBinary string) {
+	s := newStory(t, oldBinary)
 	s.Start()
 	s.use("before the replacements")
 	for i, old := range s.Nodes() {

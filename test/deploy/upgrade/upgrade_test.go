@@ -1,7 +1,7 @@
 //go:build system
 
-// Package upgrade runs clusters of two releases: this one and the one before it, on the wire and on
-// disk, forward and back. Data and backups of the first release are read by this one, too.
+// Package upgrade runs clusters that mix this version with earlier releases, upgrading and
+// downgrading their nodes. It also checks that data and backups of the first preview stay readable.
 package upgrade
 
 import (
@@ -22,50 +22,52 @@ import (
 
 const patience = time.Minute
 
+// buildDir holds the builds of earlier releases, which all tests share.
+var buildDir string
+
 func TestMain(m *testing.M) {
+	var err error
+	if buildDir, err = os.MkdirTemp("", "snakes-releases-"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	code := cluster.Main(m)
-	for _, p := range []*program{before, third, first} {
-		if err := os.RemoveAll(p.dir); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-		}
+	if err := os.RemoveAll(buildDir); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 	}
 	os.Exit(code)
 }
 
-// program is the program of an earlier release.
-type program struct {
-	commit func(context.Context) (string, error)
-	once   sync.Once
-	dir    string // of the build; TestMain removes it
-	path   string
-	err    error
+// builds maps a version to a function that builds the release once.
+var builds sync.Map
+
+// build returns the path of the binary of a release. It needs the history of the repository.
+func build(t *testing.T, version string) string {
+	t.Helper()
+	once, _ := builds.LoadOrStore(version, sync.OnceValues(func() (string, error) {
+		dir := filepath.Join(buildDir, version)
+		if err := os.Mkdir(dir, 0o755); err != nil {
+			return "", err
+		}
+		path, _, err := release.Build(context.Background(), version, dir)
+		return path, err
+	}))
+	path, err := once.(func() (string, error))()
+	if errors.Is(err, release.ErrNoHistory) {
+		cluster.SkipMissing(t, "this test builds an earlier release: %v; git fetch --unshallow --tags", err)
+	}
+	cluster.Must(t, err)
+	return path
 }
 
-var (
-	before = &program{commit: release.Before}
-	third  = &program{commit: func(context.Context) (string, error) { return release.Third, nil }}
-	first  = &program{commit: func(context.Context) (string, error) { return release.First, nil }}
-)
-
-// build returns the path of the program. It needs the history of the repository.
-func (p *program) build(t *testing.T) string {
-	t.Helper()
-	p.once.Do(func() {
-		var commit string
-		if commit, p.err = p.commit(context.Background()); p.err != nil {
-			return
-		}
-		if p.dir, p.err = os.MkdirTemp("", "snakes-before-"); p.err == nil {
-			p.path, _, p.err = release.Build(context.Background(), commit, p.dir)
-		}
-	})
-	if errors.Is(p.err, release.ErrNoHistory) {
-		cluster.SkipMissing(t, "this test builds an earlier release: %v; git fetch --unshallow --tags", p.err)
+// forReleasesSince runs test as a parallel subtest with the binary of each release from version on.
+func forReleasesSince(t *testing.T, version string, test func(t *testing.T, old string)) {
+	for _, r := range release.Since(version) {
+		t.Run(r.Version, func(t *testing.T) {
+			t.Parallel()
+			test(t, build(t, r.Version))
+		})
 	}
-	if p.err != nil {
-		t.Fatal(p.err)
-	}
-	return p.path
 }
 
 // story is a cluster whose nodes change to other releases while it is used.
@@ -186,43 +188,42 @@ func (s *story) change(n *cluster.Node, binary, what string) {
 	s.useMore(what)
 }
 
-// There and back: each node in turn gets the other program, is used in each mixture, and then all
-// go back.
+// Each node is upgraded in turn and then downgraded again. The cluster is used after every step.
 func TestReleasesInteroperateOnTheWireAndOnDisk(t *testing.T) {
 	t.Parallel()
-	for name, p := range map[string]*program{"previous release": before, "1.0.0": third} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			upgradeAndDowngrade(t, p.build(t), cluster.Binary(t))
-		})
-	}
+	forReleasesSince(t, "1.0.0", upgradeAndDowngrade)
 }
 
-func upgradeAndDowngrade(t *testing.T, old, current string) {
+func upgradeAndDowngrade(t *testing.T, old string) {
+	current := cluster.Binary(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("a secret of the two releases\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s := newStory(t, old, "--bind", "127.0.0.1", "--secret-file", secret)
 	s.Start()
-	s.use("all are of the release before")
+	s.use("before the upgrade")
 	for i, n := range s.Nodes() {
 		s.change(n, current, fmt.Sprintf("%d of 3 upgraded", i+1))
 	}
 	for i, n := range s.Nodes() {
-		s.change(n, old, fmt.Sprintf("%d of 3 back at the release before", i+1))
+		s.change(n, old, fmt.Sprintf("%d of 3 downgraded", i+1))
 	}
 }
 
-// A node of either release takes in one of the other, with all that it has.
+// A node of either release joins a cluster of the other, and receives all its data.
 func TestReleasesJoinEachOther(t *testing.T) {
+	forReleasesSince(t, "1.1.0", joinEachOther)
+}
+
+func joinEachOther(t *testing.T, old string) {
 	for _, row := range []struct {
 		name    string
 		forward bool
-	}{{"a new node joins the release before", true}, {"a node of the release before joins", false}} {
+	}{{"a new node joins", true}, {"an old node joins", false}} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			there, joins := before.build(t), cluster.Binary(t)
+			there, joins := old, cluster.Binary(t)
 			if !row.forward {
 				there, joins = joins, there
 			}
@@ -239,11 +240,11 @@ func TestReleasesJoinEachOther(t *testing.T) {
 	}
 }
 
-// Nodes of the first release are stopped and go on with this one, and a new cluster gets a backup
-// that the first release made.
+// Nodes of the first preview are stopped and restarted with this version, and a new cluster
+// restores a backup that the preview made.
 func TestDataAndBackupsOfTheFirstReleaseAreReadWhole(t *testing.T) {
 	t.Parallel()
-	old, current := first.build(t), cluster.Binary(t)
+	old, current := build(t, "preview-1"), cluster.Binary(t)
 	s := newStory(t, old)
 	s.Start()
 	s.use("all are of the first release")

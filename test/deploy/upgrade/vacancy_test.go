@@ -20,7 +20,11 @@ import (
 // tombstones without it. It must copy all data again, even if they were downgraded in the meantime.
 func TestAMemberOfThePreviousReleaseResynchronizes(t *testing.T) {
 	t.Parallel()
-	old, current := before.build(t), cluster.Binary(t)
+	forReleasesSince(t, "1.1.0", resynchronizeOldMember)
+}
+
+func resynchronizeOldMember(t *testing.T, old string) {
+	current := cluster.Binary(t)
 	for name, survivors := range map[string]string{"upgraded survivors": current, "downgraded survivors": old} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

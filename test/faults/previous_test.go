@@ -1,0 +1,43 @@
+//go:build system
+
+package faults
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/protocol7/snakes/node/client/history"
+	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/release"
+)
+
+// From 1.2.0 on, a cluster in the middle of a rolling upgrade gives the full guarantees, so the
+// checker makes no exceptions for it.
+func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
+	t.Parallel()
+	version := release.Previous().Version
+	previous, _, err := release.Build(t.Context(), version, t.TempDir())
+	if errors.Is(err, release.ErrNoHistory) {
+		cluster.SkipMissing(t, "%v", err)
+	}
+	cluster.Must(t, err)
+	for _, old := range []int{1, 2} {
+		t.Run(fmt.Sprintf("%d on %s", old, version), func(t *testing.T) {
+			t.Parallel()
+			f := faultNamed(t, "short pauses")
+			f.prepare = func(s *subject, _ string) {
+				for i := range old {
+					s.Node(i).Binary = previous
+				}
+			}
+			s := newSubject(t, f, cluster.Options{})
+			for i := range max(3, *rounds) {
+				r := s.runRound(f, *seed+uint64(i))
+				if len(r.wrong) > 0 {
+					t.Fatalf("seed %d, history in %s:\n  %s", r.seed, keep(t, f, r), history.Summary(r.wrong))
+				}
+			}
+		})
+	}
+}

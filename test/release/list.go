@@ -1,0 +1,47 @@
+package release
+
+import (
+	_ "embed"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+//go:embed releases.txt
+var list string
+
+// Release is one line of releases.txt.
+type Release struct {
+	Version string // for example "1.2.0" or "preview-1"
+	Commit  string // the full hash
+}
+
+// All returns the releases, oldest first.
+func All() []Release {
+	var releases []Release
+	for line := range strings.Lines(list) {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
+		releases = append(releases, Release{version, commit})
+	}
+	return releases
+}
+
+// Previous returns the latest release, which precedes the code under test.
+func Previous() Release {
+	releases := All()
+	return releases[len(releases)-1]
+}
+
+// Since returns the release with the given version and all later ones. It panics if the version is
+// unknown, so that a test cannot pass by looping over no releases.
+func Since(version string) []Release {
+	releases := All()
+	i := slices.IndexFunc(releases, func(r Release) bool { return r.Version == version })
+	if i < 0 {
+		panic(fmt.Sprintf("releases.txt has no release %q", version))
+	}
+	return releases[i:]
+}
