@@ -12,12 +12,11 @@ import (
 )
 
 const (
-	// maxBatch is how many records are planned together.
+	// maxBatch is the maximum number of records that are planned together.
 	maxBatch = 1024
-	// maxAppend is how many bytes of values are appended to the journal together, unless a single
-	// one is longer.
+	// maxAppend limits the value bytes in one journal append. A larger value is appended alone.
 	maxAppend = 1 << 20
-	// dirWorkers is how many directories are read at the same time.
+	// dirWorkers is the number of directories that are read concurrently.
 	dirWorkers = 8
 )
 
@@ -40,15 +39,16 @@ func (s *Store) Apply(records []replication.Record) []replication.Outcome {
 	return outcomes
 }
 
-// retryDeletes applies each delete again, by itself, that failed for lack of space. It may have
-// failed only because a value of the same key was to be written in its place. If one delete has no
-// space by itself, the others have none either, and retryDeletes returns.
+// retryDeletes retries, one at a time, the deletes that failed for lack of space. Such a delete may
+// have failed only because the batch also had a later value for its key. It stops at the first
+// delete that still does not fit, because the others will not fit either.
 func (s *Store) retryDeletes(records []replication.Record, outcomes []replication.Outcome) {
 	for i := range records {
 		if len(records) == 1 || !records[i].Deleted || !errors.Is(outcomes[i].Err, replication.ErrDiskFull) {
 			continue
 		}
-		if s.applyBatch(records[i:i+1], outcomes[i:i+1], false); errors.Is(outcomes[i].Err, replication.ErrDiskFull) {
+		s.applyBatch(records[i:i+1], outcomes[i:i+1], false)
+		if errors.Is(outcomes[i].Err, replication.ErrDiskFull) {
 			return
 		}
 	}
@@ -63,7 +63,8 @@ func (s *Store) Adopt(r replication.Record) replication.Outcome {
 
 // RefuseConflicts implements replication.Store.
 func (s *Store) RefuseConflicts(isConflict func(loser, winner version.Version) bool) {
-	if s.isConflict = isConflict; isConflict == nil {
+	s.isConflict = isConflict
+	if isConflict == nil {
 		s.isConflict = noConflict
 	}
 }
@@ -78,7 +79,8 @@ const stackCapacity = 16
 func (s *Store) applyBatch(records []replication.Record, outcomes []replication.Outcome, ignorePromises bool) {
 	keys := make([]string, 0, len(records))
 	for i := range records {
-		if outcomes[i].Err = validateRecord(&records[i]); outcomes[i].Err == nil {
+		outcomes[i].Err = validateRecord(&records[i])
+		if outcomes[i].Err == nil {
 			keys = append(keys, records[i].Key)
 		}
 	}
@@ -131,11 +133,11 @@ type pendingWrite struct {
 	err    error // if set, the record is not written
 }
 
-// applyPlan is what applyBatch does with a batch.
+// applyPlan holds the state of one applyBatch call.
 type applyPlan struct {
 	records  []replication.Record
 	outcomes []replication.Outcome // of each record; valid only if its write succeeds
-	// keys are those of the records without an error, in order and without duplicates.
+	// keys lists the keys of the valid records, sorted and without duplicates.
 	keys           []string
 	ignorePromises bool
 	writes         []pendingWrite // one for each of keys
@@ -154,7 +156,8 @@ func (p *applyPlan) writeOf(key string) *pendingWrite {
 func (p *applyPlan) markedEarlier(i int) bool {
 	r := &p.records[i]
 	for j := range i {
-		if earlier := &p.records[j]; earlier.Version == r.Version && earlier.Key == r.Key && !p.outcomes[j].Current.Version.IsZero() {
+		earlier := &p.records[j]
+		if earlier.Version == r.Version && earlier.Key == r.Key && !p.outcomes[j].Current.Version.IsZero() {
 			return true
 		}
 	}
@@ -178,12 +181,14 @@ func (s *Store) planWrites(p *applyPlan) {
 			w.stored = current.Meta
 		}
 		newer := r.Version.Compare(current.Meta.Version)
-		bothDeletes := r.Deleted && current.Meta.Deleted // then neither loses anything
-		if exists && newer < 0 && !bothDeletes && s.isConflict(r.Version, current.Meta.Version) && !s.history.contains(r.Version) && !p.markedEarlier(i) {
+		bothDeletes := r.Deleted && current.Meta.Deleted // then no value can be lost
+		if exists && newer < 0 && !bothDeletes && s.isConflict(r.Version, current.Meta.Version) &&
+			!s.history.contains(r.Version) && !p.markedEarlier(i) {
 			p.outcomes[i].Err = &replication.ConflictError{Loser: r.Version}
 			continue
 		}
-		if promised := s.promises.get(r.Key); !p.ignorePromises && r.Version.Compare(promised.Floor()) < 0 && !(exists && newer == 0) {
+		promised := s.promises.get(r.Key)
+		if !p.ignorePromises && r.Version.Compare(promised.Floor()) < 0 && !(exists && newer == 0) {
 			p.outcomes[i].Err = promiseError(promised, current.Meta.Version)
 			if exists && newer < 0 {
 				p.outcomes[i].Current = current.Meta
@@ -206,8 +211,8 @@ func (s *Store) planWrites(p *applyPlan) {
 	}
 }
 
-// rejectWithoutSpace sets the error of values if the disk has no space for them, and of all writes
-// if the index has none. Values that add no data may use a part of the headroom.
+// rejectWithoutSpace fails the writes of values if the disk is full, and all writes if the index is
+// full. Values that add no data may use part of the headroom.
 func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 	if s.freeIndexBytes() < minIndexBytes {
 		for _, w := range writes {
@@ -228,7 +233,8 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 		left = s.renewalSpace()
 	}
 	for _, w := range writes {
-		switch size := 2*int64(len(w.record.Value)) + fileOverhead; { // in the journal and in its file
+		size := 2*int64(len(w.record.Value)) + fileOverhead // in the journal and in its file
+		switch {
 		case w.record.Deleted:
 		case !w.record.Meta().AddsData(w.stored) && size <= left:
 			left -= size
@@ -255,7 +261,8 @@ func (s *Store) logWrites(p *applyPlan) {
 		order = order[n:]
 		var dots []version.Version
 		var waiting []int
-		if last = len(order) == 0; last {
+		last = len(order) == 0
+		if last {
 			dots, waiting = s.supersededVersions(p)
 		}
 		if err := s.logBatch(part, dots); err != nil {
@@ -271,9 +278,9 @@ func (s *Store) logWrites(p *applyPlan) {
 
 // supersededVersions returns the versions that are not seen yet although their records are not
 // written, and the indexes of those records.
-func (s *Store) supersededVersions(p *applyPlan) (dots []version.Version, of []int) {
+func (s *Store) supersededVersions(p *applyPlan) (dots []version.Version, indexes []int) {
 	for i := range p.records {
-		// The record was refused because of a promise, and there is no newer one.
+		// The record was rejected because of a promise, and there is no newer one.
 		if o := &p.outcomes[i]; o.Err != nil && o.Current.Version.IsZero() {
 			continue
 		}
@@ -283,10 +290,10 @@ func (s *Store) supersededVersions(p *applyPlan) (dots []version.Version, of []i
 		}
 		if !s.history.contains(v) {
 			dots = append(dots, v)
-			of = append(of, i)
+			indexes = append(indexes, i)
 		}
 	}
-	return dots, of
+	return dots, indexes
 }
 
 // logBatch makes writes and dots durable and then publishes them. The caller holds s.applying for
@@ -315,7 +322,7 @@ func (s *Store) logBatch(writes []*pendingWrite, dots []version.Version) error {
 	for i, w := range writes {
 		s.publishRecord(w.record, at[i], w.entry[1:])
 	}
-	// Only now, because Lacking must know the records of all seen dots.
+	// The dots come last, because Lacking must know the records of all seen dots.
 	s.history.addVersions(versions)
 	if len(writes) > 0 {
 		s.wakeFlusher()
@@ -338,5 +345,5 @@ func (s *Store) handleJournalError(err error) error {
 	if err == nil || errors.Is(err, journal.ErrNotWritten) {
 		return s.volume.handleError(err)
 	}
-	return s.volume.handleError(syncError{err}) // whatever the error, it is unknown what was written
+	return s.volume.handleError(syncError{err}) // the journal may or may not contain the entries
 }

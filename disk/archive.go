@@ -14,12 +14,12 @@ import (
 
 const (
 	archivesDir = "aside"
-	// beginFile has the history, without dots, with which a store continues after its data was
+	// beginFile holds the history, without dots, that a store starts with after its data was
 	// archived.
 	beginFile = "begin"
-	// intentFile says what is being archived. It exists until that is finished.
+	// intentFile describes the archiving in progress. It is removed when archiving is complete.
 	intentFile = "setting-aside"
-	// archiveTimeLayout is the format of the time with which the name of an archive begins.
+	// archiveTimeLayout is the format of the timestamp at the start of an archive's name.
 	archiveTimeLayout = "20060102T150405Z"
 )
 
@@ -40,16 +40,16 @@ type ArchiveOptions struct {
 // store even if it fails. If o is invalid, Archive changes nothing.
 //
 // The next Open finds no records and an empty seen set. The store keeps this node's origins, its
-// clock floor (see Store.Begin), the state listed in o.Keep and, unless o.NewID is set, the node
-// id.
+// clock floor (see Store.RegisterOrigin), the state listed in o.Keep and, unless o.NewID is set,
+// the node id.
 //
 // Archive returns the path of the archive in the same form as [Store.Archives]. Archiving is atomic
 // even across a crash, because the next Open completes it. Archive fails if o is invalid, or with
 // the same errors as Apply. It needs disk space for the files of all records, and the next Open
 // needs space for a new journal.
 //
-// Archive writes a file for every tombstone, which can take minutes. Use [Store.Written] to monitor
-// progress.
+// Archive writes a file for every tombstone, which can take minutes. Use [Store.BytesWritten] to
+// monitor progress.
 func (s *Store) Archive(o ArchiveOptions) (path string, err error) {
 	if err := o.validate(); err != nil {
 		return "", err
@@ -70,10 +70,10 @@ func (s *Store) Archive(o ArchiveOptions) (path string, err error) {
 	return path, nil
 }
 
-// Written returns the approximate number of bytes written to record files since Open. It does no
-// I/O and can be called while the store is closing. The number grows while Archive writes files,
+// BytesWritten returns the approximate number of bytes written to record files since Open. It does
+// no I/O and can be called while the store is closing. The number grows while Archive writes files,
 // except for pauses of a few seconds in which files are synced.
-func (s *Store) Written() int64 { return s.writtenBytes.Load() }
+func (s *Store) BytesWritten() int64 { return s.writtenBytes.Load() }
 
 func (o *ArchiveOptions) validate() error {
 	for _, name := range append([]string{o.Reason}, o.Keep...) {
@@ -84,8 +84,8 @@ func (o *ArchiveOptions) validate() error {
 	return nil
 }
 
-// intent is the content of intentFile: all that finishArchiving needs to know, however often it
-// runs.
+// intent is the content of intentFile. It has everything that finishArchiving needs, so that the
+// next process can complete an interrupted archive.
 type intent struct {
 	Path  string   `json:"path"`
 	Keep  []string `json:"keep"`
@@ -126,8 +126,8 @@ func (v *volume) newArchivePath(reason string) (string, error) {
 	}
 }
 
-// resumeArchiving finishes what a previous process began to archive. The caller has synced the
-// names at the top, so that a removed intent cannot come back after a power cut and archive new
+// resumeArchiving completes an archive that a previous process started. The caller must have synced
+// the top directory, so that a removed intent cannot reappear after a power cut and archive new
 // data.
 func (v *volume) resumeArchiving() error {
 	data, err := v.readPayload(intentFile, "intent")
@@ -145,7 +145,7 @@ func (v *volume) resumeArchiving() error {
 	return v.finishArchiving(in)
 }
 
-// finishArchiving carries out in, or the rest of it. Each step can be repeated.
+// finishArchiving executes the remaining steps of in. Each step is idempotent.
 func (v *volume) finishArchiving(in intent) error {
 	return v.retryWithBallast(func() error {
 		if err := v.moveToArchive(in); err != nil {
@@ -154,7 +154,8 @@ func (v *volume) finishArchiving(in intent) error {
 		if err := v.replaceFile(topDir, beginFile, "begin", wrapPayload("begin", in.History)); err != nil {
 			return err
 		}
-		return v.removeFiles(topDir, intentFile) // durably: an intent that came back would archive new data
+		// The removal is synced, because an intent that reappeared would archive new data.
+		return v.removeFiles(topDir, intentFile)
 	})
 }
 
@@ -173,8 +174,8 @@ func (v *volume) moveToArchive(in intent) error {
 	if err := v.moveNames(topDir, in.Path, func(name string) bool { return slices.Contains(top, name) }); err != nil {
 		return err
 	}
-	err := v.moveNames(stateDir, joinPath(in.Path, stateDir), func(name string) bool { return !slices.Contains(in.Keep, name) })
-	if err != nil {
+	isArchived := func(name string) bool { return !slices.Contains(in.Keep, name) }
+	if err := v.moveNames(stateDir, joinPath(in.Path, stateDir), isArchived); err != nil {
 		return err
 	}
 	// Sync before any of the moved names is used again. Otherwise a power cut could keep the new
@@ -227,8 +228,8 @@ func (v *volume) listNames(dir string) ([]string, error) {
 
 // flushForArchive writes all records to files and syncs them, so that [Store.Records] can read
 // them. This includes tombstones, which otherwise have no files. It needs space for these files and
-// for entries of drops, which is less than a checkpoint needs. There are no other users of the
-// store.
+// for the journal entries of pending drops, which is less than a checkpoint needs. The caller has
+// exclusive access to the store.
 func (s *Store) flushForArchive() error {
 	if err := s.volume.failure(); err != nil {
 		return err
@@ -239,7 +240,7 @@ func (s *Store) flushForArchive() error {
 	return s.syncFiles(false)
 }
 
-// loadBeginFile adds to the history what the store continues with, if its data was archived.
+// loadBeginFile merges the history that survived archiving, if the data was ever archived.
 func (s *Store) loadBeginFile() error {
 	data, err := s.volume.readPayload(beginFile, "begin")
 	if errors.Is(err, fs.ErrNotExist) {

@@ -253,7 +253,7 @@ func TestRecordsOfArchivesAreVerified(t *testing.T) {
 		if n, err := last(path); n != 1 || !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("records of %q: got %d times, at last %v, want fs.ErrNotExist once", path, n, err)
 		}
-		if err := s.Settle(path); !errors.Is(err, fs.ErrNotExist) {
+		if err := s.MarkMerged(path); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("settle %q: got %v, want fs.ErrNotExist", path, err)
 		}
 	}
@@ -298,7 +298,7 @@ func TestAnArchiveStaysSettled(t *testing.T) {
 	files.root.names[archivesDir].set("notes", newDir())
 	var steps []string
 	files.on = func(s step) error { steps = append(steps, s.op); return nil }
-	must(t, s.Settle(archives[1].Path))
+	must(t, s.MarkMerged(archives[1].Path))
 	if got := fmt.Sprint(steps); got != "[create sync rename syncdir]" && got != "[create write sync rename syncdir]" {
 		t.Errorf("got the steps %s, want a synced file with a synced name", got)
 	}
@@ -314,7 +314,7 @@ func TestAnArchiveStaysSettled(t *testing.T) {
 func TestTheClockDoesNotGoBackAfterSetAside(t *testing.T) {
 	for _, aside := range asides {
 		files, s := openNew(t)
-		if _, err := s.Begin(7); err != nil {
+		if _, err := s.RegisterOrigin(7); err != nil {
 			t.Fatal(err)
 		}
 		apply(t, s, put("foo", 50, "own"))
@@ -322,12 +322,12 @@ func TestTheClockDoesNotGoBackAfterSetAside(t *testing.T) {
 			t.Fatal(err)
 		}
 		s = mustOpen(t, Config{fs: files})
-		if floor, err := s.Begin(8); err != nil || floor != at(50).Timestamp {
+		if floor, err := s.RegisterOrigin(8); err != nil || floor != at(50).Timestamp {
 			t.Errorf("floor: got %v, %v, want %v", floor, err, at(50).Timestamp)
 		}
 		apply(t, s, put("foo", 60, "own, and lost since, from another node"))
 		must(t, s.Close())
-		if floor, err := mustOpen(t, Config{fs: files}).Begin(9); err != nil || floor != at(60).Timestamp {
+		if floor, err := mustOpen(t, Config{fs: files}).RegisterOrigin(9); err != nil || floor != at(60).Timestamp {
 			t.Errorf("floor after own writes came back: got %v, %v, want %v", floor, err, at(60).Timestamp)
 		}
 	}
@@ -416,7 +416,7 @@ func TestSetAsideKeepsTheClockFloorOfPendingDrops(t *testing.T) {
 		}
 		files.on = nil
 		s = mustOpen(t, Config{fs: files})
-		if floor, err := s.Begin(101); err != nil || floor != at(9).Timestamp {
+		if floor, err := s.RegisterOrigin(101); err != nil || floor != at(9).Timestamp {
 			t.Errorf("full %v: floor: got %v, %v, want %v", full, floor, err, at(9).Timestamp)
 		}
 		for r, err := range s.Records(aside) {

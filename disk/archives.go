@@ -23,7 +23,7 @@ type Archive struct {
 	Reason string
 	// Since is the time of archiving, with a precision of one second.
 	Since time.Time
-	// Settled reports whether [Store.Settle] was called.
+	// Settled reports whether [Store.MarkMerged] was called.
 	Settled bool
 }
 
@@ -124,7 +124,7 @@ func (s *Store) readArchived(path, file string) (replication.Record, error) {
 	}
 	if err == nil {
 		s.archiveReadFailures.remove(joinPath(path, file))
-	} else if !isContent(err) {
+	} else if !isCorruption(err) {
 		if since, _ := s.archiveReadFailures.add(joinPath(path, file), err); time.Since(since) < damageAfter {
 			return replication.Record{}, fmt.Errorf("read %s: %w", joinPath(path, file), err)
 		}
@@ -142,10 +142,10 @@ func (s *Store) readArchived(path, file string) (replication.Record, error) {
 	return r, nil
 }
 
-// Settle durably marks the archive at path as merged, which Archives then reports. The archive is
-// not removed. The error wraps fs.ErrNotExist if the archive does not exist. Other errors are the
-// same as for Apply.
-func (s *Store) Settle(path string) error {
+// MarkMerged durably marks the archive at path as merged, which Archives then reports. The archive
+// is not removed. The error wraps fs.ErrNotExist if the archive does not exist. Other errors are
+// the same as for Apply.
+func (s *Store) MarkMerged(path string) error {
 	if _, err := s.listArchive(path, path); err != nil {
 		return fmt.Errorf("mark archive as merged: %w", err)
 	}

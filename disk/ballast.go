@@ -6,11 +6,10 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// The ballast is a file of zeros, to be removed when other programs fill the disk. Values are
-// refused then, but the journal, state and snapshots continue. The first of these that finds no
-// space removes the ballast. Values are refused from then on until the ballast is there again.
-// Segments of the journal are allocated before they are needed, but copy-on-write file systems need
-// new space even to overwrite them.
+// The ballast is a file of zeros that is removed when other programs fill the disk. Values are then
+// rejected, but the journal, state and snapshots must still be written. The first of these writes
+// that finds no space removes the ballast, and values stay rejected until it is restored. Journal
+// segments are preallocated, but copy-on-write file systems need new space even to overwrite them.
 const (
 	ballastFile         = "reserve"
 	defaultBallastBytes = 256 << 10
@@ -41,7 +40,7 @@ func (v *volume) keepsBallast() bool {
 	return v.hasBallast
 }
 
-// setFull refuses values from now on because of err, which it returns.
+// setFull starts rejecting values because of err, and returns err.
 func (v *volume) setFull(err error) error {
 	v.fullCount.Add(1)
 	v.mu.Lock()

@@ -19,7 +19,7 @@ const (
 	// of small ones whose files cost more to open than to read.
 	maxCached  = 512 << 10
 	cacheShare = 64
-	// cachedOverhead is about how many bytes a value takes besides its own and its content type.
+	// cachedOverhead estimates the bytes per entry besides the value and its content type.
 	cachedOverhead = 200
 )
 
@@ -32,7 +32,7 @@ const (
 // bit under a shared lock, and keys that are read once do not evict hot ones. The zero cache stores
 // nothing until limit is set.
 type cache struct {
-	limit int64 // maximum of bytes
+	limit int64 // maximum size in bytes
 
 	mu     sync.RWMutex // guards the fields below
 	seed   maphash.Seed
@@ -74,8 +74,7 @@ func (c *cache) get(key string, want replication.Meta) (replication.Record, bool
 	return r, true
 }
 
-// put adds r, unless it is too large. It keeps no reference to r's value, which may be a part of
-// something larger.
+// put adds r, unless it is too large. It copies r's value, which may be a slice of a larger buffer.
 func (c *cache) put(r replication.Record) {
 	e := &cached{record: r}
 	if e.memoryBytes() > min(maxCached, c.limit/cacheShare) {

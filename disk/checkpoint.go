@@ -24,28 +24,27 @@ const (
 )
 
 const (
-	// maxJournalFactor times the bytes that cause a checkpoint is how long the journal may be
-	// before writers wait for one. It is normally twice as long, for the older snapshot and the
-	// newer one.
+	// Writers wait for a checkpoint when the journal reaches maxJournalFactor times the checkpoint
+	// threshold. Its normal size is twice the threshold, one share for each snapshot.
 	maxJournalFactor = 4
-	// spareFactor times Config.CheckpointBytes is how much of the removed segments is kept for reuse,
+	// Removed segments of up to spareFactor times Config.CheckpointBytes are kept for reuse,
 	// because checkpoints run late under heavy load.
 	spareFactor = 2
-	// flushPause is the minimal pause between two flushes.
+	// flushPause is the minimum pause between two flushes.
 	flushPause = 100 * time.Millisecond
-	// busyWrites in a flushPause are a load under which flushing is delayed. Opening and closing a
-	// file costs more than all the rest of a write, and a key that is written again meanwhile needs
-	// its file written only once.
+	// busyWrites is the number of writes per flushPause at which flushing is delayed. Opening and
+	// closing a file costs more than the rest of a write, and a key that is overwritten during the
+	// delay needs only one file write.
 	busyWrites = 25
-	// busyRate is the number of reads and writes per second from which on flushing leaves the
-	// processors to them.
+	// busyRate is the number of reads and writes per second at which flushing pauses to leave CPU
+	// time for them.
 	busyRate = 250
-	// flushChunk is how many files are flushed together. Under load, a pause of pauseFactor times
-	// their duration follows. A thousand keys take a second then.
+	// flushChunk is the number of files that are flushed together. Under load, each chunk is
+	// followed by a pause of pauseFactor times its duration. A thousand keys then take a second.
 	flushChunk  = 16
 	pauseFactor = 9
-	// checkpointPauseFactor is pauseFactor during a checkpoint, which should end before the next is
-	// due.
+	// checkpointPauseFactor replaces pauseFactor during a checkpoint, which should finish before
+	// the next one is due.
 	checkpointPauseFactor = 3
 	// retryPause is the pause between two flushes while the disk is full.
 	retryPause = time.Second
@@ -98,8 +97,8 @@ func (s *Store) pause(d time.Duration) bool {
 	}
 }
 
-// canDelayFlush reports whether flushing can wait for another flushPause, because so much is being
-// written that many keys will be written again, and there is space for more.
+// canDelayFlush reports whether flushing can wait for another flushPause. It can if the write rate
+// is so high that many keys will be overwritten, and no limit has been reached.
 func (s *Store) canDelayFlush() bool {
 	return s.dirty.takeAdded() >= busyWrites && !s.mustFlush() && s.bytesSinceCheckpoint() < s.checkpointThreshold()
 }
@@ -107,10 +106,15 @@ func (s *Store) canDelayFlush() bool {
 // mustFlush reports whether the whole dirty set must be flushed now: it is too large, including the
 // pending drops that will join it, or the disk is full, so that waiting gains nothing.
 func (s *Store) mustFlush() bool {
-	return s.dirty.flushableCount()+int(s.pendingDrops.count.Load()) >= s.maxDirtyRecords || !s.volume.hasSpace() || s.isSpaceScarce()
+	return s.flushBacklog() >= s.maxDirtyRecords || !s.volume.hasSpace() || s.isSpaceScarce()
 }
 
-// flushRound flushes, prepares a segment and makes a checkpoint, as far as these are due.
+// flushBacklog returns the number of records that await a flush, including pending drops.
+func (s *Store) flushBacklog() int {
+	return s.dirty.flushableCount() + int(s.pendingDrops.count.Load())
+}
+
+// flushRound flushes, prepares a segment and makes a checkpoint, each only if it is due.
 func (s *Store) flushRound() error {
 	var err error
 	if s.mustFlush() {
@@ -118,8 +122,8 @@ func (s *Store) flushRound() error {
 	} else if s.bytesSinceCheckpoint() < s.checkpointThreshold() {
 		err = s.flushWhileQuiet()
 	}
-	// An empty store keeps its current segment: many new nodes on one disk would wait for each
-	// other's.
+	// An empty store prepares no segment, because many new nodes on one disk would slow each other
+	// down.
 	if s.Len() > 0 || s.TombstoneCount() > 0 {
 		if prepared := s.prepareSegment(); err == nil {
 			err = prepared
@@ -131,8 +135,8 @@ func (s *Store) flushRound() error {
 	return err
 }
 
-// flushWhileQuiet is flush, but leaves the rest to another round once writers are back. Otherwise
-// they would share the processors with it until all files of a burst are written.
+// flushWhileQuiet is like flush, but stops when the write rate rises again. Otherwise writers would
+// compete with it for CPU time until all files of the previous burst are written.
 func (s *Store) flushWhileQuiet() error {
 	if err := s.logDrops(); err != nil {
 		return err // logged drops are in the dirty set
@@ -144,13 +148,14 @@ func (s *Store) flushWhileQuiet() error {
 			return true
 		}
 		checked = time.Now()
-		return s.dirty.takeAdded() < busyWrites // otherwise the writes have woken the flusher for another round
+		// If it stops, the new writes have already woken the flusher for another round.
+		return s.dirty.takeAdded() < busyWrites
 	})
 }
 
-// flushInChunks is flushKeys with pauses under load, each pauseFactor times as long as the flush
-// before it. It continues as long as goOn returns true.
-func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Duration, goOn func() bool) error {
+// flushInChunks calls flushKeys for one chunk at a time, as long as proceed returns true. Under
+// load it pauses after each chunk for pauseFactor times the chunk's duration.
+func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Duration, proceed func() bool) error {
 	var full error
 	load := s.newLoadMeter()
 	for chunk := range slices.Chunk(keys, flushChunk) {
@@ -161,7 +166,7 @@ func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Durat
 		} else if err != nil {
 			return err
 		}
-		if !goOn() {
+		if !proceed() {
 			return full
 		}
 		if load.isHigh() && !s.isCheckpointUrgent() {
@@ -176,7 +181,8 @@ func (s *Store) flushInChunks(keys []string, upTo uint64, pauseFactor time.Durat
 
 // isCheckpointUrgent reports whether writers will soon have to wait for a checkpoint or a flush.
 func (s *Store) isCheckpointUrgent() bool {
-	return s.journal.Size() >= maxJournalFactor*s.checkpointThreshold()*3/4 || !s.volume.hasSpace() || s.dirtyReaches(75)
+	isJournalLong := s.journal.Size() >= maxJournalFactor*s.checkpointThreshold()*3/4
+	return isJournalLong || !s.volume.hasSpace() || s.dirtyReaches(75)
 }
 
 // loadMeter measures how many reads and writes a store serves.
@@ -225,7 +231,7 @@ func (s *Store) waitForCheckpoint() error {
 		return nil
 	}
 	err := s.checkpoints.run(s.checkpoint)
-	// The write uses existing space, or is refused.
+	// The write may still fit into existing space. Otherwise it is rejected later.
 	if errors.Is(err, replication.ErrDiskFull) || errors.Is(err, errPostponed) {
 		return nil
 	}
@@ -243,7 +249,7 @@ func (s *Store) waitForCheckpoint() error {
 //  5. Remove the segments that neither snapshot needs.
 //
 // So at any time there is a snapshot, or files that can be read instead, and every segment with
-// what they lack. checkpoint is run by s.checkpoints.
+// the entries that they lack. checkpoint is run by s.checkpoints.
 func (s *Store) checkpoint() error {
 	if time.Now().Before(s.postponedUntil) {
 		return errPostponed
@@ -299,7 +305,8 @@ func (s *Store) rotateJournal() (snapshot snapshotContent, err error) {
 		return snapshot, err
 	}
 	snapshot.history = s.history.clone()
-	if snapshot.segment, err = s.journal.Rotate(); err == nil {
+	snapshot.segment, err = s.journal.Rotate()
+	if err == nil {
 		_, err = s.journal.Append(nil, encodeHistoryEntry(snapshot.history))
 	}
 	if err != nil {
@@ -326,8 +333,8 @@ func (s *Store) logEntries(entries [][]byte, publish func(at []journal.Position)
 	return nil
 }
 
-// logHistory makes durable what h adds to the history, and then publishes it. With useReserved, it
-// may use the reserved bytes of the journal.
+// logHistory appends h to the journal and then merges it into the history. With useReserved, it may
+// use the reserved bytes of the journal.
 func (s *Store) logHistory(h *history, useReserved bool) error {
 	s.applying.RLock()
 	defer s.applying.RUnlock()
@@ -352,8 +359,8 @@ func (s *Store) logHistory(h *history, useReserved bool) error {
 // syncFiles makes the files below keys durable, and the names that lead to them. With others, this
 // includes files that another process wrote.
 func (s *Store) syncFiles(others bool) error {
-	// The kernel reports a failure to one sync only, so none may begin before that failure is
-	// known.
+	// The kernel reports a failure to only one sync, so no other sync may start before the failure
+	// is recorded.
 	s.syncMu.Lock()
 	defer s.syncMu.Unlock()
 	if err := s.volume.failure(); err != nil {
@@ -378,7 +385,8 @@ func (s *Store) unsyncedBytes() int64 {
 	return s.writtenBytes.Load() - synced
 }
 
-// stopGoroutines ends the goroutines and what they flush. There are no other users of the store.
+// stopGoroutines interrupts any flush in progress and waits for the goroutines to exit. The caller
+// has exclusive access to the store.
 func (s *Store) stopGoroutines() {
 	s.stopping.Store(true)
 	close(s.stop)
@@ -386,18 +394,18 @@ func (s *Store) stopGoroutines() {
 	s.stopping.Store(false)
 }
 
-// maxFilesAtClose is how many files the checkpoint of Close may write, which takes a second. The
-// next Open replays a record in a small part of the time that its file takes.
+// maxFilesAtClose limits the files that the checkpoint in Close writes, to about a second of work.
+// Replaying a record in the next Open is much faster than writing its file.
 const maxFilesAtClose = 1 << 14
 
-// maxFlushTimeAtClose limits the time for these files where each is synced by itself.
+// maxFlushTimeAtClose limits that time on file systems where each file needs its own sync.
 const maxFlushTimeAtClose = 5 * time.Second
 
-// checkpointAtClose makes a last checkpoint if one is useful, so that the next Open is quick. It
-// makes none if the store has failed or too many records are dirty. Then, or without space for a
-// checkpoint, the journal is sufficient. There are no other users of the store.
+// checkpointAtClose makes a final checkpoint, so that the next Open is quick. It skips the
+// checkpoint if nothing changed, the store has failed, too many records are dirty or the disk is
+// full. The journal is sufficient in those cases. The caller has exclusive access to the store.
 func (s *Store) checkpointAtClose() error {
-	waiting := s.dirty.flushableCount() + int(s.pendingDrops.count.Load())
+	waiting := s.flushBacklog()
 	if s.volume.failure() != nil || !s.uncheckpointed.Load() && waiting == 0 || waiting > maxFilesAtClose {
 		return nil
 	}

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// coalescer lets concurrent callers share one run of a slow operation. It has no goroutine: one of
-// the callers runs the operation for all that called before the run began.
+// coalescer lets concurrent callers share one run of a slow operation. It has no goroutine. One
+// caller runs the operation on behalf of all callers that arrived before the run started.
 type coalescer struct {
 	running sync.Mutex // held during a run
 
@@ -106,7 +106,8 @@ func (l *keyLocks) unlockKeys(keys ...string) {
 	for _, key := range keys {
 		k := l.locks[key]
 		k.Unlock()
-		if k.users--; k.users == 0 {
+		k.users--
+		if k.users == 0 {
 			delete(l.locks, key)
 			if len(l.free) < freeLocks {
 				l.free = append(l.free, k)
@@ -115,8 +116,8 @@ func (l *keyLocks) unlockKeys(keys ...string) {
 	}
 }
 
-// forEach calls do for every item, in up to limit goroutines, and returns when they have ended.
-// Each of them ends with its first error. forEach returns the first of these errors.
+// forEach calls do for every item, in up to limit goroutines, and waits for them. Each goroutine
+// stops at its first error. forEach returns the first of these errors.
 func forEach[T any](items []T, limit int, do func(T) error) error {
 	var workers errgroup.Group
 	for share := range slices.Chunk(items, max(1, (len(items)+limit-1)/limit)) {

@@ -85,7 +85,7 @@ func (w *witness) clone() *witness {
 func (w *witness) run(s *Store, rounds int) {
 	w.clock += 1000 + int(promiseAhead) // above the horizon that a crash may have left
 	origin := uint64(w.clock)
-	_, err := s.Begin(origin)
+	_, err := s.RegisterOrigin(origin)
 	begun := err == nil
 	next := func(key, value string) replication.Record {
 		w.clock++
@@ -235,7 +235,7 @@ func (w *witness) check(s *Store) error {
 		return fmt.Errorf("state went back to %q (%d of %d)", state, i, w.state)
 	}
 	w.clock += 1000
-	if floor, err := s.Begin(uint64(w.clock)); err != nil || floor.Compare(w.floor) < 0 {
+	if floor, err := s.RegisterOrigin(uint64(w.clock)); err != nil || floor.Compare(w.floor) < 0 {
 		return fmt.Errorf("clock floor is %v, %v, after %v was stamped", floor, err, w.floor)
 	}
 	return nil

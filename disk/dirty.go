@@ -15,7 +15,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// dirtySet has, for each key whose file is not up to date, the newest record. All of them are in
+// dirtySet holds the newest record of each key whose file is out of date. All these records are in
 // the journal.
 type dirtySet struct {
 	contentLimit int64 // maximum of contentBytes
@@ -34,21 +34,21 @@ type dirtySet struct {
 	}
 
 	journalOnly int         // number of journal-only records
-	causes      causeCounts // why they are
+	causes      causeCounts // the errors that made them journal-only
 
 	journalOnlyBytes atomic.Int64 // length of their entries in the journal
 }
 
-// defaultDirtyContentBytes limits the memory for the content of dirty records. The content of
-// further ones is only in the journal, except for that of damaged files which the journal has just
-// restored.
+// defaultDirtyContentBytes limits the memory for the content of dirty records. Beyond the limit,
+// content is read from the journal. Records that were restored from the journal because their files
+// are damaged are exempt.
 const defaultDirtyContentBytes = 32 << 20
 
 // defaultMaxDirtyRecords is the number of dirty records above which all are flushed, whatever the
 // load. Config.DirtyBytes may lower it.
 const defaultMaxDirtyRecords = 1 << 18
 
-// dirtyRecord says what the file of a key must become. It never changes.
+// dirtyRecord describes the pending write or removal of a key's file. It is immutable.
 type dirtyRecord struct {
 	replication.Meta // a tombstone has no file; see relogTombstones
 
@@ -81,8 +81,8 @@ func (d *dirtySet) put(key string, u *dirtyRecord) {
 	d.added++
 }
 
-// replace makes u the record of key, without its content if there is too much in memory. If u is
-// nil, it removes the record of key. d.mu is held.
+// replace makes u the record of key. It discards u's content if the memory limit is reached. If u
+// is nil, it removes the record of key. d.mu is held.
 func (d *dirtySet) replace(key string, u *dirtyRecord) {
 	if old := d.records[key]; old != nil {
 		d.count(old, -1)
@@ -148,7 +148,8 @@ func (d *dirtySet) clearReplayed() {
 func (d *dirtySet) takeAdded() (added int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	added, d.added = d.added, 0
+	added = d.added
+	d.added = 0
 	return added
 }
 
@@ -172,7 +173,9 @@ func (d *dirtySet) remove(key string, u *dirtyRecord) {
 
 // flushableKeys returns the keys to flush, in order. It leaves out those that wait for a retry.
 func (d *dirtySet) flushableKeys() []string {
-	return d.keys(func(u *dirtyRecord) bool { return u.failure == nil || time.Since(u.failure.lastTry) >= flushRetryPause })
+	return d.keys(func(u *dirtyRecord) bool {
+		return u.failure == nil || time.Since(u.failure.lastTry) >= flushRetryPause
+	})
 }
 
 // keysUpTo returns the keys, in order, whose records are in the given segment or earlier ones.
@@ -207,7 +210,7 @@ func (d *dirtySet) flushableCount() int {
 	return len(d.records) + d.replayed.records - d.journalOnly
 }
 
-// readContent returns what the file of key must contain according to u.
+// readContent returns the file content of u, the dirty record of key.
 func (s *Store) readContent(key string, u *dirtyRecord) ([]byte, error) {
 	if u.content != nil {
 		return u.content, nil
@@ -216,7 +219,7 @@ func (s *Store) readContent(key string, u *dirtyRecord) ([]byte, error) {
 	if err == nil {
 		return payload[1:], nil
 	}
-	// The previous process may have written the file and ended before a checkpoint.
+	// The previous process may have written the file and exited before a checkpoint.
 	if content, failed := s.volume.fs.ReadFile(keyPath(key)); failed == nil {
 		if r, failed := parseRecord(content); failed == nil && r.Key == key && r.Version == u.Version {
 			return content, nil
@@ -257,8 +260,7 @@ func (s *Store) flushKeys(keys []string, upTo uint64) error {
 	return nil
 }
 
-// flushKey is flushKeys for one key, if its file is to be removed and removals is set, or if
-// neither is the case.
+// flushKey flushes one key. It handles only removals if removals is set, and only writes otherwise.
 func (s *Store) flushKey(key string, removals bool, upTo uint64) error {
 	if err := s.volume.failure(); err != nil {
 		return err
@@ -305,18 +307,18 @@ func (s *Store) flushFile(key string, u *dirtyRecord) (content []byte, err error
 	if isBusy(err) {
 		return nil, err
 	}
-	if err != nil { // it may be temporary; relogRecord gives up if it lasts
+	if err != nil { // the error may be temporary; relogRecord handles a lasting one
 		return nil, fileError{fmt.Errorf("read journal: %w", err)}
 	}
 	return content, s.writeFile(key, content)
 }
 
-// removeFile removes the file of key, if it exists. The caller flushes.
+// removeFile removes the file of key, if it exists. Flushes of the key must not overlap with it.
 func (s *Store) removeFile(key string) error {
 	return s.volume.handleFileError(s.volume.fs.Remove(keyPath(key)))
 }
 
-// writeFile overwrites the file of key in place. The caller flushes.
+// writeFile overwrites the file of key in place. Flushes of the key must not overlap with it.
 func (s *Store) writeFile(key string, content []byte) error {
 	s.writtenBytes.Add(int64(len(content)) + fileOverhead)
 	return s.volume.handleFileError(s.overwriteFile(keyPath(key), content))

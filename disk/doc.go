@@ -2,15 +2,15 @@
 //
 // [Store] is the replication.Store of a real node. It compares versions but never creates them, and
 // knows nothing about quorums, members or HTTP. It also holds the node's other durable state: its
-// id, the origins it has used for versions, the floor of its clock (see [Store.Begin]), and small
-// named pieces of state (see [Store.SaveState]). DESIGN.md explains the design decisions.
+// id, the origins it has used for versions, the floor of its clock (see [Store.RegisterOrigin]),
+// and small named pieces of state (see [Store.SaveState]). DESIGN.md explains the design decisions.
 //
 //	store, err := disk.Open(disk.Config{Dir: "data", Logger: logger})
 //	if err != nil {
 //		return err
 //	}
 //	defer store.Close()
-//	floor, err := store.Begin(origin) // start the clock above floor, then stamp with origin
+//	floor, err := store.RegisterOrigin(origin) // start the clock above floor, then stamp with origin
 //
 // # Write path
 //
@@ -53,8 +53,9 @@
 //     never deleted; see [Store.Archive].
 //   - promise: as in Paxos, a commitment not to accept a record of a key below a given version,
 //     unless a majority has that record; see [Store.PromiseAll] and [Store.Adopt].
-//   - horizon: a durable promise for all keys, slightly in the future. Promises below it need no sync.
-//     It is enforced only by the process that finds it in the journal, normally after a crash.
+//   - horizon: a durable promise for all keys, slightly in the future. Promises below it need no
+//     sync. It is enforced only by the process that finds it in the journal, normally after a
+//     crash.
 //   - headroom: the disk space that values may not use, reserved for deletes and the next
 //     checkpoint.
 //   - ballast: a file that is removed when other programs fill the disk, so that small writes still
@@ -115,9 +116,9 @@
 //     the newest record was dropped.
 //   - Digest always matches the live records that Scan yields.
 //   - Neither dropping nor archiving lowers the clock floor.
-//   - A promise holds for replication.FenceTime, even across crashes, which may widen it to a horizon.
-//     Replay accepts records regardless of promises, because those records were accepted before the
-//     promises were made.
+//   - A promise holds for replication.FenceTime, even across crashes, which may widen it to a
+//     horizon. Replay accepts records regardless of promises, because those records were accepted
+//     before the promises were made.
 //
 // # Damaged files
 //
@@ -173,8 +174,8 @@
 // If other programs use up the headroom, acknowledged values whose files do not fit stay in the
 // journal. Deletes and additions to the seen set continue while the journal has space, which is
 // between one and almost two segments of 4 MiB. State, snapshots and overwrites within the journal
-// may use the ballast. After that, Open, Close, reads and Begin still work, although Begin needs
-// the ballast on a copy-on-write file system such as btrfs.
+// may use the ballast. After that, Open, Close, reads and RegisterOrigin still work, although
+// RegisterOrigin needs the ballast on a copy-on-write file system such as btrfs.
 //
 // The index is limited to 32 GiB, of which the last GiB is also headroom. The index space of
 // removed keys counts as free only after the next Open. Archiving needs enough space for the files
@@ -194,7 +195,7 @@
 //
 // If the disk hangs, all calls that need it block, possibly forever. After a few seconds
 // [Store.Writable] reports the hang, until the disk responds again. When there are no writes,
-// [Store.Look] detects that the disk has failed, hangs or has free space again.
+// [Store.CheckDisk] detects that the disk has failed, hangs or has free space again.
 //
 // [Store.Stats] has counters for all of these conditions, and Config.Synced reports how long
 // writers waited for the disk.
@@ -209,8 +210,9 @@
 // # Files
 //
 // In dependency order, with few references to earlier files: oldnames, overview, usage, archives,
-// stats, archive, state, look, open, replay, checkpoint, tombstones, journalonly, drop, apply, headroom,
-// format, promises, promisejournal, journalfs, loss, scrub, snapshot, ballast, read, readfailures, dirty, store,
-// entries, path, volume, room, cache, coalescer, opening, fs, history, record. Below them are the
-// packages journal and index, which share only the type journal.Position.
+// stats, archive, state, check, open, replay, checkpoint, tombstones, journalonly, drop, apply,
+// headroom, format, promises, promisejournal, journalfs, loss, scrub, snapshot, ballast, read,
+// readfailures, dirty, store, entries, path, volume, space, cache, coalescer, opening, fs, history,
+// record. Below them are the packages journal and index, which share only the type
+// journal.Position.
 package disk

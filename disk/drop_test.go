@@ -56,14 +56,14 @@ func TestDropIsDurableBeforeItsFileGoes(t *testing.T) {
 func TestNoClockStartsBelowADroppedTombstone(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 9)) // from another node
-	if floor, err := s.Begin(100); err != nil || floor != (version.Timestamp{}) {
+	if floor, err := s.RegisterOrigin(100); err != nil || floor != (version.Timestamp{}) {
 		t.Errorf("while it is there: got %v, %v, want no floor", floor, err)
 	}
 	drop(t, s, "foo", 9, true)
 	must(t, s.logDrops())
 	wantFloor := func(s *Store, when string) {
 		t.Helper()
-		if floor, err := s.Begin(101); err != nil || floor != at(9).Timestamp {
+		if floor, err := s.RegisterOrigin(101); err != nil || floor != at(9).Timestamp {
 			t.Errorf("%s: got %v, %v, want %v", when, floor, err, at(9).Timestamp)
 		}
 	}
@@ -201,7 +201,7 @@ func TestNoSnapshotLosesPendingDrops(t *testing.T) {
 	}
 	files.on = nil
 	s = mustOpen(t, tiny(files.kill()))
-	if floor, err := s.Begin(101); err != nil || floor != at(n).Timestamp && s.TombstoneCount() != n {
+	if floor, err := s.RegisterOrigin(101); err != nil || floor != at(n).Timestamp && s.TombstoneCount() != n {
 		t.Errorf("after a kill: got floor %v, %v, and %d tombstones, want %v or %d", floor, err, s.TombstoneCount(), at(n).Timestamp, n)
 	}
 }

@@ -13,8 +13,8 @@ const (
 	recordEntry = 'r'
 	// dotsEntry is followed by versions. Their dots are seen, although newer records were there.
 	dotsEntry = 'd'
-	// historyEntry is followed by an encoded history, which is merged into the history so far: a
-	// united seen set, a new origin, or, where a checkpoint began a segment, the whole history.
+	// historyEntry is followed by an encoded history, which is merged into the current one. It
+	// holds a peer's seen set, a new origin or, at the start of a checkpoint, the whole history.
 	historyEntry = 'h'
 	// dropEntry is followed by a version and a key. Records of the key up to that version are gone.
 	dropEntry = 'x'

@@ -23,7 +23,7 @@ func Example() {
 	defer store.Close()
 
 	const origin = 42 // drawn at random by a real process
-	floor, err := store.Begin(origin)
+	floor, err := store.RegisterOrigin(origin)
 	if err != nil {
 		log.Fatal(err)
 	}

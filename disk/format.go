@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// Format is the first line of the "format" file in a data directory that preview 1 (commit
-	// e7419cd) can read. Open replaces it with the current format, so that preview 1 rejects the
-	// directory instead of treating unknown records as corrupt.
+	// Format is the first line of the "format" file in a data directory that the format 1 preview
+	// can read. Open replaces it with the current format, so that the preview rejects the directory
+	// instead of treating unknown records as corrupt.
 	Format        = "snakes data format 1"
 	currentFormat = "snakes data format 2"
 )
@@ -24,7 +24,8 @@ type FormatError struct {
 
 // Error implements error.
 func (e *FormatError) Error() string {
-	return fmt.Sprintf("data directory %s has format %.80q, but this release reads only %q and %q; use the release that wrote it",
+	return fmt.Sprintf("data directory %s has format %.80q, but this release reads only %q and %q; "+
+		"use the release that wrote it",
 		e.Dir, e.Found, Format, currentFormat)
 }
 
@@ -54,12 +55,12 @@ func readFormat(files fileSystem, dir string) (string, error) {
 		}
 	}
 	if foreign {
-		return "", fmt.Errorf("%s: %w", dir, ErrForeign)
+		return "", fmt.Errorf("%s: %w", dir, ErrNotDataDirectory)
 	}
 	return "", nil
 }
 
-// writeFormat makes the directory one of currentFormat. found is what readFormat has returned.
+// writeFormat sets the format of the directory to currentFormat. found is the result of readFormat.
 func (v *volume) writeFormat(found string) error {
 	content := []byte(currentFormat + "\n")
 	switch found {

@@ -211,7 +211,7 @@ func (d openDirectory) SyncAll(others bool) error {
 // log includes all earlier changes.
 func (o *osFS) syncLockFile() error {
 	now := time.Now()
-	// Then the sync of the directory has to suffice.
+	// Without a changed lock file, the sync of the directory has to suffice.
 	if o.lock == nil || os.Chtimes(o.lock.Name(), now, now) != nil {
 		return nil
 	}
@@ -229,9 +229,9 @@ func (o *osFS) Remove(name string) error {
 	return nil
 }
 
-// Lock keeps the file "lock" open with a lock of the operating system, which ends with the process,
-// however that ends. The file has the process id, for the error message of other processes. It is
-// never removed, because another process could be locking the file that is being removed.
+// Lock takes an operating system lock on the file "lock", which is released when the process exits
+// for any reason. The file contains the process id, for the error message of other processes. It is
+// never removed, because another process could lock the file during the removal.
 func (o *osFS) Lock() (io.Closer, error) {
 	f, err := os.OpenFile(o.path("lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -22,11 +22,11 @@ func (f dataFile) Sync() error {
 	}
 }
 
-// syncable has the file systems, by their magic numbers in statfs(2), that syncfs(2) makes
-// completely durable. For these it writes every file and then commits the log (ext4_sync_fs,
-// xfs_fs_sync_fs and btrfs_sync_fs, in the super.c of each). Others only seem to: FUSE servers are
-// not even notified (fuse_sync_fs in fs/fuse/inode.c), and overlayfs does not report errors of the
-// files beneath it (ovl_sync_fs).
+// syncable lists the statfs(2) magic numbers of the file systems that syncfs(2) makes completely
+// durable. For these it writes every file and then commits the log (ext4_sync_fs, xfs_fs_sync_fs
+// and btrfs_sync_fs, in the super.c of each). On others it can succeed without that guarantee. FUSE
+// servers are not even notified (fuse_sync_fs in fs/fuse/inode.c), and overlayfs does not report
+// errors of the underlying files (ovl_sync_fs).
 var syncable = []uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC}
 
 // findVolumeSync returns a function that syncs the whole file system of dir, or nil if none is
@@ -49,9 +49,9 @@ func findVolumeSync(dir string) func(*os.File) error {
 	}
 }
 
-// reportsErrors reports whether syncfs of a release of Linux fails if a file could not be written.
-// That is so since 5.8; see syncfs(2). Since 5.17 it also fails if the log could not be written.
-// Before that, the next write fails, which is that of the snapshot.
+// reportsErrors reports whether syncfs(2) in this Linux release fails if a file could not be
+// written, which it does since 5.8. Since 5.17 it also fails if the log could not be written.
+// Earlier releases fail the next write instead, which is the write of the snapshot.
 func reportsErrors(release string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(release, "%d.%d", &major, &minor)
@@ -60,12 +60,12 @@ func reportsErrors(release string) bool {
 
 // checkLogWrites returns an error if the previous syncs may have succeeded without effect.
 //
-// When the log of an ext4 has failed, fsync(2) and fdatasync(2) of new names and new lengths find
-// the transaction gone that they would wait for, and return 0 (jbd2_complete_transaction in
-// fs/jbd2/journal.c). That lasts some milliseconds, until the file system is read-only. But ext4
-// begins no other transaction then (ext4_journal_check_start in fs/ext4/ext4_jbd2.c), and creating
-// a file needs one, even a file without a name. If the file system has no such files, or no space
-// for one, the result of the syncs is all there is.
+// After the log of an ext4 file system has failed, fsync(2) and fdatasync(2) of new names and
+// lengths find no transaction to wait for, and return 0 (jbd2_complete_transaction in
+// fs/jbd2/journal.c). This lasts a few milliseconds, until the file system becomes read-only. But
+// ext4 starts no new transaction in that state (ext4_journal_check_start in fs/ext4/ext4_jbd2.c),
+// so creating an unnamed file fails. If the file system does not support unnamed files or has no
+// space for one, the result of the syncs is trusted.
 func checkLogWrites(d *os.File) error {
 	fd, err := unix.Openat(int(d.Fd()), ".", unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
 	if err == nil {

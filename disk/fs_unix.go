@@ -34,7 +34,8 @@ func lockFile(f *os.File) error {
 
 func syncDirectory(d *os.File) error { return d.Sync() }
 
-// isFull reports whether err says that there is no space. That is temporary and does no harm.
+// isFull reports whether err means that the disk or the quota is full. The condition is temporary
+// and corrupts nothing.
 func isFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 // isBusy reports whether err says that the machine had too many open files or no memory. It says

@@ -28,7 +28,7 @@ func (m *memFS) needsRoom(s step) bool {
 	return false
 }
 
-// newRoomyMachine returns a machine whose journal has space for many calls of Begin on a full disk.
+// newRoomyMachine returns a machine whose journal has space for many calls of RegisterOrigin on a full disk.
 func newRoomyMachine() *machine {
 	m := newMachine(nil)
 	m.segmentBytes = 8 << 10
@@ -161,12 +161,12 @@ func TestAFullJournalOnAFullDiskRefusesWritesAndIsKept(t *testing.T) {
 	if noted < 5 || noted > 100 {
 		t.Errorf("%d versions were noted in a segment or two", noted)
 	}
-	for origin := uint64(50); ; origin++ { // Begin succeeds until there is no space left at all
+	for origin := uint64(50); ; origin++ { // RegisterOrigin succeeds until there is no space left at all
 		restart()
 		if origin > 50+100 {
 			t.Fatal("the journal took more entries than it has room for, so it lost some")
 		}
-		if _, err := s.Begin(origin); err != nil {
+		if _, err := s.RegisterOrigin(origin); err != nil {
 			if !errors.Is(err, replication.ErrDiskFull) || errors.Is(err, replication.ErrReadOnly) || origin < 52 {
 				t.Errorf("begin with %d: got %v, want ErrDiskFull after a few", origin, err)
 			}

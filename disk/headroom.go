@@ -8,11 +8,11 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Values leave headroom on the disk for what must continue without them: segments of the journal
-// for deletes, which free more space than they take, and the next checkpoint. So a disk that only
-// this node fills is never quite full, and every acknowledged record has space for its file. This
-// also holds on copy-on-write file systems, where preallocating space has no effect. The ballast
-// helps against other programs that fill the disk.
+// Values must leave headroom on the disk for the next checkpoint and for the journal entries of
+// deletes, which free more space than they take. A disk that only this node uses therefore never
+// fills completely, and every acknowledged record has space for its file. This also holds on
+// copy-on-write file systems, where preallocation has no effect. The ballast protects against other
+// programs that fill the disk.
 const (
 	headroomSegments = 2
 	headroomFiles    = uint64(64)
@@ -24,40 +24,40 @@ const (
 	// fileOverhead is the most that the file of a value takes besides the value: the rest of its
 	// last block, and the header line.
 	fileOverhead = 4 << 10
-	// maxRoomAge is how old the known free space may be when a value is accepted. Later writes are
-	// subtracted.
-	maxRoomAge = 10 * time.Millisecond
-	// ampleBytes and ampleFiles are more than can be used up within a flushPause. While there is
-	// more, the system is queried only once per flushPause, because a query takes as long as some
-	// writes.
-	ampleBytes, ampleFiles = 4 << 30, 1 << 16
+	// maxSpaceAge is the maximum age of the cached free space when a value is accepted. Later
+	// writes are subtracted.
+	maxSpaceAge = 10 * time.Millisecond
+	// ampleBytes and ampleFiles cannot be used up within a flushPause. While more is free, the
+	// system is queried only once per flushPause, because a query costs as much as several writes.
+	ampleBytes = 4 << 30
+	ampleFiles = 1 << 16
 )
 
 // freeSpaceCache caches the free space of the disk.
 type freeSpaceCache struct {
-	query func() (Room, error)
+	query func() (Space, error)
 
 	mu      sync.Mutex // guards the fields below
 	queried time.Time
-	room    Room
+	space   Space
 }
 
-// roomNow returns the free space as of at most maxAge ago, or a little longer if there is plenty.
-// It returns the zero Room if the space is unknown.
-func (l *freeSpaceCache) roomNow(maxAge time.Duration) Room {
+// current returns the free space as of at most maxAge ago, or a little longer if there is plenty.
+// It returns the zero Space if the space is unknown.
+func (l *freeSpaceCache) current(maxAge time.Duration) Space {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if maxAge == maxRoomAge && l.room.Free >= ampleBytes && (l.room.Files == 0 || l.room.FreeFiles >= ampleFiles) {
+	if maxAge == maxSpaceAge && l.space.Free >= ampleBytes && (l.space.Files == 0 || l.space.FreeFiles >= ampleFiles) {
 		maxAge = flushPause
 	}
 	if time.Since(l.queried) > maxAge {
-		l.room, _ = l.query() // the zero Room if it fails
+		l.space, _ = l.query() // the zero Space if it fails
 		l.queried = time.Now()
 	}
-	return l.room
+	return l.space
 }
 
-// invalidate makes the next roomNow query the system.
+// invalidate makes the next current query the system.
 func (l *freeSpaceCache) invalidate() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,26 +72,27 @@ func (l *freeSpaceCache) invalidate() {
 // at the sync.
 func (s *Store) checkHeadroom(age time.Duration) error {
 	if s.freeIndexBytes() < headroomIndexBytes {
-		return fmt.Errorf("%w: the key index is limited to 32 GiB, and its last %d bytes are reserved for deletes; restart the node to free the space of removed keys", replication.ErrDiskFull, headroomIndexBytes)
+		return fmt.Errorf("%w: the key index is limited to 32 GiB, and its last %d bytes are reserved for deletes; "+
+			"restart the node to free the space of removed keys", replication.ErrDiskFull, headroomIndexBytes)
 	}
 	return s.checkHeadroomOf(1, age)
 }
 
-// isSpaceScarce reports whether the headroom takes half of the free space. Then files are written
-// at once, before values have to wait for that.
+// isSpaceScarce reports whether the headroom takes half of the free space. Files are then written
+// immediately, so that later values need not wait for them.
 func (s *Store) isSpaceScarce() bool { return s.checkHeadroomOf(2, flushPause) != nil }
 
 // checkHeadroomOf is checkHeadroom for a disk with 1/divisor of the free space.
 func (s *Store) checkHeadroomOf(divisor uint64, age time.Duration) error {
-	room := s.freeSpace.roomNow(age)
-	if room.Size == 0 {
+	space := s.freeSpace.current(age)
+	if space.Size == 0 {
 		return nil
 	}
 	need, files := s.headroom()
 	switch {
-	case room.Free/divisor < need:
+	case space.Free/divisor < need:
 		return fmt.Errorf("%w: the last %d bytes are reserved for deletes", replication.ErrDiskFull, need)
-	case room.Files > 0 && room.FreeFiles/divisor < files:
+	case space.Files > 0 && space.FreeFiles/divisor < files:
 		return fmt.Errorf("%w: the last %d inodes are reserved for deletes", replication.ErrDiskFull, files)
 	}
 	return nil
@@ -119,15 +120,15 @@ func (s *Store) pendingBytes() (files int, bytes int64) {
 
 // renewalSpace returns how many bytes a full disk has left for values that add no data, such as TTL
 // renewals. Checkpoints free their space again, so they may use the headroom. They must leave the
-// ballast, the space for pending files and a snapshot, and one journal segment. Without that segment
-// no checkpoint could start, and deletes would have no journal space.
+// ballast, the space for pending files and a snapshot, and one journal segment. Without that
+// segment no checkpoint could start, and deletes would have no journal space.
 func (s *Store) renewalSpace() int64 {
-	room := s.freeSpace.roomNow(maxRoomAge)
+	space := s.freeSpace.current(maxSpaceAge)
 	waiting, pending := s.pendingBytes()
-	if !s.volume.keepsBallast() || room.Files > 0 && room.FreeFiles < headroomFiles/2+uint64(waiting) {
+	if !s.volume.keepsBallast() || space.Files > 0 && space.FreeFiles < headroomFiles/2+uint64(waiting) {
 		return 0
 	}
-	free := int64(min(room.Free, ampleBytes)) - pending
+	free := int64(min(space.Free, ampleBytes)) - pending
 	used, further := s.journal.Capacity()
 	// withSegments returns the space that is left once n further segments exist.
 	withSegments := func(n int) int64 { return free - int64(max(0, n-further))*s.segmentBytes }
@@ -136,20 +137,21 @@ func (s *Store) renewalSpace() int64 {
 }
 
 // checkValueSpace returns an error if there is no space for values. If the disk is known to be
-// full, it returns at once: finding space takes a second on some file systems, and runFlusher does
-// it.
+// full, it returns immediately and leaves the recovery to runFlusher, because that takes a second
+// on some file systems.
 func (s *Store) checkValueSpace() error {
 	if err := s.volume.writable(); err != nil && s.hasGoroutines {
 		return err
 	}
-	if s.volume.hasSpace() && s.checkHeadroom(maxRoomAge) == nil {
+	if s.volume.hasSpace() && s.checkHeadroom(maxSpaceAge) == nil {
 		return nil
 	}
 	return s.findSpace()
 }
 
 // findSpace flushes the dirty set and returns nil if values can be accepted. After the disk was
-// full, this takes three things: every record is flushed, the ballast exists, and there is headroom.
+// full, this takes three things: every record is flushed, the ballast exists, and there is
+// headroom.
 func (s *Store) findSpace() error {
 	err := s.trimSpares()
 	if err == nil {
@@ -174,7 +176,7 @@ func (s *Store) findSpace() error {
 	return nil
 }
 
-// trimSpares frees the space that the journal keeps for speed alone, if space is scarce.
+// trimSpares removes the journal's spare segments if space is scarce. They only improve speed.
 func (s *Store) trimSpares() error {
 	if s.volume.hasSpace() && !s.isSpaceScarce() {
 		return nil
@@ -196,25 +198,26 @@ func (s *Store) reclaimSpace() error {
 	return s.findSpace()
 }
 
-// needsFirstCheckpoint reports whether renewals are filling a journal that has never had a checkpoint.
-// The first checkpoint takes a segment and frees none, so it must run while there is space for the
-// segment that the second one needs.
+// needsFirstCheckpoint reports whether renewals are filling a journal that has never had a
+// checkpoint. The first checkpoint takes a segment and frees none, so it must run while there is
+// space for the segment that the second one needs.
 func (s *Store) needsFirstCheckpoint() bool {
-	return s.hasRenewals.Load() && s.snapshotSegment.Load() == 0 && s.freeSpace.roomNow(maxRoomAge).Free >= uint64(s.segmentBytes)
+	return s.hasRenewals.Load() && s.snapshotSegment.Load() == 0 &&
+		s.freeSpace.current(maxSpaceAge).Free >= uint64(s.segmentBytes)
 }
 
-// checkCheckpointSpace returns an error if there is no space for what a checkpoint relogs and for
-// its snapshot. It returns nil if the free space is unknown. A checkpoint that cannot be completed
-// would take journal space from deletes, and each attempt would take more.
+// checkCheckpointSpace returns an error if there is no space for a checkpoint's relogged entries
+// and its snapshot. It returns nil if the free space is unknown. A checkpoint that cannot be
+// completed would take journal space from deletes, and each attempt would take more.
 func (s *Store) checkCheckpointSpace() error {
 	relogged := s.relogBytes()
 	snapshot := s.snapshotBytes.Load()
 	if relogged <= s.segmentBytes/2 && snapshot <= int64(s.volume.ballastBytes) {
 		return nil // the next segment exists, and so does the ballast
 	}
-	room := s.freeSpace.roomNow(maxRoomAge)
+	space := s.freeSpace.current(maxSpaceAge)
 	need := relogged + snapshot
-	if room.Size > 0 && room.Free < uint64(need) {
+	if space.Size > 0 && space.Free < uint64(need) {
 		return fmt.Errorf("%w: a checkpoint needs %d bytes", replication.ErrDiskFull, need)
 	}
 	return nil

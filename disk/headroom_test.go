@@ -17,22 +17,22 @@ import (
 func TestValuesLeaveHeadroom(t *testing.T) {
 	const large = 1 << 40
 	for name, test := range map[string]struct {
-		room     Room
+		room     Space
 		waiting  int
 		wantFull bool
 	}{
-		"unknown":                    {Room{}, 1000, false},
-		"much":                       {Room{Free: large, Size: large, FreeFiles: 1 << 20, Files: 1 << 20}, 1000, false},
-		"no fixed number of files":   {Room{Free: large, Size: large}, 1000, false},
-		"two segments":               {Room{Free: 2 << 20, Size: large}, 0, true},
-		"two segments and some":      {Room{Free: 3 << 20, Size: large}, 0, false},
-		"some that others wait for":  {Room{Free: 3 << 20, Size: large}, 300, true},
-		"few files":                  {Room{Free: large, Size: large, FreeFiles: headroomFiles, Files: 1 << 20}, 1, true},
-		"files that others wait for": {Room{Free: large, Size: large, FreeFiles: headroomFiles + 100, Files: 1 << 20}, 101, true},
+		"unknown":                    {Space{}, 1000, false},
+		"much":                       {Space{Free: large, Size: large, FreeFiles: 1 << 20, Files: 1 << 20}, 1000, false},
+		"no fixed number of files":   {Space{Free: large, Size: large}, 1000, false},
+		"two segments":               {Space{Free: 2 << 20, Size: large}, 0, true},
+		"two segments and some":      {Space{Free: 3 << 20, Size: large}, 0, false},
+		"some that others wait for":  {Space{Free: 3 << 20, Size: large}, 300, true},
+		"few files":                  {Space{Free: large, Size: large, FreeFiles: headroomFiles, Files: 1 << 20}, 1, true},
+		"files that others wait for": {Space{Free: large, Size: large, FreeFiles: headroomFiles + 100, Files: 1 << 20}, 101, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			room := Room{}
-			s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: 1 << 20, queryRoom: func() (Room, error) { return room, nil }})
+			room := Space{}
+			s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: 1 << 20, querySpace: func() (Space, error) { return room, nil }})
 			apply(t, s, puts(test.waiting)...)
 			room = test.room
 			if err := s.checkHeadroom(0); errors.Is(err, replication.ErrDiskFull) != test.wantFull {
@@ -96,7 +96,7 @@ func TestADeleteIsNotRefusedWithAValueOfItsKey(t *testing.T) {
 // searches for space, and recovery needs no writes.
 func TestAFullDiskRefusesAtOnceAndRecoversByItself(t *testing.T) {
 	var free atomic.Uint64
-	s := mustOpen(t, Config{Dir: t.TempDir(), queryRoom: func() (Room, error) { return Room{Free: free.Load(), Size: 1 << 40}, nil }})
+	s := mustOpen(t, Config{Dir: t.TempDir(), querySpace: func() (Space, error) { return Space{Free: free.Load(), Size: 1 << 40}, nil }})
 	refused := func(what string) {
 		t.Helper()
 		if err := s.Apply([]replication.Record{put("foo", 1, "bar")})[0].Err; !errors.Is(err, replication.ErrDiskFull) {
@@ -123,11 +123,11 @@ func TestCheckpointsFreeTheSpaceOfRenewals(t *testing.T) {
 		_, further := s.journal.Capacity()
 		return segment/2 + int64(4-s.journal.Count()-further)*segment
 	}
-	s = mustOpen(t, Config{fs: files, segmentBytes: segment, noGoroutines: true, queryRoom: func() (Room, error) {
+	s = mustOpen(t, Config{fs: files, segmentBytes: segment, noGoroutines: true, querySpace: func() (Space, error) {
 		if !isFull {
-			return Room{}, nil
+			return Space{}, nil
 		}
-		return Room{Free: uint64(max(0, free())), Size: 1 << 40}, nil
+		return Space{Free: uint64(max(0, free())), Size: 1 << 40}, nil
 	}})
 	value, counter := strings.Repeat("v", 10<<10), 1
 	apply(t, s, put("session", counter, value))
@@ -155,13 +155,13 @@ func TestCheckpointsFreeTheSpaceOfRenewals(t *testing.T) {
 
 // TestAFullDiskGetsAShortJournal, which frees the space of earlier writes there.
 func TestAFullDiskGetsAShortJournal(t *testing.T) {
-	room := Room{}
-	s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: 4 << 10, CheckpointBytes: 1 << 20, queryRoom: func() (Room, error) { return room, nil }})
+	room := Space{}
+	s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: 4 << 10, CheckpointBytes: 1 << 20, querySpace: func() (Space, error) { return room, nil }})
 	for i := range 100 {
 		apply(t, s, put("foo", i+1, strings.Repeat("v", 1000)))
 	}
 	before := s.Stats().JournalSegments
-	room = Room{Free: 1, Size: 1 << 40}
+	room = Space{Free: 1, Size: 1 << 40}
 	for range 3 {
 		if err := s.reclaimSpace(); !errors.Is(err, replication.ErrDiskFull) {
 			t.Fatalf("got %v, want ErrDiskFull", err)
@@ -175,8 +175,8 @@ func TestAFullDiskGetsAShortJournal(t *testing.T) {
 // TestACheckpointWithoutSpaceLeavesTheJournalToDeletes: relogging many tombstones would use up the
 // rest of the journal.
 func TestACheckpointWithoutSpaceLeavesTheJournalToDeletes(t *testing.T) {
-	files, room := newMemFS(), Room{}
-	s := mustOpen(t, Config{fs: files, segmentBytes: 1 << 20, CheckpointBytes: 64 << 20, queryRoom: func() (Room, error) { return room, nil }, noGoroutines: true})
+	files, room := newMemFS(), Space{}
+	s := mustOpen(t, Config{fs: files, segmentBytes: 1 << 20, CheckpointBytes: 64 << 20, querySpace: func() (Space, error) { return room, nil }, noGoroutines: true})
 	graves := func(name string, n int) (records []replication.Record) {
 		for i := range n {
 			records = append(records, tombstone(fmt.Sprint(name, i), i+1))
@@ -188,7 +188,7 @@ func TestACheckpointWithoutSpaceLeavesTheJournalToDeletes(t *testing.T) {
 		apply(t, s, put("foo", 1<<20+i, strings.Repeat("v", 900<<10)))
 	}
 	must(t, s.prepareSegment())
-	room = Room{Free: 1, Size: 1 << 40}
+	room = Space{Free: 1, Size: 1 << 40}
 	s.freeSpace.invalidate()
 	files.on = failsWith(syscall.ENOSPC, files.needsRoom)
 	for range 3 {
@@ -213,7 +213,7 @@ func TestOverwritingTheJournalMayUseTheBallast(t *testing.T) {
 	must(t, s.Close())
 	files.on = full
 	s = mustOpen(t, Config{fs: files})
-	if _, err := s.Begin(100); err != nil {
+	if _, err := s.RegisterOrigin(100); err != nil {
 		t.Errorf("begin: %v", err)
 	}
 }
@@ -235,8 +235,8 @@ func TestASnapshotMayUseTheBallast(t *testing.T) {
 // is left.
 func TestFilesAreSyncedBeforeValuesAreRefused(t *testing.T) {
 	files, synced := newMemFS(), 0
-	room := Room{}
-	s := mustOpen(t, Config{fs: files, segmentBytes: 64 << 10, queryRoom: func() (Room, error) { return room, nil }})
+	room := Space{}
+	s := mustOpen(t, Config{fs: files, segmentBytes: 64 << 10, querySpace: func() (Space, error) { return room, nil }})
 	apply(t, s, puts(100)...)
 	must(t, s.flushRound())
 	files.on = func(st step) error {
@@ -246,7 +246,7 @@ func TestFilesAreSyncedBeforeValuesAreRefused(t *testing.T) {
 		}
 		return nil
 	}
-	room = Room{Free: 400 << 10, Size: 1 << 40}
+	room = Space{Free: 400 << 10, Size: 1 << 40}
 	s.freeSpace.invalidate()
 	apply(t, s, put("some", 101, "is left"))
 	room.Free = 300 << 10
@@ -267,12 +267,12 @@ func TestTheFreeSpaceIsQueriedLessOftenWhileThereIsPlenty(t *testing.T) {
 	for free, want := range map[uint64]int{ampleBytes: 10, ampleBytes - 1: 100} {
 		synctest.Test(t, func(t *testing.T) {
 			asked := 0
-			l := freeSpaceCache{query: func() (Room, error) {
+			l := freeSpaceCache{query: func() (Space, error) {
 				asked++
-				return Room{Size: 1 << 40, Free: free}, nil
+				return Space{Size: 1 << 40, Free: free}, nil
 			}}
 			for began := time.Now(); time.Since(began) < time.Second; time.Sleep(time.Millisecond) {
-				l.roomNow(maxRoomAge)
+				l.current(maxSpaceAge)
 			}
 			if asked < want*8/10 || asked > want {
 				t.Errorf("with %d bytes free it was asked %d times in a second, want about %d", free, asked, want)
@@ -283,12 +283,12 @@ func TestTheFreeSpaceIsQueriedLessOftenWhileThereIsPlenty(t *testing.T) {
 
 func TestRenewalsUseTheHeadroomAndLeaveSpaceForDeletes(t *testing.T) {
 	const segment = 1 << 20
-	room := Room{}
-	s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: segment, queryRoom: func() (Room, error) { return room, nil }, noGoroutines: true})
+	room := Space{}
+	s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: segment, querySpace: func() (Space, error) { return room, nil }, noGoroutines: true})
 	apply(t, s, put("session", 1, "value"), put("gone", 2, "value"), tombstone("gone", 3))
 	counter := 3
 	write := func(free uint64, key, value string) error {
-		room = Room{Free: free, Size: 1 << 40}
+		room = Space{Free: free, Size: 1 << 40}
 		s.freeSpace.invalidate()
 		counter++
 		r := put(key, counter, value)
@@ -311,7 +311,7 @@ func TestRenewalsUseTheHeadroomAndLeaveSpaceForDeletes(t *testing.T) {
 	}
 	_, err := s.journal.Rotate()
 	must(t, err)
-	room = Room{Free: segment, Size: 1 << 40}
+	room = Space{Free: segment, Size: 1 << 40}
 	s.freeSpace.invalidate()
 	if left := s.renewalSpace(); left > 0 {
 		t.Errorf("got %d bytes for renewals, although the next journal segment needs them", left)

@@ -13,12 +13,12 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// history is what a node must not forget: the dots it has seen, the origins with which its
-// processes have stamped versions, and a floor for its clock. The floor is the highest timestamp
-// known of those versions and of dropped tombstones. Everything in the history of a Store is
-// durable, so that it can be reported.
+// history is the state that outlives records: the dots that the node has seen, the origins that its
+// processes have used for versions, and a floor for its clock. The floor is the highest known
+// timestamp among those versions and dropped tombstones. Everything in a Store's history is
+// durable, so it can be reported to peers.
 type history struct {
-	mu         sync.Mutex // guards the fields below once others use the history
+	mu         sync.Mutex // guards the fields below once the history is shared
 	seen       *seen.Set
 	ownOrigins map[uint64]bool
 	clockFloor version.Timestamp
@@ -73,7 +73,7 @@ func (h *history) addDrop(v version.Version) {
 	h.raiseFloor(v.Timestamp)
 }
 
-// merge adds everything in more, which nobody else uses.
+// merge adds everything in more, which must not be in use concurrently.
 func (h *history) merge(more *history) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,9 +113,9 @@ func (h *history) isMissingAny(s *seen.Set) bool {
 	return s.Missing(h.seen) > 0
 }
 
-// encode returns clock floor (8 and 4 bytes), number of own origins (4), each of them (8) in
-// ascending order, and the seen set. decodeHistory accepts nothing else. Only the caller may use h
-// meanwhile.
+// encode returns the clock floor (8 and 4 bytes), the number of own origins (4), the origins in
+// ascending order (8 each), and the seen set. decodeHistory accepts only this form. h must not be
+// in use concurrently.
 func (h *history) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, uint64(h.clockFloor.Wall))
 	b = binary.BigEndian.AppendUint32(b, h.clockFloor.Logical)
@@ -133,7 +133,8 @@ func decodeHistory(b []byte) (*history, error) {
 	}
 	h := &history{ownOrigins: make(map[uint64]bool)}
 	h.clockFloor = version.Timestamp{Wall: int64(binary.BigEndian.Uint64(b)), Logical: binary.BigEndian.Uint32(b[8:])}
-	n, b := int(binary.BigEndian.Uint32(b[12:])), b[16:]
+	n := int(binary.BigEndian.Uint32(b[12:]))
+	b = b[16:]
 	if n < 0 || n > len(b)/8 || h.clockFloor.Wall < 0 {
 		return nil, fmt.Errorf("%w: history of %d origins", ErrBadContent, n)
 	}

@@ -7,9 +7,11 @@ import (
 // journalDir holds the segments of the journal.
 const journalDir = "journal"
 
-// openJournal opens the journal in a directory. cfg has what the journals of a store do not have in
-// common.
-func (s *Store) openJournal(name string, cfg journal.Config, from uint64, replay journal.Replay) (*journal.Journal, error) {
+// openJournal opens the journal in the named directory. It completes cfg with the settings that
+// both journals of a store share.
+func (s *Store) openJournal(
+	name string, cfg journal.Config, from uint64, replay journal.Replay,
+) (*journal.Journal, error) {
 	dir, err := s.volume.fs.OpenDir(name)
 	if err != nil {
 		return nil, err
@@ -60,8 +62,8 @@ func (j journalFiles) SyncNames() error { return j.dir.Sync() }
 // Close implements journal.Directory.
 func (j journalFiles) Close() error { return j.dir.Close() }
 
-// allocatedFile is a file whose space is allocated already. If the file system needs new space to
-// overwrite it, the file gets that of the ballast.
+// allocatedFile is a preallocated file. If the file system needs new space to overwrite it, the
+// ballast is released.
 type allocatedFile struct {
 	file
 	v *volume

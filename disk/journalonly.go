@@ -43,7 +43,8 @@ func (e fileError) Unwrap() error { return e.error }
 var singleFileErrors = []error{
 	// ErrNotExist: another program has removed the directory.
 	fs.ErrPermission, fs.ErrNotExist, fs.ErrExist,
-	syscall.ENAMETOOLONG, syscall.EISDIR, syscall.ENOTDIR, syscall.ENOTEMPTY, syscall.ELOOP, syscall.EINVAL, syscall.EILSEQ,
+	syscall.ENAMETOOLONG, syscall.EISDIR, syscall.ENOTDIR, syscall.ENOTEMPTY,
+	syscall.ELOOP, syscall.EINVAL, syscall.EILSEQ,
 	syscall.ETXTBSY, syscall.EBUSY, syscall.EFBIG, syscall.ENXIO, syscall.EMLINK,
 }
 
@@ -70,8 +71,8 @@ func (s *Store) keepInJournal(key string, u *dirtyRecord, length int, err error)
 	}
 }
 
-// setFailure makes u journal-only because of f, unless a newer record has replaced it. first is true
-// if no other record has the same cause.
+// setFailure makes u journal-only because of f, unless a newer record has replaced it. first is
+// true if no other record has the same cause.
 func (d *dirtySet) setFailure(key string, u *dirtyRecord, f flushFailure) (first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,8 +112,8 @@ func (s *Store) relogJournalOnly(upto uint64) error {
 	return forEach(s.dirty.keysUpTo(upto), dirWorkers, func(key string) error { return s.relogRecord(key, upto) })
 }
 
-// errPostponed is returned by a checkpoint that would remove a record which the disk does not
-// return now but may return later.
+// errPostponed is returned by a checkpoint that would remove the segment of a record that is
+// unreadable now but may become readable again.
 var errPostponed = errors.New("checkpoint postponed: the journal is temporarily unreadable")
 
 func (s *Store) relogRecord(key string, upto uint64) error {
@@ -129,26 +130,27 @@ func (s *Store) relogRecord(key string, upto uint64) error {
 	case u.Deleted:
 		// Without the drop, replay would take the tombstone for the one in the snapshot, and would
 		// not remove the file.
-		entries = [][]byte{encodeDrop(key, u.Version), encodeRecord(replication.Record{Key: key, Version: u.Version, Deleted: true})}
+		tombstone := replication.Record{Key: key, Version: u.Version, Deleted: true}
+		entries = [][]byte{encodeDrop(key, u.Version), encodeRecord(tombstone)}
 	default:
 		content, err := s.readContent(key, u)
 		if isBusy(err) {
 			return err
 		}
-		if err != nil && !isContent(err) && time.Since(u.failure.since) < damageAfter {
+		if err != nil && !isCorruption(err) && time.Since(u.failure.since) < damageAfter {
 			return errPostponed
 		}
 		if err != nil {
-			return s.giveUpRecord(key, u, err)
+			return s.abandonRecord(key, u, err)
 		}
 		entries = [][]byte{append([]byte{recordEntry}, content...)}
 	}
 	return s.logEntries(entries, func(at []journal.Position) { s.dirty.setPosition(key, u, at[len(at)-1]) })
 }
 
-// giveUpRecord marks the record u as damaged, unless its file was written meanwhile. The key is
+// abandonRecord marks the record u as damaged, unless its file was written meanwhile. The key is
 // locked.
-func (s *Store) giveUpRecord(key string, u *dirtyRecord, cause error) error {
+func (s *Store) abandonRecord(key string, u *dirtyRecord, cause error) error {
 	return s.flushing.runAlone(func() error {
 		if e, _ := s.index.Find(key); s.dirty.get(key) == u {
 			s.markDamaged(e, cause)
@@ -177,8 +179,8 @@ func journalOnlyPath(key string) string {
 	return joinPath(journalOnlyDir, hex.EncodeToString(hash[:]))
 }
 
-// archiveJournalOnly writes the journal-only records to files in journalOnlyDir. There are no other
-// users of the store.
+// archiveJournalOnly writes the journal-only records to files in journalOnlyDir. The caller has
+// exclusive access to the store.
 func (s *Store) archiveJournalOnly() error {
 	for _, key := range s.dirty.keys(func(u *dirtyRecord) bool { return u.failure != nil }) {
 		u := s.dirty.get(key)

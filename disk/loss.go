@@ -72,8 +72,8 @@ func (s *Store) loadLoss() error {
 	if err == nil {
 		err = json.Unmarshal(text, &l)
 	}
-	// The recorded loss is unknown, so assume a new one; other nodes know what this one has
-	// reported.
+	// The recorded loss is unreadable, so assume a new one. Other nodes know which dots this node
+	// has reported.
 	if err != nil {
 		return s.recordLoss(err)
 	}
@@ -93,5 +93,9 @@ func (s *Store) recordLoss(damage error) error {
 	if l.Accepted {
 		l.Places = nil
 	}
-	return s.saveLoss(Loss{ID: rand.Text(), At: time.Now().UTC().Truncate(time.Second), Places: append(slices.Clip(l.Places), place)})
+	return s.saveLoss(Loss{
+		ID:     rand.Text(),
+		At:     time.Now().UTC().Truncate(time.Second),
+		Places: append(slices.Clip(l.Places), place),
+	})
 }

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// dirtyRecordBytes is about what a dirty record takes with its key, besides its content.
+	// dirtyRecordBytes estimates the memory of a dirty record and its key, without the content.
 	dirtyRecordBytes = 300
-	// maxFlushWait is how long a batch waits for the flusher. It is well below the time after which other
-	// nodes consider this one unresponsive.
+	// maxFlushWait is how long a batch waits for the flusher. It is well below the time after which
+	// other nodes consider this one unresponsive.
 	maxFlushWait  = 250 * time.Millisecond
 	flushWaitStep = 5 * time.Millisecond
 )
@@ -26,15 +26,15 @@ func (s *Store) limitDirtySet(bytes int64) {
 	}
 }
 
-// dirtyReaches reports whether the dirty set, with the pending drops, has reached a percentage of its
-// limit.
+// dirtyReaches reports whether the dirty set, with the pending drops, has reached a percentage of
+// its limit.
 func (s *Store) dirtyReaches(percent int) bool {
-	return s.throttleRecords > 0 && s.dirty.flushableCount()+int(s.pendingDrops.count.Load()) >= s.throttleRecords/100*percent
+	return s.throttleRecords > 0 && s.flushBacklog() >= s.throttleRecords/100*percent
 }
 
-// waitForFlush delays a writer while the dirty set is at its limit. The journal accepts new keys much
-// faster than their files can be created. Writers do not wait on a full disk, where deletes must
-// continue and flushing may be stuck.
+// waitForFlush delays a writer while the dirty set is at its limit. The journal accepts new keys
+// much faster than their files can be created. Writers do not wait on a full disk, where deletes
+// must continue and flushing may be stuck.
 func (s *Store) waitForFlush() {
 	for waited := time.Duration(0); waited < maxFlushWait; waited += flushWaitStep {
 		if !s.dirtyReaches(100) || s.volume.writable() != nil {
@@ -45,9 +45,9 @@ func (s *Store) waitForFlush() {
 	}
 }
 
-// needsNoRemoval reports whether replay may leave a deleted key out of the dirty set, because its file is
-// gone already. The journal can have far more deletes than the dirty set has memory for. Checking slows
-// down Open, so it is done only once the dirty set is large.
+// needsNoRemoval reports whether replay may leave a deleted key out of the dirty set, because its
+// file is gone already. The journal can have far more deletes than the dirty set has memory for.
+// Checking slows down Open, so it is done only once the dirty set is large.
 func (s *Store) needsNoRemoval(key string) bool {
 	if !s.dirtyReaches(50) {
 		return false
@@ -59,12 +59,12 @@ func (s *Store) needsNoRemoval(key string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// IndexMemory returns an estimate of the memory for the index of keys and tombstones. It does no I/O,
-// and its cost does not depend on the number of keys.
+// IndexMemory returns an estimate of the memory for the index of keys and tombstones. It does no
+// I/O, and its cost does not depend on the number of keys.
 func (s *Store) IndexMemory() index.Memory { return s.index.Memory() }
 
-// IndexGrowth reports whether a record of key, which must be valid, would add an entry to the index,
-// and whether that entry would need more memory than the index has allocated.
+// IndexGrowth reports whether a record of key, which must be valid, would add an entry to the
+// index, and whether that entry would need more memory than the index has allocated.
 func (s *Store) IndexGrowth(key string) (isNew, allocates bool) {
 	if _, found := s.index.Find(key); found {
 		return false, false

@@ -33,17 +33,17 @@ const (
 	nodeFile   = "node"
 )
 
-// ErrForeign is wrapped by the error from Open if the directory is neither empty nor a data
-// directory.
-var ErrForeign = errors.New("neither empty nor a data directory")
+// ErrNotDataDirectory is wrapped by the error from Open if the directory is neither empty nor a
+// data directory.
+var ErrNotDataDirectory = errors.New("neither empty nor a data directory")
 
 // Open opens the data directory, creating it if necessary. It loads the latest snapshot and replays
 // the journal from that point. Without a snapshot, it scans all record headers. Corruption is
 // logged and does not make Open fail. Open also completes an interrupted [Store.Archive].
 //
 // Open fails without changing the directory if it has an unknown format (*FormatError), is not a
-// data directory (ErrForeign), or is in use by another process (*InUseError). The caller must close
-// the store.
+// data directory (ErrNotDataDirectory), or is in use by another process (*InUseError). The caller
+// must close the store.
 func Open(cfg Config) (*Store, error) {
 	if cfg.Dir == "" && cfg.fs == nil {
 		return nil, errors.New("open store: no data directory given")
@@ -81,8 +81,11 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		cfg.CheckpointBytes = max(cfg.CheckpointBytes, MinCheckpointBytes)
 		cfg.segmentBytes = min(cfg.CheckpointBytes/16, maxSegmentBytes)
 	}
+	cacheBytes := cmp.Or(cfg.CacheBytes, DefaultCacheBytes)
+	contentLimit := cmp.Or(cfg.dirtyContentBytes, min(defaultDirtyContentBytes, cacheBytes/2))
+	ballastBytes := cmp.Or(cfg.ballastBytes, defaultBallastBytes)
 	s := &Store{
-		volume:          &volume{fs: cfg.fs, logger: cfg.Logger, ballastBytes: cmp.Or(cfg.ballastBytes, defaultBallastBytes)},
+		volume:          &volume{fs: cfg.fs, logger: cfg.Logger, ballastBytes: ballastBytes},
 		logger:          cfg.Logger,
 		lock:            lock,
 		onSync:          cfg.Synced,
@@ -92,8 +95,8 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		segmentBytes:    cfg.segmentBytes,
 		checkpointBytes: cfg.CheckpointBytes,
 		maxDirtyRecords: cmp.Or(cfg.maxDirtyRecords, defaultMaxDirtyRecords),
-		dirty:           dirtySet{contentLimit: cmp.Or(cfg.dirtyContentBytes, min(defaultDirtyContentBytes, cmp.Or(cfg.CacheBytes, DefaultCacheBytes)/2))},
-		cache:           cache{limit: cmp.Or(cfg.CacheBytes, DefaultCacheBytes)},
+		dirty:           dirtySet{contentLimit: contentLimit},
+		cache:           cache{limit: cacheBytes},
 		flushWorkers:    max(1, cfg.flushWorkers),
 		retryTimeout:    cfg.retryTimeout,
 		flushSignal:     make(chan struct{}, 1),
@@ -101,28 +104,33 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 	}
 	s.limitDirtySet(cfg.DirtyBytes)
 	s.volume.onFull = s.wakeFlusher
-	if s.freeSpace.query = cfg.queryRoom; cfg.queryRoom == nil {
-		s.freeSpace.query = func() (Room, error) { return RoomAt(cfg.Dir) }
+	s.freeSpace.query = cfg.querySpace
+	if cfg.querySpace == nil {
+		s.freeSpace.query = func() (Space, error) { return SpaceAt(cfg.Dir) }
 	}
-	if s.freeIndexBytes = cfg.freeIndexBytes; cfg.freeIndexBytes == nil {
+	s.freeIndexBytes = cfg.freeIndexBytes
+	if cfg.freeIndexBytes == nil {
 		// Not a method value, because reading a snapshot replaces s.index.
 		s.freeIndexBytes = func() int64 { return s.index.FreeBytes() }
 	}
 	if err := s.prepareDir(cfg.Dir); err != nil {
 		return nil, err
 	}
-	if s.node, err = s.loadNodeID(); err != nil {
+	s.node, err = s.loadNodeID()
+	if err != nil {
 		return nil, err
 	}
-	if s.keysDirectory, err = s.volume.fs.OpenDir(keysDir); err != nil {
+	s.keysDirectory, err = s.volume.fs.OpenDir(keysDir)
+	if err != nil {
 		return nil, err
 	}
 	if err = s.promises.load(s); err == nil {
 		err = s.loadRecords(&progressReporter{node: s.node, onProgress: cfg.Opening})
 	}
 	if err == nil {
-		if err = s.volume.restoreBallast(); s.volume.failure() == nil {
-			err = nil // without space for the ballast, values are refused
+		err = s.volume.restoreBallast()
+		if s.volume.failure() == nil {
+			err = nil // without space for the ballast, values are rejected
 		}
 	}
 	if err != nil {
@@ -130,7 +138,8 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 		return nil, errors.Join(err, s.closeJournals())
 	}
 	s.wakeFlusher() // there may be records to flush, and a segment to prepare
-	if s.hasGoroutines = !cfg.noGoroutines; s.hasGoroutines {
+	s.hasGoroutines = !cfg.noGoroutines
+	if s.hasGoroutines {
 		s.goroutines.Go(s.runFlusher)
 		s.goroutines.Go(s.runScrub)
 		s.goroutines.Go(s.retryReads)
@@ -138,12 +147,12 @@ func open(cfg Config, lock io.Closer) (_ *Store, err error) {
 	return s, nil
 }
 
-// manyKeys is the number of keys from which on Open returns freed memory to the system. Reading
-// them leaves as much garbage as they take themselves, which Go's runtime would keep for minutes.
+// manyKeys is the number of keys at which Open returns freed memory to the system. Loading the
+// index produces as much garbage as the index takes, and the runtime would keep it for minutes.
 const manyKeys = 100_000
 
-// loadRecords fills the index and the history: from a snapshot, or without one from all files, and
-// then from the journal. synced is Config.Synced.
+// loadRecords fills the index and the history from a snapshot, or from all files if there is none.
+// It then replays the journal.
 func (s *Store) loadRecords(progress *progressReporter) error {
 	hasSnapshot, err := s.loadSnapshot(progress)
 	if err == nil && hasSnapshot && s.snapshotSegment.Load() == 0 {
@@ -202,7 +211,7 @@ func (s *Store) loadRecords(progress *progressReporter) error {
 
 // hasFirstSegment reports whether the journal has its first segment, on which an empty snapshot
 // relies. If not, it durably removes that snapshot before another first segment is created. Open
-// then reads all files, which may have what the journal has lost.
+// then reads all files, which may contain the records that the journal has lost.
 func (s *Store) hasFirstSegment() (bool, error) {
 	names, err := s.volume.fs.List(journalDir)
 	if err != nil || slices.Contains(names, fmt.Sprintf("%016x", 1)) {
@@ -228,9 +237,9 @@ func (s *Store) writeEmptySnapshot() error {
 	return nil // the first checkpoint writes the first snapshot
 }
 
-// logDamage logs the records that neither the files nor the journal have completely. A file that
-// was being written when the process or the power ended is not among them, because the journal has
-// its record.
+// logDamage logs the records that are intact neither in their files nor in the journal. This
+// excludes files that were being written during a crash or power cut, because the journal has their
+// records.
 func (s *Store) logDamage() {
 	records, unreadable := s.index.Snapshot()
 	defer records.Close()
@@ -247,12 +256,13 @@ func (s *Store) logDamage() {
 const (
 	// maxSegmentBytes is the maximal length of a segment of the journal.
 	maxSegmentBytes = 4 << 20
-	// maxReservedBytes is the maximal space at the end of each segment that is reserved for Begin.
+	// maxReservedBytes is the maximal space at the end of each segment that is reserved for
+	// RegisterOrigin.
 	maxReservedBytes = 64 << 10
 )
 
-// prepareDir makes the directory a data directory, removes leftover files, and makes durable what a
-// killed process may have left unsynced.
+// prepareDir initializes the data directory if necessary, removes leftover files, and syncs the
+// directories that a killed process may have left unsynced.
 func (s *Store) prepareDir(dir string) error {
 	v := s.volume
 	format, err := readFormat(v.fs, dir)
@@ -308,8 +318,8 @@ func (s *Store) loadNodeID() (string, error) {
 	return id, nil
 }
 
-// loadKeyDirs removes what an unfinished archive has left among the keys. If scan is set, it also
-// fills the index and the history from the headers of all files, which it syncs first.
+// loadKeyDirs removes the files that an unfinished archive left in the keys directory. If scan is
+// set, it also syncs all files and fills the index and the history from their headers.
 func (s *Store) loadKeyDirs(scan bool, progress *progressReporter) error {
 	names, err := s.volume.fs.List(keysDir)
 	if err != nil {
@@ -392,8 +402,8 @@ func (s *Store) loadKeyDir(dir string) (found []version.Version, err error) {
 	return found, nil
 }
 
-// isOutdated reports whether a file with the given header is no newer than what the journal or the
-// index has. If it is newer, it replaces what was to be written to it, or its removal.
+// isOutdated reports whether the journal or the index has a record at least as new as the file with
+// the given header. If the file is newer, isOutdated cancels its pending write or removal.
 func (s *Store) isOutdated(h header) bool {
 	e, found := s.index.Find(h.key)
 	u := s.dirty.get(h.key)

@@ -50,7 +50,7 @@ func (a storeContent) equal(b storeContent) bool {
 // killedStore returns the files of a store that was killed after two checkpoints and some writes.
 func killedStore(t *testing.T) (*memFS, storeContent) {
 	files, s := openTiny(t)
-	if _, err := s.Begin(7); err != nil {
+	if _, err := s.RegisterOrigin(7); err != nil {
 		t.Fatal(err)
 	}
 	for n := range 3 {

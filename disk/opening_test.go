@@ -13,9 +13,9 @@ import (
 
 // openWithProgress returns the progress that Open reports for a directory, and the error with which
 // it ends after end has returned one.
-func openWithProgress(t *testing.T, dir string, end func(Opening) error) (said []Opening, err error) {
+func openWithProgress(t *testing.T, dir string, end func(OpenProgress) error) (said []OpenProgress, err error) {
 	t.Helper()
-	s, err := Open(Config{Dir: dir, segmentBytes: 1 << 12, noGoroutines: true, Opening: func(o Opening) error {
+	s, err := Open(Config{Dir: dir, segmentBytes: 1 << 12, noGoroutines: true, Opening: func(o OpenProgress) error {
 		if o.What == "snapshot of the index" {
 			return nil
 		}
@@ -44,19 +44,19 @@ func TestOpenReportsItsProgressAndCanBeStopped(t *testing.T) {
 	id := s.NodeID()
 	closeAsKilled(t, s)
 
-	said, err := openWithProgress(t, dir, func(Opening) error { return nil })
+	said, err := openWithProgress(t, dir, func(OpenProgress) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
 	if last := said[len(said)-1]; len(said) < 5 || last.Done != last.Total || last.What != "journal" || last.Node != id {
 		t.Errorf("got %d words, the last %+v, want one for each of several segments of the journal, and that it is done", len(said), last)
 	}
-	if !slices.IsSortedFunc(said, func(a, b Opening) int { return int(a.Done - b.Done) }) {
+	if !slices.IsSortedFunc(said, func(a, b OpenProgress) int { return int(a.Done - b.Done) }) {
 		t.Errorf("got %+v, want it to go on and on", said)
 	}
 
 	enough := errors.New("enough")
-	said, err = openWithProgress(t, dir, func(o Opening) error {
+	said, err = openWithProgress(t, dir, func(o OpenProgress) error {
 		if o.Done == 2 {
 			return enough
 		}
@@ -65,7 +65,7 @@ func TestOpenReportsItsProgressAndCanBeStopped(t *testing.T) {
 	if !errors.Is(err, enough) || errors.Is(err, replication.ErrReadOnly) || len(said) != 3 {
 		t.Errorf("ended at the third word: got %v after %d, want that it ended then, and nothing about the disk", err, len(said))
 	}
-	if _, err = openWithProgress(t, dir, func(Opening) error { return nil }); err != nil {
+	if _, err = openWithProgress(t, dir, func(OpenProgress) error { return nil }); err != nil {
 		t.Errorf("after an Open that was ended: %v", err)
 	}
 }

@@ -9,14 +9,13 @@ import (
 )
 
 const (
-	// maxName is the longest file name that all common file systems accept, except for those that
-	// encrypt names. These accept maxPathName. Only keys with other characters than letters and
-	// digits stay below that: such keys were introduced later, so there are no files of theirs with
-	// longer names.
+	// maxName is the longest file name that common file systems accept. Those that encrypt names
+	// accept only maxPathName. The lower limit applies only to non-alphanumeric keys, because
+	// alphanumeric keys may have files with longer names from earlier releases.
 	maxName     = 255
 	maxPathName = 143
-	// readablePart is how many bytes of a key that is too long stay readable in its file name;
-	// readablePath is the same for keys with other characters than letters and digits.
+	// readablePart is the number of bytes of a long key that stay readable in its file name.
+	// readablePath is the same for non-alphanumeric keys.
 	readablePart = 100
 	readablePath = 70
 )

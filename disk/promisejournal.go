@@ -17,19 +17,21 @@ import (
 // The promise journal has two kinds of entries:
 //
 //   - A promise consists of a ballot and a key.
-//   - A horizon is a wall time. It stands for a promise for all keys, so a ballot below a durable horizon
-//     needs no entry of its own. A running store enforces the exact promises, which it has in memory. After
-//     a crash, the next process enforces the horizon instead, which rejects all that they rejected.
+//   - A horizon is a wall time. It acts as a promise for all keys, so a ballot below a durable
+//     horizon needs no entry. A running store enforces the exact promises, which it has in memory.
+//     After a crash, the next process enforces the horizon instead, which rejects every record that
+//     those promises rejected.
 //
-// Releases before 1.2.0 cannot decode a horizon. They treat it as a lost promise, and likewise replace it
-// by a promise for all keys.
+// Releases before 1.2.0 cannot decode a horizon. They treat it as a lost promise, and likewise
+// replace it by a promise for all keys.
 const (
 	// promisesDir has the segments of the promise journal. It is created for the first promise.
 	promisesDir = "fences"
 	// promiseSegmentBytes is the maximal length of such a segment.
 	promiseSegmentBytes = 1 << 20
-	// promiseAhead is how far a new horizon lies ahead of the ballots and of this node's clock. One sync
-	// covers the promises of that period. Promises that are less frequent get entries of their own.
+	// promiseAhead is how far a new horizon lies ahead of the ballots and of this node's clock. One
+	// sync covers the promises of that period. Promises that are less frequent get entries of their
+	// own.
 	promiseAhead = 250 * time.Millisecond
 	// horizonBytes is the length of a horizon entry. Every promise entry is longer.
 	horizonBytes = 8
@@ -58,10 +60,11 @@ func (p *promises) logPromises(granted []replication.PromiseRequest) error {
 	return nil
 }
 
-// promiseBelowHorizon puts the promises into force if the durable horizon covers them all. Otherwise it
-// returns the horizon to log with them, which is 0 if promises are infrequent.
+// promiseBelowHorizon puts the promises into force if the durable horizon covers them all.
+// Otherwise it returns the horizon to log with them, which is 0 if promises are infrequent.
 func (p *promises) promiseBelowHorizon(granted []replication.PromiseRequest) (next int64, done bool) {
-	highest := slices.MaxFunc(granted, func(a, b replication.PromiseRequest) int { return a.Version.Compare(b.Version) }).Version.Wall
+	byVersion := func(a, b replication.PromiseRequest) int { return a.Version.Compare(b.Version) }
+	highest := slices.MaxFunc(granted, byVersion).Version.Wall
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rotate()
@@ -77,13 +80,14 @@ func (p *promises) promiseBelowHorizon(granted []replication.PromiseRequest) (ne
 	if !isFrequent {
 		return 0, false
 	}
-	// Using the earlier time keeps another node's fast clock from moving the horizon into the future.
+	// Using the earlier time keeps another node's fast clock from moving the horizon into the
+	// future.
 	p.hasHorizon = true
 	return min(highest, now.UnixNano()) + int64(promiseAhead), false
 }
 
-// appendPromises logs the horizon, unless it is 0, and the promises that it does not cover. Then it puts
-// all promises into force.
+// appendPromises logs the horizon, unless it is 0, and the promises that it does not cover. Then it
+// puts all promises into force.
 func (p *promises) appendPromises(granted []replication.PromiseRequest, horizon int64) error {
 	j, err := p.openOnce()
 	if err != nil {
@@ -134,8 +138,7 @@ func (p *promises) openOnce() (*journal.Journal, error) {
 	return p.journal, err
 }
 
-// load reads the promises that the previous process left. There are no other users of the store
-// yet.
+// load reads the promises that the previous process left. Open calls it before the store is shared.
 func (p *promises) load(s *Store) error {
 	p.store = s
 	if _, err := s.volume.fs.List(promisesDir); errors.Is(err, fs.ErrNotExist) {
@@ -143,7 +146,8 @@ func (p *promises) load(s *Store) error {
 	}
 	err := p.openJournal()
 	if errors.Is(err, replication.ErrDiskFull) {
-		return nil // the promises that were read are in force; the next one finds space or is refused
+		// The promises that were read are in force. The next one finds space or is rejected.
+		return nil
 	}
 	return err
 }
@@ -166,8 +170,8 @@ func (p *promises) openJournal() error {
 
 // replayEntry implements journal.Replay. p.mu is held.
 //
-// Promises join the current generation. A horizon delays the repair of older records, so it joins the
-// previous generation, which is forgotten after exactly replication.FenceTime.
+// Promises join the current generation. A horizon delays the repair of older records, so it joins
+// the previous generation, which is forgotten after exactly replication.FenceTime.
 //
 // If an entry is lost, its key is unknown. But the promised version was stamped before now, by
 // clocks that agree. So a promise for all keys at the current time covers it.
@@ -186,7 +190,8 @@ func (p *promises) replayEntry(at journal.Position, payload []byte, damage error
 		key, b, err = decodeDrop(payload)
 	}
 	if err != nil {
-		p.store.logger.Error("promise journal is corrupt; writes with an older version temporarily need a second round", "error", err)
+		p.store.logger.Error("promise journal is corrupt; writes with an older version temporarily need a second round",
+			"error", err)
 		p.current.floor.Timestamp = version.Timestamp{Wall: time.Now().UnixNano()}
 		return nil
 	}
@@ -194,9 +199,9 @@ func (p *promises) replayEntry(at journal.Position, payload []byte, damage error
 	return nil
 }
 
-// replaceHorizons rewrites the journal with the exact promises, so that a graceful restart rejects no more
-// records than before. The store has no other users any more. If the journal cannot be written, the
-// horizons stay in the journal, where they still cover all promises.
+// replaceHorizons rewrites the journal with the exact promises, so that a graceful restart rejects
+// no more records than before. If the journal cannot be written, the horizons stay in it and still
+// cover all promises. The caller has exclusive access to the store.
 func (p *promises) replaceHorizons() error {
 	if !p.hasHorizon || p.journal == nil || p.store.volume.writable() != nil {
 		return nil
@@ -208,13 +213,15 @@ func (p *promises) replaceHorizons() error {
 	if err == nil {
 		err = p.journal.Remove(last)
 	}
-	if err = p.store.handleJournalError(err); err != nil && !errors.Is(err, replication.ErrDiskFull) && !isTemporary(err) {
+	err = p.store.handleJournalError(err)
+	if err != nil && !errors.Is(err, replication.ErrDiskFull) && !isTemporary(err) {
 		return fmt.Errorf("rewrite promise journal: %w", err)
 	}
 	return nil
 }
 
-// encodeAll returns entries for all promises that are in force. A promise for all keys becomes a horizon.
+// encodeAll returns entries for all promises that are in force. A promise for all keys becomes a
+// horizon.
 func (p *promises) encodeAll() (entries [][]byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

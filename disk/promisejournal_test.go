@@ -48,7 +48,7 @@ func TestFrequentPromisesShareASyncAndSurviveAPowerCut(t *testing.T) {
 			t.Error("the running store enforces the horizon for a key without a promise")
 		}
 		s = cutPower(t, files)
-		if floor, err := s.Begin(7); err != nil || floor.Wall <= int64(walls[999]) {
+		if floor, err := s.RegisterOrigin(7); err != nil || floor.Wall <= int64(walls[999]) {
 			t.Errorf("the clock would start at %v, below the horizon: %v", floor, err)
 		}
 		time.Sleep(replication.FenceTime - 1)

@@ -12,8 +12,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// maxPromises is how many promises for single keys a generation has, besides those of the last
-// second. They take some 20 MB.
+// maxPromises limits the per-key promises of a generation, not counting those of the last second.
+// That many take about 20 MB.
 const maxPromises = 1 << 17
 
 // promises has the promises of this node, as acceptors make them in Paxos: for each key the version
@@ -55,27 +55,24 @@ func promiseError(promised, current version.Version) error {
 	return &replication.FencedError{Highest: promised}
 }
 
-// Fence is the name of [Store.Promise] in releases before 1.1.0.
-func (s *Store) Fence(key string, b version.Version) (replication.Meta, error) {
-	return s.Promise(key, b)
-}
-
 // Promise is [Store.PromiseAll] for one key.
 func (s *Store) Promise(key string, b version.Version) (replication.Meta, error) {
 	o := s.PromiseAll([]replication.PromiseRequest{{Key: key, Version: b}})[0]
 	return o.Current, o.Err
 }
 
-// PromiseAll implements replication.Store. It waits for at most one sync, which concurrent calls share.
-// If promises are frequent, most calls need no sync; see promiseAhead.
+// PromiseAll implements replication.Store. It waits for at most one sync, which concurrent calls
+// share. If promises are frequent, most calls need no sync; see promiseAhead.
 //
-// The keys stay locked until the promises are durable, just as Apply locks them until the records are
-// durable. A concurrent record is therefore either returned by PromiseAll or subject to the promise.
+// The keys stay locked until the promises are durable, just as Apply locks them until the records
+// are durable. A concurrent record is therefore either returned by PromiseAll or subject to the
+// promise.
 func (s *Store) PromiseAll(requests []replication.PromiseRequest) []replication.Outcome {
 	outcomes := make([]replication.Outcome, len(requests))
 	keys := make([]string, 0, len(requests))
 	for i, f := range requests {
-		if outcomes[i].Err = validateRecord(&replication.Record{Key: f.Key, Version: f.Version, Deleted: true}); outcomes[i].Err == nil {
+		outcomes[i].Err = validateRecord(&replication.Record{Key: f.Key, Version: f.Version, Deleted: true})
+		if outcomes[i].Err == nil {
 			keys = append(keys, f.Key)
 		}
 	}
@@ -96,9 +93,11 @@ func (s *Store) PromiseAll(requests []replication.PromiseRequest) []replication.
 	return outcomes
 }
 
-// planPromises fills in the outcomes of the valid requests, and returns those to grant. keys are their
-// keys, sorted and locked.
-func (s *Store) planPromises(requests []replication.PromiseRequest, keys []string, outcomes []replication.Outcome) []replication.PromiseRequest {
+// planPromises fills in the outcomes of the valid requests, and returns those to grant. keys are
+// their keys, sorted and locked.
+func (s *Store) planPromises(
+	requests []replication.PromiseRequest, keys []string, outcomes []replication.Outcome,
+) []replication.PromiseRequest {
 	granted := make([]replication.PromiseRequest, 0, len(requests))
 	planned := make([]version.Version, len(keys)) // the last granted ballot of each key
 	for i, f := range requests {
@@ -110,7 +109,8 @@ func (s *Store) planPromises(requests []replication.PromiseRequest, keys []strin
 		if promised.IsZero() {
 			promised = s.promises.get(f.Key)
 		}
-		switch current, _ := s.index.Find(f.Key); {
+		current, _ := s.index.Find(f.Key)
+		switch {
 		case current.Damaged:
 			outcomes[i].Err = replication.ErrDamaged
 		case f.Version.Floor().Compare(promised) <= 0 || f.Version.Floor().Compare(current.Meta.Version) <= 0:
@@ -133,7 +133,10 @@ func (p *promises) get(key string) version.Version {
 	defer p.mu.Unlock()
 	p.rotate()
 	var promised version.Version
-	for _, v := range []version.Version{p.current.versions[key], p.previous.versions[key], p.current.floor, p.previous.floor} {
+	candidates := []version.Version{
+		p.current.versions[key], p.previous.versions[key], p.current.floor, p.previous.floor,
+	}
+	for _, v := range candidates {
 		if v.Compare(promised) > 0 {
 			promised = v
 		}
@@ -162,10 +165,11 @@ func (p *promises) rotate() {
 	}
 }
 
-// startGeneration starts a new current generation unless there is one, and notes that the given segment
-// has some of its promises. p.mu is held.
+// startGeneration starts a new current generation unless there is one, and notes that the given
+// segment has some of its promises. p.mu is held.
 func (p *promises) startGeneration(segment uint64) {
-	if p.rotate(); p.current.firstSegment == 0 {
+	p.rotate()
+	if p.current.firstSegment == 0 {
 		p.current = promiseGeneration{versions: make(map[string]version.Version), firstSegment: segment}
 		p.any.Store(true)
 	}
@@ -184,5 +188,7 @@ func (p *promises) addPromise(key string, b version.Version) {
 		return
 	}
 	p.current.floor.Timestamp = version.Timestamp{Wall: now}
-	maps.DeleteFunc(p.current.versions, func(_ string, b version.Version) bool { return b.Compare(p.current.floor) <= 0 })
+	maps.DeleteFunc(p.current.versions, func(_ string, b version.Version) bool {
+		return b.Compare(p.current.floor) <= 0
+	})
 }

@@ -66,8 +66,8 @@ func (s *Store) getRecord(key string, c *cache) (replication.Record, error) {
 	if !errors.Is(err, errReadFailed) {
 		return r, err
 	}
-	// Either the key and its file were written meanwhile, or the file is damaged. While the key is
-	// locked, the key is not written, and its file only if it is dirty.
+	// Either a concurrent write replaced the file, or the file is damaged. Locking the key excludes
+	// new writes. A flush can still change the file, but only if the key is dirty.
 	s.keyLocks.lockKeys(key)
 	defer s.keyLocks.unlockKeys(key)
 	r, err = s.readRecord(key, c)
@@ -75,11 +75,12 @@ func (s *Store) getRecord(key string, c *cache) (replication.Record, error) {
 		return r, err
 	}
 	e, _ := s.index.Find(key)
-	if e.Meta.Deleted { // marked as damaged by the first release, where tombstones had files
+	if e.Meta.Deleted { // marked as damaged by the format 1 preview, where tombstones had files
 		return replication.Record{}, replication.ErrDamaged
 	}
 	if r, found := s.readFromJournal(e); found {
-		if s.index.CountRepaired(); e.Damaged {
+		s.index.CountRepaired()
+		if e.Damaged {
 			e.Damaged = false
 			s.index.Set(e)
 		}
@@ -149,8 +150,8 @@ func parseExpected(content []byte, key string, want replication.Meta) (replicati
 	return r, nil
 }
 
-// readFromJournal returns the record of e if the journal still has it, and has its file written
-// again. The key is locked.
+// readFromJournal returns the record of e if the journal still has it, and schedules its file to be
+// rewritten. The key is locked.
 func (s *Store) readFromJournal(e index.Entry) (replication.Record, bool) {
 	if e.At == (journal.Position{}) {
 		return replication.Record{}, false
@@ -163,8 +164,14 @@ func (s *Store) readFromJournal(e index.Entry) (replication.Record, bool) {
 	if err != nil {
 		return replication.Record{}, false
 	}
-	// With its content, because a checkpoint in progress may be about to remove the segment.
-	s.dirty.put(e.Key, &dirtyRecord{Meta: e.Meta, at: e.At, contentType: r.ContentType, content: payload[1:], keepContent: true})
+	// Keep the content in memory, because a running checkpoint may be about to remove the segment.
+	s.dirty.put(e.Key, &dirtyRecord{
+		Meta:        e.Meta,
+		at:          e.At,
+		contentType: r.ContentType,
+		content:     payload[1:],
+		keepContent: true,
+	})
 	s.wakeFlusher()
 	return r, true
 }

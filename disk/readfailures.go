@@ -14,9 +14,9 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// A record that the disk does not return is not damaged: the cause may be temporary, such as a
-// wrong owner, an unreachable network file system, or a cable. So Get and a goroutine read it again
-// and again.
+// A read error does not prove that a record is damaged. The cause may be temporary, such as a wrong
+// owner, an unreachable network file system or a loose cable. Get and a background goroutine
+// therefore keep retrying the read.
 //
 //	        the disk returns an error            and still does after damageAfter
 //	intact ───────────────────────────> unread ───────────────────────────────────> damaged
@@ -25,7 +25,7 @@ import (
 //
 // An unread record is in the digest, and Lookup returns it; other nodes supply its value. A damaged
 // record is in neither, and Damaged yields it, so that other nodes send it. A record whose file is
-// missing or has other content than was written is damaged at once.
+// missing or corrupt is damaged immediately.
 
 const (
 	// damageAfter is how long the disk may return errors for a record before other nodes send it.
@@ -47,13 +47,13 @@ type readFailures struct {
 	causes causeCounts
 }
 
-// readFailure says since when a record cannot be read, and why.
+// readFailure holds the time of a record's first failed read, and the latest cause.
 type readFailure struct {
 	since time.Time
 	cause string
 }
 
-// add records that the record of key cannot be read. It returns since when. first is true if no
+// add records a failed read of key and returns the time of its first failure. first is true if no
 // other record has the same cause.
 func (u *readFailures) add(key string, err error) (since time.Time, first bool) {
 	u.mu.Lock()
@@ -89,7 +89,7 @@ func (u *readFailures) totals() (count int, cause string) {
 	return len(u.keys), u.causes.mostCommon()
 }
 
-// someKeys returns up to n of the keys, others each time.
+// someKeys returns up to n of the keys. The selection varies between calls.
 func (u *readFailures) someKeys(n int) (keys []string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -141,9 +141,9 @@ func causeOf(err error) string {
 	return err.Error()
 }
 
-// isContent reports whether err, an error of reading a record, is about what the disk returned.
-// Otherwise the disk returned nothing.
-func isContent(err error) bool {
+// isCorruption reports whether a read error means that the data is missing or corrupt, as opposed
+// to an I/O error.
+func isCorruption(err error) bool {
 	for _, known := range []error{
 		ErrBadContent, errMismatch, fs.ErrNotExist, journal.ErrDamaged, journal.ErrRemoved, io.EOF, io.ErrUnexpectedEOF,
 	} {
@@ -157,17 +157,18 @@ func isContent(err error) bool {
 // handleReadFailure records that the record of e cannot be read because of cause, and returns the
 // error for the caller of Get. The key is locked.
 func (s *Store) handleReadFailure(e index.Entry, cause error) error {
-	if !e.Damaged && !isContent(cause) {
+	if !e.Damaged && !isCorruption(cause) {
 		since, first := s.readFailures.add(e.Key, cause)
 		if first {
 			dir, _ := splitPath(keyPath(e.Key))
-			s.logger.Warn("cannot read some records; retrying, and fetching them from other nodes", "directory", dir, "error", causeOf(cause))
+			s.logger.Warn("cannot read some records; retrying, and fetching them from other nodes",
+				"directory", dir, "error", causeOf(cause))
 		}
 		if time.Since(since) < damageAfter {
 			return fmt.Errorf("%w: %w", replication.ErrUnread, cause)
 		}
-		// If the record is dirty it stays so, because the journal may be readable again before the file
-		// is written.
+		// If the record is dirty it stays so, because the journal may be readable again before the
+		// file is written.
 		e.Damaged = true
 		s.index.Set(e)
 		s.logger.Debug("record is persistently unreadable; fetching it from another node", "key", e.Key, "error", cause)
@@ -221,7 +222,7 @@ func (s *Store) restoreFromFile(r replication.Record) error {
 	return s.logBatch([]*pendingWrite{{record: &r}}, nil)
 }
 
-// retryReads retries failed reads again and again, until s.stop is closed.
+// retryReads periodically retries failed reads until s.stop is closed.
 func (s *Store) retryReads() {
 	for s.pause(readAgainPause) {
 		for s.retrySomeReads() && !s.stopping.Load() {
@@ -229,8 +230,8 @@ func (s *Store) retryReads() {
 	}
 }
 
-// retrySomeReads retries some of the failed reads, others each time. It reports whether any record
-// has changed its state: then all others may, too.
+// retrySomeReads retries a varying sample of the failed reads. It reports whether any record
+// changed its state, which suggests that the others will too.
 func (s *Store) retrySomeReads() (changed bool) {
 	keys := s.readFailures.someKeys(maxRetries)
 	damaged, unreadable := s.index.Damaged(maxRetries)

@@ -48,7 +48,8 @@ type header struct {
 // validateRecord returns an error if r cannot be stored.
 func validateRecord(r *replication.Record) error {
 	if len(r.ContentType) > maxContentType {
-		return fmt.Errorf("key %s: content type of %d bytes, want at most %d", r.Key, len(r.ContentType), maxContentType)
+		return fmt.Errorf("key %s: content type of %d bytes, want at most %d",
+			r.Key, len(r.ContentType), maxContentType)
 	}
 	return r.Valid()
 }
@@ -112,14 +113,17 @@ func parseHeader(line []byte) (header, error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return header{}, fmt.Errorf("%w: malformed header %.80q", ErrBadContent, line)
 	}
-	// Encoding it again checks everything else at once: the first word, the names, the checksum,
-	// and that there is only one form.
+	// Encoding the header again verifies the rest: the first word, the field names, the checksum,
+	// and the canonical form.
 	buffer := headerBuffers.Get().(*[256]byte) // sufficient for most
 	defer headerBuffers.Put(buffer)
 	if again := h.appendTo(buffer[:0]); !bytes.Equal(again[:len(again)-1], line) {
 		return header{}, fmt.Errorf("%w: header is malformed or has a wrong checksum", ErrBadContent)
 	}
-	r := replication.Record{Key: h.key, Version: h.meta.Version, Deleted: h.meta.Deleted, ContentType: h.contentType, Ends: h.meta.Ends}
+	r := replication.Record{
+		Key: h.key, Version: h.meta.Version, Deleted: h.meta.Deleted,
+		ContentType: h.contentType, Ends: h.meta.Ends,
+	}
 	if err := cmp.Or(validateRecord(&r), h.meta.Valid()); err != nil {
 		return header{}, fmt.Errorf("%w: header describes an invalid record", ErrBadContent)
 	}
@@ -138,7 +142,8 @@ func parseRecord(data []byte) (replication.Record, error) {
 		return replication.Record{}, err
 	}
 	if int64(len(value)) != h.meta.Size {
-		return replication.Record{}, fmt.Errorf("%w: value has %d bytes, want %d", ErrBadContent, len(value), h.meta.Size)
+		return replication.Record{}, fmt.Errorf("%w: value has %d bytes, want %d",
+			ErrBadContent, len(value), h.meta.Size)
 	}
 	if got := crc32.Checksum(value, castagnoli); got != h.sum {
 		return replication.Record{}, fmt.Errorf("%w: value checksum %08x, want %08x", ErrBadContent, got, h.sum)
@@ -157,7 +162,7 @@ func wrapPayload(kind string, payload []byte) []byte {
 	return append(fmt.Appendf(nil, "%s %08x %s", recordMark, sum, head), payload...)
 }
 
-// unwrapPayload verifies what wrapPayload has returned and returns the payload, a slice of data.
+// unwrapPayload verifies the output of wrapPayload and returns the payload, a slice of data.
 func unwrapPayload(kind string, data []byte) ([]byte, error) {
 	_, payload, found := bytes.Cut(data, []byte("\n"))
 	if !found || !bytes.Equal(wrapPayload(kind, payload), data) {

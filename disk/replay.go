@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// replayBatch is how many changes are passed to the other goroutine at once.
+	// replayBatch is the number of changes per batch for the goroutine that updates the index.
 	replayBatch = 512
-	// seenBatch is how many versions are added to the seen set at once, which is cheaper than one
-	// by one.
+	// seenBatch is the number of versions that are added to the seen set in bulk, which is cheaper
+	// than adding them one by one.
 	seenBatch = 1 << 16
 )
 
@@ -25,8 +25,9 @@ const (
 type replayer struct {
 	store *Store
 	// lost is set when entries are missing. From then on, the replayer ignores dots without a
-	// record and united seen sets, because they may rely on a lost record. So the node asks others
-	// for what it may lack. A record does not rely on others.
+	// record and merged seen sets, because they may rely on a lost record. The node then fetches
+	// those records from its peers. Records are still accepted, because they rely on no other
+	// entry.
 	lost         bool
 	seenVersions []version.Version // to be added to the history
 	batch        []change
@@ -35,7 +36,7 @@ type replayer struct {
 	done         chan struct{}
 }
 
-// change is what an entry says about a key.
+// change is the effect of a journal entry on one key.
 type change struct {
 	at journal.Position
 	// record has a value of the right length; its bytes are overwritten by later reads. If dropped
@@ -46,14 +47,19 @@ type change struct {
 
 // startReplay returns a replayer. The caller must call finish.
 func (s *Store) startReplay() *replayer {
-	r := &replayer{store: s, queue: make(chan []change, 4), freeBatches: make(chan []change, 8), done: make(chan struct{})}
+	r := &replayer{
+		store:       s,
+		queue:       make(chan []change, 4),
+		freeBatches: make(chan []change, 8),
+		done:        make(chan struct{}),
+	}
 	go func() {
 		defer close(r.done)
 		for batch := range r.queue {
 			for i := range batch {
 				s.applyChange(&batch[i])
 			}
-			// Never blocks: there are not more batches than it has space for.
+			// This never blocks, because the channel has capacity for all batches.
 			r.freeBatches <- batch[:0]
 		}
 	}()
@@ -130,7 +136,8 @@ func (r *replayer) decodeEntry(at journal.Position, payload []byte) error {
 
 // queueChange passes a change to the other goroutine, in batches.
 func (r *replayer) queueChange(c change) {
-	if r.batch = append(r.batch, c); len(r.batch) < replayBatch {
+	r.batch = append(r.batch, c)
+	if len(r.batch) < replayBatch {
 		return
 	}
 	r.queue <- r.batch
@@ -155,8 +162,9 @@ func (r *replayer) finish() {
 	<-r.done
 }
 
-// applyChange applies a change to the index, and to the dirty set what loadReplayed would not find
-// in the index. There are no other users of the store.
+// applyChange applies a change to the index. It also updates the dirty set for deletes, drops and
+// keys that are already dirty. loadReplayed adds the other values later. The caller has exclusive
+// access to the store.
 func (s *Store) applyChange(c *change) {
 	key := c.record.Key
 	v := c.record.Version
@@ -224,7 +232,7 @@ func (s *Store) loadReplayed() {
 	})
 }
 
-// dirtyRecord returns what the file of key must become, or nil if the file is up to date.
+// dirtyRecord returns the dirty record of key, or nil if its file is up to date.
 func (s *Store) dirtyRecord(key string) *dirtyRecord {
 	u := s.dirty.get(key)
 	if u == nil && s.dirty.hasReplayed() {

@@ -23,9 +23,9 @@ const (
 	scrubBatch = 256
 )
 
-// runScrub reads every file again and again, slowly, until s.stop is closed. So damage is found
-// while other nodes still have the record. The scrub begins at a random key, so that a process that
-// is restarted every day reaches the last key as often as the first.
+// runScrub slowly and continuously reads all files until s.stop is closed, so that damage is found
+// while other nodes still have the record. It starts at a random key, so that a node that is
+// restarted every day reaches the last key as often as the first.
 func (s *Store) runScrub() {
 	if !s.pause(maxScrubPause) { // a starting node has enough to do
 		return
@@ -42,7 +42,8 @@ func (s *Store) runScrub() {
 			after = entries[scrubBatch-1].Key
 			continue
 		}
-		if after = ""; !s.pause(maxScrubPause) {
+		after = ""
+		if !s.pause(maxScrubPause) {
 			return
 		}
 	}
@@ -67,7 +68,8 @@ func (s *Store) randomKey() string {
 func (s *Store) scrubEntries(after string) []index.Entry {
 	var next []index.Entry
 	for e := range s.index.Scan(after) {
-		if next = append(next, e); len(next) == scrubBatch {
+		next = append(next, e)
+		if len(next) == scrubBatch {
 			break
 		}
 	}

@@ -76,7 +76,8 @@ func (v *volume) writeSnapshotFile(name string, generation uint64, c snapshotCon
 	w := &snapshotWriter{file: f}
 	w.writeHeader(generation)
 	w.writeContent(c)
-	if err = w.err; err == nil {
+	err = w.err
+	if err == nil {
 		err = f.Truncate(w.size)
 	}
 	return w.size, v.handleError(syncAndClose(f, name, err))
@@ -172,7 +173,8 @@ func parseSnapshotRecord(b []byte, text string) (e index.Entry, rest []byte, err
 	}
 	n := 1 + int(b[0])
 	e.Key = text[1:n]
-	if e.Meta.Version, err = version.Decode(b[n:]); err != nil {
+	e.Meta.Version, err = version.Decode(b[n:])
+	if err != nil {
 		return index.Entry{}, nil, fmt.Errorf("%w: invalid record in snapshot: %w", ErrBadContent, err)
 	}
 	flags, used := binary.Uvarint(b[n+version.Size:])
@@ -249,7 +251,8 @@ func parseFirstPart(b []byte) (c snapshotContent, count uint64, err error) {
 	if len(b) < 24 {
 		return c, 0, fmt.Errorf("%w: truncated snapshot", ErrBadContent)
 	}
-	c.segment, count = binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
+	c.segment = binary.BigEndian.Uint64(b)
+	count = binary.BigEndian.Uint64(b[8:])
 	n := binary.BigEndian.Uint64(b[16:])
 	b = b[24:]
 	for range n {
@@ -302,7 +305,8 @@ func (s *Store) loadSnapshot(progress *progressReporter) (found bool, err error)
 			return false, fmt.Errorf("read snapshot: %w", err)
 		}
 		if err != nil {
-			s.logger.Warn("cannot read index snapshot; falling back to an older snapshot or a full scan", "file", name, "error", err)
+			s.logger.Warn("cannot read index snapshot; falling back to an older snapshot or a full scan",
+				"file", name, "error", err)
 			continue
 		}
 		generation, _, _ := parseSnapshotHeader(data)
@@ -310,12 +314,15 @@ func (s *Store) loadSnapshot(progress *progressReporter) (found bool, err error)
 	}
 	slices.SortFunc(candidates, func(a, b candidate) int { return int(b.generation) - int(a.generation) })
 	for _, c := range candidates {
-		x, content, err := parseSnapshot(c.data, func(bytes int) error { return progress.report("snapshot of the index", bytes, len(c.data)) })
+		x, content, err := parseSnapshot(c.data, func(bytes int) error {
+			return progress.report("snapshot of the index", bytes, len(c.data))
+		})
 		if progress.err != nil {
 			return false, progress.err
 		}
 		if err != nil {
-			s.logger.Warn("index snapshot is incomplete, probably after a crash; falling back to an older snapshot or a full scan",
+			s.logger.Warn("index snapshot is incomplete, probably after a crash; "+
+				"falling back to an older snapshot or a full scan",
 				"file", c.name, "error", err)
 			continue
 		}

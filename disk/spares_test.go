@@ -8,10 +8,10 @@ import (
 
 // busyStore returns a store that has made some checkpoints, and a function that writes until the
 // next one is made. Each checkpoint runs late bytes after it is due.
-func busyStore(t *testing.T, files *memFS, room *Room, late int64) (*Store, func()) {
+func busyStore(t *testing.T, files *memFS, room *Space, late int64) (*Store, func()) {
 	s := mustOpen(t, Config{
 		fs: files, segmentBytes: 128 << 10, CheckpointBytes: 1 << 20, noGoroutines: true,
-		queryRoom: func() (Room, error) { return *room, nil },
+		querySpace: func() (Space, error) { return *room, nil },
 	})
 	n := 0
 	round := func() {
@@ -35,7 +35,7 @@ func countSpares(t *testing.T, files *memFS) int {
 func TestABusyStoreFillsNoSegmentsWithZeros(t *testing.T) {
 	for _, late := range []int64{0, 768 << 10} {
 		files, created := newMemFS(), 0
-		_, round := busyStore(t, files, new(Room), late)
+		_, round := busyStore(t, files, new(Space), late)
 		files.on = func(s step) error {
 			if isStep("create", "journal/*")(s) {
 				created++
@@ -53,32 +53,32 @@ func TestABusyStoreFillsNoSegmentsWithZeros(t *testing.T) {
 
 func TestSparesGiveTheirSpaceBack(t *testing.T) {
 	for name, test := range map[string]struct {
-		act  func(t *testing.T, s *Store, files *memFS, room *Room) *memFS
+		act  func(t *testing.T, s *Store, files *memFS, room *Space) *memFS
 		want int
 	}{
-		"not while there is plenty": {func(t *testing.T, s *Store, files *memFS, _ *Room) *memFS {
+		"not while there is plenty": {func(t *testing.T, s *Store, files *memFS, _ *Space) *memFS {
 			must(t, s.findSpace())
 			return files
 		}, 6}, // the segments between two checkpoints, less the current one and the next
-		"when space is scarce": {func(t *testing.T, s *Store, files *memFS, room *Room) *memFS {
+		"when space is scarce": {func(t *testing.T, s *Store, files *memFS, room *Space) *memFS {
 			must(t, s.prepareSegment())
-			*room = Room{Free: 3 * uint64(s.segmentBytes), Size: 1 << 40}
+			*room = Space{Free: 3 * uint64(s.segmentBytes), Size: 1 << 40}
 			s.freeSpace.invalidate()
 			must(t, s.findSpace())
 			return files
 		}, 1},
-		"at Close": {func(t *testing.T, s *Store, files *memFS, _ *Room) *memFS {
+		"at Close": {func(t *testing.T, s *Store, files *memFS, _ *Space) *memFS {
 			must(t, s.Close())
 			return files
 		}, 0},
-		"after a crash": {func(t *testing.T, _ *Store, files *memFS, _ *Room) *memFS {
+		"after a crash": {func(t *testing.T, _ *Store, files *memFS, _ *Space) *memFS {
 			files = files.kill()
 			mustOpen(t, Config{fs: files, segmentBytes: 128 << 10, noGoroutines: true})
 			return files
 		}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			files, room := newMemFS(), new(Room)
+			files, room := newMemFS(), new(Space)
 			s, _ := busyStore(t, files, room, 0)
 			if got := countSpares(t, test.act(t, s, files, room)); got != test.want {
 				t.Errorf("got %d spares, want %d", got, test.want)

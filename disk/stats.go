@@ -58,7 +58,8 @@ func (s *Store) Stats() Stats {
 	stats.Unfiled, stats.UnfiledBytes = s.dirty.totals()
 	stats.Held, stats.HeldCause = s.dirty.failureStats()
 	err := s.volume.writable()
-	stats.Latched, stats.Full = errors.Is(err, replication.ErrReadOnly), errors.Is(err, replication.ErrDiskFull)
+	stats.Latched = errors.Is(err, replication.ErrReadOnly)
+	stats.Full = errors.Is(err, replication.ErrDiskFull)
 	stats.Hangs = !stats.Latched && s.hangError() != nil
 	stats.Damaged, stats.DamageFound, stats.DamageMended = s.index.DamageStats()
 	if loss := s.Loss(); !loss.Accepted {
@@ -72,17 +73,17 @@ func (s *Store) Stats() Stats {
 
 // Space returns the disk space available for values on the volume of the data directory. It
 // excludes the reserved headroom, so the free space is zero when values are rejected. The result
-// dates from the last Look or, if Look was never called, is queried with RoomAt. It is the zero
-// Room if the space is unknown.
-func (s *Store) Space() Room {
-	var room Room
-	if last := s.room.Load(); last != nil {
-		room = *last
+// dates from the last CheckDisk or, if CheckDisk was never called, is queried with SpaceAt. It is
+// the zero Space if the space is unknown.
+func (s *Store) Space() Space {
+	var space Space
+	if last := s.space.Load(); last != nil {
+		space = *last
 	} else {
-		room = s.freeSpace.roomNow(maxRoomAge)
+		space = s.freeSpace.current(maxSpaceAge)
 	}
 	bytes, files := s.headroom()
-	room.Free -= min(room.Free, bytes)
-	room.FreeFiles -= min(room.FreeFiles, files)
-	return room
+	space.Free -= min(space.Free, bytes)
+	space.FreeFiles -= min(space.FreeFiles, files)
+	return space
 }

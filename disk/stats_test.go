@@ -129,23 +129,23 @@ func TestStatsReportTheStateOfTheDisk(t *testing.T) {
 
 func TestSpaceIsThatOfTheDataDirectory(t *testing.T) {
 	dir := t.TempDir()
-	want, err := RoomAt(dir)
+	want, err := SpaceAt(dir)
 	if err != nil {
 		t.Skip(err)
 	}
 	if got := mustOpen(t, Config{Dir: dir}).Space(); got.Size != want.Size || got.Free == 0 {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if got := mustOpen(t, Config{fs: newMemFS()}).Space(); got != (Room{}) {
+	if got := mustOpen(t, Config{fs: newMemFS()}).Space(); got != (Space{}) {
 		t.Errorf("without a directory: got %+v, want nothing known", got)
 	}
-	room := Room{Size: 1 << 40, Free: 1 << 40}
-	s := mustOpen(t, Config{fs: newMemFS(), queryRoom: func() (Room, error) { return room, nil }})
-	s.Look()
-	room = Room{}
+	room := Space{Size: 1 << 40, Free: 1 << 40}
+	s := mustOpen(t, Config{fs: newMemFS(), querySpace: func() (Space, error) { return room, nil }})
+	s.CheckDisk()
+	room = Space{}
 	s.freeSpace.invalidate()
 	if got := s.Space(); got.Size != 1<<40 {
-		t.Errorf("after a Look: got %+v, want what that found, because the disk may hang now", got)
+		t.Errorf("after a CheckDisk: got %+v, want what that found, because the disk may hang now", got)
 	}
 }
 

@@ -33,20 +33,18 @@ type Config struct {
 	// CacheBytes limits the memory for cached values, including overhead. Zero means
 	// DefaultCacheBytes. Reads of cached values open no files.
 	CacheBytes int64
+	// DirtyBytes limits the memory for tracking records whose files are out of date. At half of the
+	// limit they are flushed regardless of the load, and at the limit writers are slowed down to
+	// the pace of flushing. Zero means no limit.
+	DirtyBytes int64
 	// Synced, if not nil, is called with the duration of each sync that writers waited for, in the
 	// journal of records and in the journal of promises. It must not block.
-	// DirtyBytes limits the memory for keeping track of records whose files are not up to date yet. At
-	// half of it they are flushed whatever the load, and at the limit writers are slowed down to the
-	// pace of flushing. Zero means no limit.
-	DirtyBytes int64
-	// Synced, if not nil, is called with the duration of each journal sync that writers waited for.
-	// It must not block.
 	Synced func(took time.Duration)
 	// Opening, if not nil, receives the progress of Open once the directory is locked. It is called
 	// several times per second unless the disk hangs, possibly from different goroutines but never
 	// concurrently. If it returns an error, Open soon returns that error and leaves the directory
 	// as if the process had been killed.
-	Opening func(Opening) error
+	Opening func(OpenProgress) error
 
 	// The fields below are for tests. Zero means the default of the constant or function named.
 	fs           fileSystem // newOSFS(Dir)
@@ -56,11 +54,11 @@ type Config struct {
 	dirtyContentBytes int64         // defaultDirtyContentBytes
 	maxDirtyRecords   int           // defaultMaxDirtyRecords
 	retryTimeout      time.Duration // that of package journal
-	flushWorkers      int           // 1; Open takes more where each file is synced by itself
+	flushWorkers      int           // 1; more if each file needs its own sync
 	// noGoroutines lets only checkpoints and a lack of space flush records.
 	noGoroutines   bool
-	queryRoom      func() (Room, error) // RoomAt(Dir)
-	freeIndexBytes func() int64         // FreeBytes of the index
+	querySpace     func() (Space, error) // SpaceAt(Dir)
+	freeIndexBytes func() int64          // FreeBytes of the index
 }
 
 // Store is a replication.Store backed by a directory. It is safe for concurrent use. The caller
@@ -68,7 +66,7 @@ type Config struct {
 //
 // [Open] starts three goroutines, and Close stops them. The first flushes records and takes
 // checkpoints (runFlusher), the second slowly and continuously verifies all files (runScrub), and
-// the third retries failed reads (readFailures).
+// the third retries failed reads (retryReads).
 type Store struct {
 	volume          *volume
 	logger          hclog.Logger
@@ -96,9 +94,9 @@ type Store struct {
 	// hasRenewals is set once a value that adds no data has used the headroom.
 	hasRenewals atomic.Bool
 
-	room           atomic.Pointer[Room]      // as of the last Look; nil before
+	space          atomic.Pointer[Space]     // as of the last CheckDisk; nil before
 	freeIndexBytes func() int64              // space left in the index
-	lookStarted    atomic.Pointer[time.Time] // when the current Look began; nil if there is none
+	checkStarted   atomic.Pointer[time.Time] // when the current CheckDisk began; nil if there is none
 
 	freeSpace     freeSpaceCache
 	writtenBytes  atomic.Int64 // bytes written to key files since Open, about
@@ -161,8 +159,8 @@ func (s *Store) endOperation() { s.use.RUnlock() }
 // directory was created.
 func (s *Store) NodeID() string { return s.node }
 
-// Writable implements replication.Store. It reports the disk state observed by writes and by Look.
-// It notices within a second or two that a full disk has space again.
+// Writable implements replication.Store. It reports the disk state observed by writes and by
+// CheckDisk. It notices within a second or two that a full disk has space again.
 func (s *Store) Writable() error {
 	if err := s.hangError(); err != nil && s.volume.failure() == nil {
 		return err
@@ -187,15 +185,17 @@ func (s *Store) writeProbe() error {
 	return s.logEntries([][]byte{nothing}, func([]journal.Position) { s.wakeFlusher() }) // many probes fill a segment
 }
 
-// Begin durably records that this process stamps versions with origin, which must not be 0. It
-// returns the clock floor, above which the caller must start its clock. The floor is the highest
-// timestamp that this node is known to have issued or that belonged to a tombstone it has dropped,
-// because other nodes may still have that tombstone. After a crash it is at least the horizon of the
-// promises, below which the store rejects records. Other timestamps from other nodes are ignored.
+// RegisterOrigin durably records that this process stamps versions with origin, which must not be
+// 0. It returns the clock floor, above which the caller must start its clock. The floor is the
+// highest timestamp that this node is known to have issued or that belonged to a tombstone it has
+// dropped, because other nodes may still have that tombstone. After a crash it is at least the
+// horizon of the promises, below which the store rejects records. Other timestamps from other nodes
+// are ignored.
 //
-// A process may call Begin again with another origin. Begin returns the same errors as Apply, but
-// returns ErrDiskFull only after very many starts on a disk that has stayed full.
-func (s *Store) Begin(origin uint64) (floor version.Timestamp, err error) {
+// A process may call RegisterOrigin again with another origin. RegisterOrigin returns the same
+// errors as Apply, but returns ErrDiskFull only after very many starts on a disk that has stayed
+// full.
+func (s *Store) RegisterOrigin(origin uint64) (floor version.Timestamp, err error) {
 	if origin == 0 {
 		return version.Timestamp{}, errors.New("origin must not be 0")
 	}
@@ -229,7 +229,8 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	s.stopGoroutines()
-	if err := errors.Join(s.checkpointAtClose(), s.promises.replaceHorizons(), s.closeJournals(), s.lock.Close()); err != nil {
+	err := errors.Join(s.checkpointAtClose(), s.promises.replaceHorizons(), s.closeJournals(), s.lock.Close())
+	if err != nil {
 		return fmt.Errorf("close store: %w", err)
 	}
 	return nil

@@ -274,8 +274,8 @@ func TestForeignDirectoriesAreLeftAlone(t *testing.T) {
 		switch {
 		case name == "format" && (!errors.As(err, &format) || format.Found != "snakes data format 3"):
 			t.Errorf("open another format: got %v, want a FormatError", err)
-		case name != "format" && !errors.Is(err, ErrForeign):
-			t.Errorf("open a directory of letters: got %v, want ErrForeign", err)
+		case name != "format" && !errors.Is(err, ErrNotDataDirectory):
+			t.Errorf("open a directory of letters: got %v, want ErrNotDataDirectory", err)
 		}
 		if after := listing(dir); !slices.Equal(before, after) {
 			t.Errorf("open changed %v to %v", before, after)
@@ -456,7 +456,7 @@ func TestADiskErrorFailsTheStoreUntilRestart(t *testing.T) {
 				t.Errorf("%s was tried %d times, want once", tc.op, tries)
 			}
 			files.on = nil
-			_, begin := s.Begin(9)
+			_, begin := s.RegisterOrigin(9)
 			_, drop := s.Drop("gone", at(8))
 			for _, err := range []error{
 				s.Apply([]replication.Record{tombstone("foo", 3)})[0].Err,
@@ -667,7 +667,7 @@ func TestTheClockFloorIsWhatThisNodeStampedBefore(t *testing.T) {
 	files := newMemFS()
 	begin := func(s *Store, origin uint64, want int64) {
 		t.Helper()
-		if got, err := s.Begin(origin); err != nil || got != (version.Timestamp{Wall: want}) {
+		if got, err := s.RegisterOrigin(origin); err != nil || got != (version.Timestamp{Wall: want}) {
 			t.Errorf("begin %d: got %v, %v, want %d", origin, got, err, want)
 		}
 	}
@@ -698,7 +698,7 @@ func TestTheClockFloorIsWhatThisNodeStampedBefore(t *testing.T) {
 	s = reopen(s, false)
 	begin(s, 5, 2000)
 	begin(s, 5, 2000)
-	if _, err := s.Begin(0); err == nil {
+	if _, err := s.RegisterOrigin(0); err == nil {
 		t.Error("begin with origin 0: got no error")
 	}
 }
@@ -770,7 +770,7 @@ func TestCloseWaitsAndIsFinal(t *testing.T) {
 	}
 	_, get := s.Get("foo")
 	_, load := s.LoadState("x")
-	_, begin := s.Begin(1)
+	_, begin := s.RegisterOrigin(1)
 	_, drop := s.Drop("foo", at(1))
 	for _, err := range []error{s.Apply([]replication.Record{put("b", 2, "v")})[0].Err, get, load, begin, drop, s.SaveState("x", nil)} {
 		if !errors.Is(err, os.ErrClosed) {

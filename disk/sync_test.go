@@ -284,14 +284,14 @@ func TestUniteAmongWritersForgetsNothing(t *testing.T) {
 // report it, before it is durable here. That must not hide its timestamp from the clock floor.
 func TestTheFloorCoversAWriteWhoseDotCameBackFirst(t *testing.T) {
 	files, s := openNew(t)
-	if _, err := s.Begin(7); err != nil {
+	if _, err := s.RegisterOrigin(7); err != nil {
 		t.Fatal(err)
 	}
 	must(t, s.Unite(seen.Of(at(5).Dot)))
 	other := put("a", 6, "newer, so that no file holds the write")
 	other.Version.Origin = 8
 	apply(t, s, other, put("a", 5, "own"))
-	if floor, err := mustOpen(t, Config{fs: files.kill()}).Begin(9); err != nil || floor != at(5).Timestamp {
+	if floor, err := mustOpen(t, Config{fs: files.kill()}).RegisterOrigin(9); err != nil || floor != at(5).Timestamp {
 		t.Errorf("floor: got %v, %v, want %v", floor, err, at(5).Timestamp)
 	}
 }

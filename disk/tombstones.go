@@ -10,9 +10,9 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// A tombstone has no file: deleting a key removes its file, and so frees space at once, even on a
-// full disk. Only the journal and the snapshots have the tombstone, and each checkpoint relogs it,
-// so that old segments can be removed.
+// A tombstone has no file. Deleting a key removes its file, which frees space immediately, even on
+// a full disk. The tombstone exists only in the journal and the snapshots, and each checkpoint
+// relogs it so that old segments can be removed.
 
 // tombstoneBytes is the approximate length of a tombstone in the journal.
 const tombstoneBytes = 192
@@ -37,7 +37,8 @@ func (s *Store) tombstoneBatches(upto uint64) iter.Seq[[]string] {
 			if e.At.Segment > upto {
 				continue
 			}
-			if keys = append(keys, e.Key); len(keys) < maxBatch {
+			keys = append(keys, e.Key)
+			if len(keys) < maxBatch {
 				continue
 			}
 			if !yield(keys) {
@@ -77,9 +78,9 @@ func (s *Store) relogTombstoneBatch(keys []string) error {
 	return s.logEntries(payloads, func([]journal.Position) {})
 }
 
-// verifyDeleted removes the file of a deleted key, if it has one. Tombstones had files in preview 1
-// (commit e7419cd), and later releases forgot files that they could not remove. Until the first
-// checkpoint, a file may be all that has the tombstone.
+// verifyDeleted removes the file of a deleted key, if it has one. Tombstones had files in the
+// format 1 preview, and later releases forgot files that they could not remove. The file is kept
+// until the first checkpoint, because it may be the only copy of the tombstone.
 func (s *Store) verifyDeleted(key string) error {
 	s.keyLocks.lockKeys(key)
 	defer s.keyLocks.unlockKeys(key)
@@ -90,9 +91,9 @@ func (s *Store) verifyDeleted(key string) error {
 	return s.removeFile(key)
 }
 
-// archiveTombstones writes tombstones to files, where readers of the archive find them. There are
-// no other users of the store. It syncs as often as checkpoints do, because one sync of millions of
-// files would take minutes without visible progress.
+// archiveTombstones writes tombstones to files, where readers of the archive find them. It syncs as
+// often as checkpoints do, because one sync of millions of files would take minutes without visible
+// progress. The caller has exclusive access to the store.
 func (s *Store) archiveTombstones() error {
 	for keys := range s.tombstoneBatches(math.MaxUint64) {
 		err := s.volume.retryWithBallast(func() error { return forEach(keys, s.flushWorkers, s.archiveTombstone) })

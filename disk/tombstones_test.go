@@ -124,9 +124,9 @@ func TestTombstonesAreArchivedConcurrently(t *testing.T) {
 			graves[r.Key] = r
 			apply(t, s, r)
 		}
-		began, before := time.Now(), s.Written()
+		began, before := time.Now(), s.BytesWritten()
 		moved := false
-		time.AfterFunc(time.Second, func() { moved = s.Written() != before })
+		time.AfterFunc(time.Second, func() { moved = s.BytesWritten() != before })
 		aside, err := s.Archive(ArchiveOptions{Reason: "removed"})
 		if err != nil {
 			t.Fatal(err)

@@ -31,20 +31,21 @@ type volume struct {
 	ballastBytes int
 	stagedCount  atomic.Uint64 // numbers the files in tmp
 	fullCount    atomic.Uint64 // how often there was no space
-	onFull       func()        // called when values begin to be refused; must not block
+	onFull       func()        // called when values start to be rejected; must not block
 
 	ballastMu sync.Mutex // held while the ballast is created
 
-	// syncMu is held while names are synced, until a failure is known: the kernel reports it only once.
+	// syncMu is held while names are synced, until a failure is known: the kernel reports it only
+	// once.
 	syncMu sync.Mutex
 
 	mu         sync.Mutex // guards the fields below
 	failed     error      // why nothing is written any more; wraps replication.ErrReadOnly
-	full       error      // why values are refused until one has space; wraps replication.ErrDiskFull
+	full       error      // why values are rejected; wraps replication.ErrDiskFull
 	hasBallast bool
 }
 
-// syncError marks an error after which it is unknown what has reached the disk.
+// syncError marks an error after which the content of the disk is unknown.
 type syncError struct{ error }
 
 // Unwrap returns the error that e marks.
@@ -57,7 +58,7 @@ func (v *volume) failure() error {
 	return v.failed
 }
 
-// writable returns an error if a value would be refused, as far as is known.
+// writable returns an error if the disk is known to be full or failed.
 func (v *volume) writable() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -67,7 +68,7 @@ func (v *volume) writable() error {
 	return v.full
 }
 
-// setFailed ends all writing because of err, and returns the error for the caller.
+// setFailed makes the volume read-only because of err, and returns the error for the caller.
 func (v *volume) setFailed(err error) error {
 	v.mu.Lock()
 	first := v.failed == nil
@@ -82,9 +83,9 @@ func (v *volume) setFailed(err error) error {
 	return err
 }
 
-// handleError changes the state of v as err, the error of a file operation, demands, and returns
-// the error for the caller. nil and temporary errors change nothing; others mean that the disk is
-// full or has failed.
+// handleError updates the state of v after a file operation returned err, and returns the error for
+// the caller. nil and temporary errors change nothing. Other errors mean that the disk is full or
+// has failed.
 func (v *volume) handleError(err error) error {
 	var unknown syncError
 	switch {
@@ -121,8 +122,8 @@ func (v *volume) createFile(name string, content []byte) error {
 	return err
 }
 
-// syncAndClose ends the writing of a new version of a file. err is the error of writing it, after
-// which the file is only closed. The first error is returned.
+// syncAndClose syncs and closes a file. err is the error from writing it. If err is not nil, the
+// file is only closed. It returns the first error.
 func syncAndClose(f file, name string, err error) error {
 	if err == nil {
 		if err = f.Sync(); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Entry is what the index has about a key.
+// Entry is the metadata of one key.
 type Entry struct {
 	Key string
 	// Meta describes the newest record. It is zero if nothing can be read of the key's file; see
@@ -66,8 +66,10 @@ func (c *cell) isFree() bool { return c.version.Origin == 0 }
 // toEntry returns the entry in c. key is its key, and expires is when its record expires, or 0.
 func (c *cell) toEntry(key string, expires int64) Entry {
 	return Entry{
-		Key: key, Meta: replication.Meta{Version: c.version, Deleted: c.kind == kindTombstone, Size: c.size, Ends: expires},
-		Damaged: c.damaged, At: c.at.position(),
+		Key:     key,
+		Meta:    replication.Meta{Version: c.version, Deleted: c.kind == kindTombstone, Size: c.size, Ends: expires},
+		Damaged: c.damaged,
+		At:      c.at.position(),
 	}
 }
 
@@ -100,7 +102,9 @@ func (c *cell) encodeTo(b []byte) {
 	binary.LittleEndian.PutUint32(b[32:], c.at.segment)
 	binary.LittleEndian.PutUint32(b[36:], c.at.offset)
 	binary.LittleEndian.PutUint32(b[40:], c.version.Logical)
-	if b[44], b[45] = byte(c.kind), 0; c.damaged {
+	b[44] = byte(c.kind)
+	b[45] = 0
+	if c.damaged {
 		b[45] = 1
 	}
 }
@@ -109,8 +113,14 @@ func decodeCell(b []byte) cell {
 	_ = b[cellHeadSize-1]
 	return cell{
 		version: version.Version{
-			Timestamp: version.Timestamp{Wall: int64(binary.LittleEndian.Uint64(b)), Logical: binary.LittleEndian.Uint32(b[40:])},
-			Dot:       version.Dot{Origin: binary.LittleEndian.Uint64(b[8:]), Counter: binary.LittleEndian.Uint64(b[16:])},
+			Timestamp: version.Timestamp{
+				Wall:    int64(binary.LittleEndian.Uint64(b)),
+				Logical: binary.LittleEndian.Uint32(b[40:]),
+			},
+			Dot: version.Dot{
+				Origin:  binary.LittleEndian.Uint64(b[8:]),
+				Counter: binary.LittleEndian.Uint64(b[16:]),
+			},
 		},
 		size:    int64(binary.LittleEndian.Uint64(b[24:])),
 		at:      shortPosition{binary.LittleEndian.Uint32(b[32:]), binary.LittleEndian.Uint32(b[36:])},

@@ -16,8 +16,8 @@ func (d *damage) update(was, is bool) {
 	}
 }
 
-// Damaged returns the entries of up to n damaged records, and up to n unreadable files. They are
-// others each time.
+// Damaged returns the entries of up to n damaged records, and up to n unreadable files. The
+// selection varies between calls.
 func (x *Index) Damaged(n int) (entries []Entry, unreadable []string) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -36,8 +36,7 @@ func (x *Index) Damaged(n int) (entries []Entry, unreadable []string) {
 	return entries, unreadable
 }
 
-// CountRepaired counts a record that was found to be damaged and is repaired already, so that Set
-// never got the damage.
+// CountRepaired counts a damaged record that was repaired before it was marked with Set.
 func (x *Index) CountRepaired() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -47,7 +46,7 @@ func (x *Index) CountRepaired() {
 
 // DamageStats returns how many records are damaged now, and how many were found damaged and
 // repaired since FinishLoading. Records that were damaged at that time count as found.
-func (x *Index) DamageStats() (now int, found, mended uint64) {
+func (x *Index) DamageStats() (now int, found, repaired uint64) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return len(x.damage.cells) + len(x.unreadable), x.damage.found, x.damage.repaired

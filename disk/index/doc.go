@@ -42,6 +42,6 @@
 //
 // # Files
 //
-// In dependency order: order, memory, damage, views, snapshot, index, usage, expiries, table, dots, sorted,
-// slabs, cell.
+// In dependency order: order, memory, damage, views, snapshot, index, usage, expiries, table, dots,
+// sorted, slabs, cell.
 package index

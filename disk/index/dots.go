@@ -25,8 +25,8 @@ func newDotEntry(counter uint64, r cellRef) dotEntry {
 
 func (d dotEntry) counter() uint64 { return uint64(d.high)<<32 | uint64(d.low) }
 
-// compare compares counters, and then cells. A dot names one write of one key, but a faulty node
-// may use it twice, and the list must hold even then.
+// compare orders by counter and then by cell. A dot identifies one write of one key, but a faulty
+// node may use it twice, and the list must stay consistent even then.
 func (d dotEntry) compare(e dotEntry) int {
 	return cmp.Or(cmp.Compare(d.counter(), e.counter()), cmp.Compare(d.cell, e.cell))
 }
@@ -62,7 +62,8 @@ func (d dotOrder) remove(dot version.Dot, r cellRef) {
 		return
 	}
 	e := newDotEntry(dot.Counter, r)
-	if list.remove(e, e.isAfter); list.len == 0 {
+	list.remove(e, e.isAfter)
+	if list.len == 0 {
 		delete(d, dot.Origin)
 	}
 }
@@ -90,7 +91,8 @@ func (d dotOrder) missingFrom(theirs *seen.Set) (cells []cellRef) {
 		for first, last := range theirs.Gaps(origin) {
 			more := false // whether there are dots after this gap
 			for e := range list.valuesFrom(newDotEntry(first, 0).isAfter) {
-				if more = e.counter() > last; more {
+				more = e.counter() > last
+				if more {
 					break
 				}
 				cells = append(cells, e.cell)

@@ -44,29 +44,30 @@ func (e *expiries) remove(r cellRef, key string) {
 	if e.byTime != nil {
 		e.byTime.remove(expiry{e.times[r], r}, e.sortsBefore(e.times[r], key))
 	}
-	if delete(e.times, r); len(e.times) == 0 {
+	delete(e.times, r)
+	if len(e.times) == 0 {
 		e.times = nil // a map does not shrink
 	}
 }
 
-// Expiring yields the undamaged values that expire at the given time or before, the earliest first.
-// Each is yielded as it is when its batch is read.
+// Expiring yields the undamaged values that expire at or before the given time, earliest first.
+// Entries are read in batches, so they may reflect concurrent writes.
 func (x *Index) Expiring(by int64) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		<-x.sorted
 		var entries []Entry
 		var last Entry
-		for stretch := minBatch; ; stretch = min(2*stretch, maxBatch) {
-			entries = x.appendExpiring(entries[:0], last, by, stretch)
+		for batchSize := minBatch; ; batchSize = min(2*batchSize, maxBatch) {
+			entries = x.appendExpiring(entries[:0], last, by, batchSize)
 			for _, e := range entries {
 				if !yield(e) {
 					return
 				}
 			}
-			if len(entries) < stretch {
+			if len(entries) < batchSize {
 				return
 			}
-			last = entries[stretch-1]
+			last = entries[batchSize-1]
 		}
 	}
 }

@@ -44,9 +44,16 @@ type Index struct {
 func New(n int, fileOf func(key string) string) *Index {
 	cells := new(slabs)
 	x := &Index{
-		fileOf: fileOf, cells: cells, table: newTable(cells), expiries: expiries{cells: cells}, snapshots: make(map[*Snapshot]struct{}),
-		databases: make(map[int]Usage), damage: damage{cells: make(map[cellRef]bool)},
-		unreadable: make(map[string]bool), unsorted: make([]cellRef, 0, n), sorted: make(chan struct{}),
+		fileOf:     fileOf,
+		cells:      cells,
+		table:      newTable(cells),
+		expiries:   expiries{cells: cells},
+		snapshots:  make(map[*Snapshot]struct{}),
+		databases:  make(map[int]Usage),
+		damage:     damage{cells: make(map[cellRef]bool)},
+		unreadable: make(map[string]bool),
+		unsorted:   make([]cellRef, 0, n),
+		sorted:     make(chan struct{}),
 	}
 	x.table.reserve(n)
 	return x
@@ -87,7 +94,8 @@ func (x *Index) Set(e Entry) {
 	r := x.table.find(e.Key)
 	isNew := r == 0
 	if !isNew {
-		old, oldUsage = x.cells.load(r), x.usageOf(r)
+		old = x.cells.load(r)
+		oldUsage = x.usageOf(r)
 		x.saveForSnapshots(r)
 		x.countExpiry(r, &old, e.Meta)
 		x.removeRecord(r, e.Key, &old)
@@ -182,9 +190,9 @@ func (x *Index) entryOfKey(r cellRef, key string) Entry {
 	return c.toEntry(key, 0)
 }
 
-// Remove removes the entry of key, if there is one. Snapshots can still read its cell: the cell is
-// not reused as long as they may. But its expiry is gone at once, and so is the whole content while
-// keys are being sorted; then Remove saves a copy for the snapshots.
+// Remove removes the entry of key, if there is one. Its cell is not reused while a snapshot may
+// read it. The expiry time is removed immediately, and so is the whole cell while keys are being
+// sorted. In those cases Remove saves a copy for the snapshots.
 func (x *Index) Remove(key string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -1,7 +1,7 @@
 package index
 
-// What an entry takes besides its cell, in bytes, including the unused parts of the hash table and of
-// sorted blocks. TestMemoryMatchesTheHeap compares the sum with the heap.
+// The overhead of an entry besides its cell, in bytes, including the unused parts of the hash table
+// and of sorted blocks. TestMemoryMatchesTheHeap compares the sum with the heap.
 const (
 	entryOverhead     = 32 // hash table, key order and dot order
 	tombstoneOverhead = 8  // tombstone order
@@ -12,8 +12,8 @@ const (
 type Memory struct {
 	// Used is the number of bytes for the current entries.
 	Used int64
-	// Reusable is the number of bytes in the cells of removed entries. They are never freed, and only
-	// keys of about the same length can reuse them.
+	// Reusable is the number of bytes in the cells of removed entries. They are never freed, and
+	// only keys of about the same length can reuse them.
 	Reusable int64
 	// Entries is the number of entries, which includes the Tombstones.
 	Entries, Tombstones int
@@ -25,7 +25,9 @@ func (x *Index) Memory() Memory {
 	defer x.mu.RUnlock()
 	m := Memory{Reusable: x.cells.freeUnits * unit, Entries: x.table.len(), Tombstones: x.tombstoneCount}
 	m.Used = int64(x.cells.next)*unit - m.Reusable +
-		int64(m.Entries)*entryOverhead + int64(m.Tombstones)*tombstoneOverhead + int64(len(x.expiries.times))*expiryOverhead
+		int64(m.Entries)*entryOverhead +
+		int64(m.Tombstones)*tombstoneOverhead +
+		int64(len(x.expiries.times))*expiryOverhead
 	return m
 }
 

@@ -7,10 +7,10 @@ import (
 	"sync"
 )
 
-// FinishLoading ends the loading phase and begins to count damage. The caller must call the
-// returned function once; it sorts the keys, the dots and the expiries. Meanwhile x can be used,
-// and only methods that need an order wait for it. Sorting a million keys at once takes a fraction
-// of the time of adding each in its place.
+// FinishLoading completes the loading phase and starts counting damage. The caller must call the
+// returned function once. It sorts the keys, the dots and the expiry times. Meanwhile x can be
+// used, and only methods that need an order block. Sorting a million keys in bulk is several times
+// faster than inserting each in order.
 func (x *Index) FinishLoading() (sort func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -42,7 +42,9 @@ func (x *Index) FinishLoading() (sort func()) {
 	return func() { // no other goroutine uses the orders yet
 		var others sync.WaitGroup
 		others.Go(func() { x.byDot = newDotOrder(dots) })
-		slices.SortFunc(expiring, func(a, b expiry) int { return cmp.Or(cmp.Compare(a.at, b.at), cells.compareKeys(a.cell, b.cell)) })
+		slices.SortFunc(expiring, func(a, b expiry) int {
+			return cmp.Or(cmp.Compare(a.at, b.at), cells.compareKeys(a.cell, b.cell))
+		})
 		byTime := newSortedList(expiring)
 		slices.SortFunc(tombstones, cells.compareKeys)
 		x.tombstones = newSortedList(tombstones)

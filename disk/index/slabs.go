@@ -30,11 +30,10 @@ type slabs struct {
 	freeUnits int64 // the total length of the cells in freeLists
 }
 
-// bytesAt returns the bytes of a cell and all that follow it in its slab.
+// bytesAt returns the slab from the start of a cell to the end of the slab.
 func (s *slabs) bytesAt(r cellRef) []byte { return s.all[r/slabUnits][r%slabUnits*unit:] }
 
-// key returns the key of a cell. The slice is only valid while the cell is; callers copy what they
-// keep.
+// key returns the key of a cell. The slice is valid only until the cell is released.
 func (s *slabs) key(r cellRef) []byte {
 	b := s.bytesAt(r)
 	return b[cellHeadSize : cellHeadSize+int(b[cellHeadSize-1])]
@@ -86,7 +85,9 @@ func (s *slabs) grow(n cellRef) cellRef {
 	}
 	r := s.next
 	s.next += n
-	switch slab, need := int(r/slabUnits), int(r%slabUnits+n)*unit; {
+	slab := int(r / slabUnits)
+	need := int(r%slabUnits+n) * unit
+	switch {
 	case slab == len(s.all) && slab > 0:
 		s.all = append(s.all, make([]byte, slabUnits*unit))
 	case slab == len(s.all):

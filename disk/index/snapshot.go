@@ -11,7 +11,8 @@ import (
 type Snapshot struct {
 	x     *Index
 	cells [][]cellRef // in order
-	// oldEntries has what cells had that were changed since, without keys. It is guarded by x.mu.
+	// oldEntries holds the original entries, without keys, of the cells that have changed since. It
+	// is guarded by x.mu.
 	oldEntries    map[cellRef]Entry
 	removedBefore int // number of cells that had been removed from x at its creation
 }
@@ -68,12 +69,13 @@ func (x *Index) freeRemoved() {
 		x.cells.release(r)
 	}
 	x.freed += n
-	if x.removed = x.removed[n:]; len(x.removed) == 0 {
+	x.removed = x.removed[n:]
+	if len(x.removed) == 0 {
 		x.removed = nil
 	}
 }
 
-// Close releases what s keeps. s must not be read afterwards. Closing again does nothing.
+// Close releases the snapshot, which must not be read afterwards. Closing it again does nothing.
 func (s *Snapshot) Close() {
 	s.x.mu.Lock()
 	defer s.x.mu.Unlock()
@@ -101,10 +103,10 @@ const (
 func (s *Snapshot) All() iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		var entries []Entry
-		stretch := minBatch
+		batchSize := minBatch
 		for _, part := range s.cells {
 			for len(part) > 0 {
-				n := min(stretch, len(part))
+				n := min(batchSize, len(part))
 				entries = s.readBatch(entries[:0], part[:n])
 				for _, e := range entries {
 					if !yield(e) {
@@ -112,7 +114,7 @@ func (s *Snapshot) All() iter.Seq[Entry] {
 					}
 				}
 				part = part[n:]
-				stretch = min(2*stretch, maxBatch)
+				batchSize = min(2*batchSize, maxBatch)
 			}
 		}
 	}

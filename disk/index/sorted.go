@@ -125,12 +125,13 @@ func (l *sortedList[E]) writableBlock(b int) []E {
 func (l *sortedList[E]) valuesFrom(before func(E) bool) iter.Seq[E] {
 	return func(yield func(E) bool) {
 		b, i := l.search(before)
-		for ; b < len(l.blocks); b, i = b+1, 0 {
+		for ; b < len(l.blocks); b++ {
 			for _, e := range l.blocks[b].elements[i:] {
 				if !yield(e) {
 					return
 				}
 			}
+			i = 0
 		}
 	}
 }
@@ -144,9 +145,10 @@ func (l *sortedList[E]) shareFrom(before func(E) bool) [][]E {
 		i = 0
 	}
 	parts := make([][]E, 0, len(l.blocks)-b)
-	for ; b < len(l.blocks); b, i = b+1, 0 {
+	for ; b < len(l.blocks); b++ {
 		l.blocks[b].shared = true
 		parts = append(parts, l.blocks[b].elements[i:])
+		i = 0
 	}
 	return parts
 }
@@ -183,13 +185,15 @@ func (l *sortedList[E]) runsBetween(beforeStart, beforeEnd func(E) bool) iter.Se
 	return func(yield func([]E, Usage) bool) {
 		b, start := l.search(beforeStart)
 		last, end := l.search(beforeEnd)
-		for ; b <= last && b < len(l.blocks); b, start = b+1, 0 {
+		for ; b <= last && b < len(l.blocks); b++ {
 			run := l.blocks[b].elements
 			usage := l.blocks[b].subtotal
 			if b == last {
 				run = run[:end]
 			}
-			if run = run[start:]; len(run) < len(l.blocks[b].elements) {
+			run = run[start:]
+			start = 0
+			if len(run) < len(l.blocks[b].elements) {
 				usage = l.sum(run...)
 			}
 			if !yield(run, usage) {

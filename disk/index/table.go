@@ -17,7 +17,7 @@ type hashTable struct {
 	parts [partCount]tablePart
 }
 
-// partCount parts have some thousand cells each if there are a million. Moving those takes a
+// With a million keys, each of the partCount parts has a few thousand cells. Moving those takes a
 // fraction of a millisecond.
 const partCount = 256
 
@@ -68,7 +68,7 @@ func (t *hashTable) find(key string) cellRef {
 // add adds a cell for a key that is not in the table.
 func (t *hashTable) add(r cellRef) {
 	p, tag, home := t.hashCell(r)
-	if !p.hasRoomFor(p.used + 1) {
+	if !p.canHold(p.used + 1) {
 		t.resize(p, len(p.cells)+len(p.cells)/2+8)
 	}
 	p.used++
@@ -83,11 +83,11 @@ func (t *hashTable) remove(r cellRef) {
 		i = p.nextIndex(i)
 	}
 	p.used--
-	p.tags[i], p.cells[i] = 0, 0
-	// Insert all that follow again, to keep the invariant.
+	p.setSlot(i, 0, 0)
+	// Reinsert the following cells to keep the invariant.
 	for i = p.nextIndex(i); p.tags[i] != 0; i = p.nextIndex(i) {
 		moving := p.cells[i]
-		p.tags[i], p.cells[i] = 0, 0
+		p.setSlot(i, 0, 0)
 		_, tag, home := t.hashCell(moving)
 		p.insert(moving, tag, home)
 	}
@@ -109,7 +109,7 @@ func (t *hashTable) len() (n int) {
 func (t *hashTable) reserve(n int) {
 	for i := range t.parts {
 		p := &t.parts[i]
-		if each := n / partCount; each > 0 && !p.hasRoomFor(each) {
+		if each := n / partCount; each > 0 && !p.canHold(each) {
 			t.resize(p, each+each/3+8)
 		}
 	}
@@ -128,8 +128,8 @@ func (t *hashTable) resize(p *tablePart, length int) {
 	}
 }
 
-// hasRoomFor reports whether n cells leave a sixth of the slots empty. Searches end at empty slots.
-func (p *tablePart) hasRoomFor(n int) bool { return n+n/5 < len(p.cells) }
+// canHold reports whether n cells leave a sixth of the slots empty. Searches end at empty slots.
+func (p *tablePart) canHold(n int) bool { return n+n/5 < len(p.cells) }
 
 // homeIndex returns the index of the home slot.
 func (p *tablePart) homeIndex(home uint32) int {
@@ -138,7 +138,8 @@ func (p *tablePart) homeIndex(home uint32) int {
 }
 
 func (p *tablePart) nextIndex(i int) int {
-	if i++; i < len(p.cells) {
+	i++
+	if i < len(p.cells) {
 		return i
 	}
 	return 0
@@ -150,5 +151,10 @@ func (p *tablePart) insert(r cellRef, tag uint8, home uint32) {
 	for p.tags[i] != 0 {
 		i = p.nextIndex(i)
 	}
-	p.tags[i], p.cells[i] = tag, r
+	p.setSlot(i, tag, r)
+}
+
+func (p *tablePart) setSlot(i int, tag uint8, r cellRef) {
+	p.tags[i] = tag
+	p.cells[i] = r
 }

@@ -42,7 +42,7 @@ func FileBytes(keyBytes int, valueBytes int64) int64 {
 	return (headerBytes + int64(keyBytes) + valueBytes + fileBlockBytes - 1) / fileBlockBytes * fileBlockBytes
 }
 
-// usageOf returns what the record in a cell adds to the totals. The caller holds x.mu.
+// usageOf returns the usage of the record in a cell. The caller holds x.mu.
 func (x *Index) usageOf(r cellRef) Usage {
 	c := x.cells.load(r)
 	key := x.cells.key(r)
@@ -143,7 +143,8 @@ func (x *Index) PickKey(prefix string, pick func(n int64) int64) (key string, fo
 			continue
 		}
 		for _, r := range cells {
-			if skip -= x.usageOf(r).Keys; skip < 0 {
+			skip -= x.usageOf(r).Keys
+			if skip < 0 {
 				return string(x.cells.key(r)), true
 			}
 		}

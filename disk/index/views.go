@@ -71,13 +71,15 @@ func (x *Index) Range(span replication.Span) (found replication.Stretch, known b
 			if e.Key == span.After {
 				continue
 			}
-			if again = strings.HasPrefix(e.Key, span.Prefix) && span.Skips(e.Key); again {
+			again = strings.HasPrefix(e.Key, span.Prefix) && span.Skips(e.Key)
+			if again {
 				from = replication.OwnEnd
 			}
 			if again || !strings.HasPrefix(e.Key, span.Prefix) {
 				break
 			}
-			if found.More = len(found.Entries) == span.Limit; found.More {
+			found.More = len(found.Entries) == span.Limit
+			if found.More {
 				break
 			}
 			found.Entries = append(found.Entries, replication.Entry{Key: e.Key, Meta: e.Meta})
@@ -86,9 +88,9 @@ func (x *Index) Range(span replication.Span) (found replication.Stretch, known b
 	return found, true
 }
 
-// MissingFrom returns the keys with dots that are not in theirs, in ascending order. complete is false
-// if damage may hide further ones. Besides those dots, it visits one more for each gap of theirs
-// below the last dot of the same origin here.
+// MissingFrom returns the keys with dots that are not in theirs, in ascending order. complete is
+// false if damage may hide further ones. Besides those dots, it visits one more for each gap of
+// theirs below the last dot of the same origin here.
 func (x *Index) MissingFrom(theirs *seen.Set) (keys []string, complete bool) {
 	<-x.sorted
 	x.mu.Lock()

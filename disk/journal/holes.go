@@ -69,9 +69,9 @@ func (r *replayer) readHoles(s *segment) {
 	r.holes = left
 }
 
-// mayMissFrame reports whether the disk may hold a synced frame after the last one found in s that
-// it does not return. There are no gaps between frames. So such a frame begins where the last one
-// ended, and a hole overlaps its head or the length that its head states.
+// mayMissFrame reports whether an unreadable part of s may hide a synced frame after the last one
+// found. Frames are contiguous, so such a frame would start where the last one ended, and a hole
+// would overlap its head or the length that its head states.
 func (r *replayer) mayMissFrame(s *segment) bool {
 	start := r.last.end
 	end := start + frameHeadSize

@@ -17,13 +17,13 @@ var (
 	// ErrNotWritten is wrapped by errors of Append, AppendReserved, Prepare and Rotate that have
 	// left the journal as it was.
 	ErrNotWritten = errors.New("nothing was written")
-	// ErrDamaged is wrapped by errors about bytes that differ from what was written.
+	// ErrDamaged is wrapped by errors about corrupt journal content.
 	ErrDamaged = errors.New("journal is corrupt")
 	// ErrRemoved is wrapped by the errors of ReadAt for a position in a removed segment.
 	ErrRemoved = errors.New("segment was removed")
 )
 
-// Directory is the directory of a journal. Only the journal changes it, and closes it in the end.
+// Directory is the directory of a journal. Only the journal may change it. Close closes it.
 type Directory interface {
 	List() ([]string, error)
 	// Create creates a file. The caller makes sure that the name is free.
@@ -53,21 +53,21 @@ type File interface {
 // Config configures a Journal.
 type Config struct {
 	Directory Directory
-	// SegmentBytes is the length of a segment. Default 4 MiB. Longer segments make fewer files, but
-	// each takes its full space at once. A frame may be longer than a segment: it makes its own
-	// segment longer, and is written only after the next segment has been created.
+	// SegmentBytes is the length of a segment. Default 4 MiB. Longer segments mean fewer files, but
+	// each is allocated in full when it is created. A frame may be longer than a segment. It then
+	// extends its segment, and is written only after the next segment has been created.
 	SegmentBytes int64
 	// ReservedBytes at the end of each segment are for AppendReserved only. Default 4 KiB.
 	ReservedBytes int64
-	// Spares is how many files of removed segments are kept for reuse. Default 1. Each takes the space
-	// of a segment, and saves writing as many zeros.
+	// Spares is how many files of removed segments are kept for reuse. Default 1. Each takes the
+	// space of a segment, and saves writing as many zeros.
 	Spares int
-	// IsTemporary reports whether an error means that the machine lacks a resource that it may get
-	// back, such as disk space. It is never asked about a failed sync of appended entries. Default:
-	// no error is temporary.
+	// IsTemporary reports whether an error means that the machine lacks a resource that may become
+	// available again, such as disk space. It is never called for a failed sync of appended
+	// entries. Default: no error is temporary.
 	IsTemporary func(error) bool
-	// RetryTimeout is for how long, in total, Open reads again what the disk returns errors for.
-	// Then Open continues without it. Default 10 s.
+	// RetryTimeout limits the total time that Open spends retrying failed reads. Open then
+	// continues without the unreadable parts. Default 10 s.
 	RetryTimeout time.Duration
 	// OnSync, if not nil, gets the duration of each successful sync of appended entries. It must
 	// not block, because all callers of Append wait for it.
@@ -100,7 +100,7 @@ type Journal struct {
 	isTemporary   func(error) bool
 	onSync        func(took time.Duration)
 
-	retryLeft time.Duration // what is left of Config.RetryTimeout; used by Open only
+	retryLeft time.Duration // the rest of Config.RetryTimeout; used only by Open
 
 	// leader is a lock: it has an element while a goroutine writes frames. That goroutine, the
 	// leader, owns end and previousEnd and is the only one to change current.
@@ -111,8 +111,8 @@ type Journal struct {
 	used atomic.Int64 // a copy of end for other goroutines
 
 	prepareMu sync.Mutex // guards spares, and is held while next is created or taken
-	// spares has the names of the spares. They are reused in the order of their removal: a power cut
-	// may undo their renaming, and then only the oldest segment must have been overwritten.
+	// spares lists the names of the spares. They are reused in the order of their removal. A power
+	// cut may undo their renaming, and then only the oldest segments may have been overwritten.
 	spares []string
 
 	mu          sync.RWMutex // guards the fields below
@@ -152,7 +152,7 @@ func (j *Journal) Append(at []Position, payloads ...[]byte) ([]Position, error) 
 	case j.leader <- struct{}{}:
 		for !b.finished {
 			// On a busy machine, yielding lets goroutines that have an entry ready join this batch.
-			// On an idle one, Gosched returns at once.
+			// On an idle one, Gosched returns immediately.
 			runtime.Gosched()
 			j.commitBatch()
 		}
@@ -331,7 +331,7 @@ func (s *segment) readEntry(p Position, length int64) ([]byte, error) {
 	return payload, err
 }
 
-// failure returns the error that ended all writing, or nil.
+// failure returns the error that made the journal read-only, or nil.
 func (j *Journal) failure() error {
 	j.mu.RLock()
 	defer j.mu.RUnlock()
@@ -358,7 +358,7 @@ func (j *Journal) Close() error {
 	var err error
 	if j.failure() == nil {
 		if err = j.removeSpares(0); err != nil && j.isTemporary(err) {
-			err = nil // Open removes what is left
+			err = nil // Open removes the remaining spares
 		}
 	}
 	j.mu.Lock()

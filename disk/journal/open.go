@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// DamageError describes damage because of which replay has left out entries. It wraps ErrDamaged.
+// DamageError describes corruption that made replay skip entries. It wraps ErrDamaged.
 type DamageError struct {
 	Segment uint64
 	// Offset is where in the segment the damage begins.
@@ -27,8 +27,8 @@ func (e *DamageError) Error() string {
 // Unwrap makes every DamageError an ErrDamaged.
 func (e *DamageError) Unwrap() error { return ErrDamaged }
 
-// Replay gets each entry in order. It also gets each damage that has cost entries, as a
-// *DamageError without a payload. If it returns an error, Open returns that error. The payload is
+// Replay is called with each entry in order. Where entries were lost, it is called with a
+// *DamageError and no payload. If it returns an error, Open returns that error. The payload is
 // valid until Replay returns.
 type Replay func(at Position, payload []byte, damage error) error
 

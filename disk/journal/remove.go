@@ -2,7 +2,8 @@ package journal
 
 import "fmt"
 
-// spareName begins the name of every spare. By itself it names a new file that becomes a segment.
+// spareName is the prefix of every spare's name. It is also the name of a new file that is about to
+// become a segment.
 const spareName = "spare"
 
 // Remove removes all segments up to the given number, oldest first, except the current one. After a
@@ -20,7 +21,8 @@ func (j *Journal) Remove(upto uint64) error {
 		}
 		delete(j.segments, number)
 		j.oldest++
-		reusable := s != nil && s.number == number && !s.unreadable.Load() && s.length == j.segmentBytes && j.failed == nil
+		reusable := s != nil && s.number == number && !s.unreadable.Load() &&
+			s.length == j.segmentBytes && j.failed == nil
 		j.mu.Unlock()
 		if s == nil { // the segment was missing when the journal was opened
 			continue
@@ -50,7 +52,7 @@ func (j *Journal) removeFile(name string, reusable bool) error {
 	return j.dir.Remove(name)
 }
 
-// TrimSpares frees the space of all spares but one, which lets the journal go on when the disk is full.
+// TrimSpares removes all spares but one. The last one lets the journal continue on a full disk.
 func (j *Journal) TrimSpares() error {
 	j.prepareMu.Lock()
 	defer j.prepareMu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// replayer replays segments in order. It remembers what it found in the last two, because the
-// last one may be prepared but not written to yet.
+// replayer replays segments in order. It keeps the results for the last two, because the last
+// segment may be prepared but still empty.
 type replayer struct {
 	journal    *Journal
 	replay     Replay
@@ -22,19 +22,21 @@ type replayer struct {
 	holes      []hole // in content
 }
 
-// scanResult is what replay found in one segment.
+// scanResult is the result of replaying one segment.
 type scanResult struct {
 	segment   *segment // nil if it is missing, has no valid header, or was not replayed
 	end       int64    // where its frames end; headerSize if it has none
 	lastFrame frame    // if it has frames; body is the whole frame with its head
-	// maybeDamaged is set if the disk returns errors after end. It is damage if frames followed there,
-	// which the next segment tells.
+	// maybeDamaged is set if the segment has read errors after end. They lose data only if frames
+	// followed there, which the first frame of the next segment shows.
 	maybeDamaged error
 }
 
 // replaySegments opens all segments, replays those from the given number on, and makes the journal
 // ready for appending.
-func (j *Journal) replaySegments(numbers []uint64, from uint64, replay Replay, onProgress func(done, total int) error) error {
+func (j *Journal) replaySegments(
+	numbers []uint64, from uint64, replay Replay, onProgress func(done, total int) error,
+) error {
 	old, _ := slices.BinarySearch(numbers, from)
 	for _, number := range numbers[:old] {
 		if err := j.openObsolete(number); err != nil {
@@ -156,12 +158,14 @@ func (r *replayer) replayFrames(s *segment) error {
 			break
 		}
 		if last.end == headerSize && previous.segment != nil && f.previousEnd > previous.end {
-			if err := r.reportDamage(s.number-1, previous.end, fmt.Sprintf("should end at byte %d", f.previousEnd)); err != nil {
+			what := fmt.Sprintf("should end at byte %d", f.previousEnd)
+			if err := r.reportDamage(s.number-1, previous.end, what); err != nil {
 				return err
 			}
 		}
 		if f.offset > last.end {
-			if err := r.reportDamage(s.number, last.end, fmt.Sprintf("no complete frame before byte %d", f.offset)); err != nil {
+			what := fmt.Sprintf("no complete frame before byte %d", f.offset)
+			if err := r.reportDamage(s.number, last.end, what); err != nil {
 				return err
 			}
 		}
@@ -188,7 +192,7 @@ func (r *replayer) replayEntries(s *segment, f frame) error {
 			return err
 		}
 		rest = next
-		offset += int64(entryHeadSize+len(payload))
+		offset += int64(entryHeadSize + len(payload))
 	}
 	return nil
 }
@@ -211,8 +215,8 @@ func (j *Journal) resume(r *replayer) error {
 	return j.copyLastFrame(written)
 }
 
-// setEnd decides where the next frame goes. It never goes into a segment that the disk does not
-// return in full. written is the last segment with frames: r.last or r.beforeLast.
+// setEnd chooses the position of the next frame, which is never in a segment with read errors.
+// written is the last segment with frames: r.last or r.beforeLast.
 func (j *Journal) setEnd(r *replayer, written *scanResult) error {
 	last := &r.last
 	if last.segment == nil { // there is no segment, or the last one has no valid header

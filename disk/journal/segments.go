@@ -60,14 +60,15 @@ func (j *Journal) Prepare() error {
 }
 
 // Capacity returns how many bytes of the current segment are in use, and how many further segments
-// need no new disk space. It does not wait for the disk. While segments are being created or removed,
-// it assumes that one is available.
+// need no new disk space. It does not wait for the disk. While segments are being created or
+// removed, it assumes that one is available.
 func (j *Journal) Capacity() (used int64, further int) {
 	if !j.prepareMu.TryLock() {
 		return j.used.Load(), 1
 	}
 	defer j.prepareMu.Unlock()
-	if further = len(j.spares); j.next != nil {
+	further = len(j.spares)
+	if j.next != nil {
 		further++
 	}
 	return j.used.Load(), further
@@ -107,8 +108,11 @@ func (j *Journal) createSegment(s *segment) (err error) {
 	isNew := len(j.spares) == 0
 	if !isNew {
 		s.file, err = j.dir.Open(j.spares[0])
-	} else if s.file, err = j.dir.Create(spareName); err == nil {
-		err = writeBlank(s.file, j.segmentBytes) // a full disk reported here does no harm yet
+	} else {
+		s.file, err = j.dir.Create(spareName)
+		if err == nil {
+			err = writeBlank(s.file, j.segmentBytes) // a full disk reported here does no harm yet
+		}
 	}
 	if err == nil { // on copy-on-write file systems this takes space, too
 		_, err = s.file.WriteAt(s.encode(), 0)
@@ -140,12 +144,13 @@ func (j *Journal) handleSegmentError(err error) error {
 	return j.setFailed(fmt.Errorf("create journal segment: %w", err))
 }
 
-// blank is what writeBlank writes. Nothing changes it, so it takes no memory: the kernel maps all
-// of its pages to the same one.
+// blank is the buffer of zeros for writeBlank. It is never modified, so it takes no memory: the
+// kernel maps all of its pages to the same one.
 var blank [256 << 10]byte
 
 // writeBlank fills a new file with zeros up to the given length and syncs it. It syncs after each
-// part, because the disk may write the whole segment before it completes a sync of appended entries.
+// part, because the disk may write the whole segment before it completes a sync of appended
+// entries.
 func writeBlank(f File, length int64) error {
 	for done := int64(0); done < length; done += int64(len(blank)) {
 		if _, err := f.WriteAt(blank[:min(int64(len(blank)), length-done)], done); err != nil {
@@ -168,7 +173,8 @@ func (j *Journal) publishSegment(s *segment) error {
 		return j.setFailed(fmt.Errorf("create journal segment: %w", err))
 	}
 	var err error
-	if s.file, err = j.dir.Open(segmentName(s.number)); err != nil {
+	s.file, err = j.dir.Open(segmentName(s.number))
+	if err != nil {
 		return j.handleSegmentError(err) // if it is temporary, the next attempt replaces the file
 	}
 	return nil

@@ -2,8 +2,8 @@ package disk
 
 import "fmt"
 
-// Room describes the disk space of the volume that contains a directory.
-type Room struct {
+// Space describes the disk space of the volume that contains a directory.
+type Space struct {
 	// Free is the number of bytes that this process can still write. Size is the total number of
 	// bytes.
 	Free, Size uint64
@@ -12,12 +12,12 @@ type Room struct {
 	FreeFiles, Files uint64
 }
 
-// RoomAt returns the disk space of the volume that contains dir, as reported by the operating
+// SpaceAt returns the disk space of the volume that contains dir, as reported by the operating
 // system. It reads no file, but may block if the disk hangs. It is safe for concurrent use.
-func RoomAt(dir string) (Room, error) {
-	room, err := roomAt(dir)
+func SpaceAt(dir string) (Space, error) {
+	space, err := spaceAt(dir)
 	if err != nil {
-		return Room{}, fmt.Errorf("get free space of %s: %w", dir, err)
+		return Space{}, fmt.Errorf("get free space of %s: %w", dir, err)
 	}
-	return room, nil
+	return space, nil
 }

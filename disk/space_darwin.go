@@ -2,5 +2,5 @@ package disk
 
 import "golang.org/x/sys/unix"
 
-// blockSize returns of how many bytes the blocks are that the system counts: statfs(2) of macOS.
+// blockSize returns the unit of the block counts in statfs(2).
 func blockSize(s *unix.Statfs_t) uint64 { return uint64(s.Bsize) }

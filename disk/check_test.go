@@ -17,13 +17,13 @@ func TestLookNoticesWhatNoWriteHasShown(t *testing.T) {
 	steps := 0
 	count := func(step) error { steps++; return nil }
 	files.on = count
-	if s.Look(); s.Writable() != nil || steps > 0 {
+	if s.CheckDisk(); s.Writable() != nil || steps > 0 {
 		t.Errorf("while all is well: got %v after %d changes of files, want none", s.Writable(), steps)
 	}
 
-	room := Room{Free: 1, Size: 1 << 40}
-	s.freeSpace.query = func() (Room, error) { return room, nil }
-	if s.Look(); !errors.Is(s.Writable(), replication.ErrDiskFull) {
+	room := Space{Free: 1, Size: 1 << 40}
+	s.freeSpace.query = func() (Space, error) { return room, nil }
+	if s.CheckDisk(); !errors.Is(s.Writable(), replication.ErrDiskFull) {
 		t.Errorf("without room: got %v, want ErrDiskFull", s.Writable())
 	}
 	room.Free = room.Size
@@ -33,7 +33,7 @@ func TestLookNoticesWhatNoWriteHasShown(t *testing.T) {
 
 	files.onRead = func(string) error { return syscall.EROFS }
 	files.on = func(step) error { return syscall.EIO }
-	if s.Look(); !errors.Is(s.Writable(), replication.ErrReadOnly) {
+	if s.CheckDisk(); !errors.Is(s.Writable(), replication.ErrReadOnly) {
 		t.Errorf("when the file system gave up: got %v, want ErrReadOnly", s.Writable())
 	}
 }
@@ -63,7 +63,7 @@ func TestASilentDiskIsReportedToHangUntilItAnswers(t *testing.T) {
 				use := hang(files, answers)
 				go use(s)
 				synctest.Wait()
-				go s.Look()
+				go s.CheckDisk()
 				time.Sleep(hangTime - time.Millisecond)
 				if err := s.Writable(); err != nil || s.Stats().Hangs {
 					t.Errorf("soon: got %v, want nil", err)
