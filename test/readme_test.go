@@ -68,7 +68,7 @@ func runPage(t *testing.T, page string, network cluster.PrivateNetwork) {
 		Rewrite: func(command string) string {
 			return strings.ReplaceAll(runInstalled(command), "go install ./cmd/snakes", "command -v snakes > /dev/null")
 		},
-		Answers: nodes.awaitReady, Patience: time.Minute,
+		AwaitReady: nodes.awaitReady, Patience: time.Minute,
 		Logf: t.Logf,
 	}
 	err = network.Do(func() error { return readme.Run(t.Context(), blocks, options) })

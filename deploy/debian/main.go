@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// nfpm is the program that makes packages. It is not in go.mod, because snakes does not import it
+// nfpm is the tool that builds the package. It is not in go.mod, because snakes does not import it
 // and it needs hundreds of modules.
 const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2"
 
@@ -38,7 +38,9 @@ func buildPackage(ctx context.Context, version, arch, out string) error {
 		return err
 	}
 	defer os.RemoveAll(files)
-	if _, err := runCommand(ctx, nil, "go", "run", "./deploy/release", "-version", version, "-only", "linux/"+arch, "-o", files); err != nil {
+	_, err = runCommand(ctx, nil, "go", "run", "./deploy/release",
+		"-version", version, "-only", "linux/"+arch, "-o", files)
+	if err != nil {
 		return err
 	}
 	built, err := filepath.Glob(filepath.Join(files, "snakes-*-linux-"+arch))
@@ -66,7 +68,13 @@ func buildPackage(ctx context.Context, version, arch, out string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
-	output, err := runCommand(ctx, []string{"FILES=" + files, "VERSION=" + number, "PROCESSOR=" + arch, fmt.Sprintf("SOURCE_DATE_EPOCH=%d", at.Unix())},
+	environment := []string{
+		"FILES=" + files,
+		"VERSION=" + number,
+		"PROCESSOR=" + arch,
+		fmt.Sprintf("SOURCE_DATE_EPOCH=%d", at.Unix()),
+	}
+	output, err := runCommand(ctx, environment,
 		"go", "run", nfpm, "package", "--packager", "deb", "--config", "deploy/debian/nfpm.yaml", "--target", out)
 	fmt.Print(string(output))
 	return err
@@ -88,7 +96,8 @@ func commitTime(ctx context.Context) (time.Time, error) {
 // writeDocuments writes the manual pages, completions and changelogs.
 func writeDocuments(ctx context.Context, files, version string, at time.Time) error {
 	pages := filepath.Join(files, "man")
-	if _, err := runCommand(ctx, nil, "go", "run", "-ldflags", "-X main.version="+version, "./cmd/snakes", "man", pages); err != nil {
+	_, err := runCommand(ctx, nil, "go", "run", "-ldflags", "-X main.version="+version, "./cmd/snakes", "man", pages)
+	if err != nil {
 		return err
 	}
 	written, err := os.ReadDir(pages)
@@ -118,7 +127,9 @@ func writeDocuments(ctx context.Context, files, version string, at time.Time) er
 	if err != nil {
 		return err
 	}
-	debian := fmt.Sprintf("snakes (%s-1) unstable; urgency=medium\n\n  * See changelog.gz.\n\n -- The snakes authors <snakes@protocol7.com>  %s\n",
+	debian := fmt.Sprintf("snakes (%s-1) unstable; urgency=medium\n\n"+
+		"  * See changelog.gz.\n\n"+
+		" -- The snakes authors <snakes@protocol7.com>  %s\n",
 		strings.Replace(version, "-", "~", 1), at.Format(time.RFC1123Z))
 	return errors.Join(
 		writeGzip(filepath.Join(files, "changelog.gz"), changes),

@@ -20,8 +20,16 @@ import (
 // targets are the systems for which releases are built.
 var targets = []string{"darwin/amd64", "darwin/arm64", "linux/amd64", "linux/arm64", "windows/amd64", "windows/arm64"}
 
-// buildEnvironment has all variables that could change the bytes of a build.
-var buildEnvironment = []string{"CGO_ENABLED=0", "GOFLAGS=-mod=readonly", "GOEXPERIMENT=", "GOAMD64=v1", "GOARM64=v8.0", "GOFIPS140=off", "GOWORK=off"}
+// buildEnvironment pins the variables that could change the bytes of a build.
+var buildEnvironment = []string{
+	"CGO_ENABLED=0",
+	"GOFLAGS=-mod=readonly",
+	"GOEXPERIMENT=",
+	"GOAMD64=v1",
+	"GOARM64=v8.0",
+	"GOFIPS140=off",
+	"GOWORK=off",
+}
 
 // validVersion matches the versions that nodes send to each other: 32 bytes at most.
 var validVersion = regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z.+~-]{0,31}$`)
@@ -50,8 +58,8 @@ func buildRelease(ctx context.Context, version, out string, wanted []string) err
 	if !validVersion.MatchString(version) {
 		return fmt.Errorf("invalid version %q: must be 1 to 32 letters, digits and .+~-", version)
 	}
-	// Not in out: if that is in the source tree, git would report changes, which the program would
-	// contain.
+	// Build outside out. If out is in the source tree, new files there would make the later
+	// binaries report a modified commit.
 	built, err := os.MkdirTemp("", "snakes-release-")
 	if err != nil {
 		return err
@@ -99,7 +107,7 @@ func copyFiles(from, to string) error {
 			return err
 		}
 		path := filepath.Join(to, file.Name())
-		// the old program may be running
+		// Remove the old file first, because a running binary cannot be overwritten.
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -121,16 +129,15 @@ func latestRelease(changes string) string {
 	return first[1]
 }
 
-// buildProgram writes the program for a system into the directory out, and returns the name of the
-// file.
+// buildProgram builds the binary for one target into the directory out, and returns its file name.
 func buildProgram(ctx context.Context, version, out, target string) (string, error) {
 	system, processor, _ := strings.Cut(target, "/")
 	name := fmt.Sprintf("snakes-%s-%s-%s", version, system, processor)
 	if system == "windows" {
 		name += ".exe"
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags", "-s -w -X main.version="+version,
-		"-o", filepath.Join(out, name), "./cmd/snakes")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto",
+		"-ldflags", "-s -w -X main.version="+version, "-o", filepath.Join(out, name), "./cmd/snakes")
 	cmd.Env = append(os.Environ(), append(slices.Clone(buildEnvironment), "GOOS="+system, "GOARCH="+processor)...)
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return "", errors.Join(err, errors.New(strings.TrimSpace(string(output))))

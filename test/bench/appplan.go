@@ -12,7 +12,8 @@ import (
 
 const (
 	releaseScript = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) end return 0`
-	limiterScript = `local n = redis.call("incr", KEYS[1]) if n == 1 then redis.call("pexpire", KEYS[1], ARGV[1]) end return n`
+	limiterScript = `local n = redis.call("incr", KEYS[1]) ` +
+		`if n == 1 then redis.call("pexpire", KEYS[1], ARGV[1]) end return n`
 	// longTTL is a number of seconds that outlasts a run.
 	longTTL = "36000"
 )
@@ -51,13 +52,7 @@ func planAppWorkloads() []appWorkload {
 	return []appWorkload{
 		{name: "GET", goal: 0.6, data: small, run: get},
 		{name: "GET, pipeline of 16", goal: 0.4, data: small, operations: 16, run: pipelineGets(small, 16)},
-		{name: "MGET of 100 keys", goal: 0.25, data: small, connections: 4, operations: 100, run: func(c *appClient) error {
-			args := append(make([]string, 0, 101), "MGET")
-			for range 100 {
-				args = append(args, small.randomKey())
-			}
-			return check(c.add(args...).roundTrip())
-		}},
+		{name: "MGET of 100 keys", goal: 0.25, data: small, connections: 4, operations: 100, run: multiGet(small, 100)},
 		{name: "90% GET, 10% SET", goal: 1, data: small, run: func(c *appClient) error {
 			if rand.IntN(10) == 0 {
 				return set(c)
@@ -66,7 +61,9 @@ func planAppWorkloads() []appWorkload {
 		}},
 		{name: "SET with EX", goal: 1.3, data: small, run: pipelineSets(small, 1, "EX", longTTL)},
 		{name: "SET, pipeline of 16", goal: 0.6, data: small, operations: 16, run: pipelineSets(small, 16)},
-		{name: "INCR over many keys", goal: 0.7, run: func(c *appClient) error { return check(c.add("INCR", counters.randomKey()).write()) }},
+		{name: "INCR over many keys", goal: 0.7, run: func(c *appClient) error {
+			return check(c.add("INCR", counters.randomKey()).write())
+		}},
 		{name: "INCR of one key", run: func(c *appClient) error { return check(c.add("INCR", "hot").write()) }},
 		{name: "rate limiter script", goal: 0.7, run: func(c *appClient) error {
 			return check(c.add("EVALSHA", limiter, "1", "rate:"+counters.randomKey(), longTTL+"000").write())
@@ -74,7 +71,10 @@ func planAppWorkloads() []appWorkload {
 		{name: "SET NX, then release by script", goal: 0.7, run: lockAndRelease()},
 		{name: "GETEX of a 4 KB session", goal: 0.7, data: sessions, run: renew(sessions)},
 		{name: "GETEX of a 100 KB session", goal: 0.4, data: largeSessions, run: renew(largeSessions)},
-		{name: "SCAN MATCH over 20,000 keys", goal: 0.5, data: scanned, connections: 1, operations: scanned.count, run: scanAll(scanned)},
+		{
+			name: "SCAN MATCH over 20,000 keys", goal: 0.5, data: scanned,
+			connections: 1, operations: scanned.count, run: scanAll(scanned),
+		},
 	}
 }
 
@@ -89,6 +89,16 @@ func pipelineGets(d appData, depth int) func(*appClient) error {
 			c.add("GET", d.randomKey())
 		}
 		return check(c.roundTrip())
+	}
+}
+
+func multiGet(d appData, keys int) func(*appClient) error {
+	return func(c *appClient) error {
+		args := append(make([]string, 0, 1+keys), "MGET")
+		for range keys {
+			args = append(args, d.randomKey())
+		}
+		return check(c.add(args...).roundTrip())
 	}
 }
 
@@ -125,12 +135,16 @@ func lockAndRelease() func(*appClient) error {
 
 func scanAll(d appData) func(*appClient) error {
 	return func(c *appClient) error {
-		for cursor, found := "0", 0; ; {
+		cursor := "0"
+		found := 0
+		for {
 			r, err := c.add("SCAN", cursor, "MATCH", d.prefix+"*").roundTrip()
 			if err != nil {
 				return err
 			}
-			if cursor, found = r.first, found+r.values-1; cursor != "0" {
+			cursor = r.first
+			found += r.values - 1
+			if cursor != "0" {
 				continue
 			}
 			if found < d.count {

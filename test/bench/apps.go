@@ -36,9 +36,12 @@ type appOutcome struct {
 	samples  map[string]*appSample
 }
 
-// measureApps runs the chosen application workloads on snakes, Valkey and the other build, in turns.
+// measureApps runs the chosen application workloads on snakes, Valkey and the other build, in
+// turns.
 func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) ([]appOutcome, error) {
-	workloads := slices.DeleteFunc(planAppWorkloads(), func(w appWorkload) bool { return !b.chosen.MatchString(w.name) })
+	workloads := slices.DeleteFunc(planAppWorkloads(), func(w appWorkload) bool {
+		return !b.chosen.MatchString(w.name)
+	})
 	if len(workloads) == 0 && !slices.Contains(b.parts, "work") {
 		return nil, fmt.Errorf("-work %s matches no workload", b.only)
 	} else if len(workloads) == 0 {
@@ -64,7 +67,8 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 	for _, w := range workloads {
 		o := appOutcome{w, make(map[string]*appSample)}
 		for _, s := range running {
-			if o.samples[s.name] = new(appSample); !stored[w.data] {
+			o.samples[s.name] = new(appSample)
+			if !stored[w.data] {
 				err = errors.Join(err, storeAppData(ctx, s, w.data))
 			}
 		}
@@ -94,7 +98,8 @@ func storeAppData(ctx context.Context, s *system, d appData) error {
 	_, err = c.add("SCRIPT", "LOAD", releaseScript).add("SCRIPT", "LOAD", limiterScript).roundTrip()
 	value := strings.Repeat("v", d.size)
 	for i := 0; i < d.count && err == nil; i++ {
-		if c.add("SET", d.prefix+strconv.Itoa(i), value); c.pending == 500 || len(c.request) > 1<<20 || i == d.count-1 {
+		c.add("SET", d.prefix+strconv.Itoa(i), value)
+		if c.pending == 500 || len(c.request) > 1<<20 || i == d.count-1 {
 			_, err = c.write()
 		}
 	}
@@ -136,7 +141,8 @@ func (b *bench) runAppRound(ctx context.Context, s *system, w appWorkload, sampl
 	return s.awaitQuietDisk(ctx)
 }
 
-// driveApp has every client run w repeatedly for d, at least once, and returns the latency of each call.
+// driveApp runs w repeatedly on every client for d, at least once, and returns the latency of each
+// call.
 func driveApp(ctx context.Context, clients []*appClient, w appWorkload, d time.Duration) (latencies, error) {
 	calls := make([]latencies, len(clients))
 	errs := make([]error, len(clients))
@@ -157,13 +163,15 @@ func driveApp(ctx context.Context, clients []*appClient, w appWorkload, d time.D
 }
 
 const appText = `
-The same client sends the same commands to the first node of each cluster. Each round trip with a write to Valkey ends with
-"WAIT 2 0". A pipeline, an MGET and a SCAN count once per key. "× valkey" is the ratio of the median throughputs, "p99" is
-the latency of a whole pipeline or scan, and "CPU" is the servers' CPU time per operation.`
+The same client sends the same commands to the first node of each cluster. Each round trip with a write to Valkey ends
+with "WAIT 2 0". A pipeline, an MGET and a SCAN count once per key. "× valkey" is the ratio of the median throughputs,
+"p99" is the latency of a whole pipeline or scan, and "CPU" is the servers' CPU time per operation.`
 
 // appTable returns the results of the application workloads.
 func (r *report) appTable() *table {
-	t := &table{header: []string{"workload", "system", "operations/s", "min–max", "× valkey", "goal", "p99", "CPU µs", "memory"}}
+	t := &table{header: []string{
+		"workload", "system", "operations/s", "min–max", "× valkey", "goal", "p99", "CPU µs", "memory",
+	}}
 	for _, o := range r.apps {
 		for _, name := range systems {
 			s := o.samples[name]
@@ -178,8 +186,14 @@ func (r *report) appTable() *table {
 			if name == "snakes" && o.workload.goal > 0 {
 				goal = fmt.Sprintf("%.2f", o.workload.goal)
 			}
-			t.addRow(o.workload.name, name, formatCount(s.throughput()), formatCount(slices.Min(s.rounds))+"–"+formatCount(slices.Max(s.rounds)),
-				ratio, goal, formatDuration(s.latencies.quantile(0.99)), formatDigits(s.cpu.Seconds()*1e6/float64(s.operations)), formatMegabytes(s.memory))
+			t.addRow(o.workload.name, name,
+				formatCount(s.throughput()),
+				formatCount(slices.Min(s.rounds))+"–"+formatCount(slices.Max(s.rounds)),
+				ratio, goal,
+				formatDuration(s.latencies.quantile(0.99)),
+				formatDigits(s.cpu.Seconds()*1e6/float64(s.operations)),
+				formatMegabytes(s.memory),
+			)
 		}
 	}
 	return t

@@ -21,6 +21,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/test/bench/machine"
+	"github.com/protocol7/snakes/test/release"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
@@ -58,7 +59,7 @@ func TestWorkloadsHaveDistinctNames(t *testing.T) {
 }
 
 func TestGoalsAreMeasuredByThePlan(t *testing.T) {
-	r := &report{rivals: []rival{{name: "other", version: previousRelease + "cd"}}}
+	r := &report{rivals: []rival{{name: "other", version: release.Previous().Commit[:commitDigits]}}}
 	for _, c := range planWorkloads([]int{256}, []int{1, 64}) {
 		o := outcome{c, make(map[string]*sample)}
 		for _, name := range systems {
@@ -160,8 +161,8 @@ func TestProcessorTimeIsComparedWithThePreviousReleaseAndNoOther(t *testing.T) {
 		cpu    time.Duration // of 100 requests, which take the other build 100 ms
 		want   string
 	}{
-		{previousRelease + "d6368adf99", 110 * time.Millisecond, "met"},
-		{previousRelease + "d6368adf99", 111 * time.Millisecond, "missed"},
+		{release.Previous().Commit[:commitDigits], 110 * time.Millisecond, "met"},
+		{release.Previous().Commit[:commitDigits], 111 * time.Millisecond, "missed"},
 		{"0123456789", 65 * time.Millisecond, notMeasured},
 		{"", 65 * time.Millisecond, notMeasured},
 	} {
@@ -170,7 +171,7 @@ func TestProcessorTimeIsComparedWithThePreviousReleaseAndNoOther(t *testing.T) {
 		r := &report{rivals: []rival{{name: "other", version: test.commit}}, outcomes: []outcome{{put, map[string]*sample{"snakes": now, "other": then}}}}
 		goals := new(table)
 		r.addWorkloadGoals(goals)
-		if row := goals.rows[len(goals.rows)-1]; row[3] != test.want || !strings.Contains(row[1], previousRelease) {
+		if row := goals.rows[len(goals.rows)-1]; row[3] != test.want || !strings.Contains(row[1], "previous release") {
 			t.Errorf("%v against commit %q: got %v, want %s", test.cpu, test.commit, row, test.want)
 		}
 	}
@@ -206,7 +207,7 @@ func fixed() *report {
 		machine: machine.Machine{
 			Processor: "A processor", Cores: 2, Memory: "4 GiB", Kernel: "Linux 6.1 amd64", FileSystem: "tmpfs", Go: "go1.26",
 		},
-		rivals:   []rival{{name: "other", version: previousRelease}, {name: "valkey", version: "8.0.1"}, {name: "etcd", version: "3.7.4"}, {name: "nats"}},
+		rivals:   []rival{{name: "other", version: "0123456789ab"}, {name: "valkey", version: "8.0.1"}, {name: "etcd", version: "3.7.4"}, {name: "nats"}},
 		settings: " -quick", day: "2026-11-22", took: 90 * time.Second,
 		floor: floor{latencies{time.Millisecond}, latencies{100 * time.Microsecond, 2500 * time.Microsecond}},
 		outcomes: []outcome{

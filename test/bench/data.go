@@ -16,9 +16,9 @@ import (
 	"github.com/protocol7/snakes/test/bench/machine"
 )
 
-// makeDataDir makes a directory for the data and returns its absolute path. The directory is under
-// parent. If parent is empty, it is under the temporary directory, or, if that is in memory, where
-// syncs cost nothing, under the current directory.
+// makeDataDir creates a data directory under parent and returns its absolute path. An empty parent
+// means the temporary directory. If that is in memory, where syncs are free, the current directory
+// is used instead.
 func makeDataDir(parent string) (string, error) {
 	if parent == "" {
 		parent = os.TempDir()
@@ -33,9 +33,9 @@ func makeDataDir(parent string) (string, error) {
 	return filepath.Abs(dir)
 }
 
-// removals is how many directories removeData removes at a time. 16 take half as long as one. With
-// the mount option "discard", they all wait for the disk, which the file system notifies of each
-// free block.
+// removals is the number of directories that removeData removes in parallel. Sixteen halve the
+// total time. With the mount option "discard", each removal waits for the disk, because the file
+// system reports every freed block to it.
 const removals = 16
 
 // removeData removes dir, which may have millions of files.

@@ -11,15 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// device is the block device that has the data. Its counters include what other programs write to
-// it, and the journal of the file system. The kernel also has a counter for each process, but on
-// file systems with large folios that counts up to 2 MiB for one dirty page.
+// device is the block device that holds the data. Its counters include the writes of other programs
+// and the journal of the file system. The kernel's per-process counter is no alternative, because
+// on file systems with large folios it counts up to 2 MiB for one dirty page.
 type device struct {
 	dir  string
 	stat string // the file with the counters
 }
 
-// sectorSize is the unit of the kernel's counters, also for devices with larger sectors.
+// sectorSize is the unit of the kernel's counters, even for devices with larger sectors.
 const sectorSize = 512
 
 // findDevice returns the device of dir's file system. It returns nil if the file system has no

@@ -6,10 +6,11 @@
 //	go run ./test/bench -parts work -work 'GET r=1' -duration 10s -rounds 5
 //	go run ./test/bench -parts work -work 'PUT w=3' -valkey '' -etcd '' -nats '' -other PROGRAM
 //
-// The last command compares two builds of snakes. Bench builds ./cmd/snakes, starts nodes with their
-// data on disk, and generates load with package node/client/load. It writes RESULTS.md and charts to
-// the directory given by -out. It requires Linux, because it reads /proc and pauses processes with
-// signals. All servers exit with this process, and their data is removed unless -keep is set.
+// The last command compares two builds of snakes. Bench builds ./cmd/snakes, starts nodes with
+// their data on disk, and generates load with package node/client/load. It writes RESULTS.md and
+// charts to the directory given by -out. It requires Linux, because it reads /proc and pauses
+// processes with signals. All servers exit with this process, and their data is removed unless
+// -keep is set.
 //
 // # Systems
 //
@@ -22,25 +23,25 @@
 //   - nats: the NATS JetStream key-value store with three replicas and sync_interval "always"
 //     ("nats-server" in PATH, or -nats).
 //   - redis: snakes over the Redis protocol, using SET, GET and INCR, with READONLY for r=1.
-//   - other: another build of snakes. -other takes a binary or a commit, and defaults to the
-//     previous release if git has it.
+//   - other: another build of snakes. -other takes a binary, a release version or a commit, and
+//     defaults to the previous release if git has it.
 //   - closed: snakes with a cluster secret. -secret=false skips it.
 //   - bare: three net/http servers with gorilla/mux that return a constant. This is the cost of the
 //     HTTP API without a store.
 //
-// The systems valkey, nats, redis and other run only the main workloads and those selected by -work.
-// The system other also runs the single-client write workload.
+// The systems valkey, nats, redis and other run only the main workloads and those selected by
+// -work. The system other also runs the single-client write workload.
 //
 // # Parts
 //
 //   - floor: the disk's sync latency, which is the lower bound for a durable write.
 //   - work: throughput, latency, CPU time, memory and bytes written for each workload. All systems
 //     stay running and take turns under load, so that changes in the machine's speed affect them
-//     equally. The main workloads and those selected by -work run three rounds and report the median
-//     throughput. The others run one round.
-//   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks and
-//     session renewals. One client drives snakes, Valkey and the other build, in turns. -work selects
-//     among these workloads too.
+//     equally. The main workloads and those selected by -work run three rounds and report the
+//     median throughput. The others run one round.
+//   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks
+//     and session renewals. One client drives snakes, Valkey and the other build, in turns. -work
+//     selects among these workloads too.
 //   - faults: one of three nodes is killed, frozen or delayed by 500 ms while clients use the other
 //     two. Then all three are frozen for six seconds and resumed.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,
@@ -53,37 +54,38 @@
 // and all servers share the same cores, so the figures are not suitable for capacity planning.
 //
 // The load is a closed loop over keep-alive connections, which understates the tail latency of a
-// server that stalls (see package load). Failed requests do not count towards throughput. For valkey,
-// etcd and nats, the load generator translates HTTP to the native protocol, and the column "client"
-// shows its CPU time.
+// server that stalls (see package load). Failed requests do not count towards throughput. For
+// valkey, etcd and nats, the load generator translates HTTP to the native protocol, and the column
+// "client" shows its CPU time.
 //
-// "CPU" is the CPU time of all three servers per request. "Written" is the number of bytes written to
-// disk per byte of value on each node. It includes background writes, the file system's journal and
-// any other process that uses the disk. "Memory" is the resident memory of the largest process. Memory
-// per key is the difference between an empty node and a freshly restarted node with a million keys,
-// which has no cached values.
+// "CPU" is the CPU time of all three servers per request. "Written" is the number of bytes written
+// to disk per byte of value on each node. It includes background writes, the file system's journal
+// and any other process that uses the disk. "Memory" is the resident memory of the largest process.
+// Memory per key is the difference between an empty node and a freshly restarted node with a
+// million keys, which has no cached values.
 //
 // The systems run the same workloads, but their guarantees differ:
 //
 //   - PUT w=3 is synced on all three nodes in snakes and valkey (SET, then WAITAOF 1 2, with
-//     appendfsync always), and on two in etcd and nats. If the valkey primary fails, writes stop until
-//     an operator or Sentinel promotes a replica. The other stores fail over automatically.
-//   - GET r=3 consults three nodes in snakes. In etcd it is a linearizable read, for which the leader
-//     confirms its leadership with a majority. The nats leader consults no other server, so a deposed
-//     leader can return a stale value. valkey has no equivalent.
+//     appendfsync always), and on two in etcd and nats. If the valkey primary fails, writes stop
+//     until an operator or Sentinel promotes a replica. The other stores fail over automatically.
+//   - GET r=3 consults three nodes in snakes. In etcd it is a linearizable read, for which the
+//     leader confirms its leadership with a majority. The nats leader consults no other server, so
+//     a deposed leader can return a stale value. valkey has no equivalent.
 //   - GET r=1 returns one server's local value in every store.
 //   - Increments of one key are sent through all three snakes nodes and synced on all three.
 //
 // # CPU profile
 //
-// For a PUT, net/http and the handlers take a third of the cluster's CPU time, storage takes a third,
-// and traffic between nodes takes a sixth. Syncs take a tenth, and also leave cores idle: with data on
-// tmpfs, write throughput with 64 connections is 1.5 times as high.
+// For a PUT, net/http and the handlers take a third of the cluster's CPU time, storage takes a
+// third, and traffic between nodes takes a sixth. Syncs take a tenth, and also leave cores idle:
+// with data on tmpfs, write throughput with 64 connections is 1.5 times as high.
 //
-// A GET r=1 over the Redis protocol spends two thirds of its server CPU time in socket system calls.
+// A GET r=1 over the Redis protocol spends two thirds of its server CPU time in socket system
+// calls.
 //
-// An increment has no hot spot. On its coordinator, system calls take a quarter of the CPU time, the two
-// phases of its round another quarter, and allocation a tenth.
+// An increment has no hot spot. On its coordinator, system calls take a quarter of the CPU time,
+// the two phases of its round another quarter, and allocation a tenth.
 //
 // # Rejected optimizations
 //
@@ -94,8 +96,8 @@
 //     takes 10 µs per request, and net/http takes 15.
 //   - An event loop for Redis connections would save at most 1.5 µs per GET, and every blocking
 //     command would have to be handed to a goroutine.
-//   - Syncing with Linux AIO saves a single node a sixth of its CPU time. However, three nodes on two
-//     cores notice completions late, and write throughput falls.
+//   - Syncing with Linux AIO saves a single node a sixth of its CPU time. However, three nodes on
+//     two cores notice completions late, and write throughput falls.
 //   - A timer slack of 4 ms instead of 1 ms saves 7% of CPU time, but a slow disk could then stall
 //     all scheduler threads for 8 ms.
 //   - O_DIRECT cuts the CPU time of a journal write from 60 to 45 µs, which is only 4% of a node's
@@ -104,7 +106,7 @@
 //   - Yielding before a batch of prepare messages is sent saves only a tenth of those batches.
 //   - Reusing the per-command state of Redis pipelines saves less than 3% of CPU time.
 //   - Raising GOMAXPROCS by one gains 2% at most.
-//   - These have no measurable effect: delaying syncs by 0.3 to 2 ms, sending more concurrent batches
-//     between nodes, and deferring the check for client disconnects. For Redis SET, neither does
-//     collecting garbage an eighth as often or changing how long a batch waits for clients.
+//   - These have no measurable effect: delaying syncs by 0.3 to 2 ms, sending more concurrent
+//     batches between nodes, and deferring the check for client disconnects. For Redis SET, neither
+//     does collecting garbage an eighth as often or changing how long a batch waits for clients.
 package main

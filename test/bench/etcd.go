@@ -44,10 +44,20 @@ func newEtcd(binary, dir string) (*system, error) {
 	return s, nil
 }
 
-// Frames of HTTP/2 and their flags (RFC 9113 section 6).
+// HTTP/2 frame types and flags (RFC 9113 section 6).
 const (
-	frameData, frameHeaders, frameReset, frameSettings, framePing, frameGoAway, frameWindow = 0, 1, 3, 4, 6, 7, 8
-	flagEndStream, flagAck, flagEndHeaders, flagPadded                                      = 1, 1, 4, 8
+	frameData     = 0
+	frameHeaders  = 1
+	frameReset    = 3
+	frameSettings = 4
+	framePing     = 6
+	frameGoAway   = 7
+	frameWindow   = 8
+
+	flagEndStream  = 1
+	flagAck        = 1
+	flagEndHeaders = 4
+	flagPadded     = 8
 
 	frameHead         = 9         // bytes before the body of a frame
 	maxData           = 16 << 10  // bytes of a body, unless SETTINGS allow more
@@ -56,26 +66,26 @@ const (
 	ownWindow         = 1 << 30   // bytes that etcd may send on a stream
 )
 
-// etcdConn is a connection to a member of etcd. It implements the part of gRPC over HTTP/2 that
-// calls one after the other need (grpc.io, "gRPC over HTTP2"). etcd's own client has two dozen
-// modules, and takes several times the processor time.
+// etcdConn is a connection to an etcd member. It implements just enough of gRPC over HTTP/2 for
+// sequential calls (grpc.io, "gRPC over HTTP2"). etcd's own client needs two dozen modules and
+// several times the CPU time.
 type etcdConn struct {
 	net.Conn
-	reader  *bufio.Reader
-	headers *hpack.Decoder
-	fields  map[string]string // the headers and trailers of the current answer
-	stream  uint32            // of the current call
-	out     []byte            // frames to be written
-	answer  []byte            // the message that was received; the next one reuses its memory
-	isRead  bool              // the current call is a read
-	done    bool              // the current stream has ended
+	reader   *bufio.Reader
+	headers  *hpack.Decoder
+	fields   map[string]string // the headers and trailers of the current response
+	stream   uint32            // of the current call
+	out      []byte            // frames to be written
+	response []byte            // the message that was received; the next one reuses its memory
+	isRead   bool              // the current call is a read
+	done     bool              // the current stream has ended
 
-	// How many bytes etcd lets this side send on the connection, the current stream and a new one.
+	// The send windows, in bytes, of the connection, the current stream and a new stream.
 	window, streamWindow, newWindow int
 	received                        int // bytes since this side last enlarged etcd's window
 }
 
-// newEtcdConn begins to speak HTTP/2 on conn.
+// newEtcdConn sends the HTTP/2 preface on conn.
 func newEtcdConn(conn net.Conn) (storeConn, error) {
 	c := &etcdConn{
 		Conn: conn, reader: bufio.NewReaderSize(conn, 32<<10), fields: make(map[string]string),
@@ -89,21 +99,20 @@ func newEtcdConn(conn net.Conn) (storeConn, error) {
 	return c, c.flush()
 }
 
-// checkReady implements storeConn. The server answers a linearizable read once it has a leader that
-// a majority follows.
+// checkReady implements storeConn. A linearizable read succeeds once the cluster has a leader.
 func (c *etcdConn) checkReady(int) error {
 	if err := c.sendRequest(storeRequest{key: "ready"}); err != nil {
 		return err
 	}
-	status, answer, err := c.readAnswer()
+	status, response, err := c.readResponse()
 	if err == nil && status != http.StatusNotFound {
-		err = fmt.Errorf("status %d: %s", status, answer)
+		err = fmt.Errorf("status %d: %s", status, response)
 	}
 	return err
 }
 
 // sendRequest implements storeConn. It sends a PutRequest or a RangeRequest of etcdserverpb. A
-// local read is serializable: the member answers it with its own state. Other reads are
+// local read is serializable, so the member serves it from its own state. Other reads are
 // linearizable.
 func (c *etcdConn) sendRequest(r storeRequest) error {
 	c.isRead = !r.isWrite
@@ -112,8 +121,11 @@ func (c *etcdConn) sendRequest(r storeRequest) error {
 	message = protowire.AppendString(protowire.AppendTag(message, 1, protowire.BytesType), r.key)
 	if r.isWrite {
 		message = protowire.AppendBytes(protowire.AppendTag(message, 2, protowire.BytesType), r.value)
-	} else if call = "Range"; r.isLocal {
-		message = protowire.AppendVarint(protowire.AppendTag(message, 7, protowire.VarintType), 1)
+	} else {
+		call = "Range"
+		if r.isLocal {
+			message = protowire.AppendVarint(protowire.AppendTag(message, 7, protowire.VarintType), 1)
+		}
 	}
 	binary.BigEndian.PutUint32(message[1:], uint32(len(message)-5))
 
@@ -123,7 +135,7 @@ func (c *etcdConn) sendRequest(r storeRequest) error {
 	}
 	c.streamWindow = c.newWindow
 	c.done = false
-	c.answer = c.answer[:0]
+	c.response = c.response[:0]
 	clear(c.fields)
 	c.appendFrame(frameHeaders, flagEndHeaders, c.stream, c.encodeHeaders("/etcdserverpb.KV/"+call))
 	return c.sendData(message)
@@ -156,7 +168,7 @@ func (c *etcdConn) sendData(message []byte) error {
 			if err := errors.Join(c.flush(), c.readFrame()); err != nil {
 				return err
 			}
-			if c.done { // etcd has refused the call
+			if c.done { // etcd has rejected the call
 				return nil
 			}
 			continue
@@ -167,29 +179,30 @@ func (c *etcdConn) sendData(message []byte) error {
 		}
 		c.appendFrame(frameData, flags, c.stream, message[:n])
 		message = message[n:]
-		c.window = c.window - n
-		c.streamWindow = c.streamWindow - n
+		c.window -= n
+		c.streamWindow -= n
 	}
 	return c.flush()
 }
 
-// readAnswer implements storeConn.
-func (c *etcdConn) readAnswer() (status int, body []byte, err error) {
+// readResponse implements storeConn.
+func (c *etcdConn) readResponse() (status int, body []byte, err error) {
 	for !c.done {
 		if err := c.readFrame(); err != nil {
 			return 0, nil, err
 		}
 	}
 	if code := c.fields["grpc-status"]; code != "0" {
-		return http.StatusServiceUnavailable, fmt.Appendf(nil, "gRPC status %s: %s", code, c.fields["grpc-message"]), nil
+		message := fmt.Appendf(nil, "gRPC status %s: %s", code, c.fields["grpc-message"])
+		return http.StatusServiceUnavailable, message, nil
 	}
-	if len(c.answer) < 5 {
+	if len(c.response) < 5 {
 		return 0, nil, errGRPC
 	}
-	if c.isRead && !hasKeyValue(c.answer[5:]) {
+	if c.isRead && !hasKeyValue(c.response[5:]) {
 		return http.StatusNotFound, nil, nil
 	}
-	return http.StatusOK, c.answer[5:], nil
+	return http.StatusOK, c.response[5:], nil
 }
 
 // hasKeyValue reports whether a RangeResponse has a key and its value, which are in field 2.
@@ -204,7 +217,7 @@ func hasKeyValue(message []byte) bool {
 	return false
 }
 
-var errGRPC = errors.New("this is not what etcd answers")
+var errGRPC = errors.New("invalid response from etcd")
 
 // readFrame reads and handles one frame. Frames of earlier calls have no effect.
 func (c *etcdConn) readFrame() error {
@@ -237,9 +250,9 @@ func (c *etcdConn) readFrame() error {
 		c.done = c.done || stream == c.stream && flags&flagEndStream != 0
 	case frameReset, frameGoAway:
 		if kind == frameReset && stream != c.stream {
-			return nil // etcd had answered an earlier call before it got all of it
+			return nil // etcd responded to an earlier call before it received the whole request
 		}
-		return fmt.Errorf("etcd has ended the call or the connection: frame %d, %x", kind, body)
+		return fmt.Errorf("etcd closed the stream or the connection: frame %d, %x", kind, body)
 	case framePing:
 		if flags&flagAck == 0 {
 			c.appendFrame(framePing, flagAck, 0, body)
@@ -266,13 +279,14 @@ func (c *etcdConn) readData(length int, flags uint8, stream uint32) error {
 	if stream != c.stream || flags&flagPadded != 0 {
 		return errGRPC
 	}
-	before := len(c.answer)
-	c.answer = slices.Grow(c.answer, length)[:before+length]
-	if _, err := io.ReadFull(c.reader, c.answer[before:]); err != nil {
+	before := len(c.response)
+	c.response = slices.Grow(c.response, length)[:before+length]
+	if _, err := io.ReadFull(c.reader, c.response[before:]); err != nil {
 		return err
 	}
 	c.done = c.done || flags&flagEndStream != 0
-	if c.received += length; c.received < ownWindow/2 {
+	c.received += length
+	if c.received < ownWindow/2 {
 		return nil
 	}
 	c.appendFrame(frameWindow, 0, 0, binary.BigEndian.AppendUint32(nil, uint32(c.received)))

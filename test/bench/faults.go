@@ -17,17 +17,17 @@ import (
 const (
 	// windowTime is how long each window of a timeline is.
 	windowTime = 100 * time.Millisecond
-	// detectTime is how long clients may notice a fault. What they see later counts for the goals.
+	// detectTime is the grace period after a fault. Only later results count for the goals.
 	detectTime = time.Second
-	// slowness is how much later a slow node gets what is sent to it.
+	// slowness is the delay of all traffic to a slow node.
 	slowness = 500 * time.Millisecond
 	// frozenTime is how long all nodes are frozen, as on a laptop that is suspended.
 	frozenTime = 6 * time.Second
-	// resumeTime is how long after that requests may fail.
+	// resumeTime is the grace period after the nodes resume, in which requests may fail.
 	resumeTime = 1500 * time.Millisecond
 )
 
-// timedWindow is a window of a load that ended at a time after the beginning of the timeline.
+// timedWindow is the result of one window, with its end as an offset into the timeline.
 type timedWindow struct {
 	at time.Duration
 	load.Result
@@ -44,7 +44,7 @@ type faultRun struct {
 	timeline []timedWindow
 }
 
-// fault is what happens to the last of three nodes.
+// fault is a failure of the last of three nodes.
 type fault struct {
 	name         string
 	inject, undo func() error
@@ -119,8 +119,8 @@ func (b *bench) measureFaults(ctx context.Context, binary string, ops []load.Op)
 
 const faultPrefix = "faultx"
 
-// faultKeys returns how many keys the loads share. There are enough that two requests at a time
-// seldom have the same key.
+// faultKeys returns the number of keys that the loads share. It is large enough that concurrent
+// requests rarely use the same key.
 func (b *bench) faultKeys() uint64 { return uint64(min(b.keys, 10_000)) }
 
 // recorder runs a load and records its windows. Only one goroutine may use it.
@@ -133,7 +133,8 @@ type recorder struct {
 // startRecorder starts a load with the servers, format, operation and timeout of cfg. It begins to
 // record after b.warmup.
 func (b *bench) startRecorder(ctx context.Context, cfg load.Config) (*recorder, error) {
-	cfg.Prefix, cfg.Keys = faultPrefix, load.Uniform(b.faultKeys())
+	cfg.Prefix = faultPrefix
+	cfg.Keys = load.Uniform(b.faultKeys())
 	cfg.Value = load.Value(baseSize)
 	cfg.Connections = baseConnections
 	l, err := load.Start(ctx, cfg)
@@ -165,24 +166,28 @@ func (r *recorder) recordFor(ctx context.Context, d time.Duration) (load.Result,
 // measureFault runs a load on all nodes but the last, and injects f. Then it undoes f and waits
 // until the nodes are ready and have the same keys.
 func (b *bench) measureFault(ctx context.Context, s *system, op load.Op, f fault) (run faultRun, err error) {
-	r, err := b.startRecorder(ctx, load.Config{Servers: s.servers[:nodes-1], Format: load.Snakes("quorum", "quorum"), Op: op})
+	cfg := load.Config{Servers: s.servers[:nodes-1], Format: load.Snakes("quorum", "quorum"), Op: op}
+	r, err := b.startRecorder(ctx, cfg)
 	if err != nil {
 		return run, err
 	}
 	defer r.Stop()
 	run.op = op
 	run.fault = f.name
-	if run.healthy, err = r.recordFor(ctx, b.duration); err != nil {
+	run.healthy, err = r.recordFor(ctx, b.duration)
+	if err != nil {
 		return run, err
 	}
 	run.began = time.Since(r.begun)
 	if err := f.inject(); err != nil {
 		return run, err
 	}
-	if run.failures, err = r.recordFor(ctx, detectTime); err != nil {
+	run.failures, err = r.recordFor(ctx, detectTime)
+	if err != nil {
 		return run, err
 	}
-	if run.after, err = r.recordFor(ctx, b.duration); err != nil {
+	run.after, err = r.recordFor(ctx, b.duration)
+	if err != nil {
 		return run, err
 	}
 	run.failures.Add(run.after)
@@ -206,7 +211,8 @@ func (b *bench) measureAllFrozen(ctx context.Context, s *system) (*faultRun, err
 	}
 	defer r.Stop()
 	run := &faultRun{op: load.Mix, fault: "all frozen"}
-	if run.healthy, err = r.recordFor(ctx, b.duration); err != nil {
+	run.healthy, err = r.recordFor(ctx, b.duration)
+	if err != nil {
 		return nil, err
 	}
 	run.began = time.Since(r.begun)
@@ -219,10 +225,12 @@ func (b *bench) measureAllFrozen(ctx context.Context, s *system) (*faultRun, err
 	if err := signalAll(s, syscall.SIGCONT); err != nil {
 		return nil, err
 	}
-	if run.failures, err = r.recordFor(ctx, resumeTime); err != nil {
+	run.failures, err = r.recordFor(ctx, resumeTime)
+	if err != nil {
 		return nil, err
 	}
-	if run.after, err = r.recordFor(ctx, max(b.duration, 3*time.Second)); err != nil {
+	run.after, err = r.recordFor(ctx, max(b.duration, 3*time.Second))
+	if err != nil {
 		return nil, err
 	}
 	run.timeline = r.timeline

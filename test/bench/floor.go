@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// floor is how long one durable write takes on an idle disk. No system can be faster.
+// floor is the latency of one durable write on an idle disk, a lower bound for every system.
 type floor struct {
 	appended, overwritten latencies // of writes of 4 KiB, each with fdatasync
 }
@@ -31,8 +31,8 @@ func (l latencies) quantile(q float64) time.Duration {
 	return l[min(int(q*float64(len(l))), len(l)-1)]
 }
 
-// measureCalls calls f with 0, 1, 2 and so on until limit has passed, but at least once. It
-// returns how long the calls took.
+// measureCalls calls f with 0, 1, 2 and so on until limit has passed, but at least once. It returns
+// the latencies of the calls.
 func measureCalls(ctx context.Context, limit time.Duration, f func(i int) error) (latencies, error) {
 	var all latencies
 	for begun := time.Now(); len(all) == 0 || time.Since(begun) < limit; {
@@ -49,8 +49,8 @@ func measureCalls(ctx context.Context, limit time.Duration, f func(i int) error)
 	return all, nil
 }
 
-// measureFloor measures writes to a file in dir, for limit at the end of the file and for limit at
-// its beginning.
+// measureFloor measures appends to a file in dir, and then overwrites of its first page, each for
+// limit.
 func measureFloor(ctx context.Context, dir string, limit time.Duration) (f floor, err error) {
 	const page = 4096
 	path := filepath.Join(dir, "floor")
@@ -66,10 +66,12 @@ func measureFloor(ctx context.Context, dir string, limit time.Duration) (f floor
 		}
 		return unix.Fdatasync(int(file.Fd()))
 	}
-	if f.appended, err = measureCalls(ctx, limit, func(i int) error { return write(int64(i) * page) }); err != nil {
+	f.appended, err = measureCalls(ctx, limit, func(i int) error { return write(int64(i) * page) })
+	if err != nil {
 		return f, fmt.Errorf("floor: %w", err)
 	}
-	if f.overwritten, err = measureCalls(ctx, limit, func(i int) error { return write(0) }); err != nil {
+	f.overwritten, err = measureCalls(ctx, limit, func(i int) error { return write(0) })
+	if err != nil {
 		return f, fmt.Errorf("floor: %w", err)
 	}
 	return f, nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client/load"
+	"github.com/protocol7/snakes/test/release"
 )
 
 // notMeasured is the verdict on a goal that the run has no figures for.
@@ -86,8 +87,9 @@ func (r *report) addWorkloadGoals(t *table) {
 	t.addGoal(count.name(), "by Redis ≥ 3,000/s", counted > 0, counted >= 3000, formatCount(counted)+"/s")
 	now := r.findSample(put, "snakes")
 	then := r.findSample(put, "other")
-	goal := "CPU ≤ 1.1 × " + previousRelease + "'s"
-	if now == nil || then == nil || !strings.HasPrefix(r.rivalVersion("other"), previousRelease) {
+	const goal = "CPU ≤ 1.1 × the previous release's"
+	commit := r.rivalVersion("other")
+	if now == nil || then == nil || commit == "" || !strings.HasPrefix(release.Previous().Commit, commit) {
 		t.addGoal(put.name(), goal, false, false, "")
 		return
 	}
@@ -113,8 +115,9 @@ func (r *report) addFaultGoals(t *table) {
 		after := f.after.Throughput()
 		slow := f.healthy.Quantile(0.99)
 		slower := f.after.Quantile(0.99)
-		t.addGoal(fmt.Sprintf("%v quorum, one of three %s", f.op, f.fault), "≥ 0.8 of before, p99 ≤ 2 ×", before > 0,
-			after >= 0.8*before && slower > 0 && slower <= 2*slow, formatRatio(after, before)+", p99 "+formatRatio(slower.Seconds(), slow.Seconds())+" ×")
+		t.addGoal(fmt.Sprintf("%v quorum, one of three %s", f.op, f.fault), "≥ 0.8 of before, p99 ≤ 2 ×",
+			before > 0, after >= 0.8*before && slower > 0 && slower <= 2*slow,
+			formatRatio(after, before)+", p99 "+formatRatio(slower.Seconds(), slow.Seconds())+" ×")
 	}
 	if len(r.faults) == 0 {
 		t.addGoal("quorum, one of three killed, frozen, slow", "≥ 0.8 of before, p99 ≤ 2 ×", false, false, "")
@@ -123,12 +126,13 @@ func (r *report) addFaultGoals(t *table) {
 	if r.allFrozen != nil {
 		late = r.allFrozen.after
 	}
-	t.addGoal("all three frozen for 6 s and resumed", "none failed from 1.5 s after", r.allFrozen != nil, late.Failures() == 0 && late.Requests() > 0,
+	t.addGoal("all three frozen for 6 s and resumed", "none failed from 1.5 s after",
+		r.allFrozen != nil, late.Failures() == 0 && late.Requests() > 0,
 		fmt.Sprintf("%d failed, %s did not", late.Failures(), formatCount(float64(late.Requests()))))
 }
 
-// manyKeys is how many keys show what memory one takes. With fewer, a megabyte or two matters, by
-// which even two processes without keys differ.
+// manyKeys is the minimum number of keys for measuring the memory per key. With fewer, the result
+// is dominated by noise, because even two empty processes differ by a megabyte or two.
 const manyKeys = 100_000
 
 func (r *report) addGrowthGoals(t *table) {
@@ -144,16 +148,21 @@ func (r *report) addGrowthGoals(t *table) {
 	with := formatCount(float64(last.keys)) + " keys"
 	whole := last.keys >= g.wanted // fewer keys do not show that the goal is met
 	ready := max(g.stopped, g.killed)
-	t.addGoal("three nodes without data", "a cluster ≤ 2 s after their start", g.started > 0, g.started <= 2*time.Second, formatDuration(g.started))
+	t.addGoal("three nodes without data", "a cluster ≤ 2 s after their start",
+		g.started > 0, g.started <= 2*time.Second, formatDuration(g.started))
 	t.addGoal(with, "ready ≤ 3 s after restart", true, whole && ready <= 3*time.Second, formatDuration(ready))
 	status := max(g.digest.quantile(0.99), g.members.quantile(0.99))
-	t.addGoal(with, "digest and members ≤ 5 ms (p99)", true, whole && status <= 5*time.Millisecond, formatDuration(status))
-	t.addGoal(with, "operators' page ≤ 50 ms (p99) and 100 KB", true, whole && g.page.quantile(0.99) <= 50*time.Millisecond && g.pageBytes <= 100_000,
+	t.addGoal(with, "digest and members ≤ 5 ms (p99)",
+		true, whole && status <= 5*time.Millisecond, formatDuration(status))
+	t.addGoal(with, "web UI ≤ 50 ms (p99) and 100 KB",
+		true, whole && g.page.quantile(0.99) <= 50*time.Millisecond && g.pageBytes <= 100_000,
 		fmt.Sprintf("%s, %d bytes", formatDuration(g.page.quantile(0.99)), g.pageBytes))
 	each := (float64(g.afterRestart) - float64(g.idle[0].memory)) / float64(last.keys)
-	t.addGoal(with, "memory ≤ 200 B a key, without values", last.keys >= manyKeys, whole && each <= 200, fmt.Sprintf("%.0f B", each))
+	t.addGoal(with, "memory ≤ 200 B a key, without values",
+		last.keys >= manyKeys, whole && each <= 200, fmt.Sprintf("%.0f B", each))
 	i := g.idle[0]
-	t.addGoal("idle, no keys", "≤ 0.5 % of a core, ≤ 30 MB, no writes", true, i.cpu <= 0.005 && i.memory <= 30e6 && i.written == 0,
+	t.addGoal("idle, no keys", "≤ 0.5 % of a core, ≤ 30 MB, no writes",
+		true, i.cpu <= 0.005 && i.memory <= 30e6 && i.written == 0,
 		fmt.Sprintf("%.2f %%, %s, %s B", 100*i.cpu, formatMegabytes(i.memory), formatCount(float64(i.written))))
 	var falls []string
 	worst := 0.0
@@ -165,5 +174,6 @@ func (r *report) addGrowthGoals(t *table) {
 		worst = max(worst, fall)
 		falls = append(falls, fmt.Sprintf("%s %.0f %%", pair.name, 100*fall))
 	}
-	t.addGoal(formatCount(float64(first.keys))+" to "+with, "throughput falls ≤ 20 %", true, whole && worst <= 0.2, strings.Join(falls, ", "))
+	t.addGoal(formatCount(float64(first.keys))+" to "+with, "throughput falls ≤ 20 %",
+		true, whole && worst <= 0.2, strings.Join(falls, ", "))
 }

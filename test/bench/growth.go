@@ -45,12 +45,12 @@ type growth struct {
 	stages          []stage
 	wanted          uint64    // how many keys the last stage should have
 	digest, members latencies // of requests to a node with all keys
-	page            latencies // of the whole operators' page of that node
+	page            latencies // of the start page of that node's web UI
 	pageBytes       int
 	// started is the time from the start of three nodes without data until they were a cluster.
 	started time.Duration
-	// stopped and killed are the times from the start of a node until it was ready. Before, it had
-	// ended by SIGTERM and by SIGKILL.
+	// stopped and killed are the times until a restarted node was ready, after SIGTERM and after
+	// SIGKILL.
 	stopped, killed time.Duration
 	// afterRestart is the memory of that node in bytes after the start that followed SIGTERM. The
 	// node then has no values in memory.
@@ -76,7 +76,7 @@ func (b *bench) measureGrowth(ctx context.Context, binary string, many uint64) (
 	}
 	// A quarter of the space is for journals and other programs.
 	if most := files / nodes / 4 * 3; many > most {
-		b.logProgress("the disk has room for files of %d keys only", most)
+		b.logProgress("the disk has space for only %d keys", most)
 		many = most
 	}
 	if many <= fewKeys {
@@ -117,8 +117,8 @@ func (b *bench) measureGrowth(ctx context.Context, binary string, many uint64) (
 	return g, b.measureRestarts(ctx, s, g)
 }
 
-// storeKeysWithin puts the keys with the numbers from first to end-1. After b.fillTime, it puts no
-// more. It returns the number after that of the last key.
+// storeKeysWithin writes the keys numbered first to end-1, but stops after b.fillTime. It returns
+// the number of the first key that it did not write.
 func (b *bench) storeKeysWithin(ctx context.Context, s *system, first, end uint64) (uint64, error) {
 	c, err := client.New(client.Config{Servers: s.servers})
 	if err != nil {
@@ -134,9 +134,10 @@ func (b *bench) storeKeysWithin(ctx context.Context, s *system, first, end uint6
 			batches.Go(func() error {
 				operations := make([]client.Operation, min(next-at, client.MaxBatch))
 				for i := range operations {
-					operations[i] = client.Operation{Method: http.MethodPut, Key: load.KeyName(growthPrefix, at+uint64(i)), Value: value}
+					key := load.KeyName(growthPrefix, at+uint64(i))
+					operations[i] = client.Operation{Method: http.MethodPut, Key: key, Value: value}
 				}
-				// A busy cluster may refuse a batch.
+				// A busy cluster may reject a batch.
 				return waitFor(ctx, startLimit, "a batch to be stored", func() error {
 					_, err := c.Batch(ctx, operations)
 					return err
@@ -171,7 +172,8 @@ func (b *bench) measureIdle(ctx context.Context, s *system, g *growth, keys uint
 	}
 	i := idle{keys: keys, over: time.Since(begun), written: after.Written - before.Written}
 	i.cpu = (after.CPU - before.CPU).Seconds() / i.over.Seconds() / nodes
-	if i.memory, err = s.largestMemory(); err != nil {
+	i.memory, err = s.largestMemory()
+	if err != nil {
 		return err
 	}
 	g.idle = append(g.idle, i)
@@ -183,8 +185,8 @@ func (b *bench) measureIdle(ctx context.Context, s *system, g *growth, keys uint
 // filesLimit is how long nodes may take to write the files of all keys that were put.
 const filesLimit = 10 * time.Minute
 
-// awaitFiles waits until the nodes have written the files of all keys and the disk has them. So a
-// stage measures the cost of keys that are stored, and not that of storing them.
+// awaitFiles waits until the nodes have written all key files, and syncs them. A stage then
+// measures the cost of having the keys, without the cost of storing them.
 func awaitFiles(ctx context.Context, s *system) error {
 	err := waitFor(ctx, filesLimit, "the nodes to have written all files", func() error {
 		for _, server := range s.servers {
@@ -238,7 +240,9 @@ func (b *bench) measureStage(ctx context.Context, s *system, g *growth, keys uin
 }
 
 // runStageRound runs a load for one round, and waits until the files of its writes are on the disk.
-func (b *bench) runStageRound(ctx context.Context, s *system, keys uint64, op load.Op, level string) (load.Result, error) {
+func (b *bench) runStageRound(
+	ctx context.Context, s *system, keys uint64, op load.Op, level string,
+) (load.Result, error) {
 	l, err := load.Start(ctx, load.Config{
 		Servers: s.servers, Format: s.format(level, level), Op: op, Prefix: growthPrefix,
 		Keys: load.Uniform(keys), Value: load.Value(baseSize), Connections: baseConnections,
@@ -253,7 +257,8 @@ func (b *bench) runStageRound(ctx context.Context, s *system, keys uint64, op lo
 	if err != nil {
 		return round, context.Cause(ctx)
 	}
-	b.logProgress("%-44s %-7s %9.0f/s  p50 %-9v p99 %-9v %s", fmt.Sprintf("%v %s with %d keys", op, level, keys), s.name,
+	b.logProgress("%-44s %-7s %9.0f/s  p50 %-9v p99 %-9v %s",
+		fmt.Sprintf("%v %s with %d keys", op, level, keys), s.name,
 		round.Throughput(), round.Quantile(0.5), round.Quantile(0.99), round.Reasons())
 	return round, awaitFiles(ctx, s)
 }
@@ -266,10 +271,12 @@ func (b *bench) measureStatus(ctx context.Context, s *system, g *growth) (err er
 			return err
 		}
 	}
-	if g.digest, err = measureCalls(ctx, time.Second, request("/-/digest")); err != nil {
+	g.digest, err = measureCalls(ctx, time.Second, request("/-/digest"))
+	if err != nil {
 		return err
 	}
-	if g.members, err = measureCalls(ctx, time.Second, request("/-/members")); err != nil {
+	g.members, err = measureCalls(ctx, time.Second, request("/-/members"))
+	if err != nil {
 		return err
 	}
 	g.page, err = measureCalls(ctx, time.Second, func(int) error {
@@ -280,7 +287,7 @@ func (b *bench) measureStatus(ctx context.Context, s *system, g *growth) (err er
 	return err
 }
 
-// measureRestarts ends the last node by SIGTERM and starts it again, then the same with SIGKILL.
+// measureRestarts restarts the last node twice, after SIGTERM and after SIGKILL.
 func (b *bench) measureRestarts(ctx context.Context, s *system, g *growth) error {
 	const last = nodes - 1
 	ready := func() (time.Duration, error) {
@@ -301,14 +308,17 @@ func (b *bench) measureRestarts(ctx context.Context, s *system, g *growth) error
 		return err
 	}
 	var err error
-	if g.stopped, err = ready(); err != nil {
+	g.stopped, err = ready()
+	if err != nil {
 		return err
 	}
-	if g.afterRestart, err = awaitLeastMemory(s.processes[last].pid()); err != nil {
+	g.afterRestart, err = awaitLeastMemory(s.processes[last].pid())
+	if err != nil {
 		return err
 	}
 	s.killServer(last)
-	if g.killed, err = ready(); err != nil {
+	g.killed, err = ready()
+	if err != nil {
 		return err
 	}
 	b.logProgress("%-44s %-7s %v after SIGTERM, %v after SIGKILL", "restart until ready", s.name,
@@ -342,7 +352,7 @@ func parseMetric(text []byte, name string) (float64, error) {
 	return 0, fmt.Errorf("no metric %s", name)
 }
 
-// parseDigest returns the digest and the number of keys in an answer of /-/digest.
+// parseDigest returns the digest and the number of keys in a response from /-/digest.
 func parseDigest(body []byte) (string, error) {
 	var d struct {
 		Digest string `json:"digest"`

@@ -22,6 +22,7 @@ import (
 
 	"github.com/protocol7/snakes/node/client/load"
 	"github.com/protocol7/snakes/test/bench/machine"
+	"github.com/protocol7/snakes/test/release"
 )
 
 // The main goroutine stays on the main thread, as startProcess requires.
@@ -37,7 +38,7 @@ func main() {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		<-signals
-		signal.Stop(signals) // the next signal ends the process at once
+		signal.Stop(signals) // a second signal terminates the process immediately
 		cancel(errInterrupted)
 	}()
 	err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
@@ -75,8 +76,8 @@ type bench struct {
 	sizes       []int
 	connections []int
 	chosen      *regexp.Regexp // matches the names of the workloads to measure
-	dir         string         // has the data of all servers
-	device      *device        // has dir; nil if there are no counters of what is written to it
+	dir         string         // holds the data of all servers
+	device      *device        // the device of dir; nil if it has no write counters
 	progress    io.Writer
 	begun       time.Time
 }
@@ -88,26 +89,30 @@ var allParts = []string{"floor", "work", "apps", "faults", "keys"}
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(output)
-	f.BoolVar(&s.quick, "quick", false, "look at the most important workloads for a moment: less than two minutes")
-	f.StringVar(&s.partList, "parts", strings.Join(allParts, ","), "what to measure")
-	f.StringVar(&s.only, "work", "", "measure only workloads whose names match this `regexp`; names are those of the table")
+	f.BoolVar(&s.quick, "quick", false, "measure only the main workloads, in less than two minutes")
+	f.StringVar(&s.partList, "parts", strings.Join(allParts, ","), "parts to measure")
+	f.StringVar(&s.only, "work", "", "measure only the workloads whose names in the results match this `regexp`")
 	f.StringVar(&s.sizeList, "sizes", "256,16384", "value sizes in bytes")
 	f.StringVar(&s.connectionList, "connections", "1,64", "numbers of connections")
-	f.DurationVar(&s.duration, "duration", 3*time.Second, "how long to measure each round of a workload")
-	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "how long to wait before")
-	f.IntVar(&s.rounds, "rounds", 3, "how often each system has its turn on the workloads that matter most, and on those that -work names; on others it has one")
-	f.IntVar(&s.keys, "keys", 30_000, "keys that the loads of the part work share")
-	f.IntVar(&s.many, "many", 1_000_000, "keys of the part keys")
-	f.DurationVar(&s.fillTime, "fill", 6*time.Minute, "how long storing so many may take; then it goes on with what there is")
-	f.DurationVar(&s.idleTime, "idle", 10*time.Second, "how long to watch idle clusters")
-	f.StringVar(&s.parent, "dir", "", "`directory` for the data (default: the temporary one, unless that is in memory; then the current one)")
+	f.DurationVar(&s.duration, "duration", 3*time.Second, "duration of each round of a workload")
+	f.DurationVar(&s.warmup, "warmup", 500*time.Millisecond, "warm-up time before each round")
+	f.IntVar(&s.rounds, "rounds", 3, "rounds per system for the main workloads and those that -work selects")
+	f.IntVar(&s.keys, "keys", 30_000, `number of keys in the part "work"`)
+	f.IntVar(&s.many, "many", 1_000_000, `number of keys in the part "keys"`)
+	f.DurationVar(&s.fillTime, "fill", 6*time.Minute,
+		"time limit for storing -many keys; the run then continues with fewer")
+	f.DurationVar(&s.idleTime, "idle", 10*time.Second, "duration of each measurement of an idle cluster")
+	f.StringVar(&s.parent, "dir", "",
+		"`directory` for the data (default: the temporary directory, or the current one if that is in memory)")
 	f.StringVar(&s.out, "out", "test/bench", "`directory` for RESULTS.md and charts; empty: none")
-	f.StringVar(&s.binary, "binary", "", "`snakes` to measure instead of the one that is built from ./cmd/snakes")
-	f.StringVar(&s.other, "other", previousRelease, "another `build` of snakes to compare with, a program or a commit that git has; empty: none")
-	f.StringVar(&s.valkey, "valkey", "valkey-server", "`valkey-server` from release 7.2 on to compare with, a path or a name on PATH; empty: none")
+	f.StringVar(&s.binary, "binary", "", "`snakes` binary to measure (default: built from ./cmd/snakes)")
+	f.StringVar(&s.other, "other", release.Previous().Version,
+		"another `build` of snakes to compare with: a binary, a release version or a commit; empty: none")
+	f.StringVar(&s.valkey, "valkey", "valkey-server",
+		"`valkey-server` 7.2 or later to compare with, a path or a name on PATH; empty: none")
 	f.StringVar(&s.etcd, "etcd", "etcd", "`etcd` to compare with, a path or a name on PATH; empty: none")
 	f.StringVar(&s.nats, "nats", "nats-server", "`nats-server` to compare with, a path or a name on PATH; empty: none")
-	f.BoolVar(&s.secret, "secret", true, "measure three nodes that share a secret, too")
+	f.BoolVar(&s.secret, "secret", true, "also measure a cluster with a secret")
 	f.BoolVar(&s.keep, "keep", false, "keep the data and logs of the servers")
 	return f
 }
@@ -117,9 +122,17 @@ func (s *settings) applyQuick(f *flag.FlagSet) {
 	given := make(map[string]bool)
 	f.Visit(func(flag *flag.Flag) { given[flag.Name] = true })
 	for name, value := range map[string]string{
-		"sizes": "256", "connections": "64",
-		"work":     "^(PUT w=3|GET r=.),.* conn$", // without those with fresh keys or a node down
-		"duration": "1s", "warmup": "200ms", "rounds": "1", "keys": "5000", "many": "20000", "fill": "10s", "idle": "2s", "other": "",
+		"sizes":       "256",
+		"connections": "64",
+		"work":        "^(PUT w=3|GET r=.),.* conn$", // excludes fresh keys and a node down
+		"duration":    "1s",
+		"warmup":      "200ms",
+		"rounds":      "1",
+		"keys":        "5000",
+		"many":        "20000",
+		"fill":        "10s",
+		"idle":        "2s",
+		"other":       "",
 	} {
 		if !given[name] {
 			_ = f.Set(name, value) // these values are valid
@@ -144,12 +157,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		return errUsage
 	}
 	if b.out != "" {
-		// An error here costs less time than one after the measurements.
+		// Fail now rather than after the measurements.
 		if err := os.MkdirAll(b.out, 0o755); err != nil {
 			return err
 		}
 	}
-	if b.dir, err = makeDataDir(b.parent); err != nil {
+	b.dir, err = makeDataDir(b.parent)
+	if err != nil {
 		return err
 	}
 	if b.keep {
@@ -173,8 +187,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	return errors.Join(append(r.problems, err, writeErr)...)
 }
 
-// formatArgs returns args as they follow a command in a shell, without the flags that can have
-// paths of this machine.
+// formatArgs quotes args for a shell. It omits the flags that can contain local paths.
 func formatArgs(args []string) string {
 	var b strings.Builder
 	for i := 0; i < len(args); i++ {
@@ -198,21 +211,24 @@ func formatArgs(args []string) string {
 // is invalid. rest is the arguments after the flags.
 func (b *bench) checkSettings(rest []string) (err error) {
 	if len(rest) > 0 {
-		return fmt.Errorf("%q is no flag", rest[0])
+		return fmt.Errorf("unexpected argument %q", rest[0])
 	}
 	b.parts = strings.Split(b.partList, ",")
 	for _, part := range b.parts {
 		if !slices.Contains(allParts, part) {
-			return fmt.Errorf("there is no part %q, but %s", part, strings.Join(allParts, ", "))
+			return fmt.Errorf("unknown part %q; the parts are %s", part, strings.Join(allParts, ", "))
 		}
 	}
-	if b.sizes, err = parseNumbers("sizes", b.sizeList, 1<<20); err != nil {
+	b.sizes, err = parseNumbers("sizes", b.sizeList, 1<<20)
+	if err != nil {
 		return err
 	}
-	if b.connections, err = parseNumbers("connections", b.connectionList, load.MaxConnections); err != nil {
+	b.connections, err = parseNumbers("connections", b.connectionList, load.MaxConnections)
+	if err != nil {
 		return err
 	}
-	if b.chosen, err = regexp.Compile(b.only); err != nil {
+	b.chosen, err = regexp.Compile(b.only)
+	if err != nil {
 		return fmt.Errorf("-work: %w", err)
 	}
 	for name, d := range map[string]time.Duration{"duration": b.duration, "idle": b.idleTime, "warmup": b.warmup} {
@@ -221,7 +237,7 @@ func (b *bench) checkSettings(rest []string) (err error) {
 		}
 	}
 	if b.rounds < 1 || b.keys < 1 || b.keys > load.MaxKeys || b.many <= fewKeys || b.many > load.MaxKeys {
-		return fmt.Errorf("-rounds and -keys are at least 1, -many more than %d", fewKeys)
+		return fmt.Errorf("-rounds and -keys must be at least 1, and -many more than %d", fewKeys)
 	}
 	return nil
 }
@@ -232,7 +248,7 @@ func parseNumbers(name, list string, most int) ([]int, error) {
 	for text := range strings.SplitSeq(list, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > most {
-			return nil, fmt.Errorf("-%s: %q is no number from 1 to %d", name, text, most)
+			return nil, fmt.Errorf("-%s: %q is not a number from 1 to %d", name, text, most)
 		}
 		if !slices.Contains(all, n) {
 			all = append(all, n)
@@ -241,25 +257,29 @@ func parseNumbers(name, list string, most int) ([]int, error) {
 	return all, nil
 }
 
-// measureAll measures all parts and stores the results in r. After a part has failed, it measures
-// the others, and r.problems has the error.
+// measureAll measures all parts and stores the results in r. If a part fails, it adds the error to
+// r.problems and continues with the next part.
 func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
-	if r.machine, err = machine.This(b.dir); err != nil {
+	r.machine, err = machine.This(b.dir)
+	if err != nil {
 		return err
 	}
 	if slices.Contains(b.parts, "work") || slices.Contains(b.parts, "apps") {
-		if r.rivals, err = b.findRivals(ctx); err != nil {
+		r.rivals, err = b.findRivals(ctx)
+		if err != nil {
 			return err
 		}
 	}
-	if b.device, err = findDevice(b.dir); err != nil {
+	b.device, err = findDevice(b.dir)
+	if err != nil {
 		return err
 	}
 	b.logProgress("%s", strings.TrimSpace(describeMachine(r.machine, r.rivals)))
 	binary := b.binary
 	if binary == "" {
 		binary = filepath.Join(b.dir, "snakes")
-		if output, err := exec.CommandContext(ctx, "go", "build", "-o", binary, snakesPackage).CombinedOutput(); err != nil {
+		build := exec.CommandContext(ctx, "go", "build", "-o", binary, snakesPackage)
+		if output, err := build.CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s: %w\n%s", snakesPackage, err, output)
 		}
 	}
@@ -291,7 +311,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	return nil
 }
 
-// measureWorkloads starts all systems, runs the chosen workloads on them, and ends them.
+// measureWorkloads starts all systems, runs the chosen workloads on them, and stops them.
 func (b *bench) measureWorkloads(ctx context.Context, binary string, rivals []rival) ([]outcome, error) {
 	var workloads []workload
 	for _, c := range planWorkloads(b.sizes, b.connections) {
@@ -327,15 +347,17 @@ func (b *bench) measureWorkloads(ctx context.Context, binary string, rivals []ri
 	return b.runWorkloads(ctx, running, workloads)
 }
 
-// startSystems creates and starts systems. The caller calls stop in any case.
-func (b *bench) startSystems(ctx context.Context, constructors []func() (*system, error)) (running []*system, stop func(), err error) {
+// startSystems creates and starts systems. The caller must call stop, even after an error.
+func (b *bench) startSystems(
+	ctx context.Context, constructors []func() (*system, error),
+) (running []*system, stop func(), err error) {
 	stop = func() {
 		for _, s := range running {
 			s.close()
 		}
 	}
 	for _, newSystem := range constructors {
-		s, err := newSystem() // after the one before has started, because it looks for free ports
+		s, err := newSystem() // the previous system must hold its ports by now
 		if err == nil {
 			running = append(running, s)
 			err = s.start(ctx)
@@ -348,7 +370,7 @@ func (b *bench) startSystems(ctx context.Context, constructors []func() (*system
 	return running, stop, nil
 }
 
-// logProgress reports what was done, with the time since the beginning of the run.
+// logProgress prints a progress line with the elapsed time.
 func (b *bench) logProgress(format string, args ...any) {
 	text := strings.TrimRight(fmt.Sprintf(format, args...), " ")
 	fmt.Fprintf(b.progress, "%4.0fs  %s\n", time.Since(b.begun).Seconds(), text)

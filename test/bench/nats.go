@@ -64,12 +64,12 @@ func newNATS(binary, dir string) (*system, error) {
 type natsConn struct {
 	net.Conn
 	reader  *bufio.Reader
-	inbox   string // the subject of answers to this connection
+	inbox   string // the subject of responses to this connection
 	request []byte // the current request; the next one reuses its memory
-	message []byte // the current answer; likewise
+	message []byte // the current response; likewise
 }
 
-// newNATSConn begins to speak the protocol of NATS on conn.
+// newNATSConn sends the NATS handshake on conn.
 func newNATSConn(conn net.Conn) (storeConn, error) {
 	c := &natsConn{Conn: conn, reader: bufio.NewReaderSize(conn, 32<<10), inbox: "_INBOX." + rand.Text()}
 	const options = `{"verbose":false,"headers":true,"no_responders":true,"protocol":1}`
@@ -79,20 +79,20 @@ func newNATSConn(conn net.Conn) (storeConn, error) {
 
 // checkReady implements storeConn. It creates the bucket, which changes nothing if there is one.
 func (c *natsConn) checkReady(int) error {
-	// A server that knows no leader yet does not answer at all.
+	// A server that has no leader yet does not respond at all.
 	err := c.SetDeadline(time.Now().Add(time.Second))
 	if err := errors.Join(err, c.publish("$JS.API.STREAM.CREATE."+natsStream, []byte(natsBucket))); err != nil {
 		return err
 	}
-	status, answer, err := c.readAnswer()
+	status, response, err := c.readResponse()
 	if err == nil && status != http.StatusOK {
-		err = fmt.Errorf("create a bucket: %d: %s", status, answer)
+		err = fmt.Errorf("create a bucket: %d: %s", status, response)
 	}
 	return err
 }
 
-// sendRequest implements storeConn. A majority acknowledges each write. Any replica answers a local
-// read; the leader answers other reads with what it has, and NATS has no stronger ones.
+// sendRequest implements storeConn. A majority acknowledges each write. Any replica serves a local
+// read. The leader serves other reads from its own state, which is the strongest read in NATS.
 func (c *natsConn) sendRequest(r storeRequest) error {
 	if r.isWrite {
 		return c.publish(natsSubject+r.key, r.value)
@@ -104,7 +104,7 @@ func (c *natsConn) sendRequest(r storeRequest) error {
 	return c.publish(call+natsStream, fmt.Appendf(nil, `{"last_by_subj":%q}`, natsSubject+r.key))
 }
 
-// publish sends a message with body to subject. Its answer comes to the inbox.
+// publish sends a message with body to subject. Its response comes to the inbox.
 func (c *natsConn) publish(subject string, body []byte) error {
 	c.request = fmt.Appendf(c.request[:0], "PUB %s %s %d\r\n", subject, c.inbox, len(body))
 	c.request = append(append(c.request, body...), "\r\n"...)
@@ -112,8 +112,8 @@ func (c *natsConn) publish(subject string, body []byte) error {
 	return err
 }
 
-// readAnswer implements storeConn.
-func (c *natsConn) readAnswer() (status int, body []byte, err error) {
+// readResponse implements storeConn.
+func (c *natsConn) readResponse() (status int, body []byte, err error) {
 	for {
 		line, err := c.reader.ReadSlice('\n')
 		if err != nil {
@@ -144,7 +144,7 @@ func (c *natsConn) readAnswer() (status int, body []byte, err error) {
 	}
 }
 
-var errNATS = errors.New("this is not what NATS answers")
+var errNATS = errors.New("invalid response from NATS")
 
 // readMessage reads a message of length bytes and the end of its line.
 func (c *natsConn) readMessage(length string) ([]byte, error) {

@@ -15,7 +15,7 @@ const (
 	baseConnections = 64
 )
 
-// workload is what clients do in a round, the same for every system.
+// workload describes the requests of a round, which are the same for every system.
 type workload struct {
 	op          load.Op
 	level       string // r or w; of a mix, both
@@ -58,15 +58,15 @@ func (w workload) isMain() bool {
 		(w.isLocalRead() || w.op != load.Mix && w.level == "3")
 }
 
-// isLocalRead reports whether w reads from one node, which answers with what it has.
+// isLocalRead reports whether w reads only the local copy of one node.
 func (w workload) isLocalRead() bool { return w.op == load.Get && w.level == "1" }
 
 // isFullWrite reports whether w writes to all three nodes.
 func (w workload) isFullWrite() bool { return w.op == load.Put && w.level == "3" }
 
-// runsOn reports whether a system takes part in w: it can do w, and the comparison is worth the
-// time. thorough is set for the main workloads and those that -work names. They are worth the time
-// on every system that can do them.
+// runsOn reports whether w is measured on a system. The system must support w, and the comparison
+// must be worth the time. thorough is set for the main workloads and those that -work selects,
+// which run on every system that supports them.
 func (w workload) runsOn(system string, thorough bool) bool {
 	if w.counts {
 		return system == "snakes" || system == "redis" || system == "valkey" && thorough
@@ -83,9 +83,9 @@ func (w workload) runsOn(system string, thorough bool) bool {
 	case "nats":
 		return hasEquivalent && thorough
 	case "valkey":
-		// Valkey has no read that returns the newest value from any server. And in each write, a
-		// single client would wait for a second: a replica reports what it has synced before it
-		// syncs the write, and again only a second later or with the next request of any client.
+		// Valkey has no read that returns the newest value from any server. Also, a single client
+		// would wait a second for each write. A replica reports its synced offset before it syncs
+		// the write, and again only a second later or with the next request of any client.
 		return thorough && !w.down && w.connections > 1 && (w.isFullWrite() || w.isLocalRead())
 	case "closed": // a secret changes the cost of traffic between nodes, and writes have most of it
 		return w.isMain() && w.op == load.Put
@@ -95,9 +95,8 @@ func (w workload) runsOn(system string, thorough bool) bool {
 	return true
 }
 
-// keyCount returns how many keys the loads with values of size bytes share. That is most for
-// baseSize. Other sizes have fewer keys, so that storing them takes no more time and memory than
-// their measurement is worth.
+// keyCount returns the number of keys that the loads with values of size bytes share. It returns
+// most for baseSize. Other sizes have fewer keys, to limit the time and memory for storing them.
 func keyCount(size, most int) uint64 {
 	if size == baseSize {
 		return uint64(most)
@@ -105,7 +104,7 @@ func keyCount(size, most int) uint64 {
 	return uint64(min(most, 10_000, max(64, 64<<20/size)))
 }
 
-// keyPrefix returns what all keys of w begin with.
+// keyPrefix returns the prefix of all keys of w.
 func (w workload) keyPrefix() string {
 	switch {
 	case w.fresh:

@@ -20,13 +20,12 @@ type process struct {
 	name  string
 	cmd   *exec.Cmd
 	log   string        // the file with its output
-	ended chan struct{} // closed when the process has ended
+	ended chan struct{} // closed when the process has exited
 }
 
 // startProcess starts binary and appends its output to the file log. Linux kills the server when
-// the thread that started it ends (PR_SET_PDEATHSIG, prctl(2)). So only the main goroutine may
-// call startProcess: it stays on the main thread, which ends with this process, however that
-// happens.
+// the thread that started it exits (PR_SET_PDEATHSIG, prctl(2)). Only the main goroutine may call
+// startProcess, because it is locked to the main thread, which lives as long as this process.
 func startProcess(name, log, binary string, args ...string) (*process, error) {
 	output, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -36,8 +35,8 @@ func startProcess(name, log, binary string, args ...string) (*process, error) {
 	p := &process{name: name, cmd: exec.Command(binary, args...), log: log, ended: make(chan struct{})}
 	p.cmd.Stdout = output
 	p.cmd.Stderr = output
-	// In a process group of its own, the server does not get the signal of Ctrl-C. This process
-	// gets it and ends the server.
+	// A separate process group keeps Ctrl-C from reaching the server. This process handles the
+	// signal and stops the server.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	for _, variable := range os.Environ() {
 		if !strings.HasPrefix(variable, "SNAKES_") && !strings.HasPrefix(variable, "ETCD_") {
@@ -48,7 +47,7 @@ func startProcess(name, log, binary string, args ...string) (*process, error) {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // the caller that waits for the end knows whether it is an error
+		_ = p.cmd.Wait() // callers decide whether the exit is an error
 		close(p.ended)
 	}()
 	return p, nil
@@ -63,13 +62,14 @@ func (p *process) signal(s syscall.Signal) error {
 	return nil
 }
 
-// kill kills the process and waits for its end. It does nothing if the process has ended.
+// kill kills the process and waits for it. It does nothing if the process has already exited.
 func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended already
+	_ = p.cmd.Process.Kill() // it may have exited already
 	<-p.ended
 }
 
-// stop ends the process with SIGTERM. After 30 s, it kills the process and returns an error.
+// stop sends SIGTERM and waits for the process. After 30 s, it kills the process and returns an
+// error.
 func (p *process) stop() error {
 	if err := p.signal(syscall.SIGTERM); err != nil {
 		return err
@@ -79,7 +79,7 @@ func (p *process) stop() error {
 		return nil
 	case <-time.After(30 * time.Second):
 		p.kill()
-		return fmt.Errorf("%s has not ended 30 s after SIGTERM", p.name)
+		return fmt.Errorf("%s did not exit within 30 s of SIGTERM", p.name)
 	}
 }
 
@@ -94,11 +94,11 @@ func (p *process) checkRunning() error {
 	if err != nil {
 		text = []byte(err.Error())
 	}
-	return fmt.Errorf("%s has ended: %s", p.name, text[max(0, len(text)-1000):])
+	return fmt.Errorf("%s has exited: %s", p.name, text[max(0, len(text)-1000):])
 }
 
-// waitFor calls check until it returns nil. After limit, or when ctx ends, it returns the last
-// error of check, in an error that says what the caller waited for.
+// waitFor polls check until it returns nil. After limit, or when ctx is done, it returns an error
+// that includes what and the last error of check.
 func waitFor(ctx context.Context, limit time.Duration, what string, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -115,8 +115,9 @@ func waitFor(ctx context.Context, limit time.Duration, what string, check func()
 	}
 }
 
-// freePorts returns n ports of the loopback address that are free for TCP and UDP. Outgoing connections
-// and the clusters of package test/cluster use higher ports, so neither takes the port of a node that is down.
+// freePorts returns n ports of the loopback address that are free for TCP and UDP. Outgoing
+// connections and the clusters of package test/cluster use higher ports, so neither takes the port
+// of a node that is down.
 func freePorts(n int) ([]int, error) {
 	var ports []int
 	for port := 11000 + os.Getpid()%40*100; port < 16000; port++ {

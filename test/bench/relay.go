@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// relay forwards TCP connections and UDP packets to a server after a delay. It returns what the
-// server sends at once, so that a round trip takes longer by one delay.
+// relay forwards TCP connections and UDP packets to a server after a delay. Responses are not
+// delayed, so a round trip takes one delay longer.
 type relay struct {
 	delay  atomic.Int64 // time.Duration
 	to     string       // the address of the server
@@ -30,8 +30,8 @@ type chunk struct {
 }
 
 const (
-	// relayChunks is how many chunks of a connection are delayed at a time, at most. With more, the
-	// relay reads nothing, so that TCP makes the sender wait.
+	// relayChunks limits the delayed chunks per connection. At the limit the relay stops reading,
+	// so that TCP flow control blocks the sender.
 	relayChunks = 1024
 	// relayChunk is how many bytes a chunk has at most.
 	relayChunk = 16 << 10
@@ -56,14 +56,15 @@ func newRelay(at, to string) (*relay, error) {
 	return r, nil
 }
 
-// close closes all connections and waits until all goroutines of the relay have ended.
+// close closes all connections and waits for the relay's goroutines.
 func (r *relay) close() {
 	r.cancel()
-	_, _ = r.tcp.Close(), r.udp.Close() // what they still have is not needed
+	_ = r.tcp.Close() // pending data is not needed
+	_ = r.udp.Close()
 	r.work.Wait()
 }
 
-// dueTime returns when to forward what arrives now.
+// dueTime returns the time at which to forward data that arrives now.
 func (r *relay) dueTime() time.Time { return time.Now().Add(time.Duration(r.delay.Load())) }
 
 // acceptConnections accepts TCP connections and forwards each of them to the server.
@@ -81,10 +82,14 @@ func (r *relay) acceptConnections(ctx context.Context) {
 				return // the client sees that its connection is closed
 			}
 			defer to.Close()
-			defer context.AfterFunc(ctx, func() { _, _ = from.Close(), to.Close() })()
+			closeBoth := func() {
+				_ = from.Close() // either may be closed already
+				_ = to.Close()
+			}
+			defer context.AfterFunc(ctx, closeBoth)()
 			r.work.Go(func() {
 				r.forwardLate(to, from)
-				_, _ = from.Close(), to.Close()
+				closeBoth()
 			})
 			buffer := make([]byte, relayChunk)
 			for {
@@ -97,7 +102,7 @@ func (r *relay) acceptConnections(ctx context.Context) {
 	}
 }
 
-// forwardLate forwards what it reads from one connection to another until either fails.
+// forwardLate copies data from one connection to another, with the delay, until either fails.
 func (r *relay) forwardLate(to, from net.Conn) {
 	chunks := make(chan chunk, relayChunks)
 	r.work.Go(func() {
@@ -126,7 +131,7 @@ func (r *relay) forwardLate(to, from net.Conn) {
 	}
 }
 
-// forwardPackets forwards UDP packets to the server. It discards what the server answers.
+// forwardPackets forwards UDP packets to the server. It discards the server's responses.
 func (r *relay) forwardPackets(ctx context.Context) {
 	to, err := net.Dial("udp", r.to)
 	if err != nil {

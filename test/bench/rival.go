@@ -22,12 +22,8 @@ type rival struct {
 	newSystem func(dir string) (*system, error)
 }
 
-const (
-	// previousRelease is the default of -other.
-	previousRelease = "2df6070d"
-	// commitDigits is how many digits of a commit the results show.
-	commitDigits = 12
-)
+// commitDigits is the length of a commit hash in the results.
+const commitDigits = 12
 
 // findRivals returns the rivals that the flags name, in the order of their turns.
 func (b *bench) findRivals(ctx context.Context) ([]rival, error) {
@@ -67,14 +63,15 @@ func (b *bench) findRivals(ctx context.Context) ([]rival, error) {
 		if _, after, found := strings.Cut(string(text), r.label); found {
 			version = strings.Fields(after + " ")[0]
 		}
-		rivals = append(rivals, rival{r.name, version, func(dir string) (*system, error) { return r.newSystem(program, dir) }})
+		newSystem := func(dir string) (*system, error) { return r.newSystem(program, dir) }
+		rivals = append(rivals, rival{r.name, version, newSystem})
 	}
 	return rivals, nil
 }
 
-// findOther returns the program that -other names, and the commit that it was built from. If -other
-// names a commit, findOther builds the program. Both are empty if this is a shallow clone without
-// the default commit: the user need not have asked for it, so that this is no error.
+// findOther returns the binary that -other names, and the commit that it was built from. If -other
+// names a release or a commit, findOther builds the binary. In a shallow clone that lacks the
+// default release, both results are empty and there is no error.
 func (b *bench) findOther(ctx context.Context) (program, commit string, err error) {
 	if _, err := os.Stat(b.other); err == nil {
 		commit, err = readRevision(b.other)
@@ -85,8 +82,8 @@ func (b *bench) findOther(ctx context.Context) (program, commit string, err erro
 		return "", "", err
 	}
 	program, commit, err = release.Build(ctx, b.other, dir)
-	if b.other == previousRelease && errors.Is(err, release.ErrNoHistory) {
-		b.logProgress("no commit %s: the comparison with it is left out (git fetch --unshallow)", previousRelease)
+	if b.other == release.Previous().Version && errors.Is(err, release.ErrNoHistory) {
+		b.logProgress("no release %s: the comparison with it is left out (git fetch --unshallow)", b.other)
 		return "", "", nil
 	}
 	return program, commit[:min(len(commit), commitDigits)], err

@@ -30,7 +30,7 @@ const startLimit = 60 * time.Second
 type system struct {
 	name    string
 	servers []string // base URLs, one for each process
-	// format returns the API of the system, at what comes closest to these levels of snakes.
+	// format returns the system's requests for the closest equivalent of these consistency levels.
 	format func(read, write string) load.Format
 	// dial connects a load to a server; nil means by TCP.
 	dial func(ctx context.Context, server *url.URL) (net.Conn, error)
@@ -48,7 +48,8 @@ func (s *system) start(ctx context.Context) error {
 	s.processes = make([]*process, len(s.servers))
 	for i := range s.servers {
 		var err error
-		if s.processes[i], err = s.launch(i); err != nil {
+		s.processes[i], err = s.launch(i)
+		if err != nil {
 			return err
 		}
 	}
@@ -65,7 +66,7 @@ func (s *system) close() {
 	}
 }
 
-// killServer ends server i as a crash does.
+// killServer kills server i to simulate a crash.
 func (s *system) killServer(i int) {
 	s.processes[i].kill()
 	s.processes[i] = nil
@@ -130,18 +131,19 @@ func (s *system) largestMemory() (uint64, error) {
 	return most, nil
 }
 
-// awaitQuietDisk waits until the servers have written nothing for 300 ms, but no longer than three
-// seconds. So writes that a server has deferred count for the load that caused them, and not for
-// the next one.
+// awaitQuietDisk waits until the servers have written nothing for 300 ms, but at most three
+// seconds. Deferred writes then count for the load that caused them, and not for the next one.
 func (s *system) awaitQuietDisk(ctx context.Context) error {
 	begun := time.Now()
 	last, err := s.readUsage()
-	for quiet := time.Now(); err == nil && time.Since(quiet) < 300*time.Millisecond && time.Since(begun) < 3*time.Second; {
+	quiet := time.Now()
+	for err == nil && time.Since(quiet) < 300*time.Millisecond && time.Since(begun) < 3*time.Second {
 		if err = sleepFor(ctx, 50*time.Millisecond); err != nil {
 			break
 		}
 		var now proc.Usage
-		if now, err = s.readUsage(); now.Written != last.Written || now.IsWrittenHidden {
+		now, err = s.readUsage()
+		if now.Written != last.Written || now.IsWrittenHidden {
 			quiet = time.Now()
 		}
 		last = now
@@ -229,9 +231,9 @@ func awaitSameDigests(ctx context.Context, s *system, limit time.Duration) error
 	})
 }
 
-// newBare returns a system of three processes of this program, which answer with a constant. They
-// are as many as the nodes of other systems, because on two processors, three processes need more
-// processor time for a request than one does. That difference is not the cost of a store.
+// newBare returns a system of three processes of this program, which respond with a constant. It
+// has as many processes as the other systems, because on two cores three processes need more CPU
+// time per request than one, and that difference is not the cost of a store.
 func newBare(self, dir string) (*system, error) {
 	ports, err := freePorts(nodes)
 	if err != nil {
@@ -254,8 +256,7 @@ func checkBare(ctx context.Context, servers []string) error {
 	return nil
 }
 
-// getBody returns the body of url. An answer with another status than 200, or none within five
-// seconds, is an error.
+// getBody returns the body of url. It fails if the status is not 200, or after five seconds.
 func getBody(ctx context.Context, url string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

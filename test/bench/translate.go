@@ -20,7 +20,7 @@ import (
 type storeRequest struct {
 	isWrite bool
 	isCount bool // a write that adds one to the number under the key
-	isLocal bool // a read that any server may answer with what it has
+	isLocal bool // a read that any server may serve from its local copy
 	key     string
 	value   []byte // of a write
 }
@@ -32,13 +32,13 @@ type storeConn interface {
 	// cluster, which has this number of servers.
 	checkReady(servers int) error
 	sendRequest(r storeRequest) error
-	// readAnswer returns the next answer, with the status that it would have in HTTP. The body is
-	// valid until the next call.
-	readAnswer() (status int, body []byte, err error)
+	// readResponse returns the next response, with the status that it would have in HTTP. The body
+	// is valid until the next call.
+	readResponse() (status int, body []byte, err error)
 }
 
-// newStore returns a system that does not speak HTTP, with a server on each of ports. open begins
-// to speak the protocol of the store on a new connection.
+// newStore returns a system that does not speak HTTP, with a server on each of ports. open performs
+// the store's handshake on a new connection.
 func newStore(name string, ports []int, open func(net.Conn) (storeConn, error)) *system {
 	return &system{
 		name: name, servers: loopbackURLs(ports), format: formatStoreRequests,
@@ -102,13 +102,13 @@ func formatIncrement(_ load.Op, key string, _ []byte) load.Message {
 	return load.Message{Method: http.MethodPost, Target: "/" + key + "?add=1"}
 }
 
-// translatedConn speaks HTTP to a load and another protocol to a store. So the load drives and
-// counts all stores in the same way. The translation takes about a microsecond of the client's
-// processor time. Only one goroutine may use it.
+// translatedConn speaks HTTP to the load generator and the native protocol to a store, so that all
+// stores are driven and measured in the same way. The translation costs the client about a
+// microsecond of CPU time. It is not safe for concurrent use.
 type translatedConn struct {
 	storeConn
-	answer []byte // in HTTP; the next one reuses its memory
-	unread []byte // the part of answer that Read has not returned yet
+	response []byte // in HTTP; the next one reuses its memory
+	unread   []byte // the part of response that Read has not returned yet
 }
 
 // Write implements net.Conn. It takes one whole request of formatStoreRequests or formatIncrement.
@@ -118,20 +118,24 @@ func (c *translatedConn) Write(request []byte) (int, error) {
 	target, _, _ = strings.Cut(target, " ")
 	key, query, _ := strings.Cut(target, "?")
 	return len(request), c.sendRequest(storeRequest{
-		isWrite: method != http.MethodGet, isCount: method == http.MethodPost, isLocal: "?"+query == localRead, key: key, value: value,
+		isWrite: method != http.MethodGet,
+		isCount: method == http.MethodPost,
+		isLocal: "?"+query == localRead,
+		key:     key,
+		value:   value,
 	})
 }
 
 // Read implements net.Conn.
 func (c *translatedConn) Read(p []byte) (int, error) {
 	if len(c.unread) == 0 {
-		status, body, err := c.readAnswer()
+		status, body, err := c.readResponse()
 		if err != nil {
 			return 0, err
 		}
-		c.answer = fmt.Appendf(c.answer[:0], "HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n", status, len(body))
-		c.answer = append(c.answer, body...)
-		c.unread = c.answer
+		c.response = fmt.Appendf(c.response[:0], "HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n", status, len(body))
+		c.response = append(c.response, body...)
+		c.unread = c.response
 	}
 	n := copy(p, c.unread)
 	c.unread = c.unread[n:]

@@ -8,6 +8,6 @@ import (
 )
 
 func main() {
-	fmt.Fprintln(os.Stderr, "bench: it needs Linux, for /proc and for stopping processes by signals")
+	fmt.Fprintln(os.Stderr, "bench: requires Linux, because it reads /proc and pauses processes with signals")
 	os.Exit(1)
 }

@@ -57,7 +57,7 @@ func newByRedis(binary, dir string) (*system, error) {
 type valkeyConn struct {
 	*redis.Conn
 	isSnakes   bool
-	isReadOnly bool   // snakes was told that it may answer reads with what the node has
+	isReadOnly bool   // READONLY was sent
 	replies    int    // that precede the one to the current request
 	isWrite    bool   // the current request is a write
 	request    []byte // the current request; the next one reuses its memory
@@ -73,8 +73,8 @@ func newRedisConn(conn net.Conn) (storeConn, error) {
 	return &valkeyConn{Conn: redis.NewConn(conn), isSnakes: true}, nil
 }
 
-// checkReady implements storeConn. The primary has to be connected to all replicas, and a replica
-// to the primary, whose data it then has.
+// checkReady implements storeConn. The primary must be connected to all replicas, and each replica
+// must have finished its initial sync.
 func (c *valkeyConn) checkReady(servers int) error {
 	info, err := c.Do("INFO", "replication")
 	if err != nil {
@@ -88,9 +88,9 @@ func (c *valkeyConn) checkReady(servers int) error {
 	return nil
 }
 
-// waitForSyncs is a command that Valkey answers when the primary and both replicas have synced the
-// write before it. After 5 s it answers with the numbers of those that have (WAITAOF, see
-// valkey.io/commands/waitaof). Snakes answers a write only then.
+// waitForSyncs returns when the primary and both replicas have synced the preceding write, or after
+// 5 s with the numbers of servers that have (see valkey.io/commands/waitaof). snakes needs no such
+// command, because it replies to a write only after the syncs.
 var waitForSyncs = redis.AppendCommand(nil, "WAITAOF", "1", "2", "5000")
 
 // sendRequest implements storeConn. It sends waitForSyncs together with a write, so that both take
@@ -119,8 +119,8 @@ func (c *valkeyConn) sendRequest(r storeRequest) error {
 	return err
 }
 
-// readAnswer implements storeConn.
-func (c *valkeyConn) readAnswer() (status int, body []byte, err error) {
+// readResponse implements storeConn.
+func (c *valkeyConn) readResponse() (status int, body []byte, err error) {
 	for ; c.replies > 0; c.replies-- {
 		if status, body, err = c.readStatus(); err != nil || status != http.StatusOK {
 			return status, body, errors.Join(err, errReadOnly)
@@ -130,7 +130,7 @@ func (c *valkeyConn) readAnswer() (status int, body []byte, err error) {
 	if err != nil || !c.isWrite || c.isSnakes {
 		return status, body, err
 	}
-	// The reply to waitForSyncs follows in any case, also if Valkey has refused the write.
+	// The reply to waitForSyncs follows even if Valkey rejected the write.
 	syncStatus, synced, err := c.readStatus()
 	switch {
 	case err != nil || status != http.StatusOK:
@@ -141,8 +141,8 @@ func (c *valkeyConn) readAnswer() (status int, body []byte, err error) {
 	return syncStatus, synced, nil
 }
 
-// errReadOnly ends a connection that would measure other reads than those it is for.
-var errReadOnly = errors.New("the node refused READONLY")
+// errReadOnly fails a connection that would otherwise measure the wrong kind of read.
+var errReadOnly = errors.New("the node rejected READONLY")
 
 // readStatus reads a reply and returns it with the status that it would have in HTTP.
 func (c *valkeyConn) readStatus() (status int, body []byte, err error) {

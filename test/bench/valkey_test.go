@@ -99,7 +99,7 @@ func TestSnakesIsDrivenByRedisCommands(t *testing.T) {
 			if err := c.sendRequest(r); err != nil {
 				t.Fatal(err)
 			}
-			if status, _, err = c.readAnswer(); err != nil {
+			if status, _, err = c.readResponse(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -119,7 +119,7 @@ func TestRefusedValkeyWriteDoesNotFailTheNextOne(t *testing.T) {
 	}()
 	c := &valkeyConn{Conn: redis.NewConn(client), isWrite: true}
 	for _, want := range []int{http.StatusInternalServerError, http.StatusOK} {
-		if status, body, err := c.readAnswer(); status != want || err != nil {
+		if status, body, err := c.readResponse(); status != want || err != nil {
 			t.Errorf("got %d %q, %v; want %d", status, body, err, want)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 // sample is the results of a workload on one system, from one round or from several together.
 type sample struct {
 	load.Result
-	cpu     time.Duration // processor time of the servers
-	client  time.Duration // processor time of the load generator
+	cpu     time.Duration // CPU time of the servers
+	client  time.Duration // CPU time of the load generator
 	written uint64        // bytes written to the device
 	stored  uint64        // bytes of values, on all nodes together; 0 if there are no writes to count
 	memory  uint64        // bytes of the largest server
@@ -131,12 +131,19 @@ func killLastNodes(ctx context.Context, systems []*system) error {
 // loadConfig returns the load of workload c on s.
 func (b *bench) loadConfig(s *system, c workload, fresh load.Keys) load.Config {
 	cfg := load.Config{
-		Servers: s.serversFor(c.op), Dial: s.dial, Format: s.format(c.level, c.level), Op: c.op, Connections: c.connections,
-		Prefix: c.keyPrefix(), Keys: load.Uniform(keyCount(c.size, b.keys)), Value: load.Value(c.size),
+		Servers:     s.serversFor(c.op),
+		Dial:        s.dial,
+		Format:      s.format(c.level, c.level),
+		Op:          c.op,
+		Connections: c.connections,
+		Prefix:      c.keyPrefix(),
+		Keys:        load.Uniform(keyCount(c.size, b.keys)),
+		Value:       load.Value(c.size),
 	}
 	switch {
 	case c.counts:
-		cfg.Format, cfg.Keys = formatIncrement, load.Uniform(1)
+		cfg.Format = formatIncrement
+		cfg.Keys = load.Uniform(1)
 	case c.fresh:
 		cfg.Keys = fresh
 	case c.op == load.Mix:
@@ -173,7 +180,8 @@ func (b *bench) runRound(ctx context.Context, s *system, c workload, fresh load.
 	if err != nil {
 		return sample{}, err
 	}
-	round.cpu, round.client = after.CPU-before.CPU, ownCPU()-clientBefore
+	round.cpu = after.CPU - before.CPU
+	round.client = ownCPU() - clientBefore
 	requests += round.Requests() + l.Stop().Requests()
 	if err := s.awaitQuietDisk(ctx); err != nil {
 		return sample{}, err
@@ -183,7 +191,8 @@ func (b *bench) runRound(ctx context.Context, s *system, c workload, fresh load.
 		return sample{}, err
 	}
 	if b.device != nil && s.name != "bare" {
-		round.written, round.stored = writtenAfter-writtenBefore, storedBytes(c, requests)
+		round.written = writtenAfter - writtenBefore
+		round.stored = storedBytes(c, requests)
 	}
 	round.memory, err = s.largestMemory()
 	return round, err
@@ -210,27 +219,36 @@ func storedBytes(c workload, requests uint64) uint64 {
 // storeLimit is how long storeKeys may take.
 const storeLimit = 10 * time.Minute
 
-// storeKeys puts the keys with the numbers from first to end-1, and waits until the servers write
-// nothing more. Failed requests are sent again, because a busy cluster may refuse some.
+// storeKeys writes the keys numbered first to end-1, and waits until the disk is quiet. It retries
+// failed requests, because a busy cluster may reject some.
 func (b *bench) storeKeys(ctx context.Context, s *system, prefix string, first, end uint64, size int) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, storeLimit, fmt.Errorf("it takes more than %v", storeLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, storeLimit, fmt.Errorf("timed out after %v", storeLimit))
 	defer cancel()
 	l, err := load.Start(ctx, load.Config{
-		Servers: s.serversFor(load.Put), Dial: s.dial, Format: s.format("", ""), Op: load.Put, Prefix: prefix, Value: load.Value(size),
-		Keys: load.Sequence(first), Requests: end - first, Connections: 2 * baseConnections, Retry: true,
+		Servers:     s.serversFor(load.Put),
+		Dial:        s.dial,
+		Format:      s.format("", ""),
+		Op:          load.Put,
+		Prefix:      prefix,
+		Value:       load.Value(size),
+		Keys:        load.Sequence(first),
+		Requests:    end - first,
+		Connections: 2 * baseConnections,
+		Retry:       true,
 	})
 	if err != nil {
 		return err
 	}
 	result := l.Wait()
-	b.logProgress("%-44s %-7s %9.0f/s  %s", fmt.Sprintf("fill: %d keys of %s", end-first, formatSize(size)), s.name, result.Throughput(), result.Reasons())
+	b.logProgress("%-44s %-7s %9.0f/s  %s",
+		fmt.Sprintf("fill: %d keys of %s", end-first, formatSize(size)), s.name, result.Throughput(), result.Reasons())
 	if ctx.Err() != nil {
 		return fmt.Errorf("fill %s: %w %s", s.name, context.Cause(ctx), result.Example)
 	}
 	return s.awaitQuietDisk(ctx)
 }
 
-// ownCPU returns the processor time of this process. The load takes nearly all of it.
+// ownCPU returns the CPU time of this process. The load takes nearly all of it.
 func ownCPU() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -242,7 +260,7 @@ func ownCPU() time.Duration {
 // errInterrupted is the cause of the context if a signal ended the run.
 var errInterrupted = errors.New("interrupted")
 
-// sleepFor waits for d. If ctx ends first, it returns the cause.
+// sleepFor waits for d. If ctx is done first, it returns the cause.
 func sleepFor(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

@@ -14,7 +14,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// Program is snakes with a wall clock that Move changes, for all its processes at once.
+// Program is a build of snakes with an adjustable wall clock, which all its processes share.
 type Program struct {
 	// Binary is the path of the program.
 	Binary string
@@ -66,11 +66,15 @@ func Build(t testing.TB) *Program {
 	source, err := os.ReadFile(now)
 	must(t, err)
 	if strings.Count(string(source), movedNow) != 1 {
-		t.Fatalf("%s asks the machine for the time in another way than %q", now, movedNow)
+		t.Fatalf("%s no longer contains the line %q exactly once", now, movedNow)
 	}
-	moved := strings.Replace(string(source), movedNow, movedNow+"\n\tif Ahead != nil { sec += *Ahead }", 1) + "\nvar Ahead *int64\n"
+	moved := strings.Replace(string(source), movedNow, movedNow+"\n\tif Ahead != nil { sec += *Ahead }", 1)
+	moved += "\nvar Ahead *int64\n"
 	root := filepath.Dir(env(t, "GOMOD"))
-	replace := map[string]string{now: filepath.Join(dir, "time.go"), filepath.Join(root, "cmd", "snakes", "clock.go"): filepath.Join(dir, "clock.go")}
+	replace := map[string]string{
+		now: filepath.Join(dir, "time.go"),
+		filepath.Join(root, "cmd", "snakes", "clock.go"): filepath.Join(dir, "clock.go"),
+	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(dir, "time.go"), []byte(moved), 0o600))
@@ -84,7 +88,7 @@ func Build(t testing.TB) *Program {
 	return p
 }
 
-// Another returns the same program with a clock of its own.
+// Another returns a copy of the program with an independent clock.
 func (p *Program) Another(t testing.TB) *Program {
 	t.Helper()
 	other := &Program{filepath.Join(t.TempDir(), "snakes")}

@@ -16,14 +16,14 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// EndpointOf returns an endpoint for n that keeps its connections. The caller closes idle ones at
-// the end.
+// EndpointOf returns an endpoint for n with persistent connections. The caller must close the idle
+// connections afterwards.
 func EndpointOf(n *cluster.Node) history.Endpoint {
 	return history.Endpoint{URL: "http://" + n.Addr(), HTTP: n.NewClient(), Redis: &history.Pool{}}
 }
 
 // Scan returns all keys of the nodes. It returns an error unless all nodes have the same keys and
-// versions, and each has the digest that belongs to them.
+// versions, and each node's digest matches its keys.
 func Scan(nodes []history.Endpoint) (map[string]history.Found, error) {
 	var all map[string]history.Found
 	for i, n := range nodes {
@@ -40,7 +40,8 @@ func Scan(nodes []history.Endpoint) (map[string]history.Found, error) {
 			want = d.Digest // conflicting values are part of the digest, but not of lists
 		}
 		if d.Digest != want || d.Keys != len(has) {
-			return nil, fmt.Errorf("%s says digest %s of %d keys, but has %s of %d", n.URL, d.Digest, d.Keys, want, len(has))
+			return nil, fmt.Errorf("%s reports digest %s of %d keys, but its listing has digest %s of %d keys",
+				n.URL, d.Digest, d.Keys, want, len(has))
 		}
 		if i == 0 {
 			all = has
@@ -68,7 +69,7 @@ func hasConflicts(e history.Endpoint) bool {
 func getJSON(e history.Endpoint, path string, into any) error {
 	a := e.Ask(http.MethodGet, path, "", nil)
 	if a.Err != nil || a.Status != http.StatusOK {
-		return fmt.Errorf("%s%s: answer %d %.200q: %w", e.URL, path, a.Status, a.Body, a.Err)
+		return fmt.Errorf("%s%s: status %d %.200q: %w", e.URL, path, a.Status, a.Body, a.Err)
 	}
 	return json.Unmarshal([]byte(a.Body), into)
 }
@@ -91,14 +92,15 @@ func listKeys(e history.Endpoint) (map[string]history.Found, error) {
 			}
 			has[k.Key] = history.Found{Version: v}
 		}
-		if after = page.Next; after == "" {
+		after = page.Next
+		if after == "" {
 			return has, nil
 		}
 	}
 }
 
-// Values reads each key that begins with prefix from each node's own disk, and returns the values.
-// It returns an error if an answer has another version than has.
+// Values reads each key that starts with prefix from each node's local copy, and returns the
+// values. It returns an error if a node's version differs from the one in has.
 func Values(nodes []history.Endpoint, has map[string]history.Found, prefix string) (map[string]history.Found, error) {
 	values := map[string]history.Found{}
 	var errs []error
@@ -110,7 +112,8 @@ func Values(nodes []history.Endpoint, has map[string]history.Found, prefix strin
 			a := n.Ask(http.MethodGet, "/"+key+"?r=1", "", nil)
 			number, err := history.NumberOf(key, a.Body)
 			if err = errors.Join(a.Err, err); err != nil || a.Status != http.StatusOK || a.Version != has[key].Version {
-				errs = append(errs, fmt.Errorf("%s answers %d for %s at %v, want %v: %w", n.URL, a.Status, key, a.Version, has[key].Version, err))
+				errs = append(errs, fmt.Errorf("%s returned %d for %s at %v, want %v: %w",
+					n.URL, a.Status, key, a.Version, has[key].Version, err))
 				continue
 			}
 			values[key] = history.Found{Version: a.Version, Value: number}

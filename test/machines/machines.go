@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// startTime is how long the nodes may take to form a cluster, and status to name a cause.
+	// startTime limits the time for forming a cluster, and for "snakes status" to report a problem.
 	startTime = time.Minute
 	// recovery is how long each node may take to accept a write after the repair.
 	recovery = 15 * time.Second
@@ -28,7 +28,8 @@ type Machines struct {
 // New returns three machines without running nodes.
 func New(t testing.TB) *Machines {
 	t.Helper()
-	return &Machines{cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces, Secret: true, ClusterName: "snakes"}), t}
+	options := cluster.Options{Nodes: 3, Network: cluster.Namespaces, Secret: true, ClusterName: "snakes"}
+	return &Machines{cluster.New(t, options), t}
 }
 
 // Program returns the path of the snakes binary.
@@ -46,15 +47,15 @@ func (m *Machines) StartAll() {
 	m.AwaitMembers(startTime)
 }
 
-// Start does what Launch does, and waits until the node answers.
+// Start is like Launch, but waits until the node responds.
 func (m *Machines) Start(i int, args ...string) {
 	m.t.Helper()
 	m.Launch(i, args...)
 	m.Node(i).AwaitAnswer(startTime)
 }
 
-// Launch starts the node on machine i and returns at once. Without args, all nodes but the first
-// get --join and the address of the first machine, as in the quickstart.
+// Launch starts the node on machine i and returns immediately. Without args, all nodes but the
+// first get --join and the address of the first machine, as in the quickstart.
 func (m *Machines) Launch(i int, args ...string) {
 	m.t.Helper()
 	if len(args) == 0 && i > 0 {
@@ -98,8 +99,8 @@ func (m *Machines) AddDocker(i int) {
 	m.On(i, "ip", "link", "set", "docker0", "up")
 }
 
-// Names makes machine i resolve the names in hosts, which has lines as in /etc/hosts. The first
-// call takes effect at the next start of the node, later ones at once.
+// Names makes machine i resolve the names in hosts, which has the format of /etc/hosts. The first
+// call takes effect when the node next starts, and later calls immediately.
 func (m *Machines) Names(i int, hosts string) {
 	m.t.Helper()
 	n := m.Node(i)
@@ -116,7 +117,9 @@ func (m *Machines) Names(i int, hosts string) {
 func (m *Machines) Close(i int, accepted ...string) {
 	m.t.Helper()
 	cluster.NeedPrograms(m.t, "nft")
-	rules := "add table inet f; add chain inet f in { type filter hook input priority 0; }; add rule inet f in iif lo accept; " +
+	rules := "add table inet f; " +
+		"add chain inet f in { type filter hook input priority 0; }; " +
+		"add rule inet f in iif lo accept; " +
 		"add rule inet f in ct state established,related accept; "
 	for _, rule := range accepted {
 		rules += "add rule inet f in " + rule + " accept; "
@@ -153,7 +156,7 @@ func (m *Machines) AwaitStatus(i int, text string) {
 		if strings.Contains(out, text) {
 			return nil // its exit code may be that of a failure
 		}
-		return fmt.Errorf("it says %q (%v)", out, err)
+		return fmt.Errorf("got %q (%v)", out, err)
 	})
 }
 
@@ -164,8 +167,8 @@ type Story struct {
 	Begin func(*Machines)
 	// Break causes the problem, and may be nil. Mend repairs it.
 	Break, Mend func(*Machines)
-	// Status is what `snakes status` must print on the first machine before Mend; empty means that it
-	// is not run.
+	// Status is text that `snakes status` must print on the first machine before Mend. If it is
+	// empty, the command is not run.
 	Status string
 }
 

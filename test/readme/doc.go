@@ -20,7 +20,7 @@
 //
 // A command must succeed, unless a trailing comment such as "# exit 3" specifies another exit code.
 // A command that ends in " &" runs in the background. The run continues once that command responds
-// (see Options.Answers) and its log contains the lines shown.
+// (see Options.AwaitReady) and its log contains the lines shown.
 //
 // # Directives
 //

@@ -14,11 +14,11 @@ type Mode int
 const (
 	Foreground Mode = iota // one command after another
 	Background             // each command in the background
-	Eventually             // repeat each command until it prints what is shown
+	Eventually             // retry each command until its output matches
 	Skip                   // do not run it
 )
 
-// directives maps comments to what they change in the next block. "on NAME" and "file NAME" are
+// directives maps each directive to the settings of the next block. "on NAME" and "file NAME" are
 // parsed separately.
 var directives = map[string]Block{
 	"background":       {Mode: Background},
@@ -32,8 +32,8 @@ var directives = map[string]Block{
 type Block struct {
 	Line     int // line of its fence, from 1
 	Mode     Mode
-	Fresh    bool   // end background commands first, and use a new empty directory
-	On       string // kind of machine that it is for; empty: that of the reader
+	Fresh    bool   // stop background commands first, and use a new empty directory
+	On       string // the kind of machine that it is for; empty means the reader's machine
 	Commands []Command
 	File     string // name of the file; empty: a console block
 	Text     string // content of the file
@@ -59,7 +59,8 @@ var (
 func Parse(markdown string) ([]Block, error) {
 	var blocks []Block
 	lines := strings.Split(markdown, "\n")
-	next, directiveLine := Block{}, 0 // set by the last directive
+	var next Block // set by the last directive
+	directiveLine := 0
 	for i := 0; i < len(lines); i++ {
 		line := strings.TrimSpace(lines[i])
 		if found := directivePattern.FindStringSubmatch(line); found != nil {
@@ -100,7 +101,8 @@ func Parse(markdown string) ([]Block, error) {
 			b := next
 			b.Line = i + 1
 			var err error
-			if b.Commands, err = parseCommands(lines[i+1:end], i+2); err != nil {
+			b.Commands, err = parseCommands(lines[i+1:end], i+2)
+			if err != nil {
 				return nil, err
 			}
 			for c := range b.Commands {

@@ -22,8 +22,8 @@ type Options struct {
 	// Work is the working directory, which must exist. Empty means a new one in Dir.
 	Work string
 
-	// Shell runs the program in its last arguments somewhere else, such as on another machine, where
-	// Dir and Work have the same paths. Empty means here.
+	// Shell runs the program in its last arguments somewhere else, such as on another machine,
+	// where Dir and Work have the same paths. Empty means here.
 	Shell []string
 
 	// Path is a directory to put before PATH; empty means none.
@@ -35,12 +35,12 @@ type Options struct {
 	// Rewrite returns the command to run in place of the one in the text; nil means no change.
 	Rewrite func(command string) string
 
-	// Answers waits until a background command works, or returns an error. It gets the command as the
-	// text shows it. nil means no wait.
-	Answers func(ctx context.Context, command string) error
+	// AwaitReady, if not nil, waits until a background command is ready, or returns an error. It
+	// receives the command as the text shows it.
+	AwaitReady func(ctx context.Context, command string) error
 
 	// Patience limits how long commands of an "eventually" block, and the output of background
-	// commands, may differ from what is shown. Zero means 15 s.
+	// commands, may differ from the text. Zero means 15 s.
 	Patience time.Duration
 
 	// Timeout limits each command in the foreground. Zero means 60 s.
@@ -50,7 +50,7 @@ type Options struct {
 	Logf func(format string, args ...any)
 }
 
-// Mismatch is an error of Run: a command had another output or exit code than the text shows.
+// Mismatch is returned by Run if a command's output or exit code differs from the text.
 type Mismatch struct {
 	Command  Command
 	Printed  string
@@ -63,9 +63,9 @@ func (m *Mismatch) Error() string {
 		m.Command.Line, m.Command.Text, m.ExitCode, m.Command.Exit, m.Printed, strings.Join(m.Command.Output, "\n"))
 }
 
-// Run runs the commands of blocks in order. It stops at the first that does not do what the text
-// shows, and returns its error and the logs of background commands. It returns when all processes
-// that it started have ended.
+// Run runs the commands of blocks in order. It stops at the first command that fails or does not
+// match the text, and returns its error with the logs of the background commands. All processes
+// that it started have exited when it returns.
 func Run(ctx context.Context, blocks []Block, o Options) error {
 	if o.Patience == 0 {
 		o.Patience = 15 * time.Second
@@ -160,8 +160,8 @@ func (r *runner) runInBackground(ctx context.Context, c Command) error {
 	if err := r.shell.startJob(r.Rewrite(c.Text), log, r.Timeout); err != nil {
 		return fmt.Errorf("line %d: $ %s &: %w", c.Line, c.Text, err)
 	}
-	if r.Answers != nil {
-		if err := r.Answers(ctx, c.Text); err != nil {
+	if r.AwaitReady != nil {
+		if err := r.AwaitReady(ctx, c.Text); err != nil {
 			return fmt.Errorf("line %d: $ %s &: %w", c.Line, c.Text, err)
 		}
 	}
@@ -206,7 +206,8 @@ func (r *runner) ensureShell() error {
 	}
 	r.dir = r.Work
 	if r.dir == "" {
-		if r.dir, err = os.MkdirTemp(r.Dir, "work-"); err != nil {
+		r.dir, err = os.MkdirTemp(r.Dir, "work-")
+		if err != nil {
 			return err
 		}
 	}
@@ -214,7 +215,7 @@ func (r *runner) ensureShell() error {
 	return err
 }
 
-// stopShell ends the shell and all background commands.
+// stopShell kills the shell and all background commands.
 func (r *runner) stopShell() error {
 	if r.shell == nil {
 		return nil

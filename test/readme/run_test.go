@@ -101,7 +101,7 @@ func TestRunEndsCommandsThatHangOrEndTheShell(t *testing.T) {
 func TestRunWaitsForBackgroundCommandsAndShowsTheirLogs(t *testing.T) {
 	var asked string
 	err := runText(t, console("$ echo some trouble &"), func(o *Options) {
-		o.Answers = func(_ context.Context, command string) error {
+		o.AwaitReady = func(_ context.Context, command string) error {
 			asked = command
 			for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 				logs, _ := filepath.Glob(filepath.Join(o.Dir, "background-line-*.log"))

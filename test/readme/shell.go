@@ -18,13 +18,14 @@ var ErrNoShell = errors.New("bash is not installed")
 // doneMark begins the line that the shell prints after each command. No command prints this byte.
 const doneMark = "\x1e"
 
-// shell is a bash that gets commands one at a time, so that the working directory, variables and
-// jobs last. When its input is closed, also because this process ends, it kills its jobs and ends.
+// shell is a bash process that receives commands one at a time, so that the working directory,
+// variables and jobs persist. When its input is closed, even by the exit of this process, it kills
+// its jobs and exits.
 type shell struct {
 	cmd    *exec.Cmd
 	input  io.WriteCloser
 	output *os.File // output of the commands, each followed by doneMark
-	hung   bool     // a command did not end in time, so that the shell reads no more
+	hung   bool     // a command timed out, so the shell reads no more input
 }
 
 // startShell starts a shell in dir. elsewhere is [Options].Shell.
@@ -55,16 +56,16 @@ func startShell(elsewhere []string, dir string, env []string) (*shell, error) {
 		return nil, errors.Join(fmt.Errorf("start the shell: %w", err), output.Close())
 	}
 	s := &shell{cmd: cmd, input: input, output: output}
-	// Bash reports a killed job, in the midst of what commands print, unless the signal is trapped. A
-	// trap on KILL is never run, but counts as one.
+	// Bash reports killed jobs in the middle of the output, unless the signal is trapped. A trap on
+	// KILL never runs, but it suppresses the report.
 	if _, err := io.WriteString(input, "trap : KILL; trap 'kill -9 $(jobs -p); wait' EXIT\n"); err != nil {
 		return nil, errors.Join(fmt.Errorf("start the shell: %w", err), s.kill())
 	}
 	return s, nil
 }
 
-// cleanEnvironment returns the environment of this process without variables that would change what
-// the commands do.
+// cleanEnvironment returns the environment of this process without the variables that would affect
+// the commands.
 func cleanEnvironment(home, path string) []string {
 	env := []string{"HOME=" + home, "CURL_HOME=" + home, "LC_ALL=C"}
 	for _, e := range os.Environ() {
@@ -127,17 +128,17 @@ func (s *shell) runLine(line string, timeout time.Duration) (string, int, error)
 	}
 }
 
-// kill ends the shell and all that it has started, and waits for the shell and its jobs.
+// kill kills the shell and all its descendants, and waits for the shell and its jobs.
 func (s *shell) kill() error {
 	var errs []error
 	if !s.hung {
 		_, _, err := s.runLine("kill -9 $(jobs -p); wait", 10*time.Second)
 		errs = append(errs, err)
 	}
-	// For what hangs in the foreground, and for children of jobs. The shell itself has not been waited
-	// for, so that the group's number is still its own.
+	// This kills a hung foreground command and the children of jobs. The shell has not been waited
+	// for yet, so its group id cannot have been reused.
 	errs = append(errs, killGroup(s.cmd.Process))
-	// The error is that it was killed. Wait also closes its input.
+	// The error only reports the kill. Wait also closes the shell's input.
 	_ = s.cmd.Wait()
 	return errors.Join(append(errs, s.output.Close())...)
 }

@@ -10,26 +10,26 @@ import (
 	"github.com/protocol7/snakes/membership/membertest"
 )
 
-// crowdResult is what was measured for one crowd.
+// crowdResult holds the measurements of one crowd.
 type crowdResult struct {
 	members int
 	// seen is the time from the start until all members saw all, and counted the time until all
 	// counted everywhere; 0 if they were not to count.
 	seen, counted time.Duration
-	// joining is what was sent until all members saw all, and idle what was sent during watched, in
-	// which nothing happened.
+	// joining is the traffic until all members saw each other, and idle is the traffic during the
+	// quiet period of length watched.
 	joining, idle sums
 	watched       time.Duration
 	// goneFirst and goneLast are the times from the death of a member until the first and the last
-	// other member took it out. wrongly is how many living members were ever taken out by one that had
-	// seen them, and lost how many packets met a full queue.
+	// other member detected it. wrongly counts the live members that were ever falsely detected as
+	// dead, and lost counts the packets that were dropped by a full queue.
 	goneFirst, goneLast time.Duration
 	wrongly             int
 	lost                uint64
 	took                time.Duration // on the clock of this machine
 }
 
-// sums counts what was sent: packets and streams of gossip, and messages of package membership.
+// sums counts the traffic: packets and streams of gossip, and messages of package membership.
 type sums struct{ packets, packetBytes, streams, streamBytes, messages, messageBytes uint64 }
 
 func sumsOf(n *membertest.Network) sums {
@@ -47,8 +47,8 @@ func (s sums) subtract(t sums) sums {
 }
 
 const crowdText = `
-This runs only the membership protocol, without keys, disks or HTTP, on a simulated network and clock. The times therefore
-exclude CPU time. The one-way network delay is %v to %v. All members start together and join the first one.
+This runs only the membership protocol, without keys, disks or HTTP, on a simulated network and clock. The times
+therefore exclude CPU time. The one-way network delay is %v to %v. All members start together and join the first one.
 
 `
 
@@ -59,7 +59,9 @@ func (g *crowdResult) String() string {
 	rate := func(s sums, over time.Duration) string {
 		each := func(n uint64) float64 { return float64(n) / float64(g.members) / over.Seconds() }
 		return fmt.Sprintf("%.1f packets (%.0f B), %.2f streams (%.0f B), %.2f messages (%.0f B)",
-			each(s.packets), each(s.packetBytes), each(s.streams), each(s.streamBytes), each(s.messages), each(s.messageBytes))
+			each(s.packets), each(s.packetBytes),
+			each(s.streams), each(s.streamBytes),
+			each(s.messages), each(s.messageBytes))
 	}
 	b.WriteString("| | |\n|---|---|\n")
 	fmt.Fprintf(&b, "| from the start to full discovery | %s |\n", formatSeconds(g.seen))
@@ -68,16 +70,17 @@ func (g *crowdResult) String() string {
 	}
 	fmt.Fprintf(&b, "| sent during discovery, per member per second | %s |\n", rate(g.joining, g.seen))
 	fmt.Fprintf(&b, "| sent while idle, per member per second | %s |\n", rate(g.idle, g.watched))
-	fmt.Fprintf(&b, "| partitioned member detected by the first node, by all nodes | %s, %s |\n", formatSeconds(g.goneFirst), formatSeconds(g.goneLast))
+	fmt.Fprintf(&b, "| partitioned member detected by the first node, by all nodes | %s, %s |\n",
+		formatSeconds(g.goneFirst), formatSeconds(g.goneLast))
 	fmt.Fprintf(&b, "| live members wrongly marked suspect or failed | %d |\n", g.wrongly)
 	fmt.Fprintf(&b, "| packets that found a full queue | %d |\n", g.lost)
 	fmt.Fprintf(&b, "| wall-clock time | %s |\n", formatSeconds(g.took))
 	return b.String()
 }
 
-// simulateCrowd starts members, watches them while they are idle, kills one, and ends all. With
-// counting all become members that count; otherwise all but the first stay learners, as if they
-// never caught up. Each step may take limit on the clock of the members.
+// simulateCrowd starts members, measures them while they are idle, kills one, and stops the rest.
+// With counting, all are promoted to members. Otherwise all but the first stay learners, as if they
+// never caught up. Each step may take up to limit of simulated time.
 func simulateCrowd(t *testing.T, members int, counting bool, idle, limit time.Duration) *crowdResult {
 	g := &crowdResult{members: members, watched: idle}
 	began := time.Now()
@@ -90,13 +93,19 @@ func simulateCrowd(t *testing.T, members int, counting bool, idle, limit time.Du
 				t.Fatal(err)
 			}
 		}
-		g.seen = g.await(t, c, limit, "all see all", func() int { seen, _ := c.countSeeing(members); return seen })
+		g.seen = g.await(t, c, limit, "full discovery", func() int {
+			seen, _ := c.countSeeing(members)
+			return seen
+		})
 		g.joining = sumsOf(c.net)
 		if counting {
-			g.await(t, c, limit, "all count", func() int { _, counted := c.countSeeing(members); return counted })
+			g.await(t, c, limit, "promotion of all nodes", func() int {
+				_, counted := c.countSeeing(members)
+				return counted
+			})
 			g.counted = time.Since(start)
 		}
-		g.settle(c, 10*time.Second) // gossip about the start goes on for a while
+		g.settle(c, 10*time.Second) // gossip about the start continues for a while
 		before := sumsOf(c.net)
 		g.settle(c, idle)
 		g.idle = sumsOf(c.net).subtract(before)
@@ -106,7 +115,7 @@ func simulateCrowd(t *testing.T, members int, counting bool, idle, limit time.Du
 		delete(c.living, victim.Config.ID)
 		start = time.Now()
 		victim.Kill()
-		g.await(t, c, limit, "all have taken one out", func() int {
+		g.await(t, c, limit, "detection of the killed member", func() int {
 			count := c.countWithout(victim.Config.ID)
 			if count > 0 && g.goneFirst == 0 {
 				g.goneFirst = time.Since(start)
@@ -130,13 +139,13 @@ func (g *crowdResult) await(t *testing.T, c *crowd, limit time.Duration, what st
 			return time.Since(began)
 		}
 		if time.Since(began) > limit {
-			t.Fatalf("no %q of %d after %v, but of %d", what, len(c.members), limit, n)
+			t.Fatalf("timed out waiting for %s after %v: %d of %d members", what, limit, n, len(c.members))
 		}
 		g.settle(c, 50*time.Millisecond)
 	}
 }
 
-// settle lets time pass, and checks whether living members are taken out.
+// settle advances the clock by d and records false failure detections.
 func (g *crowdResult) settle(c *crowd, d time.Duration) {
 	for range int(math.Ceil(float64(d) / float64(50*time.Millisecond))) {
 		time.Sleep(50 * time.Millisecond)

@@ -1,9 +1,12 @@
 // Package scale measures large clusters: fifty processes on one machine, and hundreds of members in
 // one process.
 //
-//	go test -tags e2e,system ./test/scale                                                            checks that large clusters form
-//	go test -tags e2e,system ./test/scale -run TestProcesses -full -results RESULTS.md -timeout 20m  measures processes; takes minutes
-//	go test -tags e2e,system ./test/scale -run TestCrowds -full -results CROWDS.md -timeout 2h       measures members in one process; slow
+// The first command checks that large clusters form. The second measures processes, which takes
+// minutes. The third measures members in one process, which takes longer.
+//
+//	go test -tags e2e,system ./test/scale
+//	go test -tags e2e,system ./test/scale -run TestProcesses -full -results RESULTS.md -timeout 20m
+//	go test -tags e2e,system ./test/scale -run TestCrowds -full -results CROWDS.md -timeout 2h
 //
 // Without -full, no test fails because of slowness. Package test/bench measures request
 // performance, and package test/faults checks consistency while nodes fail.

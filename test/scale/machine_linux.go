@@ -38,11 +38,11 @@ func sumUsage(t testing.TB, w *watch) proc.Usage {
 	return u
 }
 
-// sumCPUTime returns the processor time that the nodes have used.
+// sumCPUTime returns the CPU time that the nodes have used.
 func sumCPUTime(t testing.TB, w *watch) time.Duration { return sumUsage(t, w).CPU }
 
-// measureIdle returns what an average node uses during d. Packets are counted for the network
-// namespace of this process.
+// measureIdle returns the resource usage of an average node during d. Packets are counted for the
+// network namespace of this process.
 func measureIdle(t testing.TB, w *watch, d time.Duration) idle {
 	t.Helper()
 	usedBefore := sumUsage(t, w)
@@ -92,7 +92,8 @@ func parseSent(device, protocols []byte) (sent, error) {
 			return s, fmt.Errorf("counters of lo: %d fields", len(fields))
 		}
 		var err error
-		if s.bytes, err = strconv.ParseUint(fields[8], 10, 64); err == nil {
+		s.bytes, err = strconv.ParseUint(fields[8], 10, 64)
+		if err == nil {
 			s.packets, err = strconv.ParseUint(fields[9], 10, 64)
 		}
 		if err != nil {
@@ -100,7 +101,8 @@ func parseSent(device, protocols []byte) (sent, error) {
 		}
 	}
 	var err error
-	if s.datagrams, err = readCounter(protocols, "Udp:", "OutDatagrams"); err != nil {
+	s.datagrams, err = readCounter(protocols, "Udp:", "OutDatagrams")
+	if err != nil {
 		return s, err
 	}
 	s.segments, err = readCounter(protocols, "Tcp:", "OutSegs")
@@ -129,14 +131,15 @@ func readCounter(text []byte, protocol, name string) (uint64, error) {
 	return 0, fmt.Errorf("%s%s is missing", protocol, name)
 }
 
-// takeProcessors starts a process of high priority on each processor that computes until stop.
+// takeProcessors starts a high-priority busy loop for each core. The loops run until stop is
+// called.
 func takeProcessors(t testing.TB) (stop func()) {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The kernel kills the processes when the thread ends that has started them.
+	// The kernel kills the processes when the thread that started them exits.
 	runtime.LockOSThread()
 	var all []*exec.Cmd
 	for range runtime.NumCPU() {
@@ -151,17 +154,17 @@ func takeProcessors(t testing.TB) (stop func()) {
 	}
 	return func() {
 		for _, cmd := range all {
-			_ = cmd.Process.Kill() // the state below shows if it had ended before
+			_ = cmd.Process.Kill() // the check below detects an earlier exit
 			_ = cmd.Wait()
 			if !cmd.ProcessState.Sys().(syscall.WaitStatus).Signaled() {
-				t.Errorf("a process that should have taken a processor had ended: %v", cmd.ProcessState)
+				t.Errorf("a busy loop exited early: %v", cmd.ProcessState)
 			}
 		}
 		runtime.UnlockOSThread()
 	}
 }
 
-// becomeSpinner computes forever. A node gets a 70th of its share of a processor.
+// becomeSpinner loops forever at a priority that gives it 70 times the CPU share of a node.
 func becomeSpinner() error {
 	runtime.LockOSThread()
 	if err := unix.Setpriority(unix.PRIO_PROCESS, 0, -19); err != nil {
@@ -180,7 +183,8 @@ func runInOwnNetwork(t *testing.T, p plan, binary string) round {
 		t.Fatal(err)
 	}
 	answer := t.TempDir() + "/round.json"
-	cmd := exec.Command(self, "-test.run=^TestRoundApart$", "-test.v", "-test.timeout=20m", "-plan="+toJSON(t, p), "-answer="+answer, "-binary="+binary)
+	cmd := exec.Command(self, "-test.run=^TestRoundApart$", "-test.v", "-test.timeout=20m",
+		"-plan="+toJSON(t, p), "-answer="+answer, "-binary="+binary)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -23,16 +23,22 @@ type crowd struct {
 	members  []*member
 	counting bool            // they report that they are synced, so that they count
 	living   map[string]bool // by id
-	wronged  map[string]bool // ids of living members that others have taken out
+	wronged  map[string]bool // ids of live members that others have considered dead
 }
 
 func newCrowd(counting bool) *crowd {
-	return &crowd{net: membertest.NewNetwork(), counting: counting, living: make(map[string]bool), wronged: make(map[string]bool)}
+	return &crowd{
+		net:      membertest.NewNetwork(),
+		counting: counting,
+		living:   make(map[string]bool),
+		wronged:  make(map[string]bool),
+	}
 }
 
 // add starts another member, which joins the first one.
 func (c *crowd) add() error {
-	config := membership.Config{Name: fmt.Sprintf("n%d", len(c.members)), Cluster: "crowd", Version: "test", Storage: memory{}}
+	name := fmt.Sprintf("n%d", len(c.members))
+	config := membership.Config{Name: name, Cluster: "crowd", Version: "test", Storage: memory{}}
 	if len(c.members) > 0 {
 		config.Seeds = []string{c.members[0].Config.Address}
 	}
@@ -54,7 +60,7 @@ func (memory) LoadState(string) ([]byte, error) { return nil, fs.ErrNotExist }
 // SaveState implements membership.Storage.
 func (memory) SaveState(string, []byte) error { return nil }
 
-// close ends all members.
+// close stops all members.
 func (c *crowd) close() {
 	var all sync.WaitGroup
 	for _, m := range c.members {
@@ -99,7 +105,7 @@ func (c *crowd) countWithout(id string) int {
 	return count
 }
 
-// recordWronged records living members that were taken out by a member that had seen them.
+// recordWronged records the live members that another member has seen and now considers dead.
 func (c *crowd) recordWronged() {
 	for _, m := range c.members {
 		s := m.Snapshot()

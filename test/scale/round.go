@@ -8,20 +8,20 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// patience is how long a cluster may take for each step: no test fails because something is slow.
+// patience is the timeout of each step. It is generous, so that no test fails on a slow machine.
 const patience = 4 * time.Minute
 
 // program is an environment variable that turns this test program into another one, see TestMain.
 const program = "SNAKES_SCALE_PROGRAM"
 
-// plan is what to do with a cluster.
+// plan describes one round.
 type plan struct {
 	Nodes int
-	// Together starts all nodes but the first at once. Otherwise each starts when the one before can
-	// be joined.
+	// Together starts all nodes but the first simultaneously. Otherwise each starts when the
+	// previous one responds.
 	Together bool
-	// Idle is how long to measure the idle cluster, after Rest; 0 means not at all. Starve is how long
-	// other processes take the processors.
+	// Idle is the duration of the idle measurement, which starts after Rest. Zero skips it. Starve
+	// is the duration for which busy loops occupy all cores.
 	Rest, Idle, Starve time.Duration
 	// Deaths is how many nodes are killed, one after another. Back restarts each before the next is
 	// killed.
@@ -33,31 +33,32 @@ type plan struct {
 type round struct {
 	Plan plan
 	// Launched is the time from the first start of a node to the last. Seen is the time from then
-	// until each node saw all others, and Counted the time until all counted everywhere. SpentCPU is
-	// the processor time until then.
+	// until each node saw all others, and Counted the time until all counted everywhere. SpentCPU
+	// is the CPU time until then.
 	Launched, Seen, Counted, SpentCPU time.Duration
 
 	Idle idle
 
 	Deaths []death
 
-	// Starved counts mistakes while other processes took the processors, and until all nodes saw each
-	// other again. Recovered is how long that took after the processors were free.
+	// Starved counts the false failure reports from the start of the busy loops until all nodes saw
+	// each other again. Recovered is the time from the end of the loops until then.
 	Starved   wrong
 	Recovered time.Duration
-	// Starting counts mistakes until all nodes counted, and Else those later, except Starved.
+	// Starting counts the false failure reports until all nodes were members. Else counts the later
+	// ones, except those in Starved.
 	Starting, Else wrong
 }
 
-// idle is what one node uses while the cluster is idle.
+// idle is the resource usage of one node in an idle cluster.
 type idle struct {
 	CPU                                 float64 // of a core
 	RSS                                 float64 // bytes
 	Packets, Bytes, Datagrams, Segments float64 // per second; packets are IP packets with all headers
 }
 
-// death is when the first and the last other node noticed that one was killed: that it does not
-// answer, and that it failed.
+// death holds the times after a kill at which the first and the last other node marked the victim
+// as suspect or failed (Gone), and as failed.
 type death struct{ FirstGone, LastGone, FirstFailed, LastFailed time.Duration }
 
 // wrong counts how often running nodes were reported as failed or suspect, and how many different
@@ -80,7 +81,7 @@ func runPlan(t testing.TB, binary string, p plan) (round, *watch) {
 	r.Starting = w.countWrongs(began)
 	began = time.Now()
 	if p.Idle > 0 {
-		time.Sleep(p.Rest) // gossip about the start goes on for a while
+		time.Sleep(p.Rest) // gossip about the start continues for a while
 		r.Idle = measureIdle(t, w, p.Idle)
 	}
 	for i := range p.Deaths {
@@ -117,8 +118,8 @@ func (r *round) startNodes(t testing.TB, c *cluster.Cluster, w *watch) {
 	}
 	last := time.Now()
 	r.Launched = last.Sub(launched)
-	r.Seen = w.await(patience, "all see all", func() error { return w.checkEach(isKnown) }).Sub(last)
-	r.Counted = w.await(patience, "all count", func() error { return w.checkEach(isAlive) }).Sub(last)
+	r.Seen = w.await(patience, "full discovery", func() error { return w.checkEach(isKnown) }).Sub(last)
+	r.Counted = w.await(patience, "promotion of all nodes", func() error { return w.checkEach(isAlive) }).Sub(last)
 	r.SpentCPU = sumCPUTime(t, w)
 }
 
@@ -142,13 +143,15 @@ func killNode(w *watch, victim *cluster.Node) death {
 	})
 	var d death
 	first, last, _ := w.findSightings(victim.Name, at, suspect, failed)
-	d.FirstGone, d.LastGone = first.Sub(at), last.Sub(at)
+	d.FirstGone = first.Sub(at)
+	d.LastGone = last.Sub(at)
 	first, last, _ = w.findSightings(victim.Name, at, failed)
-	d.FirstFailed, d.LastFailed = first.Sub(at), last.Sub(at)
+	d.FirstFailed = first.Sub(at)
+	d.LastFailed = last.Sub(at)
 	return d
 }
 
-// starveNodes takes the processors from the nodes for a while.
+// starveNodes deprives the nodes of CPU time for the duration in the plan.
 func (r *round) starveNodes(t testing.TB, w *watch) {
 	w.readLogs()
 	began := time.Now()
@@ -156,6 +159,6 @@ func (r *round) starveNodes(t testing.TB, w *watch) {
 	time.Sleep(r.Plan.Starve)
 	stop()
 	stopped := time.Now()
-	r.Recovered = w.await(patience, "all see all again", func() error { return w.checkEach(isAlive) }).Sub(stopped)
+	r.Recovered = w.await(patience, "recovery", func() error { return w.checkEach(isAlive) }).Sub(stopped)
 	r.Starved = w.countWrongs(began)
 }

@@ -24,11 +24,11 @@ type sighting struct {
 	at        time.Time
 }
 
-// parseLine parses a line of a log. says is true if the line reports that the node with an id and a
-// name is now in a state.
-func parseLine(line string) (id, name, state string, says bool) {
-	_, facts, says := strings.Cut(line, "member changed state: ")
-	if !says {
+// parseLine parses a log line. ok is true if the line reports a state change of the node with the
+// returned id and name.
+func parseLine(line string) (id, name, state string, ok bool) {
+	_, facts, ok := strings.Cut(line, "member changed state: ")
+	if !ok {
 		return "", "", "", false
 	}
 	for fact := range strings.FieldsSeq(facts) {
@@ -45,8 +45,8 @@ func parseLine(line string) (id, name, state string, says bool) {
 	return id, name, state, id != "" && state != ""
 }
 
-// watch follows the logs of nodes. To send requests to fifty nodes twenty times a second would take
-// more processor time than all that is measured.
+// watch follows the logs of nodes. Polling fifty nodes twenty times a second would take more CPU
+// time than the activity being measured.
 type watch struct {
 	t       testing.TB
 	nodes   []*cluster.Node
@@ -59,7 +59,14 @@ type watch struct {
 }
 
 func newWatch(t testing.TB, nodes []*cluster.Node) *watch {
-	w := &watch{t: t, nodes: nodes, names: make(map[string]string), killed: make(map[string]bool), offsets: make([]int64, len(nodes)), seen: make([][]sighting, len(nodes))}
+	w := &watch{
+		t:       t,
+		nodes:   nodes,
+		names:   make(map[string]string),
+		killed:  make(map[string]bool),
+		offsets: make([]int64, len(nodes)),
+		seen:    make([][]sighting, len(nodes)),
+	}
 	for range nodes {
 		w.states = append(w.states, make(map[string]string))
 	}
@@ -77,7 +84,7 @@ func (w *watch) readLogs() {
 		whole := text[:strings.LastIndexByte(text, '\n')+1]
 		w.offsets[i] += int64(len(whole))
 		for line := range strings.Lines(whole) {
-			if id, name, state, says := parseLine(line); says {
+			if id, name, state, ok := parseLine(line); ok {
 				w.recordSighting(i, name, sighting{id, state, time.Now()})
 			}
 		}
@@ -85,7 +92,7 @@ func (w *watch) readLogs() {
 }
 
 func (w *watch) recordSighting(observer int, name string, s sighting) {
-	// until the name of a node is known, it is the beginning of its id
+	// Until the name of a node is known, the log shows a prefix of its id instead.
 	if !strings.HasPrefix(s.id, name) || s.id == name {
 		w.names[s.id] = name
 	}
@@ -108,7 +115,7 @@ func (w *watch) await(d time.Duration, what string, condition func() error) time
 			return time.Now()
 		}
 		if time.Since(began) > d {
-			w.t.Fatalf("no %q after %v: %v", what, d, err)
+			w.t.Fatalf("timed out waiting for %q after %v: %v", what, d, err)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// Series yields n seeds for a test that runs many simulations. They are 0 to n-1 by default, and another
-// range for each value of RAPID_SEED.
+// Series yields n seeds for a test that runs many simulations. They are 0 to n-1 by default, and
+// another range for each value of RAPID_SEED.
 func Series(n int) iter.Seq[uint64] {
 	first := (cluster.Seed() - 1) << 20
 	return func(yield func(uint64) bool) {

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// FS_IOC_SHUTDOWN of linux/fs.h, and the flag with which the file system does not even write its
-	// journal, so that everything is lost that was not synced.
+	// FS_IOC_SHUTDOWN of linux/fs.h, and the flag that also skips the flush of the file system's
+	// journal, so that all unsynced data is lost.
 	ioctlShutdown = 0x8004587d
 	noLogFlush    = 2
 	// FIFREEZE and FITHAW of linux/fs.h.
@@ -45,14 +45,17 @@ type Kind struct {
 // kinds has the commands that create and check each type of file system. mkfs must leave nothing
 // for the kernel to initialize later.
 var kinds = map[string]struct{ make, check []string }{
-	"ext4":  {[]string{"mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0"}, []string{"e2fsck", "-f", "-n"}},
+	"ext4": {
+		[]string{"mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0"},
+		[]string{"e2fsck", "-f", "-n"},
+	},
 	"xfs":   {[]string{"mkfs.xfs", "-q", "-f"}, []string{"xfs_repair", "-n"}},
 	"btrfs": {[]string{"mkfs.btrfs", "-q", "-f"}, []string{"btrfs", "check", "--readonly"}},
 }
 
-// Volume is a file system in a file, and the directory where it is mounted. Nothing of it outlives
-// the test process: the kernel removes the loop device after its last use, and the mount ends with
-// the mount namespace of the process, see PrivateMounts.
+// Volume is a file system in a file, and the directory where it is mounted. Neither outlives the
+// test process. The kernel removes the loop device after its last use, and the mount disappears
+// with the mount namespace of the process; see PrivateMounts.
 type Volume struct {
 	// Dir is where the file system is mounted.
 	Dir  string
@@ -69,16 +72,16 @@ type Volume struct {
 // Outage is when a power cut began and when it was complete; zero if that has not happened.
 type Outage struct{ Began, Off time.Time }
 
-// New creates a file system of size bytes and mounts it until the end of the test. It fails the
-// test if the file system is damaged then. If the machine lacks something for it, the test is
-// skipped with the reason, or fails with CI=true.
+// New creates a file system of size bytes and mounts it until the end of the test. The test fails
+// if the file system is corrupt by then. If a requirement is missing, the test is skipped with the
+// reason, or fails with CI=true.
 //
-// Processes that use the file system must end before it: in a cleanup that is registered after New.
+// Processes that use the file system must exit first, so register their cleanup after calling New.
 func New(t testing.TB, kind Kind, size int64) *Volume {
 	t.Helper()
 	v, err := createVolume(t.TempDir(), kind, size)
 	if err != nil {
-		cluster.SkipMissing(t, "this test needs a file system of its own and lacks %v", err)
+		cluster.SkipMissing(t, "this test needs a separate file system and lacks %v", err)
 	}
 	t.Cleanup(func() {
 		if err := v.close(); err != nil {
@@ -88,8 +91,8 @@ func New(t testing.TB, kind Kind, size int64) *Volume {
 	return v
 }
 
-// createVolume creates and mounts a file system in dir, an empty directory. Its error says what
-// this machine lacks.
+// createVolume creates and mounts a file system in dir, an empty directory. Its error names the
+// missing requirement.
 func createVolume(dir string, kind Kind, size int64) (_ *Volume, err error) {
 	if errNotPrivate != nil {
 		return nil, errNotPrivate
@@ -98,7 +101,8 @@ func createVolume(dir string, kind Kind, size int64) (_ *Volume, err error) {
 	if err := os.Mkdir(v.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	if v.file, err = os.Create(filepath.Join(dir, "image")); err != nil {
+	v.file, err = os.Create(filepath.Join(dir, "image"))
+	if err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -129,9 +133,10 @@ func attachLoopDevice(f *os.File) (*os.File, error) {
 			return nil, os.NewSyscallError("LOOP_CTL_GET_FREE", err)
 		}
 		name := fmt.Sprintf("/dev/loop%d", number)
-		// containers only have the devices that existed at their start
+		// A container has only the device files that existed when it started.
 		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
-			if err := unix.Mknod(name, unix.S_IFBLK|0o600, int(unix.Mkdev(7, uint32(number)))); err != nil && !errors.Is(err, fs.ErrExist) {
+			err := unix.Mknod(name, unix.S_IFBLK|0o600, int(unix.Mkdev(7, uint32(number))))
+			if err != nil && !errors.Is(err, fs.ErrExist) {
 				return nil, &fs.PathError{Op: "mknod", Path: name, Err: err}
 			}
 		}
@@ -154,7 +159,8 @@ func attachLoopDevice(f *os.File) (*os.File, error) {
 // mount mounts the file through a new loop device. The old one may have data in its cache that was
 // never written.
 func (v *Volume) mount() (err error) {
-	if v.loop, err = attachLoopDevice(v.file); err != nil {
+	v.loop, err = attachLoopDevice(v.file)
+	if err != nil {
 		return fmt.Errorf("a loop device (it needs root): %w", err)
 	}
 	if err := unix.Mount(v.loop.Name(), v.Dir, v.kind.Type, 0, v.kind.Mount); err != nil {
@@ -167,13 +173,13 @@ func (v *Volume) unmount() error {
 	return errors.Join(os.NewSyscallError("umount", unix.Unmount(v.Dir, 0)), v.loop.Close())
 }
 
-// Fill uses up all free space except that many bytes, or with -1 all inodes, until Empty. Another
-// call uses up what has become free.
-func (v *Volume) Fill(but int64) error {
+// Fill uses up the free space until only leave bytes remain. If leave is negative, it uses up all
+// inodes instead. Calling it again uses up the space that was freed since.
+func (v *Volume) Fill(leave int64) error {
 	if err := os.MkdirAll(v.ballastDir(), 0o700); err != nil {
 		return err
 	}
-	if but < 0 {
+	if leave < 0 {
 		for i := 0; ; i++ {
 			err := os.WriteFile(filepath.Join(v.ballastDir(), fmt.Sprint(i)), nil, 0o600)
 			if errors.Is(err, unix.ENOSPC) {
@@ -189,7 +195,7 @@ func (v *Volume) Fill(but int64) error {
 		return err
 	}
 	defer f.Close()
-	// free space changes meanwhile, and extents need some of it
+	// Allocate in shrinking steps, because the free space changes and extents need some of it.
 	for step := int64(16 << 20); step >= 4<<10; {
 		if err := v.Sync(); err != nil { // btrfs reports too much free space before
 			return err
@@ -202,7 +208,7 @@ func (v *Volume) Fill(but int64) error {
 		if err != nil {
 			return err
 		}
-		if free := int64(is.Bavail)*is.Frsize - but; free < step {
+		if free := int64(is.Bavail)*is.Frsize - leave; free < step {
 			step /= 2
 			continue
 		}
@@ -215,21 +221,21 @@ func (v *Volume) Fill(but int64) error {
 	return nil
 }
 
-// Empty frees what Fill has used up.
+// Empty frees the space and inodes that Fill has used.
 func (v *Volume) Empty() error { return os.RemoveAll(v.ballastDir()) }
 
 func (v *Volume) ballastDir() string { return filepath.Join(v.Dir, "ballast") }
 
-// Forbid makes an ext4 file system detect an error in itself. With the mount option
-// errors=remount-ro it then refuses writes until Restore.
+// Forbid triggers a file system error in ext4. With the mount option errors=remount-ro, the file
+// system is then read-only until Restore.
 func (v *Volume) Forbid() error {
 	return os.WriteFile(filepath.Join("/sys/fs/ext4", filepath.Base(v.loop.Name()), "trigger_fs_error"), []byte("1"), 0)
 }
 
-// Freeze blocks all writes until Thaw, as a disk does that does not answer.
+// Freeze blocks all writes until Thaw, like a hung disk.
 func (v *Volume) Freeze() error { return v.controlFS("FIFREEZE", ioctlFreeze) }
 
-// Thaw ends Freeze.
+// Thaw undoes Freeze.
 func (v *Volume) Thaw() error { return v.controlFS("FITHAW", ioctlThaw) }
 
 func (v *Volume) controlFS(name string, request uint) error {
@@ -241,13 +247,13 @@ func (v *Volume) controlFS(name string, request uint) error {
 	return os.NewSyscallError(name, unix.IoctlSetInt(int(d.Fd()), request, 0))
 }
 
-// Cut cuts the power of an ext4 or xfs file system, unless it is off already. The next Restore
-// brings back only what was synced, and until then the file system returns errors. Safe for
+// Cut simulates a power cut of an ext4 or xfs file system, unless it is off already. The file
+// system returns errors until Restore, which brings back only the synced data. Cut is safe for
 // concurrent use.
 //
-// A sync at the same time may return success without having written anything: ext4 only checks at
-// the beginning of a sync whether it was shut down, and may ignore later failures. When the power
-// of a real machine fails, no process is left that could see that.
+// A concurrent sync may return success without having written anything, because ext4 checks for a
+// shutdown only at the start of a sync. In a real power cut, no process survives to see that
+// result.
 func (v *Volume) Cut() error {
 	v.cutting.Lock()
 	defer v.cutting.Unlock()
@@ -269,10 +275,11 @@ func (v *Volume) Cut() error {
 	return nil
 }
 
-// DropSyncs makes the disk confirm syncs from now on and keep nothing of them without power: after
-// the next Cut and Restore, the file system is as it is now.
+// DropSyncs simulates a disk that acknowledges syncs without persisting anything. After the next
+// Cut and Restore, the file system is back in its current state.
 func (v *Volume) DropSyncs() (err error) {
-	if v.kept, err = os.Create(v.file.Name() + ".kept"); err != nil {
+	v.kept, err = os.Create(v.file.Name() + ".kept")
+	if err != nil {
 		return err
 	}
 	if err := v.Freeze(); err != nil { // it writes out everything
@@ -343,16 +350,17 @@ func runTool(command []string) error {
 // succeeded.
 var errNotPrivate = errors.New("a mount namespace: PrivateMounts was not called")
 
-// PrivateMounts executes this program again in its own mount namespace, so that no mount remains
-// however the process ends. It must come first in TestMain. If it fails, it returns, and New skips
-// each test with the reason.
+// PrivateMounts re-executes this program in its own mount namespace, so that no mount outlives the
+// process. It must be the first call in TestMain. If it fails, it returns, and New skips each test
+// with the reason.
 func PrivateMounts() {
 	const mark = "SNAKES_PRIVATE_MOUNTS"
 	if os.Getenv(mark) != "" {
 		errNotPrivate = os.Unsetenv(mark)
 		return
 	}
-	// never unlocked: if the rest fails, this thread has another namespace than the others
+	// The thread is never unlocked, because after a later failure it has a different namespace from
+	// the other threads.
 	runtime.LockOSThread()
 	err := os.NewSyscallError("unshare", unix.Unshare(unix.CLONE_NEWNS))
 	if err == nil {

@@ -37,8 +37,7 @@ func This(dir string) (Machine, error) {
 	return m, err
 }
 
-// Field returns what follows "name:" at the beginning of a line of text. If there is no such line,
-// it returns otherwise.
+// Field returns the value of the line "name: value" in text, or otherwise if there is no such line.
 func Field(text []byte, name, otherwise string) string {
 	for line := range bytes.Lines(text) {
 		before, after, found := strings.Cut(string(line), ":")

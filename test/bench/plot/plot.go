@@ -74,7 +74,8 @@ func (b Bars) SVG() []byte {
 				continue
 			}
 			y := float64(top + k*rowHeight)
-			s.printf(`<rect x="%d" y="%s" width="%s" height="%d" fill="%s"/>`, left, formatCoordinate(y), formatCoordinate(value*scale), rowHeight-2, colours[k%len(colours)])
+			s.printf(`<rect x="%d" y="%s" width="%s" height="%d" fill="%s"/>`,
+				left, formatCoordinate(y), formatCoordinate(value*scale), rowHeight-2, colours[k%len(colours)])
 			s.drawText(left+value*scale+5, y+rowHeight-3, "start", formatValue(value))
 		}
 	}
@@ -90,7 +91,8 @@ func (l Lines) SVG() []byte {
 	for i, series := range l.Series {
 		names[i] = series.Name
 		for _, p := range series.Points {
-			right, top = max(right, clampValue(p.X)), max(top, clampValue(p.Y))
+			right = max(right, clampValue(p.X))
+			top = max(top, clampValue(p.Y))
 		}
 	}
 	for _, mark := range l.Marks {
@@ -137,12 +139,14 @@ type canvas struct{ bytes.Buffer }
 
 func newCanvas(height int, title string, legend []string) *canvas {
 	s := new(canvas)
-	s.printf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" font-family="sans-serif" font-size="12" fill="#777" stroke="none">`+"\n",
+	s.printf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" `+
+		`font-family="sans-serif" font-size="12" fill="#777" stroke="none">`+"\n",
 		width, height, width, height)
 	s.printf(`<text x="%d" y="22" font-size="15">%s</text>`+"\n", margin, html.EscapeString(title))
 	at := float64(margin)
 	for i, name := range legend {
-		s.printf(`<rect x="%s" y="34" width="10" height="10" fill="%s"/>`, formatCoordinate(at), colours[i%len(colours)])
+		s.printf(`<rect x="%s" y="34" width="10" height="10" fill="%s"/>`,
+			formatCoordinate(at), colours[i%len(colours)])
 		s.drawText(at+14, 43, "start", name)
 		at += 30 + 7*float64(len(name))
 	}
@@ -152,11 +156,13 @@ func newCanvas(height int, title string, legend []string) *canvas {
 func (s *canvas) printf(format string, args ...any) { fmt.Fprintf(s, format, args...) }
 
 func (s *canvas) drawText(x, y float64, anchor, text string) {
-	s.printf(`<text x="%s" y="%s" text-anchor="%s">%s</text>`+"\n", formatCoordinate(x), formatCoordinate(y), anchor, html.EscapeString(text))
+	s.printf(`<text x="%s" y="%s" text-anchor="%s">%s</text>`+"\n",
+		formatCoordinate(x), formatCoordinate(y), anchor, html.EscapeString(text))
 }
 
 func (s *canvas) drawLine(x1, y1, x2, y2 float64, style string) {
-	s.printf(`<line x1="%s" y1="%s" x2="%s" y2="%s" stroke="#777" %s/>`+"\n", formatCoordinate(x1), formatCoordinate(y1), formatCoordinate(x2), formatCoordinate(y2), style)
+	s.printf(`<line x1="%s" y1="%s" x2="%s" y2="%s" stroke="#777" %s/>`+"\n",
+		formatCoordinate(x1), formatCoordinate(y1), formatCoordinate(x2), formatCoordinate(y2), style)
 }
 
 func (s *canvas) closeSVG() []byte {

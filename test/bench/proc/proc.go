@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// tick is the unit of processor time under /proc. It is 10 ms on every Linux, whatever the
+// tick is the unit of CPU time under /proc. It is 10 ms on every Linux, whatever the
 // frequency of the kernel's own clock.
 const tick = 10 * time.Millisecond
 
@@ -19,12 +19,12 @@ type Usage struct {
 	CPU     time.Duration // user and system, in steps of 10 ms
 	Written uint64        // bytes
 	RSS     uint64        // bytes of resident memory, with shared memory
-	// IsWrittenHidden reports that only root may read Written, which is 0 then. It is so for
-	// processes that must leave no core dump, such as nodes: see PR_SET_DUMPABLE in prctl(2).
+	// IsWrittenHidden reports that only root may read Written, which is then 0. This applies to
+	// processes that disable core dumps, such as nodes; see PR_SET_DUMPABLE in prctl(2).
 	IsWrittenHidden bool
 }
 
-// Sum returns the usage of all of pids together, or an error if one of them has ended.
+// Sum returns the total usage of pids, or an error if one of the processes has exited.
 func Sum(pids []int) (Usage, error) {
 	var sum Usage
 	for _, pid := range pids {

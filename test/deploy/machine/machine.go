@@ -33,9 +33,9 @@ var copyScript string
 // Inside reports whether this process runs on a copy.
 func Inside() bool { return os.Getenv(inside) != "" }
 
-// Enter runs the calling test on a copy of this machine, and returns true there. On this machine it
-// returns false when that has ended, after it failed or skipped the test as the copy did. mounts
-// maps paths on the copy to files and directories of this machine.
+// Enter runs the calling test again on a copy of this machine, where it returns true. On the host
+// it waits for that run, fails the test if the run failed, and returns false. mounts maps paths on
+// the copy to files and directories of the host.
 func Enter(t *testing.T, mounts map[string]string) bool {
 	t.Helper()
 	if Inside() {
@@ -51,9 +51,10 @@ func Enter(t *testing.T, mounts map[string]string) bool {
 	cmd := exec.Command("unshare", "--mount", "--pid", "--fork", "--kill-child", "--net", "--uts", "--ipc", "--",
 		"bash", "-c", copyScript, "bash", newCopyDir(t), "bash", "-c", `echo "$0"; exec "$@"`, entered,
 		program, "-test.run", "^"+regexp.QuoteMeta(t.Name())+"$", "-test.v", "-test.timeout", "5m")
-	cmd.Env = append(os.Environ(), inside+"="+t.Name(), "MOUNTS="+mountLines(mounts), "PATH="+path, "HOME=/srv", "TMPDIR=/tmp")
+	cmd.Env = append(os.Environ(),
+		inside+"="+t.Name(), "MOUNTS="+mountLines(mounts), "PATH="+path, "HOME=/srv", "TMPDIR=/tmp")
 	output, err := cmd.CombinedOutput()
-	// root may lack privileges in a container
+	// In a container, even root may lack the privileges.
 	if err != nil && !strings.Contains(string(output), entered) {
 		cluster.SkipMissing(t, "this test runs on a copy of the machine, which cannot be made: %v: %s", err, output)
 	}
@@ -79,8 +80,8 @@ func needCopies(t testing.TB, programs ...string) {
 	cluster.NeedPrograms(t, append(programs, "unshare", "mount", "ip", "bash", "pivot_root")...)
 }
 
-// newCopyDir returns an empty directory for a copy. It is empty again at the end of the test,
-// because the mounts end with their namespace.
+// newCopyDir returns an empty directory for a copy. It is empty again after the test, because the
+// mounts disappear with their namespace.
 func newCopyDir(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "snakes-machine-")
@@ -95,7 +96,7 @@ func newCopyDir(t testing.TB) string {
 	return dir
 }
 
-// mountLines returns mounts as the script takes them.
+// mountLines formats mounts for copy.sh.
 func mountLines(mounts map[string]string) string {
 	var lines strings.Builder
 	for to, from := range mounts {

@@ -16,7 +16,10 @@ func Connect(t testing.TB, machines ...*Machine) {
 	machines[0].ip("link add "+hub+" type bridge", "link set "+hub+" up", "address add 10.0.0.1/24 dev "+hub)
 	for i, m := range machines[1:] {
 		port := fmt.Sprint("port", i)
-		machines[0].ip(fmt.Sprintf("link add %s type veth peer name eth0 netns %d", port, m.init), "link set "+port+" master "+hub+" up")
+		machines[0].ip(
+			fmt.Sprintf("link add %s type veth peer name eth0 netns %d", port, m.init),
+			"link set "+port+" master "+hub+" up",
+		)
 		m.ip(fmt.Sprintf("address add 10.0.0.%d/24 dev eth0", i+2), "link set eth0 up")
 	}
 }

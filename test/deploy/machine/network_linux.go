@@ -20,7 +20,9 @@ func (m *Machine) ListenPacket(address string) (net.PacketConn, error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // never unlocked: the thread ends with this goroutine, in the network of m
+		// The thread is never unlocked, so it exits with this goroutine and is not reused in m's
+		// network.
+		runtime.LockOSThread()
 		if err = unix.Setns(int(network.Fd()), unix.CLONE_NEWNET); err == nil {
 			conn, err = net.ListenPacket("udp", address)
 		}

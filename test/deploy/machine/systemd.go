@@ -30,9 +30,9 @@ type Machine struct {
 	init int // process id of systemd, as this machine sees it
 }
 
-// Boot returns a copy of this machine on which systemd has started. It ends with the test, and
-// takes its processes and control groups with it. mounts maps paths on the copy to files and
-// directories of this machine.
+// Boot returns a copy of this machine on which systemd has started. The copy, its processes and its
+// control groups are removed after the test. mounts maps paths on the copy to files and directories
+// of the host.
 func Boot(t testing.TB, mounts map[string]string) *Machine {
 	t.Helper()
 	needCopies(t, "systemctl", "dbus-daemon", "nsenter")
@@ -47,9 +47,9 @@ func Boot(t testing.TB, mounts map[string]string) *Machine {
 	cluster.Must(t, err)
 	cluster.Must(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = input.Close() // which ends the machine; it fails if that has ended already
+		_ = input.Close() // this stops the machine, and fails if it has already stopped
 		if err := cmd.Wait(); err != nil {
-			t.Errorf("end a machine: %v\n%s", err, problems.String())
+			t.Errorf("stop a machine: %v\n%s", err, problems.String())
 		}
 	})
 	m := &Machine{t: t}
@@ -71,11 +71,18 @@ func (m *Machine) Enter() []string {
 	return []string{"nsenter", "-t", strconv.Itoa(m.init), "-m", "-p", "-n", "-u", "-i", "-C", "-r", "-w", "--"}
 }
 
-// Try runs a line of bash on m. It returns what the line prints, without blanks around it.
+// Try runs a line of bash on m and returns its output without surrounding whitespace.
 func (m *Machine) Try(line string) (string, error) {
 	args := append(m.Enter(), "bash", "-c", line)
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env = []string{"PATH=" + path, "HOME=/root", "LC_ALL=C", "DEBIAN_FRONTEND=noninteractive", "SYSTEMD_COLORS=0", "SYSTEMD_PAGER="}
+	cmd.Env = []string{
+		"PATH=" + path,
+		"HOME=/root",
+		"LC_ALL=C",
+		"DEBIAN_FRONTEND=noninteractive",
+		"SYSTEMD_COLORS=0",
+		"SYSTEMD_PAGER=",
+	}
 	output, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(output)), err
 }
