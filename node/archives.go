@@ -118,7 +118,7 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 	if err := n.awaitCopies(ctx); err != nil {
 		return err
 	}
-	if err := n.store.Settle(archive.Path); err != nil {
+	if err := n.store.MarkMerged(archive.Path); err != nil {
 		return err
 	}
 	fields := []any{"path", archive.Path, "records", missing, "damaged", damaged}

@@ -16,9 +16,9 @@ const (
 // checkDisk runs the store's disk check periodically until ctx is done. It blocks while the disk
 // hangs.
 func (n *Node) checkDisk(ctx context.Context) {
-	n.store.Look()
+	n.store.CheckDisk()
 	for sleep.For(ctx, diskCheckInterval) == nil {
-		n.store.Look()
+		n.store.CheckDisk()
 	}
 }
 

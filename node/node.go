@@ -156,7 +156,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	floor, err := n.store.Begin(n.origin)
+	floor, err := n.store.RegisterOrigin(n.origin)
 	if err != nil {
 		return fmt.Errorf("start writing: %w", err)
 	}

@@ -52,7 +52,7 @@ func (n *Node) openStore(ctx context.Context) (err error) {
 }
 
 // report implements disk.Config.Opening.
-func (r *startReporter) report(p disk.Opening) error {
+func (r *startReporter) report(p disk.OpenProgress) error {
 	r.err = r.ctx.Err()
 	if r.err != nil || time.Now().Before(r.next) {
 		return r.err

@@ -37,7 +37,7 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 	var told []string
 	o := longOpening(t, Config{Notify: func(state string) error { told = append(told, state); return nil }})
 	n := o.node
-	if err := o.report(disk.Opening{Node: strings.Repeat("a", 32), What: "journal", Done: 9, Total: 20}); err != nil {
+	if err := o.report(disk.OpenProgress{Node: strings.Repeat("a", 32), What: "journal", Done: 9, Total: 20}); err != nil {
 		t.Fatal(err)
 	}
 	for _, row := range []struct {
@@ -123,7 +123,7 @@ func TestAShortStartTakesThePortOnlyWhenItIsOver(t *testing.T) {
 	t.Parallel()
 	o := longOpening(t, Config{})
 	o.next = time.Now().Add(time.Hour)
-	if err := o.report(disk.Opening{}); err != nil || o.node.transport != nil {
+	if err := o.report(disk.OpenProgress{}); err != nil || o.node.transport != nil {
 		t.Errorf("got error %v and port %v, want neither", err, o.node.transport)
 	}
 	o.close()
@@ -137,7 +137,7 @@ func TestALongStartEndsWhenThePortIsTaken(t *testing.T) {
 	}
 	defer other.Close()
 	o := longOpening(t, Config{Port: other.Addr().(*net.TCPAddr).Port})
-	if err := o.report(disk.Opening{Node: strings.Repeat("a", 32), Total: 1}); err == nil || !strings.HasPrefix(err.Error(), "tcp port ") {
+	if err := o.report(disk.OpenProgress{Node: strings.Repeat("a", 32), Total: 1}); err == nil || !strings.HasPrefix(err.Error(), "tcp port ") {
 		t.Errorf("got %v, want that the port is taken", err)
 	}
 	o.close()
@@ -151,7 +151,7 @@ func TestANodeThatIsToEndWhileItReadsItsDataDoesSo(t *testing.T) {
 	if err := Serve(ctx, Config{Data: dir, Bind: loopback}); err != nil {
 		t.Error(err)
 	}
-	if _, err := disk.Open(disk.Config{Dir: dir, Opening: func(disk.Opening) error { return ctx.Err() }}); !errors.Is(err, context.Canceled) {
+	if _, err := disk.Open(disk.Config{Dir: dir, Opening: func(disk.OpenProgress) error { return ctx.Err() }}); !errors.Is(err, context.Canceled) {
 		t.Errorf("open: got %v, want why it was ended", err)
 	}
 	store, err := disk.Open(disk.Config{Dir: dir})

@@ -241,7 +241,7 @@ func (n *Node) archiveData() (path string, err error) {
 		}
 	})
 	if n.cfg.Watchdog > 0 {
-		written := func() uint64 { return uint64(n.store.Written()) }
+		written := func() uint64 { return uint64(n.store.BytesWritten()) }
 		p := progress{syncs: written, probe: func() error { return nil }, rounds: written}
 		background.Go(func() {
 			p.feedWatchdog(ctx, n.cfg.Watchdog, func() { n.notify("WATCHDOG=1") })

@@ -54,7 +54,7 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 	end := requestsEnd.Add(reserve)
 	var progress func() int64
 	if n.archive != nil {
-		progress = n.store.Written
+		progress = n.store.BytesWritten
 	}
 	return []step{
 		{awaited: "requests", deadline: requestsEnd, run: func(ctx context.Context) error {

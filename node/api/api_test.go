@@ -224,7 +224,7 @@ type fakeStore struct {
 	seen       *seen.Set
 	writable   error
 	stats      disk.Stats
-	room       disk.Room
+	room       disk.Space
 }
 
 func (f *fakeStore) Lookup(string) (replication.Meta, error) {
@@ -240,7 +240,7 @@ func (f *fakeStore) Usage(string) disk.Usage       { return disk.Usage{} }
 func (f *fakeStore) Databases() map[int]disk.Usage { return nil }
 
 func (f *fakeStore) Stats() disk.Stats { return f.stats }
-func (f *fakeStore) Space() disk.Room  { return f.room }
+func (f *fakeStore) Space() disk.Space { return f.room }
 
 func (f *fakeStore) TombstoneCount() int { return f.tombstones }
 func (f *fakeStore) Len() int            { return f.keys }
@@ -316,7 +316,7 @@ func fakes() (testConfig, *fakeCoordinator) {
 			},
 		}},
 		Monitor: &fakeMonitor{},
-		Store:   &fakeStore{seen: new(seen.Set), room: disk.Room{Free: 7 << 30, Size: 9 << 30, FreeFiles: 90, Files: 100}},
+		Store:   &fakeStore{seen: new(seen.Set), room: disk.Space{Free: 7 << 30, Size: 9 << 30, FreeFiles: 90, Files: 100}},
 		Syncer:  fakeSyncer{}, Collector: fakeCollector{}, Operations: &fakeOperations{},
 		MaxBodyBytes: 128 << 20, MaxWriteBytes: 64 << 20, MaxWatches: 1000,
 		Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),

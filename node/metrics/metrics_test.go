@@ -41,7 +41,7 @@ type fake struct {
 	losers   replication.LoserStats
 	keys     int
 	disk     disk.Stats
-	room     disk.Room
+	room     disk.Space
 	load     metrics.Load
 	lifetime *client.Lifetime
 	files    []string
@@ -74,7 +74,7 @@ func (f *fakeCollector) Stats() replication.CollectorStats     { return f.collec
 func (f *fakeSyncer) Differs() bool                            { return f.differs }
 func (f *fakeStore) Len() int                                  { return f.keys }
 func (f *fakeStore) Stats() disk.Stats                         { return f.disk }
-func (f *fakeStore) Space() disk.Room                          { return f.room }
+func (f *fakeStore) Space() disk.Space                         { return f.room }
 func (f *fakeMonitor) Peer(id string) (replication.PeerStatus, bool) {
 	status, known := f.peers[id]
 	return status, known
@@ -248,7 +248,7 @@ snakes_disk_no_room_total 4`},
 	{"files cannot be written", func(f *fake) { f.disk = disk.Stats{Unfiled: 3, Held: 2, HeldCause: "is a directory"} }, `
 snakes_unfiled_records 3
 snakes_unfiled_held_records{cause="is a directory"} 2`},
-	{"the disk has some room and few inodes left", func(f *fake) { f.room = disk.Room{Free: 3, Size: 4, FreeFiles: 1, Files: 100} }, `
+	{"the disk has some room and few inodes left", func(f *fake) { f.room = disk.Space{Free: 3, Size: 4, FreeFiles: 1, Files: 100} }, `
 snakes_disk_left_ratio{of="room"} 0.75
 snakes_disk_left_ratio{of="inodes"} 0.01`},
 	{"files are damaged", func(f *fake) { f.disk = disk.Stats{Damaged: 1, DamageFound: 3, DamageMended: 2} }, `

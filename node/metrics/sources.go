@@ -47,7 +47,7 @@ type Sources struct {
 	Store interface {
 		Len() int
 		Stats() disk.Stats
-		Space() disk.Room
+		Space() disk.Space
 	}
 	Load func() Load
 	// Certificate returns the validity period of the TLS certificate for clients, or nil.

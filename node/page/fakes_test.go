@@ -79,7 +79,7 @@ func (store) TombstoneCount() int { return 7 }
 func (store) Seen() *seen.Set     { return new(seen.Set) }
 func (store) Writable() error     { return nil }
 func (store) Stats() disk.Stats   { return disk.Stats{} }
-func (store) Space() disk.Room    { return disk.Room{Free: 7 << 30, Size: 9 << 30} }
+func (store) Space() disk.Space   { return disk.Space{Free: 7 << 30, Size: 9 << 30} }
 
 type syncer struct{}
 

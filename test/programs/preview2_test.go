@@ -1,5 +1,7 @@
 //go:build e2e
 
+//lint:file-ignore SA1019 These programs check that the names of earlier releases keep working.
+
 package programs
 
 import (

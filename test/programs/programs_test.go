@@ -1,5 +1,7 @@
 //go:build e2e || system
 
+//lint:file-ignore SA1019 These programs check that the names of earlier releases keep working.
+
 // Package programs has a small program for each package that other programs may use. It is a module of its own, as they are,
 // and was written against earlier releases: as long as nothing here has to be changed, theirs go on working. .ci/api compares all that such programs
 // may use with those releases.

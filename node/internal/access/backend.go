@@ -87,7 +87,7 @@ type StoreStatus interface {
 	Digest() uint64
 	Writable() error
 	Stats() disk.Stats
-	Space() disk.Room
+	Space() disk.Space
 }
 
 // Short names for the signatures in this package.
