@@ -17,15 +17,15 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// addition is what a client wants to add to the value of a key.
+// addition holds the parameters of a counter increment.
 type addition struct {
 	number int64
-	// ttl is given to a value that has no TTL yet. If it is 0, such a value stays without one.
+	// ttl is applied only if the value has no TTL yet. Zero leaves the value without one.
 	ttl time.Duration
 }
 
-// addToKey adds to the number that a value is, and answers with the sum. It is a POST, which proxies
-// and client libraries do not repeat, as they do a PUT that got no answer (RFC 9110, section 9.2.2).
+// addToKey atomically adds to a counter and responds with the sum. It uses POST because proxies and
+// client libraries may retry a PUT that got no response (RFC 9110, section 9.2.2).
 func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 	more, err := a.parseAddition(w, r, args)
 	if err != nil {
@@ -48,8 +48,9 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 		return err
 	})
 	w.SetAcks(receipt)
-	switch _, stays := errors.AsType[*replication.ConditionError](err); {
-	case stays:
+	_, unchanged := errors.AsType[*replication.ConditionError](err)
+	switch {
+	case unchanged:
 		return refused
 	case errors.Is(err, replication.ErrBadLevel):
 		return errkind.Errorf(errkind.ErrBadParameter, "Adding to a counter requires at least a majority of the members. Omit w, or set it to quorum, all or a larger number.")
@@ -58,19 +59,20 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	setSpelling(w, r, "Content-Location", args.key)
 	a.setExpires(w, receipt.Ends)
-	w.Set("Snakes-Seen", formatETag(receipt.Version)) // no ETag, see replication.Coordinator.Update
+	w.Set("Snakes-Seen", formatETag(receipt.Version)) // not an ETag; see replication.Coordinator.Update
 	return w.Send(http.StatusOK, web.PlainText, sum)
 }
 
-// parseAddition returns what the parameters of a request ask to add.
+// parseAddition validates a counter request and returns its parameters.
 func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (more addition, err error) {
 	if text, limited := args.lookup("ttl"); limited {
-		if more.ttl, err = client.ParseTTL(text); err != nil {
+		more.ttl, err = client.ParseTTL(text)
+		if err != nil {
 			return more, errkind.Errorf(errkind.ErrBadParameter, "ttl %v, not %q. Omit it to keep the current TTL.", err, web.Truncate(text))
 		}
 	}
 	text, present := args.lookup("add")
-	if !present { // curl -d or -F
+	if !present { // probably curl -d or -F without -X PUT
 		allow := strings.Join([]string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete}, ", ")
 		w.Set("Allow", allow)
 		return more, a.NotFound(r, allow)
@@ -87,13 +89,17 @@ func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (m
 	return more, nil
 }
 
-// addTo returns the record that follows the current one. The error is for the client.
+// addTo returns the current record with the amount added. A missing key counts as 0. The error is
+// meant for the client.
 func (m addition) addTo(current replication.Record) (next replication.Record, err error) {
 	var number int64
 	if current.Version.IsZero() || current.Deleted {
 		current = replication.Record{ContentType: web.PlainText}
-	} else if number, err = strconv.ParseInt(string(bytes.TrimSpace(current.Value)), 10, 64); err != nil {
-		return next, errkind.Errorf(errkind.ErrNotANumber, "The value of this key is not an integer from %d to %d. It was not changed.", math.MinInt64, math.MaxInt64)
+	} else {
+		number, err = strconv.ParseInt(string(bytes.TrimSpace(current.Value)), 10, 64)
+		if err != nil {
+			return next, errkind.Errorf(errkind.ErrNotANumber, "The value of this key is not an integer from %d to %d. It was not changed.", math.MinInt64, math.MaxInt64)
+		}
 	}
 	sum := number + m.number
 	if (sum > number) != (m.number > 0) && m.number != 0 {

@@ -19,17 +19,17 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// defaultHeartbeat is how long a stream may be silent before the node sends a comment. It tells the
-// client, and proxies, that the connection still works.
+// defaultHeartbeat is how long a stream may be idle before the node sends an SSE comment, which
+// shows the client and any proxies that the connection is alive.
 const defaultHeartbeat = 15 * time.Second
 
-// maxReads and maxWrites are how many requests for keys run at a time if their values are small.
-// Throughput grows no further above some hundred; more of them would only wait elsewhere, for
-// instance for a disk that hangs. Writes have a limit of their own, so that those to a slow disk
-// delay no reads.
+// maxReads and maxWrites limit the number of concurrent key requests with small values. Throughput
+// stops growing at a few hundred, so additional requests would only queue elsewhere, for example at
+// a hung disk. Writes have a separate limit, so that a slow disk does not delay reads.
 //
-// Other requests wait for a backpressure.Limiter, and fail with errkind.ErrOverloaded if that takes too long.
-// Without it, a coordinator with too much to do would spend its time on answers that come too late.
+// Further requests wait in a backpressure.Limiter, and fail with errkind.ErrOverloaded if the wait
+// is too long. Without the limit, an overloaded coordinator would spend its time on responses that
+// arrive too late.
 const (
 	maxReads  = 512
 	maxWrites = 512
@@ -38,17 +38,16 @@ const (
 // cluster has the members.
 type cluster interface {
 	Snapshot() *membership.Snapshot
-	// Apart returns why this node may not be in the cluster that it belongs to, or nil.
+	// Apart returns an error if this node may be separated from the cluster that it belongs to.
 	Apart() error
-	// Forget removes a member that is not alive; with force, also without a majority.
+	// Forget removes a member that is not alive. With force, it does not need a majority.
 	Forget(ctx context.Context, nameOrID string, force bool) error
 }
 
-// monitor has the results of the last exchange with each peer.
+// monitor provides the results of the last status exchange with each peer.
 type monitor interface {
 	Peer(id string) (replication.PeerStatus, bool)
-	// Skew returns how far this node's clock is from those of the others if that is too far, or
-	// nil.
+	// Skew returns an error if this node's clock is too far from those of the other members.
 	Skew() error
 }
 
@@ -57,13 +56,13 @@ type eventLog interface {
 	After(number uint64) (kept []events.Event, changed <-chan struct{})
 }
 
-// changes lets clients watch keys.
+// changes provides the change feed for watches.
 type changes interface {
-	// Watch returns the changes since from, or since now if from is nil.
+	// Watch returns the changes after the marker from, or only new changes if from is nil.
 	Watch(scope replication.Scope, from replication.Marker) (*replication.Watch, error)
 }
 
-// Config configures an API. All fields are needed, except Quotas and those after it.
+// Config configures an API. The fields before Quotas are required.
 type Config struct {
 	// Self is the id of this node.
 	Self string
@@ -71,10 +70,10 @@ type Config struct {
 	Name func() string
 	// Guard decides which requests are served.
 	Guard
-	// Protected: a secret protects the traffic between nodes.
+	// Protected is set if a secret protects the traffic between nodes.
 	Protected bool
-	// OpenToClients: every client on the network may read and write keys. OpenConfirmed: the
-	// operator has confirmed that.
+	// OpenToClients is set if every client on the network may read and write keys. OpenConfirmed is
+	// set if the operator has confirmed that this is intended.
 	OpenToClients, OpenConfirmed bool
 	// MaxValue is the largest value that clients may put, in bytes.
 	MaxValue int64
@@ -82,10 +81,10 @@ type Config struct {
 	AnyKeys bool
 	// PlainKeys forbids changing or deleting such keys even if they exist.
 	PlainKeys bool
-	// MaxBodyBytes is how much memory the bodies of requests may take together, and as much again
-	// those of answers. MaxWriteBytes limits the values that are being written.
+	// MaxBodyBytes limits the total memory for request bodies, and separately for response bodies.
+	// MaxWriteBytes limits the total size of the values that are being written.
 	MaxBodyBytes, MaxWriteBytes int64
-	// MaxWatches is how many watches there may be.
+	// MaxWatches is the maximum number of open watches.
 	MaxWatches int64
 
 	// Unit is the systemd unit that runs this node, if any, and Directory the data directory.
@@ -104,53 +103,52 @@ type Config struct {
 	}
 	Operations operations
 	Changes    changes
-	// Metrics is what GET /-/metrics answers.
+	// Metrics are served at GET /-/metrics.
 	Metrics *metrics.Metrics
-	// Events has the events of this node. Origin is the number of its process, so that the ids of
-	// events differ from those of another process.
+	// Events holds this node's events. Origin identifies the process, and is part of each event ID
+	// so that IDs differ between processes.
 	Events eventLog
 	Origin uint64
-	// Log is the logger that clients can set the level of. It gets a line for each backup or watch
-	// that ends early.
+	// Log is the logger whose level clients can change. It receives a line for each aborted backup
+	// or watch.
 	Log hclog.Logger
-	// EventLog is the logger whose lines are events of this node. It gets one for each restored
-	// backup and each deletion of many keys.
+	// EventLog is the logger whose lines become events. It receives a line for each restored backup
+	// and each bulk deletion.
 	EventLog hclog.Logger
 
 	// Quotas measures the scopes of tokens. It is required if a token has a size limit.
 	Quotas *access.Quotas
-	// Troubles returns what keeps this node and others from reaching each other.
+	// Troubles returns the connectivity problems between this node and its peers.
 	Troubles func() []client.LinkProblem
 	// Drained reports whether clients should choose other nodes.
 	Drained func() bool
-	// Merged says what is left to do before the other members have what only data that was set aside
-	// had; nil: nothing is.
+	// Merged returns an error while archived data still has to be replicated to the other members.
 	Merged func() error
-	// Stays says why this node does not leave the cluster although an operator wants it to; "": it
-	// leaves, or was not asked to.
+	// Stays returns the reason why a requested leave was cancelled, or "".
 	Stays func() string
-	// Certificate returns the lifetime of the TLS certificate for clients; nil: there is none.
+	// Certificate returns the validity period of the TLS certificate for clients, or nil.
 	Certificate func() *client.Lifetime
-	// FileProblems says why files cannot be used that have changed since the node loaded them.
+	// FileProblems returns the errors of configuration files that could not be reloaded.
 	FileProblems func() []string
 	// RedisRejections returns the recently rejected Redis commands. It may be nil.
 	RedisRejections func() []client.RedisRejection
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may be nil.
 	RedisConnections func(viewer token.Grant) []RedisConnection
-	// ToWall returns what wall clocks show when a value expires, and FromWall is its inverse, see
-	// replication.ClusterTime.
+	// ToWall converts an expiry time from cluster time to wall time, and FromWall is its inverse.
+	// See replication.ClusterTime.
 	ToWall, FromWall func(ends int64) int64
-	// ClockAlone reports whether values expire here while no program keeps this machine's clock right.
+	// ClockAlone reports whether this node stores values with a TTL while its clock is not
+	// synchronised.
 	ClockAlone func() bool
-	// Index returns the memory of the index, and ExpiryLag how long ago the oldest value expired that
-	// has not been removed yet. Either may be nil.
+	// Index returns the memory use of the index. ExpiryLag returns the time since the oldest value
+	// that is awaiting removal expired. Either may be nil.
 	Index     func() client.Index
 	ExpiryLag func() time.Duration
-	// Heartbeat is how long a stream may be silent before it gets a comment; 0 means 15 s.
+	// Heartbeat is how long a stream may be idle before it gets a comment. Zero means 15 s.
 	Heartbeat time.Duration
 }
 
-// API answers the requests of clients. It starts no goroutine. Safe for concurrent use.
+// API handles client requests. It starts no background goroutines, and is safe for concurrent use.
 type API struct {
 	Config
 	*shared
@@ -166,17 +164,17 @@ type shared struct {
 	unrestricted *API
 	views        access.Views[*API]
 
-	watches atomic.Int64 // open ones
+	watches atomic.Int64 // number of open watches
 	markers marker.Cache
-	// openDeletion is the last one that was answered with a marker.
+	// openDeletion is the most recent bulk deletion that the client has yet to continue.
 	openDeletion atomic.Pointer[openDeletion]
-	// readLimiter and writeLimiter limit the requests for keys that run at a time.
+	// readLimiter and writeLimiter limit concurrent key requests.
 	readLimiter, writeLimiter *backpressure.Limiter
 	// requestMemory and responseMemory limit the memory for bodies.
 	requestMemory, responseMemory *backpressure.Limiter
 }
 
-// New returns the API of a node. Its Routes are for a web.Mux.
+// New returns the API of a node. Pass its Routes to a web.Mux.
 func New(config Config) *API {
 	config.Heartbeat = cmp.Or(config.Heartbeat, defaultHeartbeat)
 	a := &API{Config: config, shared: &shared{
@@ -193,7 +191,7 @@ func New(config Config) *API {
 	return a
 }
 
-// Limits returns the limits that requests for keys have in common, in whatever protocol they come.
+// Limits returns the limiters, which key requests of all protocols share.
 func (a *API) Limits() backpressure.Limits {
 	return backpressure.Limits{Reads: a.readLimiter, Writes: a.writeLimiter, Requests: a.requestMemory, Responses: a.responseMemory}
 }

@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// writeBufferSize is the size of the pieces in which backups and results of batches are sent.
+	// writeBufferSize is the buffer size for sending backups and batch results.
 	writeBufferSize = 64 << 10
-	// restoreRecords and restoreBytes limit how much is restored at a time, as in a pull.
+	// restoreRecords and restoreBytes limit one batch of a restore, like one page of a pull.
 	restoreRecords = replication.DefaultPageRecords
 	restoreBytes   = replication.DefaultPageBytes
 )
 
-// getBackup sends all records. If it fails on the way it cuts the connection, so that the backup
+// getBackup streams all records. If it fails midway, it aborts the connection, so that the backup
 // has no trailer.
 func (a *API) getBackup(w *web.Response, r *http.Request, _ arguments) error {
 	began := time.Now().UTC()
@@ -43,7 +43,8 @@ func (a *API) getBackup(w *web.Response, r *http.Request, _ arguments) error {
 	header := backup.Header{
 		Cluster: s.Cluster, ClusterID: s.ClusterID, Node: a.Name(), NodeID: a.Self, Release: self.Version, Time: began,
 	}
-	w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s-%s.backup"`, s.Cluster, began.Format("20060102T150405Z")))
+	filename := fmt.Sprintf("%s-%s.backup", s.Cluster, began.Format("20060102T150405Z"))
+	w.Header().Set("Content-Disposition", `attachment; filename="`+filename+`"`)
 	w.BeginLong(backup.ContentType)
 	if r.Method == http.MethodHead {
 		return nil
@@ -54,7 +55,7 @@ func (a *API) getBackup(w *web.Response, r *http.Request, _ arguments) error {
 			a.Log.Error("backup aborted", "request_id", w.ID, "error", err)
 		}
 		w.Err = err
-		panic(http.ErrAbortHandler) // the client must not take it for a whole backup
+		panic(http.ErrAbortHandler) // the client must not mistake the backup for a complete one
 	}
 	out.ClearDeadline()
 	return nil
@@ -81,11 +82,11 @@ func (a *API) writeBackup(ctx context.Context, to io.Writer, header backup.Heade
 	return buffered.Flush()
 }
 
-// restoreBackup restores the backup in the body while it arrives. Each part is verified before it
-// is written, but the first records are written before the last ones are known.
+// restoreBackup restores the backup in the request body as it arrives. Each frame is verified
+// before it is written, so a backup that is corrupt near its end is restored in part.
 func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) error {
 	options := replication.RestoreOptions{DryRun: args.hasAny("dry-run"), AsNew: args.hasAny("as-new")}
-	// Any other content type is accepted.
+	// Reject only multipart forms, and accept any other content type.
 	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); refuseForm(mediaType) != nil {
 		return errkind.Errorf(errkind.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the backup file as the raw body: curl --data-binary @FILE URL")
 	}
@@ -116,7 +117,8 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	trailer := from.Trailer()
 	fields := []any{
 		"cluster", header.Cluster, "time", header.Time, "written", counts.Written, "present", counts.Present,
-		"newer", counts.Newer, "forgotten", counts.Forgotten, "skipped", counts.Skipped, "dry_run", options.DryRun, "as_new", options.AsNew,
+		"newer", counts.Newer, "forgotten", counts.Forgotten, "skipped", counts.Skipped,
+		"dry_run", options.DryRun, "as_new", options.AsNew,
 	}
 	a.EventLog.Info("backup restored", requestlog.AppendTokenName(fields, w.Grant)...)
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(client.Restored{
@@ -127,7 +129,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}))
 }
 
-// describeCounts says what a restore has written before it failed.
+// describeCounts returns a sentence about the records that a failed restore has already written.
 func describeCounts(options replication.RestoreOptions, counts replication.Restored) string {
 	if options.DryRun || counts.Written == 0 {
 		return "Nothing was written."
@@ -135,8 +137,8 @@ func describeCounts(options replication.RestoreOptions, counts replication.Resto
 	return fmt.Sprintf("Before the error, %s written; nothing needs to be undone.", verdict.Count(int(counts.Written), "record was", "records were"))
 }
 
-// applyBackup restores the records of from in batches. It reads the next batch only when the last
-// one is written, so the client cannot send faster than the members write.
+// applyBackup restores the records of from in batches. It reads the next batch only after the
+// previous one is written, so the client cannot send faster than the members can write.
 func (a *API) applyBackup(ctx context.Context, from *backup.Reader, in *web.BodyReader, to *replication.Restore) error {
 	var batch []replication.Record
 	bytes := 0
@@ -152,7 +154,8 @@ func (a *API) applyBackup(ctx context.Context, from *backup.Reader, in *web.Body
 				return err
 			}
 			in.ResetDeadline()
-			batch, bytes = nil, 0 // a new slice, because a slow replica may still read the old one
+			batch = nil // not reused, because a slow replica may still be reading it
+			bytes = 0
 		}
 		if isEnd {
 			return to.Finish(from.Seen(), from.Collected())

@@ -23,28 +23,29 @@ import (
 )
 
 const (
-	// batchWidth is how many operations of a batch run at a time: enough that a hundred take little
-	// longer than one, and few enough to leave room for other clients.
+	// batchWidth is the number of operations of a batch that run concurrently. It is high enough
+	// that a hundred operations take little longer than one, and low enough to leave capacity for
+	// other clients.
 	batchWidth = 64
-	// batchTime is how long operations of a batch are begun. After that the client learns which
-	// ones were done, and can send the others to another node.
+	// batchTime is the time after which a batch starts no more operations. The results then show
+	// which operations were skipped, and the client can send those to another node.
 	batchTime = 10 * time.Second
 )
 
-// Errors for operations that were not begun, although they make sense.
+// These are the errors of valid operations that were skipped.
 var (
 	errBatchTimeout = errkind.Errorf(errkind.ErrOverloaded, "The batch ran out of time, so this operation was not executed. Retry it later or on another member.")
 	errBatchFull    = errkind.Errorf(errkind.ErrTooLarge, "The values read by this batch exceed %d bytes in total, so this operation was not executed. "+
 		"Retry it in another batch or as a separate request.", client.MaxBatchBytes)
 )
 
-// operation is one operation of a batch in JSON. Its fields are named after the parameters and
-// headers of the same request for a key.
+// operation is the JSON form of one operation in a batch. Its fields are named after the parameters
+// and headers of the equivalent single request.
 type operation struct {
 	Get    *string `json:"get"`
 	Put    *string `json:"put"`
 	Delete *string `json:"delete"`
-	// Name is in place of the key, which is empty then.
+	// Name identifies the key by its unencoded name. The key itself must then be empty.
 	Name *string `json:"name"`
 	client.Content
 
@@ -55,10 +56,10 @@ type operation struct {
 	IfMatch     *string       `json:"if-match"`
 	IfNoneMatch *string       `json:"if-none-match"`
 
-	badName error // why Name has no key
+	badName error // why Name cannot be encoded as a key
 }
 
-// textOrNumber is text that may be a JSON number, too.
+// textOrNumber is a string that may also be given as a JSON number.
 type textOrNumber string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -69,17 +70,17 @@ func (t *textOrNumber) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*json.Number)(t))
 }
 
-// result is the outcome of an operation, with the value that it read.
+// result is the outcome of an operation, including the value that it read.
 type result struct {
 	wire.Result
 	Name string `json:"name,omitempty"`
 	client.Content
 }
 
-// doBatch runs many operations as if each had come as a request of its own. Those on one key run in
-// their order, all others side by side. A batch is no transaction.
+// doBatch runs many operations as if each were a separate request. Operations on the same key run
+// in order, and all others run concurrently. A batch is not a transaction.
 func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
-	// The largest value fits, also in base64.
+	// The limit leaves room for a value of the maximum size in base64.
 	body, err := w.Body(r, max(client.MaxBatchBytes, 2*a.MaxValue), a.requestMemory)
 	if err != nil {
 		return err
@@ -88,7 +89,7 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 	if err != nil {
 		return err
 	}
-	w.Quiet = true // each slow operation is logged by itself
+	w.Quiet = true // slow operations are logged individually
 	answers := a.runOperations(w, r, operations)
 	defer func() {
 		for _, answer := range answers {
@@ -104,7 +105,8 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 	w.WriteHeader(http.StatusOK)
 	out := w.Writer()
 	buffered := bufio.NewWriterSize(out, writeBufferSize)
-	_, _ = buffered.WriteString("[") // errors mean that the client has left, here and below
+	// Write errors mean that the client has disconnected, and are ignored.
+	_, _ = buffered.WriteString("[")
 	for i, answer := range answers {
 		if i > 0 {
 			_, _ = buffered.WriteString(",")
@@ -117,7 +119,7 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 	return nil
 }
 
-// parseOperations reads a JSON array of operations, or a sequence of them.
+// parseOperations parses a JSON array of operations, or a sequence of JSON objects.
 func parseOperations(body []byte) (all []operation, err error) {
 	refuse := func(why string) ([]operation, error) {
 		return nil, errkind.Errorf(errkind.ErrBadParameter, "Operation %d of the batch is invalid: %s. No operation was executed. "+
@@ -142,7 +144,8 @@ func parseOperations(body []byte) (all []operation, err error) {
 			return refuse(problem)
 		}
 		if o.Name != nil {
-			*cmp.Or(o.Get, o.Put, o.Delete), o.badName = spellName(*o.Name)
+			key := cmp.Or(o.Get, o.Put, o.Delete)
+			*key, o.badName = spellName(*o.Name)
 		}
 		if len(all) == client.MaxBatch {
 			return nil, errkind.Errorf(errkind.ErrTooLarge, "A batch is limited to %d operations. No operation was executed.", client.MaxBatch)
@@ -160,7 +163,7 @@ func parseOperations(body []byte) (all []operation, err error) {
 	return all, nil
 }
 
-// describeJSONError says why JSON cannot be read as an operation.
+// describeJSONError rewords a JSON decoding error for the client.
 func describeJSONError(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		name := e.Field[strings.LastIndexByte(e.Field, '.')+1:]
@@ -201,12 +204,13 @@ func (o *operation) findProblem() string {
 
 func (o *operation) targetKey() string { return *cmp.Or(o.Get, o.Put, o.Delete) }
 
-// toRequest returns o as a request from the client that sent the batch, and the body of that
-// request.
+// toRequest returns the equivalent single request and its body. The request has the batch's client
+// address and token.
 func (o *operation) toRequest(batch *http.Request) (r *http.Request, body []byte) {
 	query := make(url.Values)
 	header := make(http.Header)
-	for name, value := range map[string]*textOrNumber{"r": o.R, "w": o.W, "ttl": o.TTL, "seen": (*textOrNumber)(o.Seen)} {
+	parameters := map[string]*textOrNumber{"r": o.R, "w": o.W, "ttl": o.TTL, "seen": (*textOrNumber)(o.Seen)}
+	for name, value := range parameters {
 		if value != nil {
 			query.Set(name, string(*value))
 		}
@@ -238,7 +242,7 @@ func (o *operation) toRequest(batch *http.Request) (r *http.Request, body []byte
 	return newSubRequest(batch, method, "/"+o.targetKey()+"?"+query.Encode(), header), body
 }
 
-// runOperations runs the operations of a batch and returns the answer to each.
+// runOperations runs the operations of a batch and returns their responses in the same order.
 func (a *API) runOperations(w *web.Response, r *http.Request, operations []operation) []*web.SubResponse {
 	answers := make([]*web.SubResponse, len(operations))
 	isAboveLimit := a.findAboveLimit(operations)
@@ -247,8 +251,8 @@ func (a *API) runOperations(w *web.Response, r *http.Request, operations []opera
 	running.SetLimit(batchWidth)
 	for _, indexes := range groupByKey(operations) {
 		running.Go(func() error {
-			// skipped is why an operation was not begun. Later ones on its key are not begun
-			// either, so that the client can send them all again in their order.
+			// Once an operation is skipped, so are the later ones on the same key. The client can
+			// then retry all of them in their original order.
 			var skipped error
 			for _, i := range indexes {
 				switch {
@@ -270,7 +274,7 @@ func (a *API) runOperations(w *web.Response, r *http.Request, operations []opera
 	return answers
 }
 
-// groupByKey returns the indexes of the operations on each key, in their order.
+// groupByKey returns the indexes of the operations, grouped by key and in their original order.
 func groupByKey(operations []operation) (groups [][]int) {
 	groupOf := make(map[string]int)
 	for i := range operations {
@@ -286,11 +290,11 @@ func groupByKey(operations []operation) (groups [][]int) {
 	return groups
 }
 
-// runOperation runs an operation, unless skipped says why not.
+// runOperation runs an operation, or fails it with skipped if that is not nil.
 func (a *API) runOperation(w *web.Response, r *http.Request, o *operation, skipped error) *web.SubResponse {
 	request, body := o.toRequest(r)
 	return w.ServeSubRequest(request, body, func(w *web.Response, r *http.Request) error {
-		// A bad key could be another path of the node.
+		// Check the key first, because an invalid key could address another endpoint.
 		if err := cmp.Or(o.badName, checkKey(o.targetKey()), a.authorize(w, r), skipped); err != nil {
 			return err
 		}
@@ -298,8 +302,8 @@ func (a *API) runOperation(w *web.Response, r *http.Request, o *operation, skipp
 	})
 }
 
-// findAboveLimit reports for each operation whether the value that it gets would make the answer
-// too large. It takes the sizes from this node's own store, which are nearly always right.
+// findAboveLimit reports for each operation whether the value that it reads would make the response
+// too large. It estimates the sizes from the local store, which is almost always up to date.
 func (a *API) findAboveLimit(operations []operation) []bool {
 	isAbove := make([]bool, len(operations))
 	total := int64(0)
@@ -307,8 +311,9 @@ func (a *API) findAboveLimit(operations []operation) []bool {
 		if o.Get == nil {
 			continue
 		}
-		local, _ := a.Store.Lookup(*o.Get) // without a record the size is 0
-		if isAbove[i] = total > 0 && total+local.Size > client.MaxBatchBytes; !isAbove[i] {
+		local, _ := a.Store.Lookup(*o.Get) // the size is 0 if there is no record
+		isAbove[i] = total > 0 && total+local.Size > client.MaxBatchBytes
+		if !isAbove[i] {
 			total += local.Size
 		}
 	}
@@ -331,9 +336,12 @@ func findCommonError(operations []operation, answers []*web.SubResponse) error {
 
 func newResult(key string, answer *web.SubResponse) result {
 	h := answer.Header()
-	r := result{Result: wire.Result{
-		Key: key, Status: answer.Status, ETag: h.Get("ETag"), Modified: h.Get("Last-Modified"), Expires: h.Get("Expires"), Acks: h.Get("Snakes-Acks"),
-	}, Name: nameOf(key)}
+	r := result{
+		Result: wire.Result{
+			Key: key, Status: answer.Status, ETag: h.Get("ETag"), Modified: h.Get("Last-Modified"), Expires: h.Get("Expires"), Acks: h.Get("Snakes-Acks"),
+		},
+		Name: nameOf(key),
+	}
 	switch {
 	case answer.Status >= http.StatusBadRequest:
 		r.Error = answer.Body

@@ -12,20 +12,21 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// precondition is the condition that the headers of a write set for the value that it replaces. The
-// zero value is none.
+// precondition holds the If-Match and If-None-Match headers of a write. The zero value is an
+// unconditional write.
 type precondition struct {
 	match, noneMatch []string
-	// settles: If-Match has the ETag for all values of the key, see formatAllValuesTag. Then the write
-	// discards the conflicting ones, if conflicting is still their checksum.
+	// resolves is set if If-Match contains the ETag for all values of the key; see
+	// formatAllValuesTag. The write then discards the conflicting values, provided that their
+	// checksum still equals conflicting.
 	settles     bool
 	conflicting string
 }
 
-// parseCondition returns the condition in h (RFC 9110, section 13). It refuses If-Unmodified-Since,
-// because times of one second cannot tell versions apart.
+// parseCondition returns the precondition in h (RFC 9110, section 13). It rejects
+// If-Unmodified-Since, because a resolution of one second cannot distinguish versions.
 func parseCondition(h http.Header) (c precondition, err error) {
-	// Beside If-Match, If-Unmodified-Since is ignored: section 13.1.4.
+	// If-Unmodified-Since is ignored if If-Match is present (section 13.1.4).
 	if _, present := h["If-Unmodified-Since"]; present && h["If-Match"] == nil {
 		return c, errkind.Errorf(errkind.ErrUnsupported, "If-Unmodified-Since is not supported on writes, because a value can change many times per second. "+
 			"Use If-Match with the ETag.")
@@ -55,7 +56,7 @@ func parseCondition(h http.Header) (c precondition, err error) {
 
 func (c precondition) isSet() bool { return c.match != nil || c.noneMatch != nil }
 
-// isMet reports whether the condition is true for the current value (RFC 9110, sections 13.1.1 and
+// isMet reports whether the precondition holds for the current value (RFC 9110, sections 13.1.1 and
 // 13.1.2).
 func (c precondition) isMet(current replication.Meta) bool {
 	if current.Version.IsZero() || current.Deleted {
@@ -76,14 +77,14 @@ func (c precondition) write(ctx context.Context, to *access.Coordinator, w acces
 // explainFailure returns the error for the client if a write with condition c has failed with err. If that
 // was not met, it also sets the ETag of the current value.
 func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
-	failed, broken := errors.AsType[*replication.ConditionError](err)
+	failed, isUnmet := errors.AsType[*replication.ConditionError](err)
 	switch {
 	case errors.Is(err, replication.ErrBadLevel):
 		return errkind.Errorf(errkind.ErrBadParameter, "A conditional write, or a write with keep, requires at least a majority of the members. "+
 			"Omit w, or set it to quorum, all or a larger number.")
-	case !broken:
+	case !isUnmet:
 		return err
-	case !c.isSet(): // ttl=keep, and there is no value
+	case !c.isSet(): // keep was requested, but the key has no value
 		return replication.ErrNotFound
 	}
 	tag := ""
@@ -92,9 +93,9 @@ func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
 		a.setExpires(w, failed.Current.Ends)
 	}
 	switch {
-	case tag == "" && c.match == nil: // as above
+	case tag == "" && c.match == nil: // likewise
 		return replication.ErrNotFound
-	case c.settles: // a write with the ETag of the current value alone would not settle the conflict
+	case c.settles: // do not suggest the current ETag, which would not resolve the conflict
 		return errkind.Errorf(errkind.ErrPrecondition, "The values of this key have changed since you read them. Nothing was written. "+
 			"GET /-/conflicts/KEY returns the current values.")
 	case findForeignTag(c.match) != "":

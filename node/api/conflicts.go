@@ -18,8 +18,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// ConflictsPath is the path of the keys with conflicting values. With a slash and a key after it,
-// it is the path of all values of that key.
+// ConflictsPath is the path that lists the keys with conflicting values. ConflictsPath/KEY returns
+// all values of one key.
 const ConflictsPath = "/-/conflicts"
 
 // conflicts is a page of the keys with conflicting values.
@@ -49,18 +49,19 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 	}
 	answer := conflicts{Conflicts: make([]conflict, len(page.Found)), Next: page.Next}
 	for i, c := range page.Found {
-		answer.Conflicts[i] = conflict{client.Conflict{Key: c.Key, Lost: c.Losers, Since: c.Since.Truncate(time.Millisecond)}, nameOf(c.Key)}
+		found := client.Conflict{Key: c.Key, Lost: c.Losers, Since: c.Since.Truncate(time.Millisecond)}
+		answer.Conflicts[i] = conflict{found, nameOf(c.Key)}
 	}
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
 }
 
-// getConflict answers with all values of a key, or with one of the conflicting ones as it was
-// written.
+// getConflict responds with all values of a key as JSON or, given an etag parameter, with one
+// conflicting value as the raw body.
 func (a *API) getConflict(w *web.Response, r *http.Request, args arguments) error {
 	if tag, present := args.lookup("etag"); present {
 		return a.getConflictingValue(w, r, args.key, tag)
 	}
-	local, _ := a.Store.Lookup(args.key) // see readValue
+	local, _ := a.Store.Lookup(args.key) // estimates the size; see readValue
 	largest := max(maxValueBytes, local.Size, a.Coordinator.LargestLoser(args.key))
 	return w.WithLimit(r.Context(), a.readLimiter, largest, func() error {
 		if err := w.ReserveMemory(r.Context(), a.responseMemory, valueCopies*maxValueBytes); err != nil {
@@ -76,8 +77,9 @@ func (a *API) getConflict(w *web.Response, r *http.Request, args arguments) erro
 	})
 }
 
-// readAllValues returns all values of a key: the current one first, then the newest ones. The first
-// maxValueBytes come with their bytes. It has only one of the larger values in memory at a time.
+// readAllValues returns the current value of a key, followed by its conflicting values from newest
+// to oldest. It includes their content until the total exceeds maxValueBytes. It holds at most one
+// of the remaining values in memory at a time.
 func (a *API) readAllValues(ctx context.Context, key string) (client.Values, replication.Receipt, error) {
 	current, receipt, err := a.Coordinator.Get(ctx, key, replication.LevelDefault)
 	if err != nil && !errors.Is(err, replication.ErrNotFound) {
@@ -98,7 +100,8 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 		if l.Ends != 0 {
 			v.Ends = time.UnixMilli(a.ToWall(l.Ends)).UTC()
 		}
-		if left -= len(l.Value); left >= 0 {
+		left -= len(l.Value)
+		if left >= 0 {
 			v.Content = contentOf(l.Record)
 		}
 		answer.Values = append(answer.Values, v)
@@ -106,11 +109,11 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 	if exists {
 		add(replication.Loser{Record: current, Node: a.Coordinator.Writer(current.Version)}, true)
 	}
-	// The members are about to discard all but the last MaxLosers.
+	// Skip all but the newest MaxLosers values, because the members are about to discard the rest.
 	for _, v := range slices.Backward(conflicting[max(0, len(conflicting)-replication.MaxLosers):]) {
 		l, err := a.Coordinator.Loser(ctx, key, v)
 		switch {
-		case errors.Is(err, replication.ErrNotFound): // it was settled meanwhile
+		case errors.Is(err, replication.ErrNotFound): // discarded in the meantime
 		case err != nil:
 			return client.Values{}, receipt, err
 		default:
@@ -120,7 +123,7 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 	return answer, receipt, nil
 }
 
-// getConflictingValue sends one conflicting value as it was written.
+// getConflictingValue sends one conflicting value as the raw body.
 func (a *API) getConflictingValue(w *web.Response, r *http.Request, key, tag string) error {
 	original, _, _ := cutTag(tag)
 	v, err := version.Parse(strings.Trim(original, `"`))
@@ -144,11 +147,12 @@ func (a *API) getConflictingValue(w *web.Response, r *http.Request, key, tag str
 	return nil
 }
 
-// noValue stands for the current value in the ETag for all values of a key without one.
+// noValue replaces the version in the ETag for all values if the key has no current value.
 const noValue = "none"
 
-// formatAllValuesTag returns the ETag for all values of a key: the version of the current one, or
-// noValue, and a checksum of the conflicting ones. A write with it in If-Match settles the conflict.
+// formatAllValuesTag returns the ETag for all values of a key. It consists of the current version,
+// or noValue, and a checksum of the conflicting versions. A write with this ETag in If-Match
+// resolves the conflict.
 func formatAllValuesTag(current version.Version, exists bool, conflicting []version.Version) string {
 	text := noValue
 	if exists {
@@ -161,7 +165,7 @@ func checksumVersions(versions []version.Version) string {
 	sum := crc32.NewIEEE()
 	for _, v := range versions {
 		b, _ := v.AppendBinary(nil) // the error is always nil
-		_, _ = sum.Write(b)         // as above
+		_, _ = sum.Write(b)         // never fails
 	}
 	return fmt.Sprintf("%08x", sum.Sum32())
 }
@@ -182,7 +186,7 @@ func (c precondition) settleConflict(ctx context.Context, to *access.Coordinator
 	}
 	receipt, err = write()
 	if err == nil {
-		// If this fails, the value is written all the same, and the conflict remains.
+		// If this fails, the write has still succeeded, and the conflict remains.
 		_ = to.Settle(ctx, key, conflicting)
 	}
 	return receipt, err

@@ -12,17 +12,17 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// Origins are the sites whose pages may use keys from a browser, as browsers write them.
+// Origins lists the web origins whose pages may access keys from a browser, in the form that
+// browsers send in the Origin header.
 //
-// Browsers ask by the CORS protocol, https://fetch.spec.whatwg.org/#http-cors-protocol. No answer
-// allows credentials, which browsers send by themselves, such as cookies. A page has to send a
-// token of its own.
+// The node implements the CORS protocol (https://fetch.spec.whatwg.org/#http-cors-protocol). It
+// never allows ambient credentials such as cookies, so a page has to send its token explicitly.
 type Origins []string
 
-// allOrigins stands for all sites.
+// allOrigins is the wildcard that allows every origin.
 const allOrigins = "*"
 
-// ParseOrigins returns the origins in texts. Each text has one or more, with commas between them.
+// ParseOrigins parses and normalizes origins. Each element of texts may be a comma-separated list.
 func ParseOrigins(texts []string) (origins Origins, err error) {
 	for _, list := range texts {
 		for text := range strings.SplitSeq(list, ",") {
@@ -36,7 +36,7 @@ func ParseOrigins(texts []string) (origins Origins, err error) {
 	return origins, nil
 }
 
-// parseOrigin returns an origin as browsers write it:
+// parseOrigin normalizes an origin to the form that browsers send. See
 // https://html.spec.whatwg.org/multipage/browsers.html#ascii-serialisation-of-an-origin.
 func parseOrigin(text string) (string, error) {
 	u, err := url.Parse(text)
@@ -45,7 +45,8 @@ func parseOrigin(text string) (string, error) {
 		return text, nil
 	case text == "null":
 		return "", errors.New("null is not allowed, because local files and any web page can claim that origin; serve the page over HTTP and allow its origin")
-	case err != nil || u.Scheme == "" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
+	case err != nil, u.Scheme == "", u.Hostname() == "",
+		u.User != nil, strings.Trim(u.Path, "/") != "", u.RawQuery != "", u.Fragment != "":
 		return "", fmt.Errorf("%q is not an origin; use a scheme, a host and an optional port, such as https://app.example.com or http://localhost:3000", text)
 	case strings.Contains(u.Host, "*"):
 		return "", fmt.Errorf("%q contains a wildcard; use * alone to allow all origins, or list each origin", text)
@@ -59,31 +60,32 @@ func parseOrigin(text string) (string, error) {
 	return u.Scheme + "://" + host, nil
 }
 
-// All reports whether the pages of all sites may use keys.
+// All reports whether every origin is allowed.
 func (o Origins) All() bool { return slices.Contains(o, allOrigins) }
 
 func (o Origins) allowsOrigin(origin string) bool { return o.All() || slices.Contains(o, origin) }
 
-// exposedHeaders are the headers of answers that pages may read besides those that CORS always
-// allows.
+// exposedHeaders are the response headers that pages may read, in addition to those that CORS
+// always allows.
 var exposedHeaders = strings.Join([]string{
-	"Allow", "Content-Location", "Date", "ETag", "Location", "Retry-After", "Snakes-Acks", "Snakes-Node", "Snakes-Seen", "WWW-Authenticate", "X-Request-Id",
+	"Allow", "Content-Location", "Date", "ETag", "Location", "Retry-After",
+	"Snakes-Acks", "Snakes-Node", "Snakes-Seen", "WWW-Authenticate", "X-Request-Id",
 }, ", ")
 
-// preflightSeconds is how long a browser may cache the answer to a preflight: two hours, the most
+// preflightSeconds is how long a browser may cache a preflight response. Two hours is the maximum
 // that Chromium accepts.
 const preflightSeconds = "7200"
 
-// AllowOrigin lets a page of another site read the answer to r if it may send r. It answers a CORS
-// preflight, by which a browser asks that before, and reports whether it did. A preflight has no
-// token. If the page may not send the request, the browser gets the answer of any other OPTIONS
-// request, which means no.
+// AllowOrigin sets the CORS response headers if r comes from an allowed origin. If r is an allowed
+// preflight request, which carries no token, AllowOrigin also responds to it and returns true. A
+// preflight that is not allowed is handled like any other OPTIONS request, and the browser treats
+// the missing headers as a denial.
 func (g *Guard) AllowOrigin(w *web.Response, r *http.Request) (answered bool) {
 	if len(g.Origins) == 0 || web.IsPeer(r) {
 		return false
 	}
 	h := w.Header()
-	h.Add("Vary", "Origin") // also without an Origin, or a cache would give that answer to a page
+	h.Add("Vary", "Origin") // even without an Origin, or a cache could serve this response to a page
 	method := r.Header.Get("Access-Control-Request-Method")
 	isPreflight := r.Method == http.MethodOptions && method != ""
 	if !isPreflight {
@@ -106,9 +108,12 @@ func (g *Guard) AllowOrigin(w *web.Response, r *http.Request) (answered bool) {
 	return true
 }
 
-// allowsPage reports whether r comes from a page that may send requests with this method for this
-// path. No page of another site may use the operator's page, nor requests that need an admin.
+// allowsPage reports whether r comes from an origin that may use this method and path. The web UI
+// and requests that need the admin role are never available to other origins.
 func (g *Guard) allowsPage(w *web.Response, r *http.Request, method string) bool {
 	origin := r.Header.Get("Origin")
-	return origin != "" && g.Origins.allowsOrigin(origin) && !web.IsPeer(r) && !IsPage(r) && w.RequiredRole(method, r) < token.Admin
+	if origin == "" || !g.Origins.allowsOrigin(origin) {
+		return false
+	}
+	return !web.IsPeer(r) && !IsPage(r) && w.RequiredRole(method, r) < token.Admin
 }

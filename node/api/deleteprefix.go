@@ -14,11 +14,11 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// maxDeleteTime is how long one request deletes keys. Proxies wait longer for an answer. The client
-// goes on with the marker.
+// maxDeleteTime limits how long one request deletes keys, so that it responds before proxies time
+// out. The client continues with the marker from the response.
 const maxDeleteTime = 20 * time.Second
 
-// deletePrefix deletes the keys that begin with a prefix.
+// deletePrefix deletes the keys that start with a prefix.
 func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) error {
 	d, err := a.parseDeletion(args)
 	if err != nil {
@@ -46,15 +46,15 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
 }
 
-// openDeletion is a deletion of many keys that the client continues with marker.
+// openDeletion is an unfinished bulk deletion, which the client continues by sending marker.
 type openDeletion struct {
 	marker string
 	keys   int // deleted so far
 }
 
-// recordDeletion makes an event of what a request has deleted, together with the requests that it
-// continues. A first request for a single key, as [client.Client.DeletePrefix] sends it, is only
-// counted.
+// recordDeletion logs an event with the number of keys that a request has deleted, including the
+// earlier requests that it continues. [client.Client.DeletePrefix] starts with a request that
+// deletes a single key, which is counted but not logged.
 func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, done client.PrefixDeleted) {
 	keys := done.Deleted
 	marker, _ := args.lookup("marker")
@@ -67,7 +67,7 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 	if keys > 1 || keys == 1 && done.Marker == "" {
 		_, all := args.lookup("all")
 		address := r.RemoteAddr
-		if client := r.Header.Get("X-Forwarded-For"); client != "" { // this is what the proxy says
+		if client := r.Header.Get("X-Forwarded-For"); client != "" { // unverified, so it is logged as an addition
 			address += " for " + web.Truncate(client)
 		}
 		grant := w.Grant
@@ -78,10 +78,12 @@ func (a *API) recordDeletion(w *web.Response, r *http.Request, args arguments, d
 
 // parseDeletion returns which keys the client wants to delete.
 func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err error) {
-	if d.Prefix, err = parseKeyPrefix(args); err != nil {
+	d.Prefix, err = parseKeyPrefix(args)
+	if err != nil {
 		return d, err
 	}
-	switch all := args.hasAny("all"); {
+	all := args.hasAny("all")
+	switch {
 	case all == (d.Prefix != ""):
 		return d, errkind.Errorf(errkind.ErrBadParameter, "Specify which keys to delete: either prefix=TEXT for the keys with that prefix, or all=1 for all keys.")
 	case !all && a.PlainKeys:
@@ -90,13 +92,14 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 		}
 	}
 	if text, present := args.lookup("limit"); present {
-		if d.Limit, err = strconv.Atoi(text); err != nil || d.Limit < 1 {
+		d.Limit, err = strconv.Atoi(text)
+		if err != nil || d.Limit < 1 {
 			return d, errkind.Errorf(errkind.ErrBadParameter, "limit must be a positive integer, not %q.", web.Truncate(text))
 		}
 	}
 	d.Time = maxDeleteTime
 	if text, present := args.lookup("marker"); present {
-		after, began, _ := strings.Cut(text, ",") // no key has a comma
+		after, began, _ := strings.Cut(text, ",") // keys cannot contain a comma
 		marker, err := a.markers.Parse(began)
 		if err != nil || checkPrefix(after) != nil {
 			return d, errkind.Errorf(errkind.ErrBadParameter, "marker must be the marker from the previous response, not %q.", web.Truncate(text))

@@ -11,9 +11,9 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// getEvents sends the events of this node as a stream: first those after the one with the id that
-// the client has, or all that are kept if the id is of another process. Unless follow=0, later
-// events follow.
+// getEvents streams this node's events. It starts after Last-Event-ID, or with the oldest retained
+// event if that ID is missing or comes from another process. Unless follow=0, it continues with new
+// events.
 func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error {
 	follow, _ := args.lookup("follow")
 	if follow != "" && follow != "0" && follow != "1" {
@@ -39,15 +39,16 @@ func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error 
 			s.AddHeartbeat()
 		}
 	}
-	return nil // the client has left, or has all that it asked for
+	return nil // the client has disconnected or has received everything it requested
 }
 
-// formatEventID returns the id of an event of this process.
+// formatEventID returns the ID of an event, in the form ORIGIN-NUMBER.
 func (a *API) formatEventID(number uint64) string {
 	return strconv.FormatUint(a.Origin, 16) + "-" + strconv.FormatUint(number, 10)
 }
 
-// parseEventID returns the number of the event with this id, 0 if it is of another process.
+// parseEventID returns the number in an event ID, or 0 if the ID is invalid or comes from another
+// process.
 func (a *API) parseEventID(id string) uint64 {
 	origin, text, _ := strings.Cut(id, "-")
 	number, err := strconv.ParseUint(text, 10, 64)

@@ -24,8 +24,8 @@ func sendHealthy(w *web.Response) error {
 	return w.Send(http.StatusOK, web.PlainText, []byte("healthy\n"))
 }
 
-// getReady answers in text, for people and for load balancers. These ask every second or so, so a
-// node that is not ready logs no failure for it.
+// getReady reports readiness in plain text, for operators and load balancers. Load balancers poll
+// frequently, so a 503 from this endpoint is not logged as a failure.
 func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 	var remarks []string
 	if err := a.Coordinator.Writable(); errkind.LacksOnlySpace(err) {
@@ -46,8 +46,8 @@ func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 	return a.sendReadiness(w, a.readinessChecks(), remarks, a.describeTroubles)
 }
 
-// describeTroubles says what keeps this node and others from reaching each other. It may be why
-// this node is not ready.
+// describeTroubles describes the connectivity problems between this node and its peers, which may
+// explain why the node is not ready.
 func (a *API) describeTroubles() (all []string) {
 	self, _ := a.Cluster.Snapshot().Member(a.Self)
 	for _, t := range a.Troubles() {
@@ -61,8 +61,8 @@ func (a *API) describeTroubles() (all []string) {
 	return all
 }
 
-// sendReadiness answers 200 if all checks pass, else 503. The text has a line for each check and
-// remark, and if a check fails also those that explain returns.
+// sendReadiness responds with 200 if all checks pass, and otherwise with 503. The body has one line
+// per check and remark. If a check fails, it also has the lines from explain.
 func (g *Guard) sendReadiness(w *web.Response, checks []check, remarks []string, explain func() []string) error {
 	status := http.StatusOK
 	var text strings.Builder
@@ -88,11 +88,14 @@ func (g *Guard) sendReadiness(w *web.Response, checks []check, remarks []string,
 	return w.Send(status, web.PlainText, []byte(text.String()))
 }
 
-// RoutesWithoutCluster registers what a node answers that is in no cluster: it is healthy, and not
-// ready, because the check with this name fails.
+// RoutesWithoutCluster returns the health routes of a node that is not running as part of a
+// cluster. They report the node as healthy but not ready, with fails as the result of the named
+// check.
 func (g *Guard) RoutesWithoutCluster(name string, fails func() error) func(web.HandleFunc) {
 	return func(route web.HandleFunc) {
-		route("/-/healthy", token.None, func(w *web.Response, _ *http.Request) error { return sendHealthy(w) }, http.MethodGet, http.MethodHead)
+		route("/-/healthy", token.None, func(w *web.Response, _ *http.Request) error {
+			return sendHealthy(w)
+		}, http.MethodGet, http.MethodHead)
 		route("/-/ready", token.None, func(w *web.Response, r *http.Request) error {
 			return g.sendReadiness(w, []check{{name, fails()}}, nil, func() []string { return nil })
 		}, http.MethodGet, http.MethodHead)
@@ -117,7 +120,8 @@ func (a *API) getMetrics(w *web.Response, r *http.Request, _ arguments) error {
 	return w.Send(http.StatusOK, metrics.ContentType, text.Bytes())
 }
 
-// check is a condition for being ready. err says why it is not met, without anything private.
+// check is the result of one readiness check. err is nil if the check passed. Its text is public,
+// so it must not reveal keys or paths.
 type check struct {
 	name string
 	err  error
@@ -152,7 +156,7 @@ func (a *API) writeChecks() []check {
 	return []check{{"disk writable", a.checkDisk()}, {"default write level reachable", errkind.PublicWriteError(err)}}
 }
 
-// checkSynced returns what this node lacks of the data that it should have, or nil.
+// checkSynced returns an error unless this node has caught up and is a full member.
 func (a *API) checkSynced(s *membership.Snapshot, self membership.Member) error {
 	switch {
 	case self.Synced && self.Counted && s.Announcing:
@@ -163,7 +167,8 @@ func (a *API) checkSynced(s *membership.Snapshot, self membership.Member) error 
 		return errors.New("this node has caught up and is waiting for a majority of the members to admit it")
 	}
 	progress := ""
-	switch p := a.Syncer.Progress(); {
+	p := a.Syncer.Progress()
+	switch {
 	case p.Offered > 0:
 		progress = fmt.Sprintf(", and has fetched %d of %d keys", p.Pulled, p.Offered)
 	case p.Awaited > 0:
@@ -173,10 +178,11 @@ func (a *API) checkSynced(s *membership.Snapshot, self membership.Member) error 
 	return errors.New("this node is catching up with the other members" + progress)
 }
 
-// checkDisk returns why this node's disk takes no writes, or nil.
+// checkDisk returns an error if this node's disk does not accept writes.
 func (a *API) checkDisk() error {
 	var d verdict.Disks
-	if d.Add(a.Name(), string(replication.DiskOf(a.Store.Writable()))); d.Count() == 0 {
+	d.Add(a.Name(), string(replication.DiskOf(a.Store.Writable())))
+	if d.Count() == 0 {
 		return nil
 	}
 	return errors.New(d.What())

@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// indexText lists the requests for people with curl.
+// indexText is the plain-text list of endpoints that GET /-/ returns.
 var indexText = sync.OnceValue(func() []byte {
 	var b bytes.Buffer
 	b.WriteString("snakes: a replicated key-value store\n\n")
@@ -29,7 +29,7 @@ The web UI is at /-/ui/
 	return b.Bytes()
 })
 
-// describeUsage returns the path with its parameters, for people.
+// describeUsage returns the path and parameters of r as a usage line, such as /KEY[?r=&seen=].
 func (r *Route) describeUsage() string {
 	var required, optional []string
 	for _, p := range r.Query {

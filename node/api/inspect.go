@@ -20,7 +20,8 @@ type Digest struct {
 	Seen   map[string]string `json:"seen"`
 }
 
-// getDigest answers from memory. While writes arrive, its fields may be of different instants.
+// getDigest responds from memory. The fields are not read atomically, so they may be inconsistent
+// with each other during writes.
 func (a *API) getDigest(w *web.Response, r *http.Request, _ arguments) error {
 	answer := Digest{
 		Digest: fmt.Sprintf("%016x", a.Store.Digest()),
@@ -42,7 +43,7 @@ func (a *API) inspectKey(w *web.Response, r *http.Request, args arguments) error
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
 }
 
-// Inspect returns what each member has for a key, which may be spelled as people type it.
+// Inspect returns each member's replica of a key. The key is parsed with [ParseKey].
 func (a *API) Inspect(ctx context.Context, key string) (client.Inspection, error) {
 	key, err := ParseKey(key)
 	if err != nil {
@@ -82,7 +83,7 @@ func describeReplica(found replication.Copy) client.Replica {
 	return answer
 }
 
-// formatVersion returns v as text, "" for no version.
+// formatVersion returns v as text, or "" for the zero version.
 func formatVersion(v version.Version) string {
 	if v.IsZero() {
 		return ""

@@ -13,17 +13,20 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// keyFromPath returns what follows prefix in the path of r, spelled as keys are stored. Programs
-// escape more of a key than they need to, such as the @ of an address, or less.
+// keyFromPath returns the part of r's path after prefix, in the canonical URL encoding in which
+// keys are stored. Clients differ in which characters they escape, such as the @ in an email
+// address.
 //
-// A name with an escaped slash stays as it is, because some proxies turn it into a slash and others
-// do not.
+// A key with an escaped slash is not normalized, because some proxies decode it and others do not.
 func keyFromPath(r *http.Request, prefix string) string {
 	name, found := strings.CutPrefix(web.Path(r), prefix)
 	if !found {
 		return ""
 	}
-	if replication.PlainKey(name) || replication.ValidKey(name) == nil || strings.Contains(name, "%2F") || strings.Contains(name, "%2f") {
+	if replication.PlainKey(name) || replication.ValidKey(name) == nil {
+		return name
+	}
+	if strings.Contains(name, "%2F") || strings.Contains(name, "%2f") {
 		return name
 	}
 	text, err := url.PathUnescape(name)
@@ -33,15 +36,15 @@ func keyFromPath(r *http.Request, prefix string) string {
 	return client.EncodeKey(text)
 }
 
-// setSpelling sets a header to the path of key, if the path of r spells the key in another way.
+// setCanonicalPath sets header to the canonical path of key, if r used a different path.
 func setSpelling(w *web.Response, r *http.Request, header, key string) {
 	if path := web.Path(r); len(path) != len(key)+1 || path[1:] != key {
 		w.Set(header, "/"+key)
 	}
 }
 
-// checkKey returns why key is no key for clients, or nil. Whether this node accepts writes to it,
-// see checkAccepted.
+// checkKey returns an error if key is invalid or reserved. checkAccepted decides separately whether
+// clients may create it.
 func checkKey(key string) error {
 	err := replication.ValidKey(key)
 	switch {
@@ -86,7 +89,7 @@ func (a *API) checkWritable(w *web.Response, r *http.Request, args arguments) er
 	if rejection == nil {
 		return nil
 	}
-	local, _ := a.Store.Lookup(args.key) // without a record the size is 0
+	local, _ := a.Store.Lookup(args.key) // the size is 0 if there is no record
 	return w.WithLimit(r.Context(), a.readLimiter, local.Size, func() error {
 		_, receipt, err := a.Coordinator.Get(r.Context(), args.key, args.level)
 		if !errors.Is(err, replication.ErrNotFound) {
@@ -101,11 +104,11 @@ func (a *API) checkWritable(w *web.Response, r *http.Request, args arguments) er
 	})
 }
 
-// nameTooLong is the text for a name without a key.
+// nameTooLong is the error message for a name whose encoding exceeds the maximum key length.
 const nameTooLong = "This name is too long. A key has at most %d characters, and each byte other than ASCII letters, digits and -._~:@/ counts as three."
 
-// parseKey returns the key that a request names by a parameter: key, as it is spelled, or name, as
-// any text.
+// parseKey returns the key from the query. It is given either URL-encoded in the key parameter, or
+// as literal text in the name parameter.
 func (g arguments) parseKey() (string, error) {
 	key, _ := g.lookup("key")
 	name, isNamed := g.lookup("name")
@@ -118,7 +121,7 @@ func (g arguments) parseKey() (string, error) {
 	return spellName(name)
 }
 
-// spellName returns the key for a name.
+// encodeName returns the key for a literal name.
 func spellName(name string) (string, error) {
 	key, err := client.EncodeName(name)
 	if err != nil {
@@ -127,10 +130,10 @@ func spellName(name string) (string, error) {
 	return key, nil
 }
 
-// nameOf returns the name of key for an answer: "" if that is the key itself, empty, or
-// no text.
+// nameOf returns the decoded name of key for a response. It returns "" if the name equals the key
+// or is not valid UTF-8.
 func nameOf(key string) string {
-	if !strings.Contains(key, "%") { // as nearly all
+	if !strings.Contains(key, "%") { // the common case
 		return ""
 	}
 	if name := client.DecodeName(key); utf8.ValidString(name) {
@@ -139,11 +142,11 @@ func nameOf(key string) string {
 	return ""
 }
 
-// checkPrefix returns an error if no key can begin with text.
+// checkPrefix returns an error if no key can start with text.
 func checkPrefix(text string) error { return replication.Span{Prefix: text, Limit: 1}.Valid() }
 
-// spellTyped returns text as it is if a key can begin with it, else spelled as in keys. People type
-// blanks and umlauts, or paste a key from a query, which has lost one layer of escapes.
+// encodeIfNeeded returns text unchanged if it is a valid key prefix, and otherwise URL-encodes it.
+// Users type spaces and non-ASCII letters, and a key in a query string loses one layer of encoding.
 func spellTyped(text string) string {
 	if checkPrefix(text) != nil {
 		return client.EncodeKey(text)
@@ -151,8 +154,7 @@ func spellTyped(text string) string {
 	return text
 }
 
-// areDelimiters reports whether each element of a comma-separated list can stand between two parts
-// of a key.
+// areDelimiters reports whether each element of a comma-separated list can occur inside a key.
 func areDelimiters(list string) bool {
 	for text := range strings.SplitSeq(list, ",") {
 		if text == "" || checkPrefix("0"+text) != nil {
@@ -162,14 +164,14 @@ func areDelimiters(list string) bool {
 	return len(list) <= replication.MaxKeyBytes
 }
 
-// ParseKey returns the key that a person has typed.
+// ParseKey validates a key that a user has typed, URL-encoding it if necessary.
 func ParseKey(text string) (string, error) {
 	key := spellTyped(text)
 	return key, checkKey(key)
 }
 
-// parseKeyPrefix returns how the keys begin that a request is for: prefix, or name-prefix as any
-// text.
+// parseKeyPrefix returns the key prefix from the query. It is given either URL-encoded in the
+// prefix parameter, or as literal text in the name-prefix parameter.
 func parseKeyPrefix(args arguments) (string, error) {
 	prefix, isNamed := args.lookup("name-prefix")
 	if !isNamed {
@@ -185,7 +187,7 @@ func parseKeyPrefix(args arguments) (string, error) {
 	return spelled, nil
 }
 
-// parsePrefix returns the parameter with this name, which is the beginning of keys.
+// parsePrefix returns the named parameter, validated as a key prefix.
 func parsePrefix(args arguments, name string) (string, error) {
 	sent, _ := args.lookup(name)
 	text := spellTyped(sent)

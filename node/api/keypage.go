@@ -13,24 +13,24 @@ import (
 // KeyPage is the JSON of a page of keys.
 type KeyPage struct {
 	Keys []ListedKey `json:"keys"`
-	// Folders are what the keys below begin with. They are left out if there are none, or no
-	// delimiter.
+	// Folders are the common prefixes of the keys that are nested below a delimiter. The field is
+	// omitted if there are none.
 	Folders []string `json:"folders,omitempty"`
 	Next    string   `json:"next"`
 }
 
-// ListedKey is a key of a page, with its value if the client asked for values.
+// ListedKey is a key in a KeyPage, with its value if the client requested values.
 type ListedKey struct {
 	client.Key
 	Name string `json:"name,omitempty"`
 	client.Content
 }
 
-// pageWriter writes a KeyPage as JSON. It does not use encoding/json, which would take most of the
-// time of a list with up to a thousand keys. Nothing in the keys needs an escape.
+// pageWriter encodes a KeyPage as JSON. It avoids encoding/json, which would dominate the time for
+// listing up to a thousand keys. Keys never contain characters that JSON has to escape.
 type pageWriter []byte
 
-// keyBytes is about the length of a key in a page.
+// keyBytes is the approximate encoded size of one ListedKey without a value.
 const keyBytes = 150
 
 func newPageWriter(keys int) *pageWriter {
@@ -43,30 +43,38 @@ func (p *pageWriter) addKey(e replication.Entry, value *client.Value) {
 	if b[len(b)-1] == '}' {
 		b = append(b, ',')
 	}
-	b = append(append(append(b, `{"key":"`...), e.Key...), '"')
+	b = append(b, `{"key":"`...)
+	b = append(b, e.Key...)
+	b = append(b, '"')
 	if name := nameOf(e.Key); name != "" {
-		b = append(append(b, `,"name":`...), bytes.TrimSpace(web.EncodeLine(name))...)
+		b = append(b, `,"name":`...)
+		b = append(b, bytes.TrimSpace(web.EncodeLine(name))...)
 	}
-	b, _ = e.Version.AppendText(append(b, `,"etag":"\"`...)) // the error is always nil
-	b = strconv.AppendInt(append(b, `\"","size":`...), e.Size, 10)
-	b = appendTime(append(b, `,"written":"`...), e.Version.Time())
+	b = append(b, `,"etag":"\"`...)
+	b, _ = e.Version.AppendText(b) // the error is always nil
+	b = append(b, `\"","size":`...)
+	b = strconv.AppendInt(b, e.Size, 10)
+	b = append(b, `,"written":"`...)
+	b = appendTime(b, e.Version.Time())
 	if e.Ends != 0 {
-		b = appendTime(append(b, `,"ends":"`...), time.UnixMilli(e.Ends))
+		b = append(b, `,"ends":"`...)
+		b = appendTime(b, time.UnixMilli(e.Ends))
 	}
 	if value != nil {
-		content := web.EncodeLine(client.ContentOf(value)) // between are its fields: {...}\n
-		b = append(append(b, ','), content[1:len(content)-2]...)
+		content := web.EncodeLine(client.ContentOf(value))
+		b = append(b, ',')
+		b = append(b, content[1:len(content)-2]...) // without the braces and the newline
 	}
 	*p = append(b, '}')
 }
 
-// appendTime appends t in milliseconds, and a quote.
+// appendTime appends t in RFC 3339 format with millisecond precision, and the closing quote.
 func appendTime(b []byte, t time.Time) []byte {
 	return append(t.UTC().Truncate(time.Millisecond).AppendFormat(b, time.RFC3339Nano), '"')
 }
 
-// finish returns the page with its folders. next is the key after which the list goes on, "" at its
-// end.
+// finish adds the folders and returns the encoded page. next is the cursor for the following page,
+// or "" at the end of the list.
 func (p *pageWriter) finish(folders []string, next string) []byte {
 	b := append(*p, ']')
 	for i, folder := range folders {
@@ -80,5 +88,7 @@ func (p *pageWriter) finish(folders []string, next string) []byte {
 	if len(folders) > 0 {
 		b = append(b, `"]`...)
 	}
-	return append(append(append(b, `,"next":"`...), next...), "\"}\n"...)
+	b = append(b, `,"next":"`...)
+	b = append(b, next...)
+	return append(b, "\"}\n"...)
 }

@@ -39,11 +39,13 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	var value []byte
 	if !renews {
-		if value, err = w.Body(r, a.MaxValue, a.requestMemory); err != nil {
+		value, err = w.Body(r, a.MaxValue, a.requestMemory)
+		if err != nil {
 			return err
 		}
 	}
-	if id, isLocked := args.lookup("ID"); isLocked { // now, because the body may have taken long
+	// Check the state lock only now, because reading the body may have taken a long time.
+	if id, isLocked := args.lookup("ID"); isLocked {
 		if refused, err := a.refuseOthers(w, r, args.key, id); refused || err != nil {
 			return err
 		}
@@ -52,7 +54,8 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	if renews {
 		receipt, err = a.renewValue(w, r, condition, ttl, args.key, args.level)
 	} else {
-		receipt, err = a.writeValue(w, r, condition, ttl, replication.Record{Key: args.key, Value: value, ContentType: contentType}, args.level)
+		record := replication.Record{Key: args.key, Value: value, ContentType: contentType}
+		receipt, err = a.writeValue(w, r, condition, ttl, record, args.level)
 	}
 	w.SetAcks(receipt)
 	if err != nil {
@@ -78,8 +81,8 @@ func (a *API) writeValue(
 	return receipt, err
 }
 
-// limitWrite calls write once writeLimiter admits a value of the given size. The write goes on if the
-// client leaves.
+// limitWrite calls write once writeLimiter admits a value of the given size. An admitted write
+// continues even if the client disconnects.
 func (a *API) limitWrite(w *web.Response, r *http.Request, size int64, write func(ctx context.Context) error) error {
 	return w.WithLimit(r.Context(), a.writeLimiter, size, func() error {
 		defer a.writeLimiter.Observe(size, time.Now())
@@ -87,10 +90,10 @@ func (a *API) limitWrite(w *web.Response, r *http.Request, size int64, write fun
 	})
 }
 
-// limitUpdate is limitWrite for a write that reads the value of key. This node nearly always has the
-// same one as the others.
+// limitUpdate is like limitWrite, for a read-modify-write of key. It estimates the size from the
+// local replica, which is almost always up to date.
 func (a *API) limitUpdate(w *web.Response, r *http.Request, key string, write func(ctx context.Context) error) error {
-	local, _ := a.Store.Lookup(key) // without a record the size is 0
+	local, _ := a.Store.Lookup(key) // the size is 0 if there is no record
 	return a.limitWrite(w, r, local.Size, write)
 }
 
@@ -114,8 +117,8 @@ func (a *API) deleteKey(w *web.Response, r *http.Request, args arguments) error 
 	return nil
 }
 
-// getKey also answers HEAD. It ignores conditions on times, because times of one second cannot tell
-// versions apart, and Range: the client gets the whole value.
+// getKey handles GET and HEAD. It ignores date-based preconditions, because a resolution of one
+// second cannot distinguish versions. It also ignores Range, and always sends the whole value.
 func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 	key := args.key
 	record, receipt, err := a.readValue(w, r, key, args.level, args.seen)
@@ -125,7 +128,8 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 			return refused
 		}
 		if !receipt.Version.IsZero() {
-			// The ETag of the delete. A client that names it in seen never gets the deleted value.
+			// This is the ETag of the delete. A client that passes it in seen never gets the
+			// deleted value.
 			w.Set("Etag", formatETag(receipt.Version))
 		}
 	}
@@ -153,34 +157,35 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 }
 
 const (
-	// shortValue is up to which length net/http adds the Content-Length of a value by itself, see
+	// shortValue is the length up to which net/http sets Content-Length automatically. See
 	// http.ResponseWriter.
 	shortValue = 1 << 10
-	// binaryType is the content type of bytes without a known meaning.
+	// binaryType is the content type of arbitrary bytes.
 	binaryType = "application/octet-stream"
 )
 
-// sendValue sends a value as it was written. It sets no header that a short value does not need: a
-// map with more than eight takes twice the memory, and net/http copies it.
+// sendValue sends a value as the raw response body. It avoids unnecessary headers for short values,
+// because a header map with more than eight entries takes twice the memory, and net/http copies it.
 func sendValue(w *web.Response, r *http.Request, record replication.Record) {
 	w.Set("Content-Type", record.ContentType)
 	if len(record.Value) > shortValue || r.Method == http.MethodHead {
 		w.Set("Content-Length", strconv.Itoa(len(record.Value)))
 	}
-	// Any client may have written this value: a browser must not run it as a page of this node.
+	// Any client may have written this value, so a browser must not execute it in this node's
+	// origin.
 	w.Set("X-Content-Type-Options", "nosniff")
-	if record.ContentType != web.PlainText && record.ContentType != binaryType { // it runs neither
+	if record.ContentType != web.PlainText && record.ContentType != binaryType { // neither is executable
 		w.Set("Content-Security-Policy", "sandbox")
 	}
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(record.Value) // it fails if the client has left
+		_, _ = w.Write(record.Value) // fails only if the client has disconnected
 	}
 }
 
-// readValue reads the record of key, after this node has seen the given writes. It reserves the
-// memory for the value while readLimiter still counts the read. Otherwise all requests that wait
-// for memory, as many as there are connections, would have a value in memory already.
+// readValue waits until this node has seen the given writes, and then reads the record of key. It
+// reserves memory for the response before it releases readLimiter. Otherwise every request that
+// waits for memory would already hold a value, limited only by the number of connections.
 func (a *API) readValue(
 	w *web.Response, r *http.Request, key string, level replication.Level, writes []version.Version,
 ) (record replication.Record, receipt replication.Receipt, err error) {
@@ -189,7 +194,8 @@ func (a *API) readValue(
 			return record, receipt, err
 		}
 	}
-	// This node nearly always has the same value as the others. Without a record the size is 0.
+	// Estimate the size from the local replica, which is almost always up to date. The size is 0 if
+	// there is no record.
 	local, _ := a.Store.Lookup(key)
 	err = w.WithLimit(r.Context(), a.readLimiter, local.Size, func() error {
 		record, receipt, err = a.getRecord(context.WithoutCancel(r.Context()), key, level, writes)
@@ -201,15 +207,16 @@ func (a *API) readValue(
 	return record, receipt, err
 }
 
-// checkContentHeaders refuses bodies that are not the value itself, but a part of it or an
-// encoding, which readers would get without a hint.
+// checkContentHeaders rejects a partial or encoded body. It would be stored as the value, and
+// readers would receive it without the header that explains it.
 func checkContentHeaders(h http.Header) error {
 	if _, present := h["Content-Range"]; present { // RFC 9110, section 14.4
 		return errkind.Errorf(errkind.ErrBadHeader, "Content-Range is not supported, because a PUT replaces the whole value. Send the whole value without that header.")
 	}
 	for _, text := range h["Content-Encoding"] {
 		for coding := range strings.SplitSeq(text, ",") {
-			if coding = strings.TrimSpace(coding); coding != "" && !strings.EqualFold(coding, "identity") {
+			coding = strings.TrimSpace(coding)
+			if coding != "" && !strings.EqualFold(coding, "identity") {
 				return errkind.Errorf(errkind.ErrUnsupported, "Content-Encoding %q is not supported, because it is not stored with the value. "+
 					"Send the value as readers should receive it, or describe its format in Content-Type.", web.Truncate(coding))
 			}
@@ -218,8 +225,8 @@ func checkContentHeaders(h http.Header) error {
 	return nil
 }
 
-// unquotedParameters matches media types with parameters that need quotes by RFC 9110, section
-// 5.6.6, and lack them. Many programs send URLs like that.
+// unquotedParameters matches media types whose parameter values lack the quotes that RFC 9110,
+// section 5.6.6, requires. Many clients send URLs in parameters that way.
 var unquotedParameters = regexp.MustCompile(`^[^;]+(\s*;\s*[^\s;=]+=[^\s;"]+)+$`)
 
 // parseContentType returns the content type to store with a value.
@@ -246,13 +253,13 @@ func parseContentType(h http.Header) (string, error) {
 	case err != nil || !strings.Contains(mediaType, "/") || !web.IsPrintable(text):
 		return "", errkind.Errorf(errkind.ErrBadHeader, "Content-Type %q is not a valid media type. Send a type such as text/plain, or omit the header.", web.Truncate(text))
 	case mediaType == formType:
-		return web.PlainText, nil // as above, with parameters
+		return web.PlainText, nil // curl's default type, with parameters
 	}
 	return text, refuseForm(mediaType)
 }
 
-// refuseForm refuses what curl -F sends: the boundaries of the form would become a part of the
-// value.
+// rejectMultipart rejects the body that curl -F sends, because the form's boundaries would become
+// part of the value.
 func refuseForm(mediaType string) error {
 	if mediaType != "multipart/form-data" {
 		return nil
@@ -260,7 +267,7 @@ func refuseForm(mediaType string) error {
 	return errkind.Errorf(errkind.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the file as the raw body: curl -T FILE URL")
 }
 
-// setVersionHeaders tells the client which version it has written or read, and returns its ETag.
+// setVersionHeaders sets the ETag and Last-Modified headers for v, and returns the ETag.
 func setVersionHeaders(w *web.Response, v version.Version) string {
 	tag := formatETag(v)
 	w.Set("Etag", tag)

@@ -12,31 +12,35 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// defaultLimit is how many keys a page has if the client sets no limit.
+// defaultLimit is the page size if the client sets no limit.
 const defaultLimit = 100
 
-// listQuery is what a client asks of a list.
+// listQuery holds the parameters of a list request.
 type listQuery struct {
 	span       replication.Span
 	level      replication.Level
-	writes     []version.Version // that the answer must not be older than; nil: any answer will do
-	delimiter  string            // "": the list has no folders
+	writes     []version.Version // writes that the response must reflect; may be nil
+	delimiter  string            // empty for a flat list without folders
 	withValues bool
 }
 
 func parseListQuery(args arguments) (q listQuery, err error) {
 	q = listQuery{level: args.level, writes: args.seen, withValues: args.hasAny("values")}
-	if q.span.Prefix, err = parseKeyPrefix(args); err != nil {
+	q.span.Prefix, err = parseKeyPrefix(args)
+	if err != nil {
 		return q, err
 	}
-	if q.span.After, err = parsePrefix(args, "after"); err != nil {
+	q.span.After, err = parsePrefix(args, "after")
+	if err != nil {
 		return q, err
 	}
-	if q.span.Limit, err = parseLimit(args); err != nil {
+	q.span.Limit, err = parseLimit(args)
+	if err != nil {
 		return q, err
 	}
-	var present bool
-	if q.delimiter, present = args.lookup("delimiter"); present && !areDelimiters(q.delimiter) {
+	delimiter, present := args.lookup("delimiter")
+	q.delimiter = delimiter
+	if present && !areDelimiters(delimiter) {
 		return q, errkind.Errorf(errkind.ErrBadParameter, "delimiter must be a separator that can occur in keys, such as a slash, or several separated by commas, not %q.", web.Truncate(q.delimiter))
 	}
 	return q, nil
@@ -68,7 +72,8 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 	p := newPageWriter(len(found.Keys))
 	next := found.Next
 	if q.withValues {
-		if next, err = a.addValues(w, r, p, found, q); err != nil {
+		next, err = a.addValues(w, r, p, found, q)
+		if err != nil {
 			return err
 		}
 	} else {
@@ -76,7 +81,7 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 			p.addKey(e, nil)
 		}
 	}
-	if next != found.Next { // the values have filled the page before its last key
+	if next != found.Next { // the values filled the page early, so drop the folders beyond its end
 		found.Folders = slices.DeleteFunc(found.Folders, func(folder string) bool { return folder > next })
 	}
 	return w.Send(http.StatusOK, "application/json", p.finish(found.Folders, next))
@@ -92,7 +97,7 @@ func (a *API) findKeys(ctx context.Context, q listQuery) (replication.Listing, r
 	return a.Coordinator.List(ctx, q.span, q.level)
 }
 
-// parseLimit returns how many keys a page may have.
+// parseLimit returns the requested page size.
 func parseLimit(args arguments) (int, error) {
 	text, present := args.lookup("limit")
 	if !present {

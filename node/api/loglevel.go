@@ -18,8 +18,8 @@ func (a *API) getLogLevel(w *web.Response, r *http.Request, _ arguments) error {
 	return w.Send(http.StatusOK, web.PlainText, []byte(a.Log.GetLevel().String()+"\n"))
 }
 
-// setLogLevel sets the log level until the process ends. It needs an admin, because debug lines
-// have keys.
+// setLogLevel sets the log level until the process exits. It requires the admin role, because debug
+// lines contain keys.
 func (a *API) setLogLevel(w *web.Response, r *http.Request, _ arguments) error {
 	body, err := w.Body(r, 16, a.requestMemory)
 	if err != nil {

@@ -29,7 +29,7 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.View()))
 	}
 	view := a.View()
-	if a.MayChangeCluster(r) { // others need not know where this machine has its files
+	if a.MayChangeCluster(r) { // only administrators need to know the path
 		view.Disk.Directory = a.Directory
 	}
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(view))
@@ -52,7 +52,8 @@ func (a *API) View() client.Members {
 	if a.ExpiryLag != nil {
 		answer.ExpiryLag = a.ExpiryLag().Seconds()
 	}
-	if answer.ClusterSize = s.Size; !s.Admitted.IsZero() {
+	answer.ClusterSize = s.Size
+	if !s.Admitted.IsZero() {
 		answer.Admitted = new(s.Admitted.UTC().Truncate(time.Second))
 	}
 	if a.RedisRejections != nil {
@@ -91,12 +92,12 @@ func (a *API) diskStatus() client.Disk {
 	}
 }
 
-// newMember returns m as clients see it, without measurements.
+// newMember converts m to the form of the client API, without measurements.
 func newMember(m membership.Member) client.Member {
 	state := m.State
 	if state == membership.Alive && !m.Synced {
-		// It counts for N, but reads do not use it: it has just been promoted or started, or has
-		// lost its data.
+		// The member counts towards N, but reads do not use it. It has just been promoted or
+		// started, or has lost its data.
 		state = membership.Syncing
 	}
 	member := client.Member{
@@ -111,15 +112,18 @@ func newMember(m membership.Member) client.Member {
 	return member
 }
 
-// addMeasurements adds what this node has measured of a member.
+// addMeasurements adds the member's key count, catch-up progress and, for a peer, the results of
+// the last status exchange.
 func (a *API) addMeasurements(m *client.Member) {
 	var progress client.Progress
-	if status, known := a.Monitor.Peer(m.ID); m.ID == a.Self {
+	status, known := a.Monitor.Peer(m.ID)
+	if m.ID == a.Self {
 		p := a.Syncer.Progress()
 		m.Keys = uint64(a.Store.Len())
 		progress = client.Progress{Pulled: p.Pulled, Offered: p.Offered, Awaited: p.Awaited}
 	} else if known {
-		m.RTT, m.ClockSkew = toMilliseconds(status.RTT), toMilliseconds(status.Skew)
+		m.RTT = toMilliseconds(status.RTT)
+		m.ClockSkew = toMilliseconds(status.Skew)
 		m.Keys = status.Keys
 		m.Behind = status.Behind
 		progress = client.Progress{Pulled: status.Pulled, Offered: status.Offered}
@@ -131,8 +135,8 @@ func (a *API) addMeasurements(m *client.Member) {
 	}
 }
 
-// describeState returns the state for people, with the progress of the member or the trouble of its
-// disk.
+// describeState returns the STATE column for a member, including its catch-up progress or its disk
+// or memory problem.
 func describeState(m client.Member) string {
 	if m.Progress != nil && m.Progress.Offered > 0 {
 		return fmt.Sprintf("%s(%d/%d)", m.State, m.Progress.Pulled, m.Progress.Offered)
@@ -156,7 +160,11 @@ func toMilliseconds(d time.Duration) float64 {
 
 // summarize returns the first line of the table.
 func summarize(m client.Members) string {
-	facts := []string{verdict.Count(m.Known, "member", "members"), fmt.Sprintf("%d alive", m.Alive), fmt.Sprintf("quorum %d", m.Quorum)}
+	facts := []string{
+		verdict.Count(m.Known, "member", "members"),
+		fmt.Sprintf("%d alive", m.Alive),
+		fmt.Sprintf("quorum %d", m.Quorum),
+	}
 	add := func(holds bool, fact string) {
 		if holds {
 			facts = append(facts, fact)
@@ -198,8 +206,8 @@ func (a *API) formatTable(m client.Members) []byte {
 			name = name + "*"
 			keys = member.Keys
 		}
-		row(name, member.Address, describeState(member), member.Since.Format(time.RFC3339), rtt, skew, keys, behind, member.Blocks,
-			member.Version, member.ID)
+		row(name, member.Address, describeState(member), member.Since.Format(time.RFC3339),
+			rtt, skew, keys, behind, member.Blocks, member.Version, member.ID)
 	}
 	_ = t.Flush() // writing to a buffer does not fail
 	return b.Bytes()
@@ -214,7 +222,7 @@ func (a *API) forgetMember(w *web.Response, r *http.Request, args arguments) err
 	return nil
 }
 
-// Forget removes a member that is not alive; with force, also without a majority.
+// Forget removes a member that is not alive. With force, it does not need a majority.
 func (a *API) Forget(ctx context.Context, nameOrID string, force bool) error {
 	if !a.Cluster.Snapshot().Joined() {
 		return errkind.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot forget a member. "+
@@ -223,7 +231,7 @@ func (a *API) Forget(ctx context.Context, nameOrID string, force bool) error {
 	err := a.Cluster.Forget(ctx, nameOrID, force)
 	switch {
 	case errors.Is(err, membership.ErrMemberAlive) && a.isSilent(nameOrID):
-		// The text of ErrMemberAlive asks to stop the member, which may have happened already.
+		// ErrMemberAlive tells the operator to stop the member, which may already have happened.
 		return errkind.ErrMaybeAlive
 	case errors.Is(err, membership.ErrLastMember):
 		return errkind.Errorf(err, "This is the last member of the cluster, and this node cannot replace it because it has not caught up. "+
@@ -233,7 +241,7 @@ func (a *API) Forget(ctx context.Context, nameOrID string, force bool) error {
 	return err
 }
 
-// isSilent reports whether the member does not answer, but has not failed yet.
+// isSuspect reports whether the member is unresponsive but has not been declared failed yet.
 func (a *API) isSilent(nameOrID string) bool {
 	return slices.ContainsFunc(a.Cluster.Snapshot().Members, func(m membership.Member) bool {
 		return (m.ID == nameOrID || m.Name == nameOrID) && m.State == membership.Suspect

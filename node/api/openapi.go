@@ -16,13 +16,13 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// getOpenAPI answers with a description of all routes, from which programs generate clients.
+// getOpenAPI responds with the OpenAPI document.
 func (a *API) getOpenAPI(w *web.Response, _ *http.Request, _ arguments) error {
 	return w.Send(http.StatusOK, "application/json", openAPIDocument())
 }
 
-// openAPIDocument returns the document (https://spec.openapis.org/oas/v3.1.0). It is the same on
-// all nodes of a release.
+// openAPIDocument returns the OpenAPI document (https://spec.openapis.org/oas/v3.1.0). It is the
+// same on all nodes of a release.
 var openAPIDocument = sync.OnceValue(func() []byte {
 	all := make(schemas)
 	paths := make(schema)
@@ -71,7 +71,7 @@ func (r *Route) toOperation(all schemas) schema {
 	if more := stripLinks(r.Description); more != "" {
 		o["description"] = more
 	}
-	if r.Role > token.None { // {}: nodes without tokens need none
+	if r.Role > token.None { // the empty requirement is for nodes without tokens
 		o["security"] = []schema{{}, {"token": []string{r.Role.String()}}}
 	}
 	if r.Body != nil {
@@ -86,7 +86,7 @@ func (r *Route) toOperation(all schemas) schema {
 		parameters = append(parameters, p.toObject("query"))
 	}
 	for _, p := range r.Header {
-		if p.Name != "Content-Type" { // the request body has it: 3.1.0, Parameter Object
+		if p.Name != "Content-Type" { // described by the request body; see Parameter Object
 			parameters = append(parameters, p.toObject("header"))
 		}
 	}
@@ -98,14 +98,14 @@ func (r *Route) toOperation(all schemas) schema {
 
 // toObject returns the parameter as a Parameter Object. in is "query" or "header".
 func (p *Parameter) toObject(in string) schema {
-	is := p.Schema
-	if is == nil {
-		is = schema{"type": "string"}
+	valueSchema := p.Schema
+	if valueSchema == nil {
+		valueSchema = schema{"type": "string"}
 	}
-	return schema{"name": p.Name, "in": in, "description": stripLinks(p.Description), "required": p.Required, "schema": is}
+	return schema{"name": p.Name, "in": in, "description": stripLinks(p.Description), "required": p.Required, "schema": valueSchema}
 }
 
-// responses returns the answers of the route and its errors, by status.
+// responses returns the Response Objects of the route, including its errors, indexed by status.
 func (r *Route) responses(all schemas) schema {
 	responses := make(schema)
 	for _, p := range r.problems() {
@@ -114,8 +114,8 @@ func (r *Route) responses(all schemas) schema {
 	}
 	for _, a := range r.Answers {
 		status := strconv.Itoa(a.Status)
-		response, before := responses[status].(schema)
-		if !before || response["$ref"] != nil {
+		response, exists := responses[status].(schema)
+		if !exists || response["$ref"] != nil {
 			response = schema{"description": stripLinks(a.Description)}
 			responses[status] = response
 		}
@@ -138,11 +138,11 @@ func (r *Route) responses(all schemas) schema {
 	return responses
 }
 
-// mediaTypes are the Media Type Objects of a body, by type.
+// mediaTypes holds the Media Type Objects of a body, indexed by media type.
 type mediaTypes schema
 
-// MarshalJSON implements json.Marshaler. It writes anyType last, because some generators take the
-// first type: @hey-api/openapi-ts would send any body as JSON.
+// MarshalJSON implements json.Marshaler. It writes anyType last, because some generators use the
+// first type. For example, @hey-api/openapi-ts would otherwise send every body as JSON.
 func (m mediaTypes) MarshalJSON() ([]byte, error) {
 	rest := maps.Clone(m)
 	delete(rest, anyType)
@@ -151,13 +151,14 @@ func (m mediaTypes) MarshalJSON() ([]byte, error) {
 		return first, err
 	}
 	last, err := json.Marshal(schema{anyType: m[anyType]})
-	return append(append(first[:len(first)-1], ','), last[1:]...), err // anyType is never alone
+	joined := append(first[:len(first)-1], ',') // anyType is never the only type
+	return append(joined, last[1:]...), err
 }
 
 // mediaTypes returns the Media Type Objects of a body.
 func (all schemas) mediaTypes(c *Content) mediaTypes {
 	switch {
-	case c.Type == eventStream: // OpenAPI describes events only from 3.2 on
+	case c.Type == eventStream: // OpenAPI cannot describe events before version 3.2
 		all.schemaOf(reflect.TypeOf(c.Value))
 		return mediaTypes{c.Type: schema{}}
 	case c.Value != nil:
@@ -168,14 +169,14 @@ func (all schemas) mediaTypes(c *Content) mediaTypes {
 	return mediaTypes{c.Type: schema{"schema": schema{"type": "string"}}}
 }
 
-// commonErrors are the codes of errors that every request can have, authorizationErrors those of
-// requests that need a role.
+// commonErrors are the error codes that every route can return. authorizationErrors are those of
+// routes that require a role.
 var (
 	commonErrors        = []string{"bad-parameter", "misdirected", "internal", "overloaded"}
 	authorizationErrors = []string{"unauthorized", "forbidden"}
 )
 
-// problems returns the errors of the route, in the order of the list.
+// problems returns all errors that the route can return, in the order of the API reference.
 func (r *Route) problems() []problem {
 	codes := slices.Concat(commonErrors, r.ownErrors())
 	if r.Role > token.None {
@@ -184,7 +185,7 @@ func (r *Route) problems() []problem {
 	return slices.DeleteFunc(slices.Clone(problems), func(p problem) bool { return !slices.Contains(codes, p.Code) })
 }
 
-// ownErrors returns the codes of errors that not every request can have.
+// ownErrors returns the error codes that are specific to the route.
 func (r *Route) ownErrors() []string {
 	codes := slices.Clone(r.Errors)
 	if strings.HasSuffix(r.Path, "{key}") || r.Path == valuePath {
@@ -196,7 +197,7 @@ func (r *Route) ownErrors() []string {
 	return codes
 }
 
-// describeStatus returns what the errors with a status mean.
+// describeStatus lists the error codes of a status with their descriptions.
 func describeStatus(status int) string {
 	var all []string
 	for _, p := range problems {
@@ -212,7 +213,7 @@ var (
 	references = regexp.MustCompile(` ?See ` + links.String() + `\.`)
 )
 
-// stripLinks returns text of the reference without its links, which lead nowhere from an OpenAPI
+// stripLinks removes the Markdown links from text, because they would be broken in the OpenAPI
 // document.
 func stripLinks(text string) string {
 	return strings.TrimSpace(links.ReplaceAllString(references.ReplaceAllString(text, ""), "$1"))

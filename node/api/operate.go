@@ -9,23 +9,24 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// operations are what an operator can make this node do.
+// operations are the administrative actions on this node.
 type operations interface {
-	// Leave makes the node begin to leave its cluster, if it has not begun yet, and returns. After
-	// an error it does not leave: replication.ErrNotReady, membership.ErrLastMember, ErrTooFewStay
-	// or ErrNotMember, or *replication.QuorumError if no majority could agree now.
+	// Leave starts leaving the cluster, unless that is already in progress, and returns without
+	// waiting. If it returns an error, the node stays. The errors are replication.ErrNotReady,
+	// membership.ErrLastMember, ErrTooFewStay and ErrNotMember, and *replication.QuorumError if no
+	// majority is live.
 	Leave() error
-	// Drain makes clients and other members choose other nodes, until a restart or Undrain. It may
-	// be repeated. Undrain returns errkind.ErrLeaving if the node is leaving.
+	// Drain directs clients and other members to other nodes, until Undrain or a restart. It is
+	// idempotent. Undrain returns errkind.ErrLeaving if the node is leaving.
 	Drain() error
 	Undrain() error
-	// AcceptLoss lets a node that is not synced go on with what the live members have. On a synced
-	// node it records that an operator knows what the journal has lost. Errors:
-	// replication.ErrNotReady, errkind.ErrSynced.
+	// AcceptLoss lets a node that is not synced continue with the data that the live members have.
+	// On a synced node, it records that the operator has acknowledged a loss in the journal. The
+	// errors are replication.ErrNotReady and errkind.ErrSynced.
 	AcceptLoss() error
 }
 
-// sendBegun answers a request for something that goes on after the answer.
+// sendAccepted responds with 202 for an operation that continues in the background.
 func (a *API) sendBegun(w *web.Response, detail string) error {
 	return w.Send(http.StatusAccepted, "application/json", web.EncodeLine(client.Accepted{ID: a.Self, Name: a.Name(), Detail: detail}))
 }

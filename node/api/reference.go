@@ -8,28 +8,28 @@ import (
 	"github.com/protocol7/snakes/node/docs"
 )
 
-// problem describes the errors with a status and a code. The code is the end of their type.
+// problem describes one kind of error response. Code is the last part of its type URI.
 type problem struct {
 	Status      int
 	Code        string
 	Description string
 }
 
-// problems and meanings are the texts of the reference, node/docs/api.md, about errors, headers and
-// fields, for the OpenAPI document. meanings has those of headers and fields, by the title of their
-// table and their name, such as "Members.self". Links are relative to the reference.
+// problems and meanings hold the descriptions that the OpenAPI document takes from the API
+// reference, node/docs/api.md. meanings describes headers and JSON fields, indexed by table title
+// and name, such as "Members.self". Links in the descriptions are relative to the reference.
 var problems, meanings = readReference(docs.API)
 
 // headerTable is the title of the table of headers.
 const headerTable = "Response headers"
 
-// typeLink is the link behind a field to the table of its own fields.
+// typeLink matches the link from a field to the table of its type.
 var typeLink = regexp.MustCompile(`, \[\w+\]\(#\w+\)$`)
 
 func readReference(page string) (problems []problem, meanings map[string]string) {
 	meanings = make(map[string]string)
 	title := ""
-	for line := range strings.Lines(page) { // Git may end them in another way on Windows
+	for line := range strings.Lines(page) { // Git may use CRLF line endings on Windows
 		if strings.HasPrefix(line, "#") {
 			title = strings.Trim(line, "# \r\n")
 			continue

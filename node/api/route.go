@@ -12,44 +12,45 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Route describes a request that clients can send.
+// Route describes one endpoint of the API.
 type Route struct {
-	// Name is the operationId in OpenAPI, by which generated clients name their functions. It never
-	// changes.
+	// Name is the OpenAPI operationId. Generated clients name their functions after it, so it must
+	// never change.
 	Name string
-	// Path is exact, but its last part may be a variable: {key} or {member}.
+	// Path is matched exactly, except that its last segment may be {key} or {member}.
 	Path    string
 	Methods []string
 	// Role is the lowest role that may send the request.
 	Role token.Role
-	// Section is the section of the reference that has the request.
+	// Section is the section of the API reference that lists the route.
 	Section string
-	// Summary says in a few words what the request does, Description the rest in sentences.
+	// Summary describes the route in a few words. Description adds details in full sentences.
 	Summary, Description string
-	// Query are the parameters that the request may have. All others are refused.
+	// Query lists the allowed query parameters. All others are rejected.
 	Query []Parameter
-	// Header are the request headers that change what it does, except those of all requests.
+	// Header lists the request headers that are specific to this route.
 	Header []Parameter
-	// Body describes the body of the request; nil: it has none.
+	// Body describes the request body, or is nil if there is none.
 	Body *Content
-	// Answers are those of a request that succeeds.
+	// Responses lists the responses other than errors.
 	Answers []Answer
-	// Errors are the codes of its errors, except those that follow from the other fields.
+	// Errors lists the error codes that the other fields do not already imply.
 	Errors []string
-	// serve answers the request, or returns an error before anything was answered.
+	// serve handles the request. If it returns an error, it must not have started the response.
 	serve func(a *API, w *web.Response, r *http.Request, args arguments) error
 }
 
-// Parameter describes a parameter in the query of a request, or a header.
+// Parameter describes a query parameter or a request header.
 type Parameter struct {
 	Name string
-	// Description says in a few words what it does.
+	// Description describes the parameter in a few words.
 	Description string
-	// Schema describes its values; nil: any text.
+	// Schema describes the valid values. Nil means any string.
 	Schema schema
-	// Required: a request without it is an error.
+	// Required marks the parameter as required in the documentation. The handler enforces it.
 	Required bool
-	// parse reads the text of the parameter into the arguments; nil: the handler reads it.
+	// parse, if not nil, validates the parameter and stores it in the arguments before the handler
+	// runs.
 	parse func(name, text string, into *arguments) error
 }
 
@@ -57,28 +58,28 @@ type Parameter struct {
 type Content struct {
 	// Type is the media type.
 	Type string
-	// Value has the Go type of the JSON, or of the data of each event; nil: other text, or any
-	// bytes.
+	// Value is a value of the Go type that is encoded as the JSON body, or as the data of each
+	// event. It is nil for bodies that are not JSON.
 	Value any
 }
 
 const (
-	// eventStream is the media type of server-sent events, anyType that of any bytes.
+	// eventStream is the media type of server-sent events, and anyType matches any media type.
 	eventStream = "text/event-stream"
 	anyType     = "*/*"
 )
 
-// Answer describes an answer that is no error.
+// Response describes a response other than an error.
 type Answer struct {
 	Status      int
 	Description string
-	// Header are the names of its headers, except those of all answers.
+	// Header lists the response headers, except those that all responses have.
 	Header []string
 	// Body is nil if there is none.
 	Body *Content
 }
 
-// Routes registers all requests of clients with a web.Mux.
+// Routes registers all client routes with a web.Mux.
 func (a *API) Routes(handle web.HandleFunc) {
 	for i := range routes {
 		route := &routes[i]
@@ -86,12 +87,12 @@ func (a *API) Routes(handle web.HandleFunc) {
 	}
 }
 
-// NotFound returns the error for a request without a route. allow lists the methods that the path
-// has.
+// NotFound returns the error for a request that matches no route. allow lists the methods that the
+// path supports.
 func (a *API) NotFound(r *http.Request, allow string) error {
 	path := web.Path(r)
 	switch {
-	case path == "/" && (r.Method == http.MethodPut || r.Method == http.MethodDelete): // a key is missing
+	case path == "/" && (r.Method == http.MethodPut || r.Method == http.MethodDelete): // the key is missing; see below
 	case allow != "" && r.Method == http.MethodPost && !strings.HasPrefix(path, "/-/"): // curl -d or -F
 		return errkind.Errorf(errkind.ErrMethod, "This path allows %s. To store a file, use curl -T FILE URL. To store text, use curl -X PUT -d TEXT URL", allow)
 	case allow != "":
@@ -110,7 +111,7 @@ func (r *Route) splitPath() (prefix string, hasVariable bool) {
 	return prefix, hasVariable
 }
 
-// serveRequest answers a request for this route.
+// serveRequest parses and checks a request, and calls the route's handler.
 func (r *Route) serveRequest(a *API, w *web.Response, request *http.Request) error {
 	args, err := r.parseRequest(a, request)
 	if err != nil {
@@ -149,13 +150,14 @@ func (r *Route) parseRequest(a *API, request *http.Request) (args arguments, err
 	if r.Path != valuePath {
 		return args, nil
 	}
-	if args.key, err = args.parseKey(); err != nil {
+	args.key, err = args.parseKey()
+	if err != nil {
 		return args, err
 	}
 	return args, r.checkKey(a, args.key)
 }
 
-// checkKey returns why this request cannot be made for key, or nil.
+// checkKey returns an error if the route cannot be used with key.
 func (r *Route) checkKey(a *API, key string) error {
 	if r.Role >= token.Write && a.PlainKeys {
 		if err := a.checkAccepted(key); err != nil {
@@ -165,8 +167,8 @@ func (r *Route) checkKey(a *API, key string) error {
 	return checkKey(key)
 }
 
-// parseQuery reads the parameters into args. Nearly all requests have at most one, without
-// escapes; for those it allocates nothing.
+// parseQuery parses the query string into args. It does not allocate in the common case of a single
+// parameter without escapes.
 func (r *Route) parseQuery(request *http.Request, args *arguments) error {
 	query := request.URL.RawQuery
 	if query == "" {
@@ -175,7 +177,8 @@ func (r *Route) parseQuery(request *http.Request, args *arguments) error {
 	isKnown := func(name string) bool {
 		return slices.ContainsFunc(r.Query, func(p Parameter) bool { return p.Name == name })
 	}
-	if name, text, _ := strings.Cut(query, "="); !strings.ContainsAny(query, "&%+") && isKnown(name) {
+	name, text, _ := strings.Cut(query, "=")
+	if !strings.ContainsAny(query, "&%+") && isKnown(name) {
 		args.name = name
 		args.text = text
 		return nil
@@ -189,15 +192,15 @@ func (r *Route) parseQuery(request *http.Request, args *arguments) error {
 	return err
 }
 
-// arguments are what a handler gets of the path and the query of its request.
+// arguments holds the parsed path and query of a request.
 type arguments struct {
-	// key is the {key} of the path, spelled as keys are stored.
+	// key is the request's key, in its canonical URL encoding.
 	key string
-	// level is how many members have to take part.
+	// level is the consistency level.
 	level replication.Level
-	// seen are the writes that the answer must not be older than; nil: any answer will do.
+	// seen lists the writes that the response must reflect. It may be nil.
 	seen []version.Version
-	// name and text are of the only parameter; several has all if there are more.
+	// name and text hold the query if it is a single unescaped parameter. Otherwise several does.
 	name, text string
 	several    map[string]string
 }
@@ -211,12 +214,15 @@ func (g arguments) lookup(name string) (text string, present bool) {
 	return text, present
 }
 
-// hasAny reports whether the request has one of the parameters, such as a flag.
+// hasAny reports whether the request has any of the named parameters.
 func (g arguments) hasAny(names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { _, present := g.lookup(name); return present })
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, present := g.lookup(name)
+		return present
+	})
 }
 
-// parseFlag checks a parameter that can only be 1, see hasAny.
+// parseFlag validates a parameter whose only allowed value is 1. Handlers test it with hasAny.
 func parseFlag(name, text string, _ *arguments) error {
 	if text != "1" {
 		return errkind.Errorf(errkind.ErrBadParameter, "%s must be 1 or omitted, not %q.", name, web.Truncate(text))
@@ -224,9 +230,10 @@ func parseFlag(name, text string, _ *arguments) error {
 	return nil
 }
 
-// parseLevel reads a consistency level.
+// parseLevel parses a consistency level.
 func parseLevel(name, text string, into *arguments) (err error) {
-	if into.level, err = replication.ParseLevel(text); err != nil {
+	into.level, err = replication.ParseLevel(text)
+	if err != nil {
 		return errkind.Errorf(errkind.ErrBadParameter, "%s must be one, quorum, all or a positive integer of at most 9 digits, not %q.", name, web.Truncate(text))
 	}
 	return nil

@@ -11,19 +11,19 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// routes describes all requests that clients can send. The router, the guard, the index and the
-// OpenAPI document are made of it. The first routes are for keys, because clients send those
-// requests most. It never changes after init, which makes it of the tables below: handlers look for
-// other routes in it, so Go does not let the tables be its initial value.
+// routes describes all endpoints. The router, the guard, the index and the OpenAPI document are
+// derived from it. The key routes come first because they are the most frequent. It is filled by
+// init and never changes afterwards. It cannot have an initializer, because handlers refer to it,
+// which would be an initialization cycle.
 //
 // To add a route:
 //
-//   - describe it in one of the tables, with the role that it needs;
-//   - write its handler, a method of API. It gets the key and the parameters as arguments;
-//     parameters that are not under Query have been refused;
-//   - add a request for it to the test of the document in test/programs;
-//   - write the tables of the reference: go test ./node/api -run Reference -update;
-//   - say there, in node/docs/api.md, what new fields of JSON mean
+//   - Describe it in one of the tables below, including the role that it requires.
+//   - Write its handler as a method of API. The handler receives the key and the parameters as
+//     arguments. Parameters that are not listed in Query have already been rejected.
+//   - Add a request for it to the OpenAPI test in test/programs.
+//   - Regenerate the tables of the reference: go test ./node/api -run Reference -update
+//   - Describe any new JSON fields in node/docs/api.md.
 var routes []Route
 
 func init() {
@@ -40,14 +40,17 @@ func addRoutes(section string, tables ...[]Route) {
 	}
 }
 
-// valuePath is the path of a value if its key is a parameter.
+// valuePath is the path of the routes that take the key as a query parameter.
 const valuePath = "/-/value"
 
-// withKeyParameter returns the same routes with the key as a parameter. In OpenAPI, a variable in a
-// path has no slash (3.1.0, Path Templating), while keys may have some.
+// withKeyParameter returns copies of the routes that take the key as a query parameter. Generated
+// clients need them, because keys may contain slashes and OpenAPI path variables may not (OpenAPI
+// 3.1.0, Path Templating).
 func withKeyParameter(routes []Route) []Route {
 	key := keyParameter("key", "the key, which may contain slashes")
-	key.Required = true // as in the first release, by which clients were generated; beside a name it may be empty
+	// The key stays required, so that the signatures of generated clients do not change. It may be
+	// empty if a name is given.
+	key.Required = true
 	routes = slices.Clone(routes)
 	for i := range routes {
 		r := &routes[i]
@@ -58,7 +61,7 @@ func withKeyParameter(routes []Route) []Route {
 	return routes
 }
 
-// Methods, parameters, headers and errors that several routes have.
+// These methods, parameters, headers and errors are shared by several routes.
 var (
 	getMethods = []string{http.MethodGet, http.MethodHead}
 	postMethod = []string{http.MethodPost}
@@ -100,12 +103,12 @@ func levelParameter(name, description string) Parameter {
 	}
 }
 
-// keyParameter returns a parameter that is a key, or the beginning of some.
+// keyParameter returns a parameter whose value is a key or a key prefix.
 func keyParameter(name, description string) Parameter {
 	return Parameter{Name: name, Description: description, Schema: schema{"type": "string", "maxLength": replication.MaxKeyBytes}}
 }
 
-// Bodies and answers that several routes have.
+// These bodies and responses are shared by several routes.
 var (
 	anyBody  = &Content{Type: anyType}
 	textBody = &Content{Type: "text/plain"}
@@ -127,7 +130,7 @@ func emptyAnswer(description string) []Answer {
 	return []Answer{{Status: http.StatusNoContent, Description: description}}
 }
 
-// okAnswer returns the only answer of a route, with status 200.
+// okAnswer returns the responses of a route that always succeeds with status 200.
 func okAnswer(description string, body *Content, header ...string) []Answer {
 	return []Answer{{Status: http.StatusOK, Description: description, Header: header, Body: body}}
 }
@@ -178,8 +181,8 @@ var keyRoutes = []Route{
 	},
 }
 
-// The methods by which OpenTofu and Terraform lock their state. OpenAPI 3.1 has no others than those
-// of RFC 9110, so the document leaves them out.
+// OpenTofu and Terraform lock their state with these methods. OpenAPI 3.1 supports only the
+// standard methods, so the document omits them.
 const (
 	methodLock   = "LOCK"
 	methodUnlock = "UNLOCK"
@@ -288,7 +291,7 @@ var nodeRoutes = []Route{
 		Name: "getIndex", Path: "/", Methods: getMethods, Summary: "list the endpoints",
 		Answers: indexAnswers, serve: (*API).getIndex,
 	},
-	{ // HAProxy sends this by default to check a server by HTTP: its manual, option httpchk
+	{ // the default request of HAProxy's "option httpchk"
 		Name: "checkReady", Path: "/", Methods: []string{http.MethodOptions}, Summary: "same as GET /-/ready",
 		Answers: readyAnswers, serve: (*API).getReady,
 	},

@@ -13,11 +13,10 @@ import (
 // schema is a JSON schema, or another object of an OpenAPI document.
 type schema map[string]any
 
-// schemas has the schemas of Go structs by the name of the type. Other schemas refer to them.
+// schemas holds the schemas of Go structs by type name. Other schemas refer to them with $ref.
 type schemas map[string]schema
 
-// schemaOf returns the schema of the JSON that encoding/json makes of a type. It panics for kinds
-// of types that no answer has.
+// schemaOf returns the schema of t's JSON encoding. It panics for kinds that the API does not use.
 func (all schemas) schemaOf(t reflect.Type) schema {
 	switch t {
 	case reflect.TypeFor[time.Time]():
@@ -55,7 +54,8 @@ func (all schemas) schemaOf(t reflect.Type) schema {
 	panic("no schema for " + t.String())
 }
 
-// structSchema returns the schema of a struct. Later releases may have more fields.
+// structSchema returns the schema of a struct. It allows additional properties, because later
+// releases may add fields.
 func (all schemas) structSchema(t reflect.Type) schema {
 	properties := make(schema)
 	required := []string{}
@@ -96,14 +96,14 @@ type field struct {
 	Optional bool
 }
 
-// fieldsOf returns the fields that encoding/json makes of a struct, in their order.
+// fieldsOf returns the JSON fields of a struct, in the order of their encoding.
 func fieldsOf(t reflect.Type) (all []field) {
 	for i := range t.NumField() {
 		f := t.Field(i)
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		pointer := f.Type.Kind() == reflect.Pointer
 		switch {
-		case f.Anonymous && pointer: // if it is nil, its fields are left out
+		case f.Anonymous && pointer: // the fields are omitted if the pointer is nil
 			for _, inner := range fieldsOf(f.Type.Elem()) {
 				inner.Optional = true
 				all = append(all, inner)

@@ -12,8 +12,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// parseSeen reads the writes that a read names by their ETags. They are in a parameter, because a node
-// of an older release would ignore a header that it does not know.
+// parseSeen parses the seen parameter, which lists the ETags of writes that a read must reflect. It
+// is a query parameter because an older release would silently ignore an unknown header.
 func parseSeen(_, text string, into *arguments) error {
 	for rest := skipCommas(text); rest != ""; rest = skipCommas(rest) {
 		var tag string
@@ -31,8 +31,7 @@ func parseSeen(_, text string, into *arguments) error {
 	return nil
 }
 
-// awaitWrites waits until this node has seen writes, and returns an error for the client if it has
-// not.
+// awaitWrites waits until this node has seen the writes. The error is meant for the client.
 func (a *API) awaitWrites(ctx context.Context, key string, level replication.Level, writes []version.Version) error {
 	err := a.Coordinator.Await(ctx, key, level, writes)
 	unseen, ok := errors.AsType[*replication.UnseenError](err)

@@ -13,28 +13,29 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// OpenTofu and Terraform keep their state under a key by the backend "http" (in both
-// internal/backend/remote-state/http/client.go). LOCK has JSON with an ID, each PUT then has that ID
-// as a parameter, and UNLOCK has the JSON again. If an operator forces it, UNLOCK has no body, or JSON
-// with the ID that the operator gave. They renew nothing, so the lock stays until UNLOCK. It is the
-// JSON of LOCK, as the value of a key of its own.
+// This file implements state locking for the "http" backend of OpenTofu and Terraform
+// (internal/backend/remote-state/http/client.go in both projects). The client sends LOCK with a
+// JSON body that contains an ID, passes that ID as a parameter of each PUT, and sends the JSON
+// again with UNLOCK. A forced unlock has either no body or JSON with the ID that the operator gave.
+// Clients do not renew their locks, so a lock has no TTL. It is stored under a separate key, with
+// the body of LOCK as its value.
 
 const (
-	// stateLockSuffix is what the key of the lock has after that of the state.
+	// stateLockSuffix is appended to the key of a state to form the key of its lock.
 	stateLockSuffix = ".lock"
-	// maxStateLock is the size of the largest lock in bytes. Those of OpenTofu have some hundred.
+	// maxStateLock is the maximum size of a lock in bytes. OpenTofu's locks have a few hundred.
 	maxStateLock = 64 << 10
 )
 
 // lockID returns the ID in the JSON of a lock, or "".
 func lockID(text []byte) string {
 	var lock struct{ ID string }
-	_ = json.Unmarshal(text, &lock) // then it has no ID
+	_ = json.Unmarshal(text, &lock) // invalid JSON has no ID
 	return lock.ID
 }
 
-// lockState answers LOCK: 200, or 423 with the lock that another client has. A client that sends
-// LOCK again, because it got no answer, has the lock.
+// lockState handles LOCK. It responds with 200, or with 423 and the current lock if another client
+// holds it. A retried LOCK with the holder's ID succeeds.
 func (a *API) lockState(w *web.Response, r *http.Request, args arguments) error {
 	body, err := w.Body(r, maxStateLock, a.requestMemory)
 	if err != nil {
@@ -57,7 +58,8 @@ func (a *API) lockState(w *web.Response, r *http.Request, args arguments) error 
 	return sendLock(w, lockID(lock) == id, lock)
 }
 
-// unlockState answers UNLOCK: 200 if there is no lock any more, or 423 with that of another client.
+// unlockState handles UNLOCK. It responds with 200 if the state is now unlocked, or with 423 and
+// the current lock if another client holds it.
 func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) error {
 	id := ""
 	if r.ContentLength != 0 {
@@ -65,7 +67,8 @@ func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) erro
 		if err != nil {
 			return err
 		}
-		if id = lockID(body); id == "" && len(body) > 0 { // a body in chunks may be empty
+		id = lockID(body)
+		if id == "" && len(body) > 0 { // a chunked body may be empty
 			return errkind.Errorf(errkind.ErrBadParameter, "The body of UNLOCK must be JSON with an ID field. To force-unlock, send no body.")
 		}
 	}
@@ -103,8 +106,9 @@ func (a *API) updateLock(w *web.Response, r *http.Request, key string, change fu
 	return lock, err
 }
 
-// refuseOthers answers a PUT of a state with 423, and reports that, unless the lock of key has id.
-// Another client may get the lock before the state is written, but only if an operator forces it.
+// rejectUnlessHolder responds with 423 and returns true unless the lock of key is held by id. The
+// check is not atomic with the following write, but the lock can change hands in between only if an
+// operator forces it.
 func (a *API) refuseOthers(w *web.Response, r *http.Request, key, id string) (refused bool, err error) {
 	lock, _, err := a.readValue(w, r, key+stateLockSuffix, replication.LevelDefault, nil)
 	switch {
@@ -116,7 +120,7 @@ func (a *API) refuseOthers(w *web.Response, r *http.Request, key, id string) (re
 	return true, sendLock(w, false, lock.Value)
 }
 
-// sendLock answers with a lock: 200 if the client has what it wants, or 423.
+// sendLock responds with the lock as the body, and with status 200 if isGranted or 423 otherwise.
 func sendLock(w *web.Response, isGranted bool, lock []byte) error {
 	if isGranted {
 		return w.Send(http.StatusOK, "application/json", lock)

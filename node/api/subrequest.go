@@ -9,15 +9,15 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// SendSubRequest makes a request for keys on behalf of the operator's page, which received the
-// request parent. It is checked, counted and limited as if the client had sent it. The caller has
-// to check that the client may send it. target is the path, with a query or without. The caller
-// closes the answer.
+// SendSubRequest executes a key request on behalf of the web UI, which is handling the request
+// parent. The subrequest is validated, counted and limited as if the client had sent it, but the
+// caller must check that the client has the required role. target is the path with an optional
+// query. The caller must close the response.
 func (a *API) SendSubRequest(w *web.Response, parent *http.Request, method, target string, header http.Header, body []byte) *web.SubResponse {
 	return w.ServeSubRequest(newSubRequest(parent, method, target, header), body, (*web.Response).Serve)
 }
 
-// ReadForm returns the fields of the form in the body of r, which has up to limit bytes.
+// ReadForm parses the body of r as a URL-encoded form of at most limit bytes.
 func (a *API) ReadForm(w *web.Response, r *http.Request, limit int64) (url.Values, error) {
 	body, err := w.Body(r, limit, a.requestMemory)
 	if err != nil {

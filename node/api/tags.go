@@ -8,30 +8,34 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Nodes send strong ETags, one for each version. Proxies that compress an answer change its ETag,
-// and pass the changed one on when the client sends it back. So a changed ETag stands for the one
-// that it was made of.
+// Nodes send one strong ETag per version. A proxy that compresses a response may weaken its ETag or
+// add a suffix, and forwards the altered ETag when the client sends it back. The functions in this
+// file therefore map an altered ETag back to the original.
 
-// compressed is what proxies append to the ETag of an answer that they compress: Apache httpd
-// (DeflateAlterETag, BrotliAlterETag), Jetty (EtagUtils) and Traffic Server (its plugin compress),
-// or programs like them. No ETag of a node has a dash or a semicolon.
-var compressed = []string{"-gzip", "-br", "-zstd", "-deflate", "-df", "--gzip", "--br", "--zstd", "--deflate", ";gzip", ";br", ";zstd", ";deflate"}
+// compressionSuffixes are the suffixes that proxies append to the ETag of a compressed response,
+// for example Apache httpd (DeflateAlterETag, BrotliAlterETag), Jetty (EtagUtils) and Traffic
+// Server (the compress plugin). A node's ETags never contain a dash or a semicolon.
+var compressionSuffixes = []string{
+	"-gzip", "-br", "-zstd", "-deflate", "-df",
+	"--gzip", "--br", "--zstd", "--deflate",
+	";gzip", ";br", ";zstd", ";deflate",
+}
 
 const (
-	// weakTagDetail is the text for a GET whose If-Match has the right ETag as a weak one. That never
-	// matches (RFC 9110, section 13.1.1), because the client could put parts of two different
-	// answers together.
+	// weakTagDetail is the error message for a GET whose If-Match contains the current ETag in its
+	// weak form. A weak ETag never matches there (RFC 9110, section 13.1.1), because the client
+	// could combine parts of two different representations.
 	weakTagDetail = "If-Match contains the value's ETag as a weak ETag (prefixed with W/), so nothing was read. " +
 		"Proxies weaken ETags when they compress responses. Remove W/, or disable compression in the proxy (gzip off in nginx)."
-	// foreignTagDetail is the text for an If-Match with an ETag that is not from a node.
+	// foreignTagDetail is the error message for an If-Match with an ETag that no node has issued.
 	foreignTagDetail = "If-Match contains %s, which is not a snakes ETag, so nothing was %s. Send the ETag exactly as the node returned it; " +
 		"a proxy or client library may have changed it."
 )
 
-// matchesTag reports whether an If-Match or If-None-Match header names etag, which is a strong one
-// (RFC 9110, sections 13.1.1 and 13.1.2). If strong is true, weak tags in the header do not count.
-// They do for writes, although the RFC says otherwise: a weak tag was made of that of one version,
-// so no write gets lost.
+// matchesTag reports whether If-Match or If-None-Match headers contain the strong ETag etag (RFC
+// 9110, sections 13.1.1 and 13.1.2). If strong is true, weak tags in the headers do not match.
+// Writes accept weak tags, contrary to the RFC. That is safe because a weakened tag still
+// identifies exactly one version, so no update can be lost.
 func matchesTag(headers []string, etag string, strong bool) bool {
 	for _, rest := range headers {
 		for rest = skipCommas(rest); rest != ""; rest = skipCommas(rest) {
@@ -49,13 +53,14 @@ func matchesTag(headers []string, etag string, strong bool) bool {
 	return false
 }
 
-// findForeignTag returns the first tag in the headers that no node has sent, for a message, or "".
+// findForeignTag returns the first tag in the headers that is not a snakes ETag, truncated for an
+// error message, or "".
 func findForeignTag(headers []string) string {
 	for _, rest := range headers {
 		for rest = skipCommas(rest); rest != "" && rest[0] != '*'; rest = skipCommas(rest) {
 			var tag string
 			tag, _, rest = cutTag(rest)
-			current, _, _ := strings.Cut(strings.Trim(tag, `"`), "+") // that for all values of a key has more
+			current, _, _ := strings.Cut(strings.Trim(tag, `"`), "+") // see formatAllValuesTag
 			if _, err := version.Parse(current); err != nil && current != noValue {
 				return web.Truncate(tag)
 			}
@@ -66,8 +71,9 @@ func findForeignTag(headers []string) string {
 
 func skipCommas(s string) string { return strings.TrimLeft(s, " \t,") }
 
-// cutTag returns the tag at the beginning of s as a node gave it, in quotes, whether it is a weak
-// one now, and the rest of s. Tags may lack their quotes, as people paste them.
+// cutTag parses the tag at the start of s. It returns the tag in its original, quoted form, whether
+// it was marked as weak, and the rest of s. It accepts unquoted tags, because users paste them that
+// way.
 func cutTag(s string) (tag string, isWeak bool, rest string) {
 	s, isWeak = strings.CutPrefix(s, "W/")
 	if strings.HasPrefix(s, `"`) {
@@ -80,7 +86,7 @@ func cutTag(s string) (tag string, isWeak bool, rest string) {
 		tag = s[:end]
 		rest = s[end:]
 	}
-	if end := strings.IndexAny(tag, "-;"); end > 0 && slices.Contains(compressed, tag[end:]) {
+	if end := strings.IndexAny(tag, "-;"); end > 0 && slices.Contains(compressionSuffixes, tag[end:]) {
 		tag = tag[:end]
 	}
 	return `"` + tag + `"`, isWeak, rest

@@ -13,11 +13,11 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// keep is the text for a value, or its time to live, that a write leaves as it is.
+// keep is the value of the parameters "value" and "ttl" that preserves the current value or TTL.
 const keep = "keep"
 
-// parseTTL returns how long the value is to live, 0 for ever, and whether the write keeps the value
-// that the key has.
+// parseTTL returns the TTL of a PUT, which is 0 for none and replication.KeepTTL for ttl=keep.
+// renews reports whether the request has value=keep, and so changes only the TTL.
 func parseTTL(args arguments, condition precondition) (ttl time.Duration, renews bool, err error) {
 	text, limited := args.lookup("ttl")
 	value, renews := args.lookup("value")
@@ -27,7 +27,8 @@ func parseTTL(args arguments, condition precondition) (ttl time.Duration, renews
 	case !limited:
 		return 0, renews, nil
 	case text != keep:
-		if ttl, err = client.ParseTTL(text); err != nil {
+		ttl, err = client.ParseTTL(text)
+		if err != nil {
 			err = errkind.Errorf(errkind.ErrBadParameter, "ttl %v, or keep, not %q. Omit it to store a value that does not expire.", err, web.Truncate(text))
 		}
 		return ttl, renews, err
@@ -40,7 +41,7 @@ func parseTTL(args arguments, condition precondition) (ttl time.Duration, renews
 	return replication.KeepTTL, false, nil
 }
 
-// renewValue gives the value of key a new time to live, without the client sending the value.
+// renewValue changes the TTL of key and keeps its value.
 func (a *API) renewValue(
 	w *web.Response, r *http.Request, condition precondition, ttl time.Duration, key string, level replication.Level,
 ) (receipt replication.Receipt, err error) {
@@ -76,8 +77,8 @@ func (a *API) expiryAfter(ttl time.Duration) (int64, error) {
 	return a.Coordinator.EndsAfter(ttl)
 }
 
-// setExpires tells the client when the value expires, if it does. The time is rounded down, so that
-// no cache keeps the value longer (RFC 9111, section 5.3).
+// setExpires sets the Expires header if the value has a TTL. The time is rounded down, so that no
+// cache keeps the value for too long (RFC 9111, section 5.3).
 func (a *API) setExpires(w *web.Response, ends int64) {
 	if ends != 0 {
 		w.Set("Expires", time.UnixMilli(a.ToWall(ends)).UTC().Format(http.TimeFormat))

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// maxValueBytes limits the values in one page of a list together, and the value in an event of
-	// a watch. Clients read larger values by themselves. So neither needs much memory, here or
-	// there.
+	// maxValueBytes limits the total size of the values in one page of a list, and the size of the
+	// value in a watch event. This bounds the memory use of both the node and the client. Clients
+	// read larger values with separate requests.
 	maxValueBytes = 1 << 20
-	// valueCopies is how often a value in JSON is in memory: as a record, as text, and in the
-	// answer, which has spare capacity.
+	// valueCopies is the memory needed to send a value in JSON, as a multiple of its size. It
+	// covers the record, its text and the response buffer, which has spare capacity.
 	valueCopies = 4
 )
 
@@ -26,8 +26,8 @@ func contentOf(r replication.Record) client.Content {
 	return client.ContentOf(&client.Value{Data: r.Value, ContentType: r.ContentType})
 }
 
-// addValues adds keys with their values to a page, until these have maxValueBytes. It returns the
-// key after which the list goes on.
+// addValues adds the keys and their values to a page, until the values reach maxValueBytes. It
+// returns the cursor for the next page.
 func (a *API) addValues(w *web.Response, r *http.Request, p *pageWriter, found replication.Listing, q listQuery) (next string, err error) {
 	var size int64
 	for _, e := range found.Keys {
@@ -49,16 +49,17 @@ func (a *API) addValues(w *web.Response, r *http.Request, p *pageWriter, found r
 			switch {
 			case r.Context().Err() != nil:
 				return r.Context().Err()
-			case errors.Is(err, replication.ErrNotFound): // it was deleted meanwhile
-			case err != nil: // a client that reads the value by itself gets the error
+			case errors.Is(err, replication.ErrNotFound): // deleted since it was listed
+			case err != nil: // omit the value; the client gets the error when it reads the key
 				p.addKey(e, nil)
-			case size > maxValueBytes: // a larger value was written meanwhile
+			case size > maxValueBytes: // replaced by a larger value since it was listed
 				p.addKey(replication.Entry{Key: e.Key, Meta: record.Meta()}, nil)
 			case size > left && i > 0:
 				next = found.Keys[i-1].Key
 				return nil
 			default:
-				p.addKey(replication.Entry{Key: e.Key, Meta: record.Meta()}, &client.Value{Data: record.Value, ContentType: record.ContentType})
+				value := &client.Value{Data: record.Value, ContentType: record.ContentType}
+				p.addKey(replication.Entry{Key: e.Key, Meta: record.Meta()}, value)
 				left -= size
 			}
 		}
@@ -67,8 +68,8 @@ func (a *API) addValues(w *web.Response, r *http.Request, p *pageWriter, found r
 	return next, err
 }
 
-// getListed returns the record of a key in a list. Nearly always this node has the version of the
-// list.
+// getListed returns the record of a listed key. It reads from the other replicas only if the local
+// store does not have the listed version.
 func (a *API) getListed(ctx context.Context, e replication.Entry, q listQuery) (replication.Record, error) {
 	record, err := a.Store.Get(e.Key)
 	if err != nil || record.Version != e.Version {
@@ -78,8 +79,8 @@ func (a *API) getListed(ctx context.Context, e replication.Entry, q listQuery) (
 	return record, err
 }
 
-// getRecord reads a record from the replicas. If this node had to see writes first, it is one of
-// them.
+// getRecord reads a record from the replicas. If the request named writes that this node has waited
+// for, this node must be one of the replicas that respond.
 func (a *API) getRecord(ctx context.Context, key string, level replication.Level, writes []version.Version) (replication.Record, replication.Receipt, error) {
 	if writes == nil {
 		return a.Coordinator.Get(ctx, key, level)
@@ -93,13 +94,13 @@ type valueEvent struct {
 	client.Content
 }
 
-// addValueEvent adds the event of a change with the current value of its key, which may be newer.
-// Large events are sent at once.
+// addValueEvent adds the event for a change, with the key's current value, which may be newer than
+// the change. Large events are flushed immediately.
 func (s *watchStream) addValueEvent(ctx context.Context, c replication.Held, id string) error {
-	// A damaged record has size 0, and Record below returns its error.
+	// A corrupt record has size 0 here, and Record below returns its error.
 	local, _ := s.api.Store.Lookup(c.Key)
 	if c.Deleted && local.Version.Compare(c.Version) > 0 {
-		s.AddID(id) // the client gets the newer value later, or has got it already
+		s.AddID(id) // the client has received the newer value, or will receive it
 		return nil
 	}
 	memory := int64(0)
@@ -107,15 +108,16 @@ func (s *watchStream) addValueEvent(ctx context.Context, c replication.Held, id 
 		memory = valueCopies * local.Size
 	}
 	if c.Deleted || local.Size > maxValueBytes || memory > 0 && s.api.responseMemory.Acquire(ctx, memory) != nil {
-		addChange(&s.EventText, c, id) // the client can read the value by itself
+		addChange(&s.EventText, c, id) // omit the value, which the client can read separately
 		return nil
 	}
 	if memory > 0 {
 		defer s.api.responseMemory.Release(memory)
 	}
-	switch record, err := s.watch.Record(c.Key); {
+	record, err := s.watch.Record(c.Key)
+	switch {
 	case errors.Is(err, replication.ErrNotFound):
-		s.AddID(id) // a later event says what happened to the key
+		s.AddID(id) // a later event reports what happened to the key
 	case err != nil || len(record.Value) > maxValueBytes:
 		addChange(&s.EventText, c, id)
 	case record.Deleted:

@@ -15,12 +15,13 @@ import (
 // WatchBytes is the approximate memory usage of a watch, including its connection.
 const WatchBytes = 32 << 10
 
-// maxRepeatedMarker is the length up to which a marker is sent again with each event. Programs that
-// read events one by one then find it in each. Standard clients remember the last one by
+// maxRepeatedMarker is the maximum length of a marker that is repeated in every event, for the
+// benefit of scripts that process events one at a time. Standard SSE clients remember the last ID
 // themselves.
 const maxRepeatedMarker = 1 << 10
 
-// headerLastEvent is the header with the marker from which a watch goes on, as net/http spells it.
+// headerLastEvent is the header that carries the marker to resume from, in net/http's canonical
+// form.
 const headerLastEvent = "Last-Event-Id"
 
 func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error {
@@ -50,19 +51,25 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 	if from == nil {
 		s.AddEvent("start", s.updateMarker(), client.Event{Node: a.Name()})
 	}
-	for s.Flush() == nil && s.addNext(ctx) {
+	for s.Flush() == nil {
+		if !s.addNext(ctx) {
+			break
+		}
 	}
-	return nil // the client has left, or the node ends the stream
+	return nil // the client has disconnected, or the node has closed the stream
 }
 
-// parseScope returns which keys the client wants to watch.
+// parseScope returns the key or prefix to watch.
 func parseScope(args arguments) (scope replication.Scope, err error) {
-	switch hasKey, hasPrefix := args.hasAny("key", "name"), args.hasAny("prefix", "name-prefix"); {
+	hasKey := args.hasAny("key", "name")
+	hasPrefix := args.hasAny("prefix", "name-prefix")
+	switch {
 	case hasKey && hasPrefix:
 		return scope, errkind.Errorf(errkind.ErrBadParameter, "key and prefix are mutually exclusive. Send only one of them.")
 	case hasKey:
 		scope.Exact = true
-		if scope.Prefix, err = args.parseKey(); err == nil {
+		scope.Prefix, err = args.parseKey()
+		if err == nil {
 			err = checkKey(scope.Prefix)
 		}
 	default:
@@ -71,7 +78,7 @@ func parseScope(args arguments) (scope replication.Scope, err error) {
 	return scope, err
 }
 
-// parseMarker returns the marker from which the client goes on, nil if it has none.
+// parseMarker returns the marker from which the client resumes, or nil if it sent none.
 func (a *API) parseMarker(h http.Header) (replication.Marker, error) {
 	text := h.Get(headerLastEvent)
 	if text == "" {
@@ -85,7 +92,7 @@ func (a *API) parseMarker(h http.Header) (replication.Marker, error) {
 	return m, nil
 }
 
-// event is the event of a change.
+// event is the JSON data of a change event.
 type event struct {
 	client.Event
 	Name string `json:"name,omitempty"`
@@ -101,12 +108,12 @@ type watchStream struct {
 	api        *API
 	watch      *replication.Watch
 	withValues bool
-	marker     string // the last one that was sent
+	marker     string // the most recently sent marker
 	requestID  string // for the log
 }
 
-// addNext adds the next changes, or a heartbeat if there are none. It returns false when the stream
-// ends.
+// addNext waits for changes and adds their events, or adds a heartbeat if none arrive in time. It
+// returns false when the stream should be closed.
 func (s *watchStream) addNext(ctx context.Context) bool {
 	wait, cancel := context.WithTimeout(ctx, s.api.Heartbeat)
 	batch, err := s.watch.Next(wait)
@@ -116,12 +123,13 @@ func (s *watchStream) addNext(ctx context.Context) bool {
 		return false
 	case errors.Is(err, context.DeadlineExceeded):
 		s.AddHeartbeat()
-		if before := s.marker; s.updateMarker() != before { // other keys have changed
+		before := s.marker
+		if s.updateMarker() != before { // keys outside the watch have changed
 			s.AddID(s.marker)
 		}
 	case err != nil:
 		s.api.Log.Warn("watch aborted", "request_id", s.requestID, "error", err)
-		return false // the client goes on, here or at another node
+		return false // the client resumes, on this node or another one
 	case batch.Reset != "":
 		s.AddEvent("reset", s.updateMarker(), client.Event{Reason: batch.Reset})
 	default:
@@ -130,22 +138,23 @@ func (s *watchStream) addNext(ctx context.Context) bool {
 	return true
 }
 
-// addBatch adds an event for each change, and one when the client knows the current state. An error
-// means that the client has left or is too slow.
+// addBatch adds an event for each change, and a "complete" event once the client has the current
+// state. An error means that the client has disconnected or is too slow.
 func (s *watchStream) addBatch(ctx context.Context, b replication.Batch) (err error) {
 	if b.Step != nil && len(b.Changes) > 0 && !s.withValues {
 		err = s.sendStep(b)
 	} else {
 		err = s.addChanges(ctx, b.Changes)
 	}
-	if err == nil && b.Complete { // the event has no name, because clients may take any name for that of a change
+	if err == nil && b.Complete {
+		// The event is unnamed, because clients may treat any named event as a change.
 		s.AddEvent("", s.updateMarker(), client.Event{Type: client.Complete})
 	}
 	return err
 }
 
-// addChanges adds an event for each change. Those before the last one have the marker from before,
-// because a client that goes on from there must get the rest, too.
+// addChanges adds an event for each change. Only the last event carries the new marker. The others
+// carry the previous one, so that a client that resumes from them also receives the rest.
 func (s *watchStream) addChanges(ctx context.Context, changes []replication.Held) error {
 	id := repeatableMarker(s.marker)
 	for i, c := range changes {
@@ -161,7 +170,7 @@ func (s *watchStream) addChanges(ctx context.Context, changes []replication.Held
 	return nil
 }
 
-// updateMarker sets the marker to what the watch has delivered, and returns it.
+// updateMarker advances s.marker to the writes that the watch has delivered, and returns it.
 func (s *watchStream) updateMarker() string {
 	if delivered := s.watch.Told(); delivered != nil {
 		s.marker = s.api.markers.Text(delivered)
@@ -169,8 +178,9 @@ func (s *watchStream) updateMarker() string {
 	return s.marker
 }
 
-// sendStep sends the events of a step that the client watches. All streams share their text. If the
-// step goes on after them, the last event is written for this stream alone, with the new marker.
+// sendStep sends the part of a step that the client watches. A step is a set of changes that all
+// up-to-date watches receive, so its events are encoded once and shared. If the part ends before
+// the step does, its last event is encoded separately, because it must carry the new marker.
 func (s *watchStream) sendStep(b replication.Batch) error {
 	step := b.Step.Once(func() any { return s.api.encodeStep(b.Step) }).(*encodedStep)
 	s.marker = step.marker
@@ -182,11 +192,11 @@ func (s *watchStream) sendStep(b replication.Batch) error {
 	return s.Send(step.EventText[step.starts[b.First]:step.starts[end-1]])
 }
 
-// encodedStep is the text of a step for all streams that send it.
+// encodedStep holds the encoded events of a step, which all streams share.
 type encodedStep struct {
 	web.EventText
-	starts []int  // where each event begins
-	marker string // after the step
+	starts []int  // offset of each event
+	marker string // the marker after the step
 }
 
 func (a *API) encodeStep(s *replication.Step) *encodedStep {
@@ -203,7 +213,7 @@ func (a *API) encodeStep(s *replication.Step) *encodedStep {
 	return step
 }
 
-// repeatableMarker returns marker if it is short enough to be sent again with each event, else "".
+// repeatableMarker returns marker if it is short enough to repeat in every event, and otherwise "".
 func repeatableMarker(marker string) string {
 	if len(marker) > maxRepeatedMarker {
 		return ""
