@@ -22,7 +22,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// far is a node that others ask, over sockets. Requests wait at its gate unless that is open.
+// far is a peer that is reached over real sockets. Its requests block until its gate is open.
 type far struct {
 	address  string
 	replica  *fakeReplica
@@ -70,7 +70,7 @@ func newFar(t *testing.T, id string) *far {
 	return f
 }
 
-// askerFor returns the asking side of node A, to which the given nodes are known.
+// askerFor returns a client for node A that knows the given nodes.
 func askerFor(t *testing.T, nodes map[string]*far) *Client {
 	t.Helper()
 	p := NewClient(ClientConfig{
@@ -87,7 +87,7 @@ func askerFor(t *testing.T, nodes map[string]*far) *Client {
 	return p
 }
 
-// soon waits for a state that comes soon.
+// soon polls until holds returns true.
 func soon(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !holds(); time.Sleep(time.Millisecond) {
@@ -97,7 +97,7 @@ func soon(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// queued returns how many writes and look-ups wait for node id.
+// queued returns the number of writes and lookups that are queued for node id.
 func (p *Client) queued(id string) (writes, lookups int) {
 	l, err := p.linkTo(id)
 	if err != nil {
@@ -206,8 +206,7 @@ func TestLookupsToABusyNodeShareARequest(t *testing.T) {
 	}
 }
 
-// What one node does not answer, or answers late, is no concern of what goes to others, and writes hold
-// up no look-ups.
+// A slow or frozen peer must not delay calls to other peers, and writes must not delay lookups.
 func TestAFrozenNodeAndLargeValuesHoldUpNothingElse(t *testing.T) {
 	frozen, fine := newFar(t, idB), newFar(t, idC)
 	fine.open()
@@ -284,7 +283,8 @@ func TestFewConnectionsCarryManyRequests(t *testing.T) {
 		})
 	}
 	calls.Wait()
-	// One for writes and one for look-ups, and as many that were dialled while another became free.
+	// One connection for writes and one for lookups, plus one of each that may be dialed
+	// concurrently.
 	if got, most := b.opened.Load(), int64(4); got > most {
 		t.Errorf("%d connections were opened, want %d at most", got, most)
 	}

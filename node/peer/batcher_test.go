@@ -19,7 +19,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// road is a batcher whose batches arrive when the test says so. An answer is the call in capitals.
+// road is a batcher whose batches complete under the test's control. A response is the request in
+// upper case.
 type road struct {
 	t *testing.T
 	batcher[string, string]
@@ -74,7 +75,7 @@ func (r *road) carry(ctx context.Context, batch []string) ([]string, error) {
 	return answers, err
 }
 
-// call is one call that was begun.
+// call is a call that has been started.
 type call struct {
 	leave  context.CancelFunc
 	answer string
@@ -83,7 +84,7 @@ type call struct {
 	done   bool
 }
 
-// begin begins a call and returns when it is queued or on its way, or has failed.
+// begin starts a call, and returns once it is queued, in flight or rejected.
 func (r *road) begin(text string) *call {
 	ctx, leave := context.WithCancel(context.Background())
 	c := &call{leave: leave}
@@ -96,7 +97,7 @@ func (r *road) begin(text string) *call {
 	return c
 }
 
-// left returns the batches that left, with their calls joined by commas.
+// left returns the batches that were sent, with their calls joined by commas.
 func (r *road) left() []string {
 	synctest.Wait()
 	r.mu.Lock()
@@ -108,7 +109,7 @@ func (r *road) left() []string {
 	return left
 }
 
-// arrive ends the i-th batch.
+// arrive completes batch i.
 func (r *road) arrive(i int, err error) {
 	r.t.Helper()
 	if left := r.left(); i >= len(left) {
@@ -264,8 +265,8 @@ func TestWhatIsTooMuchToWaitIsRefusedAtOnce(t *testing.T) {
 	})
 }
 
-// A node may be frozen, or cut off without a word, and its connections with it. What comes later must
-// not wait for what was lost.
+// A peer may freeze or be partitioned without closing its connections. Later calls must not wait
+// for the lost batches.
 func TestABatchWithoutAnswerHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoad(t, defaultLimits(64<<20))
@@ -515,7 +516,7 @@ func TestEveryCallOfManyGetsItsOwnAnswer(t *testing.T) {
 	}
 }
 
-// at begins a call that ends at the given time.
+// at starts a call with a deadline.
 func (r *road) at(text string, until time.Time) *call {
 	c := new(call)
 	began := time.Now()
@@ -526,7 +527,7 @@ func (r *road) at(text string, until time.Time) *call {
 	return c
 }
 
-// nextCheck returns when the first check runs after d, if the first call began at 0.
+// nextCheck returns the time of the first check after d, if the first call started at 0.
 func nextCheck(d time.Duration) time.Duration {
 	return (d + checkInterval - 1).Truncate(checkInterval)
 }
@@ -561,7 +562,7 @@ func TestACallEndsWhenItsTimeIsOver(t *testing.T) {
 	})
 }
 
-// TestACallWhoseTimeIsOverNeverLeaves, though nobody has looked since.
+// An expired call is not sent, even if no check has run since it expired.
 func TestACallWhoseTimeIsOverNeverLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRoad(t, defaultLimits(64<<20))

@@ -7,7 +7,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// answerOf returns what comes of a call that it begins, which it leaves when ctx ends.
+// answerOf starts a call and waits for its result. It abandons the call when ctx is done.
 func answerOf[A any](ctx context.Context, begin func(answer func(A, error)) replication.Call) (A, error) {
 	type result struct {
 		answer A

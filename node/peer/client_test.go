@@ -29,7 +29,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// fakeNews is the roster of the asking node.
+// fakeNews is the roster of the client node.
 type fakeNews struct {
 	stamp string
 	fails error
@@ -56,7 +56,7 @@ func (f *fakeNews) Refused(err error) {
 	f.refused = append(f.refused, err)
 }
 
-// pair is node A, which asks, and node B, which answers.
+// pair is a client on node A and a server on node B.
 type pair struct {
 	asking  *Client
 	news    *fakeNews
@@ -66,10 +66,10 @@ type pair struct {
 	roster  *fakeRoster
 	offers  *fakeOffers
 	address string                // of B
-	room    *backpressure.Limiter // of B, between nodes
+	room    *backpressure.Limiter // B's memory limit for peer bodies
 }
 
-// asker returns the asking side of node A, to which B is known under address.
+// asker returns a pair with only the client, for which node B is at address.
 func asker(t *testing.T, address string) *pair {
 	t.Helper()
 	ignore := goleak.IgnoreCurrent()
@@ -80,7 +80,7 @@ func asker(t *testing.T, address string) *pair {
 	return p
 }
 
-// askerOf returns the asking side of node A, to which B alone is known.
+// askerOf returns a client for node A that knows only node B.
 func askerOf(address func() string, news RosterUser, clock *version.Clock) *Client {
 	return NewClient(ClientConfig{
 		Waiting: 64 << 20, Between: backpressure.NewLimiter(128 << 20),
@@ -123,7 +123,7 @@ func TestLargeAnswersToOtherNodesTakeTheirRoom(t *testing.T) {
 	p.replica.fetch = func(key string) (replication.Record, error) {
 		return replication.Record{Key: key, Version: someVersion(1), Value: make([]byte, len(key)*backpressure.SmallBody)}, nil
 	}
-	const others = 1<<20 - backpressure.SmallBody // have the rest
+	const others = 1<<20 - backpressure.SmallBody // memory held by other requests
 	if err := p.room.Acquire(t.Context(), others); err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestAnAnswerWithoutRoomDoesNotSayThatNothingWasSent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.asking.Between.Release(all)
-	records := make([]replication.Record, 1000) // more than a pipeline takes, so that the answer has to find room
+	records := make([]replication.Record, 1000) // too large for a pipeline, so the response needs a reservation
 	for i := range records {
 		records[i] = recordOf(i)
 		records[i].Value = make([]byte, 1200)
@@ -202,7 +202,7 @@ func TestPeerRequestsCarryWhatTheReplicaAnswers(t *testing.T) {
 	}
 
 	large := record
-	large.Value = []byte(strings.Repeat("x", 5<<20)) // beyond --max-value, which binds clients alone
+	large.Value = []byte(strings.Repeat("x", 5<<20)) // above --max-value, which applies only to clients
 	p.replica.fetch = func(string) (replication.Record, error) { return large, nil }
 	if got, err := p.asking.Fetch(ctx, idB, "foo"); err != nil || got.Version != large.Version || string(got.Value) != string(large.Value) || got.ContentType != "a/b" {
 		t.Errorf("fetch: got %v with %d bytes, %v", got.Version, len(got.Value), err)
@@ -308,7 +308,7 @@ func TestWhatAPeerKnowsOfTheRosterIsMergedBeforeItsAnswerIsSeen(t *testing.T) {
 	ctx := within(t, 10*time.Second)
 	p.roster.stamp = func() string { return "s1" }
 	p.replica.lookup = func(key string) (replication.Meta, error) {
-		p.roster.stamp = func() string { return "s2" } // a change that is accepted while it answers
+		p.roster.stamp = func() string { return "s2" } // the roster changes while the request is handled
 		if key == "foo" {
 			return replication.Meta{Version: someVersion(1)}, nil
 		}
@@ -327,14 +327,14 @@ func TestWhatAPeerKnowsOfTheRosterIsMergedBeforeItsAnswerIsSeen(t *testing.T) {
 	if _, err := p.asking.Lookup(ctx, idB, "foo"); err != nil || len(p.news.merged) > 0 {
 		t.Errorf("same stamp: got %v with %q merged, want nothing merged", err, p.news.merged)
 	}
-	// What could not be merged might have changed who counts: the answer must not count.
+	// A roster that could not be merged might change the quorum, so the response must not count.
 	p.news.stamp, p.news.fails = "s1", errors.New("disk gone")
 	if _, err := p.asking.Lookup(ctx, idB, "foo"); !errors.Is(err, p.news.fails) {
 		t.Errorf("merge that fails: got %v, want its error", err)
 	}
 }
 
-// A learner appears somewhere, and a node whose disk has failed cannot note it: it reads on.
+// A node whose disk has failed cannot save a new learner, but must continue to serve reads.
 func TestOnlyPullsNeedADiskThatTakesLearners(t *testing.T) {
 	p := newPair(t)
 	ctx := within(t, 10*time.Second)
@@ -353,8 +353,8 @@ func TestOnlyPullsNeedADiskThatTakesLearners(t *testing.T) {
 	}
 }
 
-// A learner that holds an old value must be known to everybody who has seen that it was deleted,
-// so what the asking node knows goes into the answer, and so does the asking node itself.
+// Every node that has seen a delete must know each learner that may hold the old value. The server
+// therefore merges the client's roster before the pull, and includes it in the response.
 func TestAPullTellsWhatTheAskingNodeKnowsOfTheRosterFirst(t *testing.T) {
 	p := newPair(t)
 	ctx := within(t, 10*time.Second)
@@ -373,7 +373,7 @@ func TestAPullTellsWhatTheAskingNodeKnowsOfTheRosterFirst(t *testing.T) {
 		if !merged || from != idA || !theirs.Equal(set) {
 			t.Errorf("offered to %s with %v, merged before: %v, want %s, %v and true", from, theirs, merged, idA, set)
 		}
-		stamp = "s3" // the asking node was enrolled
+		stamp = "s3" // the client node was enrolled
 		return replication.Pull{ID: 5, Keys: 6, Seen: set}, nil
 	}
 	pull, err := p.asking.OpenPull(ctx, idB, set)
@@ -415,7 +415,8 @@ func TestANodeThatMayNotAskIsToldWhy(t *testing.T) {
 			t.Errorf("%v: merged %q of a node that refused", want, p.news.merged)
 		}
 	}
-	// The agreement itself lets strangers ask: a node of another cluster may want in.
+	// Membership messages are accepted from any node, because one from another cluster may want to
+	// join.
 	p.roster.consent = func(membership.Hello, []byte) ([]byte, error) { return []byte("yes"), nil }
 	if answer, err := p.asking.Send(ctx, idB, p.address, nil); err != nil || string(answer) != "yes" {
 		t.Errorf("consent: got %q, %v, want yes", answer, err)
@@ -502,7 +503,7 @@ func TestAPeerThatRefusesOrHangsIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := asker(t, listener.Addr().String())
-	ctx := within(t, 50*time.Millisecond) // accepted by the kernel, answered by nobody
+	ctx := within(t, 50*time.Millisecond) // the kernel accepts the connection, but nothing responds
 	if _, err := p.asking.Lookup(ctx, idB, "foo"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("peer that hangs: got %v, want the context's error", err)
 	}
@@ -562,14 +563,15 @@ func TestAPeerThatAnswersNonsenseIsAnError(t *testing.T) {
 			}
 		})
 	}
-	// The same harness with a good answer, so that the rows above fail for their own reasons.
+	// A valid response succeeds in the same harness, so the cases above fail for the intended
+	// reasons.
 	p := asker(t, serveRaw(t, message(head, good)))
 	if _, err := p.asking.Lookup(within(t, 10*time.Second), idB, "foo"); err != nil {
 		t.Errorf("good answer: got %v", err)
 	}
 }
 
-// serveRaw answers every request with text and closes the connection.
+// serveRaw responds to every request with text and closes the connection.
 func serveRaw(t *testing.T, text string) (address string) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -610,8 +612,7 @@ func TestAnAnswerAboutAnotherMatterIsAnError(t *testing.T) {
 	}
 }
 
-// TestAPeerThatRestartedDoesNotLookFailed: connections that waited for the next request are
-// dead by then, which must not cost the request.
+// A restart closes the peer's idle connections, which must not make the next request fail.
 func TestAPeerThatRestartedDoesNotLookFailed(t *testing.T) {
 	p := newPair(t)
 	p.replica.lookup = func(string) (replication.Meta, error) { return replication.Meta{Version: someVersion(1)}, nil }

@@ -108,7 +108,7 @@ func encode[T any](code func(*codec, *T), v T) []byte {
 	return c.data
 }
 
-// decode reads all of b.
+// decode decodes all of b.
 func decode[T any](code func(*codec, *T), b []byte) (v T, err error) {
 	c := codec{data: b}
 	code(&c, &v)
@@ -139,7 +139,7 @@ func TestMessagesReadBackAsTheyWereWritten(t *testing.T) {
 	})
 }
 
-// TestMessagesCutShortOrTooLongAreErrors also shows that no length is taken on trust.
+// This also shows that the decoder trusts no length in its input.
 func TestMessagesCutShortOrTooLongAreErrors(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := encode(codeRecords, rapid.SliceOfN(drawRecord, 1, 3).Draw(t, "records"))
@@ -191,7 +191,7 @@ func TestASeenSetOtherThanAnnouncedIsAnError(t *testing.T) {
 	}
 }
 
-// rewrite returns a function that reads what code describes, and writes it again.
+// rewrite returns a function that decodes a value with code and encodes it again.
 func rewrite[T any](code func(*codec, *T)) func([]byte) ([]byte, error) {
 	return func(b []byte) ([]byte, error) {
 		v, err := decode(code, b)
@@ -202,8 +202,8 @@ func rewrite[T any](code func(*codec, *T)) func([]byte) ([]byte, error) {
 	}
 }
 
-// FuzzMessages feeds every reader with anything: it must neither panic nor take memory beyond
-// the input, and what it accepts must be what it writes again.
+// FuzzMessages feeds arbitrary input to every decoder. A decoder must not panic or allocate out of
+// proportion to the input, and the values that it accepts must survive a round trip.
 func FuzzMessages(f *testing.F) {
 	record := replication.Record{Key: "foo", Version: someVersion(1), ContentType: "a/b", Value: []byte("x")}
 	set := new(seen.Set)

@@ -15,7 +15,8 @@ import (
 	"github.com/protocol7/snakes/node/secret"
 )
 
-// A write must not arrive long after it was given up: the key may have been deleted since, and the tombstone collected.
+// A write must not arrive long after it was abandoned, because the key may have been deleted and
+// its tombstone purged in the meantime.
 func TestNothingIsSentOnceItIsGivenUp(t *testing.T) {
 	t.Parallel()
 	secrets, err := secret.Parse([]byte("the secret of the cluster"))

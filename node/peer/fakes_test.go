@@ -96,7 +96,7 @@ func (f *fakeRoster) HandleMessage(_ context.Context, hello membership.Hello, me
 	return f.consent(hello, message)
 }
 
-// someVersion returns a version of a fixed time, the n-th of one origin.
+// someVersion returns the nth version of one origin, at a fixed time.
 func someVersion(n uint64) version.Version {
 	return version.Version{
 		Timestamp: version.Timestamp{Wall: time.Date(2026, 11, 22, 12, 0, 0, 123, time.UTC).UnixNano()},
@@ -104,7 +104,7 @@ func someVersion(n uint64) version.Version {
 	}
 }
 
-// fakes is a node A whose parts answer whatever they are asked.
+// fakes returns a ServerConfig whose components respond to every request.
 func fakes() ServerConfig {
 	return ServerConfig{
 		Self: idA, View: func() client.Members { return client.Members{SelfID: idA, Members: []client.Member{}} },
@@ -134,7 +134,7 @@ func fakes() ServerConfig {
 	}
 }
 
-// answering is a node that answers others, and nobody else.
+// answering is a node that serves peer requests only.
 type answering struct {
 	*Server
 	*web.Mux

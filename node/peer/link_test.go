@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// A fetch is a short question, but its answer may be the largest value there is.
+// A fetch request is small, but its response may hold a value of the maximum size.
 func TestFetchesHaveTheTimeOfTheLargestValue(t *testing.T) {
 	ctx, cancel := asker(t, "").asking.newLink(idB).fetches.newContext(keySize("foo"))
 	defer cancel()

@@ -23,7 +23,7 @@ import (
 	"github.com/protocol7/snakes/node/secret"
 )
 
-// neighboursOf returns n that are live.
+// neighboursOf returns n live neighbours.
 func neighboursOf(n int) (all []membership.Neighbour) {
 	for i := range n {
 		all = append(all, membership.Neighbour{
@@ -33,10 +33,11 @@ func neighboursOf(n int) (all []membership.Neighbour) {
 	return all
 }
 
-// newTestWays returns ways to all on which ask and connect end as given.
-func newTestWays(all *[]membership.Neighbour, invoke func(small bool) error, connect error) *LinkProber {
+// newTestProber returns a prober for all, whose probes and connection attempts have the given
+// results.
+func newTestProber(all *[]membership.Neighbour, check func(small bool) error, connect error) *LinkProber {
 	w := NewLinkProber(func() []membership.Neighbour { return *all }, func(ctx context.Context, _, _ string) error {
-		return invoke(usesSmallPackets(ctx))
+		return check(usesSmallPackets(ctx))
 	}, hclog.NewNullLogger())
 	w.connect = func(context.Context, string) error { return connect }
 	return w
@@ -47,7 +48,7 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 	always := func(err error) func(bool) error { return func(bool) error { return err } }
 	network := func(op string, err error) error { return fmt.Errorf("post: %w", &net.OpError{Op: op, Err: err}) }
 	for name, row := range map[string]struct {
-		invoke  func(small bool) error
+		check  func(small bool) error
 		connect error
 		deaf    bool
 		want    client.Cause // of a node that is not live
@@ -75,7 +76,7 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 		"an old release":            {always(fmt.Errorf("%w: commit e7419cd", errkind.ErrProtocol)), nil, false, client.CauseRelease},
 		"something new of Go's TLS": {always(errors.New("tls: what is this")), nil, false, client.CauseHangs},
 	} {
-		w := newTestWays(new([]membership.Neighbour), row.invoke, row.connect)
+		w := newTestProber(new([]membership.Neighbour), row.check, row.connect)
 		if got := w.probeLink(t.Context(), membership.Neighbour{UDPBlocked: row.deaf}); got != row.want {
 			t.Errorf("%s: got %q, want %q", name, got, row.want)
 		}
@@ -88,10 +89,10 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 	}
 }
 
-// One late answer is no trouble, and one answer ends it.
+// One failed probe does not report a problem, and one successful probe clears it.
 func TestTroubleIsWhatIsFoundTwice(t *testing.T) {
 	all := neighboursOf(1)
-	w := newTestWays(&all, nil, nil)
+	w := newTestProber(&all, nil, nil)
 	w.chooseTargets(time.Now())
 	for i, step := range []struct{ found, want client.Cause }{
 		{client.CauseHangs, ""},
@@ -114,11 +115,11 @@ func TestTroubleIsWhatIsFoundTwice(t *testing.T) {
 	}
 }
 
-// A node that answers requests and no packets is looked at at once, though it is live.
+// A peer that responds over TCP but not UDP is probed immediately, although it is live.
 func TestBlockedPacketsAreLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	all := neighboursOf(3)
-	w := newTestWays(&all, func(bool) error { return nil }, nil)
+	w := newTestProber(&all, func(bool) error { return nil }, nil)
 	w.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 	now := time.Now()
 	for range 4 {
@@ -133,10 +134,10 @@ func TestBlockedPacketsAreLoggedOnce(t *testing.T) {
 	}
 }
 
-// What kept answers away from the address that a node had says nothing of the one that it has.
+// A problem with a peer's old address does not apply to its new one.
 func TestTroubleEndsWithTheAddress(t *testing.T) {
 	all := neighboursOf(1)
-	w := newTestWays(&all, nil, nil)
+	w := newTestProber(&all, nil, nil)
 	before := w.chooseTargets(time.Now())[0]
 	w.recordResult(before, client.CauseSilent, time.Now())
 	w.recordResult(before, client.CauseSilent, time.Now())
@@ -157,11 +158,11 @@ func TestTroubleEndsWithTheAddress(t *testing.T) {
 	}
 }
 
-// What kept answers away while a node was down says nothing of it once it is live again.
+// A problem from while a peer was down does not apply once it is live again.
 func TestTroubleEndsWhenTheNodeIsBack(t *testing.T) {
 	all := neighboursOf(1)
 	all[0].Live = false
-	w := newTestWays(&all, nil, nil)
+	w := newTestProber(&all, nil, nil)
 	w.chooseTargets(time.Now())
 	for range 2 {
 		w.recordResult(all[0], client.CauseRefused, time.Now())
@@ -179,11 +180,12 @@ func TestTroubleEndsWhenTheNodeIsBack(t *testing.T) {
 	}
 }
 
-// What one node does in a minute must not grow with the cluster while all is well, and has a bound while nothing is.
+// The probe rate must not grow with the size of a healthy cluster, and must stay bounded when all
+// links fail.
 func TestWhatWaysCostDoesNotGrowWithTheCluster(t *testing.T) {
 	looks := func(nodes int, live bool) (n int) {
 		all := neighboursOf(nodes)
-		w := newTestWays(&all, nil, nil)
+		w := newTestProber(&all, nil, nil)
 		now := time.Now()
 		for _, one := range all { // it has met them all
 			w.recordResult(one, "", now)
@@ -215,7 +217,7 @@ func TestWhatWaysCostDoesNotGrowWithTheCluster(t *testing.T) {
 
 func TestATroubleTellsWhereANodeComesFrom(t *testing.T) {
 	all := neighboursOf(2)
-	w := newTestWays(&all, nil, nil)
+	w := newTestProber(&all, nil, nil)
 	w.chooseTargets(time.Now())
 	for _, one := range all {
 		w.recordResult(one, client.CauseSilent, time.Now())

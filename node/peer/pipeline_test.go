@@ -27,13 +27,13 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// piping is node A, which asks, and node B, whose requests and connections are counted.
+// piping is a client on node A and a server on node B, whose requests and connections are counted.
 type piping struct {
 	*pair
 	answering
-	// upgrades are the requests for pipelines, others all else.
+	// upgrades counts the requests to open a pipeline, and others counts all other HTTP requests.
 	upgrades, others atomic.Int64
-	// refused: B knows of no pipelines.
+	// refused makes B reject pipelines.
 	refused atomic.Bool
 
 	mu    sync.Mutex
@@ -85,7 +85,7 @@ func (p *piping) lookUp(t *testing.T) {
 	}
 }
 
-// expect checks how many requests there were so far.
+// expect checks the number of requests so far.
 func (p *piping) expect(t *testing.T, upgrades, others int64) {
 	t.Helper()
 	if gotUpgrades, gotOthers := p.upgrades.Load(), p.others.Load(); gotUpgrades != upgrades || gotOthers != others {
@@ -140,7 +140,7 @@ func TestAPipelineThatBreaksCostsNoCall(t *testing.T) {
 	p.expect(t, 2, 1)
 }
 
-// A node that refuses pipelines is not asked for one each time.
+// A client does not retry the upgrade for every request to a peer that rejects pipelines.
 func TestANodeThatRefusesPipelinesIsAskedByRequests(t *testing.T) {
 	p := newPiping(t, nil)
 	p.refused.Store(true)
@@ -220,7 +220,7 @@ func TestWhatIsTooLongForAFrameGoesByARequest(t *testing.T) {
 	}
 }
 
-// What a node tells of itself, and its proof, is that of the whole pipeline: when it changes, so does the pipeline.
+// A pipeline is bound to the client's identity and credentials, and is replaced when they change.
 func TestAPipelineEndsWithTheTermsThatItBeganUnder(t *testing.T) {
 	p := newPiping(t, nil)
 	hello := p.asking.Hello()
@@ -277,7 +277,7 @@ func TestAPipelineEndsOnceItsProofCountsNoMore(t *testing.T) {
 	p.expect(t, 1, 1) // which was refused, too
 }
 
-// What was asked before a node stops is answered; nobody waits for more.
+// A stopping server responds to the requests that it has received, and waits for no others.
 func TestTheEndOfANodeAnswersWhatItWasAsked(t *testing.T) {
 	p := newPiping(t, nil)
 	p.lookUp(t)
@@ -304,7 +304,7 @@ func TestTheEndOfANodeAnswersWhatItWasAsked(t *testing.T) {
 	}
 }
 
-// arriving is a question that arrives just when the node begins to end.
+// arriving delivers a request just as the server starts to shut down.
 type arriving struct {
 	question io.Reader
 	end      func()
@@ -346,7 +346,8 @@ func TestAQuestionThatArrivesAsANodeEndsIsAnswered(t *testing.T) {
 	})
 }
 
-// TestAPipelineThatNobodyReadsIsClosed while its node has yet to answer: with a disk that hangs there would be more and more of them.
+// The server closes an abandoned pipeline even while requests are pending. With a hung disk, such
+// connections would otherwise accumulate.
 func TestAPipelineThatNobodyReadsIsClosed(t *testing.T) {
 	p := newPiping(t, nil)
 	asked, answer := make(chan struct{}), make(chan struct{})
@@ -365,7 +366,7 @@ func TestAPipelineThatNobodyReadsIsClosed(t *testing.T) {
 	soon(t, "it is closed", func() bool { return errors.Is(conn.SetWriteDeadline(time.Time{}), net.ErrClosed) })
 }
 
-// TestALateAnswerEndsTheUseOfAPipeline: its connection may have died without a word.
+// A pipeline with an overdue response is replaced, because its connection may have died silently.
 func TestALateAnswerEndsTheUseOfAPipeline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
@@ -397,7 +398,7 @@ func TestALateAnswerEndsTheUseOfAPipeline(t *testing.T) {
 	})
 }
 
-// A question that finds no room is refused; those after it are served.
+// A request for which there is no memory is rejected, and later requests are still served.
 func TestAFullNodeRefusesOnItsPipelineToo(t *testing.T) {
 	room := backpressure.NewLimiter(backpressure.SmallBody + 1)
 	p := newPiping(t, func(config *ServerConfig) { config.Between = room })
@@ -416,7 +417,7 @@ func TestAFullNodeRefusesOnItsPipelineToo(t *testing.T) {
 	p.expect(t, 1, 0)
 }
 
-// questionFrame returns a question.
+// questionFrame returns an encoded request frame.
 func questionFrame(tag uint64, op, stamp string, body []byte) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 4), tag)
 	b = append(appendText(appendText(b, op), stamp), body...)
@@ -424,7 +425,8 @@ func questionFrame(tag uint64, op, stamp string, body []byte) []byte {
 	return b
 }
 
-// FuzzPipeline has the answering side read anything: it answers each question once, or ends.
+// FuzzPipeline feeds arbitrary input to the server, which must respond once to each request or
+// close the pipeline.
 func FuzzPipeline(f *testing.F) {
 	record := replication.Record{Key: "foo", Version: someVersion(7), Value: []byte("v")}
 	write := questionFrame(1, opWrite.op, "s1", encode(codeRecords, []replication.Record{record}))
@@ -455,7 +457,8 @@ func FuzzPipeline(f *testing.F) {
 	})
 }
 
-// FuzzPipelineAnswers has the asking side read anything: a question gets an answer, or an error.
+// FuzzPipelineAnswers feeds arbitrary input to the client. A request must get a response or an
+// error.
 func FuzzPipelineAnswers(f *testing.F) {
 	good := binary.BigEndian.AppendUint32(nil, 8+2+1)
 	good = binary.BigEndian.AppendUint64(good, 1)
@@ -476,7 +479,7 @@ func FuzzPipelineAnswers(f *testing.F) {
 	})
 }
 
-// TestClosingEndsAPipelineThatIsJustBegun: it is nobody's yet when Close looks for what there is to end.
+// Close must also close a pipeline that is being opened and is not in its slot yet.
 func TestClosingEndsAPipelineThatIsJustBegun(t *testing.T) {
 	p := newPiping(t, nil)
 	l, err := p.asking.openPipeline(t.Context(), idB, pipelineParams{p.address, p.asking.Hello(), nil})
@@ -493,7 +496,7 @@ func TestClosingEndsAPipelineThatIsJustBegun(t *testing.T) {
 	}
 }
 
-// halfWritten is a connection that takes half of the first frame and then, as if its deadline was over, no more of it.
+// halfWritten is a connection that writes half of the first frame and then times out.
 type halfWritten struct {
 	net.Conn
 	mu     sync.Mutex
@@ -526,7 +529,7 @@ func (c *halfWritten) Close() error {
 	return nil
 }
 
-// TestNothingFollowsHalfAFrame: it would be read as the rest of it, a value of one record as part of another's.
+// A frame after a partial one would be read as its remainder, and corrupt a record's value.
 func TestNothingFollowsHalfAFrame(t *testing.T) {
 	for range 20 {
 		c := new(halfWritten)
@@ -546,7 +549,7 @@ func TestNothingFollowsHalfAFrame(t *testing.T) {
 	}
 }
 
-// TestWhatABrokenQuestionHeldIsGivenBack: else a few of them would leave no room for anybody.
+// An invalid request must release its memory, or a few of them would exhaust the limit.
 func TestWhatABrokenQuestionHeldIsGivenBack(t *testing.T) {
 	large := make([]byte, 2*backpressure.SmallBody)
 	for name, sent := range map[string][]byte{
@@ -575,7 +578,7 @@ func TestWhatABrokenQuestionHeldIsGivenBack(t *testing.T) {
 
 func unobserved(string, int, time.Duration) hclog.Level { return hclog.NoLevel }
 
-// TestWhatIsSentAgainIsToldToBe: the answer is that to the second time.
+// The outcome of a retried request is marked, because it describes the second attempt.
 func TestWhatIsSentAgainIsToldToBe(t *testing.T) {
 	p := newPiping(t, nil)
 	write := func() replication.Outcome {
@@ -611,7 +614,7 @@ func TestWhatIsSentAgainIsToldToBe(t *testing.T) {
 	}
 }
 
-// TestARefusalOfTheSecondTryDoesNotSayThatNothingWasSent: the first one may have been done.
+// A rejected retry must not be reported as unsent, because the first attempt may have taken effect.
 func TestARefusalOfTheSecondTryDoesNotSayThatNothingWasSent(t *testing.T) {
 	p := newPiping(t, nil)
 	var full atomic.Bool

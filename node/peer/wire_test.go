@@ -69,8 +69,7 @@ func (c *recordedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// describe returns the requests of all connections in order of their paths: headers between nodes,
-// and bodies.
+// describe returns the peer headers and the bodies of all recorded requests, sorted by path.
 func (r *recorder) describe(t *testing.T) string {
 	t.Helper()
 	r.mu.Lock()
@@ -127,8 +126,8 @@ func textOf(body []byte) string {
 	return cmp.Or(fmt.Sprintf("%x", body), "empty")
 }
 
-// TestMessagesHaveTheBytesOfPreview2 compares what nodes send each other with testdata/wire.txt,
-// which commit 8d16b80 wrote. Only the request named reported came later.
+// TestMessagesHaveTheBytesOfPreview2 compares the traffic between nodes with testdata/wire.txt,
+// which was recorded with preview 2. Only the "reported" request was added later.
 func TestMessagesHaveTheBytesOfPreview2(t *testing.T) {
 	p := newPair(t)
 	config := fakes()
