@@ -27,21 +27,21 @@ type addition struct {
 // addToKey atomically adds to a counter and responds with the sum. It uses POST because proxies and
 // client libraries may retry a PUT that got no response (RFC 9110, section 9.2.2).
 func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
-	more, err := a.parseAddition(w, r, args)
+	add, err := a.parseAddition(w, r, args)
 	if err != nil {
 		return err
 	}
 	var sum []byte
-	var refused error
+	var rejection error
 	var receipt replication.Receipt
 	err = a.limitUpdate(w, r, args.key, func(ctx context.Context) error {
 		change := func(current replication.Record) (replication.Record, bool) {
-			next, err := more.addTo(current)
+			next, err := add.addTo(current)
 			if err == nil && next.Ends == 0 {
-				next.Ends, err = a.expiryAfter(more.ttl)
+				next.Ends, err = a.expiryAfter(add.ttl)
 			}
 			sum = next.Value
-			refused = err
+			rejection = err
 			return next, err == nil
 		}
 		receipt, err = a.Coordinator.Update(ctx, access.Update{Key: args.key, Change: change, Level: args.level})
@@ -51,42 +51,49 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 	_, unchanged := errors.AsType[*replication.ConditionError](err)
 	switch {
 	case unchanged:
-		return refused
+		return rejection
 	case errors.Is(err, replication.ErrBadLevel):
-		return errkind.Errorf(errkind.ErrBadParameter, "Adding to a counter requires at least a majority of the members. Omit w, or set it to quorum, all or a larger number.")
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"Adding to a counter requires at least a majority of the members. "+
+				"Omit w, or set it to quorum, all or a larger number.")
 	case err != nil:
 		return err
 	}
-	setSpelling(w, r, "Content-Location", args.key)
+	setCanonicalPath(w, r, "Content-Location", args.key)
 	a.setExpires(w, receipt.Ends)
 	w.Set("Snakes-Seen", formatETag(receipt.Version)) // not an ETag; see replication.Coordinator.Update
 	return w.Send(http.StatusOK, web.PlainText, sum)
 }
 
 // parseAddition validates a counter request and returns its parameters.
-func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (more addition, err error) {
-	if text, limited := args.lookup("ttl"); limited {
-		more.ttl, err = client.ParseTTL(text)
+func (a *API) parseAddition(w *web.Response, r *http.Request, args arguments) (add addition, err error) {
+	if text, hasTTL := args.lookup("ttl"); hasTTL {
+		add.ttl, err = client.ParseTTL(text)
 		if err != nil {
-			return more, errkind.Errorf(errkind.ErrBadParameter, "ttl %v, not %q. Omit it to keep the current TTL.", err, web.Truncate(text))
+			return add, errkind.Errorf(errkind.ErrBadParameter, "ttl %v, not %q. Omit it to keep the current TTL.",
+				err, web.Truncate(text))
 		}
 	}
 	text, present := args.lookup("add")
 	if !present { // probably curl -d or -F without -X PUT
 		allow := strings.Join([]string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete}, ", ")
 		w.Set("Allow", allow)
-		return more, a.NotFound(r, allow)
+		return add, a.NotFound(r, allow)
 	}
-	more.number, err = strconv.ParseInt(text, 10, 64)
+	add.number, err = strconv.ParseInt(text, 10, 64)
 	switch {
 	case err != nil:
-		return more, errkind.Errorf(errkind.ErrBadParameter, "add must be an integer from %d to %d, such as 1 or -5, not %q.", math.MinInt64, math.MaxInt64, web.Truncate(text))
+		return add, errkind.Errorf(errkind.ErrBadParameter,
+			"add must be an integer from %d to %d, such as 1 or -5, not %q.",
+			math.MinInt64, math.MaxInt64, web.Truncate(text))
 	case r.ContentLength != 0:
-		return more, errkind.Errorf(errkind.ErrBadParameter, "A request with add must not have a body. Pass the amount in the add parameter only. Nothing was written.")
+		return add, errkind.Errorf(errkind.ErrBadParameter,
+			"A request with add must not have a body. Pass the amount in the add parameter only. Nothing was written.")
 	case r.Header["If-Match"] != nil || r.Header["If-None-Match"] != nil:
-		return more, errkind.Errorf(errkind.ErrUnsupported, "add is atomic and does not support conditions. Omit If-Match and If-None-Match.")
+		return add, errkind.Errorf(errkind.ErrUnsupported,
+			"add is atomic and does not support conditions. Omit If-Match and If-None-Match.")
 	}
-	return more, nil
+	return add, nil
 }
 
 // addTo returns the current record with the amount added. A missing key counts as 0. The error is
@@ -98,12 +105,15 @@ func (m addition) addTo(current replication.Record) (next replication.Record, er
 	} else {
 		number, err = strconv.ParseInt(string(bytes.TrimSpace(current.Value)), 10, 64)
 		if err != nil {
-			return next, errkind.Errorf(errkind.ErrNotANumber, "The value of this key is not an integer from %d to %d. It was not changed.", math.MinInt64, math.MaxInt64)
+			return next, errkind.Errorf(errkind.ErrNotANumber,
+				"The value of this key is not an integer from %d to %d. It was not changed.",
+				math.MinInt64, math.MaxInt64)
 		}
 	}
 	sum := number + m.number
 	if (sum > number) != (m.number > 0) && m.number != 0 {
-		return next, errkind.Errorf(errkind.ErrNotANumber, "The value is %d, and the sum would overflow a 64-bit integer. The value was not changed.", number)
+		return next, errkind.Errorf(errkind.ErrNotANumber,
+			"The value is %d, and the sum would overflow a 64-bit integer. The value was not changed.", number)
 	}
 	current.Value = strconv.AppendInt(nil, sum, 10)
 	return current, nil

@@ -35,7 +35,7 @@ const (
 	maxWrites = 512
 )
 
-// cluster has the members.
+// cluster is the part of the membership that the API uses.
 type cluster interface {
 	Snapshot() *membership.Snapshot
 	// Apart returns an error if this node may be separated from the cluster that it belongs to.
@@ -51,7 +51,7 @@ type monitor interface {
 	Skew() error
 }
 
-// eventLog has the last events of this node.
+// eventLog provides the recent events of this node.
 type eventLog interface {
 	After(number uint64) (kept []events.Event, changed <-chan struct{})
 }
@@ -132,7 +132,8 @@ type Config struct {
 	FileProblems func() []string
 	// RedisRejections returns the recently rejected Redis commands. It may be nil.
 	RedisRejections func() []client.RedisRejection
-	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may be nil.
+	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may
+	// be nil.
 	RedisConnections func(viewer token.Grant) []RedisConnection
 	// ToWall converts an expiry time from cluster time to wall time, and FromWall is its inverse.
 	// See replication.ClusterTime.
@@ -152,8 +153,8 @@ type Config struct {
 type API struct {
 	Config
 	*shared
-	// Coordinator and Store reach only the keys that the policy allows. They hide the fields of Config with
-	// the same names. See [API.For].
+	// Coordinator and Store reach only the keys that the policy allows. They hide the fields of
+	// Config with the same names. See [API.For].
 	Coordinator *access.Coordinator
 	Store       *access.Store
 	policy      *access.Policy
@@ -193,5 +194,10 @@ func New(config Config) *API {
 
 // Limits returns the limiters, which key requests of all protocols share.
 func (a *API) Limits() backpressure.Limits {
-	return backpressure.Limits{Reads: a.readLimiter, Writes: a.writeLimiter, Requests: a.requestMemory, Responses: a.responseMemory}
+	return backpressure.Limits{
+		Reads:     a.readLimiter,
+		Writes:    a.writeLimiter,
+		Requests:  a.requestMemory,
+		Responses: a.responseMemory,
+	}
 }

@@ -87,8 +87,10 @@ func (a *API) writeBackup(ctx context.Context, to io.Writer, header backup.Heade
 func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) error {
 	options := replication.RestoreOptions{DryRun: args.hasAny("dry-run"), AsNew: args.hasAny("as-new")}
 	// Reject only multipart forms, and accept any other content type.
-	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); refuseForm(mediaType) != nil {
-		return errkind.Errorf(errkind.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the backup file as the raw body: curl --data-binary @FILE URL")
+	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); rejectMultipart(mediaType) != nil {
+		return errkind.Errorf(errkind.ErrUnsupported,
+			"The body is a multipart form, as sent by curl -F. Send the backup file as the raw body: "+
+				"curl --data-binary @FILE URL")
 	}
 	restore, err := a.Coordinator.Restore(r.Context(), options)
 	if err != nil {
@@ -106,9 +108,12 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrFormat):
 		return errkind.Errorf(errkind.ErrBadBackup, "%v. %s", err, describeCounts(options, counts))
 	case errors.Is(in.Err, os.ErrDeadlineExceeded):
-		return errkind.Errorf(errkind.ErrTimeout, "The upload timed out: neither %d more bytes nor the end of the backup arrived within %v. %s", clientconn.ProgressBytes, clientconn.ProgressTime, describeCounts(options, counts))
+		return errkind.Errorf(errkind.ErrTimeout,
+			"The upload timed out: neither %d more bytes nor the end of the backup arrived within %v. %s",
+			clientconn.ProgressBytes, clientconn.ProgressTime, describeCounts(options, counts))
 	case in.Err != nil:
-		return errkind.Errorf(errkind.ErrBadHeader, "The request body was truncated. %s", describeCounts(options, counts))
+		return errkind.Errorf(errkind.ErrBadHeader, "The request body was truncated. %s",
+			describeCounts(options, counts))
 	default:
 		return err
 	}
@@ -122,10 +127,19 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	a.EventLog.Info("backup restored", requestlog.AppendTokenName(fields, w.Grant)...)
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(client.Restored{
-		Cluster: header.Cluster, Node: header.Node, Time: header.Time,
-		Keys: trailer.Keys, Deletions: trailer.Deletions, Bytes: trailer.Bytes,
-		Written: counts.Written, Present: counts.Present, Newer: counts.Newer, Forgotten: counts.Forgotten, Skipped: counts.Skipped,
-		DryRun: options.DryRun, AsNew: options.AsNew,
+		Cluster:   header.Cluster,
+		Node:      header.Node,
+		Time:      header.Time,
+		Keys:      trailer.Keys,
+		Deletions: trailer.Deletions,
+		Bytes:     trailer.Bytes,
+		Written:   counts.Written,
+		Present:   counts.Present,
+		Newer:     counts.Newer,
+		Forgotten: counts.Forgotten,
+		Skipped:   counts.Skipped,
+		DryRun:    options.DryRun,
+		AsNew:     options.AsNew,
 	}))
 }
 
@@ -134,7 +148,8 @@ func describeCounts(options replication.RestoreOptions, counts replication.Resto
 	if options.DryRun || counts.Written == 0 {
 		return "Nothing was written."
 	}
-	return fmt.Sprintf("Before the error, %s written; nothing needs to be undone.", verdict.Count(int(counts.Written), "record was", "records were"))
+	return fmt.Sprintf("Before the error, %s written; nothing needs to be undone.",
+		verdict.Count(int(counts.Written), "record was", "records were"))
 }
 
 // applyBackup restores the records of from in batches. It reads the next batch only after the

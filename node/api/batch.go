@@ -34,9 +34,11 @@ const (
 
 // These are the errors of valid operations that were skipped.
 var (
-	errBatchTimeout = errkind.Errorf(errkind.ErrOverloaded, "The batch ran out of time, so this operation was not executed. Retry it later or on another member.")
-	errBatchFull    = errkind.Errorf(errkind.ErrTooLarge, "The values read by this batch exceed %d bytes in total, so this operation was not executed. "+
-		"Retry it in another batch or as a separate request.", client.MaxBatchBytes)
+	errBatchTimeout = errkind.Errorf(errkind.ErrOverloaded,
+		"The batch ran out of time, so this operation was not executed. Retry it later or on another member.")
+	errBatchFull = errkind.Errorf(errkind.ErrTooLarge,
+		"The values read by this batch exceed %d bytes in total, so this operation was not executed. "+
+			"Retry it in another batch or as a separate request.", client.MaxBatchBytes)
 )
 
 // operation is the JSON form of one operation in a batch. Its fields are named after the parameters
@@ -90,13 +92,13 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 		return err
 	}
 	w.Quiet = true // slow operations are logged individually
-	answers := a.runOperations(w, r, operations)
+	responses := a.runOperations(w, r, operations)
 	defer func() {
-		for _, answer := range answers {
-			answer.Close()
+		for _, response := range responses {
+			response.Close()
 		}
 	}()
-	if err := findCommonError(operations, answers); err != nil {
+	if err := findCommonError(operations, responses); err != nil {
 		return err
 	}
 	h := w.Header()
@@ -107,11 +109,11 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 	buffered := bufio.NewWriterSize(out, writeBufferSize)
 	// Write errors mean that the client has disconnected, and are ignored.
 	_, _ = buffered.WriteString("[")
-	for i, answer := range answers {
+	for i, response := range responses {
 		if i > 0 {
 			_, _ = buffered.WriteString(",")
 		}
-		_, _ = buffered.Write(web.EncodeLine(newResult(operations[i].targetKey(), answer)))
+		_, _ = buffered.Write(web.EncodeLine(newResult(operations[i].targetKey(), response)))
 	}
 	_, _ = buffered.WriteString("]\n")
 	_ = buffered.Flush()
@@ -121,13 +123,14 @@ func (a *API) doBatch(w *web.Response, r *http.Request, _ arguments) error {
 
 // parseOperations parses a JSON array of operations, or a sequence of JSON objects.
 func parseOperations(body []byte) (all []operation, err error) {
-	refuse := func(why string) ([]operation, error) {
-		return nil, errkind.Errorf(errkind.ErrBadParameter, "Operation %d of the batch is invalid: %s. No operation was executed. "+
-			`Send a JSON array such as [{"put":"KEY","value":"TEXT"},{"get":"KEY"}]`,
+	reject := func(why string) ([]operation, error) {
+		return nil, errkind.Errorf(errkind.ErrBadParameter,
+			"Operation %d of the batch is invalid: %s. No operation was executed. "+
+				`Send a JSON array such as [{"put":"KEY","value":"TEXT"},{"get":"KEY"}]`,
 			len(all)+1, why)
 	}
 	if !utf8.Valid(body) {
-		return refuse("the body is not valid UTF-8; send binary values in the base64 field")
+		return reject("the body is not valid UTF-8; send binary values in the base64 field")
 	}
 	in := json.NewDecoder(bytes.NewReader(body))
 	in.DisallowUnknownFields()
@@ -138,27 +141,28 @@ func parseOperations(body []byte) (all []operation, err error) {
 	for in.More() {
 		var o operation
 		if err := in.Decode(&o); err != nil {
-			return refuse(describeJSONError(err))
+			return reject(describeJSONError(err))
 		}
 		if problem := o.findProblem(); problem != "" {
-			return refuse(problem)
+			return reject(problem)
 		}
 		if o.Name != nil {
 			key := cmp.Or(o.Get, o.Put, o.Delete)
-			*key, o.badName = spellName(*o.Name)
+			*key, o.badName = encodeName(*o.Name)
 		}
 		if len(all) == client.MaxBatch {
-			return nil, errkind.Errorf(errkind.ErrTooLarge, "A batch is limited to %d operations. No operation was executed.", client.MaxBatch)
+			return nil, errkind.Errorf(errkind.ErrTooLarge,
+				"A batch is limited to %d operations. No operation was executed.", client.MaxBatch)
 		}
 		all = append(all, o)
 	}
 	if isList {
 		if _, err := in.Token(); err != nil {
-			return refuse("the array is not closed")
+			return reject("the array is not closed")
 		}
 	}
 	if _, err := in.Token(); !errors.Is(err, io.EOF) {
-		return refuse("there is trailing data after the array")
+		return reject("there is trailing data after the array")
 	}
 	return all, nil
 }
@@ -197,7 +201,8 @@ func (o *operation) findProblem() string {
 	case o.Put == nil && (hasValue || o.Type != ""):
 		return "only put takes a value and a type"
 	case o.Put != nil && !renewsTTL && (!hasValue || o.Text != nil && o.Base64 != nil):
-		return `put needs either value (which may be "") or base64, or only a ttl to change the TTL of the existing value`
+		return `put needs either value (which may be "") or base64, ` +
+			"or only a ttl to change the TTL of the existing value"
 	}
 	return ""
 }
@@ -244,7 +249,7 @@ func (o *operation) toRequest(batch *http.Request) (r *http.Request, body []byte
 
 // runOperations runs the operations of a batch and returns their responses in the same order.
 func (a *API) runOperations(w *web.Response, r *http.Request, operations []operation) []*web.SubResponse {
-	answers := make([]*web.SubResponse, len(operations))
+	responses := make([]*web.SubResponse, len(operations))
 	isAboveLimit := a.findAboveLimit(operations)
 	end := time.Now().Add(batchTime)
 	var running errgroup.Group
@@ -262,16 +267,16 @@ func (a *API) runOperations(w *web.Response, r *http.Request, operations []opera
 				case r.Context().Err() != nil || time.Now().After(end):
 					skipped = errBatchTimeout
 				}
-				answers[i] = a.runOperation(w, r, &operations[i], skipped)
-				if errors.Is(answers[i].Err, errkind.ErrOverloaded) {
-					skipped = answers[i].Err
+				responses[i] = a.runOperation(w, r, &operations[i], skipped)
+				if errors.Is(responses[i].Err, errkind.ErrOverloaded) {
+					skipped = responses[i].Err
 				}
 			}
 			return nil
 		})
 	}
 	_ = running.Wait() // all return nil
-	return answers
+	return responses
 }
 
 // groupByKey returns the indexes of the operations, grouped by key and in their original order.
@@ -322,31 +327,36 @@ func (a *API) findAboveLimit(operations []operation) []bool {
 
 // findCommonError returns the first error if every operation failed and can be retried, and nil
 // otherwise. The client then sends the whole batch to another node.
-func findCommonError(operations []operation, answers []*web.SubResponse) error {
-	for i, answer := range answers {
-		if answer.Err == nil || !errkind.IsRetryable(answer.Err, operations[i].Get == nil) {
+func findCommonError(operations []operation, responses []*web.SubResponse) error {
+	for i, response := range responses {
+		if response.Err == nil || !errkind.IsRetryable(response.Err, operations[i].Get == nil) {
 			return nil
 		}
 	}
-	if len(answers) == 0 {
+	if len(responses) == 0 {
 		return nil
 	}
-	return answers[0].Err
+	return responses[0].Err
 }
 
-func newResult(key string, answer *web.SubResponse) result {
-	h := answer.Header()
+func newResult(key string, response *web.SubResponse) result {
+	h := response.Header()
 	r := result{
 		Result: wire.Result{
-			Key: key, Status: answer.Status, ETag: h.Get("ETag"), Modified: h.Get("Last-Modified"), Expires: h.Get("Expires"), Acks: h.Get("Snakes-Acks"),
+			Key:      key,
+			Status:   response.Status,
+			ETag:     h.Get("ETag"),
+			Modified: h.Get("Last-Modified"),
+			Expires:  h.Get("Expires"),
+			Acks:     h.Get("Snakes-Acks"),
 		},
 		Name: nameOf(key),
 	}
 	switch {
-	case answer.Status >= http.StatusBadRequest:
-		r.Error = answer.Body
-	case answer.Status == http.StatusOK:
-		r.Content = client.ContentOf(&client.Value{Data: answer.Body, ContentType: h.Get("Content-Type")})
+	case response.Status >= http.StatusBadRequest:
+		r.Error = response.Body
+	case response.Status == http.StatusOK:
+		r.Content = client.ContentOf(&client.Value{Data: response.Body, ContentType: h.Get("Content-Type")})
 	}
 	return r
 }

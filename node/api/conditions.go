@@ -19,7 +19,7 @@ type precondition struct {
 	// resolves is set if If-Match contains the ETag for all values of the key; see
 	// formatAllValuesTag. The write then discards the conflicting values, provided that their
 	// checksum still equals conflicting.
-	settles     bool
+	resolves    bool
 	conflicting string
 }
 
@@ -28,12 +28,14 @@ type precondition struct {
 func parseCondition(h http.Header) (c precondition, err error) {
 	// If-Unmodified-Since is ignored if If-Match is present (section 13.1.4).
 	if _, present := h["If-Unmodified-Since"]; present && h["If-Match"] == nil {
-		return c, errkind.Errorf(errkind.ErrUnsupported, "If-Unmodified-Since is not supported on writes, because a value can change many times per second. "+
-			"Use If-Match with the ETag.")
+		return c, errkind.Errorf(errkind.ErrUnsupported,
+			"If-Unmodified-Since is not supported on writes, because a value can change many times per second. "+
+				"Use If-Match with the ETag.")
 	}
 	for _, name := range []string{"If-Match", "If-None-Match"} {
 		if headers := h[name]; headers != nil && skipCommas(strings.Join(headers, ",")) == "" {
-			return c, errkind.Errorf(errkind.ErrBadHeader, "%s contains no ETag. Send the ETag that you read, or *.", name)
+			return c, errkind.Errorf(errkind.ErrBadHeader, "%s contains no ETag. Send the ETag that you read, or *.",
+				name)
 		}
 	}
 	c.match = h["If-Match"]
@@ -43,12 +45,12 @@ func parseCondition(h http.Header) (c precondition, err error) {
 	}
 	tag, _, _ := cutTag(strings.TrimSpace(c.match[0]))
 	var current string
-	current, c.conflicting, c.settles = strings.Cut(strings.Trim(tag, `"`), "+")
+	current, c.conflicting, c.resolves = strings.Cut(strings.Trim(tag, `"`), "+")
 	switch {
-	case c.settles && current == noValue:
+	case c.resolves && current == noValue:
 		c.match = nil
 		c.noneMatch = []string{"*"}
-	case c.settles:
+	case c.resolves:
 		c.match = []string{`"` + current + `"`}
 	}
 	return c, nil
@@ -71,17 +73,18 @@ func (c precondition) write(ctx context.Context, to *access.Coordinator, w acces
 	if c.isSet() {
 		w.If = c.isMet
 	}
-	return c.settleConflict(ctx, to, w.Key, func() (replication.Receipt, error) { return to.Write(ctx, w) })
+	return c.resolveConflict(ctx, to, w.Key, func() (replication.Receipt, error) { return to.Write(ctx, w) })
 }
 
-// explainFailure returns the error for the client if a write with condition c has failed with err. If that
-// was not met, it also sets the ETag of the current value.
+// explainFailure converts the error of a write with precondition c to an error for the client. If
+// the precondition was not met, it also sets the ETag of the current value.
 func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
 	failed, isUnmet := errors.AsType[*replication.ConditionError](err)
 	switch {
 	case errors.Is(err, replication.ErrBadLevel):
-		return errkind.Errorf(errkind.ErrBadParameter, "A conditional write, or a write with keep, requires at least a majority of the members. "+
-			"Omit w, or set it to quorum, all or a larger number.")
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"A conditional write, or a write with keep, requires at least a majority of the members. "+
+				"Omit w, or set it to quorum, all or a larger number.")
 	case !isUnmet:
 		return err
 	case !c.isSet(): // keep was requested, but the key has no value
@@ -95,15 +98,20 @@ func (a *API) explainFailure(w *web.Response, c precondition, err error) error {
 	switch {
 	case tag == "" && c.match == nil: // likewise
 		return replication.ErrNotFound
-	case c.settles: // do not suggest the current ETag, which would not resolve the conflict
-		return errkind.Errorf(errkind.ErrPrecondition, "The values of this key have changed since you read them. Nothing was written. "+
-			"GET /-/conflicts/KEY returns the current values.")
+	case c.resolves: // do not suggest the current ETag, which would not resolve the conflict
+		return errkind.Errorf(errkind.ErrPrecondition,
+			"The values of this key have changed since you read them. Nothing was written. "+
+				"GET /-/conflicts/KEY returns the current values.")
 	case findForeignTag(c.match) != "":
 		return errkind.Errorf(errkind.ErrPrecondition, foreignTagDetail, findForeignTag(c.match), "written")
 	case tag == "":
-		return errkind.Errorf(errkind.ErrPrecondition, "The key does not exist. Nothing was written. Use If-None-Match: * to create it.")
+		return errkind.Errorf(errkind.ErrPrecondition,
+			"The key does not exist. Nothing was written. Use If-None-Match: * to create it.")
 	case c.match == nil:
-		return errkind.Errorf(errkind.ErrPrecondition, "The key already exists, with ETag %s. Nothing was written.", tag)
+		return errkind.Errorf(errkind.ErrPrecondition, "The key already exists, with ETag %s. Nothing was written.",
+			tag)
 	}
-	return errkind.Errorf(errkind.ErrPrecondition, "The value has changed, and its ETag is now %s. Nothing was written. Read the value again and retry with the new ETag.", tag)
+	return errkind.Errorf(errkind.ErrPrecondition,
+		"The value has changed, and its ETag is now %s. Nothing was written. "+
+			"Read the value again and retry with the new ETag.", tag)
 }

@@ -125,7 +125,7 @@ func TestAnyWriteWithTheETagForAllValuesSettlesAConflict(t *testing.T) {
 	for _, row := range []struct {
 		request, tag string
 		status       int
-		settles      bool
+		resolves     bool
 		detail       string
 	}{
 		{"PUT /foo", all, 201, true, ""},
@@ -142,7 +142,7 @@ func TestAnyWriteWithTheETagForAllValuesSettlesAConflict(t *testing.T) {
 		coordinator.current, coordinator.losers = replication.Meta{Version: someVersion(7)}, lost
 		method, path, _ := strings.Cut(row.request, " ")
 		a := start(t, config).Ask(method, path, "", "If-Match", row.tag)
-		if a.StatusCode != row.status || (coordinator.settled != nil) != row.settles || !strings.Contains(a.Text, row.detail) {
+		if a.StatusCode != row.status || (coordinator.settled != nil) != row.resolves || !strings.Contains(a.Text, row.detail) {
 			t.Errorf("%s with %s: got %d, and settled %v: %s", row.request, row.tag, a.StatusCode, coordinator.settled, a.Text)
 		}
 	}

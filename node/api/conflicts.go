@@ -42,17 +42,18 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 	page, receipt, err := a.Coordinator.ConflictsWithin(r.Context(), "", after, limit, args.level)
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrBadSpan) {
-		return errkind.Errorf(errkind.ErrBadParameter, "after must be the next field of the previous page, not %q.", web.Truncate(after))
+		return errkind.Errorf(errkind.ErrBadParameter, "after must be the next field of the previous page, not %q.",
+			web.Truncate(after))
 	}
 	if err != nil {
 		return err
 	}
-	answer := conflicts{Conflicts: make([]conflict, len(page.Found)), Next: page.Next}
+	body := conflicts{Conflicts: make([]conflict, len(page.Found)), Next: page.Next}
 	for i, c := range page.Found {
 		found := client.Conflict{Key: c.Key, Lost: c.Losers, Since: c.Since.Truncate(time.Millisecond)}
-		answer.Conflicts[i] = conflict{found, nameOf(c.Key)}
+		body.Conflicts[i] = conflict{found, nameOf(c.Key)}
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
 }
 
 // getConflict responds with all values of a key as JSON or, given an etag parameter, with one
@@ -67,13 +68,13 @@ func (a *API) getConflict(w *web.Response, r *http.Request, args arguments) erro
 		if err := w.ReserveMemory(r.Context(), a.responseMemory, valueCopies*maxValueBytes); err != nil {
 			return err
 		}
-		answer, receipt, err := a.readAllValues(r.Context(), args.key)
+		body, receipt, err := a.readAllValues(r.Context(), args.key)
 		w.SetAcks(receipt)
 		if err != nil {
 			return err
 		}
-		w.Set("Etag", answer.ETag)
-		return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
+		w.Set("Etag", body.ETag)
+		return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
 	})
 }
 
@@ -90,12 +91,21 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 	if err != nil {
 		return client.Values{}, receipt, err
 	}
-	answer := client.Values{Key: key, ETag: formatAllValuesTag(current.Version, exists, conflicting), Values: []client.ConflictValue{}}
+	body := client.Values{
+		Key:    key,
+		ETag:   formatAllValuesTag(current.Version, exists, conflicting),
+		Values: []client.ConflictValue{},
+	}
 	left := maxValueBytes
 	add := func(l replication.Loser, isCurrent bool) {
 		v := client.ConflictValue{
-			ETag: formatETag(l.Version), Current: isCurrent, Written: l.Version.Time().Truncate(time.Millisecond), Node: l.Node, Lost: l.Since,
-			Deleted: l.Deleted, Size: int64(len(l.Value)),
+			ETag:    formatETag(l.Version),
+			Current: isCurrent,
+			Written: l.Version.Time().Truncate(time.Millisecond),
+			Node:    l.Node,
+			Lost:    l.Since,
+			Deleted: l.Deleted,
+			Size:    int64(len(l.Value)),
 		}
 		if l.Ends != 0 {
 			v.Ends = time.UnixMilli(a.ToWall(l.Ends)).UTC()
@@ -104,7 +114,7 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 		if left >= 0 {
 			v.Content = contentOf(l.Record)
 		}
-		answer.Values = append(answer.Values, v)
+		body.Values = append(body.Values, v)
 	}
 	if exists {
 		add(replication.Loser{Record: current, Node: a.Coordinator.Writer(current.Version)}, true)
@@ -120,7 +130,7 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 			add(l, false)
 		}
 	}
-	return answer, receipt, nil
+	return body, receipt, nil
 }
 
 // getConflictingValue sends one conflicting value as the raw body.
@@ -128,7 +138,8 @@ func (a *API) getConflictingValue(w *web.Response, r *http.Request, key, tag str
 	original, _, _ := cutTag(tag)
 	v, err := version.Parse(strings.Trim(original, `"`))
 	if err != nil {
-		return errkind.Errorf(errkind.ErrBadParameter, "etag must be the ETag of a conflicting value, not %q.", web.Truncate(tag))
+		return errkind.Errorf(errkind.ErrBadParameter, "etag must be the ETag of a conflicting value, not %q.",
+			web.Truncate(tag))
 	}
 	var value replication.Loser
 	err = w.WithLimit(r.Context(), a.readLimiter, a.Coordinator.LargestLoser(key), func() error {
@@ -170,10 +181,12 @@ func checksumVersions(versions []version.Version) string {
 	return fmt.Sprintf("%08x", sum.Sum32())
 }
 
-// settleConflict calls write. If the condition is for all values of key, it does so only if the
-// conflicting ones are still the same, and then discards them.
-func (c precondition) settleConflict(ctx context.Context, to *access.Coordinator, key string, write func() (replication.Receipt, error)) (replication.Receipt, error) {
-	if !c.settles {
+// resolveConflict calls write. If the precondition covers all values of key, it first checks that
+// the conflicting values are unchanged, and discards them after a successful write.
+func (c precondition) resolveConflict(
+	ctx context.Context, to *access.Coordinator, key string, write func() (replication.Receipt, error),
+) (replication.Receipt, error) {
+	if !c.resolves {
 		return write()
 	}
 	conflicting, receipt, err := to.Losers(ctx, key, replication.LevelDefault)
@@ -181,8 +194,9 @@ func (c precondition) settleConflict(ctx context.Context, to *access.Coordinator
 		return receipt, err
 	}
 	if checksumVersions(conflicting) != c.conflicting {
-		return receipt, errkind.Errorf(errkind.ErrPrecondition, "The conflicting values of this key have changed since you read them. Nothing was written. "+
-			"GET /-/conflicts/%s returns the current values.", key)
+		return receipt, errkind.Errorf(errkind.ErrPrecondition,
+			"The conflicting values of this key have changed since you read them. Nothing was written. "+
+				"GET /-/conflicts/%s returns the current values.", key)
 	}
 	receipt, err = write()
 	if err == nil {

@@ -44,14 +44,17 @@ func parseOrigin(text string) (string, error) {
 	case text == allOrigins:
 		return text, nil
 	case text == "null":
-		return "", errors.New("null is not allowed, because local files and any web page can claim that origin; serve the page over HTTP and allow its origin")
+		return "", errors.New("null is not allowed, because local files and any web page can claim that origin; " +
+			"serve the page over HTTP and allow its origin")
 	case err != nil, u.Scheme == "", u.Hostname() == "",
 		u.User != nil, strings.Trim(u.Path, "/") != "", u.RawQuery != "", u.Fragment != "":
-		return "", fmt.Errorf("%q is not an origin; use a scheme, a host and an optional port, such as https://app.example.com or http://localhost:3000", text)
+		return "", fmt.Errorf("%q is not an origin; use a scheme, a host and an optional port, "+
+			"such as https://app.example.com or http://localhost:3000", text)
 	case strings.Contains(u.Host, "*"):
 		return "", fmt.Errorf("%q contains a wildcard; use * alone to allow all origins, or list each origin", text)
 	case strings.ContainsFunc(u.Host, func(c rune) bool { return c > '~' }):
-		return "", fmt.Errorf("%q contains characters that browsers send in a different form; use the value of location.origin from the browser console", text)
+		return "", fmt.Errorf("%q contains characters that browsers send in a different form; "+
+			"use the value of location.origin from the browser console", text)
 	}
 	host := strings.ToLower(u.Host)
 	if port := u.Port(); port == "" || u.Scheme == "http" && port == "80" || u.Scheme == "https" && port == "443" {

@@ -108,7 +108,7 @@ func TestPagesMayReadAllHeadersOfAnswers(t *testing.T) {
 	always := []string{"Cache-Control", "Content-Language", "Content-Length", "Content-Type", "Expires", "Last-Modified", "Pragma"} // CORS-safelisted
 	readable := append(always, strings.Split(exposedHeaders, ", ")...)
 	for _, route := range routes {
-		for _, answer := range route.Answers {
+		for _, answer := range route.Responses {
 			for _, name := range answer.Header {
 				if !slices.Contains(readable, name) {
 					t.Errorf("%s answers with %s, which pages cannot read", route.Name, name)

@@ -33,17 +33,18 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 	})
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrUnknownMarker) {
-		return errkind.Errorf(errkind.ErrBadParameter, "The marker is too old or belongs to another cluster. Omit it to delete all keys that currently match.")
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"The marker is too old or belongs to another cluster. Omit it to delete all keys that currently match.")
 	}
 	if err != nil {
 		return err
 	}
-	answer := client.PrefixDeleted{Deleted: done.Keys}
+	body := client.PrefixDeleted{Deleted: done.Keys}
 	if !done.Done {
-		answer.Marker = done.After + "," + a.markers.Text(done.Began)
+		body.Marker = done.After + "," + a.markers.Text(done.Began)
 	}
-	a.recordDeletion(w, r, args, answer)
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
+	a.recordDeletion(w, r, args, body)
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
 }
 
 // openDeletion is an unfinished bulk deletion, which the client continues by sending marker.
@@ -85,7 +86,8 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 	all := args.hasAny("all")
 	switch {
 	case all == (d.Prefix != ""):
-		return d, errkind.Errorf(errkind.ErrBadParameter, "Specify which keys to delete: either prefix=TEXT for the keys with that prefix, or all=1 for all keys.")
+		return d, errkind.Errorf(errkind.ErrBadParameter,
+			"Specify which keys to delete: either prefix=TEXT for the keys with that prefix, or all=1 for all keys.")
 	case !all && a.PlainKeys:
 		if err := a.checkAccepted(d.Prefix); err != nil {
 			return d, err
@@ -94,7 +96,8 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 	if text, present := args.lookup("limit"); present {
 		d.Limit, err = strconv.Atoi(text)
 		if err != nil || d.Limit < 1 {
-			return d, errkind.Errorf(errkind.ErrBadParameter, "limit must be a positive integer, not %q.", web.Truncate(text))
+			return d, errkind.Errorf(errkind.ErrBadParameter, "limit must be a positive integer, not %q.",
+				web.Truncate(text))
 		}
 	}
 	d.Time = maxDeleteTime
@@ -102,7 +105,8 @@ func (a *API) parseDeletion(args arguments) (d replication.PrefixDeletion, err e
 		after, began, _ := strings.Cut(text, ",") // keys cannot contain a comma
 		marker, err := a.markers.Parse(began)
 		if err != nil || checkPrefix(after) != nil {
-			return d, errkind.Errorf(errkind.ErrBadParameter, "marker must be the marker from the previous response, not %q.", web.Truncate(text))
+			return d, errkind.Errorf(errkind.ErrBadParameter,
+				"marker must be the marker from the previous response, not %q.", web.Truncate(text))
 		}
 		d.After = after
 		d.Began = marker

@@ -17,7 +17,8 @@ import (
 func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error {
 	follow, _ := args.lookup("follow")
 	if follow != "" && follow != "0" && follow != "1" {
-		return errkind.Errorf(errkind.ErrBadParameter, "follow must be 0 (return past events only) or 1, not %q.", web.Truncate(follow))
+		return errkind.Errorf(errkind.ErrBadParameter, "follow must be 0 (return past events only) or 1, not %q.",
+			web.Truncate(follow))
 	}
 	last := a.parseEventID(r.Header.Get(headerLastEvent))
 	s, ctx, done := w.Stream(r)
@@ -26,7 +27,13 @@ func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error 
 		kept, changed := a.Events.After(last)
 		for _, e := range kept {
 			last = e.Number
-			s.AddEvent("event", a.formatEventID(last), client.LogEvent{Time: e.Time.UTC(), Level: e.Level, Part: e.Part, What: e.What, Facts: e.Facts})
+			s.AddEvent("event", a.formatEventID(last), client.LogEvent{
+				Time:  e.Time.UTC(),
+				Level: e.Level,
+				Part:  e.Part,
+				What:  e.What,
+				Facts: e.Facts,
+			})
 		}
 		if s.Flush() != nil || follow == "0" {
 			break

@@ -35,7 +35,9 @@ func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 		remarks = append(remarks, fmt.Sprintf("nearly full: the disk has %d%% of its %s left", percent, of))
 	}
 	if lost := a.diskStatus().Lost; lost != nil {
-		remarks = append(remarks, fmt.Sprintf("writes may be missing: %s; to accept the loss, run: snakes recover --accept-loss", verdict.Missing(*lost)))
+		remarks = append(remarks,
+			fmt.Sprintf("writes may be missing: %s; to accept the loss, run: snakes recover --accept-loss",
+				verdict.Missing(*lost)))
 	}
 	if a.ClockAlone() {
 		remarks = append(remarks, "this machine's clock is not synchronised: "+verdict.ClockRisk)
@@ -43,19 +45,22 @@ func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 	for _, problem := range a.FileProblems() {
 		remarks = append(remarks, "this node will fail to start after a restart: "+problem)
 	}
-	return a.sendReadiness(w, a.readinessChecks(), remarks, a.describeTroubles)
+	return a.sendReadiness(w, a.readinessChecks(), remarks, a.describeLinkProblems)
 }
 
-// describeTroubles describes the connectivity problems between this node and its peers, which may
-// explain why the node is not ready.
-func (a *API) describeTroubles() (all []string) {
+// describeLinkProblems describes the connectivity problems between this node and its peers, which
+// may explain why the node is not ready.
+func (a *API) describeLinkProblems() (all []string) {
 	self, _ := a.Cluster.Snapshot().Member(a.Self)
 	for _, t := range a.Troubles() {
 		if t.Cause != "" {
-			all = append(all, fmt.Sprintf("this node cannot reach %s at %s: %s", t.Name, t.Address, verdict.Why(t, t.Cause)))
+			all = append(all,
+				fmt.Sprintf("this node cannot reach %s at %s: %s", t.Name, t.Address, verdict.Why(t, t.Cause)))
 		}
 		if t.Back != "" {
-			all = append(all, fmt.Sprintf("%s cannot reach this node at %s: %s", t.Name, self.Address, verdict.Why(client.LinkProblem{}, t.Back)))
+			all = append(all,
+				fmt.Sprintf("%s cannot reach this node at %s: %s",
+					t.Name, self.Address, verdict.Why(client.LinkProblem{}, t.Back)))
 		}
 	}
 	return all
@@ -145,8 +150,8 @@ func (a *API) readinessChecks() []check {
 }
 
 // writeChecks returns the readiness checks for writes. If full disks block writes in the whole
-// cluster, no other node would serve clients better. The node then stays ready, so that load balancers
-// keep routing reads and the deletes that free space.
+// cluster, no other node would serve clients better. The node then stays ready, so that load
+// balancers keep routing reads and the deletes that free space.
 func (a *API) writeChecks() []check {
 	err := a.Coordinator.Writable()
 	disk := replication.DiskOf(a.Store.Writable())

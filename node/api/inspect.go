@@ -23,24 +23,24 @@ type Digest struct {
 // getDigest responds from memory. The fields are not read atomically, so they may be inconsistent
 // with each other during writes.
 func (a *API) getDigest(w *web.Response, r *http.Request, _ arguments) error {
-	answer := Digest{
+	body := Digest{
 		Digest: fmt.Sprintf("%016x", a.Store.Digest()),
 		Keys:   a.Store.Len(),
 		Seen:   make(map[string]string),
 	}
 	seen := a.Store.Seen()
 	for _, origin := range seen.Origins() {
-		answer.Seen[strconv.FormatUint(origin, 16)] = seen.Counters(origin)
+		body.Seen[strconv.FormatUint(origin, 16)] = seen.Counters(origin)
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
 }
 
 func (a *API) inspectKey(w *web.Response, r *http.Request, args arguments) error {
-	answer, err := a.Inspect(r.Context(), args.key)
+	body, err := a.Inspect(r.Context(), args.key)
 	if err != nil {
 		return fmt.Errorf("inspect: %w", err)
 	}
-	return w.Send(http.StatusOK, "application/json", web.EncodeLine(answer))
+	return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
 }
 
 // Inspect returns each member's replica of a key. The key is parsed with [ParseKey].
@@ -60,27 +60,30 @@ func (a *API) Inspect(ctx context.Context, key string) (client.Inspection, error
 	if err := a.checkAccepted(key); inspection.Winner.IsZero() && err != nil {
 		return client.Inspection{}, err
 	}
-	answer := client.Inspection{
-		Key: inspection.Key, Winner: formatVersion(inspection.Winner), Why: inspection.Why, Replicas: []client.Replica{},
+	body := client.Inspection{
+		Key:      inspection.Key,
+		Winner:   formatVersion(inspection.Winner),
+		Why:      inspection.Why,
+		Replicas: []client.Replica{},
 	}
 	for _, found := range inspection.Copies {
-		answer.Replicas = append(answer.Replicas, describeReplica(found))
+		body.Replicas = append(body.Replicas, describeReplica(found))
 	}
-	return answer, nil
+	return body, nil
 }
 
 func describeReplica(found replication.Copy) client.Replica {
-	answer := client.Replica{
+	body := client.Replica{
 		ID: found.ID, Name: found.Name, State: string(found.State),
 		Version: formatVersion(found.Version), Size: found.Size,
 	}
 	if found.State == replication.CopyPresent {
-		answer.Checksum = fmt.Sprintf("%08x", found.Checksum)
+		body.Checksum = fmt.Sprintf("%08x", found.Checksum)
 	}
 	if found.Err != nil {
-		answer.Error = errkind.PublicCause(found.Err)
+		body.Error = errkind.PublicCause(found.Err)
 	}
-	return answer
+	return body
 }
 
 // formatVersion returns v as text, or "" for the zero version.

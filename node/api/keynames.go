@@ -37,7 +37,7 @@ func keyFromPath(r *http.Request, prefix string) string {
 }
 
 // setCanonicalPath sets header to the canonical path of key, if r used a different path.
-func setSpelling(w *web.Response, r *http.Request, header, key string) {
+func setCanonicalPath(w *web.Response, r *http.Request, header, key string) {
 	if path := web.Path(r); len(path) != len(key)+1 || path[1:] != key {
 		w.Set(header, "/"+key)
 	}
@@ -51,21 +51,24 @@ func checkKey(key string) error {
 	case err == nil && !replication.OwnKey(key):
 		return nil
 	case err == nil, key+"/" == replication.OwnPrefix:
-		return errkind.Errorf(replication.ErrBadKey, "Keys that start with %s are reserved for the node.", replication.OwnPrefix)
+		return errkind.Errorf(replication.ErrBadKey, "Keys that start with %s are reserved for the node.",
+			replication.OwnPrefix)
 	case key == "", len(key) > replication.MaxKeyBytes:
-		return errkind.Errorf(replication.ErrBadKey, "A key must have 1 to %d characters, but this key has %d.", replication.MaxKeyBytes, len(key))
+		return errkind.Errorf(replication.ErrBadKey, "A key must have 1 to %d characters, but this key has %d.",
+			replication.MaxKeyBytes, len(key))
 	}
 	text, err := url.PathUnescape(key)
 	if err != nil {
 		text = key
 	}
-	if spelled := client.EncodeKey(text); replication.ValidKey(spelled) == nil {
-		return errkind.Errorf(replication.ErrBadKey, "This key must be URL-encoded as %s, not %q.", spelled, key)
+	if encoded := client.EncodeKey(text); replication.ValidKey(encoded) == nil {
+		return errkind.Errorf(replication.ErrBadKey, "This key must be URL-encoded as %s, not %q.", encoded, key)
 	}
 	if rest := strings.TrimPrefix(key, "/"); rest != key && replication.ValidKey(rest) == nil {
 		return errkind.Errorf(replication.ErrBadKey, "A key must not start with a slash; use %s", rest)
 	}
-	return errkind.Errorf(replication.ErrBadKey, "A key must not have an empty, . or .. segment between slashes, but %q does.", key)
+	return errkind.Errorf(replication.ErrBadKey,
+		"A key must not have an empty, . or .. segment between slashes, but %q does.", key)
 }
 
 // checkAccepted returns an error if HTTP clients of this node may not create key. They can still
@@ -75,7 +78,9 @@ func (a *API) checkAccepted(key string) error {
 	if a.AnyKeys || replication.PlainKey(key) || len(key) > replication.MaxKeyBytes {
 		return nil
 	}
-	return errkind.Errorf(replication.ErrBadKey, "A key must be 1 to %d ASCII letters and digits, not %q. To allow other characters, start the node with --keys any.",
+	return errkind.Errorf(replication.ErrBadKey,
+		"A key must be 1 to %d ASCII letters and digits, not %q. "+
+			"To allow other characters, start the node with --keys any.",
 		replication.MaxKeyBytes, key)
 }
 
@@ -97,7 +102,8 @@ func (a *API) checkWritable(w *web.Response, r *http.Request, args arguments) er
 		}
 		// The key was deleted recently. A retried DELETE must succeed, and a compare-and-swap must
 		// report that it lost the race.
-		if !receipt.Version.IsZero() && (r.Method == http.MethodDelete || r.Method == http.MethodPut && r.Header["If-Match"] != nil) {
+		isCompareAndSwap := r.Method == http.MethodPut && r.Header["If-Match"] != nil
+		if !receipt.Version.IsZero() && (r.Method == http.MethodDelete || isCompareAndSwap) {
 			return nil
 		}
 		return rejection
@@ -105,24 +111,26 @@ func (a *API) checkWritable(w *web.Response, r *http.Request, args arguments) er
 }
 
 // nameTooLong is the error message for a name whose encoding exceeds the maximum key length.
-const nameTooLong = "This name is too long. A key has at most %d characters, and each byte other than ASCII letters, digits and -._~:@/ counts as three."
+const nameTooLong = "This name is too long. A key has at most %d characters, and each byte other than ASCII letters, " +
+	"digits and -._~:@/ counts as three."
 
 // parseKey returns the key from the query. It is given either URL-encoded in the key parameter, or
 // as literal text in the name parameter.
-func (g arguments) parseKey() (string, error) {
-	key, _ := g.lookup("key")
-	name, isNamed := g.lookup("name")
+func (args arguments) parseKey() (string, error) {
+	key, _ := args.lookup("key")
+	name, isNamed := args.lookup("name")
 	switch {
 	case !isNamed:
-		return spellTyped(key), nil
+		return encodeIfNeeded(key), nil
 	case key != "":
-		return "", errkind.Errorf(errkind.ErrBadParameter, "key and name are mutually exclusive. Send only one of them, or leave key empty.")
+		return "", errkind.Errorf(errkind.ErrBadParameter,
+			"key and name are mutually exclusive. Send only one of them, or leave key empty.")
 	}
-	return spellName(name)
+	return encodeName(name)
 }
 
 // encodeName returns the key for a literal name.
-func spellName(name string) (string, error) {
+func encodeName(name string) (string, error) {
 	key, err := client.EncodeName(name)
 	if err != nil {
 		return "", errkind.Errorf(replication.ErrBadKey, nameTooLong, replication.MaxKeyBytes)
@@ -147,7 +155,7 @@ func checkPrefix(text string) error { return replication.Span{Prefix: text, Limi
 
 // encodeIfNeeded returns text unchanged if it is a valid key prefix, and otherwise URL-encodes it.
 // Users type spaces and non-ASCII letters, and a key in a query string loses one layer of encoding.
-func spellTyped(text string) string {
+func encodeIfNeeded(text string) string {
 	if checkPrefix(text) != nil {
 		return client.EncodeKey(text)
 	}
@@ -166,7 +174,7 @@ func areDelimiters(list string) bool {
 
 // ParseKey validates a key that a user has typed, URL-encoding it if necessary.
 func ParseKey(text string) (string, error) {
-	key := spellTyped(text)
+	key := encodeIfNeeded(text)
 	return key, checkKey(key)
 }
 
@@ -178,27 +186,31 @@ func parseKeyPrefix(args arguments) (string, error) {
 		return parsePrefix(args, "prefix")
 	}
 	if _, both := args.lookup("prefix"); both {
-		return "", errkind.Errorf(errkind.ErrBadParameter, "prefix and name-prefix are mutually exclusive. Send only one of them.")
+		return "", errkind.Errorf(errkind.ErrBadParameter,
+			"prefix and name-prefix are mutually exclusive. Send only one of them.")
 	}
-	spelled, err := client.EncodePrefix(prefix)
+	encoded, err := client.EncodePrefix(prefix)
 	if err != nil {
 		return "", errkind.Errorf(errkind.ErrBadParameter, nameTooLong, replication.MaxKeyBytes)
 	}
-	return spelled, nil
+	return encoded, nil
 }
 
 // parsePrefix returns the named parameter, validated as a key prefix.
 func parsePrefix(args arguments, name string) (string, error) {
 	sent, _ := args.lookup(name)
-	text := spellTyped(sent)
+	text := encodeIfNeeded(sent)
 	if checkPrefix(text) != nil && text != "/" && checkPrefix(strings.TrimPrefix(text, "/")) == nil {
-		return "", errkind.Errorf(errkind.ErrBadParameter, "A key must not start with a slash; use %s=%s", name, web.Truncate(text[1:]))
+		return "", errkind.Errorf(errkind.ErrBadParameter, "A key must not start with a slash; use %s=%s",
+			name, web.Truncate(text[1:]))
 	}
 	if checkPrefix(text) != nil {
-		return "", errkind.Errorf(errkind.ErrBadParameter, "%s must be a key prefix of at most %d characters, not %q.", name, replication.MaxKeyBytes, web.Truncate(sent))
+		return "", errkind.Errorf(errkind.ErrBadParameter, "%s must be a key prefix of at most %d characters, not %q.",
+			name, replication.MaxKeyBytes, web.Truncate(sent))
 	}
 	if replication.OwnKey(text) {
-		return "", errkind.Errorf(errkind.ErrBadParameter, "%s must not be %s, which is reserved for the node.", name, web.Truncate(text))
+		return "", errkind.Errorf(errkind.ErrBadParameter, "%s must not be %s, which is reserved for the node.",
+			name, web.Truncate(text))
 	}
 	return text, nil
 }

@@ -46,7 +46,7 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	// Check the state lock only now, because reading the body may have taken a long time.
 	if id, isLocked := args.lookup("ID"); isLocked {
-		if refused, err := a.refuseOthers(w, r, args.key, id); refused || err != nil {
+		if rejected, err := a.rejectUnlessHolder(w, r, args.key, id); rejected || err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	if err != nil {
 		return a.explainFailure(w, condition, err)
 	}
-	setSpelling(w, r, "Location", args.key)
+	setCanonicalPath(w, r, "Location", args.key)
 	setVersionHeaders(w, receipt.Version)
 	a.setExpires(w, receipt.Ends)
 	w.Set("Content-Length", "0")
@@ -71,7 +71,8 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 
 // writeValue writes v if the condition is met.
 func (a *API) writeValue(
-	w *web.Response, r *http.Request, condition precondition, ttl time.Duration, v replication.Record, level replication.Level,
+	w *web.Response, r *http.Request,
+	condition precondition, ttl time.Duration, v replication.Record, level replication.Level,
 ) (receipt replication.Receipt, err error) {
 	err = a.limitWrite(w, r, int64(len(v.Value)), func(ctx context.Context) error {
 		write := access.Write{Key: v.Key, Value: v.Value, ContentType: v.ContentType, TTL: ttl, Level: level}
@@ -124,8 +125,8 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 	record, receipt, err := a.readValue(w, r, key, args.level, args.seen)
 	w.SetAcks(receipt)
 	if errors.Is(err, replication.ErrNotFound) {
-		if refused := a.checkAccepted(key); refused != nil {
-			return refused
+		if rejected := a.checkAccepted(key); rejected != nil {
+			return rejected
 		}
 		if !receipt.Version.IsZero() {
 			// This is the ETag of the delete. A client that passes it in seen never gets the
@@ -142,12 +143,13 @@ func (a *API) getKey(w *web.Response, r *http.Request, args arguments) error {
 		if matchesTag(match, tag, false) {
 			return errkind.Errorf(errkind.ErrPrecondition, weakTagDetail)
 		}
-		if strange := findForeignTag(match); strange != "" {
-			return errkind.Errorf(errkind.ErrPrecondition, foreignTagDetail, strange, "read")
+		if foreign := findForeignTag(match); foreign != "" {
+			return errkind.Errorf(errkind.ErrPrecondition, foreignTagDetail, foreign, "read")
 		}
-		return errkind.Errorf(errkind.ErrPrecondition, "The value of this key has ETag %s, which does not match If-Match.", tag)
+		return errkind.Errorf(errkind.ErrPrecondition,
+			"The value of this key has ETag %s, which does not match If-Match.", tag)
 	}
-	setSpelling(w, r, "Content-Location", key)
+	setCanonicalPath(w, r, "Content-Location", key)
 	if matchesTag(r.Header["If-None-Match"], tag, false) {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
@@ -211,14 +213,18 @@ func (a *API) readValue(
 // readers would receive it without the header that explains it.
 func checkContentHeaders(h http.Header) error {
 	if _, present := h["Content-Range"]; present { // RFC 9110, section 14.4
-		return errkind.Errorf(errkind.ErrBadHeader, "Content-Range is not supported, because a PUT replaces the whole value. Send the whole value without that header.")
+		return errkind.Errorf(errkind.ErrBadHeader,
+			"Content-Range is not supported, because a PUT replaces the whole value. "+
+				"Send the whole value without that header.")
 	}
 	for _, text := range h["Content-Encoding"] {
 		for coding := range strings.SplitSeq(text, ",") {
 			coding = strings.TrimSpace(coding)
 			if coding != "" && !strings.EqualFold(coding, "identity") {
-				return errkind.Errorf(errkind.ErrUnsupported, "Content-Encoding %q is not supported, because it is not stored with the value. "+
-					"Send the value as readers should receive it, or describe its format in Content-Type.", web.Truncate(coding))
+				return errkind.Errorf(errkind.ErrUnsupported,
+					"Content-Encoding %q is not supported, because it is not stored with the value. "+
+						"Send the value as readers should receive it, or describe its format in Content-Type.",
+					web.Truncate(coding))
 			}
 		}
 	}
@@ -236,14 +242,16 @@ func parseContentType(h http.Header) (string, error) {
 	case len(sent) == 0 || len(sent) == 1 && sent[0] == "":
 		return web.PlainText, nil
 	case len(sent) > 1:
-		return "", errkind.Errorf(errkind.ErrBadHeader, "The request has %d Content-Type headers. Send only one.", len(sent))
+		return "", errkind.Errorf(errkind.ErrBadHeader, "The request has %d Content-Type headers. Send only one.",
+			len(sent))
 	}
 	text := sent[0]
 	if text == formType { // curl -d sends this for any data
 		return web.PlainText, nil
 	}
 	if len(text) > backup.MaxContentType {
-		return "", errkind.Errorf(errkind.ErrBadHeader, "Content-Type has %d characters, but the limit is %d.", len(text), backup.MaxContentType)
+		return "", errkind.Errorf(errkind.ErrBadHeader, "Content-Type has %d characters, but the limit is %d.",
+			len(text), backup.MaxContentType)
 	}
 	mediaType, _, err := mime.ParseMediaType(text)
 	if errors.Is(err, mime.ErrInvalidMediaParameter) && unquotedParameters.MatchString(text) {
@@ -251,20 +259,23 @@ func parseContentType(h http.Header) (string, error) {
 	}
 	switch {
 	case err != nil || !strings.Contains(mediaType, "/") || !web.IsPrintable(text):
-		return "", errkind.Errorf(errkind.ErrBadHeader, "Content-Type %q is not a valid media type. Send a type such as text/plain, or omit the header.", web.Truncate(text))
+		return "", errkind.Errorf(errkind.ErrBadHeader,
+			"Content-Type %q is not a valid media type. Send a type such as text/plain, or omit the header.",
+			web.Truncate(text))
 	case mediaType == formType:
 		return web.PlainText, nil // curl's default type, with parameters
 	}
-	return text, refuseForm(mediaType)
+	return text, rejectMultipart(mediaType)
 }
 
 // rejectMultipart rejects the body that curl -F sends, because the form's boundaries would become
 // part of the value.
-func refuseForm(mediaType string) error {
+func rejectMultipart(mediaType string) error {
 	if mediaType != "multipart/form-data" {
 		return nil
 	}
-	return errkind.Errorf(errkind.ErrUnsupported, "The body is a multipart form, as sent by curl -F. Send the file as the raw body: curl -T FILE URL")
+	return errkind.Errorf(errkind.ErrUnsupported,
+		"The body is a multipart form, as sent by curl -F. Send the file as the raw body: curl -T FILE URL")
 }
 
 // setVersionHeaders sets the ETag and Last-Modified headers for v, and returns the ETag.

@@ -41,7 +41,9 @@ func parseListQuery(args arguments) (q listQuery, err error) {
 	delimiter, present := args.lookup("delimiter")
 	q.delimiter = delimiter
 	if present && !areDelimiters(delimiter) {
-		return q, errkind.Errorf(errkind.ErrBadParameter, "delimiter must be a separator that can occur in keys, such as a slash, or several separated by commas, not %q.", web.Truncate(q.delimiter))
+		return q, errkind.Errorf(errkind.ErrBadParameter,
+			"delimiter must be a separator that can occur in keys, such as a slash, or several separated by commas, "+
+				"not %q.", web.Truncate(q.delimiter))
 	}
 	return q, nil
 }
@@ -105,7 +107,8 @@ func parseLimit(args arguments) (int, error) {
 	}
 	limit, err := strconv.ParseUint(text, 10, 32)
 	if err != nil || limit < 1 || limit > replication.MaxSpan {
-		return 0, errkind.Errorf(errkind.ErrBadParameter, "limit must be an integer from 1 to %d, not %q.", replication.MaxSpan, web.Truncate(text))
+		return 0, errkind.Errorf(errkind.ErrBadParameter, "limit must be an integer from 1 to %d, not %q.",
+			replication.MaxSpan, web.Truncate(text))
 	}
 	return int(limit), nil
 }

@@ -27,11 +27,13 @@ func (a *API) setLogLevel(w *web.Response, r *http.Request, _ arguments) error {
 	}
 	level := strings.ToLower(strings.TrimSpace(string(body)))
 	if !slices.Contains(logLevels, level) {
-		return errkind.Errorf(errkind.ErrBadParameter, "The body must be a log level: %s.", strings.Join(logLevels, ", "))
+		return errkind.Errorf(errkind.ErrBadParameter, "The body must be a log level: %s.",
+			strings.Join(logLevels, ", "))
 	}
 	before := a.Log.GetLevel()
 	a.Log.SetLevel(hclog.LevelFromString(level))
-	a.Log.Log(max(hclog.Info, hclog.LevelFromString(level)), "log level changed", "level", level, "before", before.String())
+	a.Log.Log(max(hclog.Info, hclog.LevelFromString(level)), "log level changed",
+		"level", level, "before", before.String())
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }

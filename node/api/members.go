@@ -23,7 +23,8 @@ import (
 func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error {
 	format, present := args.lookup("format")
 	if present && format != "text" {
-		return errkind.Errorf(errkind.ErrBadParameter, "format must be text, or omitted for JSON, not %q.", web.Truncate(format))
+		return errkind.Errorf(errkind.ErrBadParameter, "format must be text, or omitted for JSON, not %q.",
+			web.Truncate(format))
 	}
 	if present {
 		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.View()))
@@ -38,30 +39,49 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 // View returns the cluster as this node sees it, as in GET /-/members.
 func (a *API) View() client.Members {
 	s := a.Cluster.Snapshot()
-	answer := client.Members{
-		Cluster: s.Cluster, Self: a.Name(), SelfID: a.Self, Known: s.Known(), Alive: s.Alive(), Quorum: replication.Majority(s.Known()),
-		Writable: a.Coordinator.Writable() == nil, Protected: a.Protected, Exposed: a.Exposed,
-		OpenToClients: a.OpenToClients, OpenConfirmed: a.OpenConfirmed, TLS: a.TLS, Certificate: a.Certificate(), FileProblems: a.FileProblems(),
-		Unready: []client.Unready{}, Disk: a.diskStatus(), Tombstones: uint64(a.Store.TombstoneCount()), Conflicts: a.Coordinator.LoserStats().Keys,
-		Members:  []client.Member{},
-		Troubles: a.Troubles(), Stays: a.Stays(), Unit: a.Unit, HasSeeds: s.HasSeeds, ClockAlone: a.ClockAlone(), Differs: a.Syncer.Differs(),
+	body := client.Members{
+		Cluster:       s.Cluster,
+		Self:          a.Name(),
+		SelfID:        a.Self,
+		Known:         s.Known(),
+		Alive:         s.Alive(),
+		Quorum:        replication.Majority(s.Known()),
+		Writable:      a.Coordinator.Writable() == nil,
+		Protected:     a.Protected,
+		Exposed:       a.Exposed,
+		OpenToClients: a.OpenToClients,
+		OpenConfirmed: a.OpenConfirmed,
+		TLS:           a.TLS,
+		Certificate:   a.Certificate(),
+		FileProblems:  a.FileProblems(),
+		Unready:       []client.Unready{},
+		Disk:          a.diskStatus(),
+		Tombstones:    uint64(a.Store.TombstoneCount()),
+		Conflicts:     a.Coordinator.LoserStats().Keys,
+		Members:       []client.Member{},
+		Troubles:      a.Troubles(),
+		Stays:         a.Stays(),
+		Unit:          a.Unit,
+		HasSeeds:      s.HasSeeds,
+		ClockAlone:    a.ClockAlone(),
+		Differs:       a.Syncer.Differs(),
 	}
 	if a.Index != nil {
-		answer.Index = a.Index()
+		body.Index = a.Index()
 	}
 	if a.ExpiryLag != nil {
-		answer.ExpiryLag = a.ExpiryLag().Seconds()
+		body.ExpiryLag = a.ExpiryLag().Seconds()
 	}
-	answer.ClusterSize = s.Size
+	body.ClusterSize = s.Size
 	if !s.Admitted.IsZero() {
-		answer.Admitted = new(s.Admitted.UTC().Truncate(time.Second))
+		body.Admitted = new(s.Admitted.UTC().Truncate(time.Second))
 	}
 	if a.RedisRejections != nil {
-		answer.RedisRejections = a.RedisRejections()
+		body.RedisRejections = a.RedisRejections()
 	}
 	for _, check := range a.readinessChecks() {
 		if check.err != nil {
-			answer.Unready = append(answer.Unready, client.Unready{Check: check.name, Why: check.err.Error()})
+			body.Unready = append(body.Unready, client.Unready{Check: check.name, Why: check.err.Error()})
 		}
 	}
 	blocked := a.Collector.Stats().Blocked
@@ -69,12 +89,12 @@ func (a *API) View() client.Members {
 		member := newMember(m)
 		member.Blocks = blocked[m.ID]
 		a.addMeasurements(&member)
-		answer.Members = append(answer.Members, member)
+		body.Members = append(body.Members, member)
 	}
-	slices.SortFunc(answer.Members, func(x, y client.Member) int {
+	slices.SortFunc(body.Members, func(x, y client.Member) int {
 		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID))
 	})
-	return answer
+	return body
 }
 
 // diskStatus returns the state of the disk of this node.
@@ -86,9 +106,18 @@ func (a *API) diskStatus() client.Disk {
 		lost = &stats.Lost
 	}
 	return client.Disk{
-		Lost: lost,
-		Free: room.Free, Size: room.Size, FreeInodes: room.FreeFiles, Inodes: room.Files,
-		Latched: stats.Latched, Full: stats.Full, Hangs: stats.Hangs, Damaged: stats.Damaged, DamageCause: stats.DamageCause, Held: stats.Held, HeldCause: stats.HeldCause,
+		Lost:        lost,
+		Free:        room.Free,
+		Size:        room.Size,
+		FreeInodes:  room.FreeFiles,
+		Inodes:      room.Files,
+		Latched:     stats.Latched,
+		Full:        stats.Full,
+		Hangs:       stats.Hangs,
+		Damaged:     stats.Damaged,
+		DamageCause: stats.DamageCause,
+		Held:        stats.Held,
+		HeldCause:   stats.HeldCause,
 	}
 }
 
@@ -225,24 +254,27 @@ func (a *API) forgetMember(w *web.Response, r *http.Request, args arguments) err
 // Forget removes a member that is not alive. With force, it does not need a majority.
 func (a *API) Forget(ctx context.Context, nameOrID string, force bool) error {
 	if !a.Cluster.Snapshot().Joined() {
-		return errkind.Errorf(replication.ErrNotReady, "This node has not joined a cluster yet, so it cannot forget a member. "+
-			"Send the request to a cluster member; snakes status lists the members.")
+		return errkind.Errorf(replication.ErrNotReady,
+			"This node has not joined a cluster yet, so it cannot forget a member. "+
+				"Send the request to a cluster member; snakes status lists the members.")
 	}
 	err := a.Cluster.Forget(ctx, nameOrID, force)
 	switch {
-	case errors.Is(err, membership.ErrMemberAlive) && a.isSilent(nameOrID):
+	case errors.Is(err, membership.ErrMemberAlive) && a.isSuspect(nameOrID):
 		// ErrMemberAlive tells the operator to stop the member, which may already have happened.
 		return errkind.ErrMaybeAlive
 	case errors.Is(err, membership.ErrLastMember):
-		return errkind.Errorf(err, "This is the last member of the cluster, and this node cannot replace it because it has not caught up. "+
-			"Send the request to a node that has caught up. "+
-			"If there is none, let this node continue with its current data and then retry: snakes recover --accept-loss")
+		return errkind.Errorf(err,
+			"This is the last member of the cluster, and this node cannot replace it because it has not caught up. "+
+				"Send the request to a node that has caught up. "+
+				"If there is none, let this node continue with its current data and then retry: "+
+				"snakes recover --accept-loss")
 	}
 	return err
 }
 
 // isSuspect reports whether the member is unresponsive but has not been declared failed yet.
-func (a *API) isSilent(nameOrID string) bool {
+func (a *API) isSuspect(nameOrID string) bool {
 	return slices.ContainsFunc(a.Cluster.Snapshot().Members, func(m membership.Member) bool {
 		return (m.ID == nameOrID || m.Name == nameOrID) && m.State == membership.Suspect
 	})

@@ -30,7 +30,8 @@ var openAPIDocument = sync.OnceValue(func() []byte {
 	problem := all.schemaOf(reflect.TypeFor[wire.Problem]())
 	for _, p := range problems {
 		errors[strconv.Itoa(p.Status)] = schema{
-			"description": describeStatus(p.Status), "content": schema{"application/problem+json": schema{"schema": problem}},
+			"description": describeStatus(p.Status),
+			"content":     schema{"application/problem+json": schema{"schema": problem}},
 		}
 	}
 	for i := range routes {
@@ -60,14 +61,25 @@ var openAPIDocument = sync.OnceValue(func() []byte {
 		"paths":   paths,
 		"components": schema{
 			"schemas": all, "responses": errors,
-			"securitySchemes": schema{"token": schema{"type": "http", "scheme": "bearer", "description": "Required if the nodes are started with a token file."}},
+			"securitySchemes": schema{
+				"token": schema{
+					"type":        "http",
+					"scheme":      "bearer",
+					"description": "Required if the nodes are started with a token file.",
+				},
+			},
 		},
 	})
 })
 
 // toOperation returns the route as an Operation Object.
 func (r *Route) toOperation(all schemas) schema {
-	o := schema{"operationId": r.Name, "summary": stripLinks(r.Summary), "tags": []string{r.Section}, "responses": r.responses(all)}
+	o := schema{
+		"operationId": r.Name,
+		"summary":     stripLinks(r.Summary),
+		"tags":        []string{r.Section},
+		"responses":   r.responses(all),
+	}
 	if more := stripLinks(r.Description); more != "" {
 		o["description"] = more
 	}
@@ -80,7 +92,12 @@ func (r *Route) toOperation(all schemas) schema {
 	var parameters []schema
 	if before, variable := r.splitPath(); variable {
 		name := strings.Trim(r.Path[len(before):], "{}")
-		parameters = append(parameters, schema{"name": name, "in": "path", "required": true, "schema": schema{"type": "string"}})
+		parameters = append(parameters, schema{
+			"name":     name,
+			"in":       "path",
+			"required": true,
+			"schema":   schema{"type": "string"},
+		})
 	}
 	for _, p := range r.Query {
 		parameters = append(parameters, p.toObject("query"))
@@ -102,7 +119,13 @@ func (p *Parameter) toObject(in string) schema {
 	if valueSchema == nil {
 		valueSchema = schema{"type": "string"}
 	}
-	return schema{"name": p.Name, "in": in, "description": stripLinks(p.Description), "required": p.Required, "schema": valueSchema}
+	return schema{
+		"name":        p.Name,
+		"in":          in,
+		"description": stripLinks(p.Description),
+		"required":    p.Required,
+		"schema":      valueSchema,
+	}
 }
 
 // responses returns the Response Objects of the route, including its errors, indexed by status.
@@ -112,7 +135,7 @@ func (r *Route) responses(all schemas) schema {
 		status := strconv.Itoa(p.Status)
 		responses[status] = schema{"$ref": "#/components/responses/" + status}
 	}
-	for _, a := range r.Answers {
+	for _, a := range r.Responses {
 		status := strconv.Itoa(a.Status)
 		response, exists := responses[status].(schema)
 		if !exists || response["$ref"] != nil {
@@ -122,7 +145,10 @@ func (r *Route) responses(all schemas) schema {
 		if len(a.Header) > 0 {
 			described := make(schema)
 			for _, name := range a.Header {
-				described[name] = schema{"description": stripLinks(meanings[headerTable+"."+name]), "schema": schema{"type": "string"}}
+				described[name] = schema{
+					"description": stripLinks(meanings[headerTable+"."+name]),
+					"schema":      schema{"type": "string"},
+				}
 			}
 			response["headers"] = described
 		}

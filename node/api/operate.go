@@ -27,45 +27,52 @@ type operations interface {
 }
 
 // sendAccepted responds with 202 for an operation that continues in the background.
-func (a *API) sendBegun(w *web.Response, detail string) error {
-	return w.Send(http.StatusAccepted, "application/json", web.EncodeLine(client.Accepted{ID: a.Self, Name: a.Name(), Detail: detail}))
+func (a *API) sendAccepted(w *web.Response, detail string) error {
+	return w.Send(http.StatusAccepted, "application/json",
+		web.EncodeLine(client.Accepted{ID: a.Self, Name: a.Name(), Detail: detail}))
 }
 
 func (a *API) drainNode(w *web.Response, r *http.Request, _ arguments) error {
 	if err := a.Operations.Drain(); err != nil {
 		return fmt.Errorf("drain: %w", err)
 	}
-	return a.sendBegun(w, "This node now reports that it is not ready, so clients and members will use other nodes. "+
-		"It remains a member, replicates writes and serves requests that still arrive. Restart it or send POST /-/undrain to put it back into service.")
+	return a.sendAccepted(w,
+		"This node now reports that it is not ready, so clients and members will use other nodes. "+
+			"It remains a member, replicates writes and serves requests that still arrive. "+
+			"Restart it or send POST /-/undrain to put it back into service.")
 }
 
 func (a *API) undrainNode(w *web.Response, r *http.Request, _ arguments) error {
 	if err := a.Operations.Undrain(); err != nil {
 		return fmt.Errorf("undrain: %w", err)
 	}
-	return a.sendBegun(w, "Clients and members may use this node again. GET /-/ready reports whether it is ready.")
+	return a.sendAccepted(w, "Clients and members may use this node again. GET /-/ready reports whether it is ready.")
 }
 
 func (a *API) leaveCluster(w *web.Response, r *http.Request, _ arguments) error {
 	if err := a.Operations.Leave(); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
-	return a.sendBegun(w, "This node no longer accepts writes. Once the other members have all its data, it permanently leaves the cluster and exits, "+
-		"which reduces the member count by one. If you stop it before then, it remains a member.")
+	return a.sendAccepted(w,
+		"This node no longer accepts writes. "+
+			"Once the other members have all its data, it permanently leaves the cluster and exits, "+
+			"which reduces the member count by one. If you stop it before then, it remains a member.")
 }
 
 func (a *API) repairNode(w *web.Response, r *http.Request, args arguments) error {
 	if accepted, _ := args.lookup("accept-loss"); accepted != "1" {
-		return errkind.Errorf(errkind.ErrBadParameter, "A repair requires ?accept-loss=1. This node then counts as synced once it has the data of the live "+
-			"members, and data that only other members had is lost. Use this only if those members will never return.")
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"A repair requires ?accept-loss=1. This node then counts as synced once it has the data of the live "+
+				"members, and data that only other members had is lost. "+
+				"Use this only if those members will never return.")
 	}
 	before := a.Store.Stats().Lost
 	if err := a.Operations.AcceptLoss(); err != nil {
 		return fmt.Errorf("repair: %w", err)
 	}
 	if a.Store.Stats().Lost != before {
-		return a.sendBegun(w, "The loss is accepted. This node no longer reports that writes may be missing.")
+		return a.sendAccepted(w, "The loss is accepted. This node no longer reports that writes may be missing.")
 	}
-	return a.sendBegun(w, "This node continues without the data that only unavailable members had. "+
+	return a.sendAccepted(w, "This node continues without the data that only unavailable members had. "+
 		"It counts as synced once it has fetched the data of the live members. GET /-/ready reports when it is ready.")
 }

@@ -81,7 +81,7 @@ func writeRoute(b *bytes.Buffer, r *Route) {
 		}
 		given = append(given, text)
 	}
-	for _, a := range r.Answers {
+	for _, a := range r.Responses {
 		text := fmt.Sprint(a.Status, ": ", a.Description)
 		if a.Body != nil && a.Body.Value != nil {
 			text += linkTo(reflect.TypeOf(a.Body.Value))
@@ -131,7 +131,7 @@ func writeTypes(t *testing.T, b *bytes.Buffer) {
 		if body := routes[i].Body; body != nil && body.Value != nil {
 			add(reflect.TypeOf(body.Value))
 		}
-		for _, a := range routes[i].Answers {
+		for _, a := range routes[i].Responses {
 			for _, name := range a.Header {
 				if meanings[headerTable+"."+name] == "" {
 					t.Errorf("node/docs/api.md does not say what the header %s means", name)

@@ -33,7 +33,7 @@ type Route struct {
 	// Body describes the request body, or is nil if there is none.
 	Body *Content
 	// Responses lists the responses other than errors.
-	Answers []Answer
+	Responses []Response
 	// Errors lists the error codes that the other fields do not already imply.
 	Errors []string
 	// serve handles the request. If it returns an error, it must not have started the response.
@@ -70,7 +70,7 @@ const (
 )
 
 // Response describes a response other than an error.
-type Answer struct {
+type Response struct {
 	Status      int
 	Description string
 	// Header lists the response headers, except those that all responses have.
@@ -83,7 +83,9 @@ type Answer struct {
 func (a *API) Routes(handle web.HandleFunc) {
 	for i := range routes {
 		route := &routes[i]
-		handle(route.Path, route.Role, func(w *web.Response, r *http.Request) error { return route.serveRequest(a.For(w.Grant), w, r) }, route.Methods...)
+		handle(route.Path, route.Role, func(w *web.Response, r *http.Request) error {
+			return route.serveRequest(a.For(w.Grant), w, r)
+		}, route.Methods...)
 	}
 }
 
@@ -94,7 +96,9 @@ func (a *API) NotFound(r *http.Request, allow string) error {
 	switch {
 	case path == "/" && (r.Method == http.MethodPut || r.Method == http.MethodDelete): // the key is missing; see below
 	case allow != "" && r.Method == http.MethodPost && !strings.HasPrefix(path, "/-/"): // curl -d or -F
-		return errkind.Errorf(errkind.ErrMethod, "This path allows %s. To store a file, use curl -T FILE URL. To store text, use curl -X PUT -d TEXT URL", allow)
+		return errkind.Errorf(errkind.ErrMethod,
+			"This path allows %s. To store a file, use curl -T FILE URL. To store text, use curl -X PUT -d TEXT URL",
+			allow)
 	case allow != "":
 		return errkind.Errorf(errkind.ErrMethod, "This path allows %s.", allow)
 	case web.IsPeer(r):
@@ -206,18 +210,18 @@ type arguments struct {
 }
 
 // lookup returns the text of a parameter, and whether the request has it.
-func (g arguments) lookup(name string) (text string, present bool) {
-	if g.name == name && name != "" {
-		return g.text, true
+func (args arguments) lookup(name string) (text string, present bool) {
+	if args.name == name && name != "" {
+		return args.text, true
 	}
-	text, present = g.several[name]
+	text, present = args.several[name]
 	return text, present
 }
 
 // hasAny reports whether the request has any of the named parameters.
-func (g arguments) hasAny(names ...string) bool {
+func (args arguments) hasAny(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
-		_, present := g.lookup(name)
+		_, present := args.lookup(name)
 		return present
 	})
 }
@@ -234,7 +238,8 @@ func parseFlag(name, text string, _ *arguments) error {
 func parseLevel(name, text string, into *arguments) (err error) {
 	into.level, err = replication.ParseLevel(text)
 	if err != nil {
-		return errkind.Errorf(errkind.ErrBadParameter, "%s must be one, quorum, all or a positive integer of at most 9 digits, not %q.", name, web.Truncate(text))
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"%s must be one, quorum, all or a positive integer of at most 9 digits, not %q.", name, web.Truncate(text))
 	}
 	return nil
 }

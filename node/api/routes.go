@@ -66,19 +66,46 @@ var (
 	getMethods = []string{http.MethodGet, http.MethodHead}
 	postMethod = []string{http.MethodPost}
 
-	readLevel    = levelParameter("r", "read consistency level (how many members must respond)")
-	writeLevel   = levelParameter("w", "write consistency level (how many members must store the write)")
-	seenWrites   = Parameter{Name: "seen", parse: parseSeen, Description: "up to 100 comma-separated ETags of writes that the response must reflect"}
-	keyPrefix    = keyParameter("prefix", "the key prefix")
-	namePrefix   = Parameter{Name: "name-prefix", Description: "alternative to `prefix`: a prefix of the keys' [names](names.md#names)"}
-	keyName      = Parameter{Name: "name", Description: "alternative to `key`, which must then be empty or omitted: the key's [name](names.md#names), taken literally"}
-	afterKey     = keyParameter("after", "the `next` field of the previous page")
-	withValues   = flagParameter("values", "`1` includes the values")
-	pageLimit    = Parameter{Name: "limit", Description: "maximum number of keys per page", Schema: schema{"type": "integer", "minimum": 1, "maximum": replication.MaxSpan, "default": defaultLimit}}
-	acceptedLoss = Parameter{Name: "accept-loss", Description: "`1` confirms the data loss", Schema: schema{"type": "string", "enum": []string{"1"}}, Required: true}
+	readLevel  = levelParameter("r", "read consistency level (how many members must respond)")
+	writeLevel = levelParameter("w", "write consistency level (how many members must store the write)")
+	seenWrites = Parameter{
+		Name:        "seen",
+		parse:       parseSeen,
+		Description: "up to 100 comma-separated ETags of writes that the response must reflect",
+	}
+	keyPrefix  = keyParameter("prefix", "the key prefix")
+	namePrefix = Parameter{
+		Name:        "name-prefix",
+		Description: "alternative to `prefix`: a prefix of the keys' [names](names.md#names)",
+	}
+	keyName = Parameter{
+		Name: "name",
+		Description: "alternative to `key`, which must then be empty or omitted: " +
+			"the key's [name](names.md#names), taken literally",
+	}
+	afterKey   = keyParameter("after", "the `next` field of the previous page")
+	withValues = flagParameter("values", "`1` includes the values")
+	pageLimit  = Parameter{
+		Name:        "limit",
+		Description: "maximum number of keys per page",
+		Schema:      schema{"type": "integer", "minimum": 1, "maximum": replication.MaxSpan, "default": defaultLimit},
+	}
+	acceptedLoss = Parameter{
+		Name:        "accept-loss",
+		Description: "`1` confirms the data loss",
+		Schema:      schema{"type": "string", "enum": []string{"1"}},
+		Required:    true,
+	}
 
-	ifMatch     = Parameter{Name: "If-Match", Description: "write only if the current value has this ETag (compare-and-swap)"}
-	ifNoneMatch = Parameter{Name: "If-None-Match", Description: "write only if the current value does not have this ETag; with `*`, only if the key does not exist"}
+	ifMatch = Parameter{
+		Name:        "If-Match",
+		Description: "write only if the current value has this ETag (compare-and-swap)",
+	}
+	ifNoneMatch = Parameter{
+		Name: "If-None-Match",
+		Description: "write only if the current value does not have this ETag; " +
+			"with `*`, only if the key does not exist",
+	}
 	lastEventID = Parameter{Name: "Last-Event-ID", Description: "resume after the event with this id"}
 
 	versionHeaders = []string{"ETag", "Last-Modified", "Expires", "Snakes-Acks"}
@@ -105,7 +132,11 @@ func levelParameter(name, description string) Parameter {
 
 // keyParameter returns a parameter whose value is a key or a key prefix.
 func keyParameter(name, description string) Parameter {
-	return Parameter{Name: name, Description: description, Schema: schema{"type": "string", "maxLength": replication.MaxKeyBytes}}
+	return Parameter{
+		Name:        name,
+		Description: description,
+		Schema:      schema{"type": "string", "maxLength": replication.MaxKeyBytes},
+	}
 }
 
 // These bodies and responses are shared by several routes.
@@ -113,71 +144,132 @@ var (
 	anyBody  = &Content{Type: anyType}
 	textBody = &Content{Type: "text/plain"}
 
-	indexAnswers = []Answer{
+	indexResponses = []Response{
 		{Status: http.StatusOK, Description: "the list of endpoints", Body: textBody},
 		{Status: http.StatusSeeOther, Description: "redirects browsers to the web UI", Header: []string{"Location"}},
 	}
-	readyAnswers = []Answer{
+	readyResponses = []Response{
 		{Status: http.StatusOK, Description: "this node is ready", Body: textBody},
-		{Status: http.StatusServiceUnavailable, Description: "this node is not ready; the body lists the failed checks", Body: textBody},
+		{
+			Status:      http.StatusServiceUnavailable,
+			Description: "this node is not ready; the body lists the failed checks",
+			Body:        textBody,
+		},
 	}
-	begunAnswers = []Answer{{Status: http.StatusAccepted, Description: "the operation has started", Body: jsonOf(client.Accepted{})}}
+	acceptedResponses = []Response{{
+		Status:      http.StatusAccepted,
+		Description: "the operation has started",
+		Body:        jsonOf(client.Accepted{}),
+	}}
 )
 
 func jsonOf(v any) *Content      { return &Content{Type: "application/json", Value: v} }
 func eventsOf(data any) *Content { return &Content{Type: eventStream, Value: data} }
-func emptyAnswer(description string) []Answer {
-	return []Answer{{Status: http.StatusNoContent, Description: description}}
+func emptyResponse(description string) []Response {
+	return []Response{{Status: http.StatusNoContent, Description: description}}
 }
 
-// okAnswer returns the responses of a route that always succeeds with status 200.
-func okAnswer(description string, body *Content, header ...string) []Answer {
-	return []Answer{{Status: http.StatusOK, Description: description, Header: header, Body: body}}
+// okResponse returns the responses of a route that always succeeds with status 200.
+func okResponse(description string, body *Content, header ...string) []Response {
+	return []Response{{Status: http.StatusOK, Description: description, Header: header, Body: body}}
 }
 
 var keyRoutes = []Route{
 	{
-		Name: "getKey", Path: web.KeyPath, Methods: getMethods, Role: token.Read, Summary: "read a value",
-		Query: []Parameter{readLevel, seenWrites},
+		Name:    "getKey",
+		Path:    web.KeyPath,
+		Methods: getMethods,
+		Role:    token.Read,
+		Summary: "read a value",
+		Query:   []Parameter{readLevel, seenWrites},
 		Header: []Parameter{
 			{Name: "If-Match", Description: "respond with 412 unless the value has this ETag"},
 			{Name: "If-None-Match", Description: "respond with 304 if the value has this ETag"},
 		},
-		Answers: []Answer{
-			{Status: http.StatusOK, Description: "the stored value", Header: append([]string{"Content-Location"}, versionHeaders...), Body: anyBody},
+		Responses: []Response{
+			{
+				Status:      http.StatusOK,
+				Description: "the stored value",
+				Header:      append([]string{"Content-Location"}, versionHeaders...),
+				Body:        anyBody,
+			},
 			{Status: http.StatusNotModified, Description: "the value is unchanged", Header: versionHeaders},
 		},
-		Errors: append([]string{"not-found", "precondition-failed"}, readErrors...), serve: (*API).getKey,
+		Errors: append([]string{"not-found", "precondition-failed"}, readErrors...),
+		serve:  (*API).getKey,
 	},
 	{
-		Name: "putKey", Path: web.KeyPath, Methods: []string{http.MethodPut}, Role: token.Write, Summary: "store the request body as the value",
+		Name:    "putKey",
+		Path:    web.KeyPath,
+		Methods: []string{http.MethodPut},
+		Role:    token.Write,
+		Summary: "store the request body as the value",
 		Query: []Parameter{
 			writeLevel,
-			{Name: "ttl", Description: "time to live, such as `90s`, `30m` or `7d`; `keep` preserves the current expiry time. " +
-				"A request without a body stores an empty value unless it has `value=keep`"},
+			{
+				Name: "ttl",
+				Description: "time to live, such as `90s`, `30m` or `7d`; `keep` preserves the current expiry time. " +
+					"A request without a body stores an empty value unless it has `value=keep`",
+			},
 			enumParameter("value", "`keep` changes only the TTL of the existing value; send no body", keep),
-			{Name: "ID", Description: "the ID of the [state lock](locks.md#opentofu-and-terraform) acquired with LOCK; the response is 423 if that lock is not held"},
+			{
+				Name: "ID",
+				Description: "the ID of the [state lock](locks.md#opentofu-and-terraform) acquired with LOCK; " +
+					"the response is 423 if that lock is not held",
+			},
 		},
-		Header: []Parameter{ifMatch, ifNoneMatch, {Name: "Content-Type", Description: "stored with the value"}}, Body: anyBody,
-		Answers: []Answer{{Status: http.StatusCreated, Description: "the value was stored", Header: append([]string{"Location"}, versionHeaders...)}},
-		Errors:  append([]string{"not-found", "unsupported", "quota-exceeded"}, writeErrors...), serve: (*API).putKey,
+		Header: []Parameter{ifMatch, ifNoneMatch, {Name: "Content-Type", Description: "stored with the value"}},
+		Body:   anyBody,
+		Responses: []Response{{
+			Status:      http.StatusCreated,
+			Description: "the value was stored",
+			Header:      append([]string{"Location"}, versionHeaders...),
+		}},
+		Errors: append([]string{"not-found", "unsupported", "quota-exceeded"}, writeErrors...),
+		serve:  (*API).putKey,
 	},
 	{
-		Name: "addToKey", Path: web.KeyPath, Methods: postMethod, Role: token.Write, Summary: "atomically add to a counter",
+		Name:        "addToKey",
+		Path:        web.KeyPath,
+		Methods:     postMethod,
+		Role:        token.Write,
+		Summary:     "atomically add to a counter",
 		Description: "A missing key counts as 0. See [Counters](conditions.md#counters).",
 		Query: []Parameter{
-			{Name: "add", Description: "the amount to add, such as `1` or `-5`", Schema: schema{"type": "integer", "format": "int64"}, Required: true},
-			{Name: "ttl", Description: "time to live, such as `90s`, `30m` or `7d`; ignored if the value already has a TTL"},
+			{
+				Name:        "add",
+				Description: "the amount to add, such as `1` or `-5`",
+				Schema:      schema{"type": "integer", "format": "int64"},
+				Required:    true,
+			},
+			{
+				Name:        "ttl",
+				Description: "time to live, such as `90s`, `30m` or `7d`; ignored if the value already has a TTL",
+			},
 			writeLevel,
 		},
-		Answers: okAnswer("the new value", textBody, "Expires", "Snakes-Acks", "Snakes-Seen"),
-		Errors:  []string{"method-not-allowed", "conflict", "unsupported", "quorum", "not-ready", "disk-full", "memory-full", "quota-exceeded"}, serve: (*API).addToKey,
+		Responses: okResponse("the new value", textBody, "Expires", "Snakes-Acks", "Snakes-Seen"),
+		Errors: []string{
+			"method-not-allowed", "conflict", "unsupported", "quorum", "not-ready",
+			"disk-full", "memory-full", "quota-exceeded",
+		},
+		serve: (*API).addToKey,
 	},
 	{
-		Name: "deleteKey", Path: web.KeyPath, Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete a key",
-		Query: []Parameter{writeLevel}, Header: []Parameter{ifMatch, ifNoneMatch},
-		Answers: []Answer{{Status: http.StatusNoContent, Description: "the key was deleted or did not exist", Header: []string{"ETag", "Last-Modified", "Snakes-Acks"}}},
-		Errors:  append([]string{"unsupported"}, writeErrors...), serve: (*API).deleteKey,
+		Name:    "deleteKey",
+		Path:    web.KeyPath,
+		Methods: []string{http.MethodDelete},
+		Role:    token.Write,
+		Summary: "delete a key",
+		Query:   []Parameter{writeLevel},
+		Header:  []Parameter{ifMatch, ifNoneMatch},
+		Responses: []Response{{
+			Status:      http.StatusNoContent,
+			Description: "the key was deleted or did not exist",
+			Header:      []string{"ETag", "Last-Modified", "Snakes-Acks"},
+		}},
+		Errors: append([]string{"unsupported"}, writeErrors...),
+		serve:  (*API).deleteKey,
 	},
 }
 
@@ -190,191 +282,359 @@ const (
 
 var stateRoutes = []Route{
 	{
-		Name: "lockState", Path: web.KeyPath, Methods: []string{methodLock}, Role: token.Write, Summary: "lock an OpenTofu or Terraform state",
+		Name:        "lockState",
+		Path:        web.KeyPath,
+		Methods:     []string{methodLock},
+		Role:        token.Write,
+		Summary:     "lock an OpenTofu or Terraform state",
 		Description: "See [OpenTofu and Terraform](locks.md#opentofu-and-terraform).",
 		Body:        textBody,
-		Answers: []Answer{
+		Responses: []Response{
 			{Status: http.StatusOK, Description: "the lock was acquired", Body: textBody},
-			{Status: http.StatusLocked, Description: "another client holds the lock; the body is its lock info as JSON", Body: textBody},
+			{
+				Status:      http.StatusLocked,
+				Description: "another client holds the lock; the body is its lock info as JSON",
+				Body:        textBody,
+			},
 		},
-		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full", "quota-exceeded"}, serve: (*API).lockState,
+		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full", "quota-exceeded"},
+		serve:  (*API).lockState,
 	},
 	{
-		Name: "unlockState", Path: web.KeyPath, Methods: []string{methodUnlock}, Role: token.Write, Summary: "unlock the state; without a body, force-unlock it",
-		Body: textBody,
-		Answers: []Answer{
+		Name:    "unlockState",
+		Path:    web.KeyPath,
+		Methods: []string{methodUnlock},
+		Role:    token.Write,
+		Summary: "unlock the state; without a body, force-unlock it",
+		Body:    textBody,
+		Responses: []Response{
 			{Status: http.StatusOK, Description: "the state is unlocked"},
-			{Status: http.StatusLocked, Description: "another client holds the lock; the body is its lock info as JSON", Body: textBody},
+			{
+				Status:      http.StatusLocked,
+				Description: "another client holds the lock; the body is its lock info as JSON",
+				Body:        textBody,
+			},
 		},
-		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full", "precondition-failed"}, serve: (*API).unlockState,
+		Errors: []string{"quorum", "not-ready", "disk-full", "memory-full", "precondition-failed"},
+		serve:  (*API).unlockState,
 	},
 }
 
 var manyKeysRoutes = []Route{
 	{
-		Name: "listKeys", Path: "/-/keys", Methods: getMethods, Role: token.Read, Summary: "list keys in order, 100 per page by default",
+		Name:    "listKeys",
+		Path:    "/-/keys",
+		Methods: getMethods,
+		Role:    token.Read,
+		Summary: "list keys in order, 100 per page by default",
 		Query: []Parameter{
 			keyPrefix, namePrefix, afterKey, pageLimit, readLevel, seenWrites, withValues,
-			{Name: "delimiter", Description: "a separator such as `/`, or several separated by commas; lists one level of the hierarchy and groups deeper keys into folders"},
+			{
+				Name: "delimiter",
+				Description: "a separator such as `/`, or several separated by commas; " +
+					"lists one level of the hierarchy and groups deeper keys into folders",
+			},
 		},
-		Answers: okAnswer("one page of keys", jsonOf(KeyPage{}), "Snakes-Acks"), Errors: append([]string{"precondition-failed"}, readErrors...),
-		serve: (*API).listKeys,
+		Responses: okResponse("one page of keys", jsonOf(KeyPage{}), "Snakes-Acks"),
+		Errors:    append([]string{"precondition-failed"}, readErrors...),
+		serve:     (*API).listKeys,
 	},
 	{
-		Name: "deleteKeys", Path: "/-/keys", Methods: []string{http.MethodDelete}, Role: token.Write, Summary: "delete all keys with a prefix",
+		Name:        "deleteKeys",
+		Path:        "/-/keys",
+		Methods:     []string{http.MethodDelete},
+		Role:        token.Write,
+		Summary:     "delete all keys with a prefix",
 		Description: "See [Deleting by prefix](lists.md#deleting-by-prefix).",
 		Query: []Parameter{
 			keyPrefix, namePrefix, flagParameter("all", "alternative to `prefix`: `1` deletes all keys"),
-			{Name: "limit", Description: "maximum number of keys to delete", Schema: schema{"type": "integer", "minimum": 1}},
+			{
+				Name:        "limit",
+				Description: "maximum number of keys to delete",
+				Schema:      schema{"type": "integer", "minimum": 1},
+			},
 			{Name: "marker", Description: "the `marker` field of the previous response, to continue"},
 		},
-		Answers: okAnswer("the number of deleted keys, and a marker if more remain", jsonOf(client.PrefixDeleted{}), "Snakes-Acks"),
-		Errors:  append([]string{"bad-key"}, writeErrors...), serve: (*API).deletePrefix,
+		Responses: okResponse("the number of deleted keys, and a marker if more remain",
+			jsonOf(client.PrefixDeleted{}), "Snakes-Acks"),
+		Errors: append([]string{"bad-key"}, writeErrors...),
+		serve:  (*API).deletePrefix,
 	},
 	{
-		Name: "doBatch", Path: "/-/batch", Methods: postMethod, Role: token.Read,
+		Name:        "doBatch",
+		Path:        "/-/batch",
+		Methods:     postMethod,
+		Role:        token.Read,
 		Summary:     `execute many puts, gets and deletes: [{"put":"KEY","value":"TEXT"}]`,
 		Description: "The required role is checked for each operation. See [Batches](batches.md).",
 		Body:        jsonOf([]operation{}),
-		Answers:     okAnswer("one result per operation, in request order", jsonOf([]result{})), Errors: readErrors, serve: (*API).doBatch,
+		Responses:   okResponse("one result per operation, in request order", jsonOf([]result{})),
+		Errors:      readErrors,
+		serve:       (*API).doBatch,
 	},
 	{
-		Name: "watchKeys", Path: "/-/watch", Methods: getMethods, Role: token.Read, Summary: "stream changes as server-sent events",
+		Name:        "watchKeys",
+		Path:        "/-/watch",
+		Methods:     getMethods,
+		Role:        token.Read,
+		Summary:     "stream changes as server-sent events",
 		Description: "See [Watching](watching.md).",
-		Query:       []Parameter{keyPrefix, namePrefix, keyParameter("key", "watch only this key"), keyName, withValues},
-		Header:      []Parameter{{Name: lastEventID.Name, Description: lastEventID.Description + "; `0` sends the current state first"}},
-		Answers:     okAnswer("an endless stream of events with JSON data", eventsOf(event{})), Errors: []string{"bad-key", "bad-header", "not-ready"},
-		serve: (*API).watchKeys,
+		Query: []Parameter{
+			keyPrefix, namePrefix, keyParameter("key", "watch only this key"), keyName, withValues,
+		},
+		Header: []Parameter{{
+			Name:        lastEventID.Name,
+			Description: lastEventID.Description + "; `0` sends the current state first",
+		}},
+		Responses: okResponse("an endless stream of events with JSON data", eventsOf(event{})),
+		Errors:    []string{"bad-key", "bad-header", "not-ready"},
+		serve:     (*API).watchKeys,
 	},
 	{
-		Name: "listConflicts", Path: ConflictsPath, Methods: getMethods, Role: token.Read, Summary: "list keys with conflicting values",
+		Name:        "listConflicts",
+		Path:        ConflictsPath,
+		Methods:     getMethods,
+		Role:        token.Read,
+		Summary:     "list keys with conflicting values",
 		Description: "See [Conflicts](conflicts.md).",
 		Query:       []Parameter{afterKey, pageLimit, readLevel},
-		Answers:     okAnswer("one page of keys", jsonOf(conflicts{}), "Snakes-Acks"), Errors: readErrors, serve: (*API).listConflicts,
+		Responses:   okResponse("one page of keys", jsonOf(conflicts{}), "Snakes-Acks"),
+		Errors:      readErrors,
+		serve:       (*API).listConflicts,
 	},
 	{
-		Name: "getConflict", Path: ConflictsPath + "/{key}", Methods: getMethods, Role: token.Read, Summary: "read all conflicting values of a key",
+		Name:    "getConflict",
+		Path:    ConflictsPath + "/{key}",
+		Methods: getMethods,
+		Role:    token.Read,
+		Summary: "read all conflicting values of a key",
 		Query:   []Parameter{{Name: "etag", Description: "return only the value with this ETag, as the raw body"}},
-		Answers: append(okAnswer("all values", jsonOf(client.Values{}), "ETag", "Snakes-Acks"), okAnswer("with `etag`, the selected value", anyBody)...),
-		Errors:  append([]string{"not-found"}, readErrors...), serve: (*API).getConflict,
+		Responses: append(okResponse("all values", jsonOf(client.Values{}), "ETag", "Snakes-Acks"),
+			okResponse("with `etag`, the selected value", anyBody)...),
+		Errors: append([]string{"not-found"}, readErrors...),
+		serve:  (*API).getConflict,
 	},
 	{
-		Name: "inspectKey", Path: "/-/inspect/{key}", Methods: getMethods, Role: token.Read, Summary: "show each member's replica of a key",
-		Answers: okAnswer("the replicas, even if no member has the key", jsonOf(client.Inspection{})), Errors: []string{"not-ready"}, serve: (*API).inspectKey,
+		Name:      "inspectKey",
+		Path:      "/-/inspect/{key}",
+		Methods:   getMethods,
+		Role:      token.Read,
+		Summary:   "show each member's replica of a key",
+		Responses: okResponse("the replicas, even if no member has the key", jsonOf(client.Inspection{})),
+		Errors:    []string{"not-ready"},
+		serve:     (*API).inspectKey,
 	},
 }
 
 var clusterRoutes = []Route{
 	{
-		Name: "getMembers", Path: "/-/members", Methods: getMethods, Role: token.Monitor, Summary: "list the cluster members",
+		Name:    "getMembers",
+		Path:    "/-/members",
+		Methods: getMethods,
+		Role:    token.Monitor,
+		Summary: "list the cluster members",
 		Query:   []Parameter{enumParameter("format", "`text` returns a human-readable table", "text")},
-		Answers: append(okAnswer("the cluster as this node sees it", jsonOf(client.Members{})), okAnswer("with `format=text`, the table", textBody)...),
-		serve:   (*API).getMembers,
+		Responses: append(okResponse("the cluster as this node sees it", jsonOf(client.Members{})),
+			okResponse("with `format=text`, the table", textBody)...),
+		serve: (*API).getMembers,
 	},
 	{
-		Name: "forgetMember", Path: "/-/members/{member}", Methods: []string{http.MethodDelete}, Role: token.Admin,
+		Name:    "forgetMember",
+		Path:    "/-/members/{member}",
+		Methods: []string{http.MethodDelete},
+		Role:    token.Admin,
 		Summary: "remove a member that is permanently lost",
 		Description: "Fails with 409 if the member is or may be alive. " +
 			"Without `force`, it also fails if no majority is live or the remaining members have not caught up. " +
 			"See [Removing a node](operations.md#removing-a-node).",
-		Query:   []Parameter{flagParameter("force", "`1` removes the member without the agreement of a majority")},
-		Answers: emptyAnswer("the member was removed"), Errors: []string{"not-found", "conflict", "not-ready"}, serve: (*API).forgetMember,
+		Query:     []Parameter{flagParameter("force", "`1` removes the member without the agreement of a majority")},
+		Responses: emptyResponse("the member was removed"),
+		Errors:    []string{"not-found", "conflict", "not-ready"},
+		serve:     (*API).forgetMember,
 	},
 	{
-		Name: "getDigest", Path: "/-/digest", Methods: getMethods, Role: token.Monitor, Summary: "get a digest for comparing the data of nodes",
-		Answers: okAnswer("a checksum of all keys and their versions", jsonOf(Digest{})), serve: (*API).getDigest,
+		Name:      "getDigest",
+		Path:      "/-/digest",
+		Methods:   getMethods,
+		Role:      token.Monitor,
+		Summary:   "get a digest for comparing the data of nodes",
+		Responses: okResponse("a checksum of all keys and their versions", jsonOf(Digest{})),
+		serve:     (*API).getDigest,
 	},
 }
 
 var nodeRoutes = []Route{
 	{
-		Name: "getIndex", Path: "/", Methods: getMethods, Summary: "list the endpoints",
-		Answers: indexAnswers, serve: (*API).getIndex,
+		Name:      "getIndex",
+		Path:      "/",
+		Methods:   getMethods,
+		Summary:   "list the endpoints",
+		Responses: indexResponses,
+		serve:     (*API).getIndex,
 	},
 	{ // the default request of HAProxy's "option httpchk"
-		Name: "checkReady", Path: "/", Methods: []string{http.MethodOptions}, Summary: "same as GET /-/ready",
-		Answers: readyAnswers, serve: (*API).getReady,
+		Name:      "checkReady",
+		Path:      "/",
+		Methods:   []string{http.MethodOptions},
+		Summary:   "same as GET /-/ready",
+		Responses: readyResponses,
+		serve:     (*API).getReady,
 	},
 	{
-		Name: "listRoutes", Path: "/-/", Methods: getMethods, Summary: "list the endpoints",
-		Answers: indexAnswers, serve: (*API).getIndex,
+		Name:      "listRoutes",
+		Path:      "/-/",
+		Methods:   getMethods,
+		Summary:   "list the endpoints",
+		Responses: indexResponses,
+		serve:     (*API).getIndex,
 	},
 	{
-		Name: "describeRoutes", Path: "/-/openapi.json", Methods: getMethods, Summary: "describe the API as OpenAPI 3.1",
-		Answers: okAnswer("the OpenAPI document", jsonOf(schema{})), serve: (*API).getOpenAPI,
+		Name:      "describeRoutes",
+		Path:      "/-/openapi.json",
+		Methods:   getMethods,
+		Summary:   "describe the API as OpenAPI 3.1",
+		Responses: okResponse("the OpenAPI document", jsonOf(schema{})),
+		serve:     (*API).getOpenAPI,
 	},
 	{
-		Name: "getHealthy", Path: "/-/healthy", Methods: getMethods, Summary: "liveness check: 200 while this node is running",
-		Answers: okAnswer("this node is running", textBody), serve: (*API).getHealthy,
+		Name:      "getHealthy",
+		Path:      "/-/healthy",
+		Methods:   getMethods,
+		Summary:   "liveness check: 200 while this node is running",
+		Responses: okResponse("this node is running", textBody),
+		serve:     (*API).getHealthy,
 	},
 	{
-		Name: "getReady", Path: "/-/ready", Methods: getMethods, Summary: "readiness check: 200 if this node is ready, otherwise 503 with the reasons",
-		Description: "A node is ready if it has joined and caught up, its disk is writable, a PUT at the default level can succeed, " +
+		Name:    "getReady",
+		Path:    "/-/ready",
+		Methods: getMethods,
+		Summary: "readiness check: 200 if this node is ready, otherwise 503 with the reasons",
+		Description: "A node is ready if it has joined and caught up, its disk is writable, " +
+			"a PUT at the default level can succeed, " +
 			"its clock agrees with the other members, and it is neither drained nor stopping. " +
 			"If full disks block writes in the whole cluster, a node stays ready for reads and deletes. " +
 			"Lines that start with `[!]` are warnings, for example about a nearly full disk.",
-		Answers: readyAnswers, serve: (*API).getReady,
+		Responses: readyResponses,
+		serve:     (*API).getReady,
 	},
 	{
-		Name: "getMetrics", Path: "/-/metrics", Methods: getMethods, Role: token.Monitor, Summary: "get this node's Prometheus metrics",
+		Name:        "getMetrics",
+		Path:        "/-/metrics",
+		Methods:     getMethods,
+		Role:        token.Monitor,
+		Summary:     "get this node's Prometheus metrics",
 		Description: "See [Metrics](monitoring.md#metrics).",
-		Answers:     okAnswer("metrics", textBody), serve: (*API).getMetrics,
+		Responses:   okResponse("metrics", textBody),
+		serve:       (*API).getMetrics,
 	},
 	{
-		Name: "getEvents", Path: "/-/events", Methods: getMethods, Role: token.Monitor, Summary: "stream this node's events as server-sent events",
-		Description: "The stream starts with the last 500 events and continues with new events. It can be resumed until the node restarts.",
-		Query:       []Parameter{enumParameter("follow", "`0` closes the stream after the past events", "0", "1")}, Header: []Parameter{lastEventID},
-		Answers: okAnswer("a stream of events with JSON data", eventsOf(client.LogEvent{})), serve: (*API).getEvents,
+		Name:    "getEvents",
+		Path:    "/-/events",
+		Methods: getMethods,
+		Role:    token.Monitor,
+		Summary: "stream this node's events as server-sent events",
+		Description: "The stream starts with the last 500 events and continues with new events. " +
+			"It can be resumed until the node restarts.",
+		Query:     []Parameter{enumParameter("follow", "`0` closes the stream after the past events", "0", "1")},
+		Header:    []Parameter{lastEventID},
+		Responses: okResponse("a stream of events with JSON data", eventsOf(client.LogEvent{})),
+		serve:     (*API).getEvents,
 	},
 	{
-		Name: "getLogLevel", Path: "/-/log-level", Methods: getMethods, Role: token.Monitor, Summary: "get this node's log level",
+		Name:        "getLogLevel",
+		Path:        "/-/log-level",
+		Methods:     getMethods,
+		Role:        token.Monitor,
+		Summary:     "get this node's log level",
 		Description: "See [Logs](monitoring.md#logs).",
-		Answers:     okAnswer("the log level", textBody), serve: (*API).getLogLevel,
+		Responses:   okResponse("the log level", textBody),
+		serve:       (*API).getLogLevel,
 	},
 	{
-		Name: "setLogLevel", Path: "/-/log-level", Methods: []string{http.MethodPut}, Role: token.Admin,
-		Summary: "set the log level to the request body: trace, debug, info, warn or error",
-		Body:    anyBody,
-		Answers: emptyAnswer("the level applies until the node restarts"), serve: (*API).setLogLevel,
+		Name:      "setLogLevel",
+		Path:      "/-/log-level",
+		Methods:   []string{http.MethodPut},
+		Role:      token.Admin,
+		Summary:   "set the log level to the request body: trace, debug, info, warn or error",
+		Body:      anyBody,
+		Responses: emptyResponse("the level applies until the node restarts"),
+		serve:     (*API).setLogLevel,
 	},
 }
 
 var operatorRoutes = []Route{
 	{
-		Name: "getBackup", Path: "/-/backup", Methods: getMethods, Role: token.Admin,
-		Summary:     "download a backup of all keys",
-		Description: "The backup contains values and tombstones. Writes continue while it runs. See [Backups](backups.md).",
-		Answers:     okAnswer("the backup; a truncated backup has no trailer", anyBody, "Snakes-Acks"), Errors: readErrors, serve: (*API).getBackup,
+		Name:    "getBackup",
+		Path:    "/-/backup",
+		Methods: getMethods,
+		Role:    token.Admin,
+		Summary: "download a backup of all keys",
+		Description: "The backup contains values and tombstones. Writes continue while it runs. " +
+			"See [Backups](backups.md).",
+		Responses: okResponse("the backup; a truncated backup has no trailer", anyBody, "Snakes-Acks"),
+		Errors:    readErrors,
+		serve:     (*API).getBackup,
 	},
 	{
-		Name: "restoreBackup", Path: "/-/restore", Methods: postMethod, Role: token.Admin, Summary: "restore the backup in the request body, keeping newer values",
+		Name:        "restoreBackup",
+		Path:        "/-/restore",
+		Methods:     postMethod,
+		Role:        token.Admin,
+		Summary:     "restore the backup in the request body, keeping newer values",
 		Description: "See [Backups](backups.md).",
-		Query:       []Parameter{flagParameter("dry-run", "`1` counts the records without writing them"), flagParameter("as-new", "`1` writes the values with new versions, so that they replace newer values")},
-		Body:        anyBody,
-		Answers:     okAnswer("a summary of the restore", jsonOf(client.Restored{})),
-		Errors:      []string{"bad-backup", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"}, serve: (*API).restoreBackup,
+		Query: []Parameter{flagParameter("dry-run", "`1` counts the records without writing them"), flagParameter(
+			"as-new", "`1` writes the values with new versions, so that they replace newer values")},
+		Body:      anyBody,
+		Responses: okResponse("a summary of the restore", jsonOf(client.Restored{})),
+		Errors:    []string{"bad-backup", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"},
+		serve:     (*API).restoreBackup,
 	},
 	{
-		Name: "drainNode", Path: "/-/drain", Methods: postMethod, Role: token.Admin, Summary: "drain this node, so that clients and members use other nodes",
-		Description: "The node stays drained until it is undrained or restarted. See [Draining a node](operations.md#draining-a-node).",
-		Answers:     begunAnswers, serve: (*API).drainNode,
+		Name:    "drainNode",
+		Path:    "/-/drain",
+		Methods: postMethod,
+		Role:    token.Admin,
+		Summary: "drain this node, so that clients and members use other nodes",
+		Description: "The node stays drained until it is undrained or restarted. " +
+			"See [Draining a node](operations.md#draining-a-node).",
+		Responses: acceptedResponses,
+		serve:     (*API).drainNode,
 	},
 	{
-		Name: "undrainNode", Path: "/-/undrain", Methods: postMethod, Role: token.Admin, Summary: "put a drained node back into service",
+		Name:        "undrainNode",
+		Path:        "/-/undrain",
+		Methods:     postMethod,
+		Role:        token.Admin,
+		Summary:     "put a drained node back into service",
 		Description: "Fails with 409 while this node is leaving the cluster.",
-		Answers:     begunAnswers, Errors: []string{"conflict"}, serve: (*API).undrainNode,
+		Responses:   acceptedResponses,
+		Errors:      []string{"conflict"},
+		serve:       (*API).undrainNode,
 	},
 	{
-		Name: "leaveCluster", Path: "/-/leave", Methods: postMethod, Role: token.Admin, Summary: "permanently remove this node from the cluster and stop it",
+		Name:    "leaveCluster",
+		Path:    "/-/leave",
+		Methods: postMethod,
+		Role:    token.Admin,
+		Summary: "permanently remove this node from the cluster and stop it",
 		Description: "The node leaves once the other members have all its data. Fails with 409 for the last member. " +
 			"See [Removing a node](operations.md#removing-a-node).",
-		Answers: begunAnswers, Errors: []string{"conflict", "quorum", "not-ready"}, serve: (*API).leaveCluster,
+		Responses: acceptedResponses,
+		Errors:    []string{"conflict", "quorum", "not-ready"},
+		serve:     (*API).leaveCluster,
 	},
 	{
-		Name: "repairNode", Path: "/-/repair", Methods: postMethod, Role: token.Admin, Summary: "accept the loss of data that no live member has",
+		Name:    "repairNode",
+		Path:    "/-/repair",
+		Methods: postMethod,
+		Role:    token.Admin,
+		Summary: "accept the loss of data that no live member has",
 		Description: "Use it after [losing several disks](emergencies.md#losing-several-disks), " +
-			"or to clear the warning that writes [may be missing](emergencies.md#disk-read-errors). Fails with 409 if neither applies.",
-		Query:   []Parameter{acceptedLoss},
-		Answers: begunAnswers, Errors: []string{"conflict", "not-ready"}, serve: (*API).repairNode,
+			"or to clear the warning that writes [may be missing](emergencies.md#disk-read-errors). " +
+			"Fails with 409 if neither applies.",
+		Query:     []Parameter{acceptedLoss},
+		Responses: acceptedResponses,
+		Errors:    []string{"conflict", "not-ready"},
+		serve:     (*API).repairNode,
 	},
 }

@@ -20,13 +20,15 @@ func parseSeen(_, text string, into *arguments) error {
 		tag, _, rest = cutTag(rest)
 		v, err := version.Parse(strings.Trim(tag, `"`))
 		if err != nil {
-			return errkind.Errorf(errkind.ErrBadParameter, "seen contains %s, which is not a snakes ETag. Send the ETag exactly as the node returned it; "+
-				"a proxy or client library may have changed it.", web.Truncate(tag))
+			return errkind.Errorf(errkind.ErrBadParameter,
+				"seen contains %s, which is not a snakes ETag. Send the ETag exactly as the node returned it; "+
+					"a proxy or client library may have changed it.", web.Truncate(tag))
 		}
 		into.seen = append(into.seen, v)
 	}
 	if len(into.seen) == 0 || len(into.seen) > client.MaxSeen {
-		return errkind.Errorf(errkind.ErrBadParameter, "seen must be a comma-separated list of at most %d ETags, but it has %d.", client.MaxSeen, len(into.seen))
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"seen must be a comma-separated list of at most %d ETags, but it has %d.", client.MaxSeen, len(into.seen))
 	}
 	return nil
 }
@@ -41,11 +43,15 @@ func (a *API) awaitWrites(ctx context.Context, key string, level replication.Lev
 	tag := formatETag(unseen.Version)
 	switch {
 	case unseen.Lost:
-		return errkind.Errorf(errkind.ErrPrecondition, "No member has the write with ETag %s: either the only node that had it lost it, "+
-			"or it was made in another cluster. Remove it from seen to read the current value.", tag)
+		return errkind.Errorf(errkind.ErrPrecondition,
+			"No member has the write with ETag %s: either the only node that had it lost it, "+
+				"or it was made in another cluster. Remove it from seen to read the current value.", tag)
 	case len(unseen.Missing) > 0:
-		return errkind.Errorf(replication.ErrBehind, "This node has not seen the write with ETag %s and cannot reach %s. "+
-			"Retry on another member, or remove the ETag from seen to read this node's value.", tag, strings.Join(unseen.Missing, " and "))
+		return errkind.Errorf(replication.ErrBehind,
+			"This node has not seen the write with ETag %s and cannot reach %s. "+
+				"Retry on another member, or remove the ETag from seen to read this node's value.",
+			tag, strings.Join(unseen.Missing, " and "))
 	}
-	return errkind.Errorf(replication.ErrBehind, "This node has not seen the write with ETag %s yet. Retry, or use another member.", tag)
+	return errkind.Errorf(replication.ErrBehind,
+		"This node has not seen the write with ETag %s yet. Retry, or use another member.", tag)
 }

@@ -43,8 +43,9 @@ func (a *API) lockState(w *web.Response, r *http.Request, args arguments) error 
 	}
 	id := lockID(body)
 	if id == "" {
-		return errkind.Errorf(errkind.ErrBadParameter, "LOCK is for OpenTofu and Terraform state, and its body must be JSON with an ID field. "+
-			"For other locks, use 'snakes lock'.")
+		return errkind.Errorf(errkind.ErrBadParameter,
+			"LOCK is for OpenTofu and Terraform state, and its body must be JSON with an ID field. "+
+				"For other locks, use 'snakes lock'.")
 	}
 	lock, err := a.updateLock(w, r, args.key, func(lock []byte) (next []byte) {
 		if lock == nil {
@@ -69,7 +70,8 @@ func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) erro
 		}
 		id = lockID(body)
 		if id == "" && len(body) > 0 { // a chunked body may be empty
-			return errkind.Errorf(errkind.ErrBadParameter, "The body of UNLOCK must be JSON with an ID field. To force-unlock, send no body.")
+			return errkind.Errorf(errkind.ErrBadParameter,
+				"The body of UNLOCK must be JSON with an ID field. To force-unlock, send no body.")
 		}
 	}
 	lock, err := a.updateLock(w, r, args.key, func(lock []byte) (next []byte) {
@@ -84,9 +86,11 @@ func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) erro
 	return sendLock(w, lock == nil, lock)
 }
 
-// updateLock replaces the lock of the state under key by what change makes of it, and returns that.
-// nil is no lock.
-func (a *API) updateLock(w *web.Response, r *http.Request, key string, change func(lock []byte) (next []byte)) (lock []byte, err error) {
+// updateLock atomically applies change to the lock of the state under key, and returns the
+// resulting lock. A nil lock means that the state is unlocked.
+func (a *API) updateLock(
+	w *web.Response, r *http.Request, key string, change func(lock []byte) (next []byte),
+) (lock []byte, err error) {
 	key += stateLockSuffix
 	err = a.limitUpdate(w, r, key, func(ctx context.Context) error {
 		change := func(current replication.Record) (next replication.Record, write bool) {
@@ -95,12 +99,16 @@ func (a *API) updateLock(w *web.Response, r *http.Request, key string, change fu
 				before = current.Value
 			}
 			lock = change(before)
-			return replication.Record{Value: lock, ContentType: "application/json", Deleted: lock == nil}, !bytes.Equal(lock, before)
+			return replication.Record{
+				Value:       lock,
+				ContentType: "application/json",
+				Deleted:     lock == nil,
+			}, !bytes.Equal(lock, before)
 		}
 		_, err := a.Coordinator.Update(ctx, access.Update{Key: key, Change: change})
 		return err
 	})
-	if _, stays := errors.AsType[*replication.ConditionError](err); stays {
+	if _, unchanged := errors.AsType[*replication.ConditionError](err); unchanged {
 		err = nil
 	}
 	return lock, err
@@ -109,7 +117,7 @@ func (a *API) updateLock(w *web.Response, r *http.Request, key string, change fu
 // rejectUnlessHolder responds with 423 and returns true unless the lock of key is held by id. The
 // check is not atomic with the following write, but the lock can change hands in between only if an
 // operator forces it.
-func (a *API) refuseOthers(w *web.Response, r *http.Request, key, id string) (refused bool, err error) {
+func (a *API) rejectUnlessHolder(w *web.Response, r *http.Request, key, id string) (rejected bool, err error) {
 	lock, _, err := a.readValue(w, r, key+stateLockSuffix, replication.LevelDefault, nil)
 	switch {
 	case err != nil && !errors.Is(err, replication.ErrNotFound):

@@ -13,7 +13,9 @@ import (
 // parent. The subrequest is validated, counted and limited as if the client had sent it, but the
 // caller must check that the client has the required role. target is the path with an optional
 // query. The caller must close the response.
-func (a *API) SendSubRequest(w *web.Response, parent *http.Request, method, target string, header http.Header, body []byte) *web.SubResponse {
+func (a *API) SendSubRequest(
+	w *web.Response, parent *http.Request, method, target string, header http.Header, body []byte,
+) *web.SubResponse {
 	return w.ServeSubRequest(newSubRequest(parent, method, target, header), body, (*web.Response).Serve)
 }
 

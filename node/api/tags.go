@@ -26,9 +26,11 @@ const (
 	// weak form. A weak ETag never matches there (RFC 9110, section 13.1.1), because the client
 	// could combine parts of two different representations.
 	weakTagDetail = "If-Match contains the value's ETag as a weak ETag (prefixed with W/), so nothing was read. " +
-		"Proxies weaken ETags when they compress responses. Remove W/, or disable compression in the proxy (gzip off in nginx)."
+		"Proxies weaken ETags when they compress responses. " +
+		"Remove W/, or disable compression in the proxy (gzip off in nginx)."
 	// foreignTagDetail is the error message for an If-Match with an ETag that no node has issued.
-	foreignTagDetail = "If-Match contains %s, which is not a snakes ETag, so nothing was %s. Send the ETag exactly as the node returned it; " +
+	foreignTagDetail = "If-Match contains %s, which is not a snakes ETag, so nothing was %s. " +
+		"Send the ETag exactly as the node returned it; " +
 		"a proxy or client library may have changed it."
 )
 

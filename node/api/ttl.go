@@ -19,24 +19,28 @@ const keep = "keep"
 // parseTTL returns the TTL of a PUT, which is 0 for none and replication.KeepTTL for ttl=keep.
 // renews reports whether the request has value=keep, and so changes only the TTL.
 func parseTTL(args arguments, condition precondition) (ttl time.Duration, renews bool, err error) {
-	text, limited := args.lookup("ttl")
+	text, hasTTL := args.lookup("ttl")
 	value, renews := args.lookup("value")
 	switch {
 	case renews && value != keep:
-		return 0, false, errkind.Errorf(errkind.ErrBadParameter, "value must be keep or omitted, not %q. Send the value in the request body.", web.Truncate(value))
-	case !limited:
+		return 0, false, errkind.Errorf(errkind.ErrBadParameter,
+			"value must be keep or omitted, not %q. Send the value in the request body.", web.Truncate(value))
+	case !hasTTL:
 		return 0, renews, nil
 	case text != keep:
 		ttl, err = client.ParseTTL(text)
 		if err != nil {
-			err = errkind.Errorf(errkind.ErrBadParameter, "ttl %v, or keep, not %q. Omit it to store a value that does not expire.", err, web.Truncate(text))
+			err = errkind.Errorf(errkind.ErrBadParameter,
+				"ttl %v, or keep, not %q. Omit it to store a value that does not expire.", err, web.Truncate(text))
 		}
 		return ttl, renews, err
 	case renews:
-		return 0, false, errkind.Errorf(errkind.ErrBadParameter, "value=keep with ttl=keep would change nothing. Send only one of them.")
-	case matchesTag(condition.noneMatch, "", false) && !condition.settles:
-		return 0, false, errkind.Errorf(errkind.ErrBadParameter, "ttl=keep requires an existing value, but If-None-Match: * requires that there is none. "+
-			"Set ttl to a duration.")
+		return 0, false, errkind.Errorf(errkind.ErrBadParameter,
+			"value=keep with ttl=keep would change nothing. Send only one of them.")
+	case matchesTag(condition.noneMatch, "", false) && !condition.resolves:
+		return 0, false, errkind.Errorf(errkind.ErrBadParameter,
+			"ttl=keep requires an existing value, but If-None-Match: * requires that there is none. "+
+				"Set ttl to a duration.")
 	}
 	return replication.KeepTTL, false, nil
 }
@@ -46,30 +50,31 @@ func (a *API) renewValue(
 	w *web.Response, r *http.Request, condition precondition, ttl time.Duration, key string, level replication.Level,
 ) (receipt replication.Receipt, err error) {
 	if r.ContentLength != 0 {
-		return receipt, errkind.Errorf(errkind.ErrBadParameter, "value=keep keeps the current value, so the request must not have a body. "+
-			"Omit either value=keep or the body. Nothing was written.")
+		return receipt, errkind.Errorf(errkind.ErrBadParameter,
+			"value=keep keeps the current value, so the request must not have a body. "+
+				"Omit either value=keep or the body. Nothing was written.")
 	}
-	var noTime error
+	var expiryErr error
 	err = a.limitUpdate(w, r, key, func(ctx context.Context) error {
-		receipt, err = condition.settleConflict(ctx, a.Coordinator, key, func() (replication.Receipt, error) {
+		receipt, err = condition.resolveConflict(ctx, a.Coordinator, key, func() (replication.Receipt, error) {
 			change := func(current replication.Record) (next replication.Record, write bool) {
 				exists := !current.Version.IsZero() && !current.Deleted
 				next = current
-				next.Ends, noTime = a.expiryAfter(ttl)
-				return next, noTime == nil && exists && condition.isMet(current.Meta())
+				next.Ends, expiryErr = a.expiryAfter(ttl)
+				return next, expiryErr == nil && exists && condition.isMet(current.Meta())
 			}
 			return a.Coordinator.Update(ctx, access.Update{Key: key, Change: change, Alone: true, Level: level})
 		})
 		return err
 	})
-	if _, unchanged := errors.AsType[*replication.ConditionError](err); unchanged && noTime != nil {
-		err = noTime
+	if _, unchanged := errors.AsType[*replication.ConditionError](err); unchanged && expiryErr != nil {
+		err = expiryErr
 	}
 	return receipt, err
 }
 
-// expiryAfter returns the expiry time for a TTL that starts now, or 0 if ttl is 0. An update calls it
-// when it is applied, because it may have waited for its key for longer than the TTL.
+// expiryAfter returns the expiry time for a TTL that starts now, or 0 if ttl is 0. An update calls
+// it when it is applied, because it may have waited for its key for longer than the TTL.
 func (a *API) expiryAfter(ttl time.Duration) (int64, error) {
 	if ttl == 0 {
 		return 0, nil

@@ -28,7 +28,9 @@ func contentOf(r replication.Record) client.Content {
 
 // addValues adds the keys and their values to a page, until the values reach maxValueBytes. It
 // returns the cursor for the next page.
-func (a *API) addValues(w *web.Response, r *http.Request, p *pageWriter, found replication.Listing, q listQuery) (next string, err error) {
+func (a *API) addValues(
+	w *web.Response, r *http.Request, p *pageWriter, found replication.Listing, q listQuery,
+) (next string, err error) {
 	var size int64
 	for _, e := range found.Keys {
 		size = min(size+e.Size, maxValueBytes)
@@ -81,7 +83,9 @@ func (a *API) getListed(ctx context.Context, e replication.Entry, q listQuery) (
 
 // getRecord reads a record from the replicas. If the request named writes that this node has waited
 // for, this node must be one of the replicas that respond.
-func (a *API) getRecord(ctx context.Context, key string, level replication.Level, writes []version.Version) (replication.Record, replication.Receipt, error) {
+func (a *API) getRecord(
+	ctx context.Context, key string, level replication.Level, writes []version.Version,
+) (replication.Record, replication.Receipt, error) {
 	if writes == nil {
 		return a.Coordinator.Get(ctx, key, level)
 	}

@@ -35,7 +35,9 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 	}
 	defer a.watches.Add(-1)
 	if a.watches.Add(1) > a.MaxWatches {
-		return errkind.Errorf(errkind.ErrOverloaded, "This node has reached its limit of %d watches, which depends on its memory. Retry later or on another member.", a.MaxWatches)
+		return errkind.Errorf(errkind.ErrOverloaded,
+			"This node has reached its limit of %d watches, which depends on its memory. "+
+				"Retry later or on another member.", a.MaxWatches)
 	}
 	watch, err := a.Changes.Watch(scope, from)
 	if err != nil {
@@ -47,7 +49,14 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	s := &watchStream{Stream: stream, api: a, watch: watch, withValues: args.hasAny("values"), marker: r.Header.Get(headerLastEvent), requestID: w.ID}
+	s := &watchStream{
+		Stream:     stream,
+		api:        a,
+		watch:      watch,
+		withValues: args.hasAny("values"),
+		marker:     r.Header.Get(headerLastEvent),
+		requestID:  w.ID,
+	}
 	if from == nil {
 		s.AddEvent("start", s.updateMarker(), client.Event{Node: a.Name()})
 	}
@@ -65,7 +74,8 @@ func parseScope(args arguments) (scope replication.Scope, err error) {
 	hasPrefix := args.hasAny("prefix", "name-prefix")
 	switch {
 	case hasKey && hasPrefix:
-		return scope, errkind.Errorf(errkind.ErrBadParameter, "key and prefix are mutually exclusive. Send only one of them.")
+		return scope, errkind.Errorf(errkind.ErrBadParameter,
+			"key and prefix are mutually exclusive. Send only one of them.")
 	case hasKey:
 		scope.Exact = true
 		scope.Prefix, err = args.parseKey()
@@ -86,8 +96,10 @@ func (a *API) parseMarker(h http.Header) (replication.Marker, error) {
 	}
 	m, err := a.markers.Parse(text)
 	if err != nil {
-		return nil, errkind.Errorf(errkind.ErrBadHeader, "%s %q is not a watch marker. Send a marker exactly as you received it, "+
-			"send 0 to get the current state first, or omit the header to get only new changes.", headerLastEvent, web.Truncate(text))
+		return nil, errkind.Errorf(errkind.ErrBadHeader,
+			"%s %q is not a watch marker. Send a marker exactly as you received it, "+
+				"send 0 to get the current state first, or omit the header to get only new changes.",
+			headerLastEvent, web.Truncate(text))
 	}
 	return m, nil
 }
