@@ -231,7 +231,7 @@ var (
 )
 
 // corruptionReport matches the messages with which a node reports corrupt or incomplete files.
-var corruptionReport = regexp.MustCompile(`(?i)corrupt|damaged`)
+var corruptionReport = regexp.MustCompile(`(?i)corrupt|damaged|has format ""`)
 
 // reset returns the rig to an empty directory after a round that failed at any point.
 func (r *rig) reset() error {
