@@ -12,43 +12,46 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// Guard decides which requests are served, by where they come from and the token that they have.
-// The zero value is for a node that other machines cannot reach.
+// Guard authenticates and authorizes requests by their origin and token. It checks roles, and
+// leaves scopes to package access. The zero value suits a node that other machines cannot reach.
 type Guard struct {
-	// TLS: clients must use TLS.
+	// TLS requires clients to use TLS.
 	TLS bool
-	// LookupToken returns what the holder of a token may do. If it is nil, every client may do
-	// everything, but requests that need an admin must come from this machine.
+	// LookupToken returns the grant of a token. If it is nil, every client may read and write, and
+	// admin requests must come from this machine.
 	LookupToken func(text string) token.Grant
-	// Hosts are the names, in lower case, by which programs on this machine reach this node,
-	// besides those of loopback.
+	// Hosts lists this node's own host names in lower case, in addition to the loopback names.
 	Hosts []string
-	// LoopbackOnly: the node listens on loopback alone, so requests for any other name are refused.
+	// LoopbackOnly is set if the node listens only on loopback. Requests for other host names are
+	// then rejected.
 	LoopbackOnly bool
-	// Exposed: any program on the network can join the cluster.
+	// Exposed is set if any host on the network can join the cluster.
 	Exposed bool
-	// Origins are the other sites whose pages may use keys.
+	// Origins lists the sites that may make cross-origin requests for keys.
 	Origins Origins
-	// Sender returns the sender of a request from this machine; nil: web.SenderOf.
+	// Sender classifies the local user that sent a request. The default is [web.SenderOf].
 	Sender func(r *http.Request) web.Sender
 }
 
-// sameOrigin refuses requests that browsers send for pages of other sites. It never changes.
+// sameOrigin rejects cross-origin requests from browsers. It is never modified.
 var sameOrigin = http.NewCrossOriginProtection()
 
-// Check returns why r may not go on to its route, or nil. It reads nothing of r but the path and
-// the headers. Requests between nodes have a second guard, in package peer.
+// Check returns an error if r must not reach its handler. It does not read the body. Requests
+// between nodes also pass a second guard, in package peer.
 func (g *Guard) Check(w *web.Response, r *http.Request) error {
 	if g.TLS && r.TLS == nil {
 		return errkind.ErrPlainHTTP
 	}
 	if !g.isExpectedHost(r) {
-		return errkind.Errorf(errkind.ErrHost, "This node listens on loopback only and rejects the host name %q to prevent DNS rebinding. "+
-			"Connect to localhost, configure your local proxy to send localhost as the Host header, or start the node with --advertise and this name.", web.Truncate(r.Host))
+		return errkind.Errorf(errkind.ErrHost,
+			"This node listens on loopback only and rejects the host name %q to prevent DNS rebinding. "+
+				"Connect to localhost, configure your local proxy to send localhost as the Host header, "+
+				"or start the node with --advertise and this name.", web.Truncate(r.Host))
 	}
 	if !g.allowsPage(w, r, r.Method) && sameOrigin.Check(r) != nil {
-		return errkind.Errorf(errkind.ErrForbidden, "Cross-origin request rejected. In a browser, only this node's web UI can make changes, "+
-			"and only origins listed in --allow-origin can change keys.")
+		return errkind.Errorf(errkind.ErrForbidden,
+			"Cross-origin request rejected. In a browser, only this node's web UI can make changes, "+
+				"and only origins listed in --allow-origin can change keys.")
 	}
 	if web.IsPeer(r) {
 		return nil
@@ -56,7 +59,7 @@ func (g *Guard) Check(w *web.Response, r *http.Request) error {
 	return g.authorize(w, r)
 }
 
-// authorize sets w.Grant, and returns why the client may not send r, or nil.
+// authorize sets w.Grant, and returns an error if its role is insufficient for r.
 func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 	need := w.RequiredRole(r.Method, r)
 	w.Grant = g.grantOf(r)
@@ -72,7 +75,8 @@ func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 	if g.senderOf(r) == web.SenderHidden {
 		return errkind.Errorf(errkind.ErrForbidden, "This node cannot distinguish login users from service accounts, "+
 			"because it runs in a user namespace (systemd's PrivateUsers=, or a container). "+
-			"Send admin requests as root or as the node's user, or start the node with --token-file and send an admin token.")
+			"Send admin requests as root or as the node's user, "+
+			"or start the node with --token-file and send an admin token.")
 	}
 	return errkind.Errorf(errkind.ErrForbidden, "Admin requests, which change the cluster or copy all its data, "+
 		"are accepted only from this machine and not through a proxy. "+
@@ -98,15 +102,15 @@ func (g *Guard) roleOf(r *http.Request) token.Role {
 	return g.grantOf(r).Role
 }
 
-// MayChangeCluster reports whether the client that sent r has the role of an admin.
+// MayChangeCluster reports whether the client that sent r has the admin role.
 func (g *Guard) MayChangeCluster(r *http.Request) bool { return g.roleOf(r) >= token.Admin }
 
-// isExpectedHost reports whether r is meant for this node. It protects a node on loopback from DNS
-// rebinding: a site with a name for a loopback address would have the same origin as the node,
-// but the browser sends the name of the site.
+// isExpectedHost reports whether the Host header of r is acceptable. It protects a node on loopback
+// from DNS rebinding, where a site resolves its own name to a loopback address. The browser then
+// treats the node as the same origin, but still sends the site's name.
 func (g *Guard) isExpectedHost(r *http.Request) bool {
 	switch {
-	case !g.LoopbackOnly: // on the network a node may have names that it does not know
+	case !g.LoopbackOnly: // on a network, a node may have names that it does not know
 		return true
 	case r.Host == "": // browsers always send a name
 		return true
@@ -114,20 +118,20 @@ func (g *Guard) isExpectedHost(r *http.Request) bool {
 	return g.isOwnHost(r) || g.isFromReverseProxy(r)
 }
 
-// isFromReverseProxy reports whether r, which came from this machine, is certainly from a reverse
-// proxy and not from a browser. Such a proxy may send any name.
+// isFromReverseProxy reports whether a local request certainly comes from a reverse proxy and not
+// from a browser. A reverse proxy may send any host name.
 func (g *Guard) isFromReverseProxy(r *http.Request) bool {
 	switch {
-	case r.Header["Via"] != nil: // of a forward proxy, which browsers use
+	case r.Header["Via"] != nil: // may be a forward proxy, which a browser can use
 		return false
-	case !r.ProtoAtLeast(1, 1): // the default of nginx up to 1.29.6 (proxy_http_version), and of no browser
+	case !r.ProtoAtLeast(1, 1): // no browser uses HTTP/1.0, but nginx up to 1.29.6 does by default
 		return true
 	}
-	return g.senderOf(r) == web.SenderService // no browser runs as the user of a service
+	return g.senderOf(r) == web.SenderService // no browser runs under a service account
 }
 
-// isOwnHost reports whether r has a name of this node on its own machine, or the address to which
-// it came.
+// isOwnHost reports whether the Host header of r is a local name of this node, or the address on
+// which r arrived.
 func (g *Guard) isOwnHost(r *http.Request) bool {
 	host := r.Host
 	if name, _, err := net.SplitHostPort(host); err == nil {
@@ -140,7 +144,7 @@ func (g *Guard) isOwnHost(r *http.Request) bool {
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || slices.Contains(g.Hosts, host)
 }
 
-// localIP returns the address to which r came; the zero address without a connection.
+// localIP returns the address on which r arrived, or the zero address if r has no connection.
 func localIP(r *http.Request) netip.Addr {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if local == nil {
@@ -149,29 +153,34 @@ func localIP(r *http.Request) netip.Addr {
 	return local.AddrPort().Addr().Unmap()
 }
 
-// refuseToken returns why r may not be served, which needs another role than that of its token.
+// refuseToken sets the authentication challenge for a request that lacks the needed role, and
+// returns the error.
 func refuseToken(w *web.Response, r *http.Request, need token.Role) error {
 	const challenge = `Bearer realm="snakes"`
 	_, present := tokenOf(r)
 	role := w.Grant.Role
 	switch {
 	case role == token.None && IsPage(r):
-		// The browser asks for a password then, and sends it with all requests of the page.
-		w.Header().Set("WWW-Authenticate", `Basic realm="snakes: any name, and a token as the password", charset="UTF-8"`)
-		return errkind.Errorf(errkind.ErrUnauthorized, "This page requires a token. Enter it as the password, with any user name.")
+		// The browser then prompts for a password, and sends it with all requests of the web UI.
+		w.Header().Set("WWW-Authenticate",
+			`Basic realm="snakes: any name, and a token as the password", charset="UTF-8"`)
+		return errkind.Errorf(errkind.ErrUnauthorized,
+			"This page requires a token. Enter it as the password, with any user name.")
 	case !present:
 		w.Header().Set("WWW-Authenticate", challenge)
-		return errkind.Errorf(errkind.ErrUnauthorized, "This request requires a token: send it as a header, Authorization: Bearer TOKEN.")
+		return errkind.Errorf(errkind.ErrUnauthorized,
+			"This request requires a token: send it as a header, Authorization: Bearer TOKEN.")
 	case role == token.None:
 		w.Header().Set("WWW-Authenticate", challenge+`, error="invalid_token"`)
 		return errkind.Errorf(errkind.ErrUnauthorized, "The token is not valid on this node.")
 	}
 	w.Header().Set("WWW-Authenticate", challenge+`, error="insufficient_scope"`)
-	return errkind.Errorf(errkind.ErrForbidden, "This request requires a token with the %s role, but the token has the %s role.", need, role)
+	return errkind.Errorf(errkind.ErrForbidden,
+		"This request requires a token with the %s role, but the token has the %s role.", need, role)
 }
 
-// tokenOf returns the token of r. For the operator's page alone, it may be the password of basic
-// authentication: browsers send that by themselves, also for pages of other sites.
+// tokenOf returns the token of r. Only the web UI accepts it as the password of basic
+// authentication, because browsers send that automatically, even on behalf of other sites.
 func tokenOf(r *http.Request) (text string, present bool) {
 	if IsPage(r) {
 		if _, password, ok := r.BasicAuth(); ok {
@@ -185,21 +194,21 @@ func tokenOf(r *http.Request) (text string, present bool) {
 	return text, true
 }
 
-// PagePath is the path of the operator's page, and the beginning of the paths of all that belongs
-// to it.
+// PagePath is the path of the web UI, and the prefix of all its resources.
 const PagePath = "/-/ui/"
 
-// IsPage reports whether r is for the operator's page or what belongs to it.
+// IsPage reports whether r is for the web UI or one of its resources.
 func IsPage(r *http.Request) bool {
 	path := web.Path(r)
 	return path == strings.TrimSuffix(PagePath, "/") || strings.HasPrefix(path, PagePath)
 }
 
-// isLocalOperator reports whether a person sent r by a program on this machine, not through a
-// proxy. A proxy is known by its headers, by HTTP/1.0, which clients no longer use, by the name
-// that it passes on, or on Linux by its user: that of a service, while administrators are root, the
-// user of the node, or people. A proxy that shows none of this counts as a program. The name also
-// tells pages of a site with a name that leads to this machine.
+// isLocalOperator reports whether a person sent r directly from this machine, rather than through a
+// proxy.
+//
+// A proxy is recognized by its forwarding headers, by HTTP/1.0, by a foreign host name or, on
+// Linux, by running under a service account. A proxy with none of these signs is mistaken for a
+// local client. The host name check also stops DNS rebinding.
 func (g *Guard) isLocalOperator(r *http.Request) bool {
 	remote, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !r.ProtoAtLeast(1, 1) || !g.isOwnHost(r) {
@@ -210,7 +219,7 @@ func (g *Guard) isLocalOperator(r *http.Request) bool {
 			return false
 		}
 	}
-	// A request from the address to which it came never left this machine.
+	// A request whose source and destination addresses are equal has never left this machine.
 	from := remote.Addr().Unmap()
 	if !from.IsLoopback() && from != localIP(r) {
 		return false

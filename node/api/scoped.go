@@ -9,8 +9,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// For returns the API as the holder of a grant may use it: its Coordinator, Store, Changes and Events
-// reach only the keys in the scope. Every handler runs on such a view.
+// For returns the API as the holder of a grant may use it: its Coordinator, Store, Changes and
+// Events reach only the keys in the scope. Every handler runs on such a view.
 func (a *API) For(grant token.Grant) *API {
 	if access.IsUnrestricted(grant) {
 		return a.unrestricted
@@ -34,8 +34,8 @@ func (a *API) applyPolicy(policy *access.Policy) {
 	a.Store = access.NewStore(policy, a.Config.Store)
 }
 
-// checkScope returns an error if a request names a key outside the scope. The view would reject the key as
-// well, but only after the handler has read the request body.
+// checkScope returns an error if a request names a key outside the scope. The view would reject the
+// key as well, but only after the handler has read the request body.
 func (a *API) checkScope(key string) error {
 	if key == "" {
 		return nil
@@ -50,7 +50,8 @@ type scopedChanges struct {
 }
 
 // Watch rejects a key outside the scope, and narrows a prefix to the scope.
-func (c scopedChanges) Watch(scope replication.Scope, from replication.Marker) (_ *replication.Watch, err error) {
+func (c scopedChanges) Watch(scope replication.Scope, from replication.Marker) (*replication.Watch, error) {
+	var err error
 	if scope.Exact {
 		err = c.policy.CheckRead(scope.Prefix)
 	} else {
@@ -62,8 +63,8 @@ func (c scopedChanges) Watch(scope replication.Scope, from replication.Marker) (
 	return c.all.Watch(scope, from)
 }
 
-// scopedEvents hides key names in events from tokens that may not read all keys. Events contain keys
-// while the log level is debug.
+// scopedEvents hides key names in events from tokens that may not read all keys. Events contain
+// keys while the log level is debug.
 type scopedEvents struct {
 	policy *access.Policy
 	all    eventLog

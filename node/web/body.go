@@ -16,23 +16,26 @@ import (
 )
 
 const (
-	// drainBytes limits how much of a refused body is read, drainTime how long its client may take
-	// for the next ProgressBytes. That is enough to finish sending and read the answer, even if
-	// thousands do so at a time, and too little to keep the node busy.
+	// drainBytes limits how much of a rejected body is discarded, and drainTime how long the client
+	// may take for each clientconn.ProgressBytes of it. That lets thousands of clients finish
+	// sending and read the response, but does not let them keep the node busy.
 	drainBytes = 64 << 20
 	drainTime  = 2 * time.Second
-	// maxWaitForBody is how long a client waits for memory that sent "Expect: 100-continue". After
-	// a second curl and Go send the body all the same (CURLOPT_EXPECT_100_TIMEOUT_MS,
+	// maxWaitForBody is how long a request with "Expect: 100-continue" waits for memory. After one
+	// second, curl and Go send the body without permission (CURLOPT_EXPECT_100_TIMEOUT_MS,
 	// http.DefaultTransport).
 	maxWaitForBody = backpressure.MaxWait * 3 / 4
 )
 
-// Body reads the whole body of r, at most limit bytes. The caller owns the result. A body above
-// SmallBody acquires its memory from l until r is answered.
+// Body reads the whole body of r, up to limit bytes. The caller owns the result. A body larger than
+// [backpressure.SmallBody] holds memory from l until the request has finished.
 //
-// Errors: errLengthRequired if r does not say how long its body is. ErrTooLarge if it is longer
-// than limit; if Content-Length says so, nothing is read. ErrBadHeader if it ended early.
-// ErrTimeout if the client was slower than ProgressTime allows. ErrOverloaded if l has no memory.
+// The error wraps one of these errors from package errkind:
+//   - ErrLengthRequired if r has neither a Content-Length nor chunked encoding.
+//   - ErrTooLarge if the body exceeds limit. If Content-Length reveals that, nothing is read.
+//   - ErrBadHeader if the body is truncated.
+//   - ErrTimeout if the client is slower than [clientconn.ProgressTime] allows.
+//   - ErrOverloaded if l has no memory.
 func (w *Response) Body(r *http.Request, limit int64, l *backpressure.Limiter) ([]byte, error) {
 	tooLarge := func() error {
 		return errkind.Errorf(errkind.ErrTooLarge, "The body exceeds this node's limit of %d bytes.", limit)
@@ -44,13 +47,15 @@ func (w *Response) Body(r *http.Request, limit int64, l *backpressure.Limiter) (
 		return read.data, nil
 	}
 	if r.ContentLength == 0 && r.Header.Get("Content-Length") == "" {
-		return nil, errkind.Errorf(errkind.ErrLengthRequired, "Send a Content-Length header or use chunked encoding. For an empty value, send Content-Length: 0.")
+		return nil, errkind.Errorf(errkind.ErrLengthRequired,
+			"Send a Content-Length header or use chunked encoding. For an empty value, send Content-Length: 0.")
 	}
 	w.conn.SetWaiting(time.Now())
 	defer w.conn.SetWorking()
 	reserve := func(n int64) error { return w.ReserveMemory(r.Context(), l, n) }
-	if r.ContentLength > backpressure.SmallBody && r.ContentLength <= limit && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
-		// The first Read makes net/http ask for the body, so the memory comes before.
+	isLarge := r.ContentLength > backpressure.SmallBody
+	if isLarge && r.ContentLength <= limit && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
+		// The first Read makes net/http send "100 Continue", so reserve the memory first.
 		w.MaxWait = maxWaitForBody
 		if err := reserve(r.ContentLength); err != nil {
 			return nil, err
@@ -60,8 +65,7 @@ func (w *Response) Body(r *http.Request, limit int64, l *backpressure.Limiter) (
 	body, err := ReadBounded(&BodyReader{w: w, body: r.Body, isWaiting: true}, r.ContentLength, limit, reserve)
 	switch {
 	case err == nil:
-		// net/http goes on reading to notice when the client leaves. The deadline would end the
-		// request.
+		// net/http keeps reading to detect a disconnect. The deadline would cancel the request.
 		w.clearReadDeadline()
 		return body, w.checkAbandoned(r) // a disconnect shows only after the end of the body
 	case errors.Is(err, errkind.ErrOverloaded):
@@ -69,19 +73,22 @@ func (w *Response) Body(r *http.Request, limit int64, l *backpressure.Limiter) (
 	case errors.Is(err, errkind.ErrTooLarge):
 		return nil, tooLarge()
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, errkind.Errorf(errkind.ErrTimeout, "The upload timed out: neither %d more bytes nor the end of the body arrived within %v. Nothing was written.", clientconn.ProgressBytes, clientconn.ProgressTime)
+		return nil, errkind.Errorf(errkind.ErrTimeout,
+			"The upload timed out: neither %d more bytes nor the end of the body arrived within %v. "+
+				"Nothing was written.", clientconn.ProgressBytes, clientconn.ProgressTime)
 	default:
-		return nil, errkind.Errorf(errkind.ErrBadHeader, "The body is shorter than its Content-Length, or its chunked encoding is invalid. Nothing was written.")
+		return nil, errkind.Errorf(errkind.ErrBadHeader,
+			"The body is shorter than its Content-Length, or its chunked encoding is invalid. Nothing was written.")
 	}
 }
 
-// reservation is memory acquired from a Limiter. The zero value is none.
+// reservation is memory acquired from a limiter. The zero value holds none.
 type reservation struct {
 	bytes int64
 	from  *backpressure.Limiter
 }
 
-// release gives the memory back. Further calls do nothing.
+// release returns the memory. Further calls do nothing.
 func (m *reservation) release() {
 	if m.from != nil {
 		m.from.Release(m.bytes)
@@ -89,9 +96,9 @@ func (m *reservation) release() {
 	}
 }
 
-// ReserveMemory acquires n bytes from l until the request is answered. It does nothing for
-// SmallBody or less, nor for a request that has a reservation already: the memory of its body is
-// free again when the answer needs some.
+// ReserveMemory holds n bytes from l until the request has finished. It does nothing if n is at
+// most [backpressure.SmallBody]. It also does nothing if the request already has a reservation,
+// because the memory of the request body is free by the time the response needs it.
 func (w *Response) ReserveMemory(ctx context.Context, l *backpressure.Limiter, n int64) error {
 	if n <= backpressure.SmallBody || w.memory.from != nil {
 		return nil
@@ -100,16 +107,17 @@ func (w *Response) ReserveMemory(ctx context.Context, l *backpressure.Limiter, n
 		return err
 	}
 	w.memory = reservation{n, l}
-	w.MaxWait = max(w.MaxWait, 2*backpressure.MaxWait) // refusing it later would waste what has been sent
+	w.MaxWait = max(w.MaxWait, 2*backpressure.MaxWait) // a later rejection would waste the upload
 	return nil
 }
 
-// ReadBounded reads src to its end: size bytes, or an unknown number if size is negative. It
-// returns ErrTooLarge if src has more than limit bytes.
+// ReadBounded reads size bytes from src, or all of src if size is negative. It returns
+// [errkind.ErrTooLarge] if that is more than limit.
 //
-// It allocates at most SmallBody bytes at first, and then four times what has arrived, or twice if
-// size is unknown. Before it allocates more than SmallBody, it calls reserve once, unless that is
-// nil, with the most that it may need. An error of reserve is returned as it is.
+// It does not trust size with memory. The buffer starts with at most [backpressure.SmallBody]
+// bytes, and grows to four times the bytes received, or twice if size is negative. Before it grows
+// beyond SmallBody, ReadBounded calls reserve once with the most that it may need, and returns any
+// error unchanged. reserve may be nil.
 func ReadBounded(src io.Reader, size, limit int64, reserve func(int64) error) ([]byte, error) {
 	if size > limit {
 		return nil, errkind.ErrTooLarge
@@ -149,8 +157,8 @@ func ReadBounded(src io.Reader, size, limit int64, reserve func(int64) error) ([
 	return b, nil
 }
 
-// growBuffer returns b with more capacity: less if size is negative, because few bodies of unknown
-// length are much longer than what has arrived.
+// growBuffer returns b with more capacity. It grows more slowly if size is negative, because few
+// bodies of unknown length are much longer than the part received.
 func growBuffer(b []byte, size int64) []byte {
 	capacity := int64(2 * cap(b))
 	if size >= 0 {
@@ -161,8 +169,8 @@ func growBuffer(b []byte, size int64) []byte {
 	return grown
 }
 
-// drainBody discards the rest of a body, within drainBytes and drainTime, and reports whether its
-// end was reached.
+// drainBody discards the rest of a body within drainBytes and drainTime, and reports whether it
+// reached the end.
 func (w *Response) drainBody(body io.Reader) bool {
 	control := http.NewResponseController(w.ResponseWriter)
 	for left := int64(drainBytes); left > 0; left -= clientconn.ProgressBytes {
@@ -170,16 +178,16 @@ func (w *Response) drainBody(body io.Reader) bool {
 			return false
 		}
 		if _, err := io.CopyN(io.Discard, body, clientconn.ProgressBytes); err != nil {
-			// A client that sent "Expect: 100-continue" may have left without sending the body. Any
-			// other error means that the client is too slow; it has had its answer.
+			// A client that sent "Expect: 100-continue" may disconnect without sending the body.
+			// Any other error means that the client is too slow.
 			return err == io.EOF || err == io.ErrUnexpectedEOF
 		}
 	}
 	return false
 }
 
-// extendReadDeadline gives the client ProgressTime from now on. It can fail only without a
-// connection, as in tests of handlers.
+// extendReadDeadline restarts the timeout for the body. That fails only without a connection, as in
+// tests of handlers.
 func (w *Response) extendReadDeadline() {
 	_ = http.NewResponseController(w.ResponseWriter).SetReadDeadline(time.Now().Add(clientconn.ProgressTime))
 }
@@ -188,12 +196,12 @@ func (w *Response) clearReadDeadline() {
 	_ = http.NewResponseController(w.ResponseWriter).SetReadDeadline(time.Time{}) // as above
 }
 
-// acquire is l.Acquire with the time that this request may wait.
+// acquire is like l.Acquire, but respects w.MaxWait.
 func (w *Response) acquire(ctx context.Context, l *backpressure.Limiter, n int64) error {
 	return l.AcquireWithin(ctx, n, cmp.Or(w.MaxWait, backpressure.MaxWait))
 }
 
-// WithLimit calls do once l admits a request with a value of so many bytes.
+// WithLimit calls do once l has admitted a request whose value has the given size.
 func (w *Response) WithLimit(ctx context.Context, l *backpressure.Limiter, value int64, do func() error) error {
 	if err := w.acquire(ctx, l, value); err != nil {
 		return err

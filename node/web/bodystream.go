@@ -9,31 +9,32 @@ import (
 	"github.com/protocol7/snakes/node/internal/clientconn"
 )
 
-// defaultStallTimeout is how long a client may take nothing of a stream or a backup.
+// defaultStallTimeout is how long a client may read nothing of a stream or a backup.
 const defaultStallTimeout = 10 * time.Second
 
-// BodyWriter writes an answer of any length, and gives the client so long to take each piece. It
-// buffers nothing.
+// BodyWriter writes a response body of any length, with a timeout for each chunk. It does not
+// buffer.
 type BodyWriter struct {
 	w       io.Writer
 	control *http.ResponseController
 	timeout time.Duration
-	// Err is set when the client has left or is too slow. Nothing more is written then.
+	// Err is set when the client has disconnected or is too slow. Further writes then fail.
 	Err error
 }
 
-// BeginLong sends the header of an answer that may take any time. Its body follows by Writer.
+// BeginLong sends the headers of a response of unlimited duration. Write its body with
+// [Response.Writer].
 func (w *Response) BeginLong(contentType string) {
 	h := w.Header()
 	h.Set("Content-Type", contentType)
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("X-Accel-Buffering", "no") // nginx would hold back what a slow client does not take
+	h.Set("X-Accel-Buffering", "no") // otherwise nginx buffers the response
 	w.Quiet = true                   // a long duration is normal
 	w.WriteHeader(http.StatusOK)
 }
 
-// Writer returns a writer of the answer's body. Call its ClearDeadline at the end.
+// Writer returns a writer for the response body. The caller must call its ClearDeadline when done.
 func (w *Response) Writer() *BodyWriter {
 	return &BodyWriter{w: w, control: http.NewResponseController(w), timeout: w.mux.StallTimeout}
 }
@@ -41,7 +42,8 @@ func (w *Response) Writer() *BodyWriter {
 // Write implements io.Writer.
 func (b *BodyWriter) Write(data []byte) (written int, err error) {
 	for b.Err == nil && written < len(data) {
-		if b.Err = b.control.SetWriteDeadline(time.Now().Add(b.timeout)); b.Err != nil {
+		b.Err = b.control.SetWriteDeadline(time.Now().Add(b.timeout))
+		if b.Err != nil {
 			break
 		}
 		var n int
@@ -51,31 +53,33 @@ func (b *BodyWriter) Write(data []byte) (written int, err error) {
 	return written, b.Err
 }
 
-// ClearDeadline restores the usual deadline, for the next request on the connection.
+// ClearDeadline restores the default write timeout for the next request on the connection.
 func (b *BodyWriter) ClearDeadline() {
-	_ = b.control.SetWriteDeadline(time.Time{}) // it fails only without a connection
+	_ = b.control.SetWriteDeadline(time.Time{}) // fails only without a connection
 }
 
-// BodyReader reads a body of any length. The client has ProgressTime for each ProgressBytes.
+// BodyReader reads a request body of any length. The client must send [clientconn.ProgressBytes]
+// within each [clientconn.ProgressTime].
 type BodyReader struct {
 	w         *Response
 	body      io.Reader
-	isExpired bool // the deadline is from before a pause of the caller
-	isWaiting bool // while it reads, the connection counts as one that keeps the node waiting
-	arrived   int  // since the deadline was set
-	// Err is why the client sends nothing more; os.ErrDeadlineExceeded if it is too slow.
+	isExpired bool // the next Read must renew the deadline
+	isWaiting bool // the connection can be evicted while the body is read
+	arrived   int  // bytes read since the deadline was set
+	// Err is the read error, if any. It is os.ErrDeadlineExceeded if the client is too slow.
 	Err error
 }
 
-// Reader returns a reader of the body of r.
+// Reader returns a reader for the body of r.
 func (w *Response) Reader(r *http.Request) *BodyReader {
 	return &BodyReader{w: w, body: r.Body, isExpired: true}
 }
 
-// ResetDeadline gives the client its time anew. Call it after doing anything else than Read.
+// ResetDeadline restarts the timeout at the next Read. Call it after other work, so that the time
+// spent does not count against the client.
 func (b *BodyReader) ResetDeadline() { b.isExpired = true }
 
-// ClearDeadline ends the time limit. Call it when no more of the body is needed.
+// ClearDeadline removes the timeout. Call it when no more of the body is needed.
 func (b *BodyReader) ClearDeadline() { b.w.clearReadDeadline() }
 
 // Read implements io.Reader.
@@ -92,7 +96,7 @@ func (b *BodyReader) Read(p []byte) (int, error) {
 	b.arrived += n
 	switch {
 	case errors.Is(err, io.EOF):
-		b.ClearDeadline() // net/http goes on reading, and the deadline would end the request
+		b.ClearDeadline() // net/http keeps reading, and would cancel the request at the deadline
 	case err != nil:
 		b.Err = err
 	}

@@ -11,20 +11,21 @@ import (
 	"github.com/protocol7/snakes/node/textfile"
 )
 
-// Certificate is the TLS certificate that this node presents to clients. Safe for concurrent use.
+// Certificate is the reloadable TLS certificate that this node presents to clients. It is safe for
+// concurrent use.
 type Certificate struct {
 	certFile, keyFile string
 
 	current atomic.Pointer[tls.Certificate] // never nil once it is loaded
 }
 
-// LoadCertificate reads the certificate, with its intermediates, and its key from files in PEM.
+// LoadCertificate reads a certificate chain and its key from PEM files.
 func LoadCertificate(certFile, keyFile string) (*Certificate, error) {
 	c := &Certificate{certFile: certFile, keyFile: keyFile}
 	return c, c.Load()
 }
 
-// Load reads the files again. After an error the certificate is as before.
+// Load reloads the files. After an error, the previous certificate stays in use.
 func (c *Certificate) Load() error {
 	pair, err := loadKeyPair(c.certFile, c.keyFile)
 	if err != nil {
@@ -35,13 +36,13 @@ func (c *Certificate) Load() error {
 }
 
 // Lifetime returns when the certificate becomes valid and when it expires.
-func (c *Certificate) Lifetime() (begins, ends time.Time) {
+func (c *Certificate) Lifetime() (notBefore, notAfter time.Time) {
 	leaf := c.current.Load().Leaf
 	return leaf.NotBefore, leaf.NotAfter
 }
 
-// loadKeyPair is tls.LoadX509KeyPair for files as people save them. Package pem would skip a block
-// that has a byte-order mark or a blank before it.
+// loadKeyPair is like tls.LoadX509KeyPair, but tolerates files saved by editors. Package pem would
+// skip a block that follows a byte-order mark or a space.
 func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := os.ReadFile(certFile)
 	if err != nil {
@@ -63,9 +64,9 @@ func (c *Certificate) TLSConfig() *tls.Config {
 	}
 }
 
-// CurlAdvice returns the name by which curl on this machine reaches the node at host, and the
-// options with which it trusts the certificate: none if it does so anyway. The option names the
-// certificate itself, whichever authority has signed it.
+// CurlAdvice returns the host name and the options with which curl on this machine can reach the
+// node at host. options is empty if the system trusts the certificate. Otherwise it names the
+// certificate file itself, regardless of the signing authority.
 func (c *Certificate) CurlAdvice(host string) (name, options string) {
 	leaf := c.current.Load().Leaf
 	if _, err := leaf.Verify(x509.VerifyOptions{Intermediates: intermediatePool(c.current.Load())}); err != nil {
@@ -80,7 +81,7 @@ func (c *Certificate) CurlAdvice(host string) (name, options string) {
 func intermediatePool(pair *tls.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, der := range pair.Certificate[1:] {
-		if c, err := x509.ParseCertificate(der); err == nil { // others can verify nothing
+		if c, err := x509.ParseCertificate(der); err == nil { // an invalid certificate cannot verify anything
 			pool.AddCert(c)
 		}
 	}

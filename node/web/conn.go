@@ -37,7 +37,7 @@ func connOf(r *http.Request) *clientconn.Tracked {
 	return nil
 }
 
-// trackState notes whether the node or the client has to act next. It is for http.Server.ConnState.
+// trackState marks a connection as working or waiting when its state in net/http changes.
 func trackState(c net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateActive:

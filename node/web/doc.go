@@ -1,18 +1,18 @@
 // Package web is an HTTP server that withstands misbehaving clients and sends errors as RFC 9457
-// problem details. It is meant only for the other packages of a node and may change with them.
+// problem details. It is meant only for the other packages of a node and may change with them. The
+// parts that it shares with the Redis server are in packages errkind, backpressure, clientconn and
+// requestlog.
 //
 // Packages api, peer and page register their routes with a [Mux]. A handler parses the request,
 // makes one call, and either responds or returns an error:
 //
-//	mux := web.NewMux(web.Config{Name: func() string { return "node-a" }}, func(handle web.HandleFunc) {
-//		handle("/-/healthy", func(w *web.Response, r *http.Request) error {
+//	mux := web.NewMux(web.Config{Name: name}, func(handle web.HandleFunc) {
+//		handle("/-/healthy", token.None, func(w *web.Response, r *http.Request) error {
 //			return w.Send(http.StatusOK, web.PlainText, []byte("healthy\n"))
 //		}, http.MethodGet)
 //	})
-//	served := web.NewServer(mux, logger).Start(clientconn.NewLimiter().Listen(listener, nil, logger))
-//
-// [SplitHTTP] hands off connections that speak another protocol. The connection limits still apply
-// to them.
+//	listener = clientconn.NewLimiter().Listen(listener, nil, logger)
+//	served := web.NewServer(mux, logger).Start(listener)
 //
 // # Invariants
 //
@@ -23,18 +23,14 @@
 //     for a complete one.
 //   - On shutdown, the server responds to every request that it has accepted, unless the shutdown
 //     times out.
-//   - A [Limiter] bounds the memory used for bodies. A request that waits too long for memory is
-//     rejected before it has any effect.
+//   - A [backpressure.Limiter] bounds the memory used for bodies. A request that waits too long for
+//     memory is rejected before it has any effect.
 //
 // # Errors
 //
-// The kinds table defines the status, code, title and text of each kind of error. [Errorf] creates
-// an error with a message for the client. The message of any other error is never sent, because it
-// may contain file paths. An error that is not in the table becomes a 500 with a generic message,
-// and is logged with the same request id.
-//
-// Each kind also has a name that is used between nodes. The receiving node maps the name back
-// through the same table, so errors.Is gives the same result on both nodes.
+// Package errkind provides the class, code, title and message of an error, and [Status] maps the
+// class to an HTTP status. An unknown error becomes a 500 with a generic message, and is logged
+// with the same request id.
 //
 // # Misbehaving clients
 //
@@ -45,17 +41,17 @@
 //   - Too many connections: the limit is half of the process's file descriptor limit, and at most
 //     8,192. Beyond it, each new connection evicts the one that has kept the node waiting longest
 //     for headers, a body or the next request. If there is no such connection, all requests except
-//     vital ones get 503.
+//     vital ones get 503; see [IsVital].
 //   - Oversized or misdirected bodies: the client gets its response immediately. So that it can
 //     read the response, the server discards up to 64 MiB of the remaining body, as long as 64 KiB
 //     arrive every 2 s.
 //   - Disconnects during an upload: nothing is written.
-//   - Disconnects while the node is paused or unreachable: nothing is written, see [Interruptions].
+//   - Disconnects while the node is paused or unreachable: nothing is written; see
+//     [clientconn.Interruptions].
 //   - A false Content-Length: the body uses no more memory than 16 KiB plus four times the bytes
 //     that have arrived.
 //
 // # Files
 //
-// To follow a request, read server, connlimiter, serverconn, split, mux, route, response, body and
-// limiter. For errors, read errorkinds, problem and quorumdetail.
+// To follow a request, read server, conn, mux, route, body, response and problem.
 package web

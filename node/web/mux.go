@@ -19,52 +19,55 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Config configures a Mux. The zero value works.
+// Config configures a Mux. All fields are optional.
 type Config struct {
-	// Name returns the name of the node, for its answers; nil: it has none.
+	// Name returns the name of the node, which every response includes.
 	Name func() string
-	// AllowOrigin sets the headers of every answer that let a page of another site read it. If r
-	// only asks for them, AllowOrigin answers it and returns true. nil: no page may.
+	// AllowOrigin sets the CORS headers of a response. If r is a preflight request, it also
+	// responds and returns true. By default, no other origin is allowed.
 	AllowOrigin func(w *Response, r *http.Request) (answered bool)
-	// Guard returns why a request may not go on to its route, or nil; nil: all may.
+	// Guard returns an error if a request must not reach its handler. By default, all requests
+	// pass.
 	Guard func(w *Response, r *http.Request) error
 	// NotFound returns the error for a request without a route. allow lists the methods that the
-	// path has; empty: none. nil: a text that is true for any path.
+	// path supports, and is empty for an unknown path. The default returns a generic message.
 	NotFound func(r *http.Request, allow string) error
-	// RenderError answers with an error on a page if a person is to read it, and reports whether it
-	// did; nil: all errors are sent as JSON.
+	// RenderError may send an error as an HTML page, and reports whether it did. By default, all
+	// errors are sent as JSON.
 	RenderError func(w *Response, r *http.Request, p wire.Problem) bool
-	// Drained reports whether clients are to open their next connection at another node; nil:
-	// never.
+	// Drained reports whether clients should move to another node. Each response then closes its
+	// connection.
 	Drained func() bool
-	// OnShutdown calls f when the node stops, unless stop is called before. It ends streams, which
-	// never end by themselves. nil: the node never stops.
+	// OnShutdown arranges for f to be called when streams must close, unless stop is called first.
+	// Without it, a stream stays open until its client disconnects.
 	OnShutdown func(f func()) (stop func() bool)
-	// StallTimeout is how long a client may take nothing of a stream or backup; 0: 10 s.
+	// StallTimeout is how long a client may read nothing of a stream or backup. The default is 10
+	// s.
 	StallTimeout time.Duration
-	// Metrics counts all requests; nil: they are not counted.
+	// Metrics counts all requests.
 	Metrics *metrics.Metrics
-	// OverloadLog gets a line for each request that was refused with ErrOverloaded. The logger
-	// should leave out repeated lines. nil: none.
+	// OverloadLog receives a line for each request that is rejected because of overload. It should
+	// suppress repeated lines.
 	OverloadLog hclog.Logger
-	// Log gets a line for each request at debug, and for each failure at warn or error; nil: none.
+	// Log receives a debug line for each request, and a warning or error for each failure.
 	Log hclog.Logger
 }
 
-// Mux routes HTTP requests to handlers. It also does what all requests have in common: ids, access,
-// limits, errors, metrics and logs. It starts no goroutine. Safe for concurrent use.
+// Mux routes HTTP requests to handlers. It also handles request ids, access control, limits,
+// errors, metrics and logging for all routes. It starts no goroutine, and is safe for concurrent
+// use.
 type Mux struct {
 	Config
 	routeTable
 	// Requests counts requests by method, path and status.
 	Requests *metrics.HTTP
-	// Refused is how many requests ended with ErrOverloaded.
+	// Refused counts the requests that were rejected because of overload.
 	Refused   atomic.Uint64
 	slowLines requestlog.LineLimiter
 }
 
-// NewMux returns a Mux with the routes of several packages, each of which registers its own. The
-// first path that matches that of a request counts, so the most frequent ones should come first.
+// NewMux returns a Mux with the routes that the given functions register. Paths are matched in
+// order of registration, so the most frequent ones should come first.
 func NewMux(config Config, routes ...func(HandleFunc)) *Mux {
 	if config.Name == nil {
 		config.Name = func() string { return "" }
@@ -101,20 +104,21 @@ func (m *Mux) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	m.Respond(rw, r, m.serveRequest)
 }
 
-// Respond has h answer r, and does what all requests have in common.
+// Respond serves r with h, bypassing the guard and the route's handler. It adds the common headers,
+// sends the error that h returns, and logs the request.
 func (m *Mux) Respond(rw http.ResponseWriter, r *http.Request, h Handler) {
 	w := &Response{ResponseWriter: rw, ID: requestID(r.Header), mux: m, Pattern: m.findPattern(r)}
 	defer m.finishRequest(w, r, time.Now())
 	if r.ContentLength != 0 {
-		w.extendReadDeadline() // also for a body that no handler reads
+		w.extendReadDeadline() // even if no handler reads the body
 	}
 	w.Set("X-Request-Id", w.ID)
 	w.Set("Snakes-Node", m.Name())
-	// Otherwise caches may serve an answer with Last-Modified again without asking.
+	// Otherwise a cache may reuse a response with Last-Modified without revalidating it.
 	w.Set("Cache-Control", "no-cache")
 	w.conn = connOf(r)
 	if (m.Drained() || w.conn.IsAboveLimit()) && !IsPeer(r) {
-		w.Set("Connection", "close") // load balancers open the next connection at another node
+		w.Set("Connection", "close") // a load balancer then reconnects to another node
 	}
 	if m.AllowOrigin != nil && m.AllowOrigin(w, r) {
 		return
@@ -124,10 +128,11 @@ func (m *Mux) Respond(rw http.ResponseWriter, r *http.Request, h Handler) {
 	}
 }
 
-// serveRequest has the handler of its route answer r, if r may pass.
+// serveRequest calls the handler of r's route if r passes the connection limit and the guard.
 func (m *Mux) serveRequest(w *Response, r *http.Request) error {
 	if w.conn.IsAboveLimit() && !IsVital(r) {
-		return errkind.Errorf(errkind.ErrOverloaded, "This node has reached its connection limit. Retry later or on another member.")
+		return errkind.Errorf(errkind.ErrOverloaded,
+			"This node has reached its connection limit. Retry later or on another member.")
 	}
 	if m.Guard != nil {
 		if err := m.Guard(w, r); err != nil {
@@ -161,16 +166,16 @@ func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 	default:
 		m.Log.Error("panic in handler", "panic", p, "request_id", w.ID, "stack", string(debug.Stack()))
 		if w.status != 0 {
-			panic(http.ErrAbortHandler) // the client must not take half an answer for the whole
+			panic(http.ErrAbortHandler) // the client must not take a partial response for a complete one
 		}
 		m.sendError(w, r, errkind.ErrInternal)
 	}
 }
 
-// sendError answers r with the problem for err. Nothing may have been written to w before.
+// sendError responds with the problem for err. Nothing must have been written to w.
 func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	w.Err = err
-	w.Quiet = r.Context().Err() != nil || errkind.IsExpected(err) // the client may have left
+	w.Quiet = r.Context().Err() != nil || errkind.IsExpected(err) // the client may have disconnected
 	if errors.Is(err, errkind.ErrOverloaded) {
 		m.CountOverload()
 	}
@@ -181,7 +186,7 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 		w.Header().Set("Retry-After", "1")
 	}
 	if errors.Is(err, errkind.ErrPlainHTTP) {
-		// The client has the wrong scheme and expects no JSON. It gets the text of net/http.
+		// The client uses the wrong scheme and may not expect JSON. Reply as net/http would.
 		w.Header().Set("Connection", "close")
 		w.SendEarly(r, Status(err), PlainText, []byte(errkind.Detail(err)+"\n"))
 		return
@@ -195,8 +200,9 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	w.SendEarly(r, p.Status, "application/problem+json", EncodeLine(p))
 }
 
-// CountOverload counts a request that was refused with ErrOverloaded, in whatever protocol it came.
+// CountOverload counts and logs a request in any protocol that was rejected because of overload.
 func (m *Mux) CountOverload() {
 	m.Refused.Add(1)
-	m.OverloadLog.Warn("rejecting requests because of overload: too many requests, too much data or too many connections")
+	m.OverloadLog.Warn(
+		"rejecting requests because of overload: too many requests, too much data or too many connections")
 }

@@ -34,18 +34,26 @@ var statuses = [errkind.NumClasses]int{
 // Status returns the HTTP status of the response for err.
 func Status(err error) int { return statuses[errkind.Of(err).Class] }
 
-// newProblem returns the answer for a request with the given method that ended with err. The caller
-// adds the node and the id of the request.
+// newProblem returns the response body for a request that failed with err. The caller adds the node
+// name and the request id.
 func newProblem(err error, method string) wire.Problem {
 	k := errkind.Of(err)
-	p := wire.Problem{Type: wire.TypePrefix + k.Code, Title: k.Title, Status: statuses[k.Class], Detail: errkind.Detail(err)}
-	isWrite := (method == http.MethodPut || method == http.MethodDelete) && (errors.Is(err, errkind.ErrOverloaded) || errors.Is(err, replication.ErrMemoryFull))
+	p := wire.Problem{
+		Type:   wire.TypePrefix + k.Code,
+		Title:  k.Title,
+		Status: statuses[k.Class],
+		Detail: errkind.Detail(err),
+	}
+	// Only the quorum, overload and memory errors of writes have the field "written".
+	isWrite := method == http.MethodPut || method == http.MethodDelete
+	hasWritten := isWrite && (errors.Is(err, errkind.ErrOverloaded) || errors.Is(err, replication.ErrMemoryFull))
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		p.QuorumFacts = &wire.QuorumFacts{Need: e.Need, Alive: e.Alive, Known: e.Known, Acks: e.Acks}
-		isWrite = isWrite || e.Written != ""
+		hasWritten = hasWritten || e.Written != ""
 	}
-	if isWrite { // only quorum, overload and memory errors have the field
-		if p.Written = false; errkind.MayHaveTakenEffect(err) {
+	if hasWritten {
+		p.Written = false
+		if errkind.MayHaveTakenEffect(err) {
 			p.Written = string(replication.WrittenUnknown)
 		}
 	}

@@ -9,14 +9,14 @@ import (
 	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
-// PeerPath is the beginning of all paths for requests between nodes.
+// PeerPath is the prefix of the paths for requests between nodes.
 const PeerPath = "/-/peer/"
 
-// IsPeer reports whether r is for a path between nodes.
+// IsPeer reports whether the path of r starts with PeerPath. It does not authenticate the sender.
 func IsPeer(r *http.Request) bool { return strings.HasPrefix(Path(r), PeerPath) }
 
-// Path returns the path of r as the client sent it, neither cleaned nor decoded. It begins with a
-// slash, except for the request targets "*" and "host:port", and for an absolute one without a
+// Path returns the path of r as the client sent it, neither cleaned nor decoded. It starts with a
+// slash, except for the request targets "*" and "host:port", and for an absolute URL without a
 // path.
 func Path(r *http.Request) string {
 	target, _, _ := strings.Cut(r.RequestURI, "?")
@@ -34,11 +34,12 @@ func Path(r *http.Request) string {
 	return rest[slash:]
 }
 
-// WantsHTML reports whether a browser sent r to show the answer as a page.
+// WantsHTML reports whether r accepts HTML, as when a browser navigates to the URL.
 func WantsHTML(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
-// ParseQuery returns the query parameters of r. A parameter that is not among known, or is there
-// twice, is an error: a misspelled level must not mean the default one. "_" has no meaning for reads.
+// ParseQuery returns the query parameters of r. A repeated parameter, or one that is not in known,
+// is an error, so that a misspelled consistency level does not silently select the default. Reads
+// ignore the parameter "_", which jQuery adds to bypass caches.
 func ParseQuery(r *http.Request, known ...string) (map[string]string, error) {
 	if r.URL.RawQuery == "" {
 		return nil, nil
@@ -49,30 +50,33 @@ func ParseQuery(r *http.Request, known ...string) (map[string]string, error) {
 			continue
 		}
 		name, value, _ := strings.Cut(pair, "=")
-		if name == "_" && (r.Method == http.MethodGet || r.Method == http.MethodHead) { // jQuery adds it against caches
+		if name == "_" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 			continue
 		}
 		name, nameErr := url.QueryUnescape(name)
 		value, valueErr := url.QueryUnescape(value)
 		if nameErr != nil || valueErr != nil {
-			return nil, errkind.Errorf(errkind.ErrBadParameter, "The query string contains an invalid percent-encoding.")
+			return nil, errkind.Errorf(errkind.ErrBadParameter,
+				"The query string contains an invalid percent-encoding.")
 		}
 		if _, repeated := values[name]; repeated {
-			return nil, errkind.Errorf(errkind.ErrBadParameter, "The parameter %q is given more than once.", Truncate(name))
+			return nil, errkind.Errorf(errkind.ErrBadParameter,
+				"The parameter %q is given more than once.", Truncate(name))
 		}
 		if !slices.Contains(known, name) {
 			hint := ""
 			if len(known) > 0 {
 				hint = "; supported parameters: " + strings.Join(known, ", ")
 			}
-			return nil, errkind.Errorf(errkind.ErrBadParameter, "Unknown parameter %q for %s on this path%s.", Truncate(name), r.Method, hint)
+			return nil, errkind.Errorf(errkind.ErrBadParameter,
+				"Unknown parameter %q for %s on this path%s.", Truncate(name), r.Method, hint)
 		}
 		values[name] = value
 	}
 	return values, nil
 }
 
-// Truncate returns the beginning of what a client sent, to be quoted in an answer.
+// Truncate shortens input from a client, so that an error message can quote it.
 func Truncate(s string) string {
 	if len(s) > 40 {
 		return s[:40] + "..."
@@ -80,16 +84,22 @@ func Truncate(s string) string {
 	return s
 }
 
-// IsPrintable reports whether s is printable ASCII, blanks included.
+// IsPrintable reports whether s consists of printable ASCII characters, including spaces.
 func IsPrintable(s string) bool {
 	return !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c > '~' })
 }
 
-// vitalPaths answer how a node is doing.
+// vitalPaths report the state of a node.
 var vitalPaths = []string{"/-/healthy", "/-/ready", "/-/members", "/-/metrics"}
 
-// IsVital reports whether r is served however many connections there are: it comes from another
-// node, or asks how this one is doing.
+// IsVital reports whether r is served even above the connection limit. That applies to requests
+// between nodes, health checks and monitoring.
 func IsVital(r *http.Request) bool {
-	return IsPeer(r) || r.Method == http.MethodGet && slices.Contains(vitalPaths, Path(r)) || r.Method == http.MethodOptions && Path(r) == "/"
+	switch {
+	case IsPeer(r):
+		return true
+	case r.Method == http.MethodGet:
+		return slices.Contains(vitalPaths, Path(r))
+	}
+	return r.Method == http.MethodOptions && Path(r) == "/"
 }

@@ -34,24 +34,25 @@ func (m *Mux) logRequest(w *Response, r *http.Request, started time.Time) {
 	m.Log.Log(level, "request", facts...)
 }
 
-// countClient counts a client's request under its token. Requests that succeed without a token, such as
-// health checks, are left out if the node has tokens. A missing key and a failed precondition are
-// results, not errors.
+// countClient counts a client's request under its token. Requests that succeed without a token,
+// such as health checks, are left out if the node has tokens. A missing key and a failed
+// precondition are results, not errors.
 func (m *Mux) countClient(w *Response) {
 	if w.Grant.Role == token.None && w.status != http.StatusUnauthorized {
 		return
 	}
 	traffic := metrics.Traffic{Requests: 1}
-	if w.status >= http.StatusBadRequest && w.status != http.StatusNotFound && w.status != http.StatusPreconditionFailed {
+	isResult := w.status == http.StatusNotFound || w.status == http.StatusPreconditionFailed
+	if w.status >= http.StatusBadRequest && !isResult {
 		traffic.Errors = 1
 	}
 	m.Metrics.Applications.CountToken(w.Grant, metrics.ProtocolHTTP, traffic)
 }
 
-// countRequest counts a request that was answered, and returns the level at which to log it, or
-// hclog.NoLevel. If it is quiet, it gets no warning for a 5xx other than 500, or for being slow.
+// countRequest counts a finished request, and returns the level at which to log it, or
+// hclog.NoLevel. quiet suppresses the warning for a slow request or a status above 500.
 func (m *Mux) countRequest(method, pattern string, status int, took time.Duration, quiet bool) hclog.Level {
-	if status != http.StatusSwitchingProtocols { // what comes after Hijack is counted by Observe
+	if status != http.StatusSwitchingProtocols { // Response.Observe counts the requests after Hijack
 		m.Requests.Observe(method, pattern, status, took)
 	}
 	level := hclog.Debug
@@ -69,10 +70,11 @@ func (m *Mux) countRequest(method, pattern string, status int, took time.Duratio
 	return level
 }
 
-// requestID returns the request id that the client sent, if it can stand in a log, or a new one.
+// requestID returns the client's request id if it is safe to log, and a random one otherwise.
 func requestID(h http.Header) string {
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:/+="
-	if ids := h["X-Request-Id"]; len(ids) == 1 && 0 < len(ids[0]) && len(ids[0]) <= 128 && strings.TrimLeft(ids[0], allowed) == "" {
+	ids := h["X-Request-Id"]
+	if len(ids) == 1 && ids[0] != "" && len(ids[0]) <= 128 && strings.TrimLeft(ids[0], allowed) == "" {
 		return ids[0]
 	}
 	return strconv.FormatUint(rand.Uint64()|1<<63, 16)

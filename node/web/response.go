@@ -17,25 +17,25 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// PlainText is the content type of answers in text, and of values that were put without one.
+// PlainText is the content type of text responses, and of values that were stored without a type.
 const PlainText = wire.PlainText
 
-// Response is an http.ResponseWriter that also has what the request log and error answers need.
+// Response is an http.ResponseWriter with the state of one request.
 type Response struct {
 	http.ResponseWriter
-	// ID names the request in its answer and in the log.
+	// ID identifies the request in the response and in the log.
 	ID string
-	// Pattern is the path of the request as its route was registered, such as "/{key}"; "" if no route
-	// has the path.
+	// Pattern is the path with which the route was registered, such as "/{key}". It is empty if no
+	// route matches.
 	Pattern string
-	// Grant is what the client may do. The guard sets it, and subrequests inherit it. It is zero if the
-	// request has no valid token, and has the write role if the node has no tokens.
+	// Grant is what the client may do. The guard sets it, and subrequests inherit it. It is zero if
+	// the request has no valid token, and has the write role if the node has no tokens.
 	Grant token.Grant
-	// Quiet keeps a 5xx, or a slow answer, from being logged as a warning.
+	// Quiet suppresses the warning for a slow response or a status above 500.
 	Quiet bool
-	// Err is the error that the answer describes, for the log.
+	// Err is the error that the response reports, for the log.
 	Err error
-	// MaxWait is how long the request may wait for each Limiter; 0 means maxWait.
+	// MaxWait is how long the request may wait for each limiter. 0 means [backpressure.MaxWait].
 	MaxWait time.Duration
 
 	mux    *Mux
@@ -43,13 +43,13 @@ type Response struct {
 	status int                 // 0 until the header is sent
 	bytes  int64
 	memory reservation
-	// values are those of the headers from Set. Answers with a value need no more than this.
+	// values is the backing array for the header values of Set. It suffices for a GET of a key.
 	values [10]string
 	used   int
 }
 
-// Set sets a header of the answer. name is in canonical form. Unlike http.Header.Set it allocates
-// nothing.
+// Set sets a response header, whose name must be in canonical form. Unlike http.Header.Set, it
+// usually does not allocate.
 func (w *Response) Set(name, value string) {
 	if w.used == len(w.values) {
 		w.Header()[name] = []string{value}
@@ -75,22 +75,22 @@ func (w *Response) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap returns the underlying writer, for http.ResponseController.
 func (w *Response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// Send sends a whole answer. It returns nil, so that a handler can end with it.
+// Send sends a complete response. It always returns nil, so that a handler can return its result.
 func (w *Response) Send(status int, contentType string, body []byte) error {
 	h := w.Header()
 	h.Set("Content-Type", contentType)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // it fails for a HEAD, and if the client has left
+	_, _ = w.Write(body) // fails for HEAD, and if the client has disconnected
 	return nil
 }
 
-// SetAcks tells the client how many replicas took part. The zero Receipt means that none were
-// asked.
+// SetAcks sets the header that reports how many replicas responded. It does nothing for the zero
+// Receipt.
 func (w *Response) SetAcks(r replication.Receipt) {
 	if r.N == 0 {
 		return
@@ -102,34 +102,36 @@ func (w *Response) SetAcks(r replication.Receipt) {
 	w.Set("Snakes-Acks", text)
 }
 
-// SendEarly sends an answer while the client may still be sending its body, and then discards the
-// rest of the body within limits. If the connection were closed on unread data, a client that sends
-// everything before it reads would lose the answer.
+// SendEarly sends a response while the client may still be sending its body, and then discards the
+// rest of the body within limits. If the connection closed with unread data, a client that sends
+// everything before it reads would lose the response.
 //
-// A client that waits for "100 Continue" gets the answer instead: after an answer net/http does not
-// ask for the body any more.
+// A client that waits for "100 Continue" receives the response instead, because net/http no longer
+// requests the body after a response.
 func (w *Response) SendEarly(r *http.Request, status int, contentType string, body []byte) {
 	control := http.NewResponseController(w)
-	// Both calls fail only without a connection; then there is no body to discard.
-	drains := r.ContentLength != 0 && control.EnableFullDuplex() == nil && control.SetReadDeadline(time.Now().Add(drainTime)) == nil
+	// Both calls fail only without a connection, and then there is no body to discard.
+	drains := r.ContentLength != 0 &&
+		control.EnableFullDuplex() == nil &&
+		control.SetReadDeadline(time.Now().Add(drainTime)) == nil
 	if drains && r.ContentLength > drainBytes {
 		w.Header().Set("Connection", "close")
 	}
-	_ = w.Send(status, contentType, body) // it returns nil
+	_ = w.Send(status, contentType, body) // always nil
 	if !drains || control.Flush() != nil {
 		return
 	}
 	w.conn.SetWaiting(time.Now())
 	if !w.drainBody(r.Body) {
-		// If little is left, net/http keeps the connection and takes the rest for the next request
-		// (body.Close in net/http/transfer.go). Behind a proxy, the sender of that text could so
-		// make a request in the name of another client.
+		// If little of the body remains, net/http keeps the connection and parses the remainder as
+		// the next request (body.Close in net/http/transfer.go). Behind a proxy, that would allow
+		// request smuggling.
 		panic(http.ErrAbortHandler)
 	}
 }
 
-// Hijack takes the connection from net/http, for another protocol. The request is counted and
-// logged with status 101.
+// Hijack takes over the connection for another protocol. The request is counted and logged with
+// status 101.
 func (w *Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buffered, err := http.NewResponseController(w.ResponseWriter).Hijack()
 	if err == nil {
@@ -139,12 +141,12 @@ func (w *Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return conn, buffered, err
 }
 
-// PreventEviction keeps the connection open when there are too many, because a member of the
-// cluster uses it.
+// PreventEviction keeps the connection open even if there are too many. It is for connections from
+// other members.
 func (w *Response) PreventEviction() { w.conn.PreventEviction() }
 
-// Observe counts a request that came on the connection after Hijack, and returns the level at which
-// to log it, or hclog.NoLevel.
+// Observe counts a request that arrived on the connection after Hijack, and returns the level at
+// which to log it, or hclog.NoLevel.
 func (w *Response) Observe(method, path string, status int, took time.Duration) hclog.Level {
 	return w.mux.countRequest(method, path, status, took, false)
 }

@@ -13,23 +13,22 @@ import (
 	"github.com/protocol7/snakes/node/token"
 )
 
-// Handler answers a request, or returns an error before anything was answered.
+// Handler responds to a request, or returns an error without having written anything.
 type Handler func(w *Response, r *http.Request) error
 
-// HandleFunc registers the handler of a path for some methods, and the lowest role that may send
-// such requests. The path is exact, but its last part may be a variable in braces:
+// HandleFunc registers the handler of a path for some methods, and the minimum role that these
+// requests need. The path is exact, except that its last segment may be a variable in braces, as in
 // "/-/inspect/{key}".
 type HandleFunc func(path string, role token.Role, h Handler, methods ...string)
 
-// KeyPath is the path of keys, which have the top level for themselves.
+// KeyPath is the pattern for keys. It matches every path except "/" and those under "/-/".
 const KeyPath = "/{key}"
 
-// routeTable has the routes of a Mux. It is immutable.
+// routeTable holds the routes of a Mux. It is immutable.
 type routeTable struct {
-	// router finds the pattern of a path: the path that routes were registered with. Each is the name
-	// of a route there.
+	// router maps a path to its pattern, which is the name of the matching route.
 	router *mux.Router
-	// routes are by pattern and method.
+	// routes is indexed by pattern and method.
 	routes map[string]map[string]route
 }
 
@@ -39,7 +38,7 @@ type route struct {
 }
 
 func newRouteTable(registers []func(HandleFunc)) routeTable {
-	// SkipClean and UseEncodedPath: paths count as they were sent.
+	// SkipClean and UseEncodedPath make the router match paths exactly as they were sent.
 	t := routeTable{mux.NewRouter().SkipClean(true).UseEncodedPath(), make(map[string]map[string]route)}
 	for _, register := range registers {
 		register(func(pattern string, role token.Role, h Handler, methods ...string) {
@@ -61,14 +60,14 @@ func (t *routeTable) addPattern(pattern string) {
 		added.Path(strings.Replace(pattern, "{key}", "{key:.+}", 1)) // keys may have slashes
 		return
 	}
-	// A regular expression for this would take as long as all the rest of the routing.
+	// A regular expression would double the time spent on routing.
 	added.MatcherFunc(func(r *http.Request, _ *mux.RouteMatch) bool {
 		path := Path(r)
 		return len(path) > 1 && path[0] == '/' && !strings.HasPrefix(path, "/-/")
 	})
 }
 
-// findPattern returns the pattern of the path of r, "" if there is none.
+// findPattern returns the pattern that matches the path of r, or "" if there is none.
 func (t *routeTable) findPattern(r *http.Request) string {
 	if Path(r) == "" { // "GET http://host:port"
 		return "/"
@@ -80,14 +79,14 @@ func (t *routeTable) findPattern(r *http.Request) string {
 	return match.Route.GetName()
 }
 
-// requiredRole returns the role that a client needs for a method and a path with this pattern.
-// Without a route, that is the highest role that such a request could need.
+// requiredRole returns the role that a request needs. If it has no route, that is the highest role
+// that a similar request could need.
 func (t *routeTable) requiredRole(method, path, pattern string) token.Role {
 	if found := t.routes[pattern][method]; found.handler != nil {
 		return found.role
 	}
 	switch {
-	case method == http.MethodOptions: // it asks about other requests
+	case method == http.MethodOptions: // it describes the other methods
 		return t.requiredRole(http.MethodGet, path, pattern)
 	case method == http.MethodGet, method == http.MethodHead:
 		return token.Read
@@ -97,8 +96,8 @@ func (t *routeTable) requiredRole(method, path, pattern string) token.Role {
 	return token.Write
 }
 
-// RequiredRole returns the role that a client needs to send r with this method. If the path has
-// escapes that it does not need, the higher role of both spellings counts.
+// RequiredRole returns the role that a client needs to send r with the given method. If the path
+// has unnecessary escapes, the higher role of the escaped and the decoded path applies.
 func (w *Response) RequiredRole(method string, r *http.Request) token.Role {
 	need := w.mux.requiredRole(method, Path(r), w.Pattern)
 	if path := r.URL.Path; r.URL.RawPath != "" {
@@ -108,14 +107,17 @@ func (w *Response) RequiredRole(method string, r *http.Request) token.Role {
 	return need
 }
 
-// Serve has the handler of its route answer r.
+// Serve calls the handler of r's route.
 func (w *Response) Serve(r *http.Request) error {
 	routes := w.mux.routes[w.Pattern]
 	if serve := routes[r.Method].handler; serve != nil {
 		return serve(w, r)
 	}
-	methods := []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete, http.MethodOptions}
-	allow := strings.Join(slices.DeleteFunc(methods, func(method string) bool { return routes[method].handler == nil }), ", ")
+	methods := []string{
+		http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete, http.MethodOptions,
+	}
+	methods = slices.DeleteFunc(methods, func(method string) bool { return routes[method].handler == nil })
+	allow := strings.Join(methods, ", ")
 	err := w.mux.NotFound(r, allow)
 	if errors.Is(err, errkind.ErrMethod) {
 		w.Header().Set("Allow", allow)

@@ -6,25 +6,26 @@ import (
 	"net/netip"
 )
 
-// Sender is the kind of user that runs the program that sent a request from this machine.
+// Sender classifies the local user whose process sent a request.
 type Sender int
 
+// The kinds of senders.
 const (
-	// SenderUnknown: the operating system does not say.
+	// SenderUnknown means that the operating system does not provide the information.
 	SenderUnknown Sender = iota
-	// SenderPerson: root, the user of this node, or a person's account.
+	// SenderPerson is root, the user of this node, or a login account.
 	SenderPerson
-	// SenderService: the account of a service, such as a proxy.
+	// SenderService is a service account, such as that of a proxy.
 	SenderService
-	// SenderElsewhere: no socket of this machine belongs to the connection.
+	// SenderElsewhere means that no local socket is the other end of the connection.
 	SenderElsewhere
-	// SenderHidden: the kernel hides the user, because this process runs in a user namespace
-	// without that user. It may be a person or a service.
+	// SenderHidden means that the user is not mapped into this process's user namespace. It may be
+	// a person or a service.
 	SenderHidden
 )
 
-// SenderOf returns the sender of r, whose address is one of this machine. It asks the kernel once
-// for each connection.
+// SenderOf returns the sender of a request from a local address. It queries the kernel once per
+// connection.
 func SenderOf(r *http.Request) Sender {
 	c, _ := r.Context().Value(connStateKey{}).(*connState)
 	if c == nil {
@@ -43,16 +44,17 @@ func findSender(r *http.Request) Sender {
 	return findSocketUser(remote, local.AddrPort())
 }
 
-// User ids that are not for people, by https://systemd.io/UIDS-GIDS: system users, which packages
-// create for proxies, too; dynamic users of services; and nobody. Directories such as Active
-// Directory give people ids above these.
+// These user ids do not belong to people, according to https://systemd.io/UIDS-GIDS: system users,
+// which include those of packaged proxies, the dynamic users of services, and nobody. Directory
+// services such as Active Directory assign higher ids to people.
 const (
-	lastSystemUser                    = 999
-	firstDynamicUser, lastDynamicUser = 61184, 65519
-	nobodyUser                        = 65534
+	lastSystemUser   = 999
+	firstDynamicUser = 61184
+	lastDynamicUser  = 65519
+	nobodyUser       = 65534
 )
 
-// senderOfUser returns the kind of the user uid. self is the user of this process.
+// senderOfUser classifies uid. self is the user of this process.
 func senderOfUser(uid, self int) Sender {
 	switch {
 	case uid == 0, uid == self:

@@ -14,9 +14,9 @@ import (
 	"strings"
 )
 
-// findSocketUser finds the socket at from that is connected to to in the tables of the kernel (see
-// its Documentation/networking/proc_net_tcp.rst). It reads both tables, because an IPv6 socket can
-// have a connection of IPv4.
+// findSocketUser classifies the owner of the local socket with the given source and destination. It
+// searches the kernel's tables (Documentation/networking/proc_net_tcp.rst) for both address
+// families, because an IPv6 socket can carry an IPv4 connection.
 func findSocketUser(from, to netip.AddrPort) Sender {
 	for _, table := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
 		file, err := os.Open(table)
@@ -38,8 +38,8 @@ func findSocketUser(from, to netip.AddrPort) Sender {
 	return SenderElsewhere
 }
 
-// hidesUsers reports whether the user namespace of this process lacks users of the machine, as with
-// PrivateUsers=yes in a unit of systemd, and in some containers. All of these appear as nobody.
+// hidesUsers reports whether the user namespace of this process leaves some users unmapped, as with
+// systemd's PrivateUsers=yes and in some containers. Unmapped users appear as nobody.
 func hidesUsers() bool {
 	table, err := os.ReadFile("/proc/self/uid_map")
 	if errors.Is(err, fs.ErrNotExist) {
@@ -48,29 +48,28 @@ func hidesUsers() bool {
 	return err != nil || !mapsAllUsers(string(table))
 }
 
-// mapsAllUsers reports whether table, in the format of user_namespaces(7), has every user id. Each
-// line has the first id in the namespace, the first one outside, and how many there are.
+// mapsAllUsers reports whether a uid_map covers every user id. Each line has the first id inside
+// the namespace, the first id outside it, and a count; see user_namespaces(7).
 func mapsAllUsers(table string) bool {
 	var mapped uint64
 	for line := range strings.Lines(table) {
 		if fields := strings.Fields(line); len(fields) == 3 {
-			count, _ := strconv.ParseUint(fields[2], 10, 32) // 0 after an error, which maps nobody
+			count, _ := strconv.ParseUint(fields[2], 10, 32) // 0 after an error, so the line maps no users
 			mapped += count
 		}
 	}
 	return mapped >= math.MaxUint32 // the last of the 2^32 ids means "no user"
 }
 
-// timeWait is the state of a connection that its process has closed. The kernel names no user for
-// it.
+// timeWait is the TCP state TIME_WAIT, in which a socket no longer has an owner.
 const timeWait = "06"
 
-// findSocketOwner returns the id of the user that opened the socket at from that is connected to
-// to.
+// findSocketOwner returns the user id of the socket in table with the given source and destination.
 func findSocketOwner(table io.Reader, from, to netip.AddrPort) (uid int, found bool) {
 	lines := bufio.NewScanner(table)
 	for lines.Scan() {
-		// The fields are number, local address, remote address, state, and the user as the 8th.
+		// The first fields are the index, local address, remote address and state. The user is the
+		// eighth.
 		fields := strings.Fields(lines.Text())
 		if len(fields) < 8 || fields[3] == timeWait || !isAddress(fields[1], from) || !isAddress(fields[2], to) {
 			continue
@@ -78,12 +77,12 @@ func findSocketOwner(table io.Reader, from, to netip.AddrPort) (uid int, found b
 		uid, err := strconv.Atoi(fields[7])
 		return uid, err == nil
 	}
-	_ = lines.Err() // a table that cannot be read names no owner, like one that lacks the socket
+	_ = lines.Err() // an unreadable table is treated like one without the socket
 	return 0, false
 }
 
-// isAddress reports whether text, such as 0100007F:2328, stands for address. It has groups of four
-// bytes in the byte order of this machine, and the port.
+// isAddress reports whether text, such as 0100007F:2328, encodes address. The host consists of
+// 32-bit words in native byte order.
 func isAddress(text string, address netip.AddrPort) bool {
 	host, port, _ := strings.Cut(text, ":")
 	if number, err := strconv.ParseUint(port, 16, 16); err != nil || uint16(number) != address.Port() {

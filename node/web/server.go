@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	// IdleTime is how long a connection between nodes may wait for its next request. Nodes of 1.0.0
-	// close theirs then.
+	// IdleTime is how long a connection between nodes may be idle. Nodes of 1.0.0 close their
+	// connections after that time.
 	IdleTime = 2 * time.Minute
-	// clientIdleTime is how long a connection of a client may wait for its next request. Google's
-	// load balancers use theirs for 600 s, and take a connection that ends before for a failure
+	// clientIdleTime is how long a client's connection may be idle. Google's load balancers reuse
+	// connections for 600 s, and treat an earlier close as a failure
 	// (https://cloud.google.com/load-balancing/docs/https#timeout-keepalive-backends).
 	clientIdleTime = 15 * time.Minute
-	// MaxHeader is the largest header of a request or answer, in bytes. The longest key and all
-	// headers that mean something to a node take less than 2 KiB.
+	// MaxHeader is the maximum size of the headers of a request or response, in bytes. The longest
+	// key and all headers that a node interprets need less than 2 KiB.
 	MaxHeader = 32 << 10
-	// lastRequestTime is how long clients that have just connected may take to send their request
-	// when the server stops.
+	// lastRequestTime is how long newly connected clients may take to send their request during
+	// shutdown.
 	lastRequestTime = time.Second
 )
 
-// Server is an HTTP server that, before it stops, answers all requests that it has accepted.
+// Server is an HTTP server that responds to all accepted requests before it stops.
 type Server struct {
 	*http.Server
 	listener net.Listener   // nil before Start
@@ -37,21 +37,23 @@ type Server struct {
 	open     sync.WaitGroup // connections, except hijacked ones
 }
 
-// NewServer returns a server for handler. It limits how long a client may take for the headers of a
-// request, and until the next request. The handler limits the time for a body, see ProgressTime.
+// NewServer returns a server for handler, with timeouts for request headers and idle connections.
+// The timeout for bodies is left to the handler; see [Response.Body]. log may be nil.
 func NewServer(handler http.Handler, log hclog.Logger) *Server {
 	s := &Server{stopped: make(chan struct{})}
+	log = cmp.Or(log, hclog.NewNullLogger())
 	s.Server = &http.Server{
 		Handler:           handler,
 		ReadHeaderTimeout: clientconn.HeaderTime,
 		IdleTimeout:       clientIdleTime,
 		MaxHeaderBytes:    MaxHeader,
-		ErrorLog:          cmp.Or(log, hclog.NewNullLogger()).StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
-		// So the handler answers "OPTIONS *", too.
+		ErrorLog:          log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn}),
+		// The handler also serves "OPTIONS *".
 		DisableGeneralOptionsHandler: true,
 		ConnContext:                  withConnState,
 		ConnState: func(c net.Conn, state http.ConnState) {
-			switch trackState(c, state); state {
+			trackState(c, state)
+			switch state {
 			case http.StateNew:
 				s.open.Add(1)
 			case http.StateClosed, http.StateHijacked:
@@ -62,8 +64,8 @@ func NewServer(handler http.Handler, log hclog.Logger) *Server {
 	return s
 }
 
-// Start serves the connections of l until Drain or Close. The channel then has the error of
-// http.Server.Serve.
+// Start serves the connections of l in the background until Drain or Close. The returned channel
+// then receives the error of http.Server.Serve.
 func (s *Server) Start(l net.Listener) <-chan error {
 	s.listener = l
 	served := make(chan error, 1)
@@ -74,19 +76,20 @@ func (s *Server) Start(l net.Listener) <-chan error {
 	return served
 }
 
-// Drain accepts no more connections, closes idle ones, and returns when all requests are answered.
-// If ctx ends before that, Drain returns its error, and Close cuts off the rest.
+// Drain stops accepting connections, closes idle ones, and waits for all requests to finish. If ctx
+// is done first, it returns the error of ctx, and the caller can abort the rest with Close.
 //
-// http.Server.Shutdown drops a request that it has just read (golang/go#75591). So Drain calls it
-// only when all connections are closed, or the clients have had lastRequestTime to send a request.
+// http.Server.Shutdown drops a request that it has just read (golang/go#75591). Drain therefore
+// calls it only when all connections are closed, or the clients have had lastRequestTime to send a
+// request.
 func (s *Server) Drain(ctx context.Context) error {
 	if s.listener != nil {
-		_ = s.listener.Close() // it fails only if it is closed already
+		_ = s.listener.Close() // fails only if it is already closed
 		<-s.stopped
 	}
 	s.SetKeepAlivesEnabled(false)
 	answered := make(chan struct{})
-	go func() { // it ends with the last connection, at the latest after Close
+	go func() { // exits with the last connection, at the latest after Close
 		s.open.Wait()
 		close(answered)
 	}()
@@ -98,11 +101,11 @@ func (s *Server) Drain(ctx context.Context) error {
 	return s.Shutdown(ctx)
 }
 
-// End drains the server for at most limit, and then closes the connections that are left.
+// End drains the server for at most limit, and then closes the remaining connections.
 func (s *Server) End(limit time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	if s.Drain(ctx) != nil {
-		_ = s.Close() // clients without a response try again
+		_ = s.Close() // clients without a response retry
 	}
 }

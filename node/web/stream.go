@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// Streams ends the streams of a node: those that are open when it is drained, and all when it
-// stops. Safe for concurrent use.
+// Streams closes the event streams of a node when it is drained or stops. It is safe for concurrent
+// use.
 type Streams struct {
-	// Close ends all streams, also those that begin later.
+	// Close closes all streams, including those that are opened later.
 	Close context.CancelFunc
 
 	mu         sync.Mutex // guards untilEnd and endAll
@@ -18,7 +18,7 @@ type Streams struct {
 	endAll     context.CancelFunc
 }
 
-// NewStreams returns Streams of which none is open.
+// NewStreams returns a Streams without open streams.
 func NewStreams() *Streams {
 	s := new(Streams)
 	s.untilClose, s.Close = context.WithCancel(context.Background())
@@ -26,7 +26,7 @@ func NewStreams() *Streams {
 	return s
 }
 
-// End ends the streams that are open now.
+// End closes the streams that are open now. Later streams are not affected.
 func (s *Streams) End() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,21 +34,23 @@ func (s *Streams) End() {
 	s.untilEnd, s.endAll = context.WithCancel(s.untilClose)
 }
 
-// OnEnd calls f at the next End or Close, unless stop is called before.
+// OnEnd arranges for f to be called at the next End or Close, unless stop is called first.
 func (s *Streams) OnEnd(f func()) (stop func() bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return context.AfterFunc(s.untilEnd, f)
 }
 
-// EventText is text in the format of server-sent events (HTML standard, section 9.2).
+// EventText is a buffer of server-sent events (HTML standard, section 9.2).
 type EventText []byte
 
-// AddEvent adds an event. With an empty id the last one stays valid.
+// AddEvent adds an event with data as JSON. If id is empty, the client keeps the previous id.
 func (e *EventText) AddEvent(name, id string, data any) {
 	e.AddField("event", name)
 	e.AddField("id", id)
-	*e = append(append(append(*e, "data: "...), EncodeLine(data)...), '\n')
+	*e = append(*e, "data: "...)
+	*e = append(*e, EncodeLine(data)...)
+	*e = append(*e, '\n')
 }
 
 // AddID adds an id without an event.
@@ -63,33 +65,42 @@ func (e *EventText) AddHeartbeat() { *e = append(*e, ":\n\n"...) }
 // AddField adds a field of an event, unless value is empty.
 func (e *EventText) AddField(name, value string) {
 	if value != "" {
-		*e = append(append(append(append(*e, name...), ": "...), value...), '\n')
+		*e = append(*e, name...)
+		*e = append(*e, ": "...)
+		*e = append(*e, value...)
+		*e = append(*e, '\n')
 	}
 }
 
-// Stream is an answer of server-sent events without an end. Flush sends what was added.
+// Stream is an open-ended response of server-sent events. Events are buffered until Flush.
 type Stream struct {
 	EventText
 	out *BodyWriter
 }
 
-// Stream begins a stream. ctx ends when the client leaves, its token is revoked or the node ends the
-// stream. The caller must call done at the end.
+// Stream starts an event stream. ctx is canceled when the client disconnects, its token is revoked
+// or the node closes the stream. The caller must call done when it has finished.
 func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done func()) {
 	w.conn.LimitSendBuffer()
 	w.BeginLong("text/event-stream")
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := w.mux.OnShutdown(cancel)
 	stopRevoke := w.Grant.OnRevoke(cancel)
-	return &Stream{out: w.Writer()}, ctx, func() { stop(); stopRevoke(); cancel() }
+	done = func() {
+		stop()
+		stopRevoke()
+		cancel()
+	}
+	return &Stream{out: w.Writer()}, ctx, done
 }
 
-// Flush sends what was added. An error means that the client has left, or has taken nothing for
-// StallTimeout; then it gets nothing more.
+// Flush sends the buffered events. An error means that the client has disconnected, or has read
+// nothing for StallTimeout. The stream is then unusable.
 func (s *Stream) Flush() error {
 	err := s.Send(s.EventText)
-	if s.EventText = s.EventText[:0]; cap(s.EventText) > 4<<10 {
-		s.EventText = nil // most streams are silent most of the time
+	s.EventText = s.EventText[:0]
+	if cap(s.EventText) > 4<<10 {
+		s.EventText = nil // most streams are idle most of the time
 	}
 	if err == nil {
 		err = s.out.control.Flush()
@@ -97,7 +108,8 @@ func (s *Stream) Flush() error {
 	return err
 }
 
-// Send sends text, which other streams may share. It may buffer the end of text until Flush.
+// Send sends encoded events, which other streams may share. Some of text may stay buffered until
+// Flush.
 func (s *Stream) Send(text []byte) error {
 	_, err := s.out.Write(text)
 	return err

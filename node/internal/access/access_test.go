@@ -33,7 +33,8 @@ func argumentsFor(method reflect.Type, key string) (args []reflect.Value) {
 	return args
 }
 
-// reachesBackend calls a method of a view whose backend is nil, so that a call of the backend panics.
+// reachesBackend calls a method of a view whose backend is nil, so that a call of the backend
+// panics.
 func reachesBackend(method reflect.Value, key string) (reaches bool) {
 	defer func() { reaches = recover() != nil }()
 	method.Call(argumentsFor(method.Type(), key))

@@ -10,8 +10,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Backend is the coordinator of a node, without access control. Package replication implements it and
-// documents its methods.
+// Backend is the coordinator of a node, without access control. Package replication implements it
+// and documents its methods.
 type Backend interface {
 	ClusterStatus
 	backendReader
@@ -27,7 +27,8 @@ type Backend interface {
 	Restore(ctx context.Context, options replication.RestoreOptions) (*replication.Restore, error)
 }
 
-// ClusterStatus has the methods of a Backend that reveal no keys, and that every token may therefore call.
+// ClusterStatus has the methods of a Backend that reveal no keys, and that every token may
+// therefore call.
 type ClusterStatus interface {
 	// EndsAfter returns the expiry time for a TTL that starts now.
 	EndsAfter(ttl time.Duration) (int64, error)
@@ -48,7 +49,9 @@ type backendReader interface {
 	Await(ctx context.Context, key string, l level, writes []version.Version) error
 	List(ctx context.Context, span replication.Span, l level) (listing, receipt, error)
 	ListHere(ctx context.Context, span replication.Span, l level) (listing, receipt, error)
-	ListFolders(ctx context.Context, span replication.Span, delimiter string, l level, here bool) (listing, receipt, error)
+	ListFolders(
+		ctx context.Context, span replication.Span, delimiter string, l level, here bool,
+	) (listing, receipt, error)
 }
 
 type backendWriter interface {
@@ -79,7 +82,8 @@ type LocalStore interface {
 	Databases() map[int]disk.Usage
 }
 
-// StoreStatus has the methods of a LocalStore that reveal no keys, and that every token may therefore call.
+// StoreStatus has the methods of a LocalStore that reveal no keys, and that every token may
+// therefore call.
 type StoreStatus interface {
 	Len() int
 	TombstoneCount() int

@@ -12,11 +12,12 @@ import (
 // Coordinator executes operations across the cluster for the holders of one grant. It is safe for
 // concurrent use.
 //
-// An operation on a key outside the scope fails with [errkind.ErrForbidden]. An operation on a prefix is
-// narrowed to the scope, and fails in the same way if the two do not overlap. All other results are those
-// of the [Backend].
+// An operation on a key outside the scope fails with [errkind.ErrForbidden]. An operation on a
+// prefix is narrowed to the scope, and fails in the same way if the two do not overlap. All other
+// results are those of the [Backend].
 //
-// The backend is deliberately not embedded, so that none of its methods is reachable without a rule.
+// The backend is deliberately not embedded, so that none of its methods is reachable without a
+// rule.
 type Coordinator struct {
 	ClusterStatus
 	policy  *Policy
@@ -28,8 +29,8 @@ func NewCoordinator(policy *Policy, backend Backend) *Coordinator {
 	return &Coordinator{ClusterStatus: backend, policy: policy, backend: backend}
 }
 
-// Recall returns the record of key if this node can serve it from memory. A key outside the scope is
-// reported as unknown, so that the caller falls back to a read, which returns the error.
+// Recall returns the record of key if this node can serve it from memory. A key outside the scope
+// is reported as unknown, so that the caller falls back to a read, which returns the error.
 func (c *Coordinator) Recall(key string) (r record, known bool) {
 	if c.policy.CheckRead(key) != nil {
 		return record{}, false
@@ -101,8 +102,8 @@ func (c *Coordinator) Inspect(ctx context.Context, key string) (replication.Insp
 	return c.backend.Inspect(ctx, key)
 }
 
-// Await waits until this node has seen the given writes, or a newer version of key. key is empty before
-// a listing.
+// Await waits until this node has seen the given writes, or a newer version of key. key is empty
+// before a listing.
 func (c *Coordinator) Await(ctx context.Context, key string, l level, writes []version.Version) error {
 	if err := c.policy.CheckRead(cmp.Or(key, c.policy.Grant.Prefix)); err != nil {
 		return err
@@ -133,8 +134,8 @@ func (c *Coordinator) ListHere(ctx context.Context, span replication.Span, l lev
 // ListFolders lists one level of a tree of keys, like ListHere if here is set. delimiter is a
 // comma-separated list.
 //
-// A level above the scope has a single folder. With the scope config/web/, the top level has only the
-// folder config/, even if the scope has no keys yet.
+// A level above the scope has a single folder. With the scope config/web/, the top level has only
+// the folder config/, even if the scope has no keys yet.
 func (c *Coordinator) ListFolders(
 	ctx context.Context, span replication.Span, delimiter string, l level, here bool,
 ) (listing, receipt, error) {

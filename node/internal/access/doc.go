@@ -1,17 +1,17 @@
 // Package access decides which keys a token reaches and how much it may store. It is the only place
 // with these rules, for both HTTP and the Redis protocol.
 //
-// Package token parses a token's role, scope and size limit into a grant. The guards in packages api
-// and redis check that the role is sufficient for a route or command. They then give the handler a
-// [Coordinator] and a [Store] that consult the grant's [Policy] on every call. A handler therefore
-// needs no checks of its own, and a new one is confined like all others. Unrestricted tokens use the
-// same types, so every operation of a client passes through this package.
+// Package token parses a token's role, scope and size limit into a grant. The guards in packages
+// api and redis check that the role is sufficient for a route or command. They then give the
+// handler a [Coordinator] and a [Store] that consult the grant's [Policy] on every call. A handler
+// therefore needs no checks of its own, and a new one is confined like all others. Unrestricted
+// tokens use the same types, so every operation of a client passes through this package.
 //
 // # Writes
 //
 // Values are written through three methods: [Coordinator.Write] for one key, [Coordinator.WriteAll]
-// for a batch, and [Coordinator.Update] for a read-modify-write operation. Each checks the scope and
-// the size limit. The other methods that change data only remove it, except for
+// for a batch, and [Coordinator.Update] for a read-modify-write operation. Each checks the scope
+// and the size limit. The other methods that change data only remove it, except for
 // [Coordinator.Restore], which restricted tokens cannot call.
 //
 // # Invariants
@@ -26,8 +26,8 @@
 //
 // # Size limits
 //
-// Every member stores every key, so a node compares the limit with the usage of the scope in its own
-// store, plus the writes that it is coordinating. It accepts a write as long as that sum is below the
-// limit. Each node can therefore exceed the limit by one value, and by the writes that it has not yet
-// received from other members.
+// Every member stores every key, so a node compares the limit with the usage of the scope in its
+// own store, plus the writes that it is coordinating. It accepts a write as long as that sum is
+// below the limit. Each node can therefore exceed the limit by one value, and by the writes that it
+// has not yet received from other members.
 package access

@@ -16,8 +16,8 @@ type Policy struct {
 	meter          *meter // nil without a size limit
 }
 
-// IsUnrestricted reports whether a grant has neither a scope nor a size limit, so that its role is all
-// there is to check.
+// IsUnrestricted reports whether a grant has neither a scope nor a size limit, so that its role is
+// all there is to check.
 func IsUnrestricted(g token.Grant) bool { return g.ReachesAll() && g.MaxSize == 0 }
 
 // CheckRead returns an error that wraps [errkind.ErrForbidden] unless the token may read key.
@@ -28,17 +28,18 @@ func (p *Policy) CheckRead(key string) error {
 	return nil
 }
 
-// CheckWrite returns an error that wraps [errkind.ErrForbidden] unless the token may change key. It ignores
-// the size limit.
+// CheckWrite returns an error that wraps [errkind.ErrForbidden] unless the token may change key. It
+// ignores the size limit.
 func (p *Policy) CheckWrite(key string) error {
 	if err := p.CheckRead(key); err != nil || p.isUnrestricted || p.Grant.Role >= token.Write {
 		return err
 	}
-	return errkind.Errorf(errkind.ErrForbidden, "%s cannot change keys, because it has the %s role.", p.subject(), p.Grant.Role)
+	return errkind.Errorf(errkind.ErrForbidden,
+		"%s cannot change keys, because it has the %s role.", p.subject(), p.Grant.Role)
 }
 
-// Narrow returns the prefix of the keys that start with prefix and are in the scope. The error wraps
-// [errkind.ErrForbidden] if no key can be both.
+// Narrow returns the prefix of the keys that start with prefix and are in the scope. The error
+// wraps [errkind.ErrForbidden] if no key can be both.
 func (p *Policy) Narrow(prefix string) (string, error) {
 	if strings.HasPrefix(p.Grant.Prefix, prefix) {
 		prefix = p.Grant.Prefix
@@ -57,9 +58,12 @@ func (p *Policy) Forbidden() error {
 	g := p.Grant
 	switch database := g.Database(); {
 	case g.Role < token.Read:
-		return errkind.Errorf(errkind.ErrForbidden, "%s cannot access keys, because it has the %s role.", p.subject(), g.Role)
+		return errkind.Errorf(errkind.ErrForbidden,
+			"%s cannot access keys, because it has the %s role.", p.subject(), g.Role)
 	case database != 0:
-		return errkind.Errorf(errkind.ErrForbidden, "%s can access only keys that start with %s, which are in Redis database %d.", p.subject(), g.Prefix, database)
+		return errkind.Errorf(errkind.ErrForbidden,
+			"%s can access only keys that start with %s, which are in Redis database %d.",
+			p.subject(), g.Prefix, database)
 	}
 	return errkind.Errorf(errkind.ErrForbidden, "%s can access only keys that start with %s", p.subject(), g.Prefix)
 }

@@ -61,9 +61,9 @@ type meter struct {
 	warned   time.Time
 }
 
-// reserve counts a write of the given size as in flight, unless the scope has reached limit. It measures
-// the scope before it rejects a write, so that a delete frees its space immediately. shouldWarn is set
-// for the first rejection in each warnInterval.
+// reserve counts a write of the given size as in flight, unless the scope has reached limit. It
+// measures the scope before it rejects a write, so that a delete frees its space immediately.
+// shouldWarn is set for the first rejection in each warnInterval.
 func (m *meter) reserve(bytes, limit int64) (ok, shouldWarn bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -76,7 +76,8 @@ func (m *meter) reserve(bytes, limit int64) (ok, shouldWarn bool) {
 		m.pending += bytes
 		return true, false
 	}
-	if shouldWarn = now.Sub(m.warned) >= warnInterval; shouldWarn {
+	shouldWarn = now.Sub(m.warned) >= warnInterval
+	if shouldWarn {
 		m.warned = now
 	}
 	return false, shouldWarn
@@ -106,8 +107,8 @@ func (r reservation) release() {
 	}
 }
 
-// admit checks a write that deletes key, or replaces its value by one of the given size. The error wraps
-// [errkind.ErrForbidden] or [errkind.ErrQuota].
+// admit checks a write that deletes key, or replaces its value by one of the given size. The error
+// wraps [errkind.ErrForbidden] or [errkind.ErrQuota].
 func (p *Policy) admit(key string, size int, isDelete bool) (reservation, error) {
 	if err := p.CheckWrite(key); err != nil || isDelete || p.meter == nil {
 		return reservation{}, err
@@ -119,7 +120,8 @@ func (p *Policy) admit(key string, size int, isDelete bool) (reservation, error)
 	return p.reserve(growth(key, old, size))
 }
 
-// growth returns the additional disk space that key needs if a value of the given size replaces old.
+// growth returns the additional disk space that key needs if a value of the given size replaces
+// old.
 func growth(key string, old replication.Meta, size int) int64 {
 	bytes := disk.FileBytes(key, int64(size))
 	if !old.Deleted && !old.Version.IsZero() {
@@ -139,12 +141,15 @@ func (p *Policy) reserve(growth int64) (reservation, error) {
 	}
 	limit := textfile.FormatSize(p.Grant.MaxSize)
 	if shouldWarn {
-		p.meter.log.Warn("rejecting writes that exceed the size limit of a token", "token", p.Grant.Label(), "max_size", limit)
+		p.meter.log.Warn("rejecting writes that exceed the size limit of a token",
+			"token", p.Grant.Label(), "max_size", limit)
 	}
 	if growth > p.Grant.MaxSize {
-		return reservation{}, errkind.Errorf(errkind.ErrQuota, "%s is limited to max-size=%s, and this value alone needs more disk space. Raise the limit in the token file.",
-			p.subject(), limit)
+		return reservation{}, errkind.Errorf(errkind.ErrQuota,
+			"%s is limited to max-size=%s, and this value alone needs more disk space. "+
+				"Raise the limit in the token file.", p.subject(), limit)
 	}
-	return reservation{}, errkind.Errorf(errkind.ErrQuota, "%s has reached its limit of max-size=%s, so it cannot add data. Delete keys, or raise the limit in the token file.",
-		p.subject(), limit)
+	return reservation{}, errkind.Errorf(errkind.ErrQuota,
+		"%s has reached its limit of max-size=%s, so it cannot add data. "+
+			"Delete keys, or raise the limit in the token file.", p.subject(), limit)
 }

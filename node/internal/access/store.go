@@ -8,8 +8,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Store reads the records of this node for the holders of one grant. It treats keys and prefixes like a
-// [Coordinator]. It is safe for concurrent use.
+// Store reads the records of this node for the holders of one grant. It treats keys and prefixes
+// like a [Coordinator]. It is safe for concurrent use.
 type Store struct {
 	StoreStatus
 	policy *Policy

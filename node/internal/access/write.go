@@ -9,8 +9,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Condition reports whether a write may replace the current record. It receives the zero Meta if there is
-// none. It may be called more than once, and must not block.
+// Condition reports whether a write may replace the current record. It receives the zero Meta if
+// there is none. It may be called more than once, and must not block.
 type Condition = func(current replication.Meta) bool
 
 // Change computes the next record of a key from the current one, or returns false to leave the key
@@ -32,7 +32,8 @@ type Write struct {
 	Level replication.Level
 }
 
-// Write stores or deletes one key. It fails with [errkind.ErrQuota] if the value exceeds the size limit.
+// Write stores or deletes one key. It fails with [errkind.ErrQuota] if the value exceeds the size
+// limit.
 func (c *Coordinator) Write(ctx context.Context, w Write) (receipt, error) {
 	reserved, err := c.policy.admit(w.Key, len(w.Value), w.Delete)
 	if err != nil {
@@ -52,8 +53,9 @@ func (c *Coordinator) Write(ctx context.Context, w Write) (receipt, error) {
 	return c.backend.Put(ctx, w.Key, w.Value, w.ContentType, w.Level)
 }
 
-// WriteAll stores or deletes distinct keys unconditionally in one batch, and returns one result for each
-// record. The batch is not atomic: only the records that violate the scope or the size limit fail.
+// WriteAll stores or deletes distinct keys unconditionally in one batch, and returns one result for
+// each record. The batch is not atomic: only the records that violate the scope or the size limit
+// fail.
 func (c *Coordinator) WriteAll(ctx context.Context, records []record, l level) []replication.Result {
 	if c.policy.isUnrestricted {
 		return c.backend.WriteAll(ctx, records, l)
@@ -74,14 +76,14 @@ func (c *Coordinator) WriteAll(ctx context.Context, records []record, l level) [
 type Update struct {
 	Key    string
 	Change Change
-	// Alone keeps later updates of the key out of the same commit, so that the version in the receipt is
-	// suitable as an ETag. It lowers the throughput of a hot key.
+	// Alone keeps later updates of the key out of the same commit, so that the version in the
+	// receipt is suitable as an ETag. It lowers the throughput of a hot key.
 	Alone bool
 	Level replication.Level
 }
 
-// Update changes one key. It fails with [errkind.ErrQuota] if the new record exceeds the size limit, and
-// with a *replication.ConditionError if u.Change leaves the key unchanged.
+// Update changes one key. It fails with [errkind.ErrQuota] if the new record exceeds the size
+// limit, and with a *replication.ConditionError if u.Change leaves the key unchanged.
 func (c *Coordinator) Update(ctx context.Context, u Update) (receipt, error) {
 	if err := c.policy.CheckWrite(u.Key); err != nil {
 		return receipt{}, err
@@ -99,7 +101,8 @@ func (c *Coordinator) update(ctx context.Context, u Update) (receipt, error) {
 	return c.backend.Update(ctx, u.Key, u.Level, u.Change)
 }
 
-// updateWithinLimit checks the size limit inside the update, where the size of the new record is known.
+// updateWithinLimit checks the size limit inside the update, where the size of the new record is
+// known.
 func (c *Coordinator) updateWithinLimit(ctx context.Context, u Update) (receipt, error) {
 	var reserved reservation
 	var rejection error
@@ -135,8 +138,8 @@ func (c *Coordinator) DeletePrefix(
 	return c.backend.DeletePrefix(ctx, d)
 }
 
-// Flush deletes all keys that start with prefix, except those for which skip returns true. skip may be
-// nil. Unlike DeletePrefix, it also deletes values that clients update in the meantime.
+// Flush deletes all keys that start with prefix, except those for which skip returns true. skip may
+// be nil. Unlike DeletePrefix, it also deletes values that clients update in the meantime.
 func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key string) bool, l level) (int, error) {
 	prefix, err := c.policy.narrowWrite(prefix)
 	if err != nil {

@@ -10,86 +10,87 @@ import (
 	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
-// MaxWait is how long a request waits for a Limiter. A burst is served late; under lasting overload
-// requests are refused long before their clients give up.
+// MaxWait is how long a request waits for a Limiter. It is long enough to absorb a burst. Under
+// sustained overload, requests are rejected well before their clients time out.
 const MaxWait = time.Second
 
 // SmallBody is the size of the largest request or response that needs no memory from a Limiter.
 const SmallBody = 16 << 10
 
-// Limiter is a weighted semaphore that is fair and can adapt its limit. It admits requests in the
-// order in which they came. A single request is always admitted, however large it is. Safe for
+// Limiter is a weighted semaphore with a FIFO queue and an adaptive limit. It is safe for
 // concurrent use.
 type Limiter struct {
 	maxLimit int64
-	minCost  int64 // each request costs at least this
-	// Downstream is the limiter that requests need next, nil if there is none. At most twice its
-	// limit is admitted here, because more would only wait there, but always an eighth of this limiter's
-	// size. Set it before the first Acquire.
+	minCost  int64 // the minimum cost of a request
+	// Downstream is the limiter that requests acquire next, or nil. This limiter admits at most
+	// twice the current limit of Downstream, because further requests would only wait there. It
+	// always admits an eighth of its own size. Set Downstream before the first Acquire.
 	Downstream *Limiter
-	limit      atomic.Int64 // maxLimit at most, see Observe; changed with mu held
+	limit      atomic.Int64 // at most maxLimit; changed only with mu held
 
 	mu        sync.Mutex // guards the fields below
 	used      int64
 	waiters   list.List // of *waiter
-	hasWaited bool      // a request has waited since Observe raised the limit
+	hasWaited bool      // a request has waited since Observe last raised the limit
 	reducedAt time.Time // when Observe last lowered the limit
 }
 
 // waiter is a request that waits for a Limiter.
 type waiter struct {
 	cost     int64
-	admitted chan struct{} // closed when it is
+	admitted chan struct{} // closed when the request is admitted
 }
 
-// NewLimiter returns a Limiter of size bytes, or of whatever else its callers count.
+// NewLimiter returns a Limiter of the given size, which is usually a number of bytes.
 func NewLimiter(size int64) *Limiter {
 	l := &Limiter{maxLimit: size}
 	l.limit.Store(size)
 	return l
 }
 
-// NewRequestLimiter returns a Limiter of so many requests if their values are empty, and of values
-// with so many bytes in all.
+// NewRequestLimiter returns a Limiter that bounds both the number of concurrent requests and the
+// total size of their values.
 func NewRequestLimiter(requests, bytes int64) *Limiter {
 	l := NewLimiter(max(requests, bytes))
 	l.minCost = l.maxLimit / requests
 	return l
 }
 
-// Limits bound what all requests of clients for keys do at a time, in whatever protocol they come.
+// Limits holds the limiters that all client requests for keys share, in any protocol.
 type Limits struct {
-	// Reads and Writes limit how many are under way, Requests and Responses the memory for what
-	// clients have sent and get.
-	Reads, Writes, Requests, Responses *Limiter
+	// Reads and Writes limit the operations in flight.
+	Reads, Writes *Limiter
+	// Requests and Responses limit the memory for data received from and sent to clients.
+	Requests, Responses *Limiter
 }
 
 // Size returns the size with which l was created.
 func (l *Limiter) Size() int64 { return l.maxLimit }
 
-// Cost returns what a request with a value of so many bytes costs. A caller with several requests
-// acquires, observes and releases the sum.
+// Cost returns the cost of a request whose value has the given size. A caller with a batch of
+// requests acquires, observes and releases the sum of their costs.
 func (l *Limiter) Cost(value int64) int64 { return max(value, l.minCost) }
 
-// slowStartDivisor is the part of its limit that a limiter with slow start begins with.
+// slowStartDivisor divides the size of a limiter with slow start to give its initial limit.
 const slowStartDivisor = 8
 
-// WithSlowStart makes l begin with a low limit, which doubles with each round of requests that end
-// in time, until one does not. Otherwise the first burst would be late as a whole on a slow disk.
-// (Slow start: RFC 5681, section 3.1.)
+// WithSlowStart lowers the initial limit of l, and returns l. The limit doubles with each round of
+// fast requests, until a request is slow (RFC 5681, section 3.1). Without slow start, all requests
+// of the first burst would be late on a slow disk.
 func (l *Limiter) WithSlowStart() *Limiter {
 	l.limit.Store(max(l.maxLimit/slowStartDivisor, l.minCost))
 	return l
 }
 
-// Acquire waits until a request of cost n is admitted, for MaxWait at most. After that it returns
-// ErrOverloaded, or the error of ctx if that ends first. The caller releases the same n.
+// Acquire waits until a request of cost n is admitted. It returns [errkind.ErrOverloaded] after
+// MaxWait, or the error of ctx. After a success, the caller must release the same n.
 func (l *Limiter) Acquire(ctx context.Context, n int64) error {
 	return l.AcquireWithin(ctx, n, MaxWait)
 }
 
-// Extend is Acquire for a request that already holds memory and needs more to be read completely. It is
-// not subject to the limit of Downstream, for which the request could otherwise wait for itself.
+// Extend is like Acquire, for a partly read request that already holds memory and needs more. If n
+// fits, it bypasses the queue and the limit derived from Downstream, because the request could
+// otherwise wait for itself.
 func (l *Limiter) Extend(ctx context.Context, n int64) error {
 	l.mu.Lock()
 	fits := l.used+max(n, l.minCost) <= l.limit.Load()
@@ -103,7 +104,7 @@ func (l *Limiter) Extend(ctx context.Context, n int64) error {
 	return l.Acquire(ctx, n)
 }
 
-// tryAcquire reports whether n was admitted at once. It overtakes no request that waits.
+// tryAcquire admits n if that needs no waiting. It never overtakes a waiting request.
 func (l *Limiter) tryAcquire(n int64) bool {
 	n = max(n, l.minCost)
 	l.mu.Lock()
@@ -115,7 +116,7 @@ func (l *Limiter) tryAcquire(n int64) bool {
 	return true
 }
 
-// hasRoom reports whether n can be admitted. The caller holds l.mu.
+// hasRoom reports whether n fits within the limit. The caller holds l.mu.
 func (l *Limiter) hasRoom(n int64) bool {
 	limit := l.limit.Load()
 	if l.Downstream != nil {
@@ -146,16 +147,16 @@ func (l *Limiter) AcquireWithin(ctx context.Context, n int64, wait time.Duration
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	select {
-	case <-w.admitted: // just before the lock
+	case <-w.admitted: // between the timeout and the lock
 		return nil
 	default:
 	}
 	l.waiters.Remove(element)
-	l.admitWaiters() // the next ones may be smaller
+	l.admitWaiters() // the next waiters may be small enough
 	return err
 }
 
-// admitWaiters admits the first waiters, as far as the limit allows. The caller holds l.mu.
+// admitWaiters admits waiters from the front of the queue while they fit. The caller holds l.mu.
 func (l *Limiter) admitWaiters() {
 	for first := l.waiters.Front(); first != nil; first = l.waiters.Front() {
 		w := first.Value.(*waiter)
@@ -168,7 +169,7 @@ func (l *Limiter) admitWaiters() {
 	}
 }
 
-// Release gives back what Acquire took for n.
+// Release returns the cost n of an admitted request.
 func (l *Limiter) Release(n int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -177,17 +178,18 @@ func (l *Limiter) Release(n int64) {
 }
 
 const (
-	// targetLatency is how long a write may take: clients wait much longer. If it takes longer, too
-	// many writes run side by side, and would end no later one after the other.
+	// targetLatency is the highest acceptable latency of a write, well below the timeouts of
+	// clients. A higher latency means that the disk is saturated, so fewer concurrent writes would
+	// give the same throughput.
 	targetLatency = time.Second
-	// growthDivisor is how slowly the limit grows once it was too high: by an eighth of what ends
-	// while other requests wait.
+	// growthDivisor slows the growth of a limit that has been lowered before. It then grows by an
+	// eighth of the cost of each request that finishes while others wait.
 	growthDivisor = 8
 )
 
-// Observe adapts the limit to how long a request of cost n took that began at the given time, since
-// a disk does not tell how much it can do. The limit rises in steps and falls in proportion, as
-// in TCP (additive increase, multiplicative decrease: RFC 5681, section 3.1).
+// Observe adapts the limit to the latency of a finished request of cost n, because the capacity of
+// a disk is not known in advance. It uses additive increase and multiplicative decrease, like TCP
+// (RFC 5681, section 3.1).
 func (l *Limiter) Observe(n int64, began time.Time) {
 	took := time.Since(began)
 	if took <= targetLatency && l.limit.Load() == l.maxLimit {

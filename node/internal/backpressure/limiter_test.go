@@ -64,8 +64,8 @@ func TestLimiterRefusesRequestsAfterMaxWait(t *testing.T) {
 	})
 }
 
-// useDisk has a request do something with a disk that all running ones share, and that needs pace for
-// each. It returns whether the request was admitted, and whether it was late then.
+// useDisk has a request do something with a disk that all running ones share, and that needs pace
+// for each. It returns whether the request was admitted, and whether it was late then.
 func (l *Limiter) useDisk(t *testing.T, pace time.Duration) (admitted, late bool) {
 	if l.Acquire(t.Context(), 1) != nil {
 		return false, false

@@ -5,7 +5,8 @@ func NewTestLimiter(connections, spare int) *Limiter {
 	return newLimiter(connLimits{Connections: connections, Spare: spare})
 }
 
-// MakeEvictable backdates the waiting time of all connections, so that the waiting ones can be evicted.
+// MakeEvictable backdates the waiting time of all connections, so that the waiting ones can be
+// evicted.
 func (l *Limiter) MakeEvictable() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -2,6 +2,6 @@
 
 package clientconn
 
-// openFiles returns how many files and connections this process may open. There is no such limit
-// here.
+// openFiles returns a value that allows maxConnections, because this platform has no file
+// descriptor limit.
 func openFiles() int { return 4 * maxConnections }

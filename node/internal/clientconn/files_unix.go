@@ -4,12 +4,12 @@ package clientconn
 
 import "syscall"
 
-// openFiles returns how many files and connections this process may open. The Go runtime has raised
-// the soft limit to the hard one at the start.
+// openFiles returns the process's file descriptor limit. The Go runtime raises the soft limit to
+// the hard limit at startup.
 func openFiles() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return 1024 // every system grants that
+		return 1024 // the lowest common default
 	}
 	return int(min(uint64(limit.Cur), 1<<30))
 }

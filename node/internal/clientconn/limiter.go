@@ -10,35 +10,40 @@ import (
 )
 
 const (
-	// maxConnections limits the connections for requests: each takes some 20 KiB.
+	// maxConnections limits the connections that carry requests. Each uses about 20 KiB.
 	maxConnections = 8192
-	// maxUnclaimed limits the connections beside them that have not sent anything yet.
+	// maxUnclaimed limits the additional connections that have not sent anything yet.
 	maxUnclaimed = 4096
-	// evictableAfter is how long a client may keep the node waiting while others want to connect.
+	// evictableAfter is how long a connection must have been waiting before it can be evicted.
 	evictableAfter = 500 * time.Millisecond
 )
 
-// connLimits says how many connections there may be.
+// connLimits holds the maximum numbers of connections.
 type connLimits struct {
-	// Connections may send any request, Spare more of them only those that IsVital names.
+	// Connections may send any request. Spare connections are accepted in addition, but only for
+	// vital requests such as health checks.
 	Connections, Spare int
-	// Unclaimed have sent nothing yet. Package transport enforces this limit.
+	// Unclaimed connections have sent nothing yet. Package transport enforces this limit.
 	Unclaimed int
 }
 
-// connLimitsFor divides the number of files that the process may open: half are for connections
-// with requests, an eighth for silent ones. More than a quarter is left for files, gossip, and
-// connections to other nodes.
+// connLimitsFor divides up the file descriptor limit: half for connections with requests, and an
+// eighth for unclaimed ones. More than a quarter remains for files, gossip and connections to other
+// nodes.
 func connLimitsFor(files int) connLimits {
 	connections := max(16, min(maxConnections, files/2))
-	return connLimits{Connections: connections, Spare: max(4, connections/16), Unclaimed: max(16, min(maxUnclaimed, files/8))}
+	return connLimits{
+		Connections: connections,
+		Spare:       max(4, connections/16),
+		Unclaimed:   max(16, min(maxUnclaimed, files/8)),
+	}
 }
 
-// Limiter bounds the number of connections for HTTP. Safe for concurrent use.
+// Limiter bounds the number of client connections. It is safe for concurrent use.
 //
-// At the limit it closes the connections that have kept the node waiting longest, for a request,
-// for the rest of a body, or to take an answer. If there are none, Spare more connections are
-// accepted for one request each, which fails unless it is vital. All further ones wait.
+// At the limit, it evicts the connections that have waited longest for their client to send a
+// request, send the rest of a body or read a response. If none can be evicted, it accepts a few
+// spare connections for one request each. Further connections wait to be accepted.
 type Limiter struct {
 	connLimits
 	// Interruptions tells the connections when they may carry abandoned writes.
@@ -46,19 +51,19 @@ type Limiter struct {
 
 	mu    sync.Mutex // guards conns and freed
 	conns map[*Tracked]struct{}
-	freed chan struct{} // closed and replaced when a connection ends
+	freed chan struct{} // closed and replaced whenever a connection closes
 
 	evicted atomic.Uint64
 }
 
-// NewLimiter returns a Limiter for as many connections as this process may open.
+// NewLimiter returns a Limiter whose limits derive from the process's file descriptor limit.
 func NewLimiter() *Limiter { return newLimiter(connLimitsFor(openFiles())) }
 
 func newLimiter(limits connLimits) *Limiter {
 	return &Limiter{connLimits: limits, conns: make(map[*Tracked]struct{}), freed: make(chan struct{})}
 }
 
-// waitAndAdd counts tcp once the limit allows it. It returns false if closed is closed before that.
+// waitAndAdd tracks tcp as soon as the limit allows it. It returns false if closed is closed first.
 func (l *Limiter) waitAndAdd(closed <-chan struct{}, tcp net.Conn) (*Tracked, bool) {
 	for {
 		c, freed := l.tryAdd(tcp)
@@ -74,7 +79,8 @@ func (l *Limiter) waitAndAdd(closed <-chan struct{}, tcp net.Conn) (*Tracked, bo
 	}
 }
 
-// tryAdd counts tcp, or returns nil and a channel that is closed when a connection ends.
+// tryAdd tracks tcp if the limit allows it. Otherwise it returns nil and a channel that is closed
+// when another connection closes.
 func (l *Limiter) tryAdd(tcp net.Conn) (*Tracked, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,8 +96,8 @@ func (l *Limiter) tryAdd(tcp net.Conn) (*Tracked, <-chan struct{}) {
 	return c, nil
 }
 
-// evictIdle closes the connections that have kept the node waiting longest. It closes several at a
-// time, because finding them means looking at all connections. The caller holds l.mu.
+// evictIdle closes the connections that have been waiting longest. It closes several at a time,
+// because finding them requires a scan of all connections. The caller holds l.mu.
 func (l *Limiter) evictIdle() {
 	latest := sinceStart(time.Now()) - int64(evictableAfter)
 	type idleConn struct {
@@ -113,7 +119,7 @@ func (l *Limiter) evictIdle() {
 	}
 }
 
-// evict closes the connection, unless its client has sent something since it was found idle.
+// evict closes the connection, unless its state has changed since the scan read since from it.
 func (c *Tracked) evict(since int64) bool {
 	if !c.waitingSince.CompareAndSwap(since, isEvicted) {
 		return false
@@ -130,7 +136,7 @@ func (l *Limiter) removeConn(c *Tracked) {
 	l.freed = make(chan struct{})
 }
 
-// Stats returns the number of open connections, and how many were closed to make room for others.
+// Stats returns the number of open connections and the total number of evictions.
 func (l *Limiter) Stats() (open int, evicted uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

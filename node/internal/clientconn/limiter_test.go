@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// TestNoConnectionIsEvictedWhoseCommandTakesEffect: its client would send the command again elsewhere.
+// TestNoConnectionIsEvictedWhoseCommandTakesEffect: its client would send the command again
+// elsewhere.
 func TestNoConnectionIsEvictedWhoseCommandTakesEffect(t *testing.T) {
 	for _, isFaster := range []bool{true, false} { // the client, and not the Limiter
 		client, server := net.Pipe()

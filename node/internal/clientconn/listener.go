@@ -12,24 +12,31 @@ import (
 	"github.com/protocol7/snakes/membership/transport"
 )
 
-// listener accepts connections, with TLS or without, within the limits of a Limiter.
+// listener accepts plain and TLS connections within the limits of a Limiter.
 type listener struct {
 	net.Listener
 	limiter *Limiter
-	config  *tls.Config // nil: TLS is not accepted
+	config  *tls.Config // nil if TLS is disabled
 	logger  hclog.Logger
 	closed  chan struct{}
-	close   func() // closes closed, once
+	close   func() // closes the channel closed, at most once
 }
 
-// Listen returns a listener that accepts the connections of inner within the limits of l. If config
-// is not nil, connections that begin with a TLS handshake use TLS.
+// Listen returns a listener that accepts connections from inner within the limits of l. If config
+// is not nil, connections that start with a TLS handshake use TLS.
 func (l *Limiter) Listen(inner net.Listener, config *tls.Config, logger hclog.Logger) net.Listener {
 	closed := make(chan struct{})
-	return listener{Listener: inner, limiter: l, config: config, logger: logger, closed: closed, close: sync.OnceFunc(func() { close(closed) })}
+	return listener{
+		Listener: inner,
+		limiter:  l,
+		config:   config,
+		logger:   logger,
+		closed:   closed,
+		close:    sync.OnceFunc(func() { close(closed) }),
+	}
 }
 
-// Accept implements net.Listener. It waits for no handshake.
+// Accept implements net.Listener. It does not wait for the TLS handshake.
 func (l listener) Accept() (net.Conn, error) {
 	tcp, err := l.Listener.Accept()
 	if err != nil {
@@ -51,18 +58,18 @@ func (l listener) Close() error {
 	return l.Listener.Close()
 }
 
-// tlsConn is a TLS connection of the server. It is no *tls.Conn for net/http, because net/http
-// closes those with a protocol that it does not know.
+// tlsConn is the server side of a TLS connection. It hides the *tls.Conn from net/http, which would
+// close connections that negotiate a protocol that it does not know.
 type tlsConn struct {
 	*tls.Conn
 	logger hclog.Logger
 }
 
-// ConnectionState completes the handshake, within HeaderTime, and returns its result. net/http
-// calls it once, before it reads, in the goroutine of the connection, and gives the result to
-// handlers as Request.TLS. If the handshake failed, the next read returns why.
+// ConnectionState completes the handshake within HeaderTime and returns its result. net/http calls
+// it once in the connection's goroutine before the first read, and stores the result in
+// Request.TLS. If the handshake fails, the next read returns the error.
 func (c *tlsConn) ConnectionState() tls.ConnectionState {
-	_ = c.SetDeadline(time.Now().Add(HeaderTime)) // it fails on a closed connection
+	_ = c.SetDeadline(time.Now().Add(HeaderTime)) // fails only on a closed connection
 	if err := c.Handshake(); err != nil {
 		c.logger.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
 	}

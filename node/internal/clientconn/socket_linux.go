@@ -5,29 +5,28 @@ import (
 	"syscall"
 )
 
-// Socket reads and writes a connection without waiting. It is for the function that ServeSocket calls,
-// while that runs.
+// Socket provides non-blocking reads and writes. It is valid only during a callback of
+// [Conn.ServeSocket].
 type Socket struct{ fd uintptr }
 
-// ServeSocket calls serve now, and then whenever something arrives, until it returns true. serve has to
-// read until nothing is left. Meanwhile no other goroutine can read from c.
+// ServeSocket calls serve immediately, and again whenever data arrives, until serve returns true.
+// serve must read all available data. No other goroutine can read from c in the meantime.
 //
-// It returns at once if c is no plain TCP connection or something was read from it that Read has yet
-// to return. It also ends when c is closed, or at its read deadline.
+// ServeSocket returns immediately if c is not a plain TCP connection or has buffered data. It also
+// returns when c is closed or its read deadline passes.
 //
-// A server that calls Read and Write for each request needs a third more processor time. The first
-// call of Read finds nothing, as the client has yet to send its next request, and the second one is
-// woken up. Here all that arrives wakes serve up. The poller reports what has arrived since its last
-// report, and forgets a report only when it is taken or RawConn.Read begins (RawRead in
-// internal/poll/fd_unix.go, netpollblock and poll_runtime_pollReset in runtime/netpoll.go). So nothing
-// is missed that arrives while serve runs.
+// Calling Read and Write for each request would need a third more CPU time, because each Read first
+// makes a system call that finds no data. ServeSocket waits for the poller instead. The poller is
+// edge-triggered, and discards a pending notification only when it is consumed or when RawConn.Read
+// starts. Data that arrives while serve runs is therefore never missed. See RawRead in
+// internal/poll/fd_unix.go, and netpollblock and poll_runtime_pollReset in runtime/netpoll.go.
 func (c *Conn) ServeSocket(serve func(*Socket) (isDone bool)) {
 	inner := c.Conn
 	if tracked, ok := inner.(*Tracked); ok {
 		inner = tracked.Conn
 	}
 	tcp, ok := inner.(syscall.Conn)
-	if !ok || len(c.begun) > 0 {
+	if !ok || len(c.buffered) > 0 {
 		return
 	}
 	if raw, err := tcp.SyscallConn(); err == nil {
@@ -39,7 +38,7 @@ func (c *Conn) ServeSocket(serve func(*Socket) (isDone bool)) {
 	}
 }
 
-// Read reads what has arrived, and returns ErrNothingArrived if that is nothing.
+// Read reads the available data. It returns ErrNothingArrived if there is none.
 func (s *Socket) Read(p []byte) (int, error) {
 	n, err := callSocket(syscall.SYS_READ, s.fd, p)
 	switch {
@@ -53,8 +52,8 @@ func (s *Socket) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Write writes the beginning of p, and returns how much that is. If it is not all, the caller writes
-// the rest to the connection, which then waits, or returns an error that was the reason here.
+// Write writes as much of p as it can without blocking, and returns the number of bytes. The caller
+// writes the rest to the connection, which then blocks or reports the error.
 func (s *Socket) Write(p []byte) int {
 	n, _ := callSocket(syscall.SYS_WRITE, s.fd, p[:min(len(p), WriteChunk)])
 	return max(0, n)

@@ -2,10 +2,10 @@
 
 package clientconn
 
-// Socket is for Linux.
+// Socket is implemented only on Linux.
 type Socket struct{}
 
-// ServeSocket returns at once.
+// ServeSocket returns immediately, so the caller uses Read and Write.
 func (c *Conn) ServeSocket(func(*Socket) (isDone bool)) {}
 
 // Read is never called.

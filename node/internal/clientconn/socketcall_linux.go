@@ -7,8 +7,8 @@ import (
 	"unsafe"
 )
 
-// callSocket reads or writes without telling Go's scheduler about the system call, since it does not
-// wait. That saves a tenth of the processor time of a small request.
+// callSocket makes a non-blocking read or write system call without notifying the Go scheduler.
+// That saves a tenth of the CPU time of a small request.
 func callSocket(number, fd uintptr, p []byte) (int, error) {
 	for {
 		n, _, err := syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))

@@ -10,27 +10,27 @@ import (
 	"time"
 )
 
-// Conn is a connection whose client speaks another protocol than HTTP. The Limiter counts it
-// like all others: it may close a connection that keeps the node waiting, to make room for others.
+// Conn is a connection whose client does not speak HTTP. The Limiter tracks it like any other, and
+// may evict it while it is waiting.
 type Conn struct {
 	net.Conn
-	// HasTLS: what is sent and received is encrypted.
+	// HasTLS is set if the connection is encrypted.
 	HasTLS bool
 
-	tracked *Tracked // nil if no Limiter counts it
-	begun   []byte   // what has arrived and was not read yet
+	tracked  *Tracked // nil if no Limiter tracks the connection
+	buffered []byte   // bytes that SplitHTTP has consumed and Read has yet to return
 }
 
-// SetWaiting notes that from now on the node waits for the client.
+// SetWaiting records that the node is now waiting for the client.
 func (c *Conn) SetWaiting() { c.tracked.SetWaiting(time.Now()) }
 
-// SetWorking notes that from now on the client waits for the node. It returns false if the Limiter
-// has closed the connection before. What has arrived must then have no effect, because the client may
-// send it again elsewhere. Otherwise the connection stays open while the node works.
+// SetWorking records that the node is now working on a request, which protects the connection from
+// eviction. It returns false if the connection has already been evicted. The request must then have
+// no effect, because the client may retry it elsewhere.
 func (c *Conn) SetWorking() (isOpen bool) { return c.tracked.SetWorking() }
 
-// Idle returns how long the node has been waiting for the client, which is 0 while it works. Any goroutine
-// may call it.
+// Idle returns how long the node has been waiting for the client, which is 0 while it works. Any
+// goroutine may call it.
 func (c *Conn) Idle() time.Duration {
 	if c.tracked == nil {
 		return 0
@@ -38,33 +38,34 @@ func (c *Conn) Idle() time.Duration {
 	return time.Duration(max(0, sinceStart(time.Now())-c.tracked.waitingSince.Load()))
 }
 
-// IsAboveLimit reports whether there were too many connections when this one was accepted. It is to
-// get that as its answer, and to be closed.
+// IsAboveLimit reports whether the connection was accepted above the limit. The server must then
+// reply with an error and close it.
 func (c *Conn) IsAboveLimit() bool { return c.tracked.IsAboveLimit() }
 
-// CloseWrite tells the client that nothing more will come. It can still read what was sent.
+// CloseWrite shuts down the sending side. The client can still read the data sent so far.
 func (c *Conn) CloseWrite() error {
 	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }
 
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
-	if len(c.begun) == 0 {
+	if len(c.buffered) == 0 {
 		return c.Conn.Read(p)
 	}
-	n := copy(p, c.begun)
-	if c.begun = c.begun[n:]; len(c.begun) == 0 {
-		c.begun = nil
+	n := copy(p, c.buffered)
+	c.buffered = c.buffered[n:]
+	if len(c.buffered) == 0 {
+		c.buffered = nil
 	}
 	return n, nil
 }
 
-// ErrNothingArrived is returned by Socket.Read.
+// ErrNothingArrived is returned by [Socket.Read] if a read would block.
 var ErrNothingArrived = errors.New("no data has arrived")
 
-// SplitHTTP returns a listener for an HTTP server, which gets the connections of l. If the first
-// line of one is no HTTP, takeOver gets the connection instead, and has to close it. It is called in
-// the goroutine in which the server reads, and returns at once.
+// SplitHTTP wraps l for an HTTP server. If the first line of a connection is not an HTTP request
+// line, the connection is passed to takeOver, which must eventually close it. takeOver runs in the
+// server's reading goroutine, and must not block.
 func SplitHTTP(l net.Listener, takeOver func(*Conn)) net.Listener { return splitListener{l, takeOver} }
 
 type splitListener struct {
@@ -85,8 +86,9 @@ func (l splitListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// splitConn is a connection as the HTTP server sees it. If its client speaks another protocol, the
-// first Read gives it away and returns io.EOF, as if the client had left without a request.
+// splitConn is a connection as the HTTP server sees it. If the client speaks another protocol, the
+// first Read hands the connection off and returns io.EOF, as if the client had disconnected without
+// a request.
 type splitConn struct {
 	net.Conn
 	takeOver func(*Conn)
@@ -100,10 +102,10 @@ type splitTLSConn struct {
 	tls *tlsConn
 }
 
-// ConnectionState is called by net/http, see tlsConn.
+// ConnectionState is called by net/http; see [tlsConn.ConnectionState].
 func (c splitTLSConn) ConnectionState() tls.ConnectionState { return c.tls.ConnectionState() }
 
-// NetConn returns the connection below, as that of tls.Conn does.
+// NetConn returns the underlying connection, like the method of tls.Conn.
 func (c *splitConn) NetConn() net.Conn { return c.Conn }
 
 // Read implements net.Conn.
@@ -111,8 +113,9 @@ func (c *splitConn) Read(p []byte) (int, error) {
 	if c.isHTTP || len(p) == 0 {
 		return c.Conn.Read(p)
 	}
-	// A connection pool may complete the TLS handshake long before its first command, so the timeout for
-	// request headers starts with the first byte. Until then only the Limiter closes the connection.
+	// A connection pool may complete the TLS handshake long before its first command, so the
+	// timeout for request headers starts with the first byte. Until then only the Limiter closes
+	// the connection.
 	_, hasTLS := c.Conn.(*tlsConn)
 	if hasTLS {
 		_ = c.Conn.SetReadDeadline(time.Time{}) // fails only on a closed connection
@@ -128,8 +131,8 @@ func (c *splitConn) Read(p []byte) (int, error) {
 		switch {
 		case isKnown && !c.isHTTP:
 			c.isTaken.Store(true)
-			_ = c.Conn.SetReadDeadline(time.Time{}) // that of net/http for a request; it fails on a closed connection
-			c.takeOver(&Conn{Conn: c.Conn, HasTLS: hasTLS, tracked: TrackedOf(c.Conn), begun: bytes.Clone(p[:n])})
+			_ = c.Conn.SetReadDeadline(time.Time{}) // clears the header timeout of net/http
+			c.takeOver(&Conn{Conn: c.Conn, HasTLS: hasTLS, tracked: TrackedOf(c.Conn), buffered: bytes.Clone(p[:n])})
 			return 0, io.EOF
 		case isKnown, err != nil:
 			return n, err
@@ -137,21 +140,21 @@ func (c *splitConn) Read(p []byte) (int, error) {
 	}
 }
 
-// speaksHTTP reports whether a client that begins like this speaks HTTP, and whether that is known.
-// The first line of a request ends with its version. If there is no room for more, a line without an
-// end is that of a request for a long URL.
-func speaksHTTP(begun []byte, isFull bool) (isHTTP, isKnown bool) {
-	if bytes.HasPrefix(begun, []byte("*")) { // an array of the Redis protocol
+// speaksHTTP reports whether the first bytes of a connection are HTTP, and whether they suffice to
+// decide. A request line ends with the HTTP version. An incomplete line that fills the read buffer
+// is assumed to be a request with a long URL.
+func speaksHTTP(buffered []byte, isFull bool) (isHTTP, isKnown bool) {
+	if bytes.HasPrefix(buffered, []byte("*")) { // an array of the Redis protocol
 		return false, true
 	}
-	line, _, isWhole := bytes.Cut(begun, []byte("\n"))
+	line, _, isWhole := bytes.Cut(buffered, []byte("\n"))
 	if !isWhole {
 		return isFull, isFull
 	}
 	return bytes.Contains(line, []byte(" HTTP/")), true
 }
 
-// Close closes the connection, unless it was given away.
+// Close closes the connection, unless it was handed off.
 func (c *splitConn) Close() error {
 	if c.isTaken.Load() {
 		return nil
@@ -159,7 +162,7 @@ func (c *splitConn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite lets net/http send an answer to its end before it closes the connection.
+// CloseWrite lets net/http finish sending a response before it closes the connection.
 func (c *splitConn) CloseWrite() error {
 	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }

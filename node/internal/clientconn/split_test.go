@@ -14,7 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// TestAConnectionIsGivenAwayWithoutTheDeadlineForARequest, since other clients are silent for hours.
+// TestAConnectionIsGivenAwayWithoutTheDeadlineForARequest, since other clients are silent for
+// hours.
 func TestAConnectionIsGivenAwayWithoutTheDeadlineForARequest(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()

@@ -9,30 +9,32 @@ import (
 )
 
 const (
-	// HeaderTime is how long a client may take for a TLS handshake, and for the headers of a request.
+	// HeaderTime is how long a client may take for a TLS handshake, and for the headers of a
+	// request.
 	HeaderTime = 10 * time.Second
-	// ProgressTime is how long a client may take for the next ProgressBytes of a body, or for the
-	// rest of it: 6.4 KiB a second, which the slowest line manages. A limit on pauses alone would
-	// let a client hold a connection for hours with a byte every few seconds.
-	ProgressTime  = 10 * time.Second
+	// ProgressTime is how long a client may take to send the next ProgressBytes of a request, or
+	// the rest of it. That is 6.4 KiB/s, which even slow links achieve. An idle timeout alone would
+	// let a client hold a connection for hours by sending a byte every few seconds.
+	ProgressTime = 10 * time.Second
+	// ProgressBytes is the amount that a client must send within each ProgressTime.
 	ProgressBytes = 64 << 10
-	// writeTimeout is how long a client may take nothing of an answer. In practice it is 25 to 30
-	// s, because the deadline moves only every writeTimeoutRenewal.
+	// writeTimeout is how long a client may read nothing of a response. The effective timeout is 25
+	// to 30 s, because the deadline is renewed only every writeTimeoutRenewal.
 	writeTimeout        = 30 * time.Second
 	writeTimeoutRenewal = 5 * time.Second
-	// WriteChunk is the size of the pieces in which large answers are written, each with its time.
+	// WriteChunk is the size of the chunks in which large responses are written. The write timeout
+	// applies to each chunk.
 	WriteChunk = 64 << 10
 )
 
 const (
-	// notWaiting is the waitingSince of a connection while the node works on its request.
+	// notWaiting is the value of waitingSince while the node works on a request.
 	notWaiting = math.MaxInt64
-	// isEvicted is that of a connection that was closed to make room for another one.
+	// isEvicted is the value of waitingSince after an eviction.
 	isEvicted = notWaiting - 1
 )
 
-// Tracked is a connection for HTTP that a Limiter counts. The methods that set its state
-// take no lock.
+// Tracked is a connection that a Limiter counts. The methods that change its state take no lock.
 type Tracked struct {
 	net.Conn
 	limiter  *Limiter
@@ -41,46 +43,48 @@ type Tracked struct {
 	checkedFor atomic.Uint64
 	// aboveLimit: it was accepted above the limit, for one vital request.
 	aboveLimit bool
-	// fromPeer: a member of the cluster sent a request on it, so it is never evicted.
+	// fromPeer is set once another member has sent a request. The connection is then never evicted.
 	fromPeer atomic.Bool
-	// waitingSince is when the node began to wait for the client, see sinceStart.
+	// waitingSince is when the node started to wait for the client, as a result of sinceStart.
 	waitingSince atomic.Int64
 	removeOnce   sync.Once
 
-	// hasDeadline: a handler has set a write deadline of its own. Otherwise Write moves the
-	// deadline at renewAt, see sinceStart; 0: at once. Writes come one at a time, but handlers may
-	// set deadlines meanwhile.
+	// hasDeadline is set while the server has its own write deadline. Otherwise Write renews the
+	// deadline at renewAt, which is a result of sinceStart, or 0 for the next write. Writes are
+	// sequential, but a handler may set a deadline concurrently.
 	hasDeadline atomic.Bool
 	renewAt     atomic.Int64
 }
 
-// SetWaiting notes that the node waits for the client since then; c may be nil.
+// SetWaiting records that the node has been waiting for the client since the given time. c may be
+// nil.
 func (c *Tracked) SetWaiting(since time.Time) {
 	if c != nil {
 		c.waitingSince.Store(sinceStart(since))
 	}
 }
 
-// SetWorking notes that the client waits for the node; c may be nil. It returns false if the
-// connection was closed before, to make room for another one.
+// SetWorking records that the node is working on a request. It returns false if the connection has
+// already been evicted. c may be nil.
 func (c *Tracked) SetWorking() (isOpen bool) {
 	return c == nil || c.waitingSince.Swap(notWaiting) != isEvicted
 }
 
-// Close closes the connection and makes room for another one. Further calls do nothing more.
+// Close closes the connection and frees its slot in the Limiter. It may be called more than once.
 func (c *Tracked) Close() error {
 	err := c.Conn.Close()
 	c.removeOnce.Do(func() { c.limiter.removeConn(c) })
 	return err
 }
 
-// CloseWrite lets net/http send an answer to its end before it closes the connection.
+// CloseWrite shuts down the sending side, so that the client can read the whole response before the
+// connection closes.
 func (c *Tracked) CloseWrite() error {
 	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }
 
-// Write fails if the client takes nothing for writeTimeout, unless a handler has set another
-// deadline. Meanwhile the client keeps the node waiting.
+// Write implements net.Conn. It fails if the client reads nothing for writeTimeout, unless the
+// server has set another deadline. The connection counts as waiting during the call.
 func (c *Tracked) Write(p []byte) (n int, err error) {
 	if c.waitingSince.Load() == notWaiting {
 		defer c.SetWorking()
@@ -102,10 +106,11 @@ func (c *Tracked) Write(p []byte) (n int, err error) {
 	}
 }
 
-// SetWriteDeadline limits later writes. The zero time restores the usual limit of writeTimeout.
+// SetWriteDeadline implements net.Conn, except that the zero time restores the default timeout.
 func (c *Tracked) SetWriteDeadline(t time.Time) error {
-	if c.hasDeadline.Store(!t.IsZero()); t.IsZero() {
-		return nil // net/http does this after each request; the next Write moves the deadline if needed
+	c.hasDeadline.Store(!t.IsZero())
+	if t.IsZero() {
+		return nil // net/http does this after each request; the next Write renews the deadline if needed
 	}
 	c.renewAt.Store(0)
 	return c.Conn.SetWriteDeadline(t)
@@ -119,7 +124,7 @@ func (c *Tracked) SetDeadline(t time.Time) error {
 	return c.SetWriteDeadline(t)
 }
 
-// TrackedOf returns the Tracked behind c, nil if no Limiter counts c.
+// TrackedOf returns the Tracked connection that c wraps, or nil if there is none.
 func TrackedOf(c net.Conn) *Tracked {
 	for {
 		outer, ok := c.(interface{ NetConn() net.Conn })
@@ -131,20 +136,21 @@ func TrackedOf(c net.Conn) *Tracked {
 	}
 }
 
-// IsAboveLimit reports whether c, which may be nil, was accepted above the limit. It gets one answer.
+// IsAboveLimit reports whether c was accepted as a spare connection, which must be closed after one
+// response. c may be nil.
 func (c *Tracked) IsAboveLimit() bool { return c != nil && c.aboveLimit }
 
-// streamBuffer is how many bytes the kernel keeps for a client that reads a stream. Without a limit
-// it may keep 4 MiB for each slow one.
+// streamBuffer is the size of the kernel's send buffer for a stream. By default, the buffer can
+// grow to 4 MiB for each slow client.
 const streamBuffer = 64 << 10
 
-// LimitSendBuffer makes the kernel keep at most streamBuffer bytes for the client; c may be nil.
+// LimitSendBuffer shrinks the kernel's send buffer for a long-lived stream. c may be nil.
 func (c *Tracked) LimitSendBuffer() {
 	if c == nil {
 		return
 	}
 	if tcp, ok := c.Conn.(interface{ SetWriteBuffer(bytes int) error }); ok {
-		_ = tcp.SetWriteBuffer(streamBuffer) // if it fails, the stream works and takes more memory
+		_ = tcp.SetWriteBuffer(streamBuffer) // after a failure, the stream only uses more memory
 	}
 }
 

@@ -2,9 +2,9 @@ package clientconn
 
 import "time"
 
-// processStart is when this process began, to some milliseconds.
+// processStart is approximately when this process started.
 var processStart = time.Now()
 
-// sinceStart returns t in nanoseconds since this process began, to be kept in an atomic. Unlike
-// Unix time it comes from the monotonic clock, so that setting the wall clock changes no timeout.
+// sinceStart returns t in nanoseconds since processStart, so that it fits in an atomic integer.
+// Unlike Unix time it uses the monotonic clock, so setting the wall clock does not affect timeouts.
 func sinceStart(t time.Time) int64 { return int64(t.Sub(processStart)) }

@@ -10,7 +10,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// detailError is an error with a text for the client.
+// detailError is an error with a message for the client.
 type detailError struct {
 	cause  error
 	detail string
@@ -19,27 +19,28 @@ type detailError struct {
 // Error implements error.
 func (e *detailError) Error() string { return e.cause.Error() + ": " + e.detail }
 
-// Unwrap is for errors.Is and errors.As.
+// Unwrap returns the cause.
 func (e *detailError) Unwrap() error { return e.cause }
 
-// Errorf returns an error of the cause's kind. The text says to the client what is wrong and what
-// to do about it.
+// Errorf returns an error that wraps cause and has a message for the client. The message should
+// state what is wrong and what to do about it.
 func Errorf(cause error, format string, args ...any) error {
 	return &detailError{cause: cause, detail: fmt.Sprintf(format, args...)}
 }
 
-// Detail returns the text about err for a client.
+// Detail returns the message about err for a client. After a quorum error, it may suggest a lower
+// consistency level as a query parameter.
 func Detail(err error) string { return describe(err, true) }
 
-// DetailWithoutLevel returns the text about err for a client that cannot choose a level for each
-// request, because it speaks another protocol than HTTP.
+// DetailWithoutLevel is like Detail, but suggests no consistency level. It is for protocols that
+// cannot choose one per request.
 func DetailWithoutLevel(err error) string { return describe(err, false) }
 
 func describe(err error, namesLevel bool) string {
 	if e, ok := errors.AsType[*detailError](err); ok {
 		return e.detail
 	}
-	if e, ok := errors.AsType[*replication.QuorumError](err); ok && !(isReadOnly(e) && passesElsewhere(e, failingDisks(e))) {
+	if e, ok := errors.AsType[*replication.QuorumError](err); ok && !failsOnlyHere(e) {
 		return describeQuorum(e, namesLevel)
 	}
 	if e, ok := errors.AsType[*membership.AmbiguousError](err); ok {
@@ -48,8 +49,8 @@ func describe(err error, namesLevel bool) string {
 	return Of(err).detail
 }
 
-// PublicCause says in a few words, without anything private, why another node gave no answer or an
-// unexpected one.
+// PublicCause summarizes why a request to another node failed. The summary contains no private
+// data.
 func PublicCause(err error) string {
 	if k := Of(err); k.wireName != internal.wireName {
 		return strings.ToLower(k.Title)
@@ -57,25 +58,25 @@ func PublicCause(err error) string {
 	return "no response"
 }
 
-// PublicWriteError returns why a plain PUT would fail now, without anything private. err comes from
-// the coordinator and may be nil. The text mentions no write, because none was tried.
+// PublicWriteError turns the result of the coordinator's Writable, which may be nil, into an error
+// without private data. The message does not mention the outcome of a write, because none was
+// attempted.
 func PublicWriteError(err error) error {
 	if err == nil {
 		return nil
 	}
 	e, ok := errors.AsType[*replication.QuorumError](err)
-	if !ok {
+	if !ok || failsOnlyHere(e) {
 		return errors.New(Detail(err))
 	}
+	members := verdict.Count(e.Known, "member", "members")
 	if d := failingDisks(e); d.Count() > 0 {
-		if isReadOnly(e) && passesElsewhere(e, d) {
-			return errors.New(Detail(err))
-		}
-		return fmt.Errorf("a plain PUT needs %d of %s, and %s", e.Need, verdict.Count(e.Known, "member", "members"), describeWritableMembers(e, d))
+		return fmt.Errorf("a plain PUT needs %d of %s, and %s", e.Need, members, describeWritableMembers(e, d))
 	}
 	missing := ""
 	if names := e.Receipt.Missing; len(names) > 0 {
 		missing = "; missing: " + strings.Join(names, ", ")
 	}
-	return fmt.Errorf("a plain PUT needs %d of %s; %s alive%s", e.Need, verdict.Count(e.Known, "member", "members"), verdict.Count(e.Alive, "is", "are"), missing)
+	alive := verdict.Count(e.Alive, "is", "are")
+	return fmt.Errorf("a plain PUT needs %d of %s; %s alive%s", e.Need, members, alive, missing)
 }

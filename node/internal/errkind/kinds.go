@@ -9,7 +9,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Causes for which the HTTP side itself refuses a request. Errorf adds the detail for the client.
+// These errors reject a request before it reaches the coordinator. Most have no default message, so
+// wrap them with [Errorf].
 var (
 	ErrBadParameter   = errors.New("bad parameter")
 	ErrBadHeader      = errors.New("bad header")
@@ -34,26 +35,26 @@ var (
 	ErrBadBackup      = errors.New("backup is incomplete or corrupt")
 )
 
-// Reasons why a node cannot do now what an operator asks for.
+// These errors reject an operator's request in the current state of the node.
 var (
-	// ErrLeaving: a drain that is part of leaving cannot be undone.
+	// ErrLeaving means that the node cannot be undrained, because it is leaving its cluster.
 	ErrLeaving = errors.New("node is leaving")
-	// ErrSynced: the node needs no repair.
+	// ErrSynced means that the node needs no repair.
 	ErrSynced = errors.New("node is synced")
-	// ErrMaybeAlive: the member to forget does not answer, and has not failed yet.
+	// ErrMaybeAlive means that the member to forget does not respond, but is not marked as failed
+	// yet.
 	ErrMaybeAlive = errors.New("member may be alive")
 )
 
-// ErrOverloaded means that a request was not begun, because the node has too much to do. Between
-// nodes it counts as a request that was not sent: it had no effect, and the node has not failed.
+// ErrOverloaded means that the node rejected a request without starting it. A peer treats it like a
+// request that was never sent: it had no effect, and the node is not considered failed.
 var ErrOverloaded = fmt.Errorf("overloaded: %w", replication.ErrNotSent)
 
-// Kind says how one kind of error is answered.
+// Kind describes how one kind of error is reported to clients and peers.
 type Kind struct {
-	// matches reports whether an error is of this kind. The first kind that matches counts.
+	// matches reports whether an error is of this kind.
 	matches func(error) bool
-	// wireName stands for the kind in messages between nodes. The receiver turns it into cause, so
-	// that errors.Is gives the same result on both nodes.
+	// wireName identifies the kind in messages between nodes. The receiver maps it to cause.
 	wireName string
 	cause    error
 
@@ -63,19 +64,20 @@ type Kind struct {
 	Code string
 	// Title is a short summary for people.
 	Title string
-	// detail is the text for clients if the error brings none. Its own text may hold file paths.
+	// detail is the message for errors that were not created by Errorf.
 	detail string
 }
 
-// kinds is the one table from errors to answers. Package peer reads it in the other direction.
+// kinds lists all kinds of errors. The first match wins, so the order matters.
 var kinds = []Kind{
-	// If disks kept a write from its quorum, the answer says so rather than that too few took part.
+	// A quorum error that disks have caused is reported as a disk error, so these rows come first.
 	newKind(replication.ErrDiskFull, "disk-full", NoSpace, "disk-full", "Disk full",
 		"This node has no disk space for the write. Free some space or delete keys.").withQuorumRule(isFull),
 	newKind(replication.ErrMemoryFull, "memory-full", NoSpace, "memory-full", "Memory full",
 		"A member has no memory for new keys. Add memory or delete keys."),
 	newKind(replication.ErrReadOnly, "read-only", Unavailable, "not-ready", "Node is read-only",
-		"This node had a disk error and rejects writes until it is restarted. Send the request to another member.").withQuorumRule(isReadOnly),
+		"This node had a disk error and rejects writes until it is restarted. Send the request to another member.",
+	).withQuorumRule(isReadOnly),
 	{
 		matches: isType[*replication.QuorumError], wireName: "quorum", cause: ErrInternal,
 		Class: Unavailable, Code: "quorum", Title: "Quorum not met",
@@ -85,42 +87,56 @@ var kinds = []Kind{
 		Class: Conflict, Code: "conflict", Title: "Ambiguous member name",
 	},
 	newKind(replication.ErrNotReady, "joining", Unavailable, "not-ready", "Node is joining",
-		"This node has not reached its cluster or has not caught up yet. Retry, or use another member. With r=1 and w=1, it serves requests from its local data."),
+		"This node has not reached its cluster or has not caught up yet. Retry, or use another member. "+
+			"With r=1 and w=1, it serves requests from its local data."),
 	newKind(replication.ErrBehind, "behind", Unavailable, "not-ready", "Node is behind",
 		"This node is waiting for writes that other members have. Retry, or use another member."),
-	newKind(ErrStarting, "starting", Unavailable, "not-ready", "Node is starting", "This node is still loading its data. Retry, or use another member."),
-	newKind(replication.ErrClosed, "stopping", Unavailable, "not-ready", "Node is stopping", "This node is shutting down. Use another member."),
+	newKind(ErrStarting, "starting", Unavailable, "not-ready", "Node is starting",
+		"This node is still loading its data. Retry, or use another member."),
+	newKind(replication.ErrClosed, "stopping", Unavailable, "not-ready", "Node is stopping",
+		"This node is shutting down. Use another member."),
 	newKind(replication.ErrBadSpan, "bad-span", Invalid, "bad-parameter", "Bad parameter",
 		"prefix and after must be valid key prefixes, and a page must have 1 to 1000 keys."),
 	newKind(replication.ErrBadKey, "bad-key", Invalid, "bad-key", "Bad key", "The key is invalid."),
 	newKind(replication.ErrNotFound, "not-found", NotFound, "not-found", "Not found", "The key does not exist."),
 	newKind(replication.ErrDamaged, "damaged", Internal, "internal", "Record damaged",
 		"The record of this key is corrupt on this node. Read it from another member."),
-	newKind(replication.ErrFenced, "fenced", Unavailable, "not-ready", "Key is being written", "Another client is making a conditional write to this key. Retry the request."),
+	newKind(replication.ErrFenced, "fenced", Unavailable, "not-ready", "Key is being written",
+		"Another client is making a conditional write to this key. Retry the request."),
 	newKind(replication.ErrTimeless, "timeless", Unavailable, "not-ready", "Cluster time is unknown",
 		"This node cannot determine which values have expired. "+
 			"Since its machine booted, it has reached no other member, or only a member whose clock differs. "+
 			"Retry in a second, and synchronize the clocks if the error persists. Nothing was written."),
-	newKind(replication.ErrPullGone, "pull-gone", Gone, "not-found", "Pull is gone", "The pull was closed. Start a new pull."),
+	newKind(replication.ErrPullGone, "pull-gone", Gone, "not-found", "Pull is gone",
+		"The pull was closed. Start a new pull."),
 	newKind(membership.ErrUnknownMember, "unknown-member", NotFound, "not-found", "No such member",
 		"No member has this name or id. GET /-/members lists the members."),
 	newKind(membership.ErrMemberAlive, "member-alive", Conflict, "conflict", "Member is alive",
 		"A live member cannot be forgotten. Stop it first."),
 	newKind(ErrMaybeAlive, "maybe-alive", Conflict, "conflict", "Member may be alive",
-		"This member is not responding, but has not been marked as failed yet. Retry in a few seconds, when GET /-/members shows it as failed."),
+		"This member is not responding, but has not been marked as failed yet. "+
+			"Retry in a few seconds, when GET /-/members shows it as failed."),
 	newKind(membership.ErrLastMember, "last-member", Conflict, "conflict", "Last member",
-		"This is the only member, so no other member can take over its data. Stop the node instead. To start a new cluster, use an empty data directory."),
+		"This is the only member, so no other member can take over its data. Stop the node instead. "+
+			"To start a new cluster, use an empty data directory."),
 	newKind(membership.ErrTooFewStay, "too-few-stay", Conflict, "conflict", "Too few members would remain",
-		"Too few of the remaining members are alive for any write to succeed. Start the other members, or forget any that are permanently lost, and then retry."),
+		"Too few of the remaining members are alive for any write to succeed. "+
+			"Start the other members, or forget any that are permanently lost, and then retry."),
 	newKind(membership.ErrNotMember, "not-member", Conflict, "conflict", "Not a member yet",
-		"This node is still catching up and is not a member yet, so it cannot leave. Stop it, then forget it by sending DELETE /-/members/NAME to a member."),
-	newKind(ErrLeaving, "leaving", Conflict, "conflict", "Node is leaving", "This node is leaving its cluster. To cancel that, stop the node."),
-	newKind(ErrSynced, "synced", Conflict, "conflict", "Node is synced", "This node has all its data, so there is nothing to repair."),
+		"This node is still catching up and is not a member yet, so it cannot leave. "+
+			"Stop it, then forget it by sending DELETE /-/members/NAME to a member."),
+	newKind(ErrLeaving, "leaving", Conflict, "conflict", "Node is leaving",
+		"This node is leaving its cluster. To cancel that, stop the node."),
+	newKind(ErrSynced, "synced", Conflict, "conflict", "Node is synced",
+		"This node has all its data, so there is nothing to repair."),
 	newKind(membership.ErrNotSynced, "not-synced", Unavailable, "not-ready", "Member is catching up",
-		"This member must catch up before it can take part in membership changes. Retry when GET /-/ready succeeds, or use another member."),
+		"This member must catch up before it can take part in membership changes. "+
+			"Retry when GET /-/ready succeeds, or use another member."),
 	newKind(membership.ErrNotSpared, "not-spared", Conflict, "conflict", "Members are behind",
-		"The remaining members are still fetching writes that they missed, and could lose some of them without this member. Nothing was changed. "+
-			"Retry when GET /-/members shows that no member is behind, or use ?force=1 if the missing writes are permanently lost."),
+		"The remaining members are still fetching writes that they missed, "+
+			"and could lose some of them without this member. Nothing was changed. "+
+			"Retry when GET /-/members shows that no member is behind, "+
+			"or use ?force=1 if the missing writes are permanently lost."),
 	newKind(membership.ErrMinority, "minority", Conflict, "conflict", "No majority of members",
 		"A majority of the members must accept this change, but fewer are live. Nothing was changed. "+
 			"Retry when more members are alive, or use ?force=1 if they will never return."),
@@ -129,8 +145,10 @@ var kinds = []Kind{
 			"Retry when more members are alive, or use ?force=1 if they will never return."),
 	newKind(membership.ErrRemoved, "removed", Gone, "removed", "Node was removed",
 		"The requesting node was removed from this cluster and can rejoin only with a new id."),
-	newKind(membership.ErrOtherCluster, "other-cluster", Misdirected, "misdirected", "Wrong cluster", "This node belongs to another cluster."),
-	newKind(membership.ErrDuplicateID, "twin", Conflict, "conflict", "Node id is taken", "Another live process has the same node id."),
+	newKind(membership.ErrOtherCluster, "other-cluster", Misdirected, "misdirected", "Wrong cluster",
+		"This node belongs to another cluster."),
+	newKind(membership.ErrDuplicateID, "twin", Conflict, "conflict", "Node id is taken",
+		"Another live process has the same node id."),
 
 	newKind(ErrBadParameter, "bad-parameter", Invalid, "bad-parameter", "Bad parameter", ""),
 	newKind(ErrBadBackup, "bad-backup", Invalid, "bad-backup", "Invalid backup", ""),
@@ -145,7 +163,8 @@ var kinds = []Kind{
 	newKind(ErrMethod, "method", BadMethod, "method-not-allowed", "Method not allowed", ""),
 	newKind(ErrTimeout, "timeout", Timeout, "timeout", "Timeout", ""),
 	newKind(ErrLengthRequired, "length-required", LengthRequired, "length-required", "Length required", ""),
-	newKind(ErrPlainHTTP, "plain", Invalid, "bad-header", "Plain HTTP", "Client sent an HTTP request to an HTTPS server."),
+	newKind(ErrPlainHTTP, "plain", Invalid, "bad-header", "Plain HTTP",
+		"Client sent an HTTP request to an HTTPS server."),
 	newKind(ErrTooLarge, "too-large", TooLarge, "too-large", "Too large", ""),
 	newKind(ErrMisdirected, "misdirected", Misdirected, "misdirected", "Misdirected", ""),
 	newKind(ErrOverloaded, "overloaded", Unavailable, "overloaded", "Node is overloaded",
@@ -153,17 +172,26 @@ var kinds = []Kind{
 	newKind(ErrPrecondition, "precondition", PreconditionFailed, "precondition-failed", "Precondition failed", ""),
 	newKind(ErrNotANumber, "no-number", Conflict, "conflict", "Not a number", ""),
 	newKind(ErrUnsupported, "unsupported", Unsupported, "unsupported", "Unsupported", ""),
-	newKind(context.Canceled, "canceled", Timeout, "timeout", "Request canceled", "The request was canceled before it completed. Retry it."),
-	newKind(context.DeadlineExceeded, "deadline", Unavailable, "not-ready", "Request timed out", "The request timed out on the node. Retry it."),
+	newKind(context.Canceled, "canceled", Timeout, "timeout", "Request canceled",
+		"The request was canceled before it completed. Retry it."),
+	newKind(context.DeadlineExceeded, "deadline", Unavailable, "not-ready", "Request timed out",
+		"The request timed out on the node. Retry it."),
 }
 
-// internal is the kind of all errors that no row of kinds matches.
+// internal is the kind of the errors that match no row of kinds.
 var internal = newKind(ErrInternal, "internal", Internal, "internal", "Internal error",
 	"An internal error occurred. For details, search the node's log for this request id.")
 
 func newKind(cause error, wireName string, class Class, code, title, detail string) Kind {
-	matches := func(err error) bool { return errors.Is(err, cause) }
-	return Kind{matches: matches, wireName: wireName, cause: cause, Class: class, Code: code, Title: title, detail: detail}
+	return Kind{
+		matches:  func(err error) bool { return errors.Is(err, cause) },
+		wireName: wireName,
+		cause:    cause,
+		Class:    class,
+		Code:     code,
+		Title:    title,
+		detail:   detail,
+	}
 }
 
 func isType[E error](err error) bool {
@@ -171,7 +199,8 @@ func isType[E error](err error) bool {
 	return ok
 }
 
-// withQuorumRule returns k with a rule that alone decides which quorum errors are of this kind.
+// withQuorumRule returns a copy of k that matches a quorum error if and only if matches accepts it,
+// regardless of the errors that it wraps.
 func (k Kind) withQuorumRule(matches func(*replication.QuorumError) bool) Kind {
 	others := k.matches
 	k.matches = func(err error) bool {
@@ -183,7 +212,7 @@ func (k Kind) withQuorumRule(matches func(*replication.QuorumError) bool) Kind {
 	return k
 }
 
-// Of returns the kind of err, which is not nil.
+// Of returns the kind of err, which must not be nil.
 func Of(err error) Kind {
 	for _, k := range kinds {
 		if k.matches(err) {
@@ -193,11 +222,11 @@ func Of(err error) Kind {
 	return internal
 }
 
-// WireName returns the name of err's kind in messages between nodes, see ErrorByWireName.
+// WireName returns the name of err's kind in messages between nodes.
 func WireName(err error) string { return Of(err).wireName }
 
-// ErrorByWireName returns the error for a kind that another node has named; ErrInternal if this
-// release does not know the kind.
+// ErrorByWireName returns the error for a name that [WireName] has returned on another node. It
+// returns ErrInternal if this release does not know the name.
 func ErrorByWireName(name string) error {
 	for _, k := range kinds {
 		if k.wireName == name {

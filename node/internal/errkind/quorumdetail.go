@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// failingDisks returns the disks that kept a write from its quorum.
+// failingDisks returns the disks that prevented a write from reaching its quorum.
 func failingDisks(e *replication.QuorumError) (d verdict.Disks) {
 	if e.Written == "" {
 		return d // it was a read, which works on a full disk
@@ -26,23 +26,23 @@ func failingDisks(e *replication.QuorumError) (d verdict.Disks) {
 }
 
 // isFull reports whether the write might have succeeded with more free space on some disk. The
-// result is the same on each node.
+// result does not depend on which node coordinated the write.
 func isFull(e *replication.QuorumError) bool { return len(failingDisks(e).Full) > 0 }
 
-// isReadOnly reports whether a write failed because this node's own disk did: a QuorumError wraps
-// the errors of no other node.
+// isReadOnly reports whether a write failed because this node's own disk has failed. A QuorumError
+// does not wrap the errors of other nodes.
 func isReadOnly(e *replication.QuorumError) bool {
 	return e.Written != "" && errors.Is(e, replication.ErrReadOnly)
 }
 
-// passesElsewhere reports whether the write can be expected to succeed at another member, although
-// the disks in d fail, this node's among them.
-func passesElsewhere(e *replication.QuorumError, d verdict.Disks) bool {
-	return e.Alive-d.Count() >= e.Need
+// failsOnlyHere reports whether a write failed because of this node's disk, and can be expected to
+// succeed through another member.
+func failsOnlyHere(e *replication.QuorumError) bool {
+	return isReadOnly(e) && e.Alive-failingDisks(e).Count() >= e.Need
 }
 
-// LacksOnlySpace reports whether err is the error of a write that full disks alone keep from its
-// level. A delete at the same level can then succeed.
+// LacksOnlySpace reports whether full disks are the only reason why a write failed with err. A
+// delete at the same consistency level can then succeed.
 func LacksOnlySpace(err error) bool {
 	e, ok := errors.AsType[*replication.QuorumError](err)
 	if !ok {
@@ -57,25 +57,27 @@ func describeWritableMembers(e *replication.QuorumError, d verdict.Disks) string
 	return fmt.Sprintf("%d can store it: %s", max(0, e.Alive-d.Count()), d.What())
 }
 
-// describeDisks returns the text for a write that failed because of disks. It is the same
-// on each node.
+// describeDisks returns the message for a write that failed because of disks. It does not depend on
+// which node coordinated the write.
 func describeDisks(e *replication.QuorumError, d verdict.Disks, namesLevel bool) string {
+	members := verdict.Count(e.Known, "member", "members")
 	text := fmt.Sprintf("This request needs %d of %s, and %s.%s %s",
-		e.Need, verdict.Count(e.Known, "member", "members"), describeWritableMembers(e, d), describeWriteOutcome(e.Written), d.Do())
+		e.Need, members, describeWritableMembers(e, d), describeWriteOutcome(e.Written), d.Do())
 	if level := passingLevel(e); namesLevel && level != "" {
 		text += fmt.Sprintf(" Until then, the other members accept the write with ?w=%s.", level)
 	}
 	return text
 }
 
-// describeQuorum returns the text for a request that found no quorum. If namesLevel is true, it
-// names the parameter with which the request would succeed.
+// describeQuorum returns the message for a request that did not reach its quorum. If namesLevel is
+// set, it suggests a consistency level with which the request would succeed.
 func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 	if d := failingDisks(e); d.Count() > 0 {
 		return describeDisks(e, d, namesLevel)
 	}
 	if e.Conditional && e.Acks >= e.Need && e.Written == replication.WrittenUnknown {
-		return "The outcome of this write is unknown, because another client may have changed the key concurrently through another node. " +
+		return "The outcome of this write is unknown, " +
+			"because another client may have changed the key concurrently through another node. " +
 			"Read the key before you retry."
 	}
 	var b strings.Builder
@@ -84,10 +86,10 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 	}
 	able := verdict.Count(e.Alive, "is alive", "are alive")
 	if e.Written == "" && e.Alive < e.Need {
-		able = fmt.Sprintf("%d can respond", e.Alive) // a member that is alive and catches up cannot
+		able = fmt.Sprintf("%d can respond", e.Alive) // a live member that is catching up cannot
 	}
 	fmt.Fprintf(&b, "This request needs %d of %s; %s", e.Need, verdict.Count(e.Known, "member", "members"), able)
-	// If nothing was sent to the members, they did not fail to answer.
+	// The number of responses means nothing if the request was never sent to the members.
 	wasSent := e.Alive >= e.Need && e.Written != replication.WrittenNo
 	if wasSent || e.Acks > 0 {
 		fmt.Fprintf(&b, " and %d responded in time", e.Acks)
@@ -112,7 +114,7 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 	return b.String() + "."
 }
 
-// causedBy returns the names of the members that took no part because of err.
+// causedBy returns the names of the members that failed with err.
 func causedBy(e *replication.QuorumError, err error) (names []string) {
 	for _, cause := range e.Causes {
 		if errors.Is(cause.Err, err) {
@@ -122,7 +124,7 @@ func causedBy(e *replication.QuorumError, err error) (names []string) {
 	return names
 }
 
-// describeWriteOutcome reports whether some members may have stored a write that failed.
+// describeWriteOutcome returns a sentence about whether members may have stored a failed write.
 func describeWriteOutcome(written replication.Written) string {
 	switch written {
 	case replication.WrittenNo:
@@ -133,12 +135,12 @@ func describeWriteOutcome(written replication.Written) string {
 	return ""
 }
 
-// passingLevel returns the highest level below the failed one that can be expected to succeed now,
-// as it is written in a query. It returns "" if there is none.
+// passingLevel returns the highest consistency level below the failed one that can be expected to
+// succeed now, as the value of a query parameter. It returns "" if there is none.
 func passingLevel(e *replication.QuorumError) string {
 	reach := e.Alive - failingDisks(e).Count()
 	if reach >= e.Need {
-		reach = e.Acks // some members look alive and do not answer
+		reach = e.Acks // some members appear to be alive but do not respond
 	}
 	switch {
 	case (e.Conditional || e.Ended) && reach < replication.Majority(e.Known):

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// SlowRequest is how long a request or a Redis command may take without a warning.
+	// SlowRequest is the latency above which a request or a Redis command is logged as slow.
 	SlowRequest = time.Second
-	// maxSlowLines is how many slow requests are logged in a second. Under load all are slow.
+	// maxSlowLines is the number of lines per second that a LineLimiter allows. Under overload,
+	// every request is slow.
 	maxSlowLines = 10
 )
 
@@ -24,11 +25,12 @@ func AppendTokenName(fields []any, g token.Grant) []any {
 	return append(fields, "token", g.Name)
 }
 
-// LineLimiter allows ten log lines per second. The zero value is ready, and safe for concurrent use.
+// LineLimiter allows ten log lines per second. The zero value is ready to use. It is safe for
+// concurrent use.
 type LineLimiter struct{ second, written atomic.Int64 }
 
-// Allow reports whether one more line may be written now. At the end of a second, concurrent calls
-// may be counted in the wrong one.
+// Allow reports whether another line may be written now. Concurrent calls at the end of a second
+// may be counted in the wrong second.
 func (l *LineLimiter) Allow(now time.Time) bool {
 	if second := now.Unix(); l.second.Swap(second) != second {
 		l.written.Store(0)
@@ -36,8 +38,8 @@ func (l *LineLimiter) Allow(now time.Time) bool {
 	return l.written.Add(1) <= maxSlowLines
 }
 
-// LogDeletion logs that a client has deleted all keys, or those with a prefix. log should be the event
-// log. grant and address identify the client.
+// LogDeletion logs that a client has deleted all keys, or those with a prefix. log should be the
+// event log. grant and address identify the client.
 func LogDeletion(log hclog.Logger, keys int, all bool, grant token.Grant, address string) {
 	fields := []any{"keys", keys, "all", all, "role", grant.Role.String(), "address", address}
 	log.Info("many keys deleted", AppendTokenName(fields, grant)...)

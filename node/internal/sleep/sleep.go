@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// For waits for d, or returns the error of ctx if that ends first.
+// For waits for d. It returns the error of ctx if ctx is done first.
 func For(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

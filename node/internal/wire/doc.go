@@ -1,3 +1,4 @@
-// Package wire defines the JSON types for errors and batch results. Nodes encode them, and package
-// client decodes them and presents them to applications as other types.
+// Package wire defines the JSON types for errors and batch results, and the default content type.
+// Nodes encode the types, and package client decodes them and presents them to applications as
+// other types.
 package wire

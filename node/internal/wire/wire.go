@@ -5,10 +5,10 @@ import "encoding/json"
 // PlainText is the content type of text responses, and of values that were stored without a type.
 const PlainText = "text/plain; charset=utf-8"
 
-// TypePrefix is what the Type of a Problem begins with. The code of the error follows.
+// TypePrefix precedes the error code in the Type of a Problem.
 const TypePrefix = "urn:snakes:error:"
 
-// Problem is the body of an error answer, RFC 9457.
+// Problem is the body of an error response (RFC 9457).
 type Problem struct {
 	Type      string `json:"type"`
 	Title     string `json:"title"`
@@ -17,11 +17,11 @@ type Problem struct {
 	Node      string `json:"node"`
 	RequestID string `json:"request_id"`
 	*QuorumFacts
-	// Written is false or "unknown" for a write, else it is absent.
+	// Written is false or "unknown" for a write, and absent otherwise.
 	Written any `json:"written,omitempty"`
 }
 
-// QuorumFacts are only in a Problem if too few members took part.
+// QuorumFacts are the additional fields of a Problem for a quorum error.
 type QuorumFacts struct {
 	Need  int `json:"need"`
 	Alive int `json:"alive"`
@@ -29,8 +29,8 @@ type QuorumFacts struct {
 	Acks  int `json:"acks"`
 }
 
-// Result is the outcome of one operation of a batch, without the value that it read: the status,
-// the headers and the error that a request of its own would get.
+// Result is the outcome of one operation in a batch, without the value that it read. It has the
+// status, headers and error that the operation would return as a separate request.
 type Result struct {
 	Key      string          `json:"key"`
 	Status   int             `json:"status"`

@@ -22,7 +22,7 @@ func (l *Lines) Write(b []byte) (int, error) {
 	return l.buffer.Write(b)
 }
 
-// Take returns the lines so far and forgets them.
+// Take returns the lines collected so far, and clears them.
 func (l *Lines) Take(t testing.TB) (taken []map[string]any) {
 	t.Helper()
 	l.mu.Lock()
@@ -38,7 +38,7 @@ func (l *Lines) Take(t testing.TB) (taken []map[string]any) {
 	return taken
 }
 
-// String returns the lines that Take would, as text.
+// String returns the collected lines as text, without clearing them.
 func (l *Lines) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,15 +14,15 @@ import (
 	"go.uber.org/goleak"
 )
 
-// Node is a node behind a real socket, or a part of one.
+// Node is an HTTP server under test, which may be a whole node or only some of its routes.
 type Node struct {
 	T       testing.TB
 	Address string
 	Client  *http.Client
 }
 
-// Start serves with server until the end of the test, which fails if a goroutine is left over. If
-// listen is not nil, it wraps the listener.
+// Start runs server until the test ends, and fails the test if a goroutine leaks. If listen is not
+// nil, it wraps the listener.
 func Start(t testing.TB, server *http.Server, listen func(net.Listener) net.Listener) *Node {
 	t.Helper()
 	ignore := goleak.IgnoreCurrent()
@@ -41,18 +41,18 @@ func Start(t testing.TB, server *http.Server, listen func(net.Listener) net.List
 	return &Node{T: t, Address: at.Listener.Addr().String(), Client: client}
 }
 
-// Answer is a response with its body read.
+// Answer is a response whose body has been read.
 type Answer struct {
 	*http.Response
 	Text string
 }
 
-// Problem reads the answer's body as problem+json. The test fails if it lacks what all problems
-// have.
+// Problem decodes the body as problem+json. It fails the test if a required field is missing or
+// wrong.
 func (a Answer) Problem(t testing.TB) map[string]any {
 	t.Helper()
-	if got, want := a.Header.Get("Content-Type"), "application/problem+json"; got != want {
-		t.Fatalf("content type: got %q, want %q; body %q", got, want, a.Text)
+	if got := a.Header.Get("Content-Type"); got != "application/problem+json" {
+		t.Fatalf("content type: got %q, want application/problem+json; body %q", got, a.Text)
 	}
 	if !strings.HasSuffix(a.Text, "}\n") || strings.Count(a.Text, "\n") != 1 {
 		t.Errorf("problem: got %q, want one line", a.Text)
@@ -66,19 +66,20 @@ func (a Answer) Problem(t testing.TB) map[string]any {
 			t.Errorf("problem has no %s: %s", field, a.Text)
 		}
 	}
-	if got, want := p["status"], float64(a.StatusCode); got != want {
-		t.Errorf("status in problem: got %v, want %v", got, want)
+	if got := p["status"]; got != float64(a.StatusCode) {
+		t.Errorf("status in problem: got %v, want %d", got, a.StatusCode)
 	}
-	if got, want := p["node"], "node-a"; got != want {
-		t.Errorf("node in problem: got %v, want %v", got, want)
+	if got := p["node"]; got != "node-a" {
+		t.Errorf("node in problem: got %v, want node-a", got)
 	}
-	if got, want := p["request_id"], a.Header.Get("X-Request-Id"); got != want || got == "" {
+	want := a.Header.Get("X-Request-Id")
+	if got := p["request_id"]; got != want || got == "" {
 		t.Errorf("request_id in problem: got %q, want %q as in the header", got, want)
 	}
 	return p
 }
 
-// Code returns the code of the problem that the answer is, empty for an answer below 400.
+// Code returns the error code of the response, or "" for a status below 400.
 func (a Answer) Code(t testing.TB) string {
 	t.Helper()
 	if a.StatusCode < 400 {
@@ -92,7 +93,7 @@ func (a Answer) Code(t testing.TB) string {
 	return code
 }
 
-// Ask sends a request; headers are pairs of name and value, Host among them.
+// Ask sends a request. headers holds pairs of name and value, and may include Host.
 func (n *Node) Ask(method, path, body string, headers ...string) Answer {
 	n.T.Helper()
 	r, err := http.NewRequestWithContext(n.T.Context(), method, "http://"+n.Address+path, strings.NewReader(body))
@@ -110,13 +111,13 @@ func (n *Node) Ask(method, path, body string, headers ...string) Answer {
 	return n.Read(resp)
 }
 
-// Read reads an answer to its end and closes it.
+// Read reads the whole response and closes its body.
 func (n *Node) Read(resp *http.Response) Answer {
 	n.T.Helper()
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
-		n.T.Fatalf("read answer: %v", err)
+		n.T.Fatalf("read response: %v", err)
 	}
 	return Answer{resp, string(text)}
 }
@@ -133,14 +134,14 @@ func (n *Node) Dial() *Conn {
 	return &Conn{conn.(*net.TCPConn), n, bufio.NewReader(conn)}
 }
 
-// Conn is a connection on which a test sends any bytes.
+// Conn is a connection on which a test can send arbitrary bytes.
 type Conn struct {
 	*net.TCPConn
 	n      *Node
 	Reader *bufio.Reader
 }
 
-// Send sends text as it is.
+// Send sends text unchanged.
 func (c *Conn) Send(text string) {
 	c.n.T.Helper()
 	if _, err := io.WriteString(c, text); err != nil {
@@ -148,17 +149,17 @@ func (c *Conn) Send(text string) {
 	}
 }
 
-// Answer reads the answer to a request of the given method.
+// Answer reads the response to a request with the given method.
 func (c *Conn) Answer(method string) Answer {
 	c.n.T.Helper()
 	resp, err := http.ReadResponse(c.Reader, &http.Request{Method: method})
 	if err != nil {
-		c.n.T.Fatalf("read answer: %v", err)
+		c.n.T.Fatalf("read response: %v", err)
 	}
 	return c.n.Read(resp)
 }
 
-// Raw sends the head of a request, line by line, and returns the answer.
+// Raw sends a request line and header lines without validating them, and returns the response.
 func (n *Node) Raw(requestLine string, headers ...string) Answer {
 	n.T.Helper()
 	c := n.Dial()
@@ -167,7 +168,7 @@ func (n *Node) Raw(requestLine string, headers ...string) Answer {
 	return c.Answer(method)
 }
 
-// Await returns once condition holds, and ends the test if that takes longer than 30 s.
+// Await polls until condition is true, and fails the test after 30 s.
 func Await(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); !condition(); time.Sleep(time.Millisecond) {

@@ -11,7 +11,7 @@ import (
 // Event is a server-sent event, or an id without one.
 type Event struct{ Name, Id, Data string }
 
-// String returns name and data, which are the same at each run.
+// String returns the name and the data. It omits the id, which differs between runs.
 func (e Event) String() string { return e.Name + " " + e.Data }
 
 // Stream reads a stream of events.
@@ -19,10 +19,11 @@ type Stream struct {
 	t      testing.TB
 	answer *http.Response
 	lines  *bufio.Reader
-	Beats  int
+	// Beats counts the heartbeats that Next has skipped.
+	Beats int
 }
 
-// Open asks a node for a stream, from a marker unless that is empty.
+// Open opens a stream. It resumes from marker unless that is empty.
 func (n *Node) Open(ctx context.Context, path, marker string) *Stream {
 	n.T.Helper()
 	r, err := http.NewRequestWithContext(ctx, "GET", "http://"+n.Address+path, nil)
@@ -69,7 +70,7 @@ func (r *Stream) Next() (e Event, ok bool) {
 	}
 }
 
-// Want returns the next event, and fails the test if it is another one than want.
+// Want returns the next event, and fails the test unless it equals want and has an id.
 func (r *Stream) Want(want string) Event {
 	r.t.Helper()
 	e, ok := r.Next()
