@@ -55,7 +55,7 @@
 // this package and its subpackages is therefore explicit about which clock a time comes from:
 //
 //   - Durations within this process use the monotonic clock. Such times are stored exactly as
-//     [time.Now] or package web's sinceStart returns them.
+//     [time.Now] or package clientconn's sinceStart returns them.
 //   - Times that are compared with other clocks or stored in files use the wall clock. Their
 //     monotonic reading is stripped with Round(0) or UnixNano, because Sub would otherwise use it.
 //   - Expiry uses the cluster time of package replication. Clients send and receive wall time, so

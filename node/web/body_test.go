@@ -91,7 +91,8 @@ func TestABodyThatIsCutShortWritesNothing(t *testing.T) {
 		c.SetLinger(0)
 		c.Close() // the client is gone
 	}
-	// The server handles connections in any order; one more answer after the cut ones ended.
+	// The server handles connections in any order, so wait for one more response after the
+	// truncated requests.
 	n.Ask("PUT", "/foo", "x")
 	if got := <-puts; got != "x" {
 		t.Errorf("put %q, want only what arrived whole", got)
@@ -145,7 +146,7 @@ func TestExpectContinueInvitesOnlyBodiesThatWillBeTaken(t *testing.T) {
 func TestARefusedClientCanReadTheAnswerAfterSendingAll(t *testing.T) {
 	puts := make(chan string, 100)
 	n := start(t, &shelf{put: func(value string) { puts <- value }}, Config{})
-	// Above what the kernel buffers: without draining, the connection is reset.
+	// The body exceeds the kernel's buffers, so without draining the connection would be reset.
 	body := strings.Repeat("x", 12<<20)
 	chunked := fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(body), body)
 	for _, row := range []struct {
@@ -159,7 +160,7 @@ func TestARefusedClientCanReadTheAnswerAfterSendingAll(t *testing.T) {
 	} {
 		var c *webtest.Conn
 		var err error
-		for range 3 { // on a machine that is busy with others it may take longer than drainTime once
+		for range 3 { // a busy machine may exceed drainTime occasionally
 			c = n.Dial()
 			c.Send(row.request + " HTTP/1.1\r\nHost: x\r\n" + row.headers + "\r\n")
 			if _, err = io.WriteString(c, row.body); err == nil {
@@ -172,7 +173,7 @@ func TestARefusedClientCanReadTheAnswerAfterSendingAll(t *testing.T) {
 		if a := c.Answer("PUT"); a.StatusCode != row.status {
 			t.Errorf("%s: got %d, want %d", row.request, a.StatusCode, row.status)
 		}
-		// What was drained to its end leaves the connection fit for the next request.
+		// A fully drained connection can carry the next request.
 		c.Send("GET /foo HTTP/1.1\r\nHost: x\r\n\r\n")
 		if a := c.Answer("GET"); a.StatusCode != 200 {
 			t.Errorf("%s: next request on the connection: got %d, want 200", row.request, a.StatusCode)
@@ -185,7 +186,7 @@ func TestDrainingARefusedBodyEnds(t *testing.T) {
 	n := start(t, new(shelf), Config{})
 	c := n.Dial()
 	started := time.Now()
-	c.Send("PUT /foo HTTP/1.1\r\nHost: x\r\nContent-Length: 2000000\r\n\r\nabc") // and no more
+	c.Send("PUT /foo HTTP/1.1\r\nHost: x\r\nContent-Length: 2000000\r\n\r\nabc") // the rest never follows
 	if a := c.Answer("PUT"); a.StatusCode != 413 {
 		t.Fatalf("got %d, want 413", a.StatusCode)
 	}
@@ -208,7 +209,7 @@ func TestTheRestOfARefusedBodyIsNoRequest(t *testing.T) {
 	if err := c.SetReadDeadline(time.Now().Add(5 * drainTime)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Reader.ReadByte(); err != io.EOF { // what comes later was given up
+	if _, err := c.Reader.ReadByte(); err != io.EOF { // the server has stopped draining
 		t.Errorf("got %v after the answer, want the connection closed after %v", err, drainTime)
 	}
 	_, _ = io.WriteString(c, rest) // the connection is closed, or should be
@@ -268,8 +269,8 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func TestABodyThatMakesProgressGetsMoreTimeAndOneThatTricklesDoesNot(t *testing.T) {
-	// The deadline itself is net/http's; what counts here is that it moves with each ProgressBytes
-	// and is gone once the body is there.
+	// net/http enforces the deadline. The test checks that it is renewed after each ProgressBytes,
+	// and cleared once the body is complete.
 	var deadlines []time.Time
 	site := (&shelf{put: func(string) {
 		if last := deadlines[len(deadlines)-1]; !last.IsZero() {
@@ -288,7 +289,7 @@ func TestABodyThatMakesProgressGetsMoreTimeAndOneThatTricklesDoesNot(t *testing.
 		slow := strings.NewReader(strings.Repeat("x", 3*clientconn.ProgressBytes+1))
 		r.Body = io.NopCloser(readerFunc(func(p []byte) (int, error) { return slow.Read(p[:min(len(p), atOnce)]) }))
 		site.ServeHTTP(w, r)
-		// The first, and one after each 64 KiB; what comes in larger pieces may need one less.
+		// One initial deadline, and one after each 64 KiB. Larger pieces may need one fewer.
 		if got := len(deadlines) - 1; w.status != 201 || got < 3 || got > 4 {
 			t.Errorf("%d bytes at once: got status %d after %d deadlines, want 201 after 3 or 4 and one that ends them", atOnce, w.status, got)
 		}
@@ -303,7 +304,7 @@ func TestABodyThatMakesProgressGetsMoreTimeAndOneThatTricklesDoesNot(t *testing.
 	}
 }
 
-// deadlineWriter is a http.ResponseWriter that notes the read deadlines it is given.
+// deadlineWriter is an http.ResponseWriter that records its read deadlines.
 type deadlineWriter struct {
 	header    http.Header
 	status    int

@@ -154,8 +154,7 @@ func (w *Response) checkAbandoned(r *http.Request) error {
 	return w.conn.CheckAbandoned()
 }
 
-// finishRequest releases what the request has reserved, turns a panic into an answer, and logs the
-// request.
+// finishRequest releases the request's memory, turns a panic into a 500, and logs the request.
 func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 	defer m.logRequest(w, r, started)
 	w.memory.release()

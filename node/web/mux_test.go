@@ -58,7 +58,7 @@ func TestAPanicAnswers500AndIsLogged(t *testing.T) {
 	}
 }
 
-// TestAPanicWithinAnAnswerCutsIt: what was sent so far must not pass for the whole.
+// The client must not take a partial response for a complete one.
 func TestAPanicWithinAnAnswerCutsIt(t *testing.T) {
 	site := new(shelf).site(Config{})
 	w := &Response{ResponseWriter: httptest.NewRecorder()}

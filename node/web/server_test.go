@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// A load balancer sends the next request on a connection that has waited for as long as it keeps
-// them.
+// A load balancer may reuse a connection until its own idle timeout, so the server's must be
+// longer.
 func TestAConnectionOutlastsLoadBalancers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		theirs, ours := net.Pipe()

@@ -10,9 +10,9 @@ import (
 	"github.com/protocol7/snakes/node/web/webtest"
 )
 
-// shelf has routes to put and get values, for tests of what all requests have in common.
+// shelf is a fake store with routes to put and get values.
 type shelf struct {
-	limit int64 // in bytes of a value; 0: 1 MiB
+	limit int64 // the maximum value size in bytes; 0 means 1 MiB
 	put   func(value string)
 	get   func(key string) (string, error)
 }

@@ -9,7 +9,7 @@ import (
 // Streams closes the event streams of a node when it is drained or stops. It is safe for concurrent
 // use.
 type Streams struct {
-	// Close closes all streams, including those that are opened later.
+	// Close closes all current and future streams.
 	Close context.CancelFunc
 
 	mu         sync.Mutex // guards untilEnd and endAll

@@ -16,7 +16,7 @@
 //
 // # Invariants
 //
-//   - A policy checks stored keys, after all decoding, so no spelling of a key avoids the check.
+//   - A policy checks stored keys, after all decoding, so no encoding of a key avoids the check.
 //   - An operation on a range of keys is narrowed to the scope. It never examines other keys, so
 //     neither its result nor its cursor can reveal them.
 //   - An error never contains a key.

@@ -64,8 +64,8 @@ func TestLimiterRefusesRequestsAfterMaxWait(t *testing.T) {
 	})
 }
 
-// useDisk has a request do something with a disk that all running ones share, and that needs pace
-// for each. It returns whether the request was admitted, and whether it was late then.
+// useDisk simulates a request on a shared disk that needs pace per request. It reports whether the
+// request was admitted, and whether it finished late.
 func (l *Limiter) useDisk(t *testing.T, pace time.Duration) (admitted, late bool) {
 	if l.Acquire(t.Context(), 1) != nil {
 		return false, false
@@ -107,7 +107,7 @@ func TestLimiterFollowsTheSpeedOfTheDisk(t *testing.T) {
 			t.Errorf("the limit is %d, of which 10 take a second", limit)
 		}
 
-		// The disk has become quick.
+		// The disk has become fast.
 		for range 400 {
 			clients.Go(func() {
 				for range 20 {

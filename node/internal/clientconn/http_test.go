@@ -103,7 +103,7 @@ func TestConnectionsThatKeepTheNodeWaitingAreEvicted(t *testing.T) {
 			webtest.Await(t, "answer to others", func() bool {
 				d.MakeEvictable()
 				a := n.Ask("GET", "/foo", "")
-				if a.StatusCode != 200 && a.Code(t) != "overloaded" { // which it may be until all have said what they say
+				if a.StatusCode != 200 && a.Code(t) != "overloaded" { // possible until the server has read from all connections
 					t.Fatalf("got %d %s beside them, want 200", a.StatusCode, a.Text)
 				}
 				return a.StatusCode == 200
@@ -112,7 +112,7 @@ func TestConnectionsThatKeepTheNodeWaitingAreEvicted(t *testing.T) {
 			for _, c := range slow {
 				_ = c.SetDeadline(time.Now().Add(time.Minute))
 				go func() {
-					_, err := c.Reader.ReadByte() // nothing comes, only an end
+					_, err := c.Reader.ReadByte() // returns only when the connection closes
 					ends <- err
 				}()
 			}
@@ -126,7 +126,7 @@ func TestConnectionsThatKeepTheNodeWaitingAreEvicted(t *testing.T) {
 	}
 }
 
-// A connection whose client takes nothing of its answer is one that keeps the node waiting.
+// A connection whose client does not read its response counts as waiting.
 func TestConnectionsThatTakeNoAnswerAreEvicted(t *testing.T) {
 	s := &shelf{get: func(key string) (string, error) {
 		if key == "large" { // more than sockets can buffer
@@ -167,7 +167,7 @@ func TestConnectionsThatWorkAndThoseOfPeersStay(t *testing.T) {
 		<-began
 		working = append(working, c)
 	}
-	d.MakeEvictable() // from now on they could be taken for slow
+	d.MakeEvictable() // old enough to be evicted if they were waiting
 	for range 3 {
 		a := n.Ask("GET", "/foo", "")
 		if a.Header.Get("Access-Control-Allow-Origin") == "" {
@@ -186,7 +186,7 @@ func TestConnectionsThatWorkAndThoseOfPeersStay(t *testing.T) {
 			t.Errorf("peer beside them: got %d", a.StatusCode)
 		}
 	}
-	// What fills the spare places without a word has to leave them again.
+	// Silent connections in the spare slots must be evicted too.
 	for range 10 {
 		n.Dial()
 	}
@@ -278,7 +278,7 @@ func TestTheFirstLineWithinTLSTellsTheSame(t *testing.T) {
 	}
 }
 
-// startBehind is start with a limit on connections.
+// startBehind serves s behind the connection limiter d.
 func startBehind(t *testing.T, d *clientconn.Limiter, s *shelf) *webtest.Node {
 	t.Helper()
 	t.Cleanup(func() {

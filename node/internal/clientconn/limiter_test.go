@@ -11,10 +11,9 @@ import (
 	"time"
 )
 
-// TestNoConnectionIsEvictedWhoseCommandTakesEffect: its client would send the command again
-// elsewhere.
+// After an eviction the client retries its command elsewhere, so the command must have no effect.
 func TestNoConnectionIsEvictedWhoseCommandTakesEffect(t *testing.T) {
-	for _, isFaster := range []bool{true, false} { // the client, and not the Limiter
+	for _, isFaster := range []bool{true, false} { // whether the command arrives before the eviction
 		client, server := net.Pipe()
 		defer client.Close()
 		tracked, _ := newLimiter(connLimits{Connections: 1}).tryAdd(server)

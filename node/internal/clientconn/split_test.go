@@ -14,8 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// TestAConnectionIsGivenAwayWithoutTheDeadlineForARequest, since other clients are silent for
-// hours.
+// Redis clients may be idle for hours, so the header timeout must not apply to them.
 func TestAConnectionIsGivenAwayWithoutTheDeadlineForARequest(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()

@@ -8,8 +8,7 @@ import (
 	"github.com/protocol7/snakes/test/clock"
 )
 
-// Setting the clock must neither cut off clients that take what they are sent, nor keep
-// those that do nothing.
+// Setting the wall clock must neither evict active clients nor protect idle ones.
 func TestConnectionsAreNotMeasuredByTheWallClock(t *testing.T) {
 	for _, set := range []time.Duration{-time.Hour, time.Hour} {
 		d := newLimiter(connLimits{Connections: 1})

@@ -19,7 +19,7 @@ func TestKindsHaveNamesAndTexts(t *testing.T) {
 	}
 }
 
-// The text does not depend on which node answers.
+// The message does not depend on which node coordinates the write.
 func TestWritesThatDisksRefuseSayWhichAndWhatToDo(t *testing.T) {
 	full, failed := replication.ErrDiskFull, replication.ErrReadOnly
 	for _, row := range []struct {

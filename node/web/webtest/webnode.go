@@ -41,7 +41,7 @@ func Start(t testing.TB, server *http.Server, listen func(net.Listener) net.List
 	return &Node{T: t, Address: at.Listener.Addr().String(), Client: client}
 }
 
-// Answer is a response whose body has been read.
+// An Answer is a response whose body has been read.
 type Answer struct {
 	*http.Response
 	Text string

@@ -16,9 +16,9 @@ func (e Event) String() string { return e.Name + " " + e.Data }
 
 // Stream reads a stream of events.
 type Stream struct {
-	t      testing.TB
-	answer *http.Response
-	lines  *bufio.Reader
+	t        testing.TB
+	response *http.Response
+	lines    *bufio.Reader
 	// Beats counts the heartbeats that Next has skipped.
 	Beats int
 }
@@ -33,15 +33,15 @@ func (n *Node) Open(ctx context.Context, path, marker string) *Stream {
 	if marker != "" {
 		r.Header.Set("Last-Event-Id", marker)
 	}
-	answer, err := n.Client.Do(r)
+	response, err := n.Client.Do(r)
 	if err != nil {
 		n.T.Fatal(err)
 	}
-	n.T.Cleanup(func() { answer.Body.Close() })
-	if got := answer.Header.Get("Content-Type"); answer.StatusCode != 200 || got != "text/event-stream" {
-		n.T.Fatalf("GET %s: got %d, %s", path, answer.StatusCode, got)
+	n.T.Cleanup(func() { response.Body.Close() })
+	if got := response.Header.Get("Content-Type"); response.StatusCode != 200 || got != "text/event-stream" {
+		n.T.Fatalf("GET %s: got %d, %s", path, response.StatusCode, got)
 	}
-	return &Stream{t: n.T, answer: answer, lines: bufio.NewReader(answer.Body)}
+	return &Stream{t: n.T, response: response, lines: bufio.NewReader(response.Body)}
 }
 
 // Next returns the next event. ok is false at the end of the stream.
