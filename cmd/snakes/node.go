@@ -44,9 +44,11 @@ func (n *nodeCommand) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "snakes",
 		Short: "A replicated key-value store",
-		Long: `A replicated key-value store that serves HTTP and the Redis protocol. Without a command, snakes runs
-a node until SIGTERM or Ctrl-C. Every node accepts reads and writes, and a new node can join through
-the address of any member.`,
+		// Two lines, so that the common commands fit on the first screen of the help.
+		Long: "A replicated key-value store that serves HTTP and the Redis protocol. " +
+			"Without a command, snakes runs a node until\n" +
+			"SIGTERM or Ctrl-C. Every node accepts reads and writes, " +
+			"and a new node can join through the address of any member.",
 		Example: `  snakes                                           node 1: port 9000, ./data
   snakes -p 9001 -d data2 --join 127.0.0.1:9000    node 2
   snakes put greeting "hello there"
