@@ -20,7 +20,7 @@ const (
 	idOther = "0000000000000000000000000000000b"
 )
 
-// idleRoster is that of a node which takes in whatever it is told and tells nothing.
+// idleRoster is an empty roster that accepts and ignores every update.
 type idleRoster struct{}
 
 func (idleRoster) Stamp() string                                 { return "s1" }
@@ -32,7 +32,8 @@ func (idleRoster) HandleMessage(context.Context, membership.Hello, []byte) ([]by
 	return nil, membership.ErrBadMessage
 }
 
-// newAsking returns what asks other nodes in the name of id, which is at the address that comes of from.
+// newAsking returns a peer client that identifies itself as node id, at the address that from
+// returns.
 func newAsking(id string, from func() string, addresses func(id string) (string, bool), identity *secret.Identity, log io.Writer) *peer.Client {
 	return peer.NewClient(peer.ClientConfig{
 		Hello:     func() membership.Hello { return membership.Hello{ID: id, ClusterID: "c1", Address: from(), Origin: 1} },

@@ -77,7 +77,7 @@ func BenchmarkBackupAndRestore(b *testing.B) {
 	})
 }
 
-// benchKeeper returns a client of a node that keeps its records in dir, a cluster of its own.
+// benchKeeper returns a client for a single-node cluster that stores its data in dir.
 func benchKeeper(b *testing.B, dir string) *client.Client {
 	b.Helper()
 	store, err := disk.Open(disk.Config{Dir: dir})

@@ -76,7 +76,7 @@ func dialBench(b *testing.B, address string) *benchClient {
 	return &benchClient{conn, bufio.NewReader(conn)}
 }
 
-// do sends a request and reads its answer. An error is that there is none, or that it is one.
+// do sends a request and reads the response. It fails if there is no response or an error status.
 func (c *benchClient) do(request []byte) error {
 	if _, err := c.conn.Write(request); err != nil {
 		return err

@@ -30,8 +30,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// What catching up costs, between two stores on disk over HTTP on loopback, both in this process. A million keys take some
-// minutes and 8 GB of disk:
+// The benchmark measures catch-up between two stores on disk, over HTTP on loopback within this
+// process. A million keys take a few minutes and 8 GB of disk space:
 //
 //	go test ./node -run '^$' -bench CatchUp -benchtime 1x -keys 1000000 -timeout 1h
 var (
@@ -144,7 +144,8 @@ func BenchmarkCatchUpCopy(b *testing.B) {
 	}
 }
 
-// benchNode is what a node has for catching up: a store on disk and both sides of the traffic.
+// benchNode has the components that catch-up needs: a store on disk, a peer client and a peer
+// server.
 type benchNode struct {
 	*replication.Node
 	id      string
@@ -187,7 +188,8 @@ func newBenchNode(b *testing.B, id, dir string, source *benchNode) *benchNode {
 	return n
 }
 
-// benchServe serves handler until the end of b, counts what is received and sent, and returns the address.
+// benchServe serves handler until b finishes, counts the bytes in both directions, and returns the
+// address.
 func benchServe(b *testing.B, handler http.Handler, bytes *atomic.Int64) (address string) {
 	b.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -265,8 +267,9 @@ func benchRecord(i, size int, write uint64) replication.Record {
 	}
 }
 
-// layRecords makes dir a data directory with that many keys. It writes the files as package disk describes them, but
-// syncs none: a million of them through a store would take longer than what is to be measured.
+// layRecords creates a data directory in dir with the given number of keys. It writes the files
+// directly and without syncing, because writing a million keys through a store would take longer
+// than the benchmark.
 func layRecords(b *testing.B, dir string, keys, size int) {
 	b.Helper()
 	if err := os.WriteFile(filepath.Join(dir, "format"), []byte(disk.Format+"\n"), 0o600); err != nil {

@@ -51,7 +51,7 @@ func runProtected(t *testing.T, cfg Config, lines ...string) *running {
 	return run(t, cfg)
 }
 
-// peerOps are all that nodes ask of each other.
+// peerOps are ops of the peer protocol.
 var peerOps = []string{"write", "lookup", "fetch", "pull", "page", "exchange", "buckets", "contents", "consent", "nothing", ""}
 
 // forge returns a request between nodes with the headers that node from would send to node to.
@@ -71,7 +71,7 @@ func forge(t *testing.T, method, target, op string, from, to *Node) *http.Reques
 	return r
 }
 
-// send returns the answer to r.
+// send sends r and returns the response.
 func send(t *testing.T, by *http.Client, r *http.Request) webtest.Answer {
 	t.Helper()
 	response, err := by.Do(r)
@@ -170,7 +170,7 @@ func TestTLSOfStrangersEndsInTheHandshake(t *testing.T) {
 	}
 }
 
-// plainPeers is the asking side of a node that has an identity, or none, and knows addresses.
+// plainPeers returns a peer client for the given addresses. identity may be nil.
 func plainPeers(t *testing.T, identity *secret.Identity, addresses map[string]string, log io.Writer) *peer.Client {
 	t.Helper()
 	at := func() string { return "127.0.0.1:9000" }
@@ -239,8 +239,8 @@ func TestANodeThatCannotProveItselfIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// protectedPair starts two nodes that share a secret. It returns the first one, its file of secrets,
-// what has it read that again, and its log.
+// protectedPair starts two nodes that share a secret. It returns the first node, its secret file,
+// its reload channel and its log.
 func protectedPair(t *testing.T) (a *running, file string, reload chan os.Signal, log *webtest.Lines) {
 	t.Helper()
 	log, logger := webtest.Log(hclog.Info)

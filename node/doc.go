@@ -11,7 +11,8 @@
 //   - peer: the client and server for traffic between nodes.
 //   - web: an HTTP server that withstands misbehaving clients and turns errors into responses.
 //
-// DESIGN.md explains the design decisions and has the measurements behind the limits.
+// DESIGN.md has a map of all subpackages, explains the design decisions, and has the measurements
+// behind the limits.
 //
 // # Terms
 //

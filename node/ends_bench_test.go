@@ -75,7 +75,8 @@ func applyRecords(b *testing.B, nodes []*running, records int, record func(i int
 // benchOthers is how many keys the clients use.
 const benchOthers = 8
 
-// latencies has clients write and read as long as they should, each with a pause after each request, and returns what 99 of 100 take at most.
+// latencies runs clients that write and read, pausing after each request, as long as goOn returns
+// true. It returns the p99 latency.
 func latencies(b *testing.B, nodes []*running, goOn func() bool) time.Duration {
 	b.Helper()
 	var mu sync.Mutex // guards took

@@ -60,7 +60,7 @@ func TestAFileThatOnlyItsOwnerMayReadFromNowOnHasChanged(t *testing.T) {
 	}
 }
 
-// lasting returns a certificate that begins now.
+// lasting returns a certificate that is valid from now for the given lifetime.
 func lasting(t *testing.T, lifetime time.Duration) *web.Certificate {
 	t.Helper()
 	cert, key := pemPairOf(t, &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now(), NotAfter: time.Now().Add(lifetime)})

@@ -113,7 +113,7 @@ func BenchmarkListing(b *testing.B) {
 	})
 }
 
-// heapInUse is what is in use after a collection.
+// heapInUse returns the size of the heap after a garbage collection.
 func heapInUse() int64 {
 	runtime.GC()
 	var stats runtime.MemStats

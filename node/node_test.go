@@ -59,7 +59,7 @@ func started(t testing.TB, n *Node) *running {
 	return r
 }
 
-// stop ends the node in good order.
+// stop shuts the node down gracefully.
 func (r *running) stop(t testing.TB) func() {
 	return func() {
 		t.Helper()
@@ -83,7 +83,7 @@ func (l testLog) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// ask sends a request and returns "status body", or why there is no answer.
+// ask sends a request and returns "status body", or the error if there is no response.
 func ask(t testing.TB, address, method, path, body string) string {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+address+path, strings.NewReader(body))

@@ -19,7 +19,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// longOpening returns a node, not open yet, whose next word about how far it is is due at once, and ends what it took.
+// longOpening returns the startReporter of an unopened node, with its next report due immediately.
+// Its resources are released when the test finishes.
 func longOpening(t *testing.T, cfg Config) *startReporter {
 	t.Helper()
 	cfg.Data, cfg.Bind = t.TempDir(), loopback

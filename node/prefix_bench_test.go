@@ -46,7 +46,8 @@ func BenchmarkListFolders(b *testing.B) {
 // benchFolders is how many folders the keys are in.
 const benchFolders = 100
 
-// besideOthers does something so many times with many keys of three nodes, while other clients go on.
+// besideOthers calls do repeatedly on a three-node cluster with many keys, while other clients keep
+// running.
 func besideOthers(b *testing.B, times int, do func(c *client.Client)) {
 	nodes := runCluster(b, Config{AnyKeys: true}, "a", "b", "c")
 	c, err := client.New(client.Config{Servers: []string{nodes[0].Address()}})

@@ -21,8 +21,8 @@ import (
 	"github.com/protocol7/snakes/node/web"
 )
 
-// savedByPowerShell returns text as > writes it: in UTF-16, with a byte-order mark and the line ends
-// of Windows. The tests of package textfile have all other forms.
+// savedByPowerShell encodes text as PowerShell's > operator does: in UTF-16, with a byte order mark
+// and CRLF line endings. The tests of package textfile cover the other encodings.
 func savedByPowerShell(text string) string {
 	var b []byte
 	for _, unit := range utf16.Encode([]rune("\uFEFF" + strings.ReplaceAll(text, "\n", "\r\n"))) {

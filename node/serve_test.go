@@ -22,7 +22,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// serve runs a node by Serve until the test ends, and returns the function that ends it and what Serve returned.
+// serve runs a node with Serve until the test finishes. The returned function stops the node and
+// returns the result of Serve.
 func serve(t *testing.T, cfg Config) (end func() error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -231,7 +231,7 @@ func (f *fakeStore) Lookup(string) (replication.Meta, error) {
 	return replication.Meta{Size: f.size}, nil
 }
 
-// Get implements access.LocalStore. What there is, the coordinator has.
+// Get implements access.LocalStore. The records are in the fake coordinator instead.
 func (f *fakeStore) Get(string) (replication.Record, error) {
 	return replication.Record{}, replication.ErrNotFound
 }
@@ -328,7 +328,7 @@ func fakes() (testConfig, *fakeCoordinator) {
 
 func sameTime(ends int64) int64 { return ends }
 
-// within returns a context of the test that ends after d.
+// within returns a test context that times out after d.
 func within(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -338,7 +338,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 
 var await = webtest.Await
 
-// testConfig is that of an API on a site of its own.
+// testConfig configures an API and the HTTP server that serves it.
 type testConfig struct {
 	Config
 	Stall       time.Duration
@@ -358,8 +358,7 @@ func siteOf(config testConfig, a *API) *web.Mux {
 	}, a.Routes)
 }
 
-// undescribed are the problems that a test was answered with, and that the description of the route
-// does not have.
+// undescribed collects the errors that tests received although the route does not declare them.
 var undescribed sync.Map
 
 func noteUndescribed(w *web.Response, r *http.Request, p wire.Problem) bool {

@@ -48,7 +48,7 @@ func (r outcome) String() string {
 	return text
 }
 
-// results reads the answer to a batch.
+// results parses the response to a batch.
 func results(t *testing.T, text string) (all []outcome) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), &all); err != nil {
@@ -333,7 +333,7 @@ func TestNothingOfABatchIsBegunLate(t *testing.T) {
 	})
 }
 
-// patient is a client that takes what it is sent.
+// patient is a client that reads the whole response.
 type patient struct{ *httptest.ResponseRecorder }
 
 func (patient) SetWriteDeadline(time.Time) error { return nil }

@@ -42,8 +42,8 @@ func (s *sink) WriteHeader(int)             {}
 // SetReadDeadline costs next to nothing here, as on a connection.
 func (s *sink) SetReadDeadline(time.Time) error { return nil }
 
-// repeatRequest returns a function that has an API answer the same request each time. There is a
-// value under foo.
+// repeatRequest returns a function that sends the same request to an API on each call. The key foo
+// exists.
 func repeatRequest(t testing.TB, method, target string, body []byte) (answer func()) {
 	t.Helper()
 	config, _ := fakes()

@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// compressedTag returns tag with what a proxy appends when it compresses an answer.
+// compressedTag returns tag with the suffix that a proxy adds when it compresses a response.
 func compressedTag(tag, suffix string) string { return strings.TrimSuffix(tag, `"`) + suffix + `"` }
 
 func TestWhichTagsAHeaderNames(t *testing.T) {

@@ -15,8 +15,8 @@ const (
 	evil = "https://evil.example"
 )
 
-// mayUse reports whether a browser would let a page of an origin send such a request and read the
-// answer. It asks as the Fetch standard has it.
+// mayUse reports whether a browser would let a page from origin send the request and read the
+// response. It follows the Fetch standard.
 func mayUse(n *webtest.Node, origin, what string) bool {
 	n.T.Helper()
 	method, path, _ := strings.Cut(what, " ")

@@ -119,7 +119,7 @@ func linkTo(t reflect.Type) string {
 	return fmt.Sprintf(", [%s](#%s)", schemaName(is), strings.ToLower(schemaName(is)))
 }
 
-// writeTypes writes a table of fields for each type that requests or answers have.
+// writeTypes writes a table of fields for each type that occurs in a request or response.
 func writeTypes(t *testing.T, b *bytes.Buffer) {
 	var types []reflect.Type
 	add := func(holder reflect.Type) {

@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// helpful returns a configuration whose parts answer whatever they are asked.
+// helpful returns a configuration whose components respond to every request.
 func helpful() testConfig {
 	config, coordinator := fakes()
 	coordinator.inspect = func(key string) (replication.Inspection, error) {

@@ -20,8 +20,8 @@ import (
 // idZoe is a learner.
 const idZoe = "00000000000000000000000000000001"
 
-// threeMembers is a cluster in which B has answered exchanges and C has not, with a learner. A has
-// tombstones, which wait for C.
+// threeMembers returns a cluster of three and a learner. B has responded to status exchanges, and C
+// has not. A keeps tombstones for C.
 func threeMembers() (testConfig, *fakeCoordinator) {
 	config, coordinator := fakes()
 	since := time.Date(2026, 11, 22, 13, 0, 0, 5e8, time.FixedZone("", 3600))

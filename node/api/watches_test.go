@@ -94,8 +94,8 @@ func TestWatchGoesOnAfterTenThousandStarts(t *testing.T) {
 	}
 }
 
-// bytesOfAWatch returns how much memory a node needs for each of so many watches whose clients are
-// slow, while it takes many writes: what is shared counts as well.
+// bytesOfAWatch returns the node's memory use per watch, including shared memory, while the clients
+// are slow and many writes arrive.
 func bytesOfAWatch(t *testing.T, watches int) int {
 	t.Helper()
 	config, _ := fakes()

@@ -15,7 +15,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// history is what a cluster has written: so many origins, each with some counters.
+// history returns a random seen set with the given number of origins.
 func history(r *rand.Rand, origins int) *seen.Set {
 	var dots []version.Dot
 	for range origins {

@@ -80,7 +80,7 @@ func (f *fakeMonitor) Peer(id string) (replication.PeerStatus, bool) {
 	return status, known
 }
 
-// newFake is node a, which is well and has members b and c, of which c has not answered yet.
+// newFake returns the healthy node a, with peers b and c. Peer c has not responded yet.
 func newFake() *fake {
 	f := &fake{
 		ready: true,
@@ -105,7 +105,7 @@ func newFake() *fake {
 	return f
 }
 
-// text returns what Prometheus would get.
+// text returns the result of a scrape.
 func (f *fake) text(t *testing.T) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -125,7 +125,7 @@ func (f *fake) member(id string) *membership.Member {
 	return nil
 }
 
-// causes are what moves metrics: each line is there after its cause and was not before.
+// causes lists changes, each with the metric lines that appear only after it.
 var causes = []struct {
 	cause string
 	make  func(f *fake)

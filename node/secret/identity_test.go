@@ -34,7 +34,7 @@ func identityAt(t testing.TB, set Set, nodeID string, now func() time.Time) *Ide
 	return i
 }
 
-// outcome is what both sides of a handshake got.
+// outcome holds the results of both sides of a handshake.
 type outcome struct {
 	clientErr, serverErr error
 	client, server       tls.ConnectionState
