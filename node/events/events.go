@@ -19,9 +19,10 @@ type Event struct {
 	Time   time.Time
 	// Level is info, warn or error.
 	Level string
-	// Part is the component that logged the event, such as "membership". What is the constant log
-	// message.
-	Part, What string
+	// Part is the component that logged the event, such as "membership".
+	Part string
+	// What holds the constant log message.
+	What string
 	// Facts are the key/value fields of the line. The map is shared and must not be modified.
 	Facts map[string]string
 }

@@ -48,7 +48,7 @@ func TestAWayTellsWhatKeepsAnAnswerAway(t *testing.T) {
 	always := func(err error) func(bool) error { return func(bool) error { return err } }
 	network := func(op string, err error) error { return fmt.Errorf("post: %w", &net.OpError{Op: op, Err: err}) }
 	for name, row := range map[string]struct {
-		check  func(small bool) error
+		check   func(small bool) error
 		connect error
 		deaf    bool
 		want    client.Cause // of a node that is not live

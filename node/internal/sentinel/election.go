@@ -89,7 +89,7 @@ func (e *Elector) elect(s *survey, members []Member) {
 	}
 }
 
-// survey collects what the members report about a choice.
+// survey collects the responses of the members to a choice.
 type survey struct {
 	chosen choice
 	// isAnnouncement makes the survey wait for all members, so that it finds a concurrent election.

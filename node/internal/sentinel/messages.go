@@ -36,7 +36,7 @@ func (c choice) supersedes(old choice) bool {
 	return cmp.Or(cmp.Compare(c.Epoch, old.Epoch), cmp.Compare(c.ID, old.ID), cmp.Compare(c.Term, old.Term)) > 0
 }
 
-// status is what a node reports about itself. The zero value means that it did not respond.
+// status is a node's report about itself. The zero value means that it did not respond.
 type status struct {
 	Health    Health        `json:"health"`
 	Term      uint64        `json:"term"`
