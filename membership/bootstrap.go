@@ -18,12 +18,27 @@ func (m *Membership) findCluster(ctx context.Context) {
 			return
 		}
 	}
-	isFirst := len(others) > 0 && m.cfg.ID < slices.Min(others) && m.isSettled()
+	if m.cfg.guardsBootstrap() {
+		return // see bootstrapIfUnanimous
+	}
+	isFirst := len(others) > 0 && m.chooseFounder(others) == m.cfg.ID && m.isSettled()
 	if before.IsZero() && !m.lostCluster() && len(hosts) == 0 && !orphans && isFirst && !m.awaitsSeeds() {
 		if err := m.bootstrap("lowest id among the nodes looking for a cluster"); err != nil {
 			m.logger.Warn("cannot bootstrap a cluster", "error", err)
 		}
 	}
+}
+
+// chooseFounder returns the id of the node that is to bootstrap a cluster: the lowest of this node's
+// id and others, ignoring other nodes that have Config.JoinOnly.
+func (m *Membership) chooseFounder(others []string) string {
+	founder := m.cfg.ID
+	for _, id := range others {
+		if p, _ := m.peerOf(id); !p.info.JoinOnly {
+			founder = min(founder, id)
+		}
+	}
+	return founder
 }
 
 // joinCandidate is a member of a cluster that this node may join.

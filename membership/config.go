@@ -110,7 +110,12 @@ type Config struct {
 	// size, a synced learner replaces the member that has been down longest. A member that is down
 	// while the roster is larger is removed. If nodes disagree, the largest size among the live
 	// nodes applies. 0 means that this node proposes no such changes and does not object to them.
+	//
+	// A node with a size and seeds bootstraps a cluster only when that many nodes without a cluster
+	// have met, and all their seeds have responded.
 	ClusterSize int
+	// JoinOnly prevents this node from ever bootstrapping a cluster. It requires Seeds or Nearby.
+	JoinOnly bool
 }
 
 // keyBytes is the length of a key for AES-256.
@@ -131,6 +136,8 @@ type Storage interface {
 	// LoadState returns the value saved last, or an error that wraps fs.ErrNotExist.
 	LoadState(name string) ([]byte, error)
 	SaveState(name string, value []byte) error
+	// RemoveState durably removes a value, if it exists.
+	RemoveState(name string) error
 }
 
 // Link sends messages to other nodes. Its calls end when ctx does.
@@ -188,6 +195,9 @@ func (c Config) Validate() error {
 	}
 	if c.ClusterSize != 0 && c.ClusterSize < MinMembers {
 		wrong("cluster size %d is less than %d", c.ClusterSize, MinMembers)
+	}
+	if c.JoinOnly && !c.hasSeeds() {
+		wrong("a node that only joins needs seeds")
 	}
 	if c.Transport == nil || c.Storage == nil || c.Link == nil {
 		wrong("transport, storage and link are required")

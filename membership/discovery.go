@@ -22,6 +22,7 @@ type discovery struct {
 	startedAt     time.Time
 	onlySelfSince time.Time // since when all seeds have been this node; zero if they are not
 	warnedAt      time.Time
+	loggedWaiting string    // the reason that reportWaiting logged last
 	exchangedAt   time.Time // when exchangeWithCrowd last did something
 }
 
@@ -41,7 +42,11 @@ func (m *Membership) runDiscovery(ctx context.Context) {
 		reportDiscovered()
 		joining := !m.Snapshot().Joined()
 		m.bootstrapIfAlone(&d, result)
-		m.warnIfNotJoined(&d, result, problem)
+		waiting := m.bootstrapIfUnanimous(ctx, result)
+		m.reportWaiting(&d, waiting)
+		if waiting == nil {
+			m.warnIfNotJoined(&d, result, problem)
+		}
 		if !m.awaitNextRound(ctx, joining) {
 			return
 		}
@@ -79,7 +84,7 @@ func (m *Membership) explainProblem(d discovery, result dialResult) error {
 // Config.BootstrapAfter.
 func (m *Membership) bootstrapIfAlone(d *discovery, result dialResult) {
 	switch {
-	case m.Snapshot().Joined() || !result.onlySelf:
+	case m.Snapshot().Joined() || !result.onlySelf || m.cfg.guardsBootstrap():
 		d.onlySelfSince = time.Time{}
 	case d.onlySelfSince.IsZero():
 		d.onlySelfSince = time.Now()
@@ -191,9 +196,10 @@ func (m *Membership) pingKnownMembers(ctx context.Context) {
 
 // dialResult is the result of one round of dialing.
 type dialResult struct {
-	reached  bool  // this node gossips with another one
-	onlySelf bool  // all seeds are this node itself
-	problem  error // why nodes could not be joined, for each address
+	reached  bool             // this node gossips with another one
+	onlySelf bool             // all seeds are this node itself
+	problem  error            // why nodes could not be joined, for each address
+	seeds    []netip.AddrPort // the addresses of all seeds
 }
 
 // dialAll joins gossip at each address where there may be a node that does not gossip with this
@@ -233,6 +239,7 @@ func (m *Membership) dialAll(ctx context.Context) dialResult {
 		reached:  !alone,
 		onlySelf: alone && len(targets.seeds) > 0 && allResolved && !seedFailed && m.cfg.Nearby == nil,
 		problem:  problems.toError(),
+		seeds:    targets.seeds,
 	}
 }
 
@@ -330,7 +337,7 @@ func (m *Membership) dialTargets(ctx context.Context) dialTargets {
 	}
 	seeds, unresolved := m.resolveSeeds(ctx)
 	m.recordSeedNodes(connected, seeds)
-	targets = append(targets, seeds...)
+	targets = slices.Concat(targets, seeds, m.nearbyStrangers(ctx))
 	slices.SortFunc(targets, netip.AddrPort.Compare)
 	targets = slices.DeleteFunc(slices.Compact(targets), func(a netip.AddrPort) bool { return connected[a] != "" })
 	return dialTargets{all: targets, seeds: seeds, unresolved: unresolved}
@@ -361,6 +368,25 @@ func (m *Membership) resolveSeeds(ctx context.Context) (seeds []netip.AddrPort, 
 		seeds = append(seeds, addresses...)
 	}
 	return seeds, unresolved
+}
+
+// nearbyRounds is the number of Config.RejoinEvery intervals between calls of Config.Nearby on a node
+// that has found its cluster.
+const nearbyRounds = 12
+
+// nearbyStrangers returns the addresses that Config.Nearby has found most recently, if this node has
+// found its cluster. Dialing them reveals a second cluster with the same name. They are not seeds.
+func (m *Membership) nearbyStrangers(ctx context.Context) []netip.AddrPort {
+	switch {
+	case m.cfg.Nearby == nil:
+	case m.isDiscovering():
+		m.nearby = nil
+		m.nearbyAt = time.Now()
+	case time.Since(m.nearbyAt) >= nearbyRounds*m.cfg.RejoinEvery:
+		m.nearby, _ = m.cfg.Nearby(ctx) // a member does not depend on finding other nodes this way
+		m.nearbyAt = time.Now()
+	}
+	return m.nearby
 }
 
 // isDiscovering reports whether this node looks for a cluster.

@@ -41,6 +41,9 @@
 //     shutdowns and partitions alone never change it. There are two exceptions: [Membership.Forget]
 //     with force, and machines cloned from one image, whose rosters merge if nodes have joined more
 //     than one of the clones.
+//   - A node with seeds and [Config.ClusterSize] bootstraps a cluster only when that many nodes
+//     without a cluster have met and all their seeds have responded. A node with [Config.JoinOnly]
+//     never does. [Snapshot.Waiting] has the reason while a node waits.
 //   - Only enrolled nodes are ever live or served. A node that gossips or sends a request is
 //     enrolled first, and is then listed until it is removed, even while it is away. A snapshot
 //     also lists discovering nodes and nodes that are about to be enrolled, in state joining and
@@ -91,7 +94,10 @@
 // If this node's address changes, it informs the other nodes and remains the same member. A foreign
 // node that has taken over a member's address learns only that this member is being looked for.
 //
-// Gossip from other clusters is dropped. Invalid messages are logged and dropped. These include
+// Gossip from other clusters is dropped. Two clusters with the same name never merge. While their
+// nodes are in contact, both sides log an error and list the addresses in [Snapshot.Foreign].
+//
+// Invalid messages are logged and dropped. These include
 // statements dated more than a hundred years ahead, which no later statement could ever replace.
 //
 // If a roster change cannot be saved to disk, this node does not accept the change. If a learner

@@ -235,7 +235,7 @@ func (g gossipDelegate) NotifyMerge(nodes []*memberlist.Node) error {
 		}
 		if err := g.NotifyAlive(n); err != nil {
 			if i, unread := g.parseNode(n); unread == nil {
-				g.foreign.Store(&foreignMember{i.Address, time.Now()})
+				g.recordForeignNode(i.Address)
 			}
 			if !g.Snapshot().Joined() {
 				g.warnOnce("rejected members of a cluster that --join does not lead to; they expect one of their members at this node's address", err)

@@ -25,6 +25,9 @@ type info struct {
 	// Discovering reports whether the node wants to join another cluster than its own, see
 	// wantsOtherCluster.
 	Discovering bool `json:"s,omitempty"`
+	// JoinOnly is Config.JoinOnly. It is set only while Cluster is empty, because gossip has no space
+	// for both. Releases before 1.3.0 ignore it.
+	JoinOnly bool `json:"j,omitempty"`
 	// Written reports whether anything was written to that cluster.
 	Written  bool `json:"w,omitempty"`
 	Synced   bool `json:"y,omitempty"`
@@ -95,7 +98,7 @@ func (i info) validate(now time.Time) error {
 		return fmt.Errorf("member metadata has a timestamp far in the future: %d", i.At)
 	}
 	if validAddress(i.Address) != nil || !namePattern.MatchString(i.Name) || !versionPattern.MatchString(i.Version) || i.Cluster != "" && !idPattern.MatchString(i.Cluster) ||
-		!diskPattern.MatchString(i.Disk) || i.Protocol > maxProtocol {
+		!diskPattern.MatchString(i.Disk) || i.Protocol > maxProtocol || i.JoinOnly && i.Cluster != "" {
 		return fmt.Errorf("invalid member metadata: %.200q", fmt.Sprint(i))
 	}
 	return nil

@@ -28,6 +28,7 @@ func TestInvalidInfoIsRefused(t *testing.T) {
 	for _, b := range []string{
 		``, `{}`, `[]`, `{"n":"a","a":"127.0.0.1:0"}`, `{"n":"A b","a":"127.0.0.1:1"}`, `{"n":"a","a":"127.0.0.1:1","c":"x"}`, `{"n":"a","a":"127.0.0.1:1","f":"<"}`,
 		`{"n":"a","a":"127.0.0.1:1","p":100}`,
+		`{"n":"a","a":"127.0.0.1:1","j":true,"c":"` + strings.Repeat("c", 32) + `"}`, // might not fit into gossip
 	} {
 		if i, err := decodeInfo([]byte(b), time.Now()); err == nil {
 			t.Errorf("%s: got %+v, want an error", b, i)

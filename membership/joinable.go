@@ -97,8 +97,8 @@ func (m *Membership) dialNode(ctx context.Context, at netip.AddrPort, isSeed boo
 	case err == nil && !m.isGone(id):
 		// It looks for this cluster, and the address of this node has changed since.
 	case err == nil:
-		_, err = m.call(ctx, id, at.String(), message{Ping: true})
-		if errors.Is(err, ErrOtherCluster) {
+		err = m.pingStranger(ctx, id, at.String())
+		if errors.Is(err, ErrOtherCluster) || errors.Is(err, errOtherName) {
 			m.warnOnce("a node of another cluster is at the address of a member or seed; if it lost its data directory, restart it with --join",
 				fmt.Errorf("%w: %s", err, at))
 		}

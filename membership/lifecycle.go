@@ -157,6 +157,7 @@ func (m *Membership) leaveGossip(timeout time.Duration) error {
 func (m *Membership) runMaintenance(ctx context.Context) {
 	var saved savedInfos
 	var work pendingWork
+	var foreignLoggedAt time.Time
 	for {
 		isRunning := m.awaitChange(ctx, m.maintainSignal)
 		m.saveMembers(&saved, !isRunning)
@@ -169,6 +170,7 @@ func (m *Membership) runMaintenance(ctx context.Context) {
 		m.expireNewcomers()
 		m.avoidDuplicateName(ctx)
 		m.failRefusingNodes(ctx)
+		m.reportForeignNodes(&foreignLoggedAt)
 		m.rounds.Add(1)
 	}
 }

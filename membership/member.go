@@ -90,6 +90,12 @@ type Snapshot struct {
 	// Announcing reports that this node has just become synced and is still informing the other
 	// members. It is set only with Config.ClusterSize.
 	Announcing bool
+	// Waiting is the reason why this node does not bootstrap a cluster although it has found none to
+	// join. It is set only with Config.ClusterSize or Config.JoinOnly.
+	Waiting string
+	// Foreign lists the addresses of the nodes of another cluster with the same name with which this
+	// node is in contact, in ascending order. It is normally empty.
+	Foreign []string
 	// View is what Config.View made of this Snapshot.
 	View any
 }

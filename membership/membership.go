@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -36,7 +37,11 @@ type Membership struct {
 	gossipLock chanLock
 	// hasMoved is set when session was replaced and its peers have not been dialed yet. Only
 	// runDiscovery uses it.
-	hasMoved     bool
+	hasMoved bool
+	// nearby is the last result of Config.Nearby since this node stopped discovering, and nearbyAt is
+	// its time. Only runDiscovery uses them.
+	nearby       []netip.AddrPort
+	nearbyAt     time.Time
 	keyringMu    sync.Mutex // held while keyring changes
 	measurements measurements
 	gossipedAt   atomic.Int64 // info.At of this node as gossip has it
@@ -57,6 +62,10 @@ type Membership struct {
 	bootstrappedAt time.Time // when this process bootstrapped a cluster; zero if it did not
 	admittedAt     time.Time // see Snapshot.Admitted
 	isAnnouncing   bool      // see Snapshot.Announcing
+	waiting        string    // see Snapshot.Waiting
+	foreign        []string  // see Snapshot.Foreign
+	// foreignContacts has the recent contacts with foreign nodes, by address.
+	foreignContacts map[string]foreignContact
 	// idKeptAt is the address of the process that keeps the id of this node, or "". It is saved as
 	// the address of the node with this id, so that this machine finds the cluster as a new node.
 	idKeptAt string
@@ -103,7 +112,6 @@ type Membership struct {
 	silentSeeds atomic.Pointer[silentAddresses] // of the last round; nil before the first
 	createdAt   time.Time                       // when New was called
 	startedAt   time.Time                       // when Start was called
-	foreign     atomic.Pointer[foreignMember]   // the foreign member that was rejected last, or nil
 }
 
 // peer is what this node knows about another one: what it said, when it was last heard by which
@@ -185,7 +193,8 @@ func New(cfg Config) (*Membership, error) {
 		maintainSignal: make(chan struct{}, 1), publishSignal: make(chan struct{}, 1), discoverSignal: make(chan struct{}, 1), fatal: make(chan error, 1),
 		enrollSignal: make(chan struct{}, 1), forgetSignal: make(chan struct{}, 1),
 		discovered: make(chan struct{}), gossipLock: make(chanLock, 1), leaveLock: make(chanLock, 1),
-		createdAt: cfg.Now(),
+		createdAt:       cfg.Now(),
+		foreignContacts: make(map[string]foreignContact),
 	}
 	m.stopOnce = sync.OnceFunc(m.shutDown)
 	m.suspicions.queue = memberlist.TransmitLimitedQueue{RetransmitMult: memberlist.DefaultLANConfig().RetransmitMult, NumNodes: m.clusterSize}
@@ -193,15 +202,13 @@ func New(cfg Config) (*Membership, error) {
 	if m.keyring, err = newKeyring(cfg.Keys); err != nil {
 		return nil, err
 	}
-	saved, err := cfg.Storage.LoadState(rosterState)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := m.openLedger(); err != nil {
 		return nil, err
 	}
-	m.ledger, err = roster.Open(roster.Config{
-		Self: cfg.ID, Saved: saved,
-		Save:    func(b []byte) error { return cfg.Storage.SaveState(rosterState, b) },
-		Changed: func() { m.update(func() {}) },
-	})
+	wasReset, err := m.resetUnusedStandalone()
+	if wasReset {
+		err = m.openLedger()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -231,6 +238,21 @@ func New(cfg Config) (*Membership, error) {
 	return m, nil
 }
 
+// openLedger loads the saved roster, if there is one.
+func (m *Membership) openLedger() error {
+	saved, err := m.cfg.Storage.LoadState(rosterState)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	m.ledger, err = roster.Open(roster.Config{
+		Self:    m.cfg.ID,
+		Saved:   saved,
+		Save:    func(b []byte) error { return m.cfg.Storage.SaveState(rosterState, b) },
+		Changed: func() { m.update(func() {}) },
+	})
+	return err
+}
+
 // Snapshot returns the cluster as this node sees it now. It creates a new one only if something has
 // changed since the last call.
 func (m *Membership) Snapshot() *Snapshot {
@@ -250,18 +272,16 @@ func (m *Membership) Fatal() <-chan error { return m.fatal }
 // any other node.
 func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
 
-// foreignMember is a member of another cluster with the same name.
-type foreignMember struct {
-	address string
-	metAt   time.Time
-}
-
 // Apart returns, for people, why this node may not be in the cluster that it belongs to, or nil.
 // For a joining node it is why it could not join. It is also set for a node that is a cluster of
 // its own while it looks for another one to join, or while another cluster of the same name looks
 // for a member at its address: the node may have been that member, and have lost its data.
 func (m *Membership) Apart() error {
 	known := m.Snapshot()
+	if known.Waiting != "" {
+		return fmt.Errorf("no cluster member has been reached yet, and this node does not bootstrap a cluster: %s",
+			known.Waiting)
+	}
 	if !known.Joined() {
 		if why := m.joinProblem.Load(); why != nil && *why != nil {
 			return fmt.Errorf("no cluster member has been reached yet: %w", *why)
@@ -271,9 +291,8 @@ func (m *Membership) Apart() error {
 	if known.Known() == 1 && m.isAboutToJoin() {
 		return errors.New("this node is a single-node cluster and is still looking for the cluster to join")
 	}
-	if s := m.foreign.Load(); s != nil && time.Since(s.metAt) < 5*m.cfg.RejoinEvery && known.Known() == 1 {
-		return fmt.Errorf("this node is a single-node cluster, but another cluster with the same name, at %s, expects a member at this address; "+
-			"if this node is that member and lost its data, start it with --join; otherwise forget the member in that cluster, or choose a different --cluster", s.address)
+	if address, found := m.anyForeignNode(); found && known.Known() == 1 {
+		return explainForeignNode(address)
 	}
 	return nil
 }

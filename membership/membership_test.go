@@ -74,6 +74,15 @@ func (d *disk) SaveState(name string, value []byte) error {
 	return d.fault
 }
 
+func (d *disk) RemoveState(name string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.fault == nil {
+		delete(d.values, name)
+	}
+	return d.fault
+}
+
 func (d *disk) copy() *disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -35,6 +35,11 @@ type message struct {
 	Rival string `json:"rival,omitempty"`
 	// Sizing comes with Ping and requests answer.Sizing. Older releases ignore it.
 	Sizing bool `json:"sizing,omitempty"`
+	// Vote comes with Update and requests answer.Vote. Releases before 1.3.0 ignore it.
+	Vote bool `json:"vote,omitempty"`
+	// ClusterName comes with Ping. A receiver with a different Config.Cluster only responds with
+	// answer.OtherName. Releases before 1.3.0 ignore it.
+	ClusterName string `json:"cluster_name,omitempty"`
 	// Claim comes with Update to a process with the node id of the sender. Older releases ignore it.
 	Claim *claim `json:"claim,omitempty"`
 	// Reach is a node id. The answer says whether the receiver reaches that node.
@@ -57,6 +62,10 @@ type answer struct {
 	Reached bool `json:"reached,omitempty"`
 	// Sizing answers Sizing.
 	Sizing *sizing `json:"sizing,omitempty"`
+	// Vote is the response to message.Vote.
+	Vote *bootstrapVote `json:"vote,omitempty"`
+	// OtherName reports that the responding node's cluster name is not message.ClusterName.
+	OtherName bool `json:"other_name,omitempty"`
 	// Fill repeats that of the message.
 	Fill string `json:"fill,omitempty"`
 }
@@ -89,7 +98,7 @@ func (m *Membership) Admit(ctx context.Context, h Hello) error {
 	case m.ledger.Roster().HasRemoved(h.ID):
 		return ErrRemoved
 	case h.ClusterID != "" && s.ClusterID != "" && h.ClusterID != s.ClusterID:
-		m.foreign.Store(&foreignMember{h.Address, time.Now()})
+		m.recordForeignNode(h.Address)
 		return ErrOtherCluster
 	}
 	if err := m.admitProcess(ctx, h); err != nil {
@@ -166,6 +175,9 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	if m.isEnding.Load() && (ask.Ping || ask.Claim != nil) {
 		return nil, errEnding
 	}
+	if ask.ClusterName != "" && ask.ClusterName != m.cfg.Cluster {
+		return json.Marshal(answer{Origin: m.cfg.Origin, OtherName: true})
+	}
 	if ask.Update == nil { // any node that looks for a cluster may ask for the roster
 		if err := m.Admit(ctx, h); err != nil {
 			return nil, err
@@ -223,6 +235,9 @@ func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]by
 	}
 	if ask.Sizing {
 		a.Sizing = m.ownSizing()
+	}
+	if ask.Vote {
+		a.Vote = m.voteOnBootstrap()
 	}
 	a.Reached = ask.Reach != "" && m.canReach(ctx, ask.Reach)
 	return json.Marshal(a)

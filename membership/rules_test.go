@@ -44,6 +44,11 @@ func (s storage) SaveState(name string, value []byte) error {
 	return nil
 }
 
+func (s storage) RemoveState(name string) error {
+	delete(s, name)
+	return nil
+}
+
 // nobody is a Link without any node that answers.
 type nobody struct{}
 

@@ -64,6 +64,10 @@ func (m *Membership) snapshotLocked() *Snapshot {
 		Cluster: m.cfg.Cluster, ClusterID: known.Roster.Cluster, Self: m.cfg.ID,
 		Size: m.cfg.ClusterSize, HasSeeds: m.cfg.hasSeeds(), Admitted: m.admittedAt, Announcing: m.isAnnouncing,
 	}
+	if known.Roster.IsZero() {
+		s.Waiting = m.waiting
+	}
+	s.Foreign = m.foreign
 	for _, r := range m.ledger.Rosters() {
 		s.Rosters = append(s.Rosters, r.Members())
 	}
@@ -141,6 +145,7 @@ func (m *Membership) refreshSelf(force roster.Roster, now time.Time) {
 		self.Synced = false
 	}
 	self.Cluster, self.Counted, self.Discovering = force.Cluster, counted, m.wantsOtherCluster(force)
+	self.JoinOnly = m.cfg.JoinOnly && force.IsZero()
 	self.Written = self.Written || m.cfg.Writes() > 0
 	if equalIgnoringTime(self, m.published) && m.published.At == m.lastInfoAt {
 		return

@@ -143,6 +143,9 @@ type Config struct {
 	// that are down, and members that are down are removed while there are more than ClusterSize
 	// (see membership.Config). Zero means that every new node increases the number of members.
 	ClusterSize int
+	// JoinOnly prevents the node from bootstrapping a cluster: with an empty data directory, it
+	// waits until it reaches an existing one. It requires Join.
+	JoinOnly bool
 	// DefaultQuorum makes quorum the consistency level of requests to this node that do not specify
 	// one, over both HTTP and the Redis protocol.
 	DefaultQuorum bool
@@ -245,6 +248,7 @@ func (c Config) Validate() error {
 	addIf(c.ClusterSize != 0 && c.ClusterSize < membership.MinMembers,
 		"--cluster-size %d is too small, because replacing a member requires a majority without it; use %d or more",
 		c.ClusterSize, membership.MinMembers)
+	addIf(c.JoinOnly && len(c.Join) == 0, "--join-only requires --join with the address of a member")
 	addIf(c.TombstoneAge < 0, "tombstone age %v is negative", c.TombstoneAge)
 	addIf(c.CheckpointBytes < disk.MinCheckpointBytes,
 		"checkpoint size of %d bytes is less than 1 MiB", c.CheckpointBytes)

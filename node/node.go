@@ -260,6 +260,7 @@ func (n *Node) createMembership() (err error) {
 		OnSuspicion: func(id string) { n.replication.Monitor.Urge(id) },
 		CanSpare:    func(ctx context.Context) error { return n.replication.Monitor.CanSpare(ctx) },
 		IsNode:      n.peers.IsNode,
+		JoinOnly:    n.cfg.JoinOnly,
 		Writes:      func() uint64 { return n.store.Seen().Missing(new(seen.Set)) },
 	})
 	switch {

@@ -255,6 +255,7 @@ func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
 		"negative maximum":  {Config{MaxValue: -1}, "-1 bytes"},
 		"negative limit":    {Config{SyncLimit: -1}, "-1 bytes per second"},
 		"forget in a hurry": {Config{ForgetAfter: 24 * time.Second}, "--forget-after 24s is too short, because a member may still be restarting"},
+		"nothing to join":   {Config{JoinOnly: true}, "--join-only requires --join"},
 		"a page, no origin": {Config{AllowOrigins: []string{"app.example.com"}}, `--allow-origin: "app.example.com" is not an origin`},
 		"all, no tokens":    {Config{AllowOrigins: []string{"*"}}, "--allow-origin '*' requires --token-file"},
 		"tokens, no secret": {Config{TokenFile: "tokens"}, "--token-file requires --secret-file"},

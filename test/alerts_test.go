@@ -135,6 +135,14 @@ func TestAlertsFireForWhatNodesTell(t *testing.T) {
 		firing{"SnakesMemoryFull", "sick"}, firing{"SnakesMemoryLow", "sick"}, firing{"SnakesExpiryBehind", "sick"}, firing{"SnakesTokenNearSizeLimit", "sick"})
 }
 
+func TestASecondClusterPagesOnlyIfTheContactLasts(t *testing.T) {
+	t.Parallel()
+	checkAlerts(t, map[string]string{
+		`snakes_foreign_nodes{instance="lasting"}`: "0+0x60 2+0x1740",
+		`snakes_foreign_nodes{instance="brief"}`:   "0+0x60 1 0+0x1739",
+	}, true, firing{"SnakesTwoClusters", "lasting"})
+}
+
 // Metrics of nodes that do not answer are stale, so that only their absence is left to page for.
 func TestSomebodyIsPagedWhenNoNodeAnswers(t *testing.T) {
 	t.Parallel()

@@ -80,17 +80,18 @@ func TestFlagBeatsEnvironmentBeatsDefault(t *testing.T) {
 		CheckpointBytes: node.DefaultCheckpointBytes,
 	}
 	env := map[string]string{
-		"SNAKES_PORT": "0", "SNAKES_DATA": "d", "SNAKES_JOIN": "a,b:1", "SNAKES_BIND": "::1", "SNAKES_ADVERTISE": "h:2",
+		"SNAKES_JOIN_ONLY": "true",
+		"SNAKES_PORT":      "0", "SNAKES_DATA": "d", "SNAKES_JOIN": "a,b:1", "SNAKES_BIND": "::1", "SNAKES_ADVERTISE": "h:2",
 		"SNAKES_NAME": "n", "SNAKES_CLUSTER": "c", "SNAKES_SECRET_FILE": "s", "SNAKES_INSECURE": "true", "SNAKES_WAIT_AFTER_LEAVE": "true", "SNAKES_MAX_VALUE": "2MiB", "SNAKES_DRAIN_TIMEOUT": "3s",
 		"SNAKES_TLS_CERT": "c.pem", "SNAKES_TLS_KEY": "k.pem", "SNAKES_SYNC_LIMIT": "10MB", "SNAKES_CACHE_SIZE": "1GiB", "SNAKES_TOMBSTONE_AGE": "1m", "SNAKES_KEEP_CONFLICTS": "2d", "SNAKES_FORGET_AFTER": "24h", "SNAKES_ALLOW_ORIGIN": "http://a,http://b", "SNAKES_CHECKPOINT_SIZE": "3MiB",
 	}
 	fromEnv := node.Config{
 		Port: 0, Data: "d", Join: []string{"a,b:1"}, Bind: "::1", Advertise: "h:2",
 		Name: "n", Cluster: "c", SecretFile: "s", TLSCert: "c.pem", TLSKey: "k.pem", Insecure: true, WaitAfterLeave: true, MaxValue: 2 << 20, SyncLimit: 10e6, CacheBytes: 1 << 30, DrainTimeout: 3 * time.Second, TombstoneAge: time.Minute, ConflictAge: 48 * time.Hour, ForgetAfter: 24 * time.Hour, AllowOrigins: []string{"http://a,http://b"},
-		CheckpointBytes: 3 << 20,
+		CheckpointBytes: 3 << 20, JoinOnly: true,
 	}
 	flags := []string{
-		"-p", "7", "-d", "x", "--join", "s", "--join", "t,u", "--bind", "127.0.0.2", "--advertise", "i",
+		"--join-only=false", "-p", "7", "-d", "x", "--join", "s", "--join", "t,u", "--bind", "127.0.0.2", "--advertise", "i",
 		"--name", "m", "--cluster", "k", "--secret-file", "f", "--tls-cert", "d.pem", "--tls-key", "l.pem", "--insecure=false", "--wait-after-leave=false", "--max-value", "5", "--sync-limit", "0", "--cache-size", "80MB", "--tombstone-age", "2s", "--keep-conflicts", "3h", "--forget-after", "7d", "--allow-origin", "http://c", "--allow-origin", "http://d", "--drain-timeout", "0", "--checkpoint-size", "5MiB",
 	}
 	fromFlags := node.Config{

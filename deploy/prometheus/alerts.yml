@@ -32,6 +32,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is rejecting writes at the default consistency level."
           action: "GET /-/ready on the node shows the reason: too few members are alive, or too many disks are full or failed."
+      - alert: SnakesTwoClusters
+        expr: snakes_foreign_nodes > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has met a different cluster with the same name. The two do not share data."
+          action: "Suspend automatic replacement of machines. Choose the cluster to keep, stop the nodes of the other, move their data directories aside, and start them with --join and --join-only. 'snakes status' shows the addresses."
       - alert: SnakesNotReady
         expr: snakes_node_ready == 0
         for: 5m

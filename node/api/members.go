@@ -66,6 +66,8 @@ func (a *API) View() client.Members {
 		ClockAlone:    a.ClockAlone(),
 		Differs:       a.Syncer.Differs(),
 	}
+	body.BootstrapWaiting = s.Waiting != ""
+	body.ForeignNodes = s.Foreign
 	if a.Index != nil {
 		body.Index = a.Index()
 	}

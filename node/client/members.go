@@ -37,6 +37,12 @@ type Members struct {
 	// HasSeeds reports whether the responding node was started with --join. It is always false for
 	// releases before 1.2.0.
 	HasSeeds bool `json:"has_seeds,omitempty"`
+	// BootstrapWaiting reports whether the responding node has found no cluster, and --cluster-size or
+	// --join-only prevents it from bootstrapping one. Unready has the reason.
+	BootstrapWaiting bool `json:"bootstrap_waiting,omitempty"`
+	// ForeignNodes lists the addresses of nodes that the responding node is in contact with, and that
+	// belong to a different cluster with the same name. It is always empty for releases before 1.3.0.
+	ForeignNodes []string `json:"foreign_nodes,omitempty"`
 	// TLS reports whether clients must use TLS at the responding node.
 	TLS bool `json:"tls"`
 	// Certificate is the validity period of the responding node's TLS certificate, or nil if it has

@@ -150,6 +150,7 @@ snakes_journal_sync_duration_seconds_sum 0.004`},
 	{"a certificate has ended", func(f *fake) { f.lifetime = &client.Lifetime{} }, `snakes_certificate_left_ratio 0`},
 	{"the secret file cannot be read again", func(f *fake) { f.files = []string{"secret file"} }, `snakes_node_files_refused 1`},
 	{"this node's clock is wrong", func(f *fake) { f.skew = errors.New("behind") }, `snakes_clock_agrees 0`},
+	{"a second cluster appears", func(f *fake) { f.snapshot.Foreign = []string{"x:1"} }, `snakes_foreign_nodes 1`},
 	{"a member fails", func(f *fake) { m := f.member(idC); m.State, m.Live = membership.Failed, false }, `
 snakes_members{state="alive"} 2
 snakes_members{state="failed"} 1

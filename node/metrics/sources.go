@@ -151,6 +151,8 @@ func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	w.writeGauge("members_quorum", "Number of members that form a majority of N.",
 		float64(replication.Majority(snapshot.Known())))
 	w.writeCounter("roster_changes_total", "Changes to the roster.", s.Members.Stats().RosterChanges)
+	w.writeGauge("foreign_nodes", "Nodes of a different cluster with the same name that this node is in contact with.",
+		float64(len(snapshot.Foreign)))
 	states := make(map[membership.State]int)
 	for _, m := range snapshot.Members {
 		states[m.State]++

@@ -77,6 +77,9 @@ func (c *cluster) unreadyProblem(n *node, u client.Unready) Problem {
 			p.Do = "If the address is correct, fix this problem and the node joins automatically. " +
 				"Otherwise restart it with the correct --join. Its events show each attempt:"
 		}
+		if n.view.BootstrapWaiting {
+			addBootstrapAdvice(&p, n)
+		}
 	case "synced":
 		c.addSyncAdvice(&p, n)
 	case "disk writable":

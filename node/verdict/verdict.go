@@ -77,6 +77,7 @@ func Of(views []client.View, now time.Time) Verdict {
 		return noResponse(views)
 	}
 	v := Verdict{Word: OK, Severity: SeverityOK, Serves: c.service(), Problems: []Problem{}}
+	v.Problems = append(v.Problems, c.twoClustersProblems()...)
 	if sides := c.findSides(); len(sides) > 1 {
 		for _, side := range sides {
 			v.Sides = append(v.Sides, namesOf(side))
@@ -138,6 +139,9 @@ func (c *cluster) summarize(v Verdict) string {
 	case Insecure:
 		return c.describeHealthy() + " " + c.tolerance("of them") + " " + v.Problems[0].What
 	case Split:
+		if v.Problems[0].Code == CodeTwoClusters {
+			return v.Problems[0].What
+		}
 		return fmt.Sprintf("Some members cannot reach each other: %s. Only %s.",
 			joinSides(v.Sides), c.describeWriters())
 	case NoWrites:

@@ -60,6 +60,9 @@ func (memory) LoadState(string) ([]byte, error) { return nil, fs.ErrNotExist }
 // SaveState implements membership.Storage.
 func (memory) SaveState(string, []byte) error { return nil }
 
+// RemoveState implements membership.Storage.
+func (memory) RemoveState(string) error { return nil }
+
 // close stops all members.
 func (c *crowd) close() {
 	var all sync.WaitGroup

@@ -1,0 +1,50 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+)
+
+// addBootstrapAdvice completes the problem that n is in no cluster and does not bootstrap one.
+func addBootstrapAdvice(p *Problem, n *node) {
+	p.Code = CodeBootstrapWaiting
+	p.Do = "If the cluster exists, make its members reachable and check --join. " +
+		"For a new cluster, start all its nodes without --join-only, and remove unused addresses from --join. " +
+		"The node retries automatically. Its events show each attempt:"
+	p.LastResort = &Step{
+		Do: "If you are sure that no cluster exists, restart one of the nodes that --join lists once without " +
+			"--join and --join-only. It bootstraps a new, empty cluster. To wait until this node has joined:",
+		Command: snakesCommand("status --wait ready --timeout 10m", n.url()),
+	}
+}
+
+// twoClustersProblems returns the problem that nodes are in contact with a different cluster of the
+// same name.
+func (c *cluster) twoClustersProblems() []Problem {
+	var reporters []*node
+	var addresses []string
+	for _, n := range c.responding {
+		if len(n.view.ForeignNodes) > 0 {
+			reporters = append(reporters, n)
+			addresses = append(addresses, n.view.ForeignNodes...)
+		}
+	}
+	if len(reporters) == 0 {
+		return nil
+	}
+	slices.Sort(addresses)
+	first := reporters[0].view
+	return []Problem{{
+		Code: CodeTwoClusters,
+		Word: Split,
+		What: fmt.Sprintf("Two clusters are named %s, and they do not share data: %s %s met the other cluster at %s.",
+			first.Cluster, joinNames(namesOf(reporters)), plural(len(reporters), "has", "have"),
+			joinNames(slices.Compact(addresses))),
+		Do: "Suspend automatic replacement of machines, and choose the cluster to keep. " +
+			"Export any keys that you need from the other cluster. Then stop all its nodes, " +
+			"move their data directories aside, and start them with --join and --join-only. " +
+			"If the clusters are meant to be separate, remove these addresses from --join and forget any member " +
+			"that had them. To see the members and key counts of the other cluster:",
+		Command: snakesCommand("members", c.urlOf(first.ForeignNodes[0])),
+	}}
+}

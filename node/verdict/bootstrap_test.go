@@ -1,0 +1,37 @@
+package verdict
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+func TestAWaitingNodeReportsTheReasonAndTheOverride(t *testing.T) {
+	all := views("a:j|")
+	m := &all[0].Members
+	m.Known = 1
+	m.Alive = 1
+	m.BootstrapWaiting = true
+	m.Unready = []client.Unready{{Check: "joined", Why: "--join-only is set"}}
+	v := Of(all, now)
+	p := v.Problems[0]
+	if v.Word != NoWrites || p.Code != CodeBootstrapWaiting || !strings.Contains(v.Sentence, "--join-only is set") {
+		t.Fatalf("got %+v, want NO WRITES because the node is waiting", v)
+	}
+	if p.LastResort == nil || !strings.Contains(p.LastResort.Do, "without --join") {
+		t.Errorf("got the last resort %+v, want the override", p.LastResort)
+	}
+}
+
+func TestTwoClustersAreAFailureAlthoughAllMembersAreAlive(t *testing.T) {
+	all := views("a:+++|w", "b:+++|w", "c:+++|w")
+	all[1].Members.ForeignNodes = []string{"10.0.0.8:9000", "10.0.0.9:9000"}
+	all[2].Members.ForeignNodes = []string{"10.0.0.9:9000"}
+	v := Of(all, now)
+	const want = "Two clusters are named snakes, and they do not share data: " +
+		"b and c have met the other cluster at 10.0.0.8:9000 and 10.0.0.9:9000."
+	if v.Word != Split || v.Severity != SeverityFailure || v.Sentence != want || v.Problems[0].Code != CodeTwoClusters {
+		t.Errorf("got %+v, want SPLIT: %s", v, want)
+	}
+}
