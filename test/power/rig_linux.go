@@ -231,7 +231,7 @@ var (
 )
 
 // corruptionReport matches the messages with which a node reports corrupt or incomplete files.
-var corruptionReport = regexp.MustCompile(`(?i)corrupt|damaged|has format ""`)
+var corruptionReport = regexp.MustCompile(`(?i)corrupt|damaged|invalid file content|has format ""`)
 
 // reset returns the rig to an empty directory after a round that failed at any point.
 func (r *rig) reset() error {
@@ -408,7 +408,8 @@ func (r *rig) checkNode() error {
 	for began := time.Now(); !isReady(); time.Sleep(2 * time.Millisecond) {
 		if !r.node.Running() {
 			lines := strings.Split(strings.TrimSpace(r.node.Log()), "\n")
-			return fmt.Errorf("the node exited with code %d: %s", r.node.AwaitExit(time.Second), lines[len(lines)-1])
+			reason := strings.Join(lines[max(0, len(lines)-2):], "\n")
+			return fmt.Errorf("the node exited with code %d: %s", r.node.AwaitExit(time.Second), reason)
 		}
 		if time.Since(began) > startDeadline {
 			return fmt.Errorf("the node is not ready after %v", startDeadline)
