@@ -9,14 +9,14 @@ import (
 	"github.com/protocol7/snakes/replication/internal/kv"
 )
 
-// part is what one replica gets of a batch.
+// part is the subset of a batch that goes to one replica.
 type part struct {
 	id      string // of the replica
 	records []kv.Record
 	calls   []PendingCall // one for each record
 }
 
-// split returns what each replica gets of a batch.
+// split divides a batch into one part for each replica.
 func split(batch []*queuedWrite) (parts []*part) {
 	for _, next := range batch {
 		for _, call := range next.calls {
@@ -25,7 +25,11 @@ func split(batch []*queuedWrite) (parts []*part) {
 				i++
 			}
 			if i == len(parts) {
-				parts = append(parts, &part{call.ID, make([]kv.Record, 0, len(batch)), make([]PendingCall, 0, len(batch))})
+				parts = append(parts, &part{
+					id:      call.ID,
+					records: make([]kv.Record, 0, len(batch)),
+					calls:   make([]PendingCall, 0, len(batch)),
+				})
 			}
 			parts[i].records = append(parts[i].records, next.record)
 			parts[i].calls = append(parts[i].calls, call)
@@ -34,8 +38,8 @@ func split(batch []*queuedWrite) (parts []*part) {
 	return parts
 }
 
-// send sends a batch to its replicas. It does not wait for them. until is when the calls to other
-// nodes end; zero: when those of plain writes do.
+// send sends a batch to its replicas without waiting for them. until is when the calls to peers
+// expire, or zero for the timeout of plain writes.
 func (w *Writer) send(batch []*queuedWrite, until time.Time, t *turn) {
 	for _, p := range split(batch) {
 		if w.sender.IsSelf(p.id) {
@@ -46,14 +50,14 @@ func (w *Writer) send(batch []*queuedWrite, until time.Time, t *turn) {
 	}
 }
 
-// writeTo sends another node its part of a batch.
+// writeTo sends a part to a peer.
 func (s *Sender) writeTo(p *part, until time.Time, t *turn) {
 	sent := time.Now()
 	if until.IsZero() {
 		until = sent.Add(kv.DefaultStragglerTimeout + kv.More(SizeOf(p.records)))
 	}
 	s.Peers.BeginWrite(p.id, p.records, until, func(outcomes []kv.Outcome, err error) {
-		t.countAnswer()
+		t.countReply()
 		if err == nil && len(outcomes) != len(p.records) {
 			err = fmt.Errorf("%w: %d outcomes for %d records", kv.ErrNonsense, len(outcomes), len(p.records))
 		}
@@ -62,17 +66,18 @@ func (s *Sender) writeTo(p *part, until time.Time, t *turn) {
 		} else {
 			s.latencies.observe(p.id, time.Since(sent))
 		}
-		s.Report(p.id, sent, cmp.Or(err, p.findNonsense(outcomes)))
-		if errors.Is(err, kv.ErrDiskFull) { // of the call: the records may be stored
+		s.Report(p.id, sent, cmp.Or(err, p.findInvalid(outcomes)))
+		if errors.Is(err, kv.ErrDiskFull) { // it concerns the whole call, so the records may be stored
 			err = errors.New(err.Error())
 		}
 		p.deliver(outcomes, err)
-		s.logRefusals(p, outcomes)
+		s.logRejections(p, outcomes)
 	})
 }
 
-// findNonsense returns the first error for an outcome that no store has, or nil.
-func (p *part) findNonsense(outcomes []kv.Outcome) error {
+// findInvalid returns an error for the first outcome that no correct store could have returned, or
+// nil.
+func (p *part) findInvalid(outcomes []kv.Outcome) error {
 	for i := range outcomes {
 		if _, err := kv.Accepted(outcomes[i:i+1], p.records[i]); errors.Is(err, kv.ErrNonsense) {
 			return err
@@ -81,7 +86,7 @@ func (p *part) findNonsense(outcomes []kv.Outcome) error {
 	return nil
 }
 
-// deliver delivers the replies of a replica: the outcomes of its store, or err for all.
+// deliver passes one reply to each write of the part: its outcome, or err if that is not nil.
 func (p *part) deliver(outcomes []kv.Outcome, err error) {
 	for i, call := range p.calls {
 		got := Reply{Sent: &p.records[i], Err: err}
@@ -93,17 +98,17 @@ func (p *part) deliver(outcomes []kv.Outcome, err error) {
 	}
 }
 
-// logRefusals logs why another node did not take some records.
-func (s *Sender) logRefusals(p *part, outcomes []kv.Outcome) {
+// logRejections logs why a peer rejected records.
+func (s *Sender) logRejections(p *part, outcomes []kv.Outcome) {
 	for i := range outcomes {
 		switch err := outcomes[i].Err; {
 		case err == nil:
 		case errors.Is(err, kv.ErrClosed), errors.Is(err, kv.ErrFenced), errors.Is(err, kv.ErrNotReady):
-			// A node that leaves or starts says so for each write, and so does one that has promised a
-			// newer version.
-			s.Logger.Debug("replica does not take a write", "node", p.id, "key", p.records[i].Key, "error", err)
+			// These are routine. A node that is starting or leaving rejects every write, and so
+			// does a node that has promised a higher ballot.
+			s.Logger.Debug("replica rejected a write", "node", p.id, "key", p.records[i].Key, "error", err)
 		default:
-			s.Logger.Warn("replica refused a write", "node", p.id, "key", p.records[i].Key, "error", err)
+			s.Logger.Warn("replica rejected a write", "node", p.id, "key", p.records[i].Key, "error", err)
 		}
 	}
 }

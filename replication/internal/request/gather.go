@@ -8,32 +8,31 @@ import (
 )
 
 const (
-	// HedgeAfter is how long a read or a prepare waits for a replica before it sends a hedged request to another
-	// one, if there is one that it did not need (Dean and Barroso, "The Tail at Scale", 2013). That
-	// is more than look-ups take under load, and less than a person notices.
+	// HedgeAfter is how long a read or a prepare waits for a replica before it sends a hedged
+	// request to a spare one (Dean and Barroso, "The Tail at Scale", 2013). It is longer than a
+	// lookup takes under load, and too short for a person to notice.
 	HedgeAfter = 50 * time.Millisecond
-	// lateFor is for how long a replica that was late is asked after all others.
+	// lateFor is how long a replica that was late is contacted only after all others.
 	lateFor = time.Second
 )
 
-// Query is what a read asks of replicas.
+// Query defines the calls of a read and handles their replies.
 type Query interface {
-	// AskLocal asks this node. It may run in a goroutine of its own, and uses only those parts of
-	// the query that never change.
+	// AskLocal queries this node. It may run in another goroutine, so it must use only the
+	// immutable parts of the query.
 	AskLocal(id string) Reply
-	// AskMemory is AskLocal if this node knows the answer without reading its disk; else known is
-	// false.
+	// AskMemory is like AskLocal, but returns false instead of reading from disk.
 	AskMemory() (got Reply, known bool)
-	// AskPeer asks another node.
+	// AskPeer starts a call to a peer.
 	AskPeer(ctx context.Context, vote *Vote)
 	// HandleReply handles a reply to any call of the query.
 	HandleReply(vote *Vote, got Reply)
-	// Repair is called when enough replicas took part. It returns true if they agree. Else it has
-	// started to repair those that lag, which do not count until that is done.
+	// Repair is called once enough replicas have replied, and returns true if they agree. Otherwise
+	// it starts to repair the stale replicas, which do not count until that has finished.
 	Repair() (done bool)
 }
 
-// Gather asks replicas until the level is met and they agree. The error is a *QuorumError.
+// Gather queries replicas until the level is met and they agree. The error is a *QuorumError.
 func (r *Request) Gather(ctx context.Context, q Query) error {
 	if r.BeginGather(ctx, q) {
 		return nil
@@ -41,10 +40,10 @@ func (r *Request) Gather(ctx context.Context, q Query) error {
 	return r.FinishGather(ctx, q)
 }
 
-// BeginGather asks as many replicas as the level needs, and does not wait. It returns true if the
-// request is done, and false if the caller has to call FinishGather.
+// BeginGather queries as many replicas as the level needs, without waiting. It returns true if the
+// request is complete, and false if the caller must call FinishGather.
 func (r *Request) BeginGather(ctx context.Context, q Query) (done bool) {
-	if r.askMemory(q) && r.Result() == quorum.VoteWon { // no other replica is there to disagree
+	if r.askMemory(q) && r.Result() == quorum.VoteWon { // a single replica cannot disagree
 		return true
 	}
 	r.Start()
@@ -52,7 +51,7 @@ func (r *Request) BeginGather(ctx context.Context, q Query) (done bool) {
 	return false
 }
 
-// FinishGather is the rest of Gather.
+// FinishGather completes a request that BeginGather has started.
 func (r *Request) FinishGather(ctx context.Context, q Query) error {
 	defer r.Stop()
 	for {
@@ -83,7 +82,7 @@ func (r *Request) askOrHedge(ctx context.Context, q Query) quorum.VoteResult {
 	return result
 }
 
-// askEnough asks replicas until the level can be met, or none is left to ask.
+// askEnough queries further replicas until the level can be met or none is left.
 func (r *Request) askEnough(ctx context.Context, q Query) quorum.VoteResult {
 	result := r.Result()
 	for result < quorum.VotePending && r.askAnother(ctx, q) {
@@ -92,8 +91,8 @@ func (r *Request) askEnough(ctx context.Context, q Query) quorum.VoteResult {
 	return result
 }
 
-// askMemory asks this node, if its answer counts and is in memory, and reports whether it did. That
-// takes no goroutine, timer or context. A read from disk needs them, because the disk may hang.
+// askMemory queries this node if its reply counts and is in memory, and reports whether it did.
+// That needs no goroutine, timer or context, unlike a read from a disk that may hang.
 func (r *Request) askMemory(q Query) bool {
 	rule := r.Quorum()
 	if !r.CanAsk(rule, rule.SelfIndex) {
@@ -106,8 +105,8 @@ func (r *Request) askMemory(q Query) bool {
 	return known
 }
 
-// askAnother asks one more replica and reports whether there was one. This node comes first, because
-// it is the cheapest.
+// askAnother queries one more replica and reports whether there was one. This node comes first,
+// because it is the cheapest.
 func (r *Request) askAnother(ctx context.Context, q Query) bool {
 	rule := r.Quorum()
 	if r.CanAsk(rule, rule.SelfIndex) {
@@ -153,7 +152,8 @@ func (r *Request) nextPeer(rule quorum.Rule) *Vote {
 	return best
 }
 
-// CanAsk reports whether a member can be asked, was not asked yet, and its answer counts.
+// CanAsk reports whether a member is available, counts towards the level and has not been contacted
+// yet.
 func (r *Request) CanAsk(q quorum.Rule, member int) bool {
 	if !q.CanAsk(member) {
 		return false

@@ -9,20 +9,20 @@ import (
 	"github.com/protocol7/snakes/replication/internal/wait"
 )
 
-// inbox has the replies that a request has yet to handle. It wakes the goroutine of the request
-// only once there is something to decide, because that costs more than to handle a reply. It refers
-// to nothing of the request, which calls may outlive.
+// inbox holds the replies that a request has not handled yet. It wakes the request's goroutine only
+// when the replies are due, because a wake-up costs more than handling a reply. It holds no
+// reference to the request, which calls may outlive.
 type inbox struct {
-	ready wait.Signal // there may be something to decide
+	ready wait.Signal // signalled when the replies become due
 
 	mu      sync.Mutex // guards the fields below
 	replies []Reply    // oldest first
-	// enough is how many replies there is something to decide with. Fewer do if one of them is no
-	// acknowledgement, or if the View is no longer that of view.
+	// The replies are due when their number reaches enough, when one of them is not an
+	// acknowledgement, or when the current View differs from view.
 	enough int
 	view   *quorum.View
-	due    bool     // there is something to decide; stays true until all replies are taken
-	buffer [3]Reply // that replies begins with: enough in most clusters
+	due    bool     // stays true until all replies have been taken
+	buffer [3]Reply // backs replies, and is large enough for most clusters
 }
 
 func newInbox(view *quorum.View) *inbox {
@@ -31,7 +31,7 @@ func newInbox(view *quorum.View) *inbox {
 	return b
 }
 
-// put adds a reply, without blocking. view is that of now.
+// put adds a reply without blocking. view is the current View.
 func (b *inbox) put(got Reply, view *quorum.View) {
 	b.mu.Lock()
 	b.replies = append(b.replies, got)
@@ -43,8 +43,7 @@ func (b *inbox) put(got Reply, view *quorum.View) {
 	}
 }
 
-// take returns the oldest reply if there is something to decide: enough replies, or one that is no
-// acknowledgement. After that it returns all others that there are.
+// take returns the oldest reply if the replies are due.
 func (b *inbox) take(enough int, view *quorum.View) (got Reply, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

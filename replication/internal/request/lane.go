@@ -8,19 +8,19 @@ import (
 )
 
 const (
-	// Up to shortBatch bytes of values take hardly longer than a sync of the disk. So the next writes
-	// wait for such a batch, and share the syncs after it.
+	// shortBatch is the size up to which a batch takes hardly longer than one fsync. Later writes
+	// wait for such a batch, and then share the next fsync.
 	shortBatch = 256 << 10
-	// maxTurn is how long they wait at most: a store may itself wait, for a key that others write.
+	// maxTurn limits that wait, because the store may itself be waiting for a contended key.
 	maxTurn = 20 * time.Millisecond
-	// peerShare is how many times as long as this node's store took they wait for other nodes, which
-	// may be slow or silent.
+	// peerShare limits the wait for peers, which may be slow or silent, to this multiple of the
+	// time that the local store took.
 	peerShare = 3
 )
 
-// lane gathers writes into batches. It is safe for concurrent use.
+// lane groups writes into batches (group commit). It is safe for concurrent use.
 type lane struct {
-	// send sends a batch without blocking, and counts the answers in the turn.
+	// send sends a batch without blocking, and counts the replies in t.
 	send func(batch []*queuedWrite, t *turn)
 
 	mu       sync.Mutex // guards the fields below
@@ -40,41 +40,40 @@ func (l *lane) enqueue(next *queuedWrite, need int) {
 	}
 }
 
-// schedule says when the queue of a lane leaves:
+// schedule is the state machine that decides when a lane sends its queue:
 //
-//	       a write              enough replicas have answered
+//	       a write              enough replicas have replied
 //	idle ──────────▶ turn of a batch ──────────▶ pause ──────▶ turn of the next batch
-//	                      └──────────── they take too long ────────┘
+//	                      └──────────────── timeout ───────────────┘
 //
-// In the pause, the clients that were answered come back with their next writes, which join those
-// that wait. It ends when as many writes have come as there are clients, and is as long as the turn
-// at most. Without it, each batch would have half of the clients, and there would be twice as many
-// syncs.
+// During the pause, the clients of the last batch return with their next writes. The pause lasts
+// until all of them have returned, but no longer than the turn took. Without it, each batch would
+// serve half of the clients and there would be twice as many fsyncs.
 type schedule struct {
-	busy     bool  // else idle
-	turn     *turn // of the batch under way
-	expected int   // in a pause: so many writes end it
-	held     int   // calls of gather under way
+	busy     bool  // false in the idle state
+	turn     *turn // of the batch in flight
+	expected int   // the queue length that ends the pause; 0 outside a pause
+	held     int   // calls of gather in progress
 	timer    *time.Timer
 }
 
-// turn is the time in which a batch keeps the next one from leaving. It ends when as many replicas
-// have answered as the writes of the batch need. A nil turn is that of writes that keep none from
-// leaving.
+// turn is the period in which a batch in flight holds back the next one. It lasts until as many
+// replicas have replied as the writes of the batch need. A batch with a nil turn holds back
+// nothing.
 type turn struct {
 	lane    *lane
 	began   time.Time
 	writes  int
-	missing int // answers until it ends; guarded by lane.mu
+	missing int // replies that are still needed; guarded by lane.mu
 }
 
-// gather calls begin, and lets the writes that begin starts leave together. begin must not block,
-// because the writes of others wait for it.
+// gather calls begin, and sends the writes that begin starts in one batch. begin must not block,
+// because other clients' writes wait for it.
 func (l *lane) gather(begin func()) {
 	l.mu.Lock()
 	l.schedule.held++
 	l.mu.Unlock()
-	defer func() { // also if begin panics and the caller recovers: no other write would ever leave
+	defer func() { // even if begin panics, because the lane would otherwise be blocked permanently
 		l.mu.Lock()
 		l.schedule.held--
 		isDue := l.takeDue()
@@ -86,8 +85,8 @@ func (l *lane) gather(begin func()) {
 	begin()
 }
 
-// takeDue reports whether the queue is to leave at once, which is then up to the caller. The caller
-// holds l.mu.
+// takeDue reports whether the queue is due, in which case the caller must send it. The caller holds
+// l.mu.
 func (l *lane) takeDue() bool {
 	s := &l.schedule
 	isDue := s.held == 0 && len(l.queue) > 0 && (!s.busy || s.expected > 0 && len(l.queue) >= s.expected)
@@ -100,7 +99,7 @@ func (l *lane) takeDue() bool {
 
 // sendQueue sends the next batch.
 func (l *lane) sendQueue() {
-	runtime.Gosched() // clients that are about to write join
+	runtime.Gosched() // lets clients that are about to write join the batch
 	l.mu.Lock()
 	batch, size := l.takeBatch()
 	s := &l.schedule
@@ -111,7 +110,8 @@ func (l *lane) sendQueue() {
 	if size >= shortBatch {
 		t = nil
 	}
-	if s.turn = t; t != nil {
+	s.turn = t
+	if t != nil {
 		s.setTimer(l, maxTurn)
 	}
 	l.mu.Unlock()
@@ -133,21 +133,22 @@ func (l *lane) takeBatch() (batch []*queuedWrite, size int) {
 		size += more
 	}
 	batch = slices.Clone(l.queue[:n])
-	l.queue = slices.Delete(l.queue, 0, n) // which lets go of the values
+	l.queue = slices.Delete(l.queue, 0, n) // clears the entries, so that the values can be freed
 	return batch, size
 }
 
-// sendNext sends the queue without a pause, if there is one.
+// sendNext sends any queued writes without a pause.
 func (l *lane) sendNext() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.schedule.busy = len(l.queue) > 0; l.schedule.busy {
+	l.schedule.busy = len(l.queue) > 0
+	if l.schedule.busy {
 		go l.sendQueue()
 	}
 }
 
-// countAnswer notes that a replica has answered.
-func (t *turn) countAnswer() {
+// countReply records that a replica has replied to the batch.
+func (t *turn) countReply() {
 	if t == nil {
 		return
 	}
@@ -155,11 +156,13 @@ func (t *turn) countAnswer() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := &l.schedule
-	if t.missing--; t.missing > 0 || s.turn != t {
+	t.missing--
+	if t.missing > 0 || s.turn != t {
 		return
 	}
 	s.turn = nil
-	if s.expected = len(l.queue) + t.writes; s.expected == 1 { // any write would end the pause
+	s.expected = len(l.queue) + t.writes
+	if s.expected == 1 { // any write would end the pause
 		s.busy = false
 		s.expected = 0
 		s.timer.Stop()
@@ -168,19 +171,20 @@ func (t *turn) countAnswer() {
 	s.setTimer(l, time.Since(t.began))
 }
 
-// end ends the turn of a batch that was not sent.
-func (t *turn) end() {
+// cancel finishes the turn of a batch that was not sent.
+func (t *turn) cancel() {
 	if t != nil {
 		t.lane.mu.Lock()
 		t.missing = 1
 		t.lane.mu.Unlock()
-		t.countAnswer()
+		t.countReply()
 	}
 }
 
-// countStore is countAnswer for this node's store.
+// countStore is countReply for the local store.
 func (t *turn) countStore() {
-	if t.countAnswer(); t == nil {
+	t.countReply()
+	if t == nil {
 		return
 	}
 	t.lane.mu.Lock()
@@ -191,7 +195,7 @@ func (t *turn) countStore() {
 	}
 }
 
-// setTimer ends the turn or pause after d. The caller holds l.mu.
+// setTimer limits the current turn or pause to d. The caller holds l.mu.
 func (s *schedule) setTimer(l *lane, d time.Duration) {
 	if s.timer == nil {
 		s.timer = time.AfterFunc(d, l.expire)
@@ -200,8 +204,8 @@ func (s *schedule) setTimer(l *lane, d time.Duration) {
 	}
 }
 
-// expire ends a turn that takes too long, or a pause. If it comes late and finds the next one, that
-// one is shorter, which does no harm.
+// expire finishes a turn or a pause when its timer fires. A late timer may shorten the next one,
+// which is harmless.
 func (l *lane) expire() {
 	l.mu.Lock()
 	s := &l.schedule

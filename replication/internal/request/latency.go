@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// latencies has a moving average of the latency of each peer. The samples are writes and status
+// latencies holds a moving average of the latency of each peer. The samples are writes and status
 // exchanges. Both go to all live peers, so the averages stay comparable and current without extra
 // messages. The zero value is ready to use, and it is safe for concurrent use.
 type latencies struct {

@@ -11,7 +11,7 @@ import (
 const (
 	// maxOwnPromises is how many prepare messages may wait for this node's store, which can hang.
 	maxOwnPromises = 1 << 14
-	// promiseBatch is how many of them the store gets at a time.
+	// promiseBatch is the maximum number of prepare messages in one call to the store.
 	promiseBatch = 1024
 )
 
@@ -32,7 +32,9 @@ func (q *ownPromises) add(f kv.PromiseRequest, call PendingCall) {
 		call.Deliver(Reply{Err: kv.ErrOwnCrowded})
 		return
 	}
-	if q.requests, q.calls = append(q.requests, f), append(q.calls, call); !q.isBusy {
+	q.requests = append(q.requests, f)
+	q.calls = append(q.calls, call)
+	if !q.isBusy {
 		q.isBusy = true
 		go q.work(call.sender)
 	}
@@ -43,7 +45,8 @@ func (q *ownPromises) add(f kv.PromiseRequest, call PendingCall) {
 func (q *ownPromises) release(s *Sender, f kv.PromiseRequest) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if slices.ContainsFunc(q.requests, func(queued kv.PromiseRequest) bool { return queued.Version.Dot == f.Version.Dot }) {
+	isSameBallot := func(queued kv.PromiseRequest) bool { return queued.Version.Dot == f.Version.Dot }
+	if slices.ContainsFunc(q.requests, isSameBallot) {
 		q.requests = append(q.requests, f)
 		q.calls = append(q.calls, PendingCall{})
 	} else {
@@ -54,12 +57,14 @@ func (q *ownPromises) release(s *Sender, f kv.PromiseRequest) {
 // work passes batches to the store until the queue is empty.
 func (q *ownPromises) work(s *Sender) {
 	for {
-		runtime.Gosched() // proposers that are about to prepare join
+		runtime.Gosched() // lets proposers that are about to prepare join the batch
 		q.mu.Lock()
 		n := min(len(q.calls), promiseBatch)
 		requests := slices.Clone(q.requests[:n])
 		calls := slices.Clone(q.calls[:n])
-		q.requests, q.calls, q.isBusy = slices.Delete(q.requests, 0, n), slices.Delete(q.calls, 0, n), n > 0
+		q.requests = slices.Delete(q.requests, 0, n)
+		q.calls = slices.Delete(q.calls, 0, n)
+		q.isBusy = n > 0
 		q.mu.Unlock()
 		if len(calls) == 0 {
 			return

@@ -39,7 +39,8 @@ func (w *Writer) sendProbed(batch []*queuedWrite, t *turn) {
 	}
 	stamped := batch[:0]
 	for i, next := range batch {
-		if next.record.Version = next.stamp.set(p.newest[i], &result); next.record.Version.IsZero() {
+		next.record.Version = next.stamp.set(p.newest[i], &result)
+		if next.record.Version.IsZero() {
 			p.reject(next)
 			continue
 		}
@@ -51,12 +52,12 @@ func (w *Writer) sendProbed(batch []*queuedWrite, t *turn) {
 		}
 	}
 	if len(stamped) == 0 {
-		t.end()
+		t.cancel()
 	}
 	w.send(stamped, time.Time{}, t)
 }
 
-// run reports whether a majority answered before the deadline.
+// run reports whether a majority replied before the deadline.
 func (p *probe) run(deadline time.Time) (confirmed bool) {
 	ctx := context.Background()
 	if p.BeginGather(ctx, p) {
@@ -77,15 +78,16 @@ func (p *probe) run(deadline time.Time) (confirmed bool) {
 	}
 }
 
-// isDegraded reports whether a live replica can store writes but cannot answer the probe, because it
-// is catching up or has a corrupt record. The writes are then sent with unconfirmed versions, so that
-// they stay available.
+// isDegraded reports whether a live replica can store writes but cannot serve the probe, because it
+// is catching up or has a corrupt record. The writes are then sent with unconfirmed versions, so
+// that they stay available.
 func (p *probe) isDegraded() bool {
 	view := p.Quorum().View
-	return slices.ContainsFunc(view.Members, func(m quorum.Member) bool { return m.Live && !m.Synced && view.Counts(m.ID) }) ||
-		slices.ContainsFunc(p.Votes, func(vote Vote) bool {
-			return errors.Is(vote.Err, kv.ErrNotReady) || errors.Is(vote.Err, kv.ErrDamaged)
-		})
+	isCatchingUp := func(m quorum.Member) bool { return m.Live && !m.Synced && view.Counts(m.ID) }
+	cannotServe := func(vote Vote) bool {
+		return errors.Is(vote.Err, kv.ErrNotReady) || errors.Is(vote.Err, kv.ErrDamaged)
+	}
+	return slices.ContainsFunc(view.Members, isCatchingUp) || slices.ContainsFunc(p.Votes, cannotServe)
 }
 
 // reject ends the calls of a write that is not sent. Replicas that failed the probe fail the write for
@@ -106,11 +108,13 @@ func (p *probe) AskLocal(string) Reply {
 	outcomes := make([]kv.Outcome, len(p.keys))
 	for i, key := range p.keys {
 		o := &outcomes[i]
-		if o.Current, o.Err = store.Lookup(key); !errors.Is(o.Err, kv.ErrDamaged) {
+		o.Current, o.Err = store.Lookup(key)
+		if !errors.Is(o.Err, kv.ErrDamaged) {
 			continue
 		}
 		// The index still has the version of a corrupt record, and a write is how a client replaces it.
-		if found, err := store.Range(kv.Span{Prefix: key, Limit: 1}); err == nil && len(found.Entries) == 1 && found.Entries[0].Key == key {
+		found, err := store.Range(kv.Span{Prefix: key, Limit: 1})
+		if err == nil && len(found.Entries) == 1 && found.Entries[0].Key == key {
 			o.Current = found.Entries[0].Meta
 			o.Err = nil
 		}
@@ -136,7 +140,8 @@ func firstFailure(outcomes []kv.Outcome) error {
 
 // HandleReply implements Query.
 func (p *probe) HandleReply(vote *Vote, got Reply) {
-	if vote.SetResult(got.Err); got.Err != nil {
+	vote.SetResult(got.Err)
+	if got.Err != nil {
 		return
 	}
 	for i := range got.Outcomes {

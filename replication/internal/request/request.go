@@ -13,11 +13,11 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// The operations, as QuorumError and logs name them.
+// The names of the operations in a QuorumError and in logs.
 const (
 	OpPut    = "put"
 	OpDelete = "delete"
-	// OpUpdate writes a value or deletes one, which is not known at the start.
+	// OpUpdate may write a value or a tombstone. Which one is unknown when the request starts.
 	OpUpdate = "update"
 	OpGet    = "get"
 	OpList   = "list"
@@ -26,45 +26,49 @@ const (
 	OpRestore = "restore"
 )
 
-// Request is one client's request to the replicas. It belongs to the goroutine that serves the
-// client; the calls that it starts only deliver replies to its inbox.
+// Request tracks one client request across the replicas. It belongs to the goroutine that serves
+// the client. The calls that it starts only deliver replies to its inbox.
 type Request struct {
 	sender *Sender
 	Op     string
 	read   bool
-	// hedges: the request asks one more replica when one is late. hedge: it should do so now.
-	hedges, hedge bool
-	// prefersNearest makes the request ask peers in the order of their latency.
+	// hedges is true if the request contacts one more replica when one is late.
+	hedges bool
+	// hedge is true if a hedged request is due now.
+	hedge bool
+	// prefersNearest makes the request contact peers in the order of their latency.
 	prefersNearest bool
-	// RequireLocal: this node must take part.
+	// RequireLocal is true if this node must be one of the replicas that respond.
 	RequireLocal bool
 
 	Level quorum.Level
 	Self  string
-	// Votes has one for each replica that may be asked: all members, learners included, as of the
-	// start, with the same indexes. A member that was added later is not asked and does not count.
+	// Votes has one entry for each member at the start of the request, including learners, in the
+	// order of that View. A member that is added later is not contacted and does not count.
 	Votes []Vote
-	// view is the View as of the last call of Quorum, began that of the start.
+	// view is the View as of the last call of Quorum, and began is the View at the start.
 	view, began *quorum.View
-	stamp       *Stamp // of a write, until isProbing has found that it was sent
-	inbox       *inbox // made for the first call
+	stamp       *Stamp // of a plain write, until isProbing finds that it was sent
+	inbox       *inbox // allocated by the first call
 
-	TransferTime time.Duration // how much longer it may take because of a large value, see kv.More
+	TransferTime time.Duration // extra time for a large value, see kv.More
 	Began        time.Time     // zero before Start
 	Deadline     Deadline
-	// SendUntil is when the last call of the request ends, even to replicas that the client does not
-	// wait for; zero: StragglerTimeout after that call was sent.
+	// SendUntil is when all calls of the request expire, including those that the client does not
+	// wait for. If it is zero, each call expires kv.DefaultStragglerTimeout after it was sent.
 	SendUntil time.Time
-	timer     *time.Timer // fires at wake, once there is something to wait for
+	timer     *time.Timer // fires at wake; nil until the request has to wait
 	wake      time.Time
 	notBefore time.Time // the earliest wake, see probeCheck
 }
 
-// Deadline is when a request ends, by the monotonic clock and by the wall clock: the monotonic one
-// may stand still while the machine sleeps.
+// Deadline is when a request stops waiting for replicas, by the monotonic clock and by the wall
+// clock. The monotonic clock may stand still while the machine is suspended.
 type Deadline struct{ At, Wall time.Time }
 
-func (d Deadline) add(more time.Duration) Deadline { return Deadline{d.At.Add(more), d.Wall.Add(more)} }
+func (d Deadline) add(more time.Duration) Deadline {
+	return Deadline{d.At.Add(more), d.Wall.Add(more)}
+}
 
 // DeadlineIn returns the deadline that is d from now.
 func (s *Sender) DeadlineIn(d time.Duration) Deadline {
@@ -74,37 +78,44 @@ func (s *Sender) DeadlineIn(d time.Duration) Deadline {
 // Reply is the result of a call to one replica.
 type Reply struct {
 	vote    int     // the index of the replica in Request.Votes
-	Current kv.Meta // what the replica has of the key
+	Current kv.Meta // the replica's record of the key
 	// Record is the record that Current describes, if the call fetched it.
 	Record *kv.Record
-	// Sent is the record that the replica was sent, if there was one. MaybeDuplicated: it may have
-	// been sent twice.
+	// Sent is the record that was sent to the replica, if any. MaybeDuplicated is true if it may
+	// have been sent twice.
 	Sent            *kv.Record
 	MaybeDuplicated bool
 	// Unsent is true if the record was sent to no replica, because its probe failed.
 	Unsent   bool
-	Stretch  *kv.Stretch  // of a call for a list
-	Seen     *seen.Set    // of a call for a backup; nil if it is that of this node
-	Outcomes []kv.Outcome // of a call with the records of a restore
+	Stretch  *kv.Stretch  // for a list
+	Seen     *seen.Set    // for a backup; nil if it equals this node's seen set
+	Outcomes []kv.Outcome // for a call with several keys or records
 	Err      error
 }
 
-// isAck reports whether the reply is one more acknowledgement, so that it can wait for others.
+// isAck reports whether the reply is a plain acknowledgement, which need not be handled
+// immediately.
 func (r *Reply) isAck() bool {
 	return r.Err == nil && !r.Unsent && (r.Sent == nil || r.Current.Version == r.Sent.Version)
 }
 
-// NewRequest returns a request that has asked no replica yet.
+// NewRequest returns a request that has not contacted any replica yet.
 //
-// A replica has already failed if its disk cannot take the write. So a level that needs it is
-// refused before any other replica has stored anything.
+// Replicas whose disks cannot store a write count as failed from the start. A level that needs them
+// is therefore rejected before any other replica has stored the write.
 func (s *Sender) NewRequest(op string, level quorum.Level) Request {
 	view := s.Replica.Members.View()
 	r := Request{
-		sender: s, Op: op, read: op == OpGet || op == OpList || op == OpBackup, hedges: op == OpGet || op == OpList,
+		sender:         s,
+		Op:             op,
+		read:           op == OpGet || op == OpList || op == OpBackup,
+		hedges:         op == OpGet || op == OpList,
 		prefersNearest: op == OpGet && (quorum.Rule{View: view, Level: level}).EffectiveLevel() == quorum.LevelQuorum,
-		Level:          level, Self: view.Self, view: view, began: view,
-		Votes: make([]Vote, len(view.Members)),
+		Level:          level,
+		Self:           view.Self,
+		view:           view,
+		began:          view,
+		Votes:          make([]Vote, len(view.Members)),
 	}
 	for i := range r.Votes {
 		vote := &r.Votes[i]
@@ -120,8 +131,8 @@ func (s *Sender) NewRequest(op string, level quorum.Level) Request {
 	return r
 }
 
-// Quorum returns the quorum rule as of now. It has to be called again after each reply, which may
-// have brought the news that the cluster has more members.
+// Quorum returns the quorum rule for the current View. Call it again after each reply, which may
+// have revealed a roster change.
 func (r *Request) Quorum() quorum.Rule {
 	if view := r.sender.Replica.Members.View(); view != r.view {
 		before := r.view
@@ -135,7 +146,7 @@ func (r *Request) Quorum() quorum.Rule {
 	return quorum.Rule{View: r.view, Level: r.Level, Read: r.read}
 }
 
-// Local returns the vote of this node, or one that is not in Votes if this node takes no part.
+// Local returns the vote of this node. If this node is not a member, the vote is not one of Votes.
 func (r *Request) Local() *Vote {
 	if i := r.began.SelfIndex; i != quorum.NotFound {
 		return &r.Votes[i]
@@ -143,10 +154,10 @@ func (r *Request) Local() *Vote {
 	return &Vote{ID: r.Self}
 }
 
-// VoteOf returns the vote of a member of the View that Quorum returned last, given its index there;
-// nil if that member takes no part.
+// VoteOf returns the vote of the member with the given index in the View that Quorum last returned,
+// or nil if that member is not part of the request.
 func (r *Request) VoteOf(member int) *Vote {
-	if r.view != r.began { // other members may have other indexes
+	if r.view != r.began { // the indexes may have changed
 		member = r.began.IndexOf(r.view.Members[member].ID)
 	}
 	if member == quorum.NotFound {
@@ -163,7 +174,8 @@ func (r *Request) StateOf(member int) quorum.VoteState {
 	return quorum.NotAsked
 }
 
-// bestCase returns the state of a member's replica as if all were asked that can be.
+// bestCase returns the state of a member's replica, assuming that every available replica has been
+// contacted.
 func (r *Request) bestCase(q quorum.Rule, member int) quorum.VoteState {
 	if state := r.StateOf(member); state != quorum.NotAsked || !q.CanAsk(member) {
 		return state
@@ -171,7 +183,7 @@ func (r *Request) bestCase(q quorum.Rule, member int) quorum.VoteState {
 	return quorum.Pending
 }
 
-// canPass reports whether the request could succeed if all replicas were asked that can be.
+// canPass reports whether the request could succeed if it contacted every available replica.
 func (r *Request) canPass() bool {
 	q := r.Quorum()
 	return q.Evaluate(func(member int) quorum.VoteState { return r.bestCase(q, member) }) != quorum.VoteLost
@@ -186,18 +198,22 @@ func (r *Request) Result() quorum.VoteResult {
 	return result
 }
 
-// Newest returns the vote of a replica with the newest record of those that took part, nil if none
-// did.
+// Newest returns the acknowledged vote with the newest record, or nil if no replica has
+// acknowledged.
 func (r *Request) Newest() (newest *Vote) {
 	for i := range r.Votes {
-		if vote := &r.Votes[i]; vote.State == quorum.Acked && (newest == nil || vote.Current.Version.Compare(newest.Current.Version) > 0) {
+		vote := &r.Votes[i]
+		if vote.State != quorum.Acked {
+			continue
+		}
+		if newest == nil || vote.Current.Version.Compare(newest.Current.Version) > 0 {
 			newest = vote
 		}
 	}
 	return newest
 }
 
-// HasPending reports whether a replica is expected to answer.
+// HasPending reports whether a reply is still expected from some replica.
 func (r *Request) HasPending() bool {
 	return slices.ContainsFunc(r.Votes, func(vote Vote) bool { return vote.State == quorum.Pending })
 }
@@ -220,8 +236,8 @@ func (r *Request) ResultIf(preempted quorum.VoteState) quorum.VoteResult {
 	})
 }
 
-// IsWorthRetrying reports whether a request that missed its level can meet it by asking the
-// preempted replicas again, with a higher version.
+// IsWorthRetrying reports whether a request that missed its level can meet it by retrying the
+// preempted replicas with a higher version.
 func (r *Request) IsWorthRetrying() bool { return r.ResultIf(quorum.Pending) >= quorum.VotePending }
 
 // MayBeStored reports whether a replica may have stored the record that it was sent.
@@ -231,27 +247,28 @@ func (r *Request) MayBeStored() bool {
 	})
 }
 
-// Start sets the deadline, counted from now.
+// Start starts the timeout for the replicas.
 func (r *Request) Start() {
 	r.Began = time.Now()
 	r.Deadline = Deadline{r.Began, r.sender.Replica.Now()}.add(kv.DefaultTimeout + r.TransferTime)
 }
 
-// IsOver reports whether the deadline was so long ago, or longer, by either clock. Replies that
-// waited while the machine slept are read all the same, but what they report may be outdated.
+// IsOver reports whether the deadline has passed by at least the given duration, on either clock.
+// Replies that were buffered while the machine was suspended are still read, but may be stale.
 func (r *Request) IsOver(by time.Duration) bool {
 	return time.Since(r.Deadline.At) >= by || r.sender.Replica.Now().Sub(r.Deadline.Wall) >= by
 }
 
-// ExtendDeadline adds the time that it takes to transfer so many bytes of a value, and returns it.
+// ExtendDeadline extends the deadline by the transfer time of a value of the given size, and
+// returns that time.
 func (r *Request) ExtendDeadline(bytes int) time.Duration {
 	more := kv.More(bytes)
 	r.Deadline = r.Deadline.add(more)
 	return more
 }
 
-// Stop releases the timer, and ends those calls under way that have no use without the request.
-// Others go on.
+// Stop releases the timer and cancels the calls that are useless without the request. Writes
+// continue.
 func (r *Request) Stop() {
 	if r.timer != nil {
 		r.timer.Stop()
@@ -264,10 +281,10 @@ func (r *Request) Stop() {
 	}
 }
 
-// errLeft ends calls under way when their request has ended.
+// errLeft is the error of a call that was cancelled because its request has finished.
 var errLeft = errors.New("the request has finished")
 
-// Receipt returns which replicas took part so far.
+// Receipt describes which replicas have acknowledged the request so far.
 func (r *Request) Receipt(v version.Version) kv.Receipt {
 	q := r.Quorum()
 	receipt := kv.Receipt{Version: v, N: len(q.Indexes[0])}
@@ -306,7 +323,7 @@ func (r *Request) QuorumError(written kv.Written, err error) *kv.QuorumError {
 		err = nil
 	}
 	q := r.Quorum()
-	var worst quorum.Tally // that of the roster where the result is worst
+	var worst quorum.Tally // of the roster with the worst result
 	for i, roster := range q.Indexes {
 		t := q.Tally(roster, func(member int) quorum.VoteState { return r.bestCase(q, member) })
 		if i == 0 || t.Result() < worst.Result() {
@@ -319,14 +336,15 @@ func (r *Request) QuorumError(written kv.Written, err error) *kv.QuorumError {
 	}
 	for _, vote := range r.Votes {
 		if vote.Err != nil {
-			e.Causes = append(e.Causes, kv.Cause{ID: vote.ID, Name: quorum.NameOf(q.View, vote.ID), Self: vote.ID == r.Self, Err: vote.Err})
+			name := quorum.NameOf(q.View, vote.ID)
+			e.Causes = append(e.Causes, kv.Cause{ID: vote.ID, Name: name, Self: vote.ID == r.Self, Err: vote.Err})
 		}
 	}
 	return e
 }
 
-// CheckStart returns nil if a request that has asked no replica yet may start. The error wraps
-// ErrBadLevel or ErrNotReady, or is a *QuorumError.
+// CheckStart returns nil if a new request may start. The error wraps ErrBadLevel or ErrNotReady, or
+// is a *QuorumError.
 func (r *Request) CheckStart() error {
 	if err := r.Quorum().CheckReady(); err != nil {
 		return fmt.Errorf("%s: %w", r.Op, err)
@@ -340,4 +358,9 @@ func (r *Request) CheckStart() error {
 		return r.QuorumError("", nil)
 	}
 	return r.QuorumError(kv.WrittenNo, nil)
+}
+
+// HasPreempted reports whether some replica was preempted, see Vote.IsPreempted.
+func (r *Request) HasPreempted() bool {
+	return slices.ContainsFunc(r.Votes, func(vote Vote) bool { return vote.IsPreempted() })
 }

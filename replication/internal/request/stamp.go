@@ -24,16 +24,16 @@ type Stamp struct {
 	err     error // returned by assign
 }
 
-// probeResult is what the writes of a batch need to know about their probe. It is immutable.
+// probeResult is the outcome of a probe, which the writes of its batch share. It is immutable.
 type probeResult struct {
 	confirmed, maySend bool
 	ended              time.Time
-	unanswered         []string // ids of the replicas that were asked and have not answered
+	unanswered         []string // ids of the replicas that have not replied
 }
 
-// Version returns the version of the write, or zero if it has not been sent. confirmed reports whether
-// a majority answered the probe, in which case the version is above every write of the key that had
-// completed when this one started. The error is that of the StampFunc.
+// Version returns the version of the write, or zero if it has not been sent. confirmed reports
+// whether a majority replied to the probe, in which case the version is above every write of the
+// key that had completed when this one started. The error is that of the StampFunc.
 func (s *Stamp) Version() (v version.Version, confirmed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,17 +42,22 @@ func (s *Stamp) Version() (v version.Version, confirmed bool, err error) {
 
 // set records the result of the probe and returns the version, or zero if the write must not be sent.
 func (s *Stamp) set(newest version.Timestamp, probe *probeResult) version.Version {
+	var v version.Version
+	var err error
+	if probe.maySend && probe.ended.Before(s.deadline) {
+		v, err = s.assign(newest)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.probe = probe; probe.maySend && probe.ended.Before(s.deadline) {
-		s.version, s.err = s.assign(newest)
-	}
-	return s.version
+	s.probe = probe
+	s.version = v
+	s.err = err
+	return v
 }
 
-// isProbing reports whether the request still waits for its probe, which has its own timeouts. Once the
-// probe has ended, isProbing restarts the silence timeout of the replicas, because their calls have only
-// just been sent. A replica that has not even answered the probe gets no extra time.
+// isProbing reports whether the request still waits for its probe, which has its own timeouts. Once
+// the probe has finished, isProbing restarts the silence timeout of the replicas, because their
+// calls have only just been sent. A replica that did not reply to the probe gets no extra time.
 func (r *Request) isProbing() bool {
 	if r.stamp == nil {
 		return false
@@ -65,7 +70,9 @@ func (r *Request) isProbing() bool {
 		return true // the replies to a write that is not sent are about to arrive
 	}
 	for i := range r.Votes {
-		if vote := &r.Votes[i]; vote.State == quorum.Pending && vote.sent.Before(probe.ended) && !slices.Contains(probe.unanswered, vote.ID) {
+		vote := &r.Votes[i]
+		awaitsWrite := vote.State == quorum.Pending && !slices.Contains(probe.unanswered, vote.ID)
+		if awaitsWrite && vote.sent.Before(probe.ended) {
 			vote.sent = probe.ended
 		}
 	}

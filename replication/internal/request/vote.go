@@ -8,34 +8,36 @@ import (
 	"github.com/protocol7/snakes/replication/internal/quorum"
 )
 
-// Vote is what one replica has answered to a request so far.
+// Vote is the state of one replica in a request.
 type Vote struct {
 	ID    string // of the node
 	index int    // in Request.Votes
 	State quorum.VoteState
 	Err   error // the reason, if State is Failed or Silent
-	// Current is the version that the replica has of the key, once it has Reported one.
+	// Current describes the replica's record of the key. It is valid if Reported is true.
 	Current  kv.Meta
 	Reported bool
-	// MaybeDuplicated: the replica was sent the record twice, so that it may have stored the record
-	// although it refuses it. Writes only.
+	// MaybeDuplicated is true if a record was sent to the replica twice. The replica may then have
+	// stored the record even if it rejects the second copy.
 	MaybeDuplicated bool
-	// IsArbiter: proposers of conditional writes of the key queue at this replica.
+	// IsArbiter is true if the proposers of the key queue at this replica.
 	IsArbiter bool
 
-	// The fields below are of the call that was sent last.
+	// The fields below describe the most recent call.
 
-	Call         kv.Call       // under way, if it is to end with the request
+	Call         kv.Call       // the call in flight, if it is cancelled with the request
 	sent         time.Time     // when it started
-	TransferTime time.Duration // see Request.TransferTime; the larger one counts
-	suspected    time.Time     // when it was first found to be nearly silent, see Request.checkOverdue
-	isLate       bool          // it has been under way for HedgeAfter; only set if the request hedges
-	promoted     bool          // the replica has begun to count since, see promote
+	TransferTime time.Duration // see Request.TransferTime; the larger of the two applies
+	suspected    time.Time     // when it first seemed silent, see Request.checkOverdue
+	isLate       bool          // it has been in flight for HedgeAfter; set only if the request hedges
+	promoted     bool          // the replica has become a member since the call started
 }
 
-// SetResult ends what the replica was asked for: with err, or successfully if that is nil.
+// SetResult marks the replica as failed with err, or as acknowledged if err is nil.
 func (vote *Vote) SetResult(err error) {
-	if vote.State, vote.Err = quorum.Acked, err; err != nil {
+	vote.Err = err
+	vote.State = quorum.Acked
+	if err != nil {
 		vote.State = quorum.Failed
 	}
 }
@@ -47,9 +49,9 @@ func (vote *Vote) SetCurrent(current kv.Meta) {
 	vote.Reported = true
 }
 
-// promote is called when a learner has become a member. What it stored as a learner does not count:
-// the other members may have agreed on something newer, which it has to fetch first. So the request
-// has to ask it again.
+// promote is called when a learner has become a member. Its acknowledgements as a learner do not
+// count, because the other members may have agreed on a newer record that it must fetch first. The
+// request therefore contacts it again.
 func (vote *Vote) promote() {
 	vote.promoted = vote.State == quorum.Pending || vote.State == quorum.Silent
 	if vote.State == quorum.Acked {
@@ -57,14 +59,14 @@ func (vote *Vote) promote() {
 	}
 }
 
-// IsPreempted reports whether the replica refused only because it has something newer, or has
-// promised a higher version.
+// IsPreempted reports whether the replica rejected the call only because it has a newer record or
+// has promised a higher ballot.
 func (vote *Vote) IsPreempted() bool {
 	return vote.State == quorum.Superseded || errors.Is(vote.Err, kv.ErrFenced)
 }
 
-// WasReached reports whether the replica may have taken note of the record that it was sent: the
-// record has left this node, and the replica had space for it.
+// WasReached reports whether the replica may have processed the record: the record has left this
+// node, and the replica had disk space for it.
 func (vote *Vote) WasReached() bool {
 	return vote.State != quorum.NotAsked && !errors.Is(vote.Err, kv.ErrNotSent) && !errors.Is(vote.Err, kv.ErrDiskFull)
 }
