@@ -4,13 +4,13 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/clientconn"
-	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/page"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/redis"
@@ -113,24 +113,24 @@ func (n *Node) createServers(clock *version.Clock) {
 // roles of HTTP clients.
 func (n *Node) newRedisServer() *redis.Server {
 	return redis.New(redis.Config{
-		Name:        n.membership.Name,
-		Version:     n.cfg.Version,
-		Port:        n.port,
-		Coordinator: n.replication,
-		Store:       n.store,
-		Now:         n.replication.Replica.ClusterTime,
-		ToWall:      n.replication.Replica.Time.ToWall,
-		FromWall:    n.replication.Replica.Time.FromWall,
-		Ready:       n.api.Ready,
-		Members:     n.countLive,
-		CheckSpace:  n.checkSpace,
-		TLS:         n.certificate != nil,
-		LookupToken: n.api.LookupToken,
-		Quotas:      n.api.Quotas,
-		MaxValue:    n.cfg.MaxValue,
-		PlainKeys:   n.cfg.PlainKeys,
-		Limits:      n.api.Limits(),
-		OnOverload:  func() { n.mux.CountOverload() }, // n.mux is created later
+		Name:         n.membership.Name,
+		Version:      n.cfg.Version,
+		Port:         n.port,
+		Coordinator:  n.replication,
+		Store:        n.store,
+		Now:          n.replication.Replica.ClusterTime,
+		ToWall:       n.replication.Replica.Time.ToWall,
+		FromWall:     n.replication.Replica.Time.FromWall,
+		Ready:        n.api.Ready,
+		Members:      n.countLive,
+		IsMemberDown: func() bool { return isMemberDown(n.members.View()) },
+		TLS:          n.certificate != nil,
+		LookupToken:  n.api.LookupToken,
+		Quotas:       n.api.Quotas,
+		MaxValue:     n.cfg.MaxValue,
+		PlainKeys:    n.cfg.PlainKeys,
+		Limits:       n.api.Limits(),
+		OnOverload:   func() { n.mux.CountOverload() }, // n.mux is created later
 		Sentinel: redis.SentinelConfig{
 			MasterName: n.cfg.Cluster,
 			Self:       n.id,
@@ -144,13 +144,9 @@ func (n *Node) newRedisServer() *redis.Server {
 	})
 }
 
-// checkSpace returns an error if a write to key would be rejected because of full disks or a full
-// index.
-func (n *Node) checkSpace(key string) error {
-	if err := n.replication.Writable(); errkind.LacksOnlySpace(err) {
-		return err
-	}
-	return n.index.admit(key, false)
+// isMemberDown reports whether a member of the roster is not live.
+func isMemberDown(view *replication.View) bool {
+	return slices.ContainsFunc(view.Others, func(m replication.Member) bool { return !m.Live })
 }
 
 // countLive returns the number of live members, including this node.

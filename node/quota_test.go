@@ -62,6 +62,8 @@ func TestAnApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
 		}
 	}
 	cache.want("rename hits moved", "+OK", "rename moved hits", "+OK")
+	fillsBlock := strings.Repeat("b", 3900) // with a long name, the file needs a second block
+	cache.want("set hits "+fillsBlock, "+OK", "rename hits "+strings.Repeat("n", 200), oom, "strlen hits", ":3900", "set hits 0", "+OK")
 	for request, want := range map[string]string{
 		"PUT /2/new x": "507", "PUT /2/new?ttl=1h x": "507", "POST /2/new?add=1": "507", `LOCK /2/new {"ID":"a"}`: "507",
 		`POST /-/batch [{"put":"2/new","value":"x"}]`: `"status":507`, "PUT /2/hits " + page: "max-size=1MiB",

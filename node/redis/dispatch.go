@@ -219,8 +219,8 @@ func (s *session) startOnKey(c *call, cmd *command.Command, args [][]byte) {
 func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 	plan := cmd.Plan(&s.env, args)
 	switch {
-	case plan.Move != nil && !s.transaction.isOpen():
-		c.reply = s.move(&plan)
+	case plan.Rename != nil && !s.transaction.isOpen():
+		s.rename(c, &plan)
 		return
 	case plan.Apply == nil:
 		c.reply = plan.Reply
@@ -246,6 +246,16 @@ func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 		step.IsScript = plan.IsScript
 		s.executor.Add(key, step)
 	}
+}
+
+// rename executes a plan that has Rename.
+func (s *session) rename(c *call, plan *command.Plan) {
+	keys, problem := s.resolveKeys(plan)
+	if keys == nil {
+		c.reply = problem
+		return
+	}
+	s.executor.Rename(keys[0], keys[1], plan.Rename.IfAbsent, &c.reply)
 }
 
 // resolveKeys returns the stored key for each step of a plan. If any key or value is invalid, it returns

@@ -66,14 +66,3 @@ func (s *session) Authenticate(password []byte) error {
 
 // CheckAuthenticated implements command.Session.
 func (s *session) CheckAuthenticated() error { return s.authorize(token.Monitor) }
-
-// withoutSizeLimit calls move, which moves a value from one key to another, with the scope of the token
-// but without its size limit. A move adds no data, and must not fail after it has taken the source. No
-// stage of the executor may be open before or after move.
-func (s *session) withoutSizeLimit(move func()) {
-	unlimited := s.client.Grant
-	unlimited.MaxSize = 0
-	s.executor.Config = &s.server.views.For(unlimited).execution
-	defer func() { s.executor.Config = &s.view.execution }()
-	move()
-}

@@ -1,9 +1,7 @@
 package redis
 
 import (
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/protocol7/snakes/replication"
 )
@@ -44,83 +42,90 @@ func TestConcurrentRenamesHaveOneWinner(t *testing.T) {
 	}
 }
 
-func TestRenameChecksTheDestinationBeforeItTakesTheSource(t *testing.T) {
-	for name, change := range map[string]func(*Config){
-		"full disk":    func(c *Config) { c.CheckSpace = func(string) error { return replication.ErrDiskFull } },
-		"unknown time": func(c *Config) { c.Now = func() (time.Time, bool) { return time.Now(), false } },
-		"invalid key":  func(c *Config) { c.PlainKeys = true },
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := newCluster()
-			c.start(t, nil).dial().want("set a 1 ex 100000", "OK")
-			before := c.record("a").Version
-			c.start(t, change).dial().want("rename a b:1", "-...")
-			if c.record("a").Version != before {
-				t.Error("the source was written")
-			}
-		})
+func TestRenameRejectsAnInvalidDestinationBeforeItWrites(t *testing.T) {
+	c := newCluster()
+	c.start(t, nil).dial().want("set a 1", "OK")
+	before := c.record("a").Version
+	c.start(t, func(c *Config) { c.PlainKeys = true }).dial().want("rename a b:1", "-...")
+	if c.record("a").Version != before {
+		t.Error("the source was written")
 	}
 }
 
-func TestRenameAfterAFailure(t *testing.T) {
+func TestRenameWithFailuresAndConcurrentWrites(t *testing.T) {
 	unknown := &replication.QuorumError{Written: replication.WrittenUnknown}
-	create := func(c *cluster, key string) { c.store(replication.Record{Key: key, Value: []byte("other")}) }
+	rejected := &replication.QuorumError{Written: replication.WrittenNo}
+	type step = func(c *cluster) error
+	fail := func(err error) step { return func(*cluster) error { return err } }
+	store := func(records ...replication.Record) step {
+		return func(c *cluster) error {
+			for _, r := range records {
+				c.store(r)
+			}
+			return nil
+		}
+	}
+	value := func(key, text string) replication.Record { return replication.Record{Key: key, Value: []byte(text)} }
+	deleted := func(key string) replication.Record { return replication.Record{Key: key, Deleted: true} }
 	for _, test := range []struct {
 		name, command string
-		// before runs before the n-th update, counted from 1, and returns its error.
-		before       func(c *cluster, n int) error
+		// before[n] runs before the n-th update, counted from 1, and returns its error. The first update is
+		// the copy, and the second deletes the source.
+		before       map[int]step
 		reply, after string
 	}{
+		{"the copy is rejected", "rename a b", map[int]step{1: fail(rejected)}, "-TRYAGAIN...", `["1" "old"]`},
 		{
-			"the outcome of taking is unknown", "rename a b",
-			func(_ *cluster, n int) error { return map[int]error{1: unknown}[n] },
-			"-ERR...", `["1" nil]`,
+			"the outcome of the copy is unknown", "rename a b", map[int]step{1: fail(unknown)},
+			"-ERR the source key is unchanged, and the destination may have been written...", `["1" "old"]`,
+		},
+		{"the delete is rejected", "rename a b", map[int]step{2: fail(rejected)}, "-TRYAGAIN...", `["1" "old"]`},
+		{
+			"the outcome of the delete is unknown", "rename a b", map[int]step{2: fail(unknown)},
+			"-ERR the destination was written, and the source key may still exist...", `["1" "1"]`,
 		},
 		{
-			"the write has no effect", "rename a b",
-			func(_ *cluster, n int) error {
-				return map[int]error{2: replication.ErrNotReady, 3: replication.ErrNotReady}[n]
-			},
-			"-ERR this command had no effect...", `["1" nil]`,
+			"the copy cannot be undone", "rename a b", map[int]step{2: fail(rejected), 3: fail(rejected)},
+			"-ERR the source key was not deleted, and the destination may hold a copy...", `["1" "1"]`,
+		},
+		{"the source is deleted", "rename a b", map[int]step{2: store(deleted("a"))}, "-ERR no such key", `[nil "old"]`},
+		{
+			"both keys are deleted", "rename a b", map[int]step{2: store(deleted("a"), deleted("b"))},
+			"-ERR no such key", `[nil nil]`,
 		},
 		{
-			"the outcome of the write is unknown", "rename a b",
-			func(_ *cluster, n int) error { return map[int]error{2: unknown}[n] },
-			"-ERR the source key was deleted, and the destination may or may not have been written...", `[nil nil]`,
+			"another rename to the same name wins", "rename a b", map[int]step{2: store(value("b", "1"), deleted("a"))},
+			"-ERR no such key", `[nil "1"]`,
+		},
+		{"the source changes", "rename a b", map[int]step{2: store(value("a", "2"))}, "OK", `[nil "2"]`},
+		{
+			"the source changes and is then deleted", "rename a b",
+			map[int]step{2: store(value("a", "2")), 4: store(deleted("a"))}, "-ERR no such key", `[nil "old"]`,
 		},
 		{
-			"the source is written again", "rename a b",
-			func(c *cluster, n int) error {
-				if n != 2 {
-					return nil
-				}
-				create(c, "a")
-				return replication.ErrNotReady
-			},
-			"-ERR the destination was not written, and the value is lost...", `["other" nil]`,
+			"the source keeps changing", "rename a b",
+			map[int]step{2: store(value("a", "2")), 4: store(value("a", "3")), 6: store(value("a", "4"))},
+			"OK", `[nil "4"]`,
 		},
 		{
-			"the destination appears after the check", "renamenx a b",
-			func(c *cluster, n int) error {
-				if n == 3 {
-					create(c, "b")
-				}
-				return nil
-			},
-			"0", `["1" "other"]`,
+			"RENAMENX replaces its own copy", "renamenx a b", map[int]step{1: store(deleted("b")), 2: store(value("a", "2"))},
+			"1", `[nil "2"]`,
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCluster()
 			client := c.start(t, nil).dial()
-			client.want("set a 1", "OK")
+			client.want("mset a 1 b old", "OK")
 			updates := 0
 			c.setFails(func(op, _ string) error {
 				if op != "update" {
 					return nil
 				}
 				updates++
-				return test.before(c, updates)
+				if before := test.before[updates]; before != nil {
+					return before(c)
+				}
+				return nil
 			})
 			client.want(test.command, test.reply)
 			client.want("mget a b", test.after)
@@ -128,22 +133,18 @@ func TestRenameAfterAFailure(t *testing.T) {
 	}
 }
 
-func TestAbandonedRenamePutsTheValueBack(t *testing.T) {
-	c := newCluster()
-	n := c.start(t, nil)
-	client := n.dial()
-	client.want("set a 1", "OK")
-	var abandon sync.Once
-	c.setFails(func(string, string) error { // runs on the goroutine of the session, while it takes the source
-		abandon.Do(func() {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			for s := range n.sessions {
-				s.executor.BeforeWrite = func() error { return replication.ErrClosed }
-			}
-		})
-		return nil
-	})
-	client.want("rename a b", "-ERR this command had no effect...")
-	client.want("mget a b", `["1" nil]`)
+func TestDeleteOfADeletedKeyWritesOnlyWhileAMemberIsDown(t *testing.T) {
+	for _, isDown := range []bool{false, true} {
+		c := newCluster()
+		client := c.start(t, func(c *Config) { c.IsMemberDown = func() bool { return isDown } }).dial()
+		client.want("set a 1", "OK", "del a", "1")
+		before := c.record("a").Version
+		client.want("del a never", "0", "exists a", "0")
+		if isRenewed := c.record("a").Version != before; isRenewed != isDown {
+			t.Errorf("member down: %t, but tombstone renewed: %t", isDown, isRenewed)
+		}
+		if !c.record("never").Version.IsZero() {
+			t.Errorf("member down: %t, and a key that never existed has a tombstone", isDown)
+		}
+	}
 }

@@ -50,9 +50,8 @@ type Config struct {
 	ToWall, FromWall func(ms int64) int64
 	// Ready returns why clients should use another node, or nil.
 	Ready func() error
-	// CheckSpace returns an error if the cluster lacks the disk space or memory for a new value of key. It
-	// may be nil.
-	CheckSpace func(key string) error
+	// IsMemberDown reports whether a member is unreachable. It must not block.
+	IsMemberDown func() bool
 	// Members returns the number of live members.
 	Members func() int
 	// Sentinel directs clients to one of the members.
@@ -138,7 +137,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Coordinator: coordinator, Store: store, MaxValue: c.MaxValue,
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall, FromWall: c.FromWall},
 			Reads: s.limit(c.Limits.Reads), Writes: s.limit(c.Limits.Writes), Responses: s.limit(c.Limits.Responses),
-			Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: s.limit(s.decoding),
+			IsMemberDown: c.IsMemberDown, Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: s.limit(s.decoding),
 		},
 	}
 }

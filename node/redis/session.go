@@ -60,14 +60,13 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	grant := server.grantOf("")
 	view := server.views.For(grant)
 	s := &session{
-		server: server, conn: transport.New(raw, limits, requests), executor: executor.New(&view.execution),
+		server: server, conn: transport.New(raw, limits, requests), executor: executor.New(&view.execution, raw),
 		client: command.Client{
 			ID: id, Addr: raw.RemoteAddr().String(), LocalAddr: raw.LocalAddr().String(), Connected: time.Now(),
 			Settings: defaultSettings,
 		},
 		selected: view.keyspace.Database(0, replication.LevelQuorum),
 	}
-	s.executor.BeforeWrite = raw.CheckAbandoned
 	s.transaction = transaction{session: s, memory: requests.NewReservation()}
 	s.sentinel = sentinelSession{session: s}
 	s.env = command.Env{
@@ -152,10 +151,11 @@ func (s *session) AwaitCopies(need int, timeout time.Duration) int {
 
 // Flush implements command.Session. A flush can take minutes, so it stops if the connection drains.
 func (s *session) Flush(all bool) error {
-	if err := s.executor.BeforeWrite(); err != nil {
+	ctx, err := s.executor.BeginWrite()
+	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.draining, func() { time.AfterFunc(flushGrace, cancel) })()
 	flush := s.database().Flush

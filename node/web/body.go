@@ -67,7 +67,7 @@ func (w *Response) Body(r *http.Request, limit int64, l *backpressure.Limiter) (
 	case err == nil:
 		// net/http keeps reading to detect a disconnect. The deadline would cancel the request.
 		w.clearReadDeadline()
-		return body, w.checkAbandoned(r) // a disconnect shows only after the end of the body
+		return body, w.startDeadline(r)
 	case errors.Is(err, errkind.ErrOverloaded):
 		return nil, err
 	case errors.Is(err, errkind.ErrTooLarge):

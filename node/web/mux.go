@@ -139,19 +139,13 @@ func (m *Mux) serveRequest(w *Response, r *http.Request) error {
 			return err
 		}
 	}
-	if err := w.checkAbandoned(r); err != nil {
+	if mayWrite(r) {
+		r = r.WithContext(r.Context()) // net/http still uses the original, which must not be modified
+	}
+	if err := w.startDeadline(r); err != nil {
 		return err
 	}
 	return w.Serve(r)
-}
-
-// checkAbandoned returns ErrAbandoned if r may write and its client has given up on it, see
-// [Interruptions]. Writes between nodes have a version already, so they are harmless at any time.
-func (w *Response) checkAbandoned(r *http.Request) error {
-	if r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions || IsPeer(r) {
-		return nil
-	}
-	return w.conn.CheckAbandoned()
 }
 
 // finishRequest releases the request's memory, turns a panic into a 500, and logs the request.

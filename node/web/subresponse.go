@@ -36,7 +36,10 @@ func (w *Response) ServeSubRequest(r *http.Request, body []byte, h Handler) (s *
 	}()
 	w.mux.Respond(s, r, func(answer *Response, r *http.Request) error {
 		answer.Grant = w.Grant
-		s.Err = h(answer, r)
+		s.Err = startStep(r)
+		if s.Err == nil {
+			s.Err = h(answer, r)
+		}
 		s.memory = answer.memory
 		answer.memory = reservation{}
 		return s.Err

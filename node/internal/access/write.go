@@ -79,6 +79,9 @@ type Update struct {
 	// Alone keeps later updates of the key out of the same commit, so that the version in the
 	// receipt is suitable as an ETag. It lowers the throughput of a hot key.
 	Alone bool
+	// Freed is disk space in the scope that the same request releases, as a rename does with its source. The
+	// size limit applies only to growth beyond that.
+	Freed int64
 	Level replication.Level
 }
 
@@ -109,13 +112,14 @@ func (c *Coordinator) updateWithinLimit(ctx context.Context, u Update) (receipt,
 	defer func() { reserved.release() }()
 	key := u.Key
 	change := u.Change
+	freed := u.Freed
 	u.Change = func(current record) (record, bool) {
 		reserved.release() // of an earlier attempt
 		reserved = reservation{}
 		rejection = nil
 		next, write := change(current)
 		if write && next.Meta().AddsData(current.Meta()) {
-			reserved, rejection = c.policy.reserve(growth(key, current.Meta(), len(next.Value)))
+			reserved, rejection = c.policy.reserve(growth(key, current.Meta(), len(next.Value)) - freed)
 		}
 		return next, write && rejection == nil
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// heartbeatInterval is how often a running process proves to itself that it is running. A gap of
-	// minPause counts as a pause.
+	// heartbeatInterval is how often Watch records that the process is running. A gap of minPause
+	// between two heartbeats counts as a pause.
 	heartbeatInterval = 200 * time.Millisecond
 	minPause          = time.Second
 	// backlogTime is how long after a pause accepted connections may still date from the pause, because
@@ -28,9 +28,10 @@ const (
 	hangUpDelay = 100 * time.Millisecond
 )
 
-// ErrAbandoned rejects a write that a client may have given up on and repeated elsewhere.
+// ErrAbandoned rejects a write that the client may have retried on another node.
 var ErrAbandoned = errkind.Errorf(replication.ErrNotReady,
-	"This node was paused or unreachable, and the client has closed its side of the connection since. Nothing was written. Retry the write.")
+	"This node was paused or unreachable, and the client has since closed its side of the connection. "+
+		"The write was discarded. Retry it.")
 
 // Interruptions detects when this process was paused or lost its majority. Clients time out during such
 // an interruption, disconnect and repeat their writes on another node, while the first copy waits in a
@@ -94,25 +95,27 @@ func (i *Interruptions) beat(now time.Time) {
 	}
 	if pause := elapsed(*last, now); pause >= minPause {
 		next := i.extended(now, pause)
-		next.number, next.acceptedBefore = next.number+1, now.Add(backlogTime)
+		next.number++
+		next.acceptedBefore = now.Add(backlogTime)
 		i.latest.Store(&next)
 	}
 	i.heartbeat.Store(&now) // last, so that no reader sees the heartbeat without the interruption
 }
 
-// recordOutage records an outage that has lasted so long. Connections that are accepted during an outage
+// recordOutage records an outage of the given duration. Connections that are accepted during an outage
 // come from clients that can reach this node.
 func (i *Interruptions) recordOutage(now time.Time, lasted time.Duration, isNew bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	next := i.extended(now, lasted)
 	if isNew {
-		next.number, next.acceptedBefore = next.number+1, later(next.acceptedBefore, now)
+		next.number++
+		next.acceptedBefore = later(next.acceptedBefore, now)
 	}
 	i.latest.Store(&next)
 }
 
-// extended returns the latest interruption, extended to cover one that has lasted so long until now.
+// extended returns the latest interruption, extended to cover one of the given duration that ends now.
 func (i *Interruptions) extended(now time.Time, lasted time.Duration) (next interruption) {
 	if latest := i.latest.Load(); latest != nil {
 		next = *latest
@@ -121,12 +124,14 @@ func (i *Interruptions) extended(now time.Time, lasted time.Duration) (next inte
 	return next
 }
 
-// affecting returns the number of the interruption that affects a connection now, or 0.
-func (i *Interruptions) affecting(accepted, now time.Time) uint64 {
+// affecting returns the number of the interruption that affects a request, or 0. accepted is when its
+// connection was accepted. A long request stays affected until it finishes.
+func (i *Interruptions) affecting(accepted, received, now time.Time) uint64 {
 	if last := i.heartbeat.Load(); last != nil && elapsed(*last, now) >= minPause {
 		i.beat(now) // after a pause, a request can run before Watch does
 	}
-	if latest := i.latest.Load(); latest != nil && accepted.Before(latest.acceptedBefore) && now.Before(latest.until) {
+	latest := i.latest.Load()
+	if latest != nil && accepted.Before(latest.acceptedBefore) && received.Before(latest.until) {
 		return latest.number
 	}
 	return 0
@@ -145,25 +150,34 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// CheckAbandoned returns ErrAbandoned if a write on c must not start. c may be nil. At other times than
-// after an interruption it accepts a client that has closed its side, which may be waiting for the reply.
-func (c *Tracked) CheckAbandoned() error {
+// CheckAbandoned implements [replication.Client]. It returns ErrAbandoned if the client has closed its
+// side of the connection, and an interruption affects the request that was received at the given time. In
+// normal operation it accepts such a client, which may still be waiting for the reply. c may be nil.
+func (c *Tracked) CheckAbandoned(received time.Time) error {
 	if c == nil {
 		return nil
 	}
-	number := c.limiter.Interruptions.affecting(c.accepted, time.Now())
+	number := c.limiter.Interruptions.affecting(c.accepted, received, time.Now())
 	if number == 0 {
 		return nil
 	}
-	if c.checkedFor.Swap(number) != number && !hasHungUp(c.Conn) {
+	c.hangUp.mu.Lock() // the concurrent operations of a batch all wait for the first check
+	defer c.hangUp.mu.Unlock()
+	if c.hangUp.awaitedFor != number && !c.limiter.HasHungUp(c.Conn) {
 		time.Sleep(hangUpDelay)
 	}
-	if hasHungUp(c.Conn) {
+	c.hangUp.awaitedFor = number
+	if c.limiter.HasHungUp(c.Conn) {
 		return ErrAbandoned
 	}
 	return nil
 }
 
-// CheckAbandoned returns ErrAbandoned if the client has disconnected after an interruption, see
-// [Interruptions]. Call it immediately before a write starts. It may block briefly.
-func (c *Conn) CheckAbandoned() error { return c.tracked.CheckAbandoned() }
+// hangUpWait makes a connection wait for hangUpDelay only once per interruption.
+type hangUpWait struct {
+	mu         sync.Mutex // guards awaitedFor
+	awaitedFor uint64     // the number of the last such interruption
+}
+
+// CheckAbandoned implements [replication.Client], see [Tracked.CheckAbandoned].
+func (c *Conn) CheckAbandoned(received time.Time) error { return c.tracked.CheckAbandoned(received) }

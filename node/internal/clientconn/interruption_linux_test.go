@@ -34,7 +34,7 @@ func TestAPauseAffectsOnlyOlderConnectionsAndOnlyForAWhile(t *testing.T) {
 		for s := test.pause; s < test.write; s += 0.2 {
 			i.beat(at(s))
 		}
-		if got := i.affecting(at(test.accepted), at(test.write)) != 0; got != test.want {
+		if got := i.affecting(at(test.accepted), at(test.write), at(test.write)) != 0; got != test.want {
 			t.Errorf("%s: got affected=%v, want %v", test.name, got, test.want)
 		}
 	}
@@ -50,7 +50,7 @@ func TestLosingTheMajorityIsAnInterruption(t *testing.T) {
 		old := time.Now()
 		expect := func(when string, accepted time.Time, want bool) {
 			t.Helper()
-			if got := i.affecting(accepted, time.Now()) != 0; got != want {
+			if got := i.affecting(accepted, time.Now(), time.Now()) != 0; got != want {
 				t.Errorf("%s: got affected=%v, want %v", when, got, want)
 			}
 		}
@@ -101,14 +101,14 @@ func TestOnlyAClientThatHungUpAfterAnInterruptionIsRejected(t *testing.T) {
 	if err := client.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	if err := gone.CheckAbandoned(); err != nil {
+	if err := gone.CheckAbandoned(time.Now()); err != nil {
 		t.Errorf("half-closed in normal operation: got %v, want nil", err)
 	}
 	limiter.Interruptions.recordOutage(time.Now(), time.Minute, true)
-	if err := gone.CheckAbandoned(); !errors.Is(err, ErrAbandoned) || !errkind.IsRetryable(err, true) {
+	if err := gone.CheckAbandoned(time.Now()); !errors.Is(err, ErrAbandoned) || !errkind.IsRetryable(err, true) {
 		t.Errorf("closed after an outage: got %v, want a retryable ErrAbandoned", err)
 	}
-	if err := waiting.CheckAbandoned(); err != nil {
+	if err := waiting.CheckAbandoned(time.Now()); err != nil {
 		t.Errorf("still connected after an outage: got %v, want nil", err)
 	}
 }

@@ -48,6 +48,9 @@ type Limiter struct {
 	connLimits
 	// Interruptions tells the connections when they may carry abandoned writes.
 	Interruptions Interruptions
+	// HasHungUp reports whether the client has closed its side of a connection. The default queries the
+	// kernel, so it must be replaced for connections that are not TCP sockets.
+	HasHungUp func(net.Conn) bool
 
 	mu    sync.Mutex // guards conns and freed
 	conns map[*Tracked]struct{}
@@ -60,7 +63,12 @@ type Limiter struct {
 func NewLimiter() *Limiter { return newLimiter(connLimitsFor(openFiles())) }
 
 func newLimiter(limits connLimits) *Limiter {
-	return &Limiter{connLimits: limits, conns: make(map[*Tracked]struct{}), freed: make(chan struct{})}
+	return &Limiter{
+		connLimits: limits,
+		HasHungUp:  hasHungUp,
+		conns:      make(map[*Tracked]struct{}),
+		freed:      make(chan struct{}),
+	}
 }
 
 // waitAndAdd tracks tcp as soon as the limit allows it. It returns false if closed is closed first.

@@ -39,8 +39,7 @@ type Tracked struct {
 	net.Conn
 	limiter  *Limiter
 	accepted time.Time
-	// checkedFor is the last interruption after which a write has waited for the client to hang up.
-	checkedFor atomic.Uint64
+	hangUp   hangUpWait
 	// aboveLimit: it was accepted above the limit, for one vital request.
 	aboveLimit bool
 	// fromPeer is set once another member has sent a request. The connection is then never evicted.

@@ -80,6 +80,10 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 			"because another client may have changed the key concurrently through another node. " +
 			"Read the key before you retry."
 	}
+	if errors.Is(e.Err, replication.ErrDeadline) && e.Written == replication.WrittenNo {
+		return "The write timed out before it could be applied, because its key is busy or this node was paused or is " +
+			"overloaded. Nothing was written. Retry the write."
+	}
 	var b strings.Builder
 	if e.Ended {
 		b.WriteString("This value has expired, and only a majority can determine whether it was deleted or renewed. ")

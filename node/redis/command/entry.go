@@ -28,6 +28,8 @@ type Entry struct {
 	// Changed is set when a command writes the value, changes its TTL or deletes it. It stays false
 	// after a no-op, such as SET NX on an existing key.
 	Changed bool
+	// DeletedMissing is set when DEL finds no value.
+	DeletedMissing bool
 	// MaxValue is the maximum value size in bytes. Zero means the protocol limit of 512 MiB.
 	MaxValue int64
 

@@ -13,6 +13,8 @@ func del(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 	existed := exists(entry, args, now)
 	if entry.Exists {
 		entry.remove()
+	} else {
+		entry.DeletedMissing = true
 	}
 	return existed
 }

@@ -12,9 +12,9 @@ type Plan struct {
 	// Reply is the command's reply if Apply is nil.
 	Reply resp.Reply
 
-	// Move executes a command on the keys in Args that needs several updates in sequence. Transactions and
-	// scripts cannot do that, and return Reply.
-	Move func(Mover) resp.Reply
+	// Rename is set if the command moves the value of the first key in Args to the second. That is not
+	// atomic, so transactions and scripts return Reply instead.
+	Rename *Rename
 
 	// Apply executes one step. If Args is empty, it is called once with an empty entry.
 	Apply ApplyFunc

@@ -86,14 +86,16 @@ func (c *Coordinator) gatherSeen(ctx context.Context, r *request.Request) (*seen
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // cancels the calls that are still in flight
 	r.Local().State = quorum.Acked
-	for q, i := r.Quorum(), 0; i < len(q.Members); i++ {
+	q := r.Quorum()
+	for i := range q.Members {
 		if r.CanAsk(q, i) {
 			r.Go(r.VoteOf(i), func(id string) request.Reply { return c.fetchSeen(ctx, id) })
 		}
 	}
 	all := new(seen.Set)
 	err := r.AwaitAll(ctx, "", func(vote *request.Vote, got request.Reply) {
-		if vote.SetResult(got.Err); got.Err == nil && got.Seen != nil {
+		vote.SetResult(got.Err)
+		if got.Err == nil && got.Seen != nil {
 			all.Union(got.Seen)
 		}
 	})
@@ -174,7 +176,8 @@ func (b *Backup) fetch(ctx context.Context, e kv.Entry) (kv.Record, error) {
 	}
 	for _, m := range b.c.sender.Members().View().Members {
 		if m.Live && m.Synced && !b.c.sender.IsSelf(m.ID) {
-			if other, failed := b.c.fetchFrom(ctx, m.ID, e.Key); failed == nil && other.Version.Compare(e.Version) >= 0 {
+			other, failed := b.c.fetchFrom(ctx, m.ID, e.Key)
+			if failed == nil && other.Version.Compare(e.Version) >= 0 {
 				return other, nil
 			}
 		}

@@ -34,13 +34,17 @@ type Conflicts struct {
 // Conflicts lists up to limit keys that have conflicting values, at the given consistency level.
 // after is empty for the first page, and otherwise the Next of the previous page. The errors are
 // those of List.
-func (c *Coordinator) Conflicts(ctx context.Context, after string, limit int, level quorum.Level) (Conflicts, kv.Receipt, error) {
+func (c *Coordinator) Conflicts(
+	ctx context.Context, after string, limit int, level quorum.Level,
+) (Conflicts, kv.Receipt, error) {
 	return c.ConflictsWithin(ctx, "", after, limit, level)
 }
 
 // ConflictsWithin is like Conflicts, but lists only the keys that start with prefix. The cursor never
 // refers to another key.
-func (c *Coordinator) ConflictsWithin(ctx context.Context, prefix, after string, limit int, level quorum.Level) (page Conflicts, receipt kv.Receipt, err error) {
+func (c *Coordinator) ConflictsWithin(
+	ctx context.Context, prefix, after string, limit int, level quorum.Level,
+) (page Conflicts, receipt kv.Receipt, err error) {
 	span := kv.Span{Prefix: kv.LoserPrefix, Limit: kv.MaxSpan}
 	if after != "" {
 		span.After = kv.LoserPrefix + after
@@ -66,7 +70,8 @@ func (c *Coordinator) ConflictsWithin(ctx context.Context, prefix, after string,
 				page.Found = append(page.Found, Conflict{Key: key, Since: e.Version.Time()})
 			}
 			found := &page.Found[i]
-			if found.Losers++; e.Version.Time().Before(found.Since) {
+			found.Losers++
+			if e.Version.Time().Before(found.Since) {
 				found.Since = e.Version.Time()
 			}
 			after = strings.TrimPrefix(e.Key, kv.LoserPrefix)
@@ -95,7 +100,9 @@ func (c *Coordinator) keyOfLoser(ctx context.Context, name string) (string, erro
 
 // Losers returns the versions of the conflicting values of key, oldest first. The error wraps
 // ErrBadKey or is one of List.
-func (c *Coordinator) Losers(ctx context.Context, key string, level quorum.Level) (losers []version.Version, receipt kv.Receipt, err error) {
+func (c *Coordinator) Losers(
+	ctx context.Context, key string, level quorum.Level,
+) (losers []version.Version, receipt kv.Receipt, err error) {
 	if err := kv.ValidKey(key); err != nil {
 		return nil, kv.Receipt{}, err
 	}
@@ -110,7 +117,8 @@ func (c *Coordinator) Losers(ctx context.Context, key string, level quorum.Level
 				losers = append(losers, v)
 			}
 		}
-		if span.After = names.Next; span.After == "" {
+		span.After = names.Next
+		if span.After == "" {
 			slices.SortFunc(losers, version.Version.Compare)
 			return losers, receipt, nil
 		}
@@ -141,7 +149,8 @@ func (c *Coordinator) LargestLoser(key string) (bytes int64) {
 // errors are those of Delete. After an error, some of the values may have been deleted.
 func (c *Coordinator) Settle(ctx context.Context, key string, losers []version.Version) error {
 	for _, v := range losers {
-		if _, err := c.Delete(ctx, kv.LoserName(key, v), quorum.LevelDefault); err != nil && !errors.Is(err, kv.ErrNotFound) {
+		_, err := c.Delete(ctx, kv.LoserName(key, v), quorum.LevelDefault)
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
 			return fmt.Errorf("settle conflict: %w", err)
 		}
 	}

@@ -69,8 +69,8 @@ type PrefixDeleted struct {
 // other live members. It returns an error only if no key is known to be deleted. A later failure
 // ends the call early, as Limit and Time do.
 //
-// The errors are those of List, ErrUnknownMarker, and a *QuorumError if the tombstones did not reach
-// a majority. DeletePrefix is safe for concurrent use.
+// The errors are those of List and kv.NextStep, ErrUnknownMarker, and a *QuorumError if the tombstones
+// did not reach a majority. DeletePrefix is safe for concurrent use.
 func (c *Coordinator) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDeleted, kv.Receipt, error) {
 	done, receipt, err := c.deletePrefix(ctx, d)
 	c.stats.deletes.count(err)
@@ -90,19 +90,26 @@ func (c *Coordinator) deletePrefix(ctx context.Context, d PrefixDeletion) (Prefi
 	}
 	defer c.leave()
 	began := time.Now()
+	deadline := kv.DeadlineOf(ctx)
 	receipt, err := c.resolveBegan(ctx, d.Began, &done)
 	if err != nil {
 		return done, receipt, err
+	}
+	if deadline.HasPassed() { // done.Began may include writes that were made long after the request
+		r := c.sender.NewRequest(request.OpDelete, quorum.LevelQuorum)
+		return done, receipt, r.QuorumError(kv.WrittenNo, kv.ErrDeadline)
 	}
 	clients := c.newClientMeter()
 	keys := cmp.Or(d.Limit, math.MaxInt)
 	longest := cmp.Or(d.Time, math.MaxInt64)
 	for !done.Done && done.Keys < keys && time.Since(began) < longest {
-		confirmed, next, err := c.deletePage(ctx, kv.Span{Prefix: d.Prefix, After: done.After, Limit: min(deleteBatch, keys-done.Keys)}, &done)
+		span := kv.Span{Prefix: d.Prefix, After: done.After, Limit: min(deleteBatch, keys-done.Keys)}
+		confirmed, next, err := c.deletePage(ctx, span, &done)
 		if err != nil && done.Keys == 0 {
 			return done, next, err
 		}
-		receipt, keys = next, keys-confirmed // a small Limit must keep the call short
+		receipt = next
+		keys -= confirmed // a small Limit must keep the call short
 		if err != nil || clients.busy() && wait.Sleep(ctx, deletePause) != nil {
 			break
 		}
@@ -117,7 +124,8 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 		return kv.Receipt{}, err
 	}
 	if from != nil {
-		if done.Began = from.Told(c.replica.Seen()); done.Began != nil {
+		done.Began = from.Told(c.replica.Seen())
+		if done.Began != nil {
 			return kv.Receipt{}, nil
 		}
 	}
@@ -135,7 +143,8 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 		return receipt, err
 	}
 	existing.Union(c.replica.Seen())
-	if done.Began = existing; from != nil {
+	done.Began = existing
+	if from != nil {
 		done.Began = from.Told(done.Began) // this node may have been lagging
 	}
 	if done.Began == nil {
@@ -147,7 +156,9 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 // deletePage deletes the keys on one page of a list that were written before the deletion started.
 // It adds them to done.Keys and advances done.After past the page. confirmed is the number of keys on
 // the page that turned out to be deleted already.
-func (c *Coordinator) deletePage(ctx context.Context, span kv.Span, done *PrefixDeleted) (confirmed int, _ kv.Receipt, _ error) {
+func (c *Coordinator) deletePage(
+	ctx context.Context, span kv.Span, done *PrefixDeleted,
+) (confirmed int, _ kv.Receipt, _ error) {
 	page, receipt, err := c.listEverywhere(ctx, span)
 	if err != nil {
 		return 0, receipt, err
@@ -218,7 +229,8 @@ func (c *Coordinator) writeTombstones(ctx context.Context, tombstones []kv.Recor
 // isFencedAnywhere reports whether err is a *QuorumError in which a replica rejected a record because of a promise.
 func isFencedAnywhere(err error) bool {
 	missed, ok := errors.AsType[*kv.QuorumError](err)
-	return ok && slices.ContainsFunc(missed.Causes, func(cause kv.Cause) bool { return errors.Is(cause.Err, kv.ErrFenced) })
+	isFenced := func(cause kv.Cause) bool { return errors.Is(cause.Err, kv.ErrFenced) }
+	return ok && slices.ContainsFunc(missed.Causes, isFenced)
 }
 
 // listEverywhere lists span on all members that can be asked, because a write at a low level may

@@ -26,6 +26,8 @@
 //     the record that the update wrote.
 //   - An update takes effect at most once. It only joins a round whose prepare messages have not
 //     been sent, so it sees every write that a majority had acknowledged before it started.
+//   - A write gets no version or ballot after the deadline of its request, see kv.Deadline. Long
+//     operations extend the deadline only through kv.NextStep, which stops them if the client has left.
 //   - A probed write takes effect at most once. An optimistic write can take effect twice, and so can
 //     a probed write that continues as an optimistic one, see write.escapesProbe.
 package coordinator

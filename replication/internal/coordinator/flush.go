@@ -23,8 +23,11 @@ const flushBatch = 500
 // have if it had been deleted at some point during the call. Each delete is an ordinary Delete, so
 // unlike DeletePrefix, Flush also removes a value that a client renews or increments in the meantime.
 //
-// The errors are those of List and Delete, or that of ctx. Flush is safe for concurrent use.
-func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key string) bool, level quorum.Level) (deleted int, err error) {
+// Each batch of deletes is a step of the request, see kv.NextStep. The errors are those of List,
+// Delete and NextStep, or that of ctx. Flush is safe for concurrent use.
+func (c *Coordinator) Flush(
+	ctx context.Context, prefix string, skip func(key string) bool, level quorum.Level,
+) (deleted int, err error) {
 	span := kv.Span{Prefix: prefix, Limit: kv.MaxSpan}
 	if err := c.enterFor(request.OpDelete, span.Valid()); err != nil {
 		return 0, err
@@ -44,13 +47,15 @@ func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key st
 			began := time.Now()
 			n, err := c.deleteAll(ctx, batch, level)
 			if deleted += n; err == nil && clients.busy() {
-				err = wait.Sleep(ctx, min(time.Since(began)/2, deletePause)) // leaves a third of the time to other clients
+				// Leave a third of the time to other clients.
+				err = wait.Sleep(ctx, min(time.Since(began)/2, deletePause))
 			}
 			if err != nil {
 				return deleted, fmt.Errorf("flush: %w", err)
 			}
 		}
-		if span.After = next; next == "" {
+		span.After = next
+		if next == "" {
 			return deleted, nil
 		}
 	}
@@ -77,6 +82,10 @@ func (c *Coordinator) keysToFlush(ctx context.Context, span kv.Span) (keys []str
 // deleteAll deletes distinct keys in one batch. It returns how many deletes succeeded, and the
 // first error.
 func (c *Coordinator) deleteAll(ctx context.Context, keys []string, level quorum.Level) (deleted int, err error) {
+	ctx, err = kv.NextStep(ctx)
+	if err != nil {
+		return 0, err
+	}
 	tombstones := make([]kv.Record, len(keys))
 	for i, key := range keys {
 		tombstones[i] = kv.Record{Key: key, Deleted: true}

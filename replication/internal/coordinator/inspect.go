@@ -111,7 +111,8 @@ func (c *Coordinator) inspectMember(ctx, limited context.Context, key string, m 
 
 // findWinner returns the newest version among copies, and an explanation for users.
 func findWinner(copies []Copy) (winner version.Version, why string) {
-	known := slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return c.State == CopyDamaged || c.State == CopyUnreachable })
+	isUnknown := func(c Copy) bool { return c.State == CopyDamaged || c.State == CopyUnreachable }
+	known := slices.DeleteFunc(slices.Clone(copies), isUnknown)
 	slices.SortFunc(known, func(a, b Copy) int { return b.Version.Compare(a.Version) })
 	if len(known) == 0 || known[0].Version.IsZero() {
 		why = fmt.Sprintf("%d of %d members responded and none has a record of the key", len(known), len(copies))
@@ -119,7 +120,8 @@ func findWinner(copies []Copy) (winner version.Version, why string) {
 		newest := known[0]
 		winner = newest.Version
 		others := slices.DeleteFunc(known, func(c Copy) bool { return c.Version == winner })
-		why = fmt.Sprintf("%d of %d members hold it; %s", len(known)-len(others), len(copies), explainOrder(winner, others))
+		holders := len(known) - len(others)
+		why = fmt.Sprintf("%d of %d members hold it; %s", holders, len(copies), explainOrder(winner, others))
 		if newest.State == CopyDeleted {
 			why += "; it is a deletion, so the key has no value"
 		}

@@ -57,7 +57,9 @@ func (c *Coordinator) ListHere(ctx context.Context, span kv.Span, level quorum.L
 }
 
 // listLive implements List, and ListHere if requireLocal is true.
-func (c *Coordinator) listLive(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool) (Listing, kv.Receipt, error) {
+func (c *Coordinator) listLive(
+	ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool,
+) (Listing, kv.Receipt, error) {
 	page, receipt, err := c.list(ctx, span, level, requireLocal)
 	page.Keys = c.dropExpired(ctx, page.Keys, level)
 	c.stats.lists.count(err)
@@ -66,7 +68,9 @@ func (c *Coordinator) listLive(ctx context.Context, span kv.Span, level quorum.L
 
 // queryRange requests the entries in span from the replicas. It returns the query even with an
 // error.
-func (c *Coordinator) queryRange(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool) (*rangeQuery, error) {
+func (c *Coordinator) queryRange(
+	ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool,
+) (*rangeQuery, error) {
 	var retries transientRetry
 	for {
 		q := &rangeQuery{Request: c.sender.NewRequest(request.OpList, level), c: c, span: span}
@@ -82,7 +86,9 @@ func (c *Coordinator) queryRange(ctx context.Context, span kv.Span, level quorum
 }
 
 // list is like listLive, but keeps recently expired keys, which other nodes may still return.
-func (c *Coordinator) list(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool) (Listing, kv.Receipt, error) {
+func (c *Coordinator) list(
+	ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool,
+) (Listing, kv.Receipt, error) {
 	return c.listSelected(ctx, span, level, requireLocal, func(e kv.Entry, _ bool) bool { return c.mayBeLive(e) })
 }
 
@@ -92,7 +98,13 @@ func (c *Coordinator) mayBeLive(e kv.Entry) bool {
 }
 
 // listSelected returns a page of the entries that selects accepts. It receives what rangeQuery.merge yields.
-func (c *Coordinator) listSelected(ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool, selects func(e kv.Entry, unanimous bool) bool) (Listing, kv.Receipt, error) {
+func (c *Coordinator) listSelected(
+	ctx context.Context,
+	span kv.Span,
+	level quorum.Level,
+	requireLocal bool,
+	selects func(e kv.Entry, unanimous bool) bool,
+) (Listing, kv.Receipt, error) {
 	if err := c.enterFor(request.OpList, span.Valid()); err != nil {
 		return Listing{}, kv.Receipt{}, err
 	}
@@ -104,7 +116,8 @@ func (c *Coordinator) listSelected(ctx context.Context, span kv.Span, level quor
 	var receipt kv.Receipt
 	for queries := 1; ; queries++ {
 		next := span
-		if next.Limit = min(kv.MaxSpan, span.Limit-len(page.Keys)+1); queries > 1 {
+		next.Limit = min(kv.MaxSpan, span.Limit-len(page.Keys)+1)
+		if queries > 1 {
 			next.Limit = max(minRetryKeys, next.Limit)
 		}
 		q, err := c.queryRange(ctx, next, level, requireLocal)
@@ -174,7 +187,8 @@ func (q *rangeQuery) AskPeer(ctx context.Context, vote *request.Vote) {
 
 // HandleReply implements request.Query. It stores the entries that a replica returned.
 func (q *rangeQuery) HandleReply(vote *request.Vote, got request.Reply) {
-	if vote.SetResult(got.Err); got.Err == nil {
+	vote.SetResult(got.Err)
+	if got.Err == nil {
 		q.stretches = append(q.stretches, *got.Stretch)
 	}
 }
@@ -253,10 +267,13 @@ const (
 // span.Limit counts keys and folders together. To continue after a folder, set span.After to that
 // folder. If requireLocal is true, this node must respond, as in ListHere. The errors are those of
 // List. A delimiter that cannot occur in a key is an error that wraps ErrBadSpan.
-func (c *Coordinator) ListFolders(ctx context.Context, span kv.Span, delimiter string, level quorum.Level, requireLocal bool) (Listing, kv.Receipt, error) {
+func (c *Coordinator) ListFolders(
+	ctx context.Context, span kv.Span, delimiter string, level quorum.Level, requireLocal bool,
+) (Listing, kv.Receipt, error) {
 	for d := range strings.SplitSeq(delimiter, ",") {
 		if d == "" || (kv.Span{Prefix: "0" + d, Limit: 1}).Valid() != nil {
-			return Listing{}, kv.Receipt{}, fmt.Errorf("%s: %w: the delimiter %q cannot occur in a key", request.OpList, kv.ErrBadSpan, d)
+			err := fmt.Errorf("%s: %w: the delimiter %q cannot occur in a key", request.OpList, kv.ErrBadSpan, d)
+			return Listing{}, kv.Receipt{}, err
 		}
 	}
 	found, receipt, err := c.listFolders(ctx, span, delimiter, level, requireLocal)
@@ -264,7 +281,9 @@ func (c *Coordinator) ListFolders(ctx context.Context, span kv.Span, delimiter s
 	return found, receipt, err
 }
 
-func (c *Coordinator) listFolders(ctx context.Context, span kv.Span, delimiter string, level quorum.Level, requireLocal bool) (found Listing, receipt kv.Receipt, err error) {
+func (c *Coordinator) listFolders(
+	ctx context.Context, span kv.Span, delimiter string, level quorum.Level, requireLocal bool,
+) (found Listing, receipt kv.Receipt, err error) {
 	limit := span.Limit
 	if span.After != "" && folderOf(span, delimiter, span.After) == span.After {
 		span.After = lastKeyIn(span.After)
@@ -296,12 +315,14 @@ func (c *Coordinator) listFolders(ctx context.Context, span kv.Span, delimiter s
 			return found, receipt, nil
 		}
 		if page.Next > span.After {
-			if span.After = page.Next; folderOf(span, delimiter, page.Next) != page.Next {
+			span.After = page.Next
+			if folderOf(span, delimiter, page.Next) != page.Next {
 				found.Next = page.Next
 			} else {
 				// Continuing after this key would skip the folder of the same name. The previous such
 				// folder has been scanned completely by now, so skipping that one is correct.
-				found.Next, entered = max(found.Next, entered), page.Next
+				found.Next = max(found.Next, entered)
+				entered = page.Next
 			}
 		}
 		if found.Next == "" {
@@ -326,7 +347,9 @@ func (l *Listing) addNext(e kv.Entry, span *kv.Span, delimiter string) {
 		span.After = e.Key
 		return
 	}
-	l.Folders, l.Next, span.After = append(l.Folders, folder), folder, lastKeyIn(folder)
+	l.Folders = append(l.Folders, folder)
+	l.Next = folder
+	span.After = lastKeyIn(folder)
 	span.Limit = min(span.Limit, keysAfterFolder)
 }
 

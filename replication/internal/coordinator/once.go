@@ -42,7 +42,7 @@ func (w *write) completeByUpdate(ctx context.Context) (kv.Receipt, error) {
 		k := &completion{c: w.c, record: w.record}
 		k.update = &update{
 			target: target{w.record.Key, w.Level}, op: w.Op, change: k.change, readsValue: rewrites,
-			ownsVersion: true, skipsRead: true, above: w.highest,
+			ownsVersion: true, skipsRead: true, above: w.highest, deadline: w.clientDeadline,
 		}
 		receipt, err := w.c.update(limited, k.update)
 		if _, unchanged := errors.AsType[*ConditionError](err); err == nil || unchanged && !k.undecided {
@@ -58,7 +58,9 @@ func (w *write) completeByUpdate(ctx context.Context) (kv.Receipt, error) {
 		case missed.Acks >= missed.Need && limited.Err() == nil && time.Now().Before(w.Deadline.At):
 			continue // another proposer overtook the round
 		}
-		missed.Written, missed.Conditional, missed.Err = kv.WrittenUnknown, false, ctx.Err()
+		missed.Written = kv.WrittenUnknown
+		missed.Conditional = false
+		missed.Err = ctx.Err()
 		return w.Receipt(version.Version{}), missed
 	}
 }

@@ -63,7 +63,9 @@ func (c *Coordinator) readQueueFor(level quorum.Level) *readQueue {
 
 // readInRound tries to serve reads of keys with one round, and stores their results. It skips the keys
 // whose result has an error already. It returns the indexes of the keys that need a read of their own.
-func (c *Coordinator) readInRound(ctx context.Context, keys []string, level quorum.Level, results []Result) (unserved []int) {
+func (c *Coordinator) readInRound(
+	ctx context.Context, keys []string, level quorum.Level, results []Result,
+) (unserved []int) {
 	var few [8]int
 	queue := c.readQueueFor(level)
 	shared := few[:0]
@@ -84,11 +86,14 @@ func (c *Coordinator) readInRound(ctx context.Context, keys []string, level quor
 		switch result := &results[i]; {
 		case round != nil && round.timedOut:
 			*result = Result{Receipt: round.receipt, Err: round.errorFor(c.replica.MayBeExpired(result.Record.Ends))}
-		case round == nil || round.err != nil || !round.confirms(first+n, result.Record.Version) || c.replica.MayBeExpired(result.Record.Ends):
+		case round == nil, round.err != nil,
+			!round.confirms(first+n, result.Record.Version),
+			c.replica.MayBeExpired(result.Record.Ends):
 			unserved = append(unserved, i)
 		default:
 			result.Receipt = round.receipt
-			if result.Receipt.Version = result.Record.Version; result.Record.Deleted || result.Record.Version.IsZero() {
+			result.Receipt.Version = result.Record.Version
+			if result.Record.Deleted || result.Record.Version.IsZero() {
 				result.Record = kv.Record{}
 				result.Err = kv.ErrNotFound
 			}
@@ -107,7 +112,9 @@ func (c *Coordinator) recallInto(record *kv.Record, key string) (known bool) {
 
 // joinRound adds the keys at the given indexes to the open round and waits for its end. first is the
 // position of the first of them in the round. The round is nil if ctx is done first.
-func (c *Coordinator) joinRound(ctx context.Context, q *readQueue, level quorum.Level, keys []string, indexes []int) (r *readRound, first int) {
+func (c *Coordinator) joinRound(
+	ctx context.Context, q *readQueue, level quorum.Level, keys []string, indexes []int,
+) (r *readRound, first int) {
 	var previous chan struct{}
 	q.mu.Lock()
 	isNew := q.open == nil || len(q.open.keys)+len(indexes) > maxRoundKeys
@@ -213,7 +220,8 @@ func (r *readRound) AskPeer(_ context.Context, vote *request.Vote) { r.LookupAll
 
 // HandleReply implements request.Query.
 func (r *readRound) HandleReply(vote *request.Vote, got request.Reply) {
-	if vote.SetResult(got.Err); got.Err == nil && got.Outcomes != nil {
+	vote.SetResult(got.Err)
+	if got.Err == nil && got.Outcomes != nil {
 		r.replies = append(r.replies, got.Outcomes)
 	}
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,7 +108,7 @@ func (r *Restore) Counts() Restored { return r.counts }
 // has sent them to all live members and waited for each member that responds. With AsNew, they are
 // written at the default level instead.
 //
-// The error wraps a *QuorumError, ErrClosed, or an error of the disk or of ctx. A *QuorumError has
+// The error wraps a *QuorumError, ErrClosed, or an error of the disk, ctx or kv.NextStep. A *QuorumError has
 // WrittenUnknown if this restore has written any record. If ctx is done, Apply returns early and
 // may have written some of the records.
 func (r *Restore) Apply(ctx context.Context, records []kv.Record) error {
@@ -217,18 +218,28 @@ func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 }
 
 // writeAllWithRetries calls writeAll, and retries while too few peers acknowledge the records. If
-// isFinal is not nil, it does not retry after an error for which isFinal returns true.
-func (c *Coordinator) writeAllWithRetries(ctx context.Context, records []kv.Record, isFinal func(error) bool) (deleted map[string]kv.Record, err error) {
+// isFinal is not nil, it does not retry after an error for which isFinal returns true. Each attempt is
+// a step of the request, see kv.NextStep.
+func (c *Coordinator) writeAllWithRetries(
+	ctx context.Context, records []kv.Record, isFinal func(error) bool,
+) (map[string]kv.Record, error) {
 	written := kv.WrittenNo
+	var failed error // of the previous attempt
 	for began := time.Now(); ; {
-		deleted, err = c.writeAll(ctx, records)
+		step, err := kv.NextStep(ctx)
+		if err != nil {
+			return nil, cmp.Or(failed, err) // only the earlier error says whether records were written
+		}
+		deleted, err := c.writeAll(step, records)
+		failed = err
 		e, missed := errors.AsType[*kv.QuorumError](err)
 		if missed {
 			written = max(written, e.Written) // "unknown" sorts after "no"
 			e.Written = written
 		}
 		isLocal := errors.Is(err, kv.ErrDiskFull) || errors.Is(err, kv.ErrReadOnly) || errors.Is(err, kv.ErrClosed)
-		if !missed || isLocal || isFinal != nil && isFinal(err) || ctx.Err() != nil || time.Since(began) > batchRetryTime {
+		isRetryable := missed && !isLocal && (isFinal == nil || !isFinal(err))
+		if !isRetryable || ctx.Err() != nil || time.Since(began) > batchRetryTime {
 			return deleted, err
 		}
 		_ = wait.Sleep(ctx, batchRetryPause) // if ctx is done, the next attempt returns its error
@@ -245,7 +256,9 @@ func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record) (delete
 		op = request.OpDelete // full disks still accept tombstones
 	}
 	r := c.sender.NewRequest(op, quorum.LevelQuorum)
-	r.Op, r.TransferTime, r.RequireLocal = request.OpRestore, kv.More(request.SizeOf(records)), true
+	r.Op = request.OpRestore
+	r.TransferTime = kv.More(request.SizeOf(records))
+	r.RequireLocal = true
 	if err := r.CheckStart(); err != nil {
 		return nil, err
 	}
@@ -261,13 +274,15 @@ func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record) (delete
 	}
 	deleted = make(map[string]kv.Record)
 	err = r.AwaitAll(ctx, kv.WrittenUnknown, func(vote *request.Vote, got request.Reply) {
-		if vote.SetResult(got.Err); got.Err != nil {
+		vote.SetResult(got.Err)
+		if got.Err != nil {
 			return
 		}
 		for i, outcome := range got.Outcomes {
 			key := records[i].Key
 			current := outcome.Current
-			if current.Deleted && current.Version.Compare(records[i].Version) > 0 && current.Version.Compare(deleted[key].Version) > 0 {
+			hasLost := current.Deleted && current.Version.Compare(records[i].Version) > 0
+			if hasLost && current.Version.Compare(deleted[key].Version) > 0 {
 				deleted[key] = kv.Record{Key: key, Version: current.Version, Deleted: true}
 			}
 		}
@@ -290,7 +305,8 @@ func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 		_, rejected = kv.Accepted(outcomes[i:i+1], records[i])
 		if fenced, ok := errors.AsType[*kv.FencedError](rejected); ok && fenced.IsForAllKeys() {
 			// Proposing the records would give them new versions, which a later backup could not replace.
-			rejected = fmt.Errorf("%w: the node rejects old records for up to two minutes after a crash or a burst of updates", kv.ErrFenced)
+			const why = "the node rejects old records for up to two minutes after a crash or a burst of updates"
+			rejected = fmt.Errorf("%w: %s", kv.ErrFenced, why)
 		} else if ok { // the key was recently updated
 			var done decision
 			done, rejected = c.commit(context.Background(), records[i], quorum.LevelQuorum)
@@ -336,8 +352,12 @@ func (r *Restore) writeAsNew(ctx context.Context, records []kv.Record) error {
 			if err := groupCtx.Err(); err != nil {
 				return err
 			}
+			step, err := kv.NextStep(groupCtx)
+			if err != nil {
+				return err
+			}
 			record.Version = version.Version{} // the write gets a new version
-			_, err := r.c.replace(groupCtx, record, quorum.LevelDefault)
+			_, err = r.c.replace(step, record, quorum.LevelDefault)
 			if missed, ok := errors.AsType[*kv.QuorumError](err); ok && missed.Written == kv.WrittenUnknown {
 				unknown.Add(1)
 			} else if err == nil {

@@ -38,15 +38,18 @@ func (c *Coordinator) WriteAll(ctx context.Context, records []kv.Record, level q
 func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, level quorum.Level) []Result {
 	results := make([]Result, len(records))
 	writes := make([]write, len(records))
+	deadline := kv.DeadlineOf(ctx)
 	for i, record := range records {
 		op, _ := c.writeKind(record)
-		if results[i].Err = c.enterFor(op, c.checkWrite(record)); results[i].Err != nil {
+		results[i].Err = c.enterFor(op, c.checkWrite(record))
+		if results[i].Err != nil {
 			continue
 		}
 		defer c.leave()
 		w := &writes[i]
 		w.c = c
 		w.record = record
+		w.clientDeadline = deadline
 		w.Request, w.err = c.newWriteRequest(ctx, op, level)
 	}
 	c.sender.Writer.Gather(func() {

@@ -51,7 +51,8 @@ func (q *updateQueue) add(u *update) (isFirst bool) {
 		b = new(backlog)
 		q.byTarget[u.target] = b
 	}
-	if b.updates = append(b.updates, u); b.full != nil && len(b.updates) >= b.clients {
+	b.updates = append(b.updates, u)
+	if b.full != nil && len(b.updates) >= b.clients {
 		close(b.full)
 		b.full = nil
 	}
@@ -122,6 +123,7 @@ func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error)
 		}
 	}
 	written := kv.WrittenNo
+	cause := kv.ErrDeadline
 	select {
 	case <-u.done:
 		if !u.timedOut {
@@ -129,8 +131,9 @@ func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error)
 		}
 	case <-ctx.Done():
 		written = u.abandon()
+		cause = ctx.Err()
 	}
-	return r.Receipt(version.Version{}), u.explain(r.QuorumError(written, ctx.Err()), written)
+	return r.Receipt(version.Version{}), u.explain(r.QuorumError(written, cause), written)
 }
 
 // isNoOp reports whether the update is known to leave the record unchanged. If this node's own record
@@ -188,10 +191,11 @@ func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
 	var updates []*update
 	p := proposer{
 		c: c, op: request.OpUpdate, key: t.key, level: t.level,
-		change: func(current kv.Meta, ballot version.Version, fetch func() (kv.Record, error)) (kv.Record, bool, error) {
+		change: func(current kv.Meta, ballot version.Version, fetch fetchFunc) (kv.Record, bool, error) {
 			return applyAll(updates, current, ballot, fetch)
 		},
 	}
+	p.isOverdue = func() bool { return slices.ContainsFunc(updates, (*update).isOverdue) }
 	p.beforePrepare = func() {
 		updates = c.updates.snapshot(t)
 		for _, u := range updates {
@@ -217,7 +221,9 @@ const maxApply = replica.LeaseTime / 5
 // applyAll applies updates in order, and returns the resulting record and whether it differs from the
 // current one. Updates that do not fit into maxApply are left for the next round. fetch returns the
 // current record with its value, or an error that applyAll returns.
-func applyAll(updates []*update, current kv.Meta, ballot version.Version, fetch func() (kv.Record, error)) (next kv.Record, changed bool, err error) {
+func applyAll(
+	updates []*update, current kv.Meta, ballot version.Version, fetch fetchFunc,
+) (next kv.Record, changed bool, err error) {
 	next = withoutValue(updates[0].key, current)
 	hasValue := current.Deleted || current.Version.IsZero()
 	isOwned := false
@@ -235,10 +241,12 @@ func applyAll(updates []*update, current kv.Meta, ballot version.Version, fetch 
 		}
 		u.followsOther = changed
 		if made, write := u.apply(next, current, isOwned); write {
-			if made.Version = ballot.DerivedFrom(current.Version); u.isRoot {
+			made.Version = ballot.DerivedFrom(current.Version)
+			if u.isRoot {
 				made.Version = ballot.DerivedFrom(ballot)
 			}
-			next, current = made, made.Meta()
+			next = made
+			current = made.Meta()
 			hasValue = true
 			changed = true
 			isOwned = u.ownsVersion
@@ -274,7 +282,8 @@ func (q *updateQueue) settle(t target, began time.Time, done decision, err error
 			u.complete(done, err)
 		}
 	}
-	b.updates, b.clients = next, len(b.updates)
+	b.clients = len(b.updates)
+	b.updates = next
 	if more = len(next) > 0 || b.clients > 1 && err == nil; !more {
 		delete(q.byTarget, t)
 	}

@@ -44,6 +44,8 @@ type Config struct {
 	Coordinator Coordinator
 	Store       Store
 	Clock       Clock
+	// IsMemberDown reports whether a member is unreachable. It must not block.
+	IsMemberDown func() bool
 	// MaxValue is the maximum value size in bytes.
 	MaxValue int64
 	// Reads and Writes limit the operations in flight, and Responses the memory for replies.
@@ -91,10 +93,12 @@ type Executor struct {
 	*Config
 	// ReadLevel is the consistency level of reads. It must not change while a stage is open.
 	ReadLevel replication.Level
-	// BeforeWrite is called immediately before each stage that may write. An error rejects the stage.
-	BeforeWrite func() error
 	// Trace, if not nil, receives the results of the steps that are added next, and of ReadCached.
 	Trace *Trace
+
+	client replication.Client
+	// batch is the context of the first write in the current batch of commands, or nil.
+	batch context.Context
 
 	stage       stage
 	commandKind Kind         // of the command whose steps are being added
@@ -106,11 +110,22 @@ type Executor struct {
 }
 
 // New returns the executor for a new connection.
-func New(config *Config) *Executor {
-	e := &Executor{Config: config, ReadLevel: replication.LevelQuorum, BeforeWrite: func() error { return nil }}
+func New(config *Config, client replication.Client) *Executor {
+	e := &Executor{Config: config, ReadLevel: replication.LevelQuorum, client: client}
 	e.replies.memory = config.Responses.NewReservation()
 	e.replies.limit = max(minReplyLimit, 2*config.MaxValue)
 	return e
+}
+
+// BeginWrite returns the context for a stage or a command that may write, or an error if the client has
+// abandoned its commands. The context carries the deadline that all steps of that write share, see
+// [replication.StartRequest].
+func (e *Executor) BeginWrite() (ctx context.Context, err error) {
+	if e.batch != nil {
+		return replication.NextStep(e.batch)
+	}
+	e.batch, err = replication.StartRequest(context.Background(), e.client)
+	return e.batch, err
 }
 
 // Begin starts a command on the given keys, for each of which the caller then calls Add. If the command

@@ -86,5 +86,6 @@ func (e *Executor) EndBatch() {
 	e.replies.memory.ShrinkTo(0)
 	e.replies.used.Store(0)
 	e.lastWrite.isInBatch = false
+	e.batch = nil
 	e.Trace = nil // it would keep its command in memory
 }

@@ -61,8 +61,14 @@ func (e *Executor) Run() {
 func (e *Executor) admitAndRun(tasks []*task) {
 	isWrite := tasks[0].writes || tasks[0].guard != nil
 	limit := e.Reads
+	ctx := context.Background()
 	if isWrite {
 		limit = e.Writes
+		var err error
+		if ctx, err = e.BeginWrite(); err != nil {
+			failAll(tasks, err)
+			return
+		}
 	}
 	cost := int64(0)
 	for _, t := range tasks {
@@ -78,12 +84,8 @@ func (e *Executor) admitAndRun(tasks []*task) {
 		e.readAll(tasks)
 		return
 	}
-	if err := e.BeforeWrite(); err != nil {
-		failAll(tasks, err)
-		return
-	}
 	defer limit.Observe(cost, time.Now()) // the write limit adapts to the speed of the disks
-	e.writeAll(tasks)
+	e.writeAll(ctx, tasks)
 }
 
 // separateIfRejected runs the steps of t one at a time if they were rejected together for lack of space or
@@ -138,7 +140,7 @@ func (e *Executor) readAll(tasks []*task) {
 
 // writeAll runs tasks that may write. It reads the clock after admission, so that waiting for the limit
 // does not shorten a TTL.
-func (e *Executor) writeAll(tasks []*task) {
+func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
 	now, isTimeKnown := e.Clock.read()
 	var blind, updates []*task
 	var records []replication.Record
@@ -157,16 +159,16 @@ func (e *Executor) writeAll(tasks []*task) {
 	defer running.Wait()
 	for i, t := range updates {
 		if i == len(updates)-1 && len(blind) == 0 {
-			e.update(t) // saves a goroutine in the common case of one command
+			e.update(ctx, t) // saves a goroutine in the common case of one command
 		} else {
-			running.Go(func() { e.update(t) })
+			running.Go(func() { e.update(ctx, t) })
 		}
 	}
 	if len(blind) == 0 {
 		return
 	}
 	defer e.failOnPanic(blind...)
-	for i, result := range e.Coordinator.WriteAll(context.Background(), records, replication.LevelDefault) {
+	for i, result := range e.Coordinator.WriteAll(ctx, records, replication.LevelDefault) {
 		t := blind[i]
 		if t.receipt, t.written = result.Receipt, result.Err == nil; !t.written {
 			t.fail(result.Err)
@@ -191,17 +193,21 @@ func (e *Executor) applyBlind(t *task, now time.Time) (record replication.Record
 }
 
 // update applies all steps of t to the current value atomically.
-func (e *Executor) update(t *task) {
+func (e *Executor) update(ctx context.Context, t *task) {
 	defer e.failOnPanic(t)
+	if t.rename != nil {
+		t.rename.run(ctx)
+		return
+	}
 	var rejected error
 	change := func(current replication.Record) (next replication.Record, write bool) {
 		next, write, rejected = e.applyTo(t, current)
 		return next, write
 	}
-	receipt, err := e.Coordinator.Update(context.Background(), access.Update{Key: t.key, Change: change})
+	receipt, err := e.Coordinator.Update(ctx, access.Update{Key: t.key, Change: change})
 	t.receipt = receipt
 	t.written = err == nil
-	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp {
+	if isNoOp(err) {
 		err = rejected
 	}
 	if p, ok := errors.AsType[*replication.PanicError](err); ok {
@@ -220,12 +226,25 @@ func (e *Executor) applyTo(t *task, current replication.Record) (next replicatio
 	now, isTimeKnown := e.Clock.read() // the update may have waited seconds for its key
 	before := e.entryOf(current)
 	entry := before
-	if err := e.apply(t, &entry, now); err != nil || !entry.Changed {
+	if err := e.apply(t, &entry, now); err != nil {
 		return current, false, err
+	}
+	if !entry.Changed {
+		return current, e.mustRenewTombstone(&entry, current), nil
 	}
 	next = e.recordOf(&entry, &before, current)
 	if !isTimeKnown && next.Ends != 0 && next.Ends != current.Ends {
 		return current, false, replication.ErrTimeless
 	}
 	return next, true, nil
+}
+
+// mustRenewTombstone reports whether the DEL of a key that is already deleted must write a new tombstone.
+// An unreachable member may hold a value that it was writing when it stopped. That value would be newer
+// than the current tombstone, and would reappear when the member returns.
+//
+// A key without any record gets no tombstone, because tombstones cannot be purged while a member is down,
+// and applications delete many keys that have never existed.
+func (e *Executor) mustRenewTombstone(entry *command.Entry, current replication.Record) bool {
+	return entry.DeletedMissing && !current.Version.IsZero() && e.IsMemberDown()
 }

@@ -27,7 +27,10 @@ type task struct {
 	cost        int64   // see maxTaskCost
 	replyBytes  int64   // this task's share of the reply budget
 
+	rename *rename // set instead of a function in the only step, see Executor.Rename
+
 	guardFailed, written bool
+	hasPartlyWritten     bool // a rename has stopped halfway
 	receipt              replication.Receipt
 	err                  error
 
@@ -51,7 +54,7 @@ func failAll(tasks []*task, err error) {
 
 // mayHaveWritten reports whether any replica may have a write of t.
 func (t *task) mayHaveWritten() bool {
-	return t.written || t.writes && t.err != nil && errreply.MayHaveTakenEffect(t.err)
+	return t.written || t.hasPartlyWritten || t.writes && t.err != nil && errreply.MayHaveTakenEffect(t.err)
 }
 
 // apply executes all steps of t on entry. It may be called again with a newer entry. It returns an

@@ -1,0 +1,184 @@
+package node
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/seen"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// pausedKeys are the keys that the writes below use. The first two start with the value 1.
+var pausedKeys = []string{"k1", "k2", "k3"}
+
+func httpRequest(line, body string, headers ...string) string {
+	headers = append(headers, "Host: localhost", fmt.Sprint("Content-Length: ", len(body)))
+	return line + " HTTP/1.1\r\n" + strings.Join(headers, "\r\n") + "\r\n\r\n" + body
+}
+
+func redisRequest(commands ...string) string { return strings.Join(commands, "\r\n") + "\r\n" }
+
+// backupOf returns a backup in which each key has the value 2.
+func backupOf(t *testing.T, keys ...string) string {
+	var file bytes.Buffer
+	writer, err := backup.NewWriter(&file, backup.Header{Cluster: "other", Time: time.Now()}, new(seen.Set))
+	for i, key := range keys {
+		v := version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 9, Counter: uint64(i + 1)}}
+		err = errors.Join(err, writer.Write(replication.Record{Key: key, Version: v, ContentType: "text/plain", Value: []byte("2")}))
+	}
+	if _, closed := writer.Close(new(seen.Set)); err != nil || closed != nil {
+		t.Fatal(err, closed)
+	}
+	return file.String()
+}
+
+// TestNoPausedWriteTakesEffectLate pauses a node for ten seconds at each step of each kind of write. The
+// client disconnects, and eight seconds into the pause another client overwrites or deletes the keys through
+// another node. Nothing that the first node does afterwards may change them.
+func TestNoPausedWriteTakesEffectLate(t *testing.T) {
+	const setIfMissing = `"if redis.call('get', KEYS[1]) ~= '1' then redis.call('set', KEYS[1], 2) end"`
+	for _, test := range []struct {
+		name, request string
+		// want is the values of pausedKeys after the request if there is no pause, with - for none.
+		want string
+	}{
+		{"PUT", httpRequest("PUT /k1", "2"), "2 1 -"},
+		{"PUT with TTL", httpRequest("PUT /k1?ttl=1h", "2"), "2 1 -"},
+		{"PUT with w=1", httpRequest("PUT /k1?w=1", "2"), "2 1 -"},
+		{"PUT if present", httpRequest("PUT /k1", "2", "If-Match: *"), "2 1 -"},
+		{"PUT if absent", httpRequest("PUT /k1", "2", "If-None-Match: *"), "1 1 -"},
+		{"PUT that keeps the TTL", httpRequest("PUT /k1?ttl=keep", "2"), "2 1 -"},
+		{"renewal", httpRequest("PUT /k1?ttl=5s&value=keep", ""), "- 1 -"},
+		{"DELETE", httpRequest("DELETE /k1", ""), "- 1 -"},
+		{"DELETE if present", httpRequest("DELETE /k1", "", "If-Match: *"), "- 1 -"},
+		{"counter", httpRequest("POST /k1?add=1", ""), "2 1 -"},
+		{
+			"batch",
+			httpRequest("POST /-/batch", `[{"put":"k1","value":"3"},{"delete":"k1"},{"put":"k1","value":"2"},{"delete":"k2"}]`),
+			"2 - -",
+		},
+		{"prefix delete", httpRequest("DELETE /-/keys?prefix=k", ""), "- - -"},
+		{"restore as new", httpRequest("POST /-/restore?as-new=1", backupOf(t, "k1", "k2")), "2 2 -"},
+
+		{"SET", redisRequest("SET k1 2"), "2 1 -"},
+		{"MSET", redisRequest("MSET k1 2 k2 2"), "2 2 -"},
+		{"SET NX", redisRequest("SET k1 2 NX"), "1 1 -"},
+		{"SET XX", redisRequest("SET k1 2 XX"), "2 1 -"},
+		{"INCR", redisRequest("INCR k1"), "2 1 -"},
+		{"DEL", redisRequest("DEL k1 k2"), "- - -"},
+		{"DEL of a missing key", redisRequest("DEL k3"), "1 1 -"},
+		{"EXPIRE", redisRequest("EXPIRE k1 5"), "- 1 -"},
+		{"GETDEL", redisRequest("GETDEL k1"), "- 1 -"},
+		{"EVAL", redisRequest(`EVAL "return redis.call('set', KEYS[1], 2)" 1 k1`), "2 1 -"},
+		{"EVAL that starts as a no-op", redisRequest("EVAL " + setIfMissing + " 1 k1"), "1 1 -"},
+		{"pipeline", redisRequest("SET k1 2", "GET k2", "INCR k2"), "2 2 -"},
+		{"transaction", redisRequest("MULTI", "INCR k1", "SET k2 2", "INCR k1", "EXEC"), "3 2 -"},
+		{"WATCH", redisRequest("WATCH k1", "MULTI", "INCR k1", "EXEC"), "2 1 -"},
+		{"RENAME", redisRequest("RENAME k1 k2"), "- 1 -"},
+		{"RENAME to a new key", redisRequest("RENAME k1 k3"), "- 1 1"},
+		{"RENAMENX", redisRequest("RENAMENX k1 k3"), "- 1 1"},
+		{"FLUSHDB", redisRequest("FLUSHDB"), "- - -"},
+		{"FLUSHALL", redisRequest("FLUSHALL"), "- - -"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			for _, other := range []struct{ command, want string }{
+				{"MSET k1 7 k2 7 k3 7", "7 7 7"},
+				{"DEL k1 k2 k3", "- - -"},
+			} {
+				unpaused := pauseAtEachStep(t, test.request, other.command, func(step int, got string) {
+					if got != other.want {
+						t.Errorf("paused at step %d, then %s: got %q, want %q", step, other.command, got, other.want)
+					}
+				})
+				if unpaused != test.want {
+					t.Errorf("without a pause: got %q, want %q", unpaused, test.want)
+				}
+			}
+		})
+	}
+}
+
+// The pause stands for any interruption, including a crash: the check runs while the node is still paused.
+func TestInterruptedRenameLeavesTheValueUnderOneName(t *testing.T) {
+	pauseAtEachStep(t, redisRequest("RENAME k1 k3"), "EXISTS k1 k3", func(step int, got string) {
+		if !slices.Contains([]string{"1 1 -", "1 1 1", "- 1 1"}, got) {
+			t.Errorf("paused at step %d: got %q, want the value under k1 or k3", step, got)
+		}
+	})
+}
+
+// pauseAtEachStep runs request once for each of its steps, pauses its node at that step, and sends command
+// through another node during the pause. It passes the final values of pausedKeys to check. It returns the
+// values after a request that was not paused.
+func pauseAtEachStep(t *testing.T, request, command string, check func(step int, values string)) (unpaused string) {
+	for step := 1; unpaused == ""; step++ {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := newPausableCluster(t)
+			a := cluster["a"]
+			b := cluster["b"]
+			mustRun(t, b, "MSET k1 1 k2 1")
+			client, hangUp := a.dial()
+			time.Sleep(2 * time.Second)
+			a.pauseAt(step)
+			go func() { _, _ = client.Write([]byte(request)) }() // the node may never read all of it
+			time.Sleep(2 * time.Second)
+			hangUp()
+			if !a.isPaused() {
+				a.pauseAt(-1)
+				time.Sleep(time.Minute)
+				unpaused = finalValues(t, cluster)
+				return
+			}
+			b.setDown("a")
+			time.Sleep(6 * time.Second)
+			if reply := mustRun(t, b, command); strings.HasPrefix(command, "EXISTS") && reply == ":0" {
+				t.Errorf("paused at step %d: neither key exists", step)
+			}
+			time.Sleep(2 * time.Second)
+			b.setDown("")
+			close(a.resumed)
+			time.Sleep(time.Minute)
+			check(step, finalValues(t, cluster))
+		})
+	}
+	return unpaused
+}
+
+// mustRun sends a Redis command whose reply is one line, and returns that line.
+func mustRun(t *testing.T, n *pausableNode, command string) string {
+	t.Helper()
+	client, _ := n.dial()
+	_, err := client.Write([]byte(redisRequest(command)))
+	reply, _ := bufio.NewReader(client).ReadString('\n')
+	if err != nil || reply == "" || reply[0] == '-' {
+		t.Fatalf("%s: got %q, %v", command, reply, err)
+	}
+	return strings.TrimSpace(reply)
+}
+
+// finalValues returns the newest values of pausedKeys on any replica, on which anti-entropy would converge.
+func finalValues(t *testing.T, cluster map[string]*pausableNode) string {
+	t.Helper()
+	var values []string
+	for _, key := range pausedKeys {
+		record, _, err := cluster["b"].Get(t.Context(), key, replication.LevelAll)
+		switch {
+		case errors.Is(err, replication.ErrNotFound):
+			values = append(values, "-")
+		case err != nil:
+			t.Fatal(err)
+		default:
+			values = append(values, string(record.Value))
+		}
+	}
+	return strings.Join(values, " ")
+}
