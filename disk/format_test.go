@@ -34,8 +34,8 @@ func unpack(t *testing.T, archive string) string {
 	return dir
 }
 
-// TestDataOfEachFormatOpens: commit e7419cd has written format1.zip. Some of the records are in
-// files and a snapshot, and some only in the journal, because the process was killed.
+// The format 1 preview wrote format1.zip. Some of its records are in files and a snapshot, and some
+// only in the journal, because the process was killed.
 func TestDataOfEachFormatOpens(t *testing.T) {
 	lasting := []replication.Record{put("filed", 1, "some value"), put("journaled", 5, "in the journal")}
 	for archive, want := range map[string][]replication.Record{

@@ -139,8 +139,8 @@ func TestFilesUnreadableAtOpenAreFoundLater(t *testing.T) {
 	}
 }
 
-// TestAMarkOfDamageIsRemovedIfTheRecordIsIntact: commit 8d16b80 took each read error for damage,
-// and for good. It has written marked.zip, after a read of "marked" had failed with EIO.
+// The format 2 preview treated every read error as permanent damage. It wrote marked.zip after a
+// read of "marked" had failed with EIO.
 func TestAMarkOfDamageIsRemovedIfTheRecordIsIntact(t *testing.T) {
 	t.Parallel()
 	s, err := Open(Config{Dir: unpack(t, "marked.zip")})

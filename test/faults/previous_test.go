@@ -26,16 +26,16 @@ func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
 		t.Run(fmt.Sprintf("%d on %s", old, version), func(t *testing.T) {
 			t.Parallel()
 			f := faultNamed(t, "short pauses")
-			f.prepare = func(s *subject, _ string) {
+			f.prepare = func(s *testbed, _ string) {
 				for i := range old {
 					s.Node(i).Binary = previous
 				}
 			}
-			s := newSubject(t, f, cluster.Options{})
+			s := newTestbed(t, f, cluster.Options{})
 			for i := range max(3, *rounds) {
 				r := s.runRound(f, *seed+uint64(i))
-				if len(r.wrong) > 0 {
-					t.Fatalf("seed %d, history in %s:\n  %s", r.seed, keep(t, f, r), history.Summary(r.wrong))
+				if len(r.violations) > 0 {
+					t.Fatalf("seed %d, history in %s:\n  %s", r.seed, saveHistory(t, f, r), history.Summary(r.violations))
 				}
 			}
 		})

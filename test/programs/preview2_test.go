@@ -17,10 +17,10 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// What is here was written against 8d16b80, and is not changed either.
+// This file was written against the format 2 preview, and must not be changed either.
 
-// TestAProgramUsesAllThatRecordsAreMadeOf names each field, since the types may stand elsewhere
-// now, and comparisons of packages see no further than their names.
+// This test names each field, because the types may have moved to other packages, and .ci/api
+// compares only their names.
 func TestAProgramUsesAllThatRecordsAreMadeOf(t *testing.T) {
 	store, err := disk.Open(disk.Config{Dir: t.TempDir()})
 	must(t, err)

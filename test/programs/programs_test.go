@@ -2,9 +2,9 @@
 
 //lint:file-ignore SA1019 These programs check that the names of earlier releases keep working.
 
-// Package programs has a small program for each package that other programs may use. It is a module of its own, as they are,
-// and was written against earlier releases: as long as nothing here has to be changed, theirs go on working. .ci/api compares all that such programs
-// may use with those releases.
+// Package programs has a small program for each public package. Like the programs of users, it is a
+// separate module, and it was written against earlier releases. As long as it needs no change,
+// their programs keep working. .ci/api compares the whole public API with those releases.
 package programs
 
 import (

@@ -100,7 +100,7 @@ func splitWords(command string) (words []string) {
 
 // jsonValue converts a reply to the form that package json decodes from a case. An error keeps its
 // leading "-".
-func jsonValue(t *testing.T, r reply) any {
+func jsonValue(t *testing.T, r resptest.Reply) any {
 	switch {
 	case r.Null:
 		return nil
