@@ -9,18 +9,18 @@ import (
 // absencesState is the name under which Storage keeps absences.
 const absencesState = "missed"
 
-// absences has, for each learner that is gone and each member that is down, for how long this node
-// has missed it. Only time in which this node has run counts, over all its processes. The wall
-// clock does not: if it is corrected, or the machine has slept, a node that is about to return
-// would be forgotten. The fields are guarded by Membership.mu.
+// absences tracks the downtime of learners that are gone and of members that are down. It
+// accumulates only while this node is running, and is saved across restarts. It does not use the
+// wall clock, because a clock correction or a suspended machine would then remove a node that is
+// about to return. Membership.mu guards the fields.
 type absences struct {
 	times   map[string]time.Duration
 	updated time.Time // when times was last updated
 	saved   map[string]time.Duration
 }
 
-// loadAbsences reads the saved absences. Without them, counting starts again, and nodes are kept
-// for longer.
+// loadAbsences loads the saved absences. If that fails, counting restarts at zero, which only
+// delays removals.
 func (m *Membership) loadAbsences() {
 	m.absences.times = make(map[string]time.Duration)
 	b, err := m.cfg.Storage.LoadState(absencesState)
@@ -34,12 +34,12 @@ func (m *Membership) loadAbsences() {
 	m.absences.saved = maps.Clone(m.absences.times)
 }
 
-// trackAbsentNodes adds the time since its last call to the absence of each node that is gone, and
-// saves the absences now and then. For members, time counts only while there is a majority:
-// otherwise, after a power cut, the members that start last would be forgotten as soon as there are
-// enough others to do so.
+// trackAbsentNodes adds the time since its last call to the downtime of each node that is gone, and
+// occasionally saves the result. A member's downtime grows only while there is a majority.
+// Otherwise, after a power cut, the members that start last would be removed as soon as enough
+// others were up.
 func (m *Membership) trackAbsentNodes() {
-	counts := make(map[string]bool) // for each absent node, whether its time counts now
+	counts := make(map[string]bool) // for each absent node, whether its downtime grows
 	majority := m.checkCanChange() == nil
 	for _, member := range m.Snapshot().Members {
 		switch {
@@ -65,9 +65,10 @@ func (m *Membership) trackAbsentNodes() {
 	}
 }
 
-// addAbsence updates the absences at the time now. counts has the absent nodes, and for each
-// whether the time since the last call counts. The result is what must be saved, or nil while the
-// changes are small: below a 24th of the time after which a node is removed.
+// addAbsence updates the absences at the time now. counts holds the absent nodes, and for each
+// whether the time since the last call is added. The result is the state to save. It is nil if the
+// same nodes are absent, and no downtime has grown by 1/24 of the removal timeout since the last
+// save.
 func (m *Membership) addAbsence(counts map[string]bool, now time.Time) (save map[string]time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -76,7 +77,10 @@ func (m *Membership) addAbsence(counts map[string]bool, now time.Time) (save map
 		since = now.Sub(m.absences.updated)
 	}
 	m.absences.updated = now
-	maps.DeleteFunc(m.absences.times, func(id string, _ time.Duration) bool { _, absent := counts[id]; return !absent })
+	maps.DeleteFunc(m.absences.times, func(id string, _ time.Duration) bool {
+		_, absent := counts[id]
+		return !absent
+	})
 	for id, count := range counts {
 		if count {
 			m.absences.times[id] += since
@@ -86,7 +90,9 @@ func (m *Membership) addAbsence(counts map[string]bool, now time.Time) (save map
 	if m.cfg.ForgetAfter > 0 {
 		removal = min(removal, m.cfg.ForgetAfter)
 	}
-	same := maps.EqualFunc(m.absences.times, m.absences.saved, func(now, before time.Duration) bool { return now-before < removal/24 })
+	same := maps.EqualFunc(m.absences.times, m.absences.saved, func(now, before time.Duration) bool {
+		return now-before < removal/24
+	})
 	if same {
 		return nil
 	}
@@ -94,7 +100,7 @@ func (m *Membership) addAbsence(counts map[string]bool, now time.Time) (save map
 	return m.absences.saved
 }
 
-// absentFor returns for how long this node has missed another one.
+// absentFor returns the downtime of node id that this node has observed.
 func (m *Membership) absentFor(id string) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// findCluster joins or bootstraps a cluster if this node looks for one.
+// findCluster joins a cluster if this node is discovering and has met a member of one. Otherwise it
+// bootstraps a cluster if this node is the founder among the nodes without a cluster.
 func (m *Membership) findCluster(ctx context.Context) {
 	before := m.ledger.Roster()
 	hosts, others, orphans := m.joinCandidates(before)
@@ -29,8 +30,8 @@ func (m *Membership) findCluster(ctx context.Context) {
 	}
 }
 
-// chooseFounder returns the id of the node that is to bootstrap a cluster: the lowest of this node's
-// id and others, ignoring other nodes that have Config.JoinOnly.
+// chooseFounder returns the id of the node that is to bootstrap a cluster: the lowest of this
+// node's id and others, ignoring other nodes that have Config.JoinOnly.
 func (m *Membership) chooseFounder(others []string) string {
 	founder := m.cfg.ID
 	for _, id := range others {
@@ -44,9 +45,10 @@ func (m *Membership) chooseFounder(others []string) string {
 // joinCandidate is a member of a cluster that this node may join.
 type joinCandidate struct{ id, address string }
 
-// joinCandidates returns, for a node that looks for a cluster, the members of other clusters that
-// it may join and the nodes without a cluster. orphans is true if there are learners of another
-// cluster: its members may be about to start.
+// joinCandidates classifies the gossiping nodes for a discovering node whose roster is before.
+// hosts are the members of clusters that this node may join, and others are the ids of the nodes
+// without a cluster. orphans is true if there are learners of another cluster, whose members may be
+// about to start.
 func (m *Membership) joinCandidates(before roster.Roster) (hosts []joinCandidate, others []string, orphans bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -59,10 +61,12 @@ func (m *Membership) joinCandidates(before roster.Roster) (hosts []joinCandidate
 		case p.info.Cluster == "":
 			others = append(others, id)
 		case p.info.Cluster == before.Cluster:
+			// It is already in this node's cluster.
 		case !p.info.Counted:
 			orphans = true
 		case !p.info.Discovering && !m.joinable.ids[p.info.Cluster]:
-		case !p.info.Discovering || !before.Has(m.cfg.ID) || m.givesWayTo(id, p.info):
+			// No seed leads to its cluster.
+		case !p.info.Discovering || !before.Has(m.cfg.ID) || m.yieldsTo(id, p.info):
 			hosts = append(hosts, joinCandidate{id, p.info.Address})
 		}
 	}
@@ -70,8 +74,8 @@ func (m *Membership) joinCandidates(before roster.Roster) (hosts []joinCandidate
 	return hosts, others, orphans
 }
 
-// isAboutToJoin reports whether this node may give up its cluster of one in a moment: it has yet to
-// dial its seeds, or they have led to another cluster.
+// isAboutToJoin reports whether this node may soon abandon its single-node cluster, because it has
+// not dialed its seeds yet or they have led to another cluster.
 func (m *Membership) isAboutToJoin() bool {
 	if !m.cfg.hasSeeds() {
 		return false
@@ -82,46 +86,48 @@ func (m *Membership) isAboutToJoin() bool {
 		return true
 	}
 	hosts, _, _ := m.joinCandidates(m.ledger.Roster())
-	return len(hosts) > 0 || m.isEnding.Load()
+	return len(hosts) > 0 || m.isExiting.Load()
 }
 
-// givesWayTo reports whether this node gives up its cluster of one for that of node id, which looks
-// for another cluster, too. The cluster to which nothing was ever written is given up, otherwise
-// the one with the higher node id. The caller holds m.mu.
-func (m *Membership) givesWayTo(id string, other info) bool {
+// yieldsTo decides between two single-node clusters that are both discovering. It reports whether
+// this node abandons its cluster for that of node id. A cluster without writes yields to one with
+// writes. Otherwise the node with the higher id yields. The caller holds m.mu.
+func (m *Membership) yieldsTo(id string, other info) bool {
 	if m.self.Written != other.Written {
 		return other.Written
 	}
 	return id < m.cfg.ID
 }
 
-// isSettled reports whether no other node has appeared for Config.SettleFor.
+// isSettled reports whether no node has started gossiping within the last Config.SettleFor.
 func (m *Membership) isSettled() bool {
-	return !m.knowsAny(func(_ string, p *peer) bool { return p.gossiping && time.Since(p.metAt) < m.cfg.SettleFor })
+	return !m.anyPeer(func(_ string, p *peer) bool { return p.gossiping && time.Since(p.metAt) < m.cfg.SettleFor })
 }
 
-// loadingFactor is how many times longer nodes wait for a seed that accepts connections and closes
-// them than for one that is away. A member does so while it loads its data. As the seed may also
-// belong to another cluster, they do not wait for ever.
+// loadingFactor multiplies the wait for a seed that accepts connections and then closes them, as a
+// member does while it loads its data. The wait is still limited, because a node with a different
+// cluster name behaves in the same way.
 const loadingFactor = 12
 
-// awaitsSeeds reports whether a seed without an answer may be a member that is still starting.
+// awaitsSeeds reports whether this node is still waiting for an unresponsive seed, which may be a
+// member that is starting.
 func (m *Membership) awaitsSeeds() bool {
 	since := time.Since(m.startedAt)
-	unheard := m.silentSeeds.Load()
-	if unheard == nil { // before the first round of dialing
+	silent := m.silentSeeds.Load()
+	if silent == nil { // before the first round of dialing
 		return since < m.cfg.BootstrapAfter
 	}
-	for address, patience := range *unheard {
-		if since < patience && !m.hasMetSince(address, time.Time{}) {
+	for address, timeout := range *silent {
+		if since < timeout && !m.hasMetSince(address, time.Time{}) {
 			return true
 		}
 	}
 	return false
 }
 
-// joinCluster makes this node a learner in the cluster of host, unless its own roster is no longer
-// before.
+// joinCluster makes this node a learner in the cluster of host, and reports whether it succeeded.
+// It fails if the local roster is no longer before. A node whose data has writes from another
+// cluster does not join, but reports a fatal error so that the caller can archive the data.
 func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host joinCandidate) bool {
 	a, err := m.call(ctx, host.id, host.address, message{Update: &rosterUpdate{}})
 	if err != nil || a.Update == nil || !a.Update.Knowledge.Roster.Has(host.id) {
@@ -130,7 +136,7 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 	}
 	r := a.Update.Knowledge.Roster
 	if r.HasRemoved(m.cfg.ID) {
-		m.endWith(ErrRemoved)
+		m.reportFatal(ErrRemoved)
 		return false
 	}
 	if err := m.checkID(ctx, host.id, host.address, a.Update.Knowledge); err != nil {
@@ -139,11 +145,11 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 	if !before.IsZero() && m.cfg.Writes() > 0 {
 		why := ErrOtherHistory
 		if !before.Has(m.cfg.ID) {
-			// A learner only has copies, and other nodes did not wait for it before they dropped
-			// tombstones.
+			// A learner holds only copies of the members' data. That data may be stale, because the
+			// members do not have to wait for a removed learner before they purge tombstones.
 			why = ErrRemoved
 		}
-		m.endWith(why)
+		m.reportFatal(why)
 		return false
 	}
 	if err := m.ledger.Join(before, r); err != nil {
@@ -155,9 +161,9 @@ func (m *Membership) joinCluster(ctx context.Context, before roster.Roster, host
 	return true
 }
 
-// lostCluster reports whether this node was in a cluster and has no roster of it any more. Such a
-// node bootstraps no cluster by itself: its own cluster may continue elsewhere, and clients expect
-// its data there.
+// lostCluster reports whether this node was in a cluster but no longer has its roster. Such a node
+// never bootstraps a cluster, because the old one may still be running, and clients expect their
+// data there.
 func (m *Membership) lostCluster() bool {
 	return m.previousMembers != nil && m.ledger.Roster().IsZero()
 }
@@ -167,7 +173,10 @@ func (m *Membership) bootstrap(why string) error {
 	if err := m.ledger.Join(roster.Roster{}, roster.New(m.cfg.ID)); err != nil {
 		return err
 	}
-	m.update(func() { m.bootstrappedAt, m.admittedAt = time.Now(), m.cfg.Now() })
+	m.update(func() {
+		m.bootstrappedAt = time.Now()
+		m.admittedAt = m.cfg.Now()
+	})
 	m.logger.Info("bootstrapped a cluster", "cluster_id", m.ledger.Roster().Cluster, "why", why)
 	return nil
 }

@@ -11,13 +11,14 @@ import (
 	"time"
 )
 
-// This file implements the bootstrap rules for nodes with Config.ClusterSize or Config.JoinOnly. Such
-// a node never concludes from a timeout that no cluster exists. See "Bootstrapping a cluster" in
-// DESIGN.md.
+// This file implements the bootstrap rules for nodes with Config.ClusterSize or Config.JoinOnly.
+// Such a node never concludes from a timeout that no cluster exists. See "Bootstrapping a cluster"
+// in DESIGN.md.
 
 // bootstrapVote is a node's response to another node that is about to bootstrap a cluster.
 type bootstrapVote struct {
-	// Objection is the reason why the responding node suspects that a cluster exists already, or "".
+	// Objection is the reason why the responding node suspects that a cluster exists already, or
+	// "".
 	Objection string `json:"objection,omitempty"`
 }
 
@@ -29,8 +30,8 @@ var errJoinOnly = errors.New("--join-only is set")
 func (c Config) guardsBootstrap() bool { return c.ClusterSize > 0 || c.JoinOnly }
 
 // bootstrapIfUnanimous bootstraps a cluster if the rules in this file apply and allow it. Otherwise
-// it returns what this node is waiting for. It returns nil if other rules apply, or if this node has
-// found a cluster. result is the outcome of the current round of dialing.
+// it returns what this node is waiting for. It returns nil if other rules apply, or if this node
+// has found a cluster. result is the outcome of the current round of dialing.
 func (m *Membership) bootstrapIfUnanimous(ctx context.Context, result dialResult) error {
 	current := m.ledger.Roster()
 	if !m.cfg.guardsBootstrap() || !current.IsZero() || m.lostCluster() {
@@ -54,8 +55,8 @@ func (m *Membership) bootstrapIfUnanimous(ctx context.Context, result dialResult
 	return m.bootstrap("enough empty nodes have met, and all seeds have responded")
 }
 
-// checkBootstrap returns the reason why this node must not bootstrap a cluster, as far as gossip and
-// the last round of dialing show. others are the ids of the other nodes without a cluster.
+// checkBootstrap returns the reason why this node must not bootstrap a cluster, as far as gossip
+// and the last round of dialing show. others are the ids of the other nodes without a cluster.
 func (m *Membership) checkBootstrap(others []string, result dialResult) error {
 	var reason error
 	switch met := len(others) + 1; {
@@ -122,13 +123,13 @@ func (m *Membership) pollEmptyNodes(ctx context.Context, result dialResult) erro
 	return nil
 }
 
-// pollEmptyNode returns the id and the Config.ClusterSize of the node at address, or an error unless
-// that node confirms that it knows of no cluster. Releases before 1.3.0 send no vote, so only their
-// roster is checked.
+// pollEmptyNode returns the id and the Config.ClusterSize of the node at address, or an error
+// unless that node confirms that it knows of no cluster. Releases before 1.3.0 send no vote, so
+// only their roster is checked.
 func (m *Membership) pollEmptyNode(ctx context.Context, address string) (id string, size int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
-	var a answer
+	var a response
 	id, err = m.cfg.Link.Identify(ctx, address)
 	if err == nil {
 		a, err = m.call(ctx, id, address, message{Update: &rosterUpdate{}, Sizing: true, Vote: true})
@@ -183,7 +184,8 @@ func (m *Membership) voteOnBootstrap() *bootstrapVote {
 // other new nodes would join it.
 func (m *Membership) resetUnusedStandalone() (bool, error) {
 	known := m.ledger.Knowledge()
-	isAlone := slices.Equal(known.Roster.Added, []string{m.cfg.ID}) && len(known.Roster.Removed)+len(known.Learners) == 0
+	isAlone := slices.Equal(known.Roster.Added, []string{m.cfg.ID}) &&
+		len(known.Roster.Removed) == 0 && len(known.Learners) == 0
 	if !m.cfg.guardsBootstrap() || !m.cfg.hasSeeds() || !isAlone || m.cfg.Writes() > 0 {
 		return false, nil
 	}

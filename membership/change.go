@@ -12,26 +12,26 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// changeTimeout limits the search for a majority for one change of the roster.
+// changeTimeout limits how long this node tries to get a majority for one roster change.
 const changeTimeout = 5 * time.Second
 
-// canSpareTimeout is how long Forget waits for Config.CanSpare. The other members report within a
-// second or two whether they can spare a member, and the command line gives up after five.
+// canSpareTimeout is how long Forget waits for Config.CanSpare. The other members report their
+// progress within a second or two, and the CLI times out after five.
 const canSpareTimeout = 4 * time.Second
 
-// Forget removes a member or learner for good. nameOrID is its name or node id. It must not be
-// alive. Removing a member makes N one less.
+// Forget permanently removes the member or learner with the given name or node id. The node must be
+// gone. Removing a member reduces N by one.
 //
-// Before that, Forget waits until the other members can spare the member, see Config.CanSpare, for
-// canSpareTimeout at most. Then it waits until a majority has accepted the change, for
-// changeTimeout at most.
+// Forget first waits up to canSpareTimeout until the remaining members have all acknowledged
+// writes; see Config.CanSpare. It then waits up to changeTimeout for a majority to accept the
+// change.
 //
-// With force, Forget does not wait for CanSpare and continues without a majority. That is for
-// operators who know that the others are gone for ever: if they are not, they still count quorums
-// in the old roster. A learner that removes the last member takes its place.
+// With force, Forget skips the first wait, and applies the change locally if there is no majority.
+// This is safe only if the missing members are permanently lost, because they would otherwise keep
+// forming quorums in the old roster. A learner that removes the last member takes its place.
 //
-// Errors: ErrUnknownMember, ErrMemberAlive, *AmbiguousError, ErrNotSpared, ErrLastMember, and
-// ErrNoMajority, which comes with ErrMinority if the change was not even tried.
+// The error is ErrUnknownMember, ErrMemberAlive, *AmbiguousError, ErrNotSpared, ErrLastMember or
+// ErrNoMajority. The last also wraps ErrMinority if the change was not proposed.
 func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) error {
 	target, err := m.findMember(nameOrID)
 	if err != nil {
@@ -40,7 +40,7 @@ func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) er
 	if !m.isGone(target.ID) {
 		return fmt.Errorf("%w: %s is %s", ErrMemberAlive, target.Name, target.State)
 	}
-	// Otherwise changeRoster returns the reason.
+	// If no change is possible, skip the wait, so that changeRoster returns the reason.
 	if target.Counted && !force && m.checkCanChange() == nil {
 		if err := m.awaitCanSpare(ctx); err != nil {
 			return err
@@ -55,7 +55,7 @@ func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) er
 		err = m.forceOut(ctx, target)
 	}
 	if errors.Is(err, roster.ErrBadChange) && m.ledger.Roster().HasRemoved(target.ID) {
-		return nil // another node did it
+		return nil // another node removed it concurrently
 	}
 	return err
 }
@@ -64,7 +64,7 @@ func (m *Membership) Forget(ctx context.Context, nameOrID string, force bool) er
 func (m *Membership) forceOut(ctx context.Context, target Member) error {
 	change := roster.Change{Remove: target.ID}
 	if r := m.ledger.Roster(); slices.Equal(r.Members(), []string{target.ID}) {
-		// Learners are all that is left. Without a member, none of them would ever be promoted.
+		// Only learners would remain, and no member could promote them.
 		if !m.isSynced() {
 			return ErrLastMember
 		}
@@ -73,12 +73,13 @@ func (m *Membership) forceOut(ctx context.Context, target Member) error {
 	if err := m.ledger.Force(change); err != nil {
 		return err
 	}
-	m.logger.Warn("member forgotten without a majority", "node", target.Name, "id", target.ID, "members", len(m.ledger.Roster().Members()))
+	m.logger.Warn("member forgotten without a majority",
+		"node", target.Name, "id", target.ID, "members", len(m.ledger.Roster().Members()))
 	m.pushUpdate(ctx)
 	return nil
 }
 
-// awaitCanSpare returns nil once the other members can spare a member that is gone.
+// awaitCanSpare calls Config.CanSpare with a timeout, and wraps its error in ErrNotSpared.
 func (m *Membership) awaitCanSpare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, canSpareTimeout)
 	defer cancel()
@@ -88,7 +89,7 @@ func (m *Membership) awaitCanSpare(ctx context.Context) error {
 	return nil
 }
 
-// findMember returns the only member or learner with a name or id.
+// findMember returns the node with the given id, or the only enrolled node with the given name.
 func (m *Membership) findMember(nameOrID string) (Member, error) {
 	var found []Member
 	for _, member := range m.Snapshot().Members {
@@ -127,7 +128,8 @@ func (m *Membership) checkCanChange() error {
 	return nil
 }
 
-// changeRoster proposes the change that want returns, until it is in force, and informs the others.
+// changeRoster proposes the changes that want returns until it returns false, and then sends the
+// new roster to the other nodes. See roster.Ledger.Change.
 func (m *Membership) changeRoster(ctx context.Context, want func(roster.Roster) (roster.Change, bool)) error {
 	if err := m.checkCanChange(); err != nil {
 		return err
@@ -146,16 +148,16 @@ func (m *Membership) changeRoster(ctx context.Context, want func(roster.Roster) 
 	return err
 }
 
-// prepareProposal is the roster.Send of this node. It encodes the message only once.
-func (m *Membership) prepareProposal(ask roster.Message) func(context.Context, string) (roster.Reply, error) {
-	encoded, invalid := json.Marshal(message{Agree: &ask})
+// prepareProposal implements roster.Send. It encodes the message once for all recipients.
+func (m *Membership) prepareProposal(request roster.Message) func(context.Context, string) (roster.Reply, error) {
+	encoded, encodeErr := json.Marshal(message{Agree: &request})
 	return func(ctx context.Context, id string) (roster.Reply, error) {
 		address, known := m.Address(id)
 		if !known {
 			return roster.Reply{}, errors.New("address is unknown")
 		}
-		if invalid != nil {
-			return roster.Reply{}, invalid
+		if encodeErr != nil {
+			return roster.Reply{}, encodeErr
 		}
 		a, err := m.callEncoded(ctx, id, address, encoded)
 		if err != nil {
@@ -168,8 +170,9 @@ func (m *Membership) prepareProposal(ask roster.Message) func(context.Context, s
 	}
 }
 
-// pushUpdate sends what this node knows to all nodes that answer, including learners, and waits for
-// them. Gossip would do so too, but later. It returns how many other members know the roster now.
+// pushUpdate exchanges the roster with all live nodes, including learners, which is faster than
+// waiting for gossip. It returns the number of other members that are known to have the roster
+// afterwards.
 func (m *Membership) pushUpdate(ctx context.Context) (informed int32) {
 	n := m.rosterUpdate()
 	encoded, err := json.Marshal(message{Update: &n, Stamp: m.Stamp()})
@@ -179,8 +182,8 @@ func (m *Membership) pushUpdate(ctx context.Context) (informed int32) {
 	}
 	var count atomic.Int32
 	forAll(m.Snapshot().Members, func(member Member) {
-		// Once this node was removed, also try nodes that are not live: one that knows refuses all
-		// requests of this node, and so seems not to answer.
+		// A removed node also tries the nodes that are not live. A node that knows of the removal
+		// rejects all its requests, and so appears unresponsive.
 		if member.ID == m.cfg.ID || !member.Live && !n.Knowledge.Roster.HasRemoved(m.cfg.ID) {
 			return
 		}
@@ -198,16 +201,16 @@ func (m *Membership) pushUpdate(ctx context.Context) (informed int32) {
 	return count.Load()
 }
 
-// pendingWork says since when there has been something to change in a roster without success. since
-// is zero if there is nothing.
+// pendingWork records since when a roster has needed a change that no member has made. since is
+// zero if no change is needed.
 type pendingWork struct {
 	since  time.Time
 	roster roster.Roster
 }
 
-// maintainRoster promotes learners, removes ghosts and completes interrupted changes. One member
-// does so for all: the live one with the lowest id. If that one does not succeed, the next one
-// tries. Two that do so at once still agree, only more slowly.
+// maintainRoster promotes learners, removes ghosts and completes interrupted changes. The live
+// member with the lowest id acts immediately, and each following member waits five more probe
+// intervals for progress. If two members act concurrently, Paxos keeps the result safe.
 func (m *Membership) maintainRoster(ctx context.Context, work *pendingWork) {
 	want := func(r roster.Roster) (roster.Change, bool) { return m.nextChange(ctx, r) }
 	rank, isMember := m.maintenanceRank()
@@ -216,13 +219,13 @@ func (m *Membership) maintainRoster(ctx context.Context, work *pendingWork) {
 	}
 	r := m.ledger.Roster()
 	if !r.Equal(work.roster) {
-		// Another member makes progress. When many nodes join, there is work for minutes, and each
-		// member that joins in meanwhile competes with those before it.
+		// The roster has changed, so restart the wait. A mass join takes minutes, and all members
+		// would otherwise end up competing with the one that is making progress.
 		*work = pendingWork{roster: r}
 	}
 	tooEarly := func() bool { return time.Since(work.since) < time.Duration(rank)*5*m.cfg.ProbeInterval }
 	if !work.since.IsZero() && tooEarly() {
-		return // because want pings nodes, and in a large cluster all members would ping the same one
+		return // want pings nodes, and all members would ping the same one
 	}
 	if _, found := want(r); !found && !m.ledger.Pending() {
 		work.since = time.Time{}
@@ -239,14 +242,14 @@ func (m *Membership) maintainRoster(ctx context.Context, work *pendingWork) {
 	}
 }
 
-// maintenanceRank returns how many members come before this one in maintaining the roster, and
-// whether this node takes part.
+// maintenanceRank returns the number of live members with a lower id, and reports whether this node
+// may maintain the roster.
 func (m *Membership) maintenanceRank() (rank int, isMember bool) {
 	m.mu.Lock()
-	young := !m.bootstrappedAt.IsZero() && m.cfg.hasSeeds() && time.Since(m.bootstrappedAt) < m.cfg.SettleFor
+	isNewCluster := !m.bootstrappedAt.IsZero() && m.cfg.hasSeeds() && time.Since(m.bootstrappedAt) < m.cfg.SettleFor
 	m.mu.Unlock()
-	if young {
-		return 0, false // it may still join another cluster instead
+	if isNewCluster {
+		return 0, false // it may still abandon its new cluster for another
 	}
 	for _, member := range m.Snapshot().Members {
 		if member.ID == m.cfg.ID {

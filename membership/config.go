@@ -18,93 +18,96 @@ import (
 	"github.com/protocol7/snakes/membership/transport"
 )
 
-// Config configures a Membership. Zero durations mean their defaults.
+// Config configures a Membership. A zero duration selects the default.
 type Config struct {
-	// ID is the node id, 32 lower-case hexadecimal digits. It stays with the data.
+	// ID is the node id, 32 lower-case hexadecimal digits. It is stored with the data.
 	ID string
-	// Origin is the random number that this process has chosen at its start. It distinguishes two
+	// Origin is a non-zero random number that the process chooses at startup. It distinguishes two
 	// processes with the same id.
 	Origin uint64
-	// Name is for people: 1 to 63 of [a-z0-9.-].
+	// Name is the human-readable node name: 1 to 63 characters from [a-z0-9.-].
 	Name string
-	// NameFromHost says that Name is the host name and was not chosen. Machines made from one image
-	// have the same host name, so this node appends a part of its id if another node has the name;
+	// NameFromHost reports that Name was derived from the host name. Machines cloned from one image
+	// have the same host name, so this node appends part of its id if another node has the name;
 	// see Membership.Name.
 	NameFromHost bool
-	// Cluster is the name of the cluster: 1 to 63 of [a-z0-9-]. Nodes with another cluster name are
-	// ignored.
+	// Cluster is the cluster name: 1 to 63 characters from [a-z0-9-]. Nodes with a different
+	// cluster name are ignored.
 	Cluster string
-	// Address is the HOST:PORT where others reach this node, at most 255 bytes. A host name must
-	// resolve here. It is only used without a Locator.
+	// Address is the HOST:PORT at which other nodes reach this one, at most 255 bytes. A host name
+	// must resolve on this machine. Address is ignored if Locator is set.
 	Address string
-	// Locator finds out at which address others reach this node, again and again. Default: always
-	// Address.
+	// Locator determines the advertised address in every round of discovery. The default always
+	// returns Address.
 	Locator Locator
 	// Version is the release that this node runs: at most 32 bytes of printable ASCII, without the
-	// five characters for which JSON needs escapes: "&<>\.
+	// five characters that JSON would escape: "&<>\.
 	Version string
-	// Seeds are the HOST:PORT of nodes to join. A name stands for all its addresses and is resolved
-	// again at each attempt. A new node without seeds bootstraps a cluster.
+	// Seeds are the HOST:PORT addresses of nodes to join. A host name is resolved on every attempt,
+	// and all its addresses are used. A new node without seeds bootstraps a cluster.
 	Seeds []string
-	// Nearby returns the addresses of other nodes of the cluster that it finds without a configured
-	// address, or an error that says why there are none. It acts like one more seed, and is called
-	// while this node looks for a cluster. A node that finds no others this way does not bootstrap
-	// a cluster, because there may be nodes that it cannot hear. May be nil.
+	// Nearby discovers other nodes on the local network, or returns an error that explains why it
+	// found none. Its results are additional seeds while this node is discovering. Afterwards it is
+	// called occasionally to detect a second cluster. A node that finds no other node this way does
+	// not bootstrap a cluster, because the network may drop its queries. Nearby may be nil.
 	Nearby func(ctx context.Context) ([]netip.AddrPort, error)
 
-	// Keys encrypt gossip and exclude nodes without them: 32 bytes each, for AES-256-GCM. The first
-	// one encrypts, all are accepted; see SetKeys. Without keys, everybody on the network can read
-	// gossip and take part in it.
+	// Keys encrypt gossip with AES-256-GCM, and exclude nodes that lack them. Each key has 32
+	// bytes. The first key encrypts, and all are accepted; see SetKeys. Without keys, anyone on the
+	// network can read gossip and take part in it.
 	Keys [][]byte
 
-	// Transport carries gossip. Membership shuts down its gossip, but not the rest of it.
+	// Transport carries gossip. Stop calls its Shutdown method, and the caller closes it.
 	Transport Transport
-	// Storage keeps what must survive a restart.
+	// Storage holds the state that must survive a restart.
 	Storage Storage
 	// Link sends messages to other nodes.
 	Link Link
-	// Writes returns how many writes the data of this node has seen. If there are any, the node joins
-	// no other cluster: Fatal delivers ErrOtherHistory. It must not call back. Default: none.
+	// Writes returns the number of writes that this node's data has seen. A node with writes does
+	// not take its data into another cluster, and Fatal delivers ErrOtherHistory instead. Writes
+	// must not call the Membership. The default returns 0.
 	Writes func() uint64
-	// View makes of each new Snapshot what the caller needs of it, which becomes Snapshot.View. before
-	// is the View of the last Snapshot, nil if there was none. It must not call back. May be nil.
+	// View derives the caller's own representation from each new Snapshot, and its result becomes
+	// Snapshot.View. before is the View of the previous Snapshot, or nil. View must not call the
+	// Membership. It may be nil.
 	View func(s *Snapshot, before any) any
-	// OnSuspicion gets the id of a live node that does not answer another one, so that the caller
-	// can check it. It must not block. May be nil.
+	// OnSuspicion is called with the id of a live node that has not responded to another node, so
+	// that the caller can probe it. It must not block, and may be nil.
 	OnSuspicion func(id string)
-	// CanSpare returns nil as soon as removing a member that is gone can make no quorum miss an
-	// acknowledged write. Its error is that of ctx. Default: always nil.
+	// CanSpare blocks until a member that is gone can be removed without any quorum missing an
+	// acknowledged write. It returns an error if ctx is done first. The default returns nil.
 	CanSpare func(ctx context.Context) error
-	// IsNode reports whether a node, of any cluster, answers at HOST:PORT. It is called for
-	// addresses where something answers that cannot be joined, and may send a request there.
-	// Default: always true.
+	// IsNode reports whether the server at a HOST:PORT is a snakes node of any cluster, and may
+	// send a request to find out. It is called to explain why a responding address cannot be
+	// joined. The default returns true.
 	IsNode func(ctx context.Context, address string) bool
-	// Logger gets messages. Default: none.
+	// Logger receives log messages. The default discards them.
 	Logger hclog.Logger
 	// Now reads the wall clock. Default: time.Now.
 	Now func() time.Time
 
-	// ProbeInterval is how often a member is probed; default 1 s. All times of failure detection
-	// are proportional to it. Raising it saves traffic and detects failures later.
+	// ProbeInterval is the interval of gossip probes. The default is 1 s. All failure detection
+	// timeouts are proportional to it, so raising it saves traffic but detects failures later.
 	ProbeInterval time.Duration
-	// RejoinEvery is how often members that are not alive and seeds are dialed; default 5 s. A node
-	// that is still joining does so four times as often.
+	// RejoinEvery is the interval for dialing seeds and members that are gone. The default is 5 s.
+	// A node that is still joining dials four times as often.
 	RejoinEvery time.Duration
-	// BootstrapAfter is for how long all seeds must be this node itself before it bootstraps a
-	// cluster; default 5 s.
+	// BootstrapAfter is how long a new node waits for unresponsive seeds, and how long all seeds
+	// must resolve to the node itself, before it bootstraps a cluster. The default is 5 s. With
+	// ClusterSize or JoinOnly, this timeout never leads to a new cluster.
 	BootstrapAfter time.Duration
-	// SettleFor is for how long no other joining node must have appeared before the one with the
-	// lowest id bootstraps a cluster. It is also for how long a node with seeds waits after
-	// bootstrapping before it promotes learners. Default 1 s. Raising it makes it less likely that
-	// nodes that start at once, and name each other as seeds, bootstrap two clusters.
+	// SettleFor is how long the founder waits after the last new node has appeared before it
+	// bootstraps a cluster. A founder with seeds waits as long again before it promotes learners.
+	// The default is 1 s. Raising it makes it less likely that nodes that start concurrently
+	// bootstrap two clusters.
 	SettleFor time.Duration
-	// LearnerTime is for how long a node that never counted may be gone before the members forget
-	// it. Only time during which one of them has run counts. Default 24 h. The node may come back
-	// as a new one.
+	// LearnerTime is how long a learner may be gone before the members remove it. Only time during
+	// which the removing member was running counts. The default is 24 h. The learner can still
+	// return as a new node.
 	LearnerTime time.Duration
-	// ForgetAfter is for how long a member may be failed before the others forget it. Only time
-	// during which one of them has run with a majority counts. A member that was stopped in good
-	// order is kept, and so are the last three members. 0 means that none is ever forgotten.
+	// ForgetAfter is how long a member may be failed before the others remove it. Only time during
+	// which the removing member was running with a majority counts. Members that shut down
+	// gracefully are kept, and so are the last MinMembers members. Zero disables the removal.
 	ForgetAfter time.Duration
 	// ClusterSize is the intended number of members, at least MinMembers. Once the roster has that
 	// size, a synced learner replaces the member that has been down longest. A member that is down
@@ -121,11 +124,11 @@ type Config struct {
 // keyBytes is the length of a key for AES-256.
 const keyBytes = 32
 
-// Transport carries gossip. Its packets and streams begin with memberlist's label. In production it
+// Transport carries gossip. Its packets and streams start with memberlist's label. In production it
 // is a [transport.Transport].
 type Transport interface {
 	memberlist.NodeAwareTransport
-	// Addr returns the address and port that it listens on.
+	// Addr returns the address and port that the transport listens on.
 	Addr() netip.AddrPort
 }
 
@@ -140,13 +143,13 @@ type Storage interface {
 	RemoveState(name string) error
 }
 
-// Link sends messages to other nodes. Its calls end when ctx does.
+// Link sends messages to other nodes. Its methods return when ctx is done.
 type Link interface {
 	// Send delivers a message to Membership.HandleMessage of node id at address, and returns the
-	// answer. An error means that there is no answer from that node.
+	// response. An error means that the node did not respond, or rejected the message.
 	Send(ctx context.Context, id, address string, message []byte) ([]byte, error)
-	// Identify returns the id of the node at address, which has proven it if there are keys. That
-	// node learns nothing except the id of this one.
+	// Identify returns the id of the node at address. With a cluster secret, that id is
+	// authenticated. The other node learns only this node's id.
 	Identify(ctx context.Context, address string) (id string, err error)
 }
 
@@ -161,50 +164,58 @@ var (
 // hasSeeds reports whether there are other nodes to join.
 func (c Config) hasSeeds() bool { return len(c.Seeds) > 0 || c.Nearby != nil }
 
-// Validate returns an error with everything that is wrong with c.
+// Validate returns an error that lists all problems of c, or nil.
 func (c Config) Validate() error {
 	var problems []error
-	wrong := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	if !idPattern.MatchString(c.ID) {
-		wrong("node id %q is not 32 lower-case hexadecimal digits", c.ID)
+		addProblem("node id %q is not 32 lower-case hexadecimal digits", c.ID)
 	}
 	if c.Origin == 0 {
-		wrong("origin must not be 0")
+		addProblem("origin must not be 0")
 	}
 	if !namePattern.MatchString(c.Name) {
-		wrong("name %q must be 1 to 63 characters from [a-z0-9.-]", c.Name)
+		addProblem("name %q must be 1 to 63 characters from [a-z0-9.-]", c.Name)
 	}
 	if !clusterPattern.MatchString(c.Cluster) {
-		wrong("cluster name %q must be 1 to 63 characters from [a-z0-9-]", c.Cluster)
+		addProblem("cluster name %q must be 1 to 63 characters from [a-z0-9-]", c.Cluster)
 	}
 	if err := validAddress(c.Address); c.Locator == nil && err != nil {
-		wrong("address: %w", err)
+		addProblem("address: %w", err)
 	}
 	for _, seed := range c.Seeds {
 		if err := validAddress(seed); err != nil {
-			wrong("seed: %w", err)
+			addProblem("seed: %w", err)
 		}
 	}
 	for i, key := range c.Keys {
 		if len(key) != keyBytes {
-			wrong("key %d has %d bytes, want %d", i+1, len(key), keyBytes)
+			addProblem("key %d has %d bytes, want %d", i+1, len(key), keyBytes)
 		}
 	}
 	if !versionPattern.MatchString(c.Version) {
-		wrong(`version %q must be at most 32 bytes of printable ASCII without "&<>\`, c.Version)
+		addProblem(`version %q must be at most 32 bytes of printable ASCII without "&<>\`, c.Version)
 	}
 	if c.ClusterSize != 0 && c.ClusterSize < MinMembers {
-		wrong("cluster size %d is less than %d", c.ClusterSize, MinMembers)
+		addProblem("cluster size %d is less than %d", c.ClusterSize, MinMembers)
 	}
 	if c.JoinOnly && !c.hasSeeds() {
-		wrong("a node that only joins needs seeds")
+		addProblem("a node that only joins needs seeds")
 	}
 	if c.Transport == nil || c.Storage == nil || c.Link == nil {
-		wrong("transport, storage and link are required")
+		addProblem("transport, storage and link are required")
 	}
-	for name, d := range map[string]time.Duration{"probe interval": c.ProbeInterval, "rejoin interval": c.RejoinEvery, "bootstrap delay": c.BootstrapAfter, "settle time": c.SettleFor, "learner time": c.LearnerTime, "forget-after time": c.ForgetAfter} {
+	durations := map[string]time.Duration{
+		"probe interval":    c.ProbeInterval,
+		"rejoin interval":   c.RejoinEvery,
+		"bootstrap delay":   c.BootstrapAfter,
+		"settle time":       c.SettleFor,
+		"learner time":      c.LearnerTime,
+		"forget-after time": c.ForgetAfter,
+	}
+	for name, d := range durations {
 		if d < 0 {
-			wrong("%s of %v is negative", name, d)
+			addProblem("%s of %v is negative", name, d)
 		}
 	}
 	return errors.Join(problems...)

@@ -17,26 +17,27 @@ import (
 // warnEvery is how often a node that has not joined a cluster logs the reason.
 const warnEvery = 30 * time.Second
 
-// discovery is what runDiscovery remembers from one round to the next.
+// discovery is the state that runDiscovery keeps between rounds.
 type discovery struct {
 	startedAt     time.Time
-	onlySelfSince time.Time // since when all seeds have been this node; zero if they are not
+	onlySelfSince time.Time // since when all seeds have resolved to this node, or zero
 	warnedAt      time.Time
 	loggedWaiting string    // the reason that reportWaiting logged last
-	exchangedAt   time.Time // when exchangeWithCrowd last did something
+	exchangedAt   time.Time // the last state exchange of exchangeDuringMassJoin
 }
 
-// runDiscovery dials the seeds, and members that are not alive, for ever: memberlist forgets a dead
-// node and would never heal a long partition.
+// runDiscovery dials the seeds and the members that are gone, in rounds, until ctx is done. It
+// never stops dialing, because memberlist forgets a dead node and would not heal a long partition.
+// Each round also updates the advertised address, and may bootstrap a cluster.
 func (m *Membership) runDiscovery(ctx context.Context) {
 	m.pingKnownMembers(ctx)
 	d := discovery{startedAt: time.Now()}
 	reportDiscovered := sync.OnceFunc(func() { close(m.discovered) })
-	for !m.isEnding.Load() {
+	for !m.isExiting.Load() {
 		m.updateAddress(ctx)
 		result := m.dialAll(ctx)
 		m.dropStaleGossip()
-		m.exchangeWithCrowd(&d)
+		m.exchangeDuringMassJoin(&d)
 		problem := m.explainProblem(d, result)
 		m.joinProblem.Store(&problem)
 		reportDiscovered()
@@ -53,12 +54,12 @@ func (m *Membership) runDiscovery(ctx context.Context) {
 	}
 }
 
-// exchangeWithCrowd exchanges the whole state with one of many nodes that have joined recently,
-// which tells this node of all others. Every newcomer starts another round, so it does so at most
-// twice in a Config.ProbeInterval.
-func (m *Membership) exchangeWithCrowd(d *discovery) {
-	address, crowded := m.recentJoiners()
-	if !crowded || time.Since(d.exchangedAt) < m.cfg.ProbeInterval/2 {
+// exchangeDuringMassJoin exchanges the full gossip state with a random node while many nodes are
+// joining, so that this node learns about all of them. Every new node triggers a round of
+// discovery, so the exchange is limited to twice per Config.ProbeInterval.
+func (m *Membership) exchangeDuringMassJoin(d *discovery) {
+	address, isMassJoin := m.recentJoiners()
+	if !isMassJoin || time.Since(d.exchangedAt) < m.cfg.ProbeInterval/2 {
 		return
 	}
 	d.exchangedAt = time.Now()
@@ -67,20 +68,20 @@ func (m *Membership) exchangeWithCrowd(d *discovery) {
 	}
 }
 
-// explainProblem returns why this node may not find a cluster, as far as the last round of dialing
-// shows, or nil.
+// explainProblem returns the reason why this node cannot find a cluster, according to the last
+// round of dialing, or nil.
 func (m *Membership) explainProblem(d discovery, result dialResult) error {
 	problem := result.problem
 	if result.reached && !m.awaitsSeeds() {
-		problem = nil // some of the dialed nodes have answered, which is enough
+		problem = nil // one responding node is enough
 	}
 	if result.reached && time.Since(d.startedAt) >= m.cfg.BootstrapAfter {
-		problem = cmp.Or(m.explainNoLeader(), problem)
+		problem = cmp.Or(m.explainMissingMembers(), problem)
 	}
 	return problem
 }
 
-// bootstrapIfAlone bootstraps a cluster when all seeds have been this node itself for
+// bootstrapIfAlone bootstraps a cluster once all seeds have resolved to this node for
 // Config.BootstrapAfter.
 func (m *Membership) bootstrapIfAlone(d *discovery, result dialResult) {
 	switch {
@@ -95,8 +96,9 @@ func (m *Membership) bootstrapIfAlone(d *discovery, result dialResult) {
 	}
 }
 
-// warnIfNotJoined logs why this node is in no cluster yet, at most once in warnEvery. A node that
-// has lost its cluster may be on its way back for Config.BootstrapAfter.
+// warnIfNotJoined logs why this node is not in a cluster yet, at most once per warnEvery. A node
+// that has lost its cluster gets Config.BootstrapAfter to find it again before that alone causes a
+// warning.
 func (m *Membership) warnIfNotJoined(d *discovery, result dialResult, problem error) {
 	if m.Snapshot().Joined() || time.Since(d.warnedAt) <= warnEvery {
 		return
@@ -114,20 +116,22 @@ func (m *Membership) warnIfNotJoined(d *discovery, result dialResult, problem er
 		message = "no cluster member has been reached yet; retrying indefinitely"
 	}
 	if m.lostCluster() {
-		message = "no seed has accepted this node yet, and it will not bootstrap a cluster because it was in one before; " +
+		message = "no seed has accepted this node yet, " +
+			"and it will not bootstrap a cluster because it was in one before; " +
 			"retrying indefinitely, but you may need to restart it with --join and the address of a member"
 	}
 	m.logger.Warn(message, "cluster", m.cfg.Cluster, "seeds", m.seedAddresses(), "error", problem)
 }
 
-// awaitNextRound waits until it is time to dial again, which is sooner for a node that is joining.
-// It returns false if ctx has ended.
+// awaitNextRound waits until the next round of dialing is due. The wait is shorter while this node
+// or others are joining, and after the machine's addresses have changed. It returns false if ctx is
+// done.
 func (m *Membership) awaitNextRound(ctx context.Context, joining bool) bool {
 	short := min(m.cfg.RejoinEvery, m.cfg.BootstrapAfter) / 4
 	long := m.cfg.RejoinEvery
 	jitter := func(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2) }
 	end := time.Now().Add(jitter(long))
-	if !pause(ctx, m.cfg.ProbeInterval/10) { // if many nodes answer again, one round finds all
+	if !pause(ctx, m.cfg.ProbeInterval/10) { // batches the signals of nodes that recover together
 		return false
 	}
 	for time.Now().Before(end) {
@@ -138,21 +142,21 @@ func (m *Membership) awaitNextRound(ctx context.Context, joining bool) bool {
 			return true
 		case <-time.After(min(jitter(short), time.Until(end))):
 		}
-		if _, crowded := m.recentJoiners(); joining || crowded || m.awaitsNewcomers() || m.cfg.Locator.Changed() {
+		if _, isMassJoin := m.recentJoiners(); joining || isMassJoin || m.awaitsNewcomers() || m.cfg.Locator.Changed() {
 			return true
 		}
 	}
 	return true
 }
 
-// explainNoLeader returns why none of the reached nodes can lead this one to a cluster. It returns
-// nil if one may, or if this node needs none.
+// explainMissingMembers returns an error with advice if this node has reached other nodes, but none
+// of them can lead it to a cluster. Otherwise it returns nil.
 //
-// Such a node was in a cluster whose members are away: it is a learner, it was removed, or it has
-// not bootstrapped a cluster for longer than any node waits for others. The members may come back
-// at any time, so an operator has to decide whether to go on without them: with the data of a
-// learner or, if there is none, with another cluster.
-func (m *Membership) explainNoLeader() error {
+// Such nodes are waiting for the members of a cluster. They are learners, or were removed, or have
+// been without a cluster for longer than any node delays bootstrapping. The members may return at
+// any time, so only an operator can decide to continue without them, either with a learner's data
+// or with a new cluster.
+func (m *Membership) explainMissingMembers() error {
 	if m.Snapshot().Joined() || m.lostCluster() {
 		return nil
 	}
@@ -160,7 +164,8 @@ func (m *Membership) explainNoLeader() error {
 	defer m.mu.Unlock()
 	var reached, learners []string
 	for _, p := range m.peers {
-		if p.gossiping && (p.info.Counted || p.info.Cluster == "" && time.Since(p.metAt) < loadingFactor*m.cfg.BootstrapAfter) {
+		mayBootstrap := p.info.Cluster == "" && time.Since(p.metAt) < loadingFactor*m.cfg.BootstrapAfter
+		if p.gossiping && (p.info.Counted || mayBootstrap) {
 			return nil
 		}
 		if p.gossiping {
@@ -176,15 +181,16 @@ func (m *Membership) explainNoLeader() error {
 	slices.Sort(reached)
 	advice := "start this node once without --join, so that it bootstraps a new cluster"
 	if learners != nil {
-		advice = "continue with the data of a node that was joining them; for instructions, run: snakes status --server " + slices.Min(learners)
+		advice = "continue with the data of a node that was joining them; " +
+			"for instructions, run: snakes status --server " + slices.Min(learners)
 	}
-	return fmt.Errorf("%s: also not a member, and waiting for the members of its cluster; start those members or, if they are permanently lost, %s",
-		strings.Join(reached, ", "), advice)
+	return fmt.Errorf("%s: also not a member, and waiting for the members of its cluster; "+
+		"start those members or, if they are permanently lost, %s", strings.Join(reached, ", "), advice)
 }
 
-// pingKnownMembers pings the members that this node knows from earlier, before gossip spreads its
-// address. If one of them knows another live process with the same node id, this process ends
-// before others have heard of it.
+// pingKnownMembers pings the saved members before gossip spreads this node's address. If one of
+// them knows another live process with the same node id, this process exits before it can disturb
+// the others.
 func (m *Membership) pingKnownMembers(ctx context.Context) {
 	forAll(m.Snapshot().Members, func(member Member) {
 		if member.ID != m.cfg.ID && member.Address != "" {
@@ -196,14 +202,14 @@ func (m *Membership) pingKnownMembers(ctx context.Context) {
 
 // dialResult is the result of one round of dialing.
 type dialResult struct {
-	reached  bool             // this node gossips with another one
-	onlySelf bool             // all seeds are this node itself
-	problem  error            // why nodes could not be joined, for each address
+	reached  bool             // this node gossips with at least one other
+	onlySelf bool             // all seeds resolve to this node
+	problem  error            // the reason for each address that could not be joined
 	seeds    []netip.AddrPort // the addresses of all seeds
 }
 
-// dialAll joins gossip at each address where there may be a node that does not gossip with this
-// one, or did not answer until now.
+// dialAll runs one round of dialing. It tries to join the gossip at every address that dialTargets
+// returns, and records the addresses that failed in m.silentSeeds.
 func (m *Membership) dialAll(ctx context.Context) dialResult {
 	targets := m.dialTargets(ctx)
 	problems := targets.unresolved
@@ -218,7 +224,7 @@ func (m *Membership) dialAll(ctx context.Context) dialResult {
 	forAll(targets.all, func(target netip.AddrPort) {
 		slots <- struct{}{}
 		defer func() { <-slots }()
-		if ctx.Err() != nil || m.hasMetSince(target, began) { // a node dialed before may have told of many others
+		if ctx.Err() != nil || m.hasMetSince(target, began) { // an earlier dial may have introduced it
 			return
 		}
 		err := m.dialNode(ctx, target, slices.Contains(targets.seeds, target))
@@ -233,7 +239,7 @@ func (m *Membership) dialAll(ctx context.Context) dialResult {
 	})
 	m.silentSeeds.Store(&silent)
 	alone := m.gossipList().NumMembers() == 1
-	// If a seed was joined and this node is still alone, the seed is this node under another address.
+	// If all seeds were joined and this node is still alone, they are other addresses of this node.
 	seedFailed := slices.ContainsFunc(targets.seeds, func(seed netip.AddrPort) bool { return silent[seed] > 0 })
 	return dialResult{
 		reached:  !alone,
@@ -243,37 +249,39 @@ func (m *Membership) dialAll(ctx context.Context) dialResult {
 	}
 }
 
-// silentAddresses has the addresses where no node could be joined. The value is for how long after
-// the start of this node one is expected there.
+// silentAddresses holds the addresses at which no node could be joined. Each value is the time
+// after this node's start for which awaitsSeeds waits for the address. The zero address represents
+// the seeds that did not resolve.
 type silentAddresses map[netip.AddrPort]time.Duration
 
-func (s silentAddresses) add(address netip.AddrPort, cause string, patience time.Duration) {
-	if cause == hangsUp {
-		patience *= loadingFactor
+func (s silentAddresses) add(address netip.AddrPort, cause string, timeout time.Duration) {
+	if cause == closesConnection {
+		timeout *= loadingFactor
 	}
-	s[address] = patience
+	s[address] = timeout
 }
 
-// awaitsNewcomers reports whether nodes were enrolled recently, on the word of other nodes, that
-// this one has never heard. When many nodes join at once, gossip is slow, and dialing one of them
-// tells of all.
+// awaitsNewcomers reports whether there are recently enrolled nodes that this node knows only from
+// the roster, and not from gossip. Gossip is slow during a mass join, whereas dialing one of these
+// nodes reveals all of them.
 func (m *Membership) awaitsNewcomers() bool {
 	now := m.cfg.Now()
 	s := m.Snapshot()
-	return m.knowsAny(func(id string, p *peer) bool {
+	return m.anyPeer(func(id string, p *peer) bool {
 		member, isShown := s.Member(id)
 		return isShown && p.metAt.IsZero() && now.Sub(member.Since) < newcomerTime*m.cfg.ProbeInterval
 	})
 }
 
-// crowdSize is how many nodes can join within two probe intervals without being a crowd.
-const crowdSize = 4
+// massJoinSize is the number of nodes that may join within two probe intervals before it counts as
+// a mass join.
+const massJoinSize = 4
 
-// recentJoiners reports whether many nodes have joined recently, and returns the address of a node
-// that gossips. Gossip repeats each piece of news only a limited number of times. In a crowd, some
-// pairs of nodes therefore do not hear of each other until the next exchange of the whole state,
-// which is much later.
-func (m *Membership) recentJoiners() (address string, crowded bool) {
+// recentJoiners returns the address of a random gossiping node, and reports whether a mass join is
+// in progress. Gossip retransmits each update only a limited number of times. During a mass join,
+// some pairs of nodes therefore miss each other until memberlist's next full state exchange, which
+// is much later.
+func (m *Membership) recentJoiners() (address string, isMassJoin bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	joined := 0
@@ -285,19 +293,19 @@ func (m *Membership) recentJoiners() (address string, crowded bool) {
 			}
 		}
 	}
-	return address, joined > crowdSize
+	return address, joined > massJoinSize
 }
 
-// hasMetSince reports whether a node that says it is at address has begun to gossip with this one
-// after then.
+// hasMetSince reports whether a node that advertises address started gossiping with this node after
+// then, and is not gone.
 func (m *Membership) hasMetSince(address netip.AddrPort, then time.Time) bool {
-	return m.knowsAny(func(_ string, p *peer) bool {
+	return m.anyPeer(func(_ string, p *peer) bool {
 		return p.info.Address == address.String() && !p.isGone() && p.metAt.After(then)
 	})
 }
 
-// seedAddresses returns the addresses at which to look for a cluster: the configured seeds and, for
-// a node without a roster, the members that it had before.
+// seedAddresses returns the configured seeds. For a node that has lost its cluster, it adds the
+// addresses of the previous members.
 func (m *Membership) seedAddresses() []string {
 	seeds := slices.Clone(m.cfg.Seeds)
 	if m.ledger.Roster().IsZero() {
@@ -310,14 +318,15 @@ func (m *Membership) seedAddresses() []string {
 
 // dialTargets are the addresses for one round of dialing.
 type dialTargets struct {
-	all        []netip.AddrPort // sorted and distinct; without nodes that gossip with this one
-	seeds      []netip.AddrPort // all addresses of the seeds; some may be this node
+	all        []netip.AddrPort // sorted and distinct, without the nodes that are already gossiping
+	seeds      []netip.AddrPort // the addresses of all seeds, possibly including this node's
 	unresolved problemsByCause  // seeds without a usable address
 }
 
-// dialTargets returns the addresses of members that are gone and of the seeds.
+// dialTargets returns the addresses to dial: members that are gone or marked with mustDial, seeds,
+// and nodes found by Config.Nearby.
 func (m *Membership) dialTargets(ctx context.Context) dialTargets {
-	connected := make(map[netip.AddrPort]string) // ids of this node and of nodes that gossip with it, by address
+	connected := make(map[netip.AddrPort]string) // the ids of this node and gossiping nodes, by address
 	for _, own := range append(resolveOrNone(ctx, m.address.Load().HostPort), m.cfg.Transport.Addr()) {
 		connected[own] = m.cfg.ID
 	}
@@ -343,18 +352,20 @@ func (m *Membership) dialTargets(ctx context.Context) dialTargets {
 	return dialTargets{all: targets, seeds: seeds, unresolved: unresolved}
 }
 
-// resolveSeeds returns the addresses of all seeds and, if this node looks for a cluster, of nodes
-// that Config.Nearby finds.
+// resolveSeeds returns the addresses of all seeds. While this node is discovering, the nodes that
+// Config.Nearby finds count as seeds.
 func (m *Membership) resolveSeeds(ctx context.Context) (seeds []netip.AddrPort, unresolved problemsByCause) {
 	unresolved = make(problemsByCause)
 	for _, seed := range m.seedAddresses() {
 		addresses, err := resolveAddress(ctx, seed)
-		if unknown, answered := errors.AsType[*net.DNSError](err); answered && unknown.IsNotFound {
+		if dnsErr, ok := errors.AsType[*net.DNSError](err); ok && dnsErr.IsNotFound {
 			unresolved.add(seed, "the host name does not resolve")
 		} else if err != nil {
 			unresolved.add(seed, "no DNS server responds")
 		}
-		usable := slices.DeleteFunc(addresses, func(a netip.AddrPort) bool { return !canConnect(m.cfg.Transport.Addr().Addr(), a.Addr()) })
+		usable := slices.DeleteFunc(addresses, func(a netip.AddrPort) bool {
+			return !canConnect(m.cfg.Transport.Addr().Addr(), a.Addr())
+		})
 		if len(addresses) > 0 && len(usable) == 0 {
 			unresolved.add(seed, "its address family (IPv4 or IPv6) differs from the one this node listens on")
 		}
@@ -370,12 +381,13 @@ func (m *Membership) resolveSeeds(ctx context.Context) (seeds []netip.AddrPort, 
 	return seeds, unresolved
 }
 
-// nearbyRounds is the number of Config.RejoinEvery intervals between calls of Config.Nearby on a node
-// that has found its cluster.
+// nearbyRounds is the number of Config.RejoinEvery intervals between calls of Config.Nearby on a
+// node that has found its cluster.
 const nearbyRounds = 12
 
-// nearbyStrangers returns the addresses that Config.Nearby has found most recently, if this node has
-// found its cluster. Dialing them reveals a second cluster with the same name. They are not seeds.
+// nearbyStrangers returns the addresses that Config.Nearby has found most recently, if this node
+// has found its cluster. Dialing them reveals a second cluster with the same name. They are not
+// seeds.
 func (m *Membership) nearbyStrangers(ctx context.Context) []netip.AddrPort {
 	switch {
 	case m.cfg.Nearby == nil:
@@ -389,14 +401,14 @@ func (m *Membership) nearbyStrangers(ctx context.Context) []netip.AddrPort {
 	return m.nearby
 }
 
-// isDiscovering reports whether this node looks for a cluster.
+// isDiscovering reports whether this node is looking for a cluster to join.
 func (m *Membership) isDiscovering() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.self.Discovering
 }
 
-// takeMustDial returns peer.mustDial of a node and resets it.
+// takeMustDial returns and clears the mustDial flag of node id.
 func (m *Membership) takeMustDial(id string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,12 +11,21 @@
 //
 // # Terms
 //
+//   - roster: the durable set of node ids that should exist. The roster in force is the latest one
+//     that this node knows to have been decided. N is its size, and a quorum is a majority of N.
 //   - member: a node in the roster in force. It counts toward N.
 //   - learner: a node that follows the roster but is not in it yet, as in Raft.
+//   - synced: the node has caught up with the members' data. The caller reports this through
+//     [Membership.SetSynced].
 //   - enrolled: durably recorded as a member or a learner. A node stays enrolled until the members
 //     agree to remove it; see [Membership.Forget] and [Membership.Leave].
 //   - cluster: identified by a name that the operator chooses and a random id generated at
 //     bootstrap. A node from a cluster with a different id is rejected even if the name matches.
+//   - seed: an address at which a node looks for a cluster; see [Config.Seeds].
+//   - bootstrap: to create a new cluster. The node that does so is the founder.
+//   - foreign node: a node of a cluster with the same name but a different id.
+//   - info: the metadata that a node publishes about itself, such as its name, address and flags.
+//   - clone: a second process with the same node id, which runs on a copy of the data directory.
 //   - live: the node gossips and responded to the last request, so requests may be sent to it.
 //     Callers report the outcome of their requests through [Membership.Failed] and
 //     [Membership.Answered].
@@ -27,13 +36,25 @@
 //     with no other sign of life, or has announced its shutdown.
 //   - discovering: the node is in no cluster, or is alone in its own cluster and configured to join
 //     another.
-//   - vacancy: an id in the roster that belongs to no node. It holds the seat of a member whose data
-//     no longer counts, until a learner fills it; see [Membership.Vacate].
+//   - vacancy: an id in the roster that belongs to no node. It holds the seat of a member whose
+//     data no longer counts, until a learner fills it; see [Membership.Vacate].
 //   - ghost: a node that is permanently gone because another node has replaced it, usually on a
 //     wiped machine. A member is a ghost if a live member has both its name and its address. A
 //     learner is a ghost if a live member has its name, if a live member has its address and the
 //     learner did not shut down gracefully, if only its id has been known for a long time, or if it
 //     has been gone for a day.
+//
+// # Life of a node
+//
+//  1. A new node without seeds bootstraps a cluster. With seeds, it dials them until it meets a
+//     member. If it meets only other new nodes, the one with the lowest id bootstraps.
+//  2. The node copies the member's roster and becomes a learner. The other nodes enroll it, and the
+//     caller starts to catch up.
+//  3. Once the learner is synced, the live member with the lowest id proposes to add it to the
+//     roster. The same change may remove a dead member that the learner replaces.
+//  4. As a member, the node is live, suspect or gone, according to gossip and to the outcome of
+//     requests. It counts toward N in all three cases.
+//  5. The node is removed by another roster change: it leaves, is forgotten or is replaced.
 //
 // # Invariants
 //
@@ -54,8 +75,8 @@
 //     return. No memberlist method is called with this package's lock held.
 //   - With keys configured, gossip is never sent or accepted in plaintext. Gossip that is not
 //     encrypted with one of this node's keys is dropped.
-//   - Every statement that a node makes about itself carries a timestamp. The latest statement
-//     wins, whether it came from gossip, a message or the disk.
+//   - Every info carries a timestamp from the node that it describes. The latest info wins, whether
+//     it came from gossip, a message or the disk.
 //
 // # Goroutines
 //
@@ -64,17 +85,17 @@
 //
 //   - runEnrollment logs changes of member states, and enrolls nodes that gossip as part of this
 //     cluster.
-//   - runMaintenance finds a cluster and a unique name for this node, promotes learners and removes
-//     ghosts.
-//   - runPublisher publishes this node's statements about itself through gossip.
+//   - runMaintenance finds a cluster and a unique name for this node, promotes learners, removes
+//     ghosts, saves infos and reports foreign nodes.
+//   - runPublisher publishes this node's info through gossip.
 //   - runDiscovery determines this node's advertised address, and dials nodes that should be
-//     gossiping with it but are not.
+//     gossiping with it but are not. It also makes the bootstrap decisions that depend on dialing.
 //   - runForgetting removes members that are down, if [Config.ForgetAfter] or [Config.ClusterSize]
 //     is set.
 //
 // runDiscovery wakes up on a timer and when an unresponsive node responds again. The others wake up
-// on changes. memberlist has goroutines of its own. Its metrics go to a
-// single sink per process, which separates them by node for [Membership.Stats].
+// on changes. memberlist runs its own goroutines. Its metrics go to a single sink per process,
+// which separates them by node for [Membership.Stats].
 //
 // # Failure handling
 //
@@ -91,14 +112,14 @@
 // process can rejoin as a new node, and [ErrOtherHistory] if the node is to join a cluster other
 // than the one its data belongs to.
 //
-// If this node's address changes, it informs the other nodes and remains the same member. A foreign
-// node that has taken over a member's address learns only that this member is being looked for.
+// If this node's address changes, it informs the other nodes and remains the same member. An
+// unrelated node that has taken over a member's address receives only a ping, and no gossip.
 //
 // Gossip from other clusters is dropped. Two clusters with the same name never merge. While their
 // nodes are in contact, both sides log an error and list the addresses in [Snapshot.Foreign].
 //
-// Invalid messages are logged and dropped. These include
-// statements dated more than a hundred years ahead, which no later statement could ever replace.
+// Invalid messages are logged and dropped. These include infos dated more than a hundred years
+// ahead, which no later info could ever replace.
 //
 // If a roster change cannot be saved to disk, this node does not accept the change. If a learner
 // cannot be saved, this node lists it as joining at most, and never as live.

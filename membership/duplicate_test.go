@@ -106,8 +106,8 @@ func TestACopyThatGaveWayNoLongerSpeaksForTheID(t *testing.T) {
 		t.Fatalf("got %v, want that the one with fewer writes gives way", err)
 	}
 	six := Hello{ID: nodeID("6"), ClusterID: m.Snapshot().ClusterID, Address: "127.0.0.1:9007", Origin: 6}
-	if _, err := m.HandleMessage(t.Context(), six, []byte(`{"ping":true}`)); !errors.Is(err, errEnding) {
-		t.Errorf("node 6 asks whether it is there: got %v, want errEnding", err)
+	if _, err := m.HandleMessage(t.Context(), six, []byte(`{"ping":true}`)); !errors.Is(err, errExiting) {
+		t.Errorf("node 6 asks whether it is there: got %v, want errExiting", err)
 	}
 	m.startedAt = time.Now()
 	addMembers(t, m, "6")
@@ -128,7 +128,7 @@ func TestACopyGivesWayOnlyToOneThatWouldEndWhenRefused(t *testing.T) {
 	for _, joins := range []bool{false, true} {
 		m := copyOf5(t, claim{Joins: true, Origin: 1})
 		m.cfg.Link = line{from: m, to: copyOf5(t, claim{Joins: joins, Writes: 1, Origin: 9})}
-		if got := m.givesWayToRival(t.Context(), "127.0.0.1:9006"); got != joins {
+		if got := m.yieldsToRival(t.Context(), "127.0.0.1:9006"); got != joins {
 			t.Errorf("the other one has seeds %v: gives way %v, want the same", joins, got)
 		}
 	}
@@ -202,7 +202,7 @@ func (i insider) Send(_ context.Context, _, _ string, message []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(answer{Update: &rosterUpdate{Knowledge: roster.Knowledge{Roster: r}}})
+	return json.Marshal(response{Update: &rosterUpdate{Knowledge: roster.Knowledge{Roster: r}}})
 }
 
 // With that roster it would be the copy of a member with others, which cannot join any more.

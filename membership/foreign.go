@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// A foreign node belongs to a cluster with the same name as this node's, but a different id. Two such
-// clusters never merge, and clients cannot distinguish them, so both sides report the contact until
-// an operator resolves it.
+// A foreign node belongs to a cluster with the same name as this node's, but a different id. Two
+// such clusters never merge, and clients cannot distinguish them, so both sides report the contact
+// until an operator resolves it.
 
 const (
 	// foreignRounds is the number of Config.RejoinEvery intervals without contact after which a

@@ -7,7 +7,8 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// MinMembers is how many members automatic removal leaves, because two could not lose another one.
+// MinMembers is the number of members below which automatic removal never shrinks a cluster. A
+// cluster of two cannot tolerate a failure.
 const MinMembers = 3
 
 // removal is a member that is to be removed automatically from a roster.
@@ -18,8 +19,8 @@ type removal struct {
 	message string
 }
 
-// runForgetting removes members that Config.ForgetAfter or Config.ClusterSize selects, one at a time,
-// until ctx is done.
+// runForgetting removes members that Config.ForgetAfter or Config.ClusterSize selects, one at a
+// time, until ctx is done.
 func (m *Membership) runForgetting(ctx context.Context) {
 	for m.awaitChange(ctx, m.forgetSignal) {
 		if due, found := m.nextRemoval(ctx, m.ledger.Roster()); found {
@@ -47,8 +48,9 @@ func (m *Membership) nextRemoval(ctx context.Context, r roster.Roster) (due remo
 	return removal{member, r, "member forgotten, because it is down and the cluster is above its size"}, found
 }
 
-// forgetAutomatically is Forget without an operator. It does nothing if the roster changes meanwhile,
-// because both the reason for the removal and the result of Config.CanSpare depend on the roster.
+// forgetAutomatically is Forget without an operator. It does nothing if the roster changes
+// meanwhile, because both the reason for the removal and the result of Config.CanSpare depend on
+// the roster.
 func (m *Membership) forgetAutomatically(ctx context.Context, due removal) error {
 	id := due.member.ID
 	if err := m.awaitCanSpare(ctx); err != nil {

@@ -25,54 +25,55 @@ const maxPacket = 1200
 type gossipDelegate struct{ *Membership }
 
 func (m *Membership) memberlistConfig(v *gossipSession) (c *memberlist.Config, err error) {
-	place := m.address.Load()
+	address := m.address.Load()
 	c = memberlist.DefaultLANConfig()
 	c.Name = m.cfg.ID
 	c.Label = m.cfg.Cluster
 	c.Transport = v
 	c.Keyring = m.keyring
-	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true // with keys, nothing in the clear
-	c.AdvertiseAddr = place.IP.String()
-	c.AdvertisePort, _ = strconv.Atoi(portOf(*place)) // always a number
+	c.GossipVerifyIncoming = true // with keys, neither accept nor send plaintext
+	c.GossipVerifyOutgoing = true
+	c.AdvertiseAddr = address.IP.String()
+	c.AdvertisePort, _ = strconv.Atoi(portOf(*address)) // always a number
 	c.BindAddr = c.AdvertiseAddr
 	c.BindPort = c.AdvertisePort
 	c.UDPBufferSize = maxPacket - 100
 	c.ProbeInterval = m.cfg.ProbeInterval
 	c.ProbeTimeout = m.cfg.ProbeInterval / 2
-	// Half of memberlist's default interval, and eight nodes instead of three, because there is
-	// much to spread when many nodes join. Each piece of news is sent as often as by default, but
-	// sooner, and without news nothing is sent.
+	// Gossip twice as often as memberlist's default, and to eight nodes instead of three, to speed
+	// up mass joins. Each update is sent the same number of times, only sooner, and nothing is sent
+	// while there are no updates.
 	c.GossipInterval = m.cfg.ProbeInterval / 10
 	c.GossipNodes = 8
 	c.PushPullInterval = 15 * m.cfg.ProbeInterval
 	c.GossipToTheDeadTime = 30 * m.cfg.ProbeInterval
-	c.EnableCompression = false // packets are small anyway; compressed ones from others are accepted
+	c.EnableCompression = false // packets are small; compressed ones are still accepted
 	c.TCPTimeout = 2 * time.Second
-	c.DeadNodeReclaimTime = time.Nanosecond // a dead node may return with another address at once
+	c.DeadNodeReclaimTime = time.Nanosecond // a dead node may immediately return at another address
 	c.Delegate = v.delegate
 	c.Events = v
 	c.Merge = v.delegate
 	c.Alive = v.delegate
 	c.Ping = v.delegate
-	if c.MetricLabels, err = m.startMetrics(); err != nil {
+	c.MetricLabels, err = m.startMetrics()
+	if err != nil {
 		return nil, fmt.Errorf("measure gossip: %w", err)
 	}
 	c.Logger = log.New(v.log, "", 0)
 	return c, nil
 }
 
-// memberlistLog writes memberlist's lines to an hclog.Logger, at the levels with which the lines
-// begin. Lines at info level are written at debug level, because this package itself logs
-// everything that people act on.
+// memberlistLog forwards memberlist's log lines to an hclog.Logger, at the level that their prefix
+// names. Info lines are logged at debug level, because this package logs everything that operators
+// need.
 type memberlistLog struct {
 	logger hclog.Logger
 	mu     sync.Mutex
 	ended  bool
 }
 
-// stop drops all later lines, and returns when none is being written any more. After its shutdown,
-// memberlist continues for a moment without a transport. Its lines are meaningless errors then, and
-// the logger may be closed already.
+// stop waits for a write in progress, and drops all later lines. memberlist keeps running for a
+// moment after its shutdown. Its errors are meaningless then, and the logger may already be closed.
 func (l *memberlistLog) stop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,9 +89,9 @@ func (l *memberlistLog) Write(line []byte) (int, error) {
 	}
 	level := hclog.Debug
 	text := strings.TrimSpace(string(line))
-	for prefix, its := range map[string]hclog.Level{"[WARN] ": hclog.Warn, "[ERR] ": hclog.Error} {
+	for prefix, prefixLevel := range map[string]hclog.Level{"[WARN] ": hclog.Warn, "[ERR] ": hclog.Error} {
 		if rest, found := strings.CutPrefix(text, prefix); found {
-			level = its
+			level = prefixLevel
 			text = rest
 		}
 	}
@@ -104,8 +105,8 @@ func (l *memberlistLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// constantPart returns the first words of a line of memberlist, up to the first that is not a word,
-// such as an address. So the message is the same each time.
+// constantPart returns the leading words of a memberlist log line, up to the first colon or
+// variable part such as an address. The result serves as a constant log message.
 func constantPart(line string) string {
 	var words []string
 	for word := range strings.FieldsSeq(line) {
@@ -113,7 +114,8 @@ func constantPart(line string) string {
 		if strings.Trim(word, "abcdefghijklmnopqrstuvwxyz/-,") != "" {
 			break
 		}
-		if words = append(words, word); end {
+		words = append(words, word)
+		if end {
 			break
 		}
 	}
@@ -127,16 +129,16 @@ func (g gossipDelegate) NodeMeta(int) []byte {
 	return g.self.encode()
 }
 
-// rosterUpdate is what nodes exchange in a push/pull and when a roster changes.
+// rosterUpdate is the state that nodes exchange in a memberlist push/pull and after a roster
+// change.
 type rosterUpdate struct {
 	Knowledge roster.Knowledge `json:"knowledge"`
-	// Infos are what members and learners say about themselves, by id, each as info.encode returns
-	// it. They stay encoded because the receiver knows most of them already and does not decode
-	// those.
+	// Infos holds the encoded infos of all enrolled nodes, by id. They stay encoded because the
+	// receiver already has most of them, and can skip those by comparing bytes.
 	Infos map[string]json.RawMessage `json:"infos"`
 }
 
-// encodedUpdate is an encoded rosterUpdate with the versions from which it was made.
+// encodedUpdate is an encoded rosterUpdate, with the change counters from when it was built.
 type encodedUpdate struct {
 	encoded              []byte
 	changes, infoChanges uint64
@@ -158,11 +160,11 @@ func (g gossipDelegate) MergeRemoteState(b []byte, _ bool) {
 	}
 }
 
-// handleNode records what memberlist reports about a node. memberlist does not say whether a node
-// has left or died, but the node's last info does.
+// handleNode records a memberlist event about a node. memberlist does not report whether a node
+// stopped or died, but the node's last info shows it.
 func (g gossipDelegate) handleNode(n *memberlist.Node, gossiping bool) {
 	if n.Name == g.cfg.ID {
-		// Otherwise it is not from this node.
+		// Record which version of this node's info gossip has accepted; see runPublisher.
 		if i, err := decodeInfo(n.Meta, g.cfg.Now()); err == nil {
 			g.gossipedAt.Store(i.At)
 		}
@@ -184,13 +186,13 @@ func (g gossipDelegate) handleNode(n *memberlist.Node, gossiping bool) {
 		p.gossiping = gossiping
 	})
 	if first {
-		// Without other nodes, this one could only guess at which address they reach it.
+		// The advertised address was chosen without knowing any peer, so determine it again.
 		notify(g.discoverSignal)
 	}
 }
 
-// parseNode returns what a node says about itself. Most calls are about an info that is known
-// already, which is not decoded again.
+// parseNode returns the info in a node's gossip metadata. It skips decoding in the common case that
+// the info is already known.
 func (g gossipDelegate) parseNode(n *memberlist.Node) (info, error) {
 	if p, known := g.peerOf(n.Name); known && p.raw == string(n.Meta) {
 		return p.info, nil
@@ -201,8 +203,8 @@ func (g gossipDelegate) parseNode(n *memberlist.Node) (info, error) {
 	return decodeInfo(n.Meta, g.cfg.Now())
 }
 
-// NotifyAlive implements memberlist.AliveDelegate. It rejects nodes with which this one must not
-// gossip.
+// NotifyAlive implements memberlist.AliveDelegate. It rejects the nodes that mayGossipWith
+// excludes.
 func (g gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 	if n.Name == g.cfg.ID {
 		return nil
@@ -223,33 +225,35 @@ func (g gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 			g.mergeInfo(n.Name, i, string(n.Meta)) // it may have moved to another cluster
 		}
 	})
-	return fmt.Errorf("%w: %s at %s is in cluster %s, and this node is in %s", ErrOtherCluster, i.Name, i.Address, i.Cluster, cmp.Or(self.Cluster, "none"))
+	return fmt.Errorf("%w: %s at %s is in cluster %s, and this node is in %s",
+		ErrOtherCluster, i.Name, i.Address, i.Cluster, cmp.Or(self.Cluster, "none"))
 }
 
-// NotifyMerge implements memberlist.MergeDelegate. It cancels a join with a cluster with which this
-// node must not gossip.
+// NotifyMerge implements memberlist.MergeDelegate. It cancels a join if NotifyAlive rejects any
+// live node on the other side.
 func (g gossipDelegate) NotifyMerge(nodes []*memberlist.Node) error {
 	for _, n := range nodes {
 		if n.State != memberlist.StateAlive {
 			continue
 		}
 		if err := g.NotifyAlive(n); err != nil {
-			if i, unread := g.parseNode(n); unread == nil {
+			if i, parseErr := g.parseNode(n); parseErr == nil {
 				g.recordForeignNode(i.Address)
 			}
 			if !g.Snapshot().Joined() {
-				g.warnOnce("rejected members of a cluster that --join does not lead to; they expect one of their members at this node's address", err)
+				g.warnOnce("rejected members of a cluster that --join does not lead to; "+
+					"they expect one of their members at this node's address", err)
 				return err
 			}
 			g.warnOnce("rejected a node of another cluster; if it lost its data directory, restart it with --join", err)
 			return err
 		}
 	}
-	g.recordFellows(nodes)
+	g.recordDiscoveringNodes(nodes)
 	return nil
 }
 
-// warnOnce logs a warning, but not again for the same error, which may occur at every attempt.
+// warnOnce logs a warning once per distinct error text, for errors that recur on every attempt.
 func (m *Membership) warnOnce(message string, err error) {
 	if _, before := m.loggedWarnings.LoadOrStore(err.Error(), true); !before {
 		m.logger.Warn(message, "error", err)
@@ -259,8 +263,8 @@ func (m *Membership) warnOnce(message string, err error) {
 // AckPayload implements memberlist.PingDelegate.
 func (g gossipDelegate) AckPayload() []byte { return nil }
 
-// NotifyPingComplete implements memberlist.PingDelegate. It is called when a node has answered a
-// packet.
+// NotifyPingComplete implements memberlist.PingDelegate. memberlist calls it when a node has
+// acknowledged a probe over UDP.
 func (g gossipDelegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

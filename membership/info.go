@@ -9,52 +9,52 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// info is what a node says about itself. It is small, because each gossip message about the node
-// includes it.
+// info is the metadata that a node publishes about itself. Its encoding is short, because gossip
+// messages about the node include it, and memberlist limits it to 512 bytes.
 type info struct {
 	Name    string `json:"n"`
 	Address string `json:"a"`
 	Version string `json:"v,omitempty"`
-	// Protocol is Member.Protocol. Nodes of earlier releases omit it, also when they relay the info of
+	// Protocol is Member.Protocol. Releases before 1.2.0 omit it, even when they relay the info of
 	// another node.
 	Protocol uint8 `json:"p,omitempty"`
 	// Cluster is the id of the cluster of the node's roster, or "" while joining.
 	Cluster string `json:"c,omitempty"`
 	// Counted reports whether the node is a member of that cluster, not a learner.
 	Counted bool `json:"m,omitempty"`
-	// Discovering reports whether the node wants to join another cluster than its own, see
-	// wantsOtherCluster.
+	// Discovering reports whether the node is looking for a cluster to join; see wantsOtherCluster.
 	Discovering bool `json:"s,omitempty"`
-	// JoinOnly is Config.JoinOnly. It is set only while Cluster is empty, because gossip has no space
-	// for both. Releases before 1.3.0 ignore it.
+	// JoinOnly is Config.JoinOnly. It is set only while Cluster is empty, because gossip has no
+	// space for both. Releases before 1.3.0 ignore it.
 	JoinOnly bool `json:"j,omitempty"`
-	// Written reports whether anything was written to that cluster.
+	// Written reports whether the node's data has seen any write.
 	Written  bool `json:"w,omitempty"`
 	Synced   bool `json:"y,omitempty"`
 	Draining bool `json:"d,omitempty"`
 	Stopped  bool `json:"x,omitempty"`
 	// Disk is Member.Disk.
 	Disk string `json:"f,omitempty"`
-	// At is when the node created this info, in nanoseconds of its own wall clock. Of two infos of
-	// one node, the later one counts.
+	// At is the Unix time in nanoseconds at which the node created this info, by its own clock. The
+	// info with the later time wins.
 	At int64 `json:"t"`
 }
 
-// supersedes reports whether i replaces old, an info of the same node. If their times are equal, old
-// may be a copy of i that lost its Protocol when a node of an earlier release relayed it.
+// supersedes reports whether i replaces old, an info of the same node. If their times are equal,
+// old may be a copy of i that lost its Protocol when a node of an earlier release relayed it.
 func (i info) supersedes(old info) bool {
 	return i.At > old.At || i.At == old.At && i.Protocol > old.Protocol
 }
 
 // equalIgnoringTime reports whether a and b are equal except for At.
 func equalIgnoringTime(a, b info) bool {
-	a.At, b.At = 0, 0
+	a.At = 0
+	b.At = 0
 	return a == b
 }
 
-// encode returns the encoded form for gossip. i must be valid. The result is shorter than
-// memberlist's limit, above which memberlist panics, because validate limits each string and
-// excludes characters that JSON escapes. See TestInfoFitsIntoGossip.
+// encode returns the encoding of i for gossip. i must be valid. memberlist panics above its size
+// limit, so validate limits each string and excludes the characters that JSON escapes. See
+// TestInfoFitsIntoGossip.
 func (i info) encode() []byte {
 	b, err := json.Marshal(i)
 	if err != nil || len(b) > memberlist.MetaMaxSize {
@@ -68,7 +68,7 @@ func (i info) encode() []byte {
 func encodeInfos(infos map[string]info) map[string]json.RawMessage {
 	encoded := make(map[string]json.RawMessage, len(infos))
 	for id, i := range infos {
-		encoded[id], _ = json.Marshal(i) // cannot fail: texts, numbers and booleans
+		encoded[id], _ = json.Marshal(i) // cannot fail for strings, numbers and booleans
 	}
 	return encoded
 }
@@ -81,9 +81,9 @@ func decodeInfo(b []byte, now time.Time) (info, error) {
 	return i, i.validate(now)
 }
 
-// maxAhead is how far the clock of a node may be ahead of this one's. Without a battery, clocks are
-// wrong by decades. But an info from a time that never comes could never be replaced by a later
-// one.
+// maxAhead is how far another node's clock may be ahead of this node's. The limit is generous,
+// because a clock without a battery can be wrong by decades. It exists because no later info could
+// replace one with the maximum timestamp.
 const maxAhead = 100 * 365 * 24 * time.Hour
 
 // maxProtocol is the highest protocol revision with which every info fits into a gossip message.
@@ -92,13 +92,18 @@ const maxProtocol = 99
 // diskPattern also matches words that later releases may use.
 var diskPattern = regexp.MustCompile(`^[a-z]{0,8}$`)
 
-// validate returns an error for an info that no node sends.
+// validate returns an error if i is malformed, or might exceed the size limit of gossip.
 func (i info) validate(now time.Time) error {
 	if time.Unix(0, i.At).Sub(now) > maxAhead {
 		return fmt.Errorf("member metadata has a timestamp far in the future: %d", i.At)
 	}
-	if validAddress(i.Address) != nil || !namePattern.MatchString(i.Name) || !versionPattern.MatchString(i.Version) || i.Cluster != "" && !idPattern.MatchString(i.Cluster) ||
-		!diskPattern.MatchString(i.Disk) || i.Protocol > maxProtocol || i.JoinOnly && i.Cluster != "" {
+	isValid := validAddress(i.Address) == nil &&
+		namePattern.MatchString(i.Name) &&
+		versionPattern.MatchString(i.Version) &&
+		(i.Cluster == "" || idPattern.MatchString(i.Cluster) && !i.JoinOnly) &&
+		diskPattern.MatchString(i.Disk) &&
+		i.Protocol <= maxProtocol
+	if !isValid {
 		return fmt.Errorf("invalid member metadata: %.200q", fmt.Sprint(i))
 	}
 	return nil

@@ -10,46 +10,48 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// errForeignNode is why a node is not joined that has the address of another one.
-var errForeignNode = errors.New("an unexpected node is at that address")
+// errUnexpectedNode means that the node at a dialed address is not one that this node looks for.
+var errUnexpectedNode = errors.New("an unexpected node is at that address")
 
-// joinableClusters has the clusters that a node without a cluster may join: those to which its
-// seeds lead. It joins no other, because any node that has the secret may look for a dead member at
-// an address that now belongs to this node. Guarded by Membership.mu.
+// joinableClusters records the clusters that a discovering node may join, which are those that its
+// seeds lead to. It must not join any cluster that contacts it, because that cluster may be looking
+// for a dead member whose address this node has inherited. Membership.mu guards the fields.
 type joinableClusters struct {
-	// ids are the clusters of nodes at seeds and of fellows.
+	// ids holds the id of every cluster that one of the nodes below has been in.
 	ids map[string]bool
-	// fellows are the nodes at seeds, and nodes that also look for a cluster and have met this one:
-	// their seeds led them here.
-	fellows map[string]bool
+	// nodes holds the ids of the seeds, and of other discovering nodes that this node has met.
+	nodes map[string]bool
 }
 
-// add adds a node and its cluster, which is "" if it has none yet. The node may join another
-// cluster later, and this node with it.
+// add records a node and its cluster, which is "" if it has none yet. If the node joins another
+// cluster later, this node may follow it.
 func (l *joinableClusters) add(id, cluster string) {
-	if l.fellows == nil {
-		l.fellows = make(map[string]bool)
+	if l.nodes == nil {
+		l.nodes = make(map[string]bool)
 		l.ids = make(map[string]bool)
 	}
-	l.fellows[id] = true
+	l.nodes[id] = true
 	if cluster != "" {
 		l.ids[cluster] = true
 	}
 }
 
-// mayGossipWith reports whether this node gossips with node id, which has the info i. Nodes of
-// other clusters are rejected, with two exceptions: the other node looks for a cluster, or this
-// node looks for one and its seeds lead to that of the other node. The caller holds m.mu.
+// mayGossipWith reports whether this node may gossip with node id, whose info is i. Nodes of other
+// clusters are rejected, unless the other node is discovering, or this node is discovering and may
+// join the other cluster. As a side effect, it records the clusters that the joinable nodes and the
+// nodes of this cluster move to. The caller holds m.mu.
 func (m *Membership) mayGossipWith(id string, i info) bool {
-	if p := m.peers[id]; m.joinable.fellows[id] || p != nil && p.info.Cluster != "" && p.info.Cluster == m.self.Cluster {
+	p := m.peers[id]
+	wasInThisCluster := p != nil && p.info.Cluster != "" && p.info.Cluster == m.self.Cluster
+	if m.joinable.nodes[id] || wasInThisCluster {
 		m.joinable.add(id, i.Cluster)
 	}
 	return i.Cluster == m.self.Cluster || i.Discovering || m.self.Discovering && m.joinable.ids[i.Cluster]
 }
 
-// recordFellows records which of the nodes, with which this one has exchanged its state, also look
-// for a cluster.
-func (m *Membership) recordFellows(nodes []*memberlist.Node) {
+// recordDiscoveringNodes adds the discovering nodes from a state exchange to m.joinable, if this
+// node is discovering too.
+func (m *Membership) recordDiscoveringNodes(nodes []*memberlist.Node) {
 	for _, n := range nodes {
 		i, err := gossipDelegate{m}.parseNode(n)
 		m.mu.Lock()
@@ -60,8 +62,8 @@ func (m *Membership) recordFellows(nodes []*memberlist.Node) {
 	}
 }
 
-// recordSeedNodes records which seeds are nodes that gossip with this one already, because these
-// are not dialed. ids has the ids of such nodes by address.
+// recordSeedNodes adds the seeds that are already gossiping to m.joinable, because dialNode does
+// not see them. ids holds the ids of the gossiping nodes by address.
 func (m *Membership) recordSeedNodes(ids map[netip.AddrPort]string, seeds []netip.AddrPort) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,9 +74,9 @@ func (m *Membership) recordSeedNodes(ids map[netip.AddrPort]string, seeds []neti
 	}
 }
 
-// dialNode joins the gossip of the node at an address, if this node looks for it. Addresses are
-// reused: a node that has the address of a member may belong to another cluster. It learns nothing
-// except that the member is being looked for.
+// dialNode identifies the node at an address, and joins its gossip if it is enrolled or leads to a
+// cluster that this node may join. Addresses are reused, so a member's address may now belong to a
+// node of another cluster. Such a node only receives a ping.
 func (m *Membership) dialNode(ctx context.Context, at netip.AddrPort, isSeed bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
@@ -85,8 +87,8 @@ func (m *Membership) dialNode(ctx context.Context, at netip.AddrPort, isSeed boo
 		return m.resolveDuplicate(ctx, at.String(), isSeed)
 	case err == nil && m.ledger.Knowledge().HasEnrolled(id):
 		if current, elsewhere := m.gossipsElsewhere(ctx, id, at); elsewhere {
-			// The node has several addresses, or another process runs on a copy of its data. Only the
-			// node itself can tell. If the call fails, the next round of dialing repeats it.
+			// Either the node has several addresses, or a clone is running at this one. Only the
+			// node itself can distinguish the two. If the call fails, the next round repeats it.
 			if isSeed {
 				_, _ = m.call(ctx, id, current, message{Ping: true, Duplicate: at.String()})
 			}
@@ -95,37 +97,39 @@ func (m *Membership) dialNode(ctx context.Context, at netip.AddrPort, isSeed boo
 	case err == nil && discovering:
 		err = m.followSeed(ctx, id, at.String(), isSeed)
 	case err == nil && !m.isGone(id):
-		// It looks for this cluster, and the address of this node has changed since.
+		// The node is joining this cluster and already gossips, but this node's address has
+		// changed.
 	case err == nil:
 		err = m.pingStranger(ctx, id, at.String())
 		if errors.Is(err, ErrOtherCluster) || errors.Is(err, errOtherName) {
-			m.warnOnce("a node of another cluster is at the address of a member or seed; if it lost its data directory, restart it with --join",
-				fmt.Errorf("%w: %s", err, at))
+			m.warnOnce("a node of another cluster is at the address of a member or seed; "+
+				"if it lost its data directory, restart it with --join", fmt.Errorf("%w: %s", err, at))
 		}
 		if err == nil && isSeed {
 			m.mergeRosterOf(ctx, id, at.String())
 		}
-		return errForeignNode
+		return errUnexpectedNode
 	}
 	if err != nil && !(isSeed && discovering) {
 		return err
 	}
-	// Dial a seed in any case: memberlist has the best error messages, and rejects nodes that do
-	// not fit.
+	// A discovering node joins a seed even after an error. memberlist rejects incompatible nodes,
+	// and its errors are the most specific.
 	_, err = m.gossipList().Join([]string{at.String()})
 	return err
 }
 
-// mergeRosterOf merges the roster of a node, if it is of this cluster. That may be the first contact
-// of two parts of the cluster, if nodes have joined two copies of its first member at once. The next
-// round dials the members that this node learns of.
+// mergeRosterOf merges the roster of a seed that is not enrolled, if it has the same cluster id.
+// This reunites a cluster whose nodes joined two clones of its first member concurrently. The next
+// round dials the members that this node has learned about.
 func (m *Membership) mergeRosterOf(ctx context.Context, id, address string) {
 	if a, err := m.call(ctx, id, address, message{Update: &rosterUpdate{}}); err == nil && a.Update != nil {
 		m.mergeUpdateOrLog(*a.Update)
 	}
 }
 
-// followSeed records to which cluster the node at an address leads.
+// followSeed requests the roster of the node at address, and adds the node to m.joinable if it is a
+// seed, has no cluster, or is in this node's previous cluster.
 func (m *Membership) followSeed(ctx context.Context, id, address string, isSeed bool) error {
 	a, err := m.call(ctx, id, address, message{Update: &rosterUpdate{}})
 	if err != nil {
@@ -145,15 +149,20 @@ func (m *Membership) followSeed(ctx context.Context, id, address string, isSeed 
 		ours = ours || i.Cluster == cluster
 	}
 	if !ours {
-		return errForeignNode
+		return errUnexpectedNode
 	}
 	m.joinable.add(id, cluster)
 	return nil
 }
 
-// gossipsElsewhere reports whether this node gossips with node id at another address than the given
-// one, and returns that address.
-func (m *Membership) gossipsElsewhere(ctx context.Context, id string, address netip.AddrPort) (current string, elsewhere bool) {
+// gossipsElsewhere returns the advertised address of node id, and reports whether the node is
+// responding there although it differs from address.
+func (m *Membership) gossipsElsewhere(
+	ctx context.Context, id string, address netip.AddrPort,
+) (current string, elsewhere bool) {
 	p, _ := m.peerOf(id)
-	return p.info.Address, !p.isGone() && !p.unresponsive && !slices.Contains(resolveOrNone(ctx, p.info.Address), address)
+	if p.isGone() || p.unresponsive {
+		return p.info.Address, false
+	}
+	return p.info.Address, !slices.Contains(resolveOrNone(ctx, p.info.Address), address)
 }

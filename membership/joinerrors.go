@@ -8,50 +8,58 @@ import (
 	"syscall"
 )
 
-// joinErrors explain errors of memberlist, which only keeps the text of those of connections.
+// joinErrors maps errors from memberlist's Join to explanations for operators. It matches on text,
+// because memberlist does not wrap the underlying errors.
 var joinErrors = []struct {
-	said, means string
-	answers     bool // something answers at the address, which may be no node
+	text, explanation string
+	responded         bool // a server responded, although it may not be a node
 }{
 	{"encryption is not configured", "it has a cluster secret, but this node has none", true},
 	{"remote state is not encrypted", "it has no cluster secret, but this node has one", true},
 	{"no installed keys", "it has a different cluster secret or cluster name", true},
-	{"EOF", hangsUp, true},
-	{syscall.ECONNRESET.Error(), hangsUp, true},
-	{syscall.EPIPE.Error(), hangsUp, true},
-	{syscall.ECONNREFUSED.Error(), "connection refused: nothing is listening there, or a firewall rejects connections", false},
+	{"EOF", closesConnection, true},
+	{syscall.ECONNRESET.Error(), closesConnection, true},
+	{syscall.EPIPE.Error(), closesConnection, true},
+	{
+		syscall.ECONNREFUSED.Error(),
+		"connection refused: nothing is listening there, or a firewall rejects connections", false,
+	},
 	{"read tcp", "the connection was accepted, but no node responded: the address is wrong, or the node hangs", false},
-	{"i/o timeout", "connection timed out: a firewall drops the traffic, the address is wrong, or the machine is off", false},
+	{
+		"i/o timeout",
+		"connection timed out: a firewall drops the traffic, the address is wrong, or the machine is off", false,
+	},
 	{syscall.EHOSTUNREACH.Error(), "no route to host", false},
 	{syscall.ENETUNREACH.Error(), "network is unreachable", false},
 }
 
-const hangsUp = "it has a different cluster name, or is still loading its data"
+// closesConnection explains an address that accepts a connection and then closes it.
+const closesConnection = "it has a different cluster name, or is still loading its data"
 
-// explainJoinError returns in words why the node at an address could not be joined.
+// explainJoinError describes for operators why the node at address could not be joined.
 func (m *Membership) explainJoinError(ctx context.Context, address string, err error) string {
 	for _, row := range joinErrors {
 		switch {
-		case !strings.Contains(err.Error(), row.said):
-		case row.answers && !m.cfg.IsNode(ctx, address):
+		case !strings.Contains(err.Error(), row.text):
+		case row.responded && !m.cfg.IsNode(ctx, address):
 			return "the service at that address is not a snakes node"
 		default:
-			return row.means
+			return row.explanation
 		}
 	}
-	said := strings.Join(strings.Fields(err.Error()), " ") // memberlist puts errors on separate lines
-	if _, cause, found := strings.Cut(said, address+": "); found {
+	text := strings.Join(strings.Fields(err.Error()), " ") // memberlist puts errors on separate lines
+	if _, cause, found := strings.Cut(text, address+": "); found {
 		return cause
 	}
-	return said
+	return text
 }
 
-// problemsByCause has the addresses where no node could be joined, by cause.
+// problemsByCause maps the cause of a failure to the addresses that it affects.
 type problemsByCause map[string][]string
 
-func (r problemsByCause) add(place, why string) { r[why] = append(r[why], place) }
+func (r problemsByCause) add(address, why string) { r[why] = append(r[why], address) }
 
-// toError returns an error with all problems, or nil if there are none.
+// toError returns one error that lists all problems in a stable order, or nil if there are none.
 func (r problemsByCause) toError() error {
 	var all []string
 	for why, places := range r {

@@ -18,14 +18,14 @@ func newKeyring(keys [][]byte) (*memberlist.Keyring, error) {
 	return memberlist.NewKeyring(keys, keys[0])
 }
 
-// SetKeys makes this node encrypt gossip with the first of keys, and accept gossip that is
-// encrypted with any of them. There must be at least one; each is like those of Config.Keys.
+// SetKeys replaces Config.Keys. This node then encrypts gossip with the first key, and accepts
+// gossip that is encrypted with any of them. There must be at least one key.
 //
-// To replace a key without losing members, append the new key on all nodes, then make it the first
+// To rotate a key without losing members, append the new key on all nodes, then make it the first
 // on all nodes, and only then remove the old one.
 //
-// An error means that the keys are invalid, or that this membership was started without any.
-// Nothing changes then.
+// SetKeys returns an error and changes nothing if a key is invalid, or if the Membership was
+// created without keys.
 func (m *Membership) SetKeys(keys [][]byte) error {
 	if m.keyring == nil || len(keys) == 0 {
 		return errors.New("gossip encryption cannot be enabled or disabled while the node is running")
@@ -40,8 +40,8 @@ func (m *Membership) SetKeys(keys [][]byte) error {
 	return setKeys(m.keyring, keys)
 }
 
-// setKeys replaces the keys in ring by the given ones, which are valid, and makes ring encrypt with
-// the first.
+// setKeys replaces the keys in ring with keys, which must be valid, and makes the first one
+// primary.
 func setKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	var errs []error
 	for _, key := range keys {
@@ -51,10 +51,10 @@ func setKeys(ring *memberlist.Keyring, keys [][]byte) error {
 		return slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })
 	}
 	if slices.ContainsFunc(ring.GetKeys(), func(key []byte) bool { return !wanted(key) }) {
-		// RemoveKey shifts the keys after the removed one, in memory that memberlist reads without
-		// a lock while it decrypts. So the keys to remove are first moved to the end, where there
-		// is nothing to shift. For a moment, ring encrypts with keys that other nodes may not have.
-		// Such packets are lost, as packets may be.
+		// RemoveKey shifts the following keys in place, and memberlist reads that memory without a
+		// lock while it decrypts. The obsolete keys are therefore moved to the end first, where
+		// nothing has to shift. For a moment, ring encrypts with keys that other nodes may lack,
+		// which is no worse than packet loss.
 		for _, key := range slices.Backward(keys) {
 			errs = append(errs, ring.UseKey(key))
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// runEnrollment logs changes of members' states and enrolls learners. It has its own goroutine,
-// because agreeing on the roster takes long when many nodes join.
+// runEnrollment logs state changes and enrolls learners. It is separate from runMaintenance, which
+// can be busy with roster changes for a long time during a mass join.
 func (m *Membership) runEnrollment(ctx context.Context) {
 	for m.awaitChange(ctx, m.enrollSignal) {
 		m.logStateChanges()
@@ -18,21 +18,20 @@ func (m *Membership) runEnrollment(ctx context.Context) {
 	m.logStateChanges()
 }
 
-// awaitChange returns when something has changed, as signal says, or after half a probe interval. It
-// returns false if ctx has ended.
+// awaitChange waits for signal, or for half a probe interval. It returns false if ctx is done.
 func (m *Membership) awaitChange(ctx context.Context, signal chan struct{}) bool {
 	select {
 	case <-ctx.Done():
 	case <-signal:
-		pause(ctx, m.cfg.ProbeInterval/50) // for changes to accumulate, far shorter than anything here takes
+		pause(ctx, m.cfg.ProbeInterval/50) // lets a burst of changes accumulate
 	case <-time.After(m.cfg.ProbeInterval / 2):
 	}
 	return ctx.Err() == nil
 }
 
-// enrollLearners durably enrolls the nodes that gossip as nodes of this cluster without being
-// members. Snapshots show them as learners only then. The callbacks of memberlist leave this to a
-// goroutine, because it waits for the disk.
+// enrollLearners durably enrolls the gossiping nodes of this cluster that are not enrolled yet.
+// Only then do snapshots list them as learners. memberlist's callbacks cannot do this, because it
+// blocks on the disk.
 func (m *Membership) enrollLearners() {
 	m.mu.Lock()
 	known := m.ledger.Knowledge()
@@ -47,8 +46,7 @@ func (m *Membership) enrollLearners() {
 	if len(newcomers) == 0 {
 		return
 	}
-	// All at once, because many joining nodes would otherwise each wait for the disk, one after the
-	// other.
+	// One batch needs only one disk write, however many nodes are joining.
 	if err := m.ledger.Enroll(known.Roster.Cluster, newcomers...); err != nil {
 		m.logger.Debug("cannot enroll learners", "ids", newcomers, "error", err)
 	}
@@ -62,16 +60,17 @@ func (m *Membership) nextChange(ctx context.Context, r roster.Roster) (roster.Ch
 	return m.nextGhostRemoval(ctx, r)
 }
 
-// nextPromotion returns the change that promotes the next learner to a member. If the learner
-// replaces a member on the same machine, the change removes that member, so that it does not stay
-// as a ghost. Otherwise it may remove a member that is down, see Config.ClusterSize.
+// nextPromotion returns the change that promotes the next synced learner. If the learner is the
+// successor of a member or fills a vacancy, the change also removes that id. Otherwise it may
+// remove a member that is down; see Config.ClusterSize.
 func (m *Membership) nextPromotion(ctx context.Context, r roster.Roster) (roster.Change, bool) {
 	s := m.Snapshot()
 	if !hasSyncedMajority(s, r) {
 		return roster.Change{}, false
 	}
 	for _, learner := range s.Members {
-		if learner.State != Syncing || !learner.Synced || !learner.Live || r.Has(learner.ID) || r.HasRemoved(learner.ID) {
+		isReady := learner.State == Syncing && learner.Synced && learner.Live
+		if !isReady || r.Has(learner.ID) || r.HasRemoved(learner.ID) {
 			continue
 		}
 		gone, hold := m.predecessor(ctx, s, learner)
@@ -89,16 +88,17 @@ func (m *Membership) nextPromotion(ctx context.Context, r roster.Roster) (roster
 	return roster.Change{}, false
 }
 
-// hasSyncedMajority reports whether a majority of the members is live and synced. A new member
-// catches up from so many before it is synced itself. If two were promoted at once without them,
-// each could wait for the other for ever.
+// hasSyncedMajority reports whether a majority of the members is live and synced. A new member must
+// catch up from that many members before it is synced itself. Without this check, two new members
+// could wait for each other forever.
 func hasSyncedMajority(s *Snapshot, r roster.Roster) bool {
 	synced := s.count(func(m *Member) bool { return r.Has(m.ID) && m.Counted && m.Live && m.Synced })
 	return synced > len(r.Members())/2
 }
 
-// predecessor returns the id of the member that a learner replaces, if any. hold means that the
-// learner must wait until it is clear whether that member is alive or gone.
+// predecessor returns the id of the member that learner replaces by name or address, or else of a
+// vacancy, or "". hold means that the learner must wait until it is clear whether that member is
+// gone.
 func (m *Membership) predecessor(ctx context.Context, s *Snapshot, learner Member) (gone string, hold bool) {
 	for _, member := range s.Members {
 		if !member.Counted || member.ID == m.cfg.ID || !replaces(learner, member, false) {
@@ -114,64 +114,65 @@ func (m *Membership) predecessor(ctx context.Context, s *Snapshot, learner Membe
 	return anyVacancy(s), false
 }
 
-// isReplaced reports whether a member that gossip still considers alive must have ended: a new node
-// has its name and answers at its address, and no live node reaches the member or has had a recent
-// sign of it.
-func (m *Membership) isReplaced(ctx context.Context, heir, member Member) bool {
-	if !replaces(heir, member, true) || m.canReach(ctx, member.ID) {
+// isReplaced reports whether a member must have exited although gossip still considers it alive.
+// That is the case if successor has its name and address, and no live node can reach it or has had
+// a recent sign of life from it.
+func (m *Membership) isReplaced(ctx context.Context, successor, member Member) bool {
+	if !replaces(successor, member, true) || m.canReach(ctx, member.ID) {
 		return false
 	}
 	reached, sure := m.probeIndirectly(ctx, member.ID, len(m.Snapshot().Members))
 	return sure && !reached
 }
 
-// nextGhostRemoval returns the change that removes a node that another one has replaced, or a
-// learner that has been gone for too long. A machine leaves one such node each time that it is
-// wiped before its node counts, and so does a node that was only tried out. Without the removal,
-// deletes would wait for them for ever.
+// nextGhostRemoval returns a change that removes a ghost, as defined in the package documentation.
+// A machine leaves a ghost whenever it is wiped before its node is promoted, and so does a node
+// that was only started as a trial. Tombstone collection would wait for these nodes forever.
 func (m *Membership) nextGhostRemoval(ctx context.Context, r roster.Roster) (roster.Change, bool) {
 	s := m.Snapshot()
 	for _, ghost := range s.Members {
 		if !ghost.Enrolled || r.HasRemoved(ghost.ID) || !m.isGone(ghost.ID) {
 			continue
 		}
-		succeeded := m.isAnonymous(ghost) || !ghost.Counted && m.absentFor(ghost.ID) >= m.cfg.LearnerTime || slices.ContainsFunc(s.Members, func(heir Member) bool {
-			return heir.ID != ghost.ID && heir.Counted && heir.Live && replaces(heir, ghost, r.Has(ghost.ID))
+		isExpired := !ghost.Counted && m.absentFor(ghost.ID) >= m.cfg.LearnerTime
+		hasSuccessor := slices.ContainsFunc(s.Members, func(other Member) bool {
+			return other.ID != ghost.ID && other.Counted && other.Live && replaces(other, ghost, r.Has(ghost.ID))
 		})
-		// Another node may have its name by chance. Then the node itself answers, although gossip
-		// has not found it yet.
-		if succeeded && !m.isReachable(ctx, ghost) {
+		// Two nodes may have the same name by chance. The presumed ghost then responds to a ping,
+		// even if gossip has not found it yet.
+		if (m.isAnonymous(ghost) || isExpired || hasSuccessor) && !m.isReachable(ctx, ghost) {
 			return roster.Change{Remove: ghost.ID}, true
 		}
 	}
 	return roster.Change{}, false
 }
 
-// anonymousFor is for how many probe intervals the members wait for a learner of which only the id
-// is known. That is far longer than gossip takes to spread its name.
+// anonymousFor is the number of probe intervals that the members wait for a learner of which only
+// the id is known. Gossip spreads a name in far less time.
 const anonymousFor = 60
 
-// isAnonymous reports whether only the id of a learner is known, and for long. Its disk was wiped,
-// or it sent a single request and was never heard again, and all nodes that knew its name ended
-// before they saved it.
+// isAnonymous reports whether only the id of a learner has been known for anonymousFor. This
+// happens if the learner was wiped or disappeared after a single request, and every node that knew
+// its name exited before saving it.
 func (m *Membership) isAnonymous(learner Member) bool {
-	return !learner.Counted && learner.Address == "" && m.cfg.Now().Sub(learner.Since) >= anonymousFor*m.cfg.ProbeInterval
+	isOld := m.cfg.Now().Sub(learner.Since) >= anonymousFor*m.cfg.ProbeInterval
+	return !learner.Counted && learner.Address == "" && isOld
 }
 
-// replaces reports whether heir stands in the place of gone. With surely, it must have both the
-// name and the address: two nodes may have the same name by chance, and addresses are reused.
-// Otherwise one of both is sufficient, except for the address of a node that stopped in good order:
-// that node is expected back, and Docker gives its address to the next container.
-func replaces(heir, gone Member, surely bool) bool {
-	sameAddress := heir.Address == gone.Address
-	sameName := heir.Name == gone.Name || sameAddress && hostName(heir) == hostName(gone)
-	if surely {
+// replaces reports whether successor is a replacement for gone. With strict, it must have both the
+// name and the address, because names can coincide and addresses are reused. Otherwise either is
+// sufficient, except for the address of a node that shut down gracefully. That node is expected to
+// return, and Docker reassigns its address to the next container.
+func replaces(successor, gone Member, strict bool) bool {
+	sameAddress := successor.Address == gone.Address
+	sameName := successor.Name == gone.Name || sameAddress && hostName(successor) == hostName(gone)
+	if strict {
 		return sameName && sameAddress
 	}
 	return sameName || sameAddress && gone.State != Stopped
 }
 
-// isReachable reports whether a node answers now, whatever gossip says about it.
+// isReachable reports whether a node responds to a ping now, regardless of gossip.
 func (m *Membership) isReachable(ctx context.Context, member Member) bool {
 	_, err := m.call(ctx, member.ID, member.Address, message{Ping: true})
 	return err == nil

@@ -8,24 +8,26 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// Leave removes this node from the cluster for good, by agreement of a majority of the members,
-// including itself. N becomes one less. Leave returns once another node knows that durably. Then
-// Fatal delivers ErrRemoved, and this process must end. The cluster loses data that only this node
-// has, so the others must have everything before. Concurrent calls wait for each other.
+// Leave permanently removes this node from the cluster, which reduces N by one. A majority of the
+// members, counting this node, must accept the change. Leave returns once another node has saved
+// the new roster. Fatal then delivers ErrRemoved, and the process must exit. Concurrent calls are
+// serialized.
+//
+// Data that only this node has is lost, so the caller must first hand it over to the others.
 //
 // Errors:
 //   - ErrLastMember: there is no other member.
 //   - ErrTooFewStay: no majority of the remaining members is live.
 //   - ErrNotMember: this node is a learner or still joining.
-//   - ErrNoMajority, with ErrMinority if the change was not even tried. The change may still come
-//     into force later.
-//   - An error that wraps that of ctx: the change is in force, but no other member answered before
-//     ctx ended. The caller should call Leave again, because without this node the others may be
-//     too few to find out.
+//   - ErrNoMajority, with ErrMinority if the change was not proposed. A proposed change may still
+//     take effect later.
+//   - An error that wraps ctx.Err(): the change is in force, but no other member has confirmed it.
+//     The caller should retry, because the others may be too few to learn the outcome without this
+//     node.
 func (m *Membership) Leave(ctx context.Context) error {
 	m.leaveLock.Lock()
 	defer m.leaveLock.Unlock()
-	m.leaving.Store(true) // prevents Fatal from ending this process before it has informed others
+	m.leaving.Store(true) // defers the fatal error until another member knows
 	if err := m.agreeToLeave(ctx); err != nil {
 		m.leaving.Store(false)
 		m.update(func() {})
@@ -35,14 +37,14 @@ func (m *Membership) Leave(ctx context.Context) error {
 		return err
 	}
 	m.leaving.Store(false)
-	m.endWith(ErrRemoved)
+	m.reportFatal(ErrRemoved)
 	return nil
 }
 
-// announceLeave returns nil once another node knows that this one was removed.
+// announceLeave retries until another node knows that this node was removed, or ctx is done.
 func (m *Membership) announceLeave(ctx context.Context) error {
-	// A node that refuses requests of this one knows it, too. Such refusals may be all that this
-	// node gets: a node that refuses requests seems not to answer, and is sent nothing more.
+	// A rejection with ErrRemoved also counts, and sets isRemovalKnown. It may be the only
+	// confirmation, because a node that knows of the removal rejects all requests from this node.
 	for !m.isRemovalKnown.Load() && m.pushUpdate(ctx) == 0 {
 		if !pause(ctx, m.cfg.ProbeInterval/4) {
 			return fmt.Errorf("left the cluster, but no other member has confirmed it yet: %w", ctx.Err())
@@ -52,7 +54,7 @@ func (m *Membership) announceLeave(ctx context.Context) error {
 	return nil
 }
 
-// agreeToLeave returns nil once the members have removed this node.
+// agreeToLeave proposes this node's removal, and returns nil once it is in force.
 func (m *Membership) agreeToLeave(ctx context.Context) error {
 	switch r := m.ledger.Roster(); {
 	case r.HasRemoved(m.cfg.ID):
@@ -63,11 +65,12 @@ func (m *Membership) agreeToLeave(ctx context.Context) error {
 		return ErrLastMember
 	}
 	change := roster.Change{Remove: m.cfg.ID}
-	var few error
+	var tooFewErr error
 	err := m.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {
-		// If two nodes leave at once, the second one gets a roster without the first.
-		few = m.checkMajorityWithout(r)
-		return change, r.Has(m.cfg.ID) && few == nil
+		// Check every roster. If two nodes leave concurrently, the second must count without the
+		// first.
+		tooFewErr = m.checkMajorityWithout(r)
+		return change, r.Has(m.cfg.ID) && tooFewErr == nil
 	})
 	switch r := m.ledger.Roster(); {
 	case r.HasRemoved(m.cfg.ID):
@@ -75,14 +78,14 @@ func (m *Membership) agreeToLeave(ctx context.Context) error {
 	case errors.Is(err, roster.ErrBadChange) && len(r.Members()) == 1:
 		return ErrLastMember // the others left meanwhile
 	case err == nil:
-		return few
+		return tooFewErr
 	}
 	return err
 }
 
-// MayLeave returns ErrTooFewStay if Leave would return it now. Callers that have to prepare for
-// Leave call it first. While a change of the roster is in progress it returns nil: that change may
-// be the removal of this node, which cannot be cancelled any more.
+// MayLeave returns ErrTooFewStay if Leave would currently do so, so that a caller can check before
+// it prepares to leave. It returns nil while a roster change is in progress, because that may be
+// this node's removal, which can no longer be cancelled.
 func (m *Membership) MayLeave() error {
 	if m.ledger.Pending() {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// chanLock is a lock that is held while its holder waits for other nodes. A sync.Mutex would do the
-// same, but in a bubble of testing/synctest the clock stops while a goroutine waits for a mutex.
+// chanLock is a mutex that may be held while waiting for other nodes. It is a channel because the
+// fake clock of testing/synctest does not advance while a goroutine is blocked on a sync.Mutex.
 type chanLock chan struct{}
 
 // Lock implements sync.Locker.
@@ -16,12 +16,11 @@ func (t chanLock) Lock() { t <- struct{}{} }
 // Unlock implements sync.Locker.
 func (t chanLock) Unlock() { <-t }
 
-// Start begins to gossip and to look for other nodes. It returns once this node listens, not once
-// it has found others.
+// Start starts gossip and the background goroutines. It does not wait until other nodes are found.
 func (m *Membership) Start() error {
 	m.Snapshot()
 	m.mu.Lock()
-	m.stateChanges = nil // so far the states were only read from disk
+	m.stateChanges = nil // the states loaded from disk are not changes
 	m.mu.Unlock()
 	m.started.Store(true)
 	m.startedAt = time.Now()
@@ -41,9 +40,10 @@ func (m *Membership) Start() error {
 	return nil
 }
 
-// Stop announces that this node stops in good order and is expected back, unless it was removed.
-// Then it ends gossip and all goroutines of Start. Later calls do nothing. If other nodes are slow,
-// the announcement takes two seconds at most, and a call in progress up to four more.
+// Stop announces that this node is shutting down gracefully and is expected to return, unless it
+// was removed. It then stops gossip and waits for the goroutines of Start. Later calls do nothing.
+// If other nodes are slow, the announcement takes up to two seconds, and a request in progress up
+// to four more.
 func (m *Membership) Stop() {
 	if m.session.Load() != nil {
 		m.stopOnce()
@@ -55,7 +55,7 @@ func (m *Membership) shutDown() {
 	switch removed := m.ledger.Roster().HasRemoved(m.cfg.ID); {
 	case removed:
 		m.announceLeaveAtStop()
-	case !removed && !m.isEnding.Load():
+	case !m.isExiting.Load():
 		m.announceStop()
 	}
 	m.gossipLock.Lock() // because restartGossip replaces the session
@@ -68,20 +68,21 @@ func (m *Membership) shutDown() {
 	m.stopMetrics()
 }
 
-// announceLeaveAtStop makes a last attempt if a node that was removed ends before another node
-// knows: it is stopped while it leaves, or it has just completed a removal that an earlier attempt
-// left behind. Of two members, the remaining one could not find out any more, and would wait for a
-// majority for ever.
+// announceLeaveAtStop makes a last attempt to inform another member that this node was removed.
+// This matters if the node is stopped during Leave, or has just completed an interrupted removal.
+// In a cluster of two, the remaining member cannot learn the outcome by itself, and would wait for
+// a majority forever.
 func (m *Membership) announceLeaveAtStop() {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	if err := m.announceLeave(ctx); err != nil {
-		m.logger.Error("exiting before the other members learned that this node left; if they still list it, remove it with snakes forget --force", "error", err)
+		m.logger.Error("exiting before the other members learned that this node left; "+
+			"if they still list it, remove it with snakes forget --force", "error", err)
 	}
 }
 
-// announceStop announces that this node stops: to all live members directly, and to the others by
-// gossip.
+// announceStop announces this node's shutdown, directly to the live nodes and by gossip to the
+// others.
 func (m *Membership) announceStop() {
 	m.update(func() { m.self.Stopped = true })
 	m.sendOwnInfo()
@@ -92,8 +93,7 @@ func (m *Membership) announceStop() {
 	}
 }
 
-// sendOwnInfo sends what this node says about itself to all live members, and waits for them,
-// callTimeout/2 at most.
+// sendOwnInfo sends this node's info to all live nodes, and waits up to callTimeout/2 for them.
 func (m *Membership) sendOwnInfo() {
 	m.mu.Lock()
 	self := m.self
@@ -110,8 +110,8 @@ func (m *Membership) sendOwnInfo() {
 	})
 }
 
-// runPublisher calls broadcast, which is broadcastInfo, whenever what this node says about itself
-// has changed. It has its own goroutine, because it waits until the change has been sent.
+// runPublisher calls broadcast whenever this node's info has changed. broadcast is broadcastInfo,
+// except in tests. It blocks until gossip has sent the change, so it needs its own goroutine.
 func (m *Membership) runPublisher(ctx context.Context, broadcast func(timeout time.Duration) error) {
 	var sent int64 // info.At of the last broadcast
 	for {
@@ -123,15 +123,15 @@ func (m *Membership) runPublisher(ctx context.Context, broadcast func(timeout ti
 		m.mu.Lock()
 		at := m.self.At
 		m.mu.Unlock()
-		if at == sent || m.isEnding.Load() {
+		if at == sent || m.isExiting.Load() {
 			continue
 		}
 		sent = at
-		// An update that waits in the queue is not broadcast again. When many nodes have something
-		// to send, the queue takes longer than the timeout, and repeated updates would keep all of
-		// them gossiping for ever.
+		// After a timeout, retry only if the update is not in memberlist's queue. When many nodes
+		// have updates, draining the queue takes longer than the timeout, and retries would keep
+		// all of them gossiping forever.
 		if err := broadcast(m.cfg.ProbeInterval / 2); err != nil && m.gossipedAt.Load() < at {
-			// memberlist drops an update if at the same time it refutes old news about this node.
+			// memberlist drops an update if it concurrently refutes a stale report about this node.
 			m.logger.Debug("update not broadcast yet", "error", err)
 			sent = 0
 			notify(m.publishSignal)
@@ -139,8 +139,8 @@ func (m *Membership) runPublisher(ctx context.Context, broadcast func(timeout ti
 	}
 }
 
-// broadcastInfo lets gossip spread what this node says about itself. memberlist's UpdateNode reads
-// what it writes without a lock, so there is only one call at a time.
+// broadcastInfo passes this node's info to gossip. Calls are serialized, because memberlist's
+// UpdateNode reads the node's state without a lock.
 func (m *Membership) broadcastInfo(timeout time.Duration) error {
 	m.gossipLock.Lock()
 	defer m.gossipLock.Unlock()
@@ -153,7 +153,8 @@ func (m *Membership) leaveGossip(timeout time.Duration) error {
 	return m.gossipList().Leave(timeout)
 }
 
-// runMaintenance maintains the cluster whenever something has changed, and periodically.
+// runMaintenance runs the maintenance tasks after every change, and at least twice per probe
+// interval. It saves the members once more when ctx is done.
 func (m *Membership) runMaintenance(ctx context.Context) {
 	var saved savedInfos
 	var work pendingWork

@@ -10,19 +10,19 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// State is the state of a member, in the words that users see.
+// State is the state of a node as shown to users.
 type State string
 
-// The states of a member. Joining and Syncing nodes do not count for N; neither does a learner that
-// is Failed or Stopped.
+// The states of a node. Joining and Syncing nodes do not count toward N, and neither does a learner
+// that is Failed or Stopped.
 const (
-	Joining State = "joining" // has no roster of this cluster yet
-	Syncing State = "syncing" // catches up; does not count yet
-	Alive   State = "alive"   // gossips and answers
-	// Suspect members gossip but do not answer, or have just begun to count and do not gossip yet.
+	Joining State = "joining" // not enrolled in this cluster yet
+	Syncing State = "syncing" // a learner that is catching up
+	Alive   State = "alive"   // gossips and responds to requests
+	// Suspect members gossip but do not respond, or were just promoted and do not gossip yet.
 	Suspect State = "suspect"
-	Failed  State = "failed"  // neither gossips nor answers; expected back
-	Stopped State = "stopped" // stopped in good order; expected back
+	Failed  State = "failed"  // gone without notice; expected to return
+	Stopped State = "stopped" // shut down gracefully; expected to return
 	// Draining members are alive, but drained, stopping or leaving; clients should use other nodes.
 	Draining State = "draining"
 )
@@ -33,43 +33,42 @@ const Protocol = 1
 
 // Member is what this node knows about one node.
 type Member struct {
-	// ID is the node id, 32 lower-case hexadecimal digits. Name is for people and need not be
-	// unique.
+	// ID is the node id, 32 lower-case hexadecimal digits. Name is the human-readable name, which
+	// need not be unique.
 	ID, Name string
 	// Address is the HOST:PORT for clients, joining nodes and other members.
 	Address string
-	// Version is the release it runs.
+	// Version is the release that the node runs.
 	Version string
-	// Protocol is the revision of the protocol between nodes that the node implements, see [Protocol].
-	// It is 0 for releases before 1.2.0, and while it is unknown.
+	// Protocol is the revision of the protocol between nodes that the node implements, see
+	// [Protocol]. It is 0 for releases before 1.2.0, and while it is unknown.
 	Protocol uint8
 	State    State
 	// Since is when the member entered State, as this node sees it.
 	Since time.Time
-	// Enrolled reports whether the node is known durably, as a member or learner. Other nodes must
-	// not get records: if this node forgot that they exist, a key deleted meanwhile could come back
-	// from them.
+	// Enrolled reports whether the node is durably recorded as a member or learner. Only enrolled
+	// nodes may receive records. If this node could forget a node that holds records, that node
+	// could later resurrect a deleted key.
 	Enrolled bool
-	// Counted reports whether the node is in the roster in force and counts for N.
+	// Counted reports whether the node is in the roster in force, and so counts toward N.
 	Counted bool
 	// Vacant reports whether ID belongs to no node, and only holds the seat of a member that has to
 	// copy all data again. Name and Address are those of that member. See Membership.Vacate.
 	Vacant bool
-	// Live reports whether requests may be sent to the node. It is true for this node itself,
-	// otherwise only for enrolled nodes.
+	// Live reports whether requests may be sent to the node. It is always true for this node, and
+	// never for other nodes that are not enrolled.
 	Live bool
-	// Synced reports whether the node says that it has all data that it should have.
+	// Synced reports whether the node has announced that it has caught up.
 	Synced bool
-	// Disk is why the disk of the node accepts no writes, in up to 8 lower-case letters, or "" if
-	// it does; see Membership.SetDisk.
+	// Disk is the reason why the node's disk rejects writes, or ""; see Membership.SetDisk.
 	Disk string
 }
 
-// Snapshot is the cluster as this node sees it at one moment. It is immutable and shared.
+// Snapshot is this node's view of the cluster at one moment. It is immutable and shared.
 //
-// A node of this cluster is in it from when it is enrolled until it is removed, whether it gossips
-// or not. A node that has no cluster yet is in it only while it gossips, as Joining, and is neither
-// Enrolled nor Live.
+// It lists a node of this cluster from its enrollment until its removal, whether or not the node
+// gossips. A node without a cluster is listed only while it gossips. Its state is Joining, and it
+// is neither Enrolled nor Live.
 type Snapshot struct {
 	// Cluster is the name of the cluster. ClusterID is its random id, or "" while this node is
 	// joining.
@@ -78,8 +77,9 @@ type Snapshot struct {
 	Self string
 	// Members are all known nodes, including this one, in ascending order of their ids.
 	Members []Member
-	// Rosters are the roster in force and those proposed to follow it, each a list of node ids in
-	// ascending order. It is empty while this node is joining.
+	// Rosters holds the roster in force, followed by its proposed successors. Each is a list of
+	// node ids in ascending order, and a quorum needs a majority in each. Rosters is empty while
+	// this node is joining.
 	Rosters [][]string
 	// Size is Config.ClusterSize.
 	Size int
@@ -90,13 +90,13 @@ type Snapshot struct {
 	// Announcing reports that this node has just become synced and is still informing the other
 	// members. It is set only with Config.ClusterSize.
 	Announcing bool
-	// Waiting is the reason why this node does not bootstrap a cluster although it has found none to
-	// join. It is set only with Config.ClusterSize or Config.JoinOnly.
+	// Waiting is the reason why this node does not bootstrap a cluster although it has found none
+	// to join. It is set only with Config.ClusterSize or Config.JoinOnly.
 	Waiting string
-	// Foreign lists the addresses of the nodes of another cluster with the same name with which this
-	// node is in contact, in ascending order. It is normally empty.
+	// Foreign lists the addresses of the nodes of another cluster with the same name with which
+	// this node is in contact, in ascending order. It is normally empty.
 	Foreign []string
-	// View is what Config.View made of this Snapshot.
+	// View is the result of Config.View for this Snapshot.
 	View any
 }
 
@@ -111,7 +111,7 @@ func (s *Snapshot) Known() int {
 	return len(s.Rosters[0])
 }
 
-// Alive returns how many of the members that should exist are live. It is 1 while joining.
+// Alive returns the number of live members, not counting learners. It is 1 while joining.
 func (s *Snapshot) Alive() int {
 	if !s.Joined() {
 		return 1
@@ -119,7 +119,7 @@ func (s *Snapshot) Alive() int {
 	return s.count(func(m *Member) bool { return m.Counted && m.Live })
 }
 
-// count returns how many members f returns true for.
+// count returns the number of nodes for which f returns true.
 func (s *Snapshot) count(f func(*Member) bool) (n int) {
 	for i := range s.Members {
 		if f(&s.Members[i]) {
@@ -131,7 +131,9 @@ func (s *Snapshot) count(f func(*Member) bool) (n int) {
 
 // Member returns the member with the given id.
 func (s *Snapshot) Member(id string) (Member, bool) {
-	i, found := slices.BinarySearchFunc(s.Members, id, func(m Member, id string) int { return strings.Compare(m.ID, id) })
+	i, found := slices.BinarySearchFunc(s.Members, id, func(m Member, id string) int {
+		return strings.Compare(m.ID, id)
+	})
 	if !found {
 		return Member{}, false
 	}
@@ -143,46 +145,47 @@ var (
 	ErrUnknownMember = errors.New("no such member")
 	// ErrMemberAlive is returned by Forget for a member that is alive.
 	ErrMemberAlive = errors.New("member is alive")
-	// ErrNotSpared is returned by Forget while the remaining members lack too much of what was
-	// written. Nothing was changed.
+	// ErrNotSpared is returned by Forget if removing the member could lose acknowledged writes; see
+	// Config.CanSpare. The roster is unchanged.
 	ErrNotSpared = errors.New("the remaining members have not caught up")
-	// ErrNoMajority is returned by changes of the roster that a majority did not accept in time.
-	// The change may still take effect later.
+	// ErrNoMajority is returned if a majority did not accept a roster change in time. The change
+	// may still take effect later.
 	ErrNoMajority = errors.New("no majority of the members accepted the change")
-	// ErrMinority comes with ErrNoMajority if too few members are live to try at all. Nothing was
-	// changed.
+	// ErrMinority is wrapped together with ErrNoMajority if too few members are live to propose the
+	// change. The roster is unchanged.
 	ErrMinority = errors.New("too few members are live")
-	// ErrLastMember is returned by Leave on the only member, and by Forget of that member on a learner
-	// that is not synced.
+	// ErrLastMember is returned by Leave on the only member. Forget returns it if a learner that is
+	// not synced tries to remove the only member.
 	ErrLastMember = errors.New("no member would remain")
 	// ErrTooFewStay is returned by Leave and MayLeave if no majority of the remaining members would
 	// be live.
 	ErrTooFewStay = errors.New("too few of the remaining members are alive")
-	// ErrNotMember is returned by Leave on a node that does not count.
+	// ErrNotMember is returned by Leave on a learner or a joining node.
 	ErrNotMember = errors.New("node is not a member yet")
-	// ErrOtherHistory is delivered by Fatal if the cluster that this node is to join has another
-	// history than its data. If a node has seen a record and no longer has it, then the record was
-	// deleted in its cluster. The other cluster may never have deleted it.
+	// ErrOtherHistory is delivered by Fatal if this node is about to join a cluster, but its data
+	// has writes from a different one. Histories must not mix: a record that a node has seen and no
+	// longer has counts as deleted, although the other cluster may never have deleted it.
 	ErrOtherHistory = errors.New("data belongs to a different cluster than the one to join")
-	// ErrRemoved is returned to, and about, a node that has left or was forgotten.
+	// ErrRemoved means that a node has left, or was forgotten or replaced. That node receives it in
+	// response to its requests.
 	ErrRemoved = errors.New("node was removed from the cluster")
-	// ErrOtherCluster is returned to, and about, a node of another cluster.
+	// ErrOtherCluster means that two nodes have different cluster ids.
 	ErrOtherCluster = errors.New("node belongs to another cluster")
-	// ErrOtherName is returned by New for data of a cluster with another name.
+	// ErrOtherName is returned by New if the data belongs to a cluster with a different name.
 	ErrOtherName = errors.New("data belongs to a cluster with a different name")
 	// ErrNotEnrolled is returned by Merge if new learners could not be saved. Everything else was
 	// merged.
 	ErrNotEnrolled = roster.ErrNotEnrolled
-	// ErrNotSynced is returned by changes of the roster on, and by, a member that is not synced,
-	// because it may have forgotten what it agreed to before.
+	// ErrNotSynced is returned if a member that is not synced proposes or votes on a roster change.
+	// It may have forgotten its earlier votes.
 	ErrNotSynced = errors.New("member is not synced")
 	// ErrBadMessage is wrapped by errors about an invalid message between members.
 	ErrBadMessage = errors.New("invalid message between members")
 	// ErrDuplicateID is returned to a process if a live process at another address has its node id.
 	ErrDuplicateID = errors.New("another live process has the same node id")
-	// ErrCopy is delivered by Fatal, instead of ErrDuplicateID, if this machine can join the cluster
-	// as a new node: its data counted no other member when the process began, and no other node has
-	// joined it since, or only in its first minute.
+	// ErrCopy is delivered by Fatal instead of ErrDuplicateID if this machine can rejoin as a new
+	// node. That requires that its roster had no other member at startup, and that either it still
+	// has none or the process is less than a minute old.
 	ErrCopy = errors.New("another live process is running on a copy of this data and keeps its node id")
 )
 

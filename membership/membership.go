@@ -19,39 +19,39 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// Membership is one node's view of the cluster and its part in it. All methods are safe for
-// concurrent use.
+// Membership is one node's view of the cluster, and runs that node's side of the membership
+// protocols. All methods are safe for concurrent use.
 type Membership struct {
 	cfg    Config
 	logger hclog.Logger
 	ledger *roster.Ledger
 
 	cached atomic.Pointer[cachedSnapshot]
-	// stale is set when something besides the ledger may have changed since cached was made.
+	// stale is set when state outside the ledger may have changed since cached was built.
 	stale atomic.Bool
-	// address is where others reach this node. New sets it, and then runDiscovery.
+	// address is this node's advertised address. Only New and runDiscovery set it.
 	address atomic.Pointer[advertise.Address]
 	session atomic.Pointer[gossipSession] // nil before Start
 	keyring *memberlist.Keyring           // nil if gossip is not encrypted
-	// gossipLock is held while session is replaced or ends, and during UpdateNode.
+	// gossipLock is held while session is replaced or stopped, and during UpdateNode.
 	gossipLock chanLock
-	// hasMoved is set when session was replaced and its peers have not been dialed yet. Only
+	// hasMoved is set from when session is replaced until its peers have been dialed again. Only
 	// runDiscovery uses it.
 	hasMoved bool
-	// nearby is the last result of Config.Nearby since this node stopped discovering, and nearbyAt is
-	// its time. Only runDiscovery uses them.
+	// nearby is the last result of Config.Nearby since this node stopped discovering, and nearbyAt
+	// is its time. Only runDiscovery uses them.
 	nearby       []netip.AddrPort
 	nearbyAt     time.Time
 	keyringMu    sync.Mutex // held while keyring changes
 	measurements measurements
-	gossipedAt   atomic.Int64 // info.At of this node as gossip has it
+	gossipedAt   atomic.Int64 // the info.At of this node that memberlist last reported
 
-	// mu guards the fields below. It is never held while calling memberlist, which calls back with
-	// its own lock held.
+	// mu guards the fields from self to absences. It is never held during a call to memberlist,
+	// which invokes callbacks with its own lock held.
 	mu        sync.Mutex
 	self      info
-	published info // self as of when it last got a new time
-	// Invariant: lastInfoAt is at least the At of every info of this node that others have.
+	published info // self as of its last timestamp
+	// Invariant: lastInfoAt is at least the At of every info of this node that other nodes have.
 	lastInfoAt     int64
 	peers          map[string]*peer // by id, without this node
 	states         map[string]stateEntry
@@ -66,8 +66,8 @@ type Membership struct {
 	foreign        []string  // see Snapshot.Foreign
 	// foreignContacts has the recent contacts with foreign nodes, by address.
 	foreignContacts map[string]foreignContact
-	// idKeptAt is the address of the process that keeps the id of this node, or "". It is saved as
-	// the address of the node with this id, so that this machine finds the cluster as a new node.
+	// idKeptAt is the address of the process to which this one has yielded its node id, or "". It
+	// is saved as the address of that id, so that this machine can find the cluster as a new node.
 	idKeptAt string
 
 	roster        roster.Roster // the roster in force, as of the last applyRoster
@@ -75,14 +75,13 @@ type Membership struct {
 	rosterChanges uint64
 
 	// previousMembers are the other members of the cluster that this node was in before its data
-	// was archived: the node must get back to them. It may be empty; it is nil for a node that
-	// never was in a cluster. Set by New.
+	// was archived. The node must rejoin them. The map is nil if the node was never in a cluster,
+	// and may otherwise be empty. New sets it.
 	previousMembers map[string]info
-	// wasAlone reports whether the data counted no other member when this process began, and the
-	// node had not been removed from a cluster. Set by New.
+	// wasAlone reports whether, at startup, the saved roster had no other member and the node had
+	// not lost a cluster. New sets it.
 	wasAlone bool
-	// savedOthers are the other members and learners that were saved last, as long as there were
-	// any.
+	// savedOthers is the last non-empty set of other members and learners that was saved.
 	savedOthers map[string]info
 	absences    absences
 
@@ -90,67 +89,69 @@ type Membership struct {
 	maintainSignal, publishSignal, discoverSignal, enrollSignal, forgetSignal chan struct{}
 
 	discovered chan struct{} // closed when runDiscovery has dialed every address once
-	rounds     atomic.Uint64 // of runMaintenance
+	rounds     atomic.Uint64 // see Rounds
 	fatal      chan error
-	// isEnding is set after a fatal error: this process no longer speaks for its node id.
-	isEnding atomic.Bool
-	// claimLock is held from when this process determines its claim until it has given way, if it
-	// does. So it sends no claim for which the other process gives way, too.
+	// isExiting is set after a fatal error. The process then no longer represents its node id.
+	isExiting atomic.Bool
+	// claimLock is held from computing this process's claim until it has yielded or decided not to.
+	// Otherwise it could yield and still send a claim to which the other process yields too.
 	claimLock sync.Mutex
 	started   atomic.Bool
 	stop      context.CancelFunc
 	stopOnce  func()
 	loops     sync.WaitGroup
 	leaveLock chanLock // held by Leave
-	// leaving is set while Leave runs, which will report that this node was removed.
+	// leaving is set while Leave runs. It defers the fatal ErrRemoved until Leave has informed
+	// another member.
 	leaving atomic.Bool
-	// isRemovalKnown is set when another node knows that this one was removed.
+	// isRemovalKnown is set once another node knows that this node was removed.
 	isRemovalKnown atomic.Bool
 	loggedWarnings sync.Map // see warnOnce
-	// joinProblem is why no node was reached in the last round of dialing, or a nil error.
+	// joinProblem points to the result of explainProblem for the last round of dialing.
 	joinProblem atomic.Pointer[error]
-	silentSeeds atomic.Pointer[silentAddresses] // of the last round; nil before the first
+	silentSeeds atomic.Pointer[silentAddresses] // from the last round; nil before the first
 	createdAt   time.Time                       // when New was called
 	startedAt   time.Time                       // when Start was called
 }
 
-// peer is what this node knows about another one: what it said, when it was last heard by which
-// way, and what shows that it may be gone. Whether it is there follows from this record alone.
+// peer is this node's record of another node: its latest info, and all evidence about its liveness.
+// The node's state is derived from this record and the roster.
 type peer struct {
 	info info
 	// raw is the encoded form of info.
 	raw string
-	// origin is that of the process that sent the last request.
+	// origin identifies the process that sent the last request with this node id.
 	origin uint64
 
-	// metAt is when the node last began to gossip, ackedAt when it last answered a packet, and
-	// requestedAt when it last sent a request to this node. recoveredAt is when it last gossiped or
-	// answered a request again after it had not.
+	// metAt is when the node last started gossiping, ackedAt is when it last acknowledged a gossip
+	// probe, and requestedAt is when it last sent a request to this node. recoveredAt is when it
+	// last resumed gossiping or responding to requests.
 	metAt, ackedAt, requestedAt, recoveredAt time.Time
 
 	// gossiping reports whether memberlist considers the node alive or suspect.
 	gossiping bool
-	// unresponsive reports whether the last request got no answer.
+	// unresponsive reports whether the last request got no response.
 	unresponsive bool
-	// firstRefusal and lastRefusal are when its address first and last refused a connection, if no
-	// request was answered since. presumedDead reports whether that has lasted for so long, and no
-	// other node reaches it, that its process must have ended.
+	// firstRefusal and lastRefusal bound the period in which the node has refused connections. They
+	// are zero if it has recovered since. presumedDead is set by failRefusingNodes when it
+	// concludes that the process has exited.
 	firstRefusal, lastRefusal time.Time
 	presumedDead              bool
-	// suspectedAt is when a suspicion about the node was last new.
+	// suspectedAt is when a suspicion about the node was last accepted as new.
 	suspectedAt time.Time
-	// mustDial reports whether the node has answered again and has not been dialed since.
+	// mustDial makes the next round of discovery dial the node even if it is gossiping.
 	mustDial bool
 }
 
-// isUDPBlocked reports whether a node answers requests, but no packets, in a cluster of n nodes.
-// Such a node is still found, but its failures are noticed late, and others may consider it dead.
+// isUDPBlocked reports whether the node responds to requests but not to gossip probes, in a cluster
+// of n nodes. Such a node can still be used, but its failures are detected late, and other nodes
+// may declare it dead.
 func (p *peer) isUDPBlocked(n int, probeInterval time.Duration) bool {
-	patience := time.Duration(5*n) * probeInterval
-	return p.gossiping && !p.unresponsive && time.Since(p.metAt) > patience && time.Since(p.ackedAt) > patience
+	timeout := time.Duration(5*n) * probeInterval
+	return p.gossiping && !p.unresponsive && time.Since(p.metAt) > timeout && time.Since(p.ackedAt) > timeout
 }
 
-// peerOf returns a copy of what this node knows about another one, and whether that is anything.
+// peerOf returns a copy of the record of node id, and reports whether there is one.
 func (m *Membership) peerOf(id string) (p peer, known bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -160,8 +161,8 @@ func (m *Membership) peerOf(id string) (p peer, known bool) {
 	return peer{}, false
 }
 
-// knowsAny reports whether is returns true for any other node.
-func (m *Membership) knowsAny(is func(id string, p *peer) bool) bool {
+// anyPeer reports whether is returns true for any peer. It calls is with m.mu held.
+func (m *Membership) anyPeer(is func(id string, p *peer) bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, p := range m.peers {
@@ -172,36 +173,48 @@ func (m *Membership) knowsAny(is func(id string, p *peer) bool) bool {
 	return false
 }
 
-// New returns the membership of one node with the state in its storage. It starts no goroutine and
-// sends nothing before Start.
+// New returns a Membership with the state that is saved in cfg.Storage. It starts no goroutine and
+// sends nothing until Start is called.
 //
-// A node without a roster and without seeds bootstraps a cluster, unless its storage has members,
-// even if only itself. Such a node was in a cluster before and bootstraps none, with or without
-// seeds; it uses the addresses of these members as additional seeds.
+// A node without a roster and without seeds bootstraps a cluster. The exception is a node with
+// saved members, even if only itself. That node was in a cluster before, so it never bootstraps
+// one, and uses the addresses of those members as additional seeds.
 //
 // New returns ErrRemoved if the cluster has removed this node, and ErrOtherName if the data belongs
-// to a cluster of another name.
+// to a cluster with a different name.
 func New(cfg Config) (*Membership, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
 	m := &Membership{
-		cfg: cfg, logger: cfg.Logger.Named("membership"),
-		self:  info{Name: cfg.Name, Version: cfg.Version, Protocol: Protocol},
-		peers: make(map[string]*peer), states: make(map[string]stateEntry),
-		maintainSignal: make(chan struct{}, 1), publishSignal: make(chan struct{}, 1), discoverSignal: make(chan struct{}, 1), fatal: make(chan error, 1),
-		enrollSignal: make(chan struct{}, 1), forgetSignal: make(chan struct{}, 1),
-		discovered: make(chan struct{}), gossipLock: make(chanLock, 1), leaveLock: make(chanLock, 1),
-		createdAt:       cfg.Now(),
+		cfg:             cfg,
+		logger:          cfg.Logger.Named("membership"),
+		self:            info{Name: cfg.Name, Version: cfg.Version, Protocol: Protocol},
+		peers:           make(map[string]*peer),
+		states:          make(map[string]stateEntry),
 		foreignContacts: make(map[string]foreignContact),
+		maintainSignal:  make(chan struct{}, 1),
+		publishSignal:   make(chan struct{}, 1),
+		discoverSignal:  make(chan struct{}, 1),
+		enrollSignal:    make(chan struct{}, 1),
+		forgetSignal:    make(chan struct{}, 1),
+		fatal:           make(chan error, 1),
+		discovered:      make(chan struct{}),
+		gossipLock:      make(chanLock, 1),
+		leaveLock:       make(chanLock, 1),
+		createdAt:       cfg.Now(),
 	}
 	m.stopOnce = sync.OnceFunc(m.shutDown)
-	m.suspicions.queue = memberlist.TransmitLimitedQueue{RetransmitMult: memberlist.DefaultLANConfig().RetransmitMult, NumNodes: m.clusterSize}
-	var err error
-	if m.keyring, err = newKeyring(cfg.Keys); err != nil {
+	m.suspicions.queue = memberlist.TransmitLimitedQueue{
+		RetransmitMult: memberlist.DefaultLANConfig().RetransmitMult,
+		NumNodes:       m.knownNodeCount,
+	}
+	keyring, err := newKeyring(cfg.Keys)
+	if err != nil {
 		return nil, err
 	}
+	m.keyring = keyring
 	if err := m.openLedger(); err != nil {
 		return nil, err
 	}
@@ -219,13 +232,13 @@ func New(cfg Config) (*Membership, error) {
 		return nil, err
 	}
 	m.loadAbsences()
-	place, err := m.findAddress(context.Background())
+	address, err := m.findAddress(context.Background())
 	if err != nil {
 		return nil, fmt.Errorf("determine the address to advertise: %w", err)
 	}
-	m.address.Store(&place)
-	maps.DeleteFunc(m.previousMembers, func(_ string, i info) bool { return i.Address == place.HostPort })
-	m.update(func() { m.self.Address = place.HostPort })
+	m.address.Store(&address)
+	maps.DeleteFunc(m.previousMembers, func(_ string, i info) bool { return i.Address == address.HostPort })
+	m.update(func() { m.self.Address = address.HostPort })
 	if err := m.checkClusterName(); err != nil {
 		return nil, err
 	}
@@ -253,10 +266,11 @@ func (m *Membership) openLedger() error {
 	return err
 }
 
-// Snapshot returns the cluster as this node sees it now. It creates a new one only if something has
-// changed since the last call.
+// Snapshot returns this node's current view of the cluster. It builds a new snapshot only if
+// something has changed since the last call.
 func (m *Membership) Snapshot() *Snapshot {
-	if stale, s := m.stale.Load(), m.cached.Load(); !stale && s != nil && s.changes == m.ledger.Changes() {
+	stale := m.stale.Load()
+	if s := m.cached.Load(); !stale && s != nil && s.changes == m.ledger.Changes() {
 		return s.snapshot
 	}
 	m.mu.Lock()
@@ -264,18 +278,21 @@ func (m *Membership) Snapshot() *Snapshot {
 	return m.snapshotLocked()
 }
 
-// Fatal delivers the reason why this process must end, if there ever is one: ErrDuplicateID,
-// ErrCopy, ErrRemoved or ErrOtherHistory. A successful Leave delivers ErrRemoved, too.
+// Fatal returns a channel that delivers an error if this process must stop using its node id. The
+// error is ErrDuplicateID, ErrCopy, ErrRemoved or ErrOtherHistory. A successful Leave also delivers
+// ErrRemoved.
 func (m *Membership) Fatal() <-chan error { return m.fatal }
 
-// Discovered is closed once this node has dialed every address it knows, whether or not it found
-// any other node.
+// Discovered returns a channel that is closed after the first round of dialing, whether or not it
+// found another node.
 func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
 
-// Apart returns, for people, why this node may not be in the cluster that it belongs to, or nil.
-// For a joining node it is why it could not join. It is also set for a node that is a cluster of
-// its own while it looks for another one to join, or while another cluster of the same name looks
-// for a member at its address: the node may have been that member, and have lost its data.
+// Apart returns an error for operators if this node may not be in the cluster that it belongs to.
+//
+// For a joining node, the error is the reason why it has not joined. A single-node cluster returns
+// an error while it is about to join another cluster. It also does so while another cluster with
+// the same name looks for a member at its address, because it may be that member and have lost its
+// data.
 func (m *Membership) Apart() error {
 	known := m.Snapshot()
 	if known.Waiting != "" {
@@ -297,46 +314,49 @@ func (m *Membership) Apart() error {
 	return nil
 }
 
-// Rounds returns how many rounds of maintenance this node has made since Start. It grows about
-// twice in each Config.ProbeInterval even if nothing happens. If it stops growing, this node hangs,
-// because of its disk or a bug.
+// Rounds returns the number of maintenance rounds since Start. It grows at least about twice per
+// Config.ProbeInterval. If it stops growing, the node is hung because of its disk or a bug.
 func (m *Membership) Rounds() uint64 { return m.rounds.Load() }
 
-// Refused reports that another node refused a request of this one. If err is ErrDuplicateID or
-// ErrRemoved, wrapped or not, this process must end. Other errors are ignored.
+// Refused reports that another node rejected a request from this node. An error that matches
+// ErrDuplicateID or ErrRemoved may be fatal; see Fatal. Other errors are ignored.
 func (m *Membership) Refused(err error) {
 	switch {
 	case errors.Is(err, ErrRemoved):
 		m.isRemovalKnown.Store(true)
-		m.endWith(err)
+		m.reportFatal(err)
 	case errors.Is(err, ErrDuplicateID):
 		m.yieldID("", false)
 	}
 }
 
-func (m *Membership) endWith(err error) {
+// reportFatal delivers err through Fatal, unless an earlier error is still pending.
+func (m *Membership) reportFatal(err error) {
 	if m.leaving.Load() && errors.Is(err, ErrRemoved) {
 		return
 	}
-	m.isEnding.Store(true)
+	m.isExiting.Store(true)
 	select {
 	case m.fatal <- err:
 	default: // one reason is sufficient
 	}
 }
 
-// SetSynced announces whether this node has all data that it should have, so that it counts for
-// reads and may be promoted. It is reset to false when the node becomes a member, or a learner in
-// another cluster than that of which it was a member; the caller must then call it again.
+// SetSynced announces whether this node has caught up, so that it counts for reads and may be
+// promoted. The flag is reset whenever the node changes from learner to member or back, and the
+// caller must then catch up and set it again.
 func (m *Membership) SetSynced(synced bool) {
 	if synced {
-		// Before this node may replace another one with its name.
+		// Rename first, because a synced learner may replace a member with the same name.
 		m.avoidDuplicateName(context.Background())
 	}
-	// An autoscaler terminates the old machine as soon as this node is ready. By then the other members
-	// must know that this node counts for reads.
+	// An autoscaler terminates the old machine as soon as this node is ready. By then the other
+	// members must know that this node counts for reads.
 	announces := synced && m.cfg.ClusterSize > 0
-	m.update(func() { m.self.Synced, m.isAnnouncing = synced, announces })
+	m.update(func() {
+		m.self.Synced = synced
+		m.isAnnouncing = announces
+	})
 	if announces || synced && m.isNeededForMajority() {
 		m.sendOwnInfo()
 	}
@@ -345,9 +365,9 @@ func (m *Membership) SetSynced(synced bool) {
 	}
 }
 
-// isNeededForMajority reports whether the other members are no majority without this node. Then
-// clients wait until the others know that it is synced, which gossip takes some hundred
-// milliseconds to spread.
+// isNeededForMajority reports whether the other live, synced members lack a majority without this
+// node. Clients then have to wait until those members know that this node is synced, which would
+// take gossip a few hundred milliseconds.
 func (m *Membership) isNeededForMajority() bool {
 	s := m.Snapshot()
 	others := s.count(func(member *Member) bool {
@@ -357,12 +377,12 @@ func (m *Membership) isNeededForMajority() bool {
 	return self.Counted && others > 0 && others <= s.Known()/2
 }
 
-// SetDraining announces whether other nodes should be preferred, because this one is drained, stops
-// or leaves.
+// SetDraining announces whether clients should prefer other nodes, because this node is drained,
+// stopping or leaving.
 func (m *Membership) SetDraining(draining bool) { m.update(func() { m.self.Draining = draining }) }
 
-// SetDisk announces, as one word, why the disk of this node accepts no writes, or "" if it does.
-// The caller defines the words.
+// SetDisk announces why this node's disk rejects writes, as one word of up to 8 lower-case letters
+// that the caller defines. An empty word means that the disk accepts writes.
 func (m *Membership) SetDisk(word string) {
 	m.mu.Lock()
 	same := m.self.Disk == word
@@ -372,12 +392,12 @@ func (m *Membership) SetDisk(word string) {
 	}
 }
 
-// update calls change with the lock held and wakes the goroutines that react to changes. The next
-// call of Snapshot shows the result: a burst of changes makes one snapshot.
+// update calls change with m.mu held, invalidates the snapshot, and wakes the goroutines that react
+// to changes.
 func (m *Membership) update(change func()) {
 	func() {
 		m.mu.Lock()
-		// Deferred, so that a panic in one request does not block all others for ever.
+		// Deferred, so that a panic in one request does not block all others forever.
 		defer m.mu.Unlock()
 		change()
 		m.invalidateSnapshot()
@@ -390,15 +410,16 @@ func (m *Membership) update(change func()) {
 func notify(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:
-	default: // it is signalled already
+	default: // a signal is already pending
 	}
 }
 
-// Failed reports that a request sent to a node at the given time got no answer. The node is not
-// live until it answers one. Failed ignores a request that was sent before the node last recovered:
-// when a partition heals, old requests may still fail after the first new one succeeded. If the
-// node keeps refusing connections, its state becomes failed before gossip notices; see
-// failRefusingNodes.
+// Failed reports that a request to node id, sent at the given time, got no response. The node is
+// then not live until it responds again. If it keeps refusing connections, it is marked failed
+// ahead of gossip; see failRefusingNodes.
+//
+// Failed ignores a request that was sent before the node last recovered. When a partition heals,
+// old requests may still fail after the first new one has succeeded.
 func (m *Membership) Failed(id string, sent time.Time, err error) {
 	refused := errors.Is(err, syscall.ECONNREFUSED)
 	member, known := m.Snapshot().Member(id)
@@ -426,7 +447,7 @@ func (m *Membership) Failed(id string, sent time.Time, err error) {
 	}
 }
 
-// markRecovered records that a node gossips or answers again.
+// markRecovered records that the node is gossiping or responding again.
 func (p *peer) markRecovered() {
 	p.unresponsive = false
 	p.presumedDead = false
@@ -435,9 +456,11 @@ func (p *peer) markRecovered() {
 	p.recoveredAt = time.Now()
 }
 
-// Answered reports that a node has answered a request. If the node was unresponsive before, it is
-// dialed again, even if memberlist considers it alive. While it was cut off, it may have refuted a
-// suspicion of its death. It does so only once, and others would declare it dead later.
+// Answered reports that node id has responded to a request.
+//
+// A node that was unresponsive is dialed again, even if memberlist considers it alive. It may have
+// refuted a suspicion while it was partitioned. It does so only once, so the other nodes would
+// still declare it dead later.
 func (m *Membership) Answered(id string) {
 	if member, known := m.Snapshot().Member(id); !known || member.Live {
 		return
@@ -448,13 +471,13 @@ func (m *Membership) Answered(id string) {
 			p.markRecovered()
 		}
 	})
-	notify(m.discoverSignal) // it answers, so gossip can reach it again
+	notify(m.discoverSignal) // gossip can probably reach it again, too
 }
 
-// isSynced reports whether this node has announced that it is synced. A member that runs on an old
-// copy of its data has not. It may have promised or accepted something that the copy does not have,
-// so that a second roster could follow the one it knows. After it has caught up, it has pulled from
-// so many members that one of them took part in every decision.
+// isSynced reports whether this node has announced that it is synced. Only then may it take part in
+// roster changes. A member that runs on an old copy of its data may have forgotten a promise or an
+// accepted proposal, and could help decide a second successor for the same roster. Once it has
+// caught up, it has pulled from enough members that one of them took part in every decision.
 func (m *Membership) isSynced() bool {
 	self, _ := m.Snapshot().Member(m.cfg.ID)
 	return self.Synced

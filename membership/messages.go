@@ -11,87 +11,89 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// message is a request from one Membership to another. Exactly one field is set, besides Stamp,
-// Claim, Duplicate, Rival, Sizing and Fill.
+// message is a request from one Membership to another. Exactly one of Agree, Update, Self, Ping and
+// Reach is set. The other fields are options, so that earlier releases can ignore them.
 type message struct {
-	// Agree is a request of a proposer of a roster.
+	// Agree is a Paxos message about a roster change.
 	Agree *roster.Message `json:"agree,omitempty"`
-	// Update has what the sender knows about the roster. The answer has one, too.
+	// Update is the sender's knowledge of the roster, and requests the receiver's. An empty Update
+	// only requests it.
 	Update *rosterUpdate `json:"news,omitempty"`
-	// Stamp comes with Update. If the receiver has the same stamp after merging it, it answers with
-	// Same instead of an Update.
+	// Stamp comes with Update. If the receiver has the same stamp after merging the update, it
+	// responds with Same instead of an Update.
 	Stamp string `json:"stamp,omitempty"`
-	// Self is what the sender says about itself, if gossip would be too slow. Its JSON name is from
-	// when only stopping nodes sent it.
+	// Self is the sender's info, for changes that gossip would spread too slowly. Its JSON name is
+	// kept for compatibility.
 	Self *info `json:"stopping,omitempty"`
-	// Ping requests only an answer.
+	// Ping requests only a response.
 	Ping bool `json:"ping,omitempty"`
-	// Duplicate comes with Ping. It is an address that the sender was told to join, where a process
-	// has the id of the receiver: the receiver itself, or one that runs on a copy of its data. Older
-	// releases ignore it.
+	// Duplicate comes with Ping. It is one of the sender's seeds, at which a process has the
+	// receiver's node id. That process is either the receiver or a clone of it. Older releases
+	// ignore the field.
 	Duplicate string `json:"duplicate,omitempty"`
-	// Rival comes with Ping. It is the address of another process with the id of the receiver. The
-	// sender refuses that process, unless the receiver gives way to it. Older releases ignore it.
+	// Rival comes with Ping. It is the address of another process with the receiver's node id. The
+	// sender rejects that process unless the receiver yields to it. Older releases ignore the
+	// field.
 	Rival string `json:"rival,omitempty"`
-	// Sizing comes with Ping and requests answer.Sizing. Older releases ignore it.
+	// Sizing requests response.Sizing. Releases before 1.2.0 ignore it.
 	Sizing bool `json:"sizing,omitempty"`
-	// Vote comes with Update and requests answer.Vote. Releases before 1.3.0 ignore it.
+	// Vote comes with Update and requests response.Vote. Releases before 1.3.0 ignore it.
 	Vote bool `json:"vote,omitempty"`
 	// ClusterName comes with Ping. A receiver with a different Config.Cluster only responds with
-	// answer.OtherName. Releases before 1.3.0 ignore it.
+	// response.OtherName. Releases before 1.3.0 ignore it.
 	ClusterName string `json:"cluster_name,omitempty"`
-	// Claim comes with Update to a process with the node id of the sender. Older releases ignore it.
+	// Claim comes with Update, and is sent to a process that has the sender's node id. Older
+	// releases ignore it.
 	Claim *claim `json:"claim,omitempty"`
-	// Reach is a node id. The answer says whether the receiver reaches that node.
+	// Reach is the id of a node that the receiver should probe; see response.Reached.
 	Reach string `json:"reach,omitempty"`
-	// Fill is padding that makes the message, and the answer, large. It may come with any field.
+	// Fill is padding that the receiver echoes, to test large packets. It may come with any field.
 	Fill string `json:"fill,omitempty"`
 }
 
-// answer is the answer to a message.
-type answer struct {
+// response is the response to a message.
+type response struct {
 	Agree  *roster.Reply `json:"agree,omitempty"`
 	Update *rosterUpdate `json:"news,omitempty"`
-	// Same reports that the sender of the message has the same roster, see message.Stamp.
+	// Same reports that both nodes have the same knowledge of the roster; see message.Stamp.
 	Same bool `json:"same,omitempty"`
-	// Claim answers Claim, unless the message came from this very process.
+	// Claim is the response to message.Claim. It is nil if the process sent the message to itself.
 	Claim *claim `json:"claim,omitempty"`
-	// Origin identifies the process that answers.
+	// Origin identifies the responding process.
 	Origin uint64 `json:"origin"`
-	// Reached answers Reach.
+	// Reached reports whether the node in message.Reach is running.
 	Reached bool `json:"reached,omitempty"`
-	// Sizing answers Sizing.
+	// Sizing is the response to message.Sizing.
 	Sizing *sizing `json:"sizing,omitempty"`
 	// Vote is the response to message.Vote.
 	Vote *bootstrapVote `json:"vote,omitempty"`
 	// OtherName reports that the responding node's cluster name is not message.ClusterName.
 	OtherName bool `json:"other_name,omitempty"`
-	// Fill repeats that of the message.
+	// Fill echoes message.Fill.
 	Fill string `json:"fill,omitempty"`
 }
 
-// Hello identifies a node in each request to another.
+// Hello identifies the sender of every request between nodes.
 type Hello struct {
-	// ID is its node id. ClusterID is the id of its cluster, or "" while it is joining.
+	// ID is the sender's node id. ClusterID is the id of its cluster, or "" while it is joining.
 	ID, ClusterID string
-	// Address is where others reach the node, according to itself.
+	// Address is the sender's advertised address.
 	Address string
-	// Origin is Config.Origin of its process.
+	// Origin is the sender's Config.Origin.
 	Origin uint64
 }
 
-// callTimeout limits a call from one Membership to another.
+// callTimeout is the timeout for one message to another node.
 const callTimeout = time.Second
 
-// Admit decides whether to serve requests of a node. It returns ErrRemoved if the node has left or
-// was forgotten, ErrOtherCluster if it belongs to another cluster, and ErrDuplicateID if another
-// live process has its id. To find that out, Admit may call that process, for at most half a
-// second.
+// Admit decides whether to serve a request from another node. It returns ErrRemoved if the node was
+// removed, ErrOtherCluster if it belongs to another cluster, and ErrDuplicateID if another live
+// process has its id. To check the last case, Admit may ping that process for up to half a second.
 //
-// A node of this cluster is enrolled by the time Admit returns nil, see Enroll. It may send a
-// request before its gossip arrives. If it were not enrolled, this node could forget it. The node
-// has the keys that it writes and reads here, and it could bring back a key that is deleted while
-// it is away.
+// If Admit returns nil for a node of this cluster, the node is enrolled; see Enroll. This is
+// necessary because a request may arrive before the sender's gossip. The sender holds the keys that
+// it reads and writes, so if this node forgot it, it could resurrect a key that is deleted while it
+// is away.
 func (m *Membership) Admit(ctx context.Context, h Hello) error {
 	s := m.Snapshot()
 	switch {
@@ -110,14 +112,19 @@ func (m *Membership) Admit(ctx context.Context, h Hello) error {
 	return m.enrollIn(s.ClusterID, h.ID)
 }
 
-// Hello returns how this node identifies itself now.
+// Hello returns the current identity of this node for requests to other nodes.
 func (m *Membership) Hello() Hello {
-	return Hello{ID: m.cfg.ID, ClusterID: m.Snapshot().ClusterID, Address: m.address.Load().HostPort, Origin: m.cfg.Origin}
+	return Hello{
+		ID:        m.cfg.ID,
+		ClusterID: m.Snapshot().ClusterID,
+		Address:   m.address.Load().HostPort,
+		Origin:    m.cfg.Origin,
+	}
 }
 
-// admitProcess admits one process per node id. A node that has restarted has another origin. If it
-// has the same address, it is the only process that can answer there; otherwise admitProcess calls
-// the old one.
+// admitProcess admits only one process per node id. A new origin means that the node has either
+// restarted or been cloned. If the address is unchanged, it has restarted, because only one process
+// can listen there. Otherwise admitProcess pings the old address to find out.
 func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 	if h.ID == m.cfg.ID {
 		if h.Origin == m.cfg.Origin {
@@ -137,14 +144,15 @@ func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 		return nil
 	}
 	if before.info.Address != h.Address {
-		asking, cancel := context.WithTimeout(ctx, callTimeout/2)
+		pingCtx, cancel := context.WithTimeout(ctx, callTimeout/2)
 		defer cancel()
-		a, err := m.call(asking, h.ID, before.info.Address, message{Ping: true, Rival: h.Address})
+		a, err := m.call(pingCtx, h.ID, before.info.Address, message{Ping: true, Rival: h.Address})
 		if err == nil && a.Origin != h.Origin {
-			m.logger.Error("two processes have the same node id", "id", h.ID, "address", before.info.Address, "refused", h.Address)
+			m.logger.Error("two processes have the same node id",
+				"id", h.ID, "address", before.info.Address, "refused", h.Address)
 			return ErrDuplicateID
 		}
-		if ctx.Err() != nil { // the caller has ended before the old process could answer
+		if ctx.Err() != nil { // cancelled before the old process could respond
 			return ctx.Err()
 		}
 	}
@@ -153,7 +161,7 @@ func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 			p.origin = h.Origin
 			if validAddress(h.Address) == nil && p.info.Address != h.Address {
 				m.infoChanges++
-				// Gossip will say the same once it considers the old process dead.
+				// Gossip reports the new address only after it has declared the old process dead.
 				p.info.Address = h.Address
 			}
 		}
@@ -162,88 +170,89 @@ func (m *Membership) admitProcess(ctx context.Context, h Hello) error {
 	return nil
 }
 
-// HandleMessage answers a message from the Membership of node h. An error means that the message
-// was refused or invalid.
+// HandleMessage processes a message from node h and returns the encoded response. An error means
+// that the message was rejected or invalid.
 func (m *Membership) HandleMessage(ctx context.Context, h Hello, b []byte) ([]byte, error) {
-	var ask message
-	if err := json.Unmarshal(b, &ask); err != nil {
+	var request message
+	if err := json.Unmarshal(b, &request); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBadMessage, err)
 	}
-	if ask.countRequests() != 1 {
+	if request.countRequests() != 1 {
 		return nil, fmt.Errorf("%w: it must contain exactly one request", ErrBadMessage)
 	}
-	if m.isEnding.Load() && (ask.Ping || ask.Claim != nil) {
-		return nil, errEnding
+	if m.isExiting.Load() && (request.Ping || request.Claim != nil) {
+		return nil, errExiting
 	}
-	if ask.ClusterName != "" && ask.ClusterName != m.cfg.Cluster {
-		return json.Marshal(answer{Origin: m.cfg.Origin, OtherName: true})
+	if request.ClusterName != "" && request.ClusterName != m.cfg.Cluster {
+		return json.Marshal(response{Origin: m.cfg.Origin, OtherName: true})
 	}
-	if ask.Update == nil { // any node that looks for a cluster may ask for the roster
+	if request.Update == nil { // a node of any cluster may request the roster, in order to join
 		if err := m.Admit(ctx, h); err != nil {
 			return nil, err
 		}
 	}
-	a := answer{Origin: m.cfg.Origin, Fill: ask.Fill}
+	a := response{Origin: m.cfg.Origin, Fill: request.Fill}
 	switch {
-	case ask.Agree != nil:
+	case request.Agree != nil:
 		if !m.isSynced() {
 			return nil, ErrNotSynced
 		}
-		if want := ask.Agree.Want; want.Remove != h.ID {
+		if want := request.Agree.Want; want.Remove != h.ID {
 			if err := m.checkRemoval(ctx, want); err != nil {
 				return nil, err
 			}
 		}
-		reply, err := m.ledger.Answer(*ask.Agree)
+		reply, err := m.ledger.Answer(*request.Agree)
 		if err != nil {
 			return nil, err
 		}
 		a.Agree = &reply
-	case ask.Update != nil:
-		if ask.Claim != nil {
-			own, err := m.answerClaim(h, *ask.Claim)
+	case request.Update != nil:
+		if request.Claim != nil {
+			own, err := m.answerClaim(h, *request.Claim)
 			if err != nil {
 				return nil, err
 			}
 			a.Claim = own
 		}
-		// That of another cluster is not merged, but answered, because the sender may want to join.
-		m.mergeUpdateOrLog(*ask.Update)
-		if a.Same = ask.Stamp != "" && ask.Stamp == m.Stamp(); !a.Same {
+		// An update from another cluster is not merged, but still gets a response.
+		m.mergeUpdateOrLog(*request.Update)
+		a.Same = request.Stamp != "" && request.Stamp == m.Stamp()
+		if !a.Same {
 			n := m.rosterUpdate()
 			a.Update = &n
 		}
-	case ask.Self != nil:
-		if err := ask.Self.validate(m.cfg.Now()); err != nil {
+	case request.Self != nil:
+		if err := request.Self.validate(m.cfg.Now()); err != nil {
 			return nil, err
 		}
-		raw := string(ask.Self.encode()) // the same form as in gossip
+		raw := string(request.Self.encode()) // the same form as in gossip
 		m.update(func() {
 			if m.peers[h.ID] != nil {
-				m.mergeInfo(h.ID, *ask.Self, raw)
+				m.mergeInfo(h.ID, *request.Self, raw)
 			}
 		})
 	}
-	if ask.Duplicate != "" {
-		if err := validAddress(ask.Duplicate); err != nil {
+	if request.Duplicate != "" {
+		if err := validAddress(request.Duplicate); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrBadMessage, err)
 		}
-		_ = m.resolveDuplicate(ctx, ask.Duplicate, true) // the sender needs no answer
+		_ = m.resolveDuplicate(ctx, request.Duplicate, true) // the sender does not need the outcome
 	}
-	if ask.Rival != "" && m.givesWayToRival(ctx, ask.Rival) {
-		return nil, errEnding
+	if request.Rival != "" && m.yieldsToRival(ctx, request.Rival) {
+		return nil, errExiting
 	}
-	if ask.Sizing {
+	if request.Sizing {
 		a.Sizing = m.ownSizing()
 	}
-	if ask.Vote {
+	if request.Vote {
 		a.Vote = m.voteOnBootstrap()
 	}
-	a.Reached = ask.Reach != "" && m.canReach(ctx, ask.Reach)
+	a.Reached = request.Reach != "" && m.canReach(ctx, request.Reach)
 	return json.Marshal(a)
 }
 
-// countRequests returns how many requests m has.
+// countRequests returns how many of the mutually exclusive fields of m are set.
 func (m message) countRequests() int {
 	n := 0
 	for _, set := range []bool{m.Agree != nil, m.Update != nil, m.Self != nil, m.Ping, m.Reach != ""} {
@@ -254,9 +263,8 @@ func (m message) countRequests() int {
 	return n
 }
 
-// checkRemoval returns an error if the node that another member wants to remove is alive, as far as
-// this node can tell. If only the connection between two members is cut, each of them may consider
-// the other gone.
+// checkRemoval returns an error if want removes a node that this node considers alive. This
+// protects a member whose link to the proposer alone is broken.
 func (m *Membership) checkRemoval(ctx context.Context, want roster.Change) error {
 	if want.Remove == "" {
 		return nil
@@ -266,38 +274,39 @@ func (m *Membership) checkRemoval(ctx context.Context, want roster.Change) error
 	if !known || m.isGone(member.ID) {
 		return nil
 	}
-	// The proposer has asked all other members before, see isReplaced.
-	if heir, found := s.Member(want.Add); found && replaces(heir, member, true) && !m.canReach(ctx, member.ID) {
+	// The proposer has already checked with all other members; see isReplaced.
+	successor, found := s.Member(want.Add)
+	if found && replaces(successor, member, true) && !m.canReach(ctx, member.ID) {
 		return nil
 	}
 	return fmt.Errorf("%w: %s is %s", ErrMemberAlive, member.Name, member.State)
 }
 
-// call sends a message to node id at address and returns its answer.
-func (m *Membership) call(ctx context.Context, id, address string, ask message) (answer, error) {
-	b, err := json.Marshal(ask)
+// call sends a message to node id at address and returns its response, within callTimeout.
+func (m *Membership) call(ctx context.Context, id, address string, request message) (response, error) {
+	b, err := json.Marshal(request)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return m.callEncoded(ctx, id, address, b)
 }
 
 // callEncoded is call with an encoded message.
-func (m *Membership) callEncoded(ctx context.Context, id, address string, message []byte) (answer, error) {
+func (m *Membership) callEncoded(ctx context.Context, id, address string, message []byte) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	b, err := m.cfg.Link.Send(ctx, id, address, message)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	var a answer
+	var a response
 	if err := json.Unmarshal(b, &a); err != nil {
-		return answer{}, fmt.Errorf("invalid response from a member: %w", err)
+		return response{}, fmt.Errorf("invalid response from a member: %w", err)
 	}
 	return a, nil
 }
 
-// forAll calls do for each item at once, and returns when all calls have.
+// forAll calls do for all items concurrently, and waits for the calls to return.
 func forAll[T any](items []T, do func(T)) {
 	var calls sync.WaitGroup
 	for _, item := range items {
@@ -306,13 +315,13 @@ func forAll[T any](items []T, do func(T)) {
 	calls.Wait()
 }
 
-// Enroll makes node id known durably: as a learner, unless it is a learner or member already. It
-// may wait for the disk. It returns ErrRemoved if the node has left or was forgotten, and
-// ErrOtherCluster if this node has joined another cluster in the meantime. Any other error means
-// that this node is in no cluster, or that the disk failed.
+// Enroll durably records node id as a learner, unless it is already a learner or member. It may
+// block on the disk. It returns ErrRemoved if the node was removed, and ErrOtherCluster if this
+// node has just joined another cluster. Any other error means that this node is in no cluster, or
+// that the disk failed.
 func (m *Membership) Enroll(id string) error { return m.enrollIn(m.ledger.Roster().Cluster, id) }
 
-// enrollIn is Enroll for a node that was found to belong to the given cluster.
+// enrollIn is like Enroll, but fails unless this node is still in the given cluster.
 func (m *Membership) enrollIn(cluster, id string) error {
 	switch err := m.ledger.Enroll(cluster, id); {
 	case err != nil && m.ledger.Roster().HasRemoved(id):
@@ -324,16 +333,18 @@ func (m *Membership) enrollIn(cluster, id string) error {
 	}
 }
 
-// Stamp returns a short text that changes whenever this node's knowledge of the roster does.
+// Stamp returns a short string that changes whenever this node's knowledge of the roster does.
+// Nodes compare stamps to avoid exchanging their State.
 func (m *Membership) Stamp() string { return m.ledger.Stamp() }
 
-// State returns everything that this node knows about the roster, for Merge on another node. The
-// slice is shared and must not be changed.
+// State returns this node's knowledge of the roster and the infos of all enrolled nodes, for Merge
+// on another node. The slice is shared and must not be modified.
 func (m *Membership) State() []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := encodedUpdate{changes: m.ledger.Changes(), infoChanges: m.infoChanges}
-	if m.encodedState.encoded != nil && m.encodedState.changes == now.changes && m.encodedState.infoChanges == now.infoChanges {
+	last := m.encodedState
+	if last.encoded != nil && last.changes == now.changes && last.infoChanges == now.infoChanges {
 		return m.encodedState.encoded
 	}
 	b, err := json.Marshal(rosterUpdate{Knowledge: m.ledger.Knowledge(), Infos: encodeInfos(m.infos())})
@@ -346,8 +357,8 @@ func (m *Membership) State() []byte {
 	return b
 }
 
-// Merge durably merges the result of State on another node. Snapshot shows the result when Merge
-// returns. State of another cluster is ignored.
+// Merge durably merges the State of another node. The result is visible in Snapshot when Merge
+// returns. State from another cluster is ignored.
 func (m *Membership) Merge(state []byte) error {
 	var n rosterUpdate
 	if err := json.Unmarshal(state, &n); err != nil {
@@ -356,8 +367,8 @@ func (m *Membership) Merge(state []byte) error {
 	return m.mergeUpdate(n)
 }
 
-// mergeUpdate merges what another node knows, if it is of the same cluster. An error means that the
-// update is invalid or could not be saved.
+// mergeUpdate merges an update from another node, unless it is from another cluster. An error means
+// that the update is invalid or could not be saved.
 func (m *Membership) mergeUpdate(n rosterUpdate) error {
 	switch err := m.ledger.Merge(n.Knowledge); {
 	case errors.Is(err, roster.ErrOtherCluster):

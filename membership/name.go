@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// uniqueName returns the name of node id if other nodes have the same name.
+// uniqueName appends the start of a node id to name, within the limit of 63 characters.
 func uniqueName(name, id string) string { return fmt.Sprintf("%.56s-%.6s", name, id) }
 
 // hostName returns the name of a node without the suffix of uniqueName.
 func hostName(m Member) string { return strings.TrimSuffix(m.Name, fmt.Sprintf("-%.6s", m.ID)) }
 
-// avoidDuplicateName appends a part of the node id to this node's name, if the name was not chosen
-// and another reachable node has it. This happens at most once, and the name is kept (see
-// loadMembers), so that people find the same name in all logs. The newer node gives way; a member
-// therefore waits for as long as a newcomer may need to do so.
+// avoidDuplicateName appends part of the node id to this node's name, if the name comes from the
+// host name and another reachable node has it too. This happens at most once, and loadMembers
+// restores the new name, so that it is the same in all logs. The newer node should be the one to
+// rename itself, so a member first waits for newcomerTime.
 func (m *Membership) avoidDuplicateName(ctx context.Context) {
 	s := m.Snapshot()
 	self, _ := s.Member(m.cfg.ID)
@@ -25,17 +25,18 @@ func (m *Membership) avoidDuplicateName(ctx context.Context) {
 	for _, other := range s.Members {
 		same := other.Name == self.Name
 		if !self.Counted {
-			// Several nodes have this host name already. One of them may be away now, and must not
-			// be taken for an earlier node on this machine.
+			// A renamed node shows that several machines have this host name. The node with the
+			// plain name may be away, and this node must not replace it.
 			same = same || other.Name == uniqueName(self.Name, other.ID)
 		}
 		settling := self.Counted && m.cfg.Now().Sub(other.Since) < newcomerTime*m.cfg.ProbeInterval
-		// A dead node may be an earlier one on this machine.
+		// An unreachable node may be this node's predecessor on the same machine.
 		if other.ID == self.ID || !same || settling || m.isGone(other.ID) || !m.isReachable(ctx, other) {
 			continue
 		}
 		m.update(func() { m.self.Name = uniqueName(m.cfg.Name, m.cfg.ID) })
-		m.logger.Info("renamed this node because another node has the same host name", "node", m.Name(), "other", other.Name, "address", other.Address)
+		m.logger.Info("renamed this node because another node has the same host name",
+			"node", m.Name(), "other", other.Name, "address", other.Address)
 		return
 	}
 }

@@ -10,15 +10,16 @@ type Neighbour struct {
 	ID, Name, Address string
 	// Live is Member.Live.
 	Live bool
-	// UDPBlocked reports that the node answers requests, but no packets.
+	// UDPBlocked reports that the node responds to requests, but not to gossip probes.
 	UDPBlocked bool
 }
 
-// Neighbours returns all nodes that this one should be able to reach, in no order. These are the
-// enrolled nodes, except those that have announced that they stop, and all nodes that gossip and
-// were not removed. So a joining node has neighbours before its snapshot shows any. Of several
-// nodes at one address that are not enrolled, only the last one counts: a node that archives its
-// data in order to join has a new id afterwards.
+// Neighbours returns all nodes that this node should be able to reach, in no particular order.
+// These are the enrolled and the gossiping nodes, except those that have announced their shutdown
+// or were removed. A joining node therefore has neighbours before its snapshot lists any.
+//
+// A node that is not enrolled is omitted if a node with a newer info has the same address, because
+// a node gets a new id when it archives its data in order to join.
 func (m *Membership) Neighbours() (all []Neighbour) {
 	known := m.ledger.Knowledge()
 	s := m.Snapshot()
@@ -36,7 +37,13 @@ func (m *Membership) Neighbours() (all []Neighbour) {
 			continue
 		}
 		member, _ := s.Member(id)
-		all = append(all, Neighbour{ID: id, Name: p.info.Name, Address: p.info.Address, Live: member.Live, UDPBlocked: p.isUDPBlocked(len(m.peers)+1, m.cfg.ProbeInterval)})
+		all = append(all, Neighbour{
+			ID:         id,
+			Name:       p.info.Name,
+			Address:    p.info.Address,
+			Live:       member.Live,
+			UDPBlocked: p.isUDPBlocked(len(m.peers)+1, m.cfg.ProbeInterval),
+		})
 	}
 	return all
 }
@@ -44,8 +51,8 @@ func (m *Membership) Neighbours() (all []Neighbour) {
 // fill makes a message larger than any packet on networks without jumbo frames.
 var fill = strings.Repeat("full", 400)
 
-// Check sends a request to a node and waits for its answer. Both fill whole packets, so that an
-// answer proves that such packets arrive. Check changes nothing, whatever its result.
+// Check pings a node. The request and the response are padded to fill whole packets, so success
+// also proves that large packets arrive. The result does not affect the node's state.
 func (m *Membership) Check(ctx context.Context, id, address string) error {
 	_, err := m.call(ctx, id, address, message{Ping: true, Fill: fill})
 	return err

@@ -8,8 +8,9 @@ import (
 	"sync"
 )
 
-// canConnect reports whether a node that listens on own can gossip with a node at other.
-// localhost stands for addresses of both families, so a seed may have one of the wrong family.
+// canConnect reports whether a node that listens on own can gossip with a node at other. A name
+// such as localhost resolves to both IPv4 and IPv6 addresses, of which only one family may be
+// usable.
 func canConnect(own, other netip.Addr) bool {
 	return own == netip.IPv6Unspecified() || own.Is4() == other.Is4()
 }
@@ -25,7 +26,7 @@ func resolveAll(ctx context.Context, addresses []string) (all []netip.AddrPort) 
 	return slices.Concat(resolved...)
 }
 
-// resolveOrNone is resolveAddress for callers that treat an error like a name without addresses.
+// resolveOrNone is like resolveAddress, but returns no addresses instead of an error.
 func resolveOrNone(ctx context.Context, address string) []netip.AddrPort {
 	all, _ := resolveAddress(ctx, address)
 	return all

@@ -1202,7 +1202,7 @@ func TestGossipIsNotSentToANodeAtAReusedAddress(t *testing.T) {
 		v.Transport, err = transport.Listen(transport.Config{Bind: "127.0.0.1:0"})
 		must(t, err)
 		conn, err := v.DialAddressTimeout(memberlist.Address{Addr: listener.Addr().String(), Name: meant}, time.Second)
-		if stranger := meant == nodeID("7"); errors.Is(err, errForeignNode) != stranger || (err != nil) != stranger {
+		if stranger := meant == nodeID("7"); errors.Is(err, errUnexpectedNode) != stranger || (err != nil) != stranger {
 			t.Errorf("node %q is meant: got %v", meant, err)
 		}
 		if conn != nil {

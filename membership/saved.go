@@ -20,7 +20,8 @@ const (
 	nameState    = "cluster"
 )
 
-// checkClusterName makes sure that the data stays with clusters of one name, the first that it had.
+// checkClusterName saves the cluster name on first use, and returns ErrOtherName if it has changed
+// since.
 func (m *Membership) checkClusterName() error {
 	saved, err := m.cfg.Storage.LoadState(nameState)
 	switch {
@@ -34,8 +35,8 @@ func (m *Membership) checkClusterName() error {
 	return nil
 }
 
-// loadMembers reads the saved names and addresses of members and learners, so that they are shown
-// and dialed after a restart. It also reads when this node last changed its own info, and its name.
+// loadMembers loads the saved infos of members and learners, so that they are listed and dialed
+// after a restart. It also restores this node's last timestamp, generated name and address.
 func (m *Membership) loadMembers() error {
 	infos, err := loadInfos(m.cfg.Storage.LoadState)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +50,7 @@ func (m *Membership) loadMembers() error {
 		if m.cfg.NameFromHost && self.Name == uniqueName(m.cfg.Name, m.cfg.ID) {
 			m.self.Name = self.Name
 		}
-		// A host name may have another address now.
+		// Only an IP address is restored, because a host name may resolve differently now.
 		if at, err := netip.ParseAddrPort(self.Address); err == nil {
 			m.address.Store(&advertise.Address{HostPort: self.Address, IP: at.Addr()})
 		}
@@ -66,7 +67,7 @@ func (m *Membership) loadMembers() error {
 	return nil
 }
 
-// loadInfos returns what saveMembers has saved. load is Storage.LoadState.
+// loadInfos returns the infos that saveMembers has saved. load is Storage.LoadState.
 func loadInfos(load func(name string) ([]byte, error)) (infos map[string]info, err error) {
 	b, err := load(membersState)
 	if err != nil {
@@ -78,8 +79,8 @@ func loadInfos(load func(name string) ([]byte, error)) (infos map[string]info, e
 	return infos, nil
 }
 
-// SavedAddresses returns the addresses of the members that a node has saved, itself included, sorted.
-// load is Storage.LoadState.
+// SavedAddresses returns the sorted addresses of the members that a node has saved, including its
+// own. load is Storage.LoadState.
 func SavedAddresses(load func(name string) ([]byte, error)) ([]string, error) {
 	infos, err := loadInfos(load)
 	if err != nil {
@@ -95,9 +96,9 @@ func SavedAddresses(load func(name string) ([]byte, error)) ([]string, error) {
 	return slices.Compact(addresses), nil
 }
 
-// saveDelay is for how many probe intervals changes may remain unsaved, except for those of names,
-// addresses and clusters. When many nodes join, each changes its info several times, and every
-// other node would wait for its disk each time.
+// saveDelay is the number of probe intervals for which changes to other nodes' infos may remain
+// unsaved, except for names, addresses and clusters. During a mass join, each node changes its info
+// several times, and every other node would otherwise write to disk each time.
 const saveDelay = 5
 
 // savedInfos are the infos of members and learners that were saved last.
@@ -106,13 +107,13 @@ type savedInfos struct {
 	at    time.Time
 }
 
-// saveMembers saves the infos of members and learners, unless nothing has changed or the changes
-// can wait. With isLast, they cannot.
+// saveMembers saves the infos of members and learners if they have changed, subject to saveDelay.
+// isLast disables the delay at shutdown.
 //
-// A removed node needs the saved infos to find its cluster again. So they are kept while this node
-// is in no cluster or was removed, since others may have been removed with it. The last other
-// members are kept even if there are none any more: when two nodes forget each other, each is alone
-// before it learns that it was removed.
+// A removed node needs the saved infos to find its cluster again. They are therefore not
+// overwritten while this node is in no cluster or was removed, since other members may have been
+// removed with it. For the same reason, a node that is alone keeps the last other members that it
+// knew: when two nodes forget each other, each is alone before it learns of its own removal.
 func (m *Membership) saveMembers(last *savedInfos, isLast bool) {
 	if r := m.ledger.Roster(); r.IsZero() || r.HasRemoved(m.cfg.ID) {
 		return
@@ -128,7 +129,10 @@ func (m *Membership) saveMembers(last *savedInfos, isLast bool) {
 		infos[m.cfg.ID] = info{Address: m.idKeptAt}
 	}
 	m.mu.Unlock()
-	canWait := !isLast && time.Since(last.at) < saveDelay*m.cfg.ProbeInterval && maps.EqualFunc(infos, last.infos, sameIdentity) && infos[m.cfg.ID] == last.infos[m.cfg.ID]
+	canWait := !isLast &&
+		time.Since(last.at) < saveDelay*m.cfg.ProbeInterval &&
+		maps.EqualFunc(infos, last.infos, sameIdentity) &&
+		infos[m.cfg.ID] == last.infos[m.cfg.ID]
 	if canWait || maps.Equal(infos, last.infos) {
 		return
 	}
@@ -160,9 +164,9 @@ func (m *Membership) infos() map[string]info {
 	return infos
 }
 
-// mergeInfos merges infos of members and learners that another node knows. Each was made by the
-// node that it is about, and the latest one counts. So requests reach a member at a new address
-// before gossip does, which first has to give up the old address.
+// mergeInfos merges the infos of enrolled nodes that another node has relayed, keeping the latest
+// for each node. Requests therefore reach a member at a new address sooner than gossip does, which
+// must first declare the old address dead.
 func (m *Membership) mergeInfos(infos map[string]json.RawMessage) {
 	latest := m.newerInfos(infos)
 	if len(latest) == 0 {
@@ -171,8 +175,8 @@ func (m *Membership) mergeInfos(infos map[string]json.RawMessage) {
 	m.update(func() {
 		for id, i := range latest {
 			if id == m.cfg.ID {
-				// Another node has a later info of this node: it was made before the clock was set
-				// back. The next one must be later still.
+				// This node published the info before its clock was set back. Its next timestamp
+				// must be later still.
 				m.lastInfoAt = max(m.lastInfoAt, i.At)
 				continue
 			}
@@ -181,8 +185,8 @@ func (m *Membership) mergeInfos(infos map[string]json.RawMessage) {
 	})
 }
 
-// newerInfos returns those of infos that are newer than what this node has. Most are not, because
-// all nodes send all infos.
+// newerInfos decodes and returns the infos that are newer than the local ones. Most are not,
+// because every update contains all infos.
 func (m *Membership) newerInfos(infos map[string]json.RawMessage) map[string]info {
 	latest := make(map[string]info)
 	known := m.ledger.Knowledge()
@@ -207,8 +211,8 @@ func (m *Membership) newerInfos(infos map[string]json.RawMessage) map[string]inf
 	return latest
 }
 
-// mergeInfo stores i, which was decoded from raw, unless the node has a later info. It returns the
-// node. The caller holds m.mu.
+// mergeInfo stores i, which was decoded from raw, unless a later info of node id is known. It
+// returns the node's record, which it creates if necessary. The caller holds m.mu.
 func (m *Membership) mergeInfo(id string, i info, raw string) *peer {
 	p, known := m.peers[id]
 	if !known {

@@ -14,18 +14,19 @@ import (
 	"github.com/protocol7/snakes/membership/advertise"
 )
 
-// Locator finds out at which address others reach this node. last is its previous address, and
-// others are the addresses of other nodes. In production it is an [advertise.Finder]. Calls do not
-// overlap.
+// Locator determines the address at which other nodes reach this one. In production it is an
+// [advertise.Finder]. Its methods are not called concurrently.
 type Locator interface {
+	// Find returns the address to advertise. last is the previous address, and others are the
+	// addresses of other nodes.
 	Find(ctx context.Context, last netip.Addr, others []netip.Addr) (advertise.Address, error)
-	// Changed reports whether Find may return another result now.
+	// Changed reports whether Find may now return a different result.
 	Changed() bool
 }
 
-// gossipSession is this node's part in gossip from one address. A memberlist keeps its initial
-// address, and others reject a new address of a node as long as they consider the node alive. So
-// after a change of its address, a node leaves the gossip and joins it again.
+// gossipSession is one memberlist instance, which is bound to one advertised address. memberlist
+// cannot change its address, and peers reject a new address for a node that they consider alive.
+// When its address changes, a node therefore leaves the gossip pool and rejoins with a new session.
 type gossipSession struct {
 	Transport
 	delegate gossipDelegate
@@ -34,14 +35,19 @@ type gossipSession struct {
 	ended    atomic.Bool
 }
 
-// startGossip begins to gossip from the current address.
+// startGossip starts a session at the current address.
 func (m *Membership) startGossip() error {
-	s := &gossipSession{Transport: m.cfg.Transport, delegate: gossipDelegate{m}, log: &memberlistLog{logger: m.cfg.Logger.Named("memberlist")}}
+	s := &gossipSession{
+		Transport: m.cfg.Transport,
+		delegate:  gossipDelegate{m},
+		log:       &memberlistLog{logger: m.cfg.Logger.Named("memberlist")},
+	}
 	conf, err := m.memberlistConfig(s)
 	if err != nil {
 		return err
 	}
-	if s.list, err = memberlist.Create(conf); err != nil {
+	s.list, err = memberlist.Create(conf)
+	if err != nil {
 		return err
 	}
 	m.session.Store(s)
@@ -51,15 +57,15 @@ func (m *Membership) startGossip() error {
 // gossipList returns the current memberlist.
 func (m *Membership) gossipList() *memberlist.Memberlist { return m.session.Load().list }
 
-// DialAddressTimeout implements memberlist.NodeAwareTransport. Over such a connection this node
-// sends everything it knows, so it first makes sure that the node at the address is the intended
-// one. A node that does not identify itself may be slow, and is dialed.
+// DialAddressTimeout implements memberlist.NodeAwareTransport. memberlist sends its full state over
+// the connection, so this first checks that the intended node is at the address. If the check
+// itself fails, the node may just be slow, and is dialed anyway.
 func (v *gossipSession) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	if to.Name != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout/2)
 		defer cancel()
 		if id, err := v.delegate.cfg.Link.Identify(ctx, to.Addr); err == nil && id != to.Name {
-			return nil, fmt.Errorf("dial %s: %w", to.Addr, errForeignNode)
+			return nil, fmt.Errorf("dial %s: %w", to.Addr, errUnexpectedNode)
 		}
 	}
 	return v.Transport.DialAddressTimeout(to, timeout)
@@ -71,7 +77,7 @@ func (v *gossipSession) Shutdown() error {
 	return nil
 }
 
-// stop ends gossip without notifying others, and drops all later lines of memberlist's log.
+// stop shuts down memberlist without notifying other nodes, and silences its log.
 func (v *gossipSession) stop() error {
 	v.log.stop()
 	return v.list.Shutdown()
@@ -86,15 +92,15 @@ func (v *gossipSession) NotifyUpdate(n *memberlist.Node) { v.handleNode(n, true)
 // NotifyLeave implements memberlist.EventDelegate.
 func (v *gossipSession) NotifyLeave(n *memberlist.Node) { v.handleNode(n, false) }
 
-// handleNode ignores events after the session has ended, because memberlist then still declares
-// nodes dead that it suspected.
+// handleNode forwards an event unless the session has stopped. A stopped memberlist still declares
+// the nodes dead that it suspected.
 func (v *gossipSession) handleNode(n *memberlist.Node, gossiping bool) {
 	if !v.ended.Load() {
 		v.delegate.handleNode(n, gossiping)
 	}
 }
 
-// findAddress returns the address at which others reach this node now.
+// findAddress returns the address that this node should advertise now.
 func (m *Membership) findAddress(ctx context.Context) (advertise.Address, error) {
 	var last netip.Addr
 	if p := m.address.Load(); p != nil {
@@ -107,8 +113,8 @@ func (m *Membership) findAddress(ctx context.Context) (advertise.Address, error)
 	return m.cfg.Locator.Find(ctx, last, others)
 }
 
-// knownAddresses returns the addresses of all nodes that this one knows, or knew when it last had a
-// cluster. If there are none, it returns those of the seeds.
+// knownAddresses returns the addresses of all peers and previous members, or those of the seeds if
+// there are none.
 func (m *Membership) knownAddresses(ctx context.Context) []netip.AddrPort {
 	m.mu.Lock()
 	var addresses []string
@@ -125,7 +131,8 @@ func (m *Membership) knownAddresses(ctx context.Context) []netip.AddrPort {
 	return resolveAll(ctx, addresses)
 }
 
-// updateAddress finds out at which address others reach this node, and announces a new one.
+// updateAddress determines the advertised address again. If it has changed, updateAddress announces
+// it, and restarts gossip if the IP address or port differs.
 func (m *Membership) updateAddress(ctx context.Context) {
 	before := m.address.Load()
 	now, err := m.findAddress(ctx)
@@ -149,20 +156,21 @@ func (m *Membership) updateAddress(ctx context.Context) {
 }
 
 func portOf(a advertise.Address) string {
-	_, port, _ := net.SplitHostPort(a.HostPort) // Find has joined them
+	_, port, _ := net.SplitHostPort(a.HostPort) // Find returns a valid HOST:PORT
 	return port
 }
 
-// restartGossip begins a new session, and marks all nodes that gossiped with this one to be dialed.
+// restartGossip replaces the session, and marks all gossiping peers to be dialed again.
 func (m *Membership) restartGossip(ctx context.Context) error {
 	m.gossipLock.Lock()
 	defer m.gossipLock.Unlock()
 	if ctx.Err() != nil {
-		return nil // this node stops, and announces that from its previous address
+		return nil // Stop announces the shutdown from the previous address
 	}
 	old := m.session.Load()
 	if !old.ended.Load() {
-		// Otherwise others would first have to declare the old address dead.
+		// Leave first. Otherwise peers accept the new address only after declaring the old one
+		// dead.
 		err := old.list.Leave(m.cfg.ProbeInterval / 2)
 		if err = errors.Join(err, old.stop()); err != nil {
 			m.logger.Debug("gossip did not shut down cleanly at the old address", "error", err)
@@ -180,8 +188,8 @@ func (m *Membership) restartGossip(ctx context.Context) error {
 	return nil
 }
 
-// dropStaleGossip marks members as not gossiping if they gossiped in the previous session and are
-// not in the current one.
+// dropStaleGossip clears the gossiping flag of the peers that the previous session knew and the
+// current one does not.
 func (m *Membership) dropStaleGossip() {
 	if !m.hasMoved {
 		return

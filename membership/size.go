@@ -11,21 +11,21 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// undecidedTime is for how many probe intervals a promotion waits for a suspect member to either
-// respond or be marked failed. Gossip detects a failure well within that time, so a member that stays
-// suspect for longer is running.
+// undecidedTime is the number of probe intervals that a promotion waits for a suspect member to
+// either respond or be marked failed. Gossip detects a failure well within that time, so a member
+// that stays suspect for longer is running.
 const undecidedTime = 30
 
-// sizing is a node's input to the decisions that keep the roster at [Config.ClusterSize]. The gossiped
-// metadata has no space for it, so the member that proposes a change requests it from each live node.
+// sizing is a node's input to the decisions that keep the roster at [Config.ClusterSize]. The
+// gossiped metadata has no space for it, so the member that proposes a change requests it from each
+// live node.
 type sizing struct {
 	// Size is Config.ClusterSize.
 	Size int `json:"size,omitempty"`
-	// Absences is for how long the node has missed other nodes, by id.
+	// Absences holds the downtime of other nodes that this node has observed, by id.
 	Absences map[string]time.Duration `json:"absences,omitempty"`
 }
 
-// ownSizing returns the sizing of this node.
 func (m *Membership) ownSizing() *sizing {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -35,8 +35,9 @@ func (m *Membership) ownSizing() *sizing {
 // surveySizing combines the sizings of all live nodes, including learners. complete is false if a
 // live member did not respond.
 //
-// The result has the largest size, so that no member is removed that any node is configured to keep.
-// It has the longest absences, because a node that joined or restarted recently has counted less.
+// The result has the largest size, so that no member is removed that any node is configured to
+// keep. It has the longest absences, because a node that joined or restarted recently has counted
+// less.
 func (m *Membership) surveySizing(ctx context.Context, s *Snapshot) (all *sizing, complete bool) {
 	all = m.ownSizing()
 	complete = true
@@ -63,11 +64,15 @@ func (m *Membership) surveySizing(ctx context.Context, s *Snapshot) (all *sizing
 // isAboveSize reports whether a roster of n members is larger than this node's Config.ClusterSize.
 func (m *Membership) isAboveSize(n int) bool { return m.cfg.ClusterSize > 0 && n > m.cfg.ClusterSize }
 
-// longestDown returns the member of r that has been down longest according to all, if there is one. It
-// skips members that respond although gossip has not reported them yet.
-func (m *Membership) longestDown(ctx context.Context, s *Snapshot, r roster.Roster, all *sizing) (down Member, found bool) {
+// longestDown returns the member of r that has been down longest according to all, if there is one.
+// It skips members that respond although gossip has not reported them yet.
+func (m *Membership) longestDown(
+	ctx context.Context, s *Snapshot, r roster.Roster, all *sizing,
+) (down Member, found bool) {
 	candidates := downMembers(s, r)
-	slices.SortStableFunc(candidates, func(a, b Member) int { return cmp.Compare(all.Absences[b.ID], all.Absences[a.ID]) })
+	slices.SortStableFunc(candidates, func(a, b Member) int {
+		return cmp.Compare(all.Absences[b.ID], all.Absences[a.ID])
+	})
 	for _, member := range candidates {
 		if m.isGone(member.ID) && !m.isReachable(ctx, member) {
 			return member, true
@@ -99,13 +104,14 @@ func (m *Membership) displacedMember(ctx context.Context, s *Snapshot, r roster.
 		return down.ID, false
 	}
 	isUndecided := func(member Member) bool {
-		return member.Counted && member.State == Suspect && m.cfg.Now().Sub(member.Since) < undecidedTime*m.cfg.ProbeInterval
+		isRecent := m.cfg.Now().Sub(member.Since) < undecidedTime*m.cfg.ProbeInterval
+		return member.Counted && member.State == Suspect && isRecent
 	}
 	return "", !complete || slices.ContainsFunc(s.Members, isUndecided)
 }
 
 // findSurplus returns a member to remove because it is down and r is larger than its intended size.
-// delay is for how long some member must have been down before this node acts.
+// This node acts only once some member has been down for delay.
 func (m *Membership) findSurplus(ctx context.Context, r roster.Roster, delay time.Duration) (down Member, found bool) {
 	s := m.Snapshot()
 	n := len(r.Members())

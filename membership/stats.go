@@ -10,25 +10,25 @@ import (
 	"github.com/hashicorp/go-metrics"
 )
 
-// Stats has counts since a Membership was created.
+// Stats holds the counters of a Membership.
 type Stats struct {
-	// RosterChanges is how often the roster in force has changed since Start.
+	// RosterChanges is the number of times that the roster in force has changed since Start.
 	RosterChanges uint64
-	// Gossip has the metrics of memberlist, by its own names without "memberlist.", such as
-	// "udp.sent". It lacks those that have no value yet. The caller owns the map.
+	// Gossip holds memberlist's metrics by name, without the prefix "memberlist.", such as
+	// "udp.sent". Metrics without a sample are omitted. The caller owns the map.
 	Gossip map[string]Measure
 }
 
-// Measure is a metric of memberlist.
+// Measure summarizes the samples of one memberlist metric.
 type Measure struct {
-	// Count is the number of values, Sum their sum. Times are in seconds.
+	// Count is the number of samples, and Sum is their total. Durations are in seconds.
 	Count uint64
 	Sum   float64
-	// Last is the last value.
+	// Last is the latest sample.
 	Last float64
 }
 
-// Stats returns the counts so far. It does not block.
+// Stats returns the current counters. It does no I/O.
 func (m *Membership) Stats() Stats {
 	m.mu.Lock()
 	changes := m.rosterChanges
@@ -36,7 +36,7 @@ func (m *Membership) Stats() Stats {
 	return Stats{RosterChanges: changes, Gossip: m.measurements.all()}
 }
 
-// measurements has the metrics of memberlist for one Membership.
+// measurements holds memberlist's metrics for one Membership.
 type measurements struct {
 	mu     sync.Mutex // guards the field below
 	byName map[string]Measure
@@ -61,13 +61,13 @@ func (m *measurements) add(name string, value float32) {
 	m.byName[name] = one
 }
 
-// memberlist sends its metrics to one sink for the whole process, whatever its configuration, and
-// can only add labels to them. So there has to be such a sink: it stores metrics with the label of
-// a running Membership, and drops all others.
+// memberlist sends its metrics to one process-wide sink, and can only be configured to add labels.
+// This package therefore installs a sink that routes each sample to a Membership by its label, and
+// drops all other samples.
 var (
-	// measuring has the *measurements of each running Membership, by the value of its label.
+	// measuring maps the label of each running Membership to its *measurements.
 	measuring sync.Map
-	// measure makes memberlist use the sink.
+	// measure installs the sink, once.
 	measure = sync.OnceValue(func() error {
 		_, err := metrics.NewGlobal(&metrics.Config{TimerGranularity: time.Second, FilterDefault: true}, new(sink))
 		return err
@@ -77,7 +77,7 @@ var (
 // measureLabel is the name of the label that identifies a Membership.
 const measureLabel = "snakes"
 
-// startMetrics returns the labels for memberlist's configuration.
+// startMetrics registers m with the sink, and returns the labels for memberlist's configuration.
 func (m *Membership) startMetrics() ([]metrics.Label, error) {
 	label := m.metricsLabel()
 	measuring.Store(label, &m.measurements)
@@ -92,7 +92,7 @@ func (m *Membership) metricsLabel() string {
 	return m.cfg.ID + "-" + strconv.FormatUint(m.cfg.Origin, 16)
 }
 
-// sink stores each metric in the measurements that its label names.
+// sink adds each sample to the measurements that its label identifies.
 type sink struct{ metrics.BlackholeSink }
 
 func (*sink) record(key []string, value float32, labels []metrics.Label) {

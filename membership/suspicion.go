@@ -11,31 +11,31 @@ import (
 )
 
 const (
-	// suspicionPeriod is for how many probe intervals another suspicion about the same node is
-	// ignored.
+	// suspicionPeriod is the number of probe intervals for which further suspicions about the same
+	// node are ignored.
 	suspicionPeriod = 5
-	// maxSuspicions is how many suspicions a node sends or forwards within a suspicionPeriod. On an
-	// overloaded machine many nodes answer late, and gossip about all of them would add to the
+	// maxSuspicions limits the suspicions that a node sends or forwards per suspicionPeriod. On an
+	// overloaded machine many nodes respond late, and gossip about all of them would add to the
 	// load.
 	maxSuspicions = 10
 )
 
-// suspicions are broadcasts by gossip about members that do not answer. A node that gets one checks
-// the member itself. So a node need not ping all others all the time to notice soon which of them
-// is gone.
+// suspicions queues gossip broadcasts about members that do not respond. Each recipient probes the
+// member itself. Nodes therefore detect a failure quickly without constantly pinging all other
+// nodes.
 type suspicions struct {
 	queue memberlist.TransmitLimitedQueue // has its own lock
 	// The fields below are guarded by Membership.mu.
-	since time.Time // when counting sent began
+	since time.Time // the start of the period that sent covers
 	sent  int
 }
 
-// suspicionMessage is the first byte of the message; the id of the node that does not answer
+// suspicionMessage is the first byte of a suspicion broadcast. The id of the suspected node
 // follows.
 const suspicionMessage = 'd'
 
-// suspicion implements memberlist.NamedBroadcast for a node id. A newer one about the same node
-// replaces it.
+// suspicion is the id of a suspected node. It implements memberlist.NamedBroadcast, so a newer
+// suspicion replaces a queued one about the same node.
 type suspicion string
 
 // Invalidates implements memberlist.Broadcast.
@@ -50,8 +50,8 @@ func (d suspicion) Message() []byte { return append([]byte{suspicionMessage}, d.
 // Finished implements memberlist.Broadcast.
 func (d suspicion) Finished() {}
 
-// broadcastSuspicion tells other nodes that node id does not answer, or forwards that. It reports
-// whether the suspicion is new.
+// broadcastSuspicion sends or forwards a suspicion about node id, subject to the rate limits. It
+// reports whether the suspicion is new.
 func (m *Membership) broadcastSuspicion(id string) (isNew bool) {
 	isNew, send := m.recordSuspicion(id, time.Now())
 	if send {
@@ -60,8 +60,8 @@ func (m *Membership) broadcastSuspicion(id string) (isNew bool) {
 	return isNew
 }
 
-// recordSuspicion records that node id does not answer another one. It returns whether that is new,
-// and whether to broadcast it.
+// recordSuspicion records a suspicion about node id. It reports whether the suspicion is new, and
+// whether to broadcast it.
 func (m *Membership) recordSuspicion(id string, now time.Time) (isNew, send bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -78,13 +78,12 @@ func (m *Membership) recordSuspicion(id string, now time.Time) (isNew, send bool
 	return true, m.suspicions.sent <= maxSuspicions
 }
 
-// clusterSize returns the number of nodes for memberlist's queue. The queue calls it with its own
-// lock held, so it must not take the lock of memberlist, which calls this package with that lock
-// held, nor the lock of this package.
-func (m *Membership) clusterSize() int { return len(m.cached.Load().snapshot.Members) }
+// knownNodeCount returns the number of nodes for memberlist's broadcast queue. The queue calls it
+// with its own lock held, so it must take neither memberlist's lock nor m.mu.
+func (m *Membership) knownNodeCount() int { return len(m.cached.Load().snapshot.Members) }
 
-// NotifyMsg implements memberlist.Delegate. The message is a suspicion, or unknown because a later
-// release has sent it.
+// NotifyMsg implements memberlist.Delegate. It handles suspicions, and ignores any message types
+// that later releases add.
 func (g gossipDelegate) NotifyMsg(b []byte) {
 	if len(b) == 0 || b[0] != suspicionMessage {
 		return
@@ -101,18 +100,18 @@ func (g gossipDelegate) GetBroadcasts(overhead, limit int) [][]byte {
 }
 
 const (
-	// refusalPeriod is for how many probe intervals a node must refuse connections before it can be
-	// reported as failed without gossip. A process that gets no CPU time, or is frozen, refuses
-	// none, because its kernel accepts them. A process that has ended refuses them at once, while
-	// gossip takes its time to be sure.
+	// refusalPeriod is the number of probe intervals for which a node must refuse connections
+	// before it can be marked failed ahead of gossip. Connections to a process that has exited are
+	// refused immediately. Those to a frozen or starved process are not, because its kernel accepts
+	// them.
 	refusalPeriod = 2
-	// indirectProbes is how many other nodes are asked whether they reach such a node (as with
-	// ping-req in SWIM). Firewalls refuse connections, too.
+	// indirectProbes is the number of other nodes that must confirm the failure, like ping-req in
+	// SWIM. A firewall can also refuse connections.
 	indirectProbes = 3
 )
 
-// failRefusingNodes reports nodes as failed that have refused connections for some time, unless
-// there is any sign that they run.
+// failRefusingNodes marks nodes as presumed dead if they have refused connections for
+// refusalPeriod, and other nodes cannot reach them either.
 func (m *Membership) failRefusingNodes(ctx context.Context) {
 	forAll(m.refusingNodes(), func(id string) {
 		if reached, sure := m.probeIndirectly(ctx, id, indirectProbes); reached || !sure {
@@ -133,20 +132,20 @@ func (m *Membership) refusingNodes() (ids []string) {
 	defer m.mu.Unlock()
 	for id, p := range m.peers {
 		long := p.lastRefusal.Sub(p.firstRefusal) >= refusalPeriod*m.cfg.ProbeInterval
-		if long && !p.isGone() && !p.lastSign().After(p.firstRefusal) {
+		if long && !p.isGone() && !p.lastSignOfLife().After(p.firstRefusal) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// lastSign returns when a node last showed that it runs, other than by answering a request.
-func (p *peer) lastSign() time.Time {
+// lastSignOfLife returns when the node last acknowledged a gossip probe or sent a request.
+func (p *peer) lastSignOfLife() time.Time {
 	return slices.MaxFunc([]time.Time{p.ackedAt, p.requestedAt}, time.Time.Compare)
 }
 
-// probeIndirectly asks up to limit live members whether they reach node id. sure is true if all of
-// them have answered.
+// probeIndirectly makes up to limit random live nodes probe node id. reached is true if any of them
+// reached it, and sure is true if all of them responded.
 func (m *Membership) probeIndirectly(ctx context.Context, id string, limit int) (reached, sure bool) {
 	others := slices.DeleteFunc(slices.Clone(m.Snapshot().Members), func(member Member) bool {
 		return member.ID == id || member.ID == m.cfg.ID || !member.Live
@@ -166,15 +165,15 @@ func (m *Membership) probeIndirectly(ctx context.Context, id string, limit int) 
 	return yes.Load() > 0, int(yes.Load()+no.Load()) == len(others)
 }
 
-// canReach reports whether node id runs, for another member that the node has refused for some
-// time.
+// canReach performs an indirect probe. It reports whether node id has shown a sign of life within
+// the last probe interval, or responds to a ping.
 func (m *Membership) canReach(ctx context.Context, id string) bool {
 	p, known := m.peerOf(id)
-	recentSign := time.Since(p.lastSign()) < m.cfg.ProbeInterval // after it began to refuse the other member
+	recentSign := time.Since(p.lastSignOfLife()) < m.cfg.ProbeInterval // shorter than refusalPeriod
 	if !known || recentSign {
 		return recentSign
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout/2) // because the other member waits
+	ctx, cancel := context.WithTimeout(ctx, callTimeout/2) // the requesting member waits for callTimeout
 	defer cancel()
 	member, known := m.Snapshot().Member(id)
 	return known && m.isReachable(ctx, member)

@@ -8,8 +8,8 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// ErrVacated is returned by New instead of ErrRemoved, which it wraps, if the members have vacated this
-// node's seat. No operator asked for that, so the node is expected to rejoin.
+// ErrVacated is returned by New instead of ErrRemoved, which it wraps, if the members have vacated
+// this node's seat. No operator asked for that, so the node is expected to rejoin.
 var ErrVacated = fmt.Errorf("%w because it was away for too long", ErrRemoved)
 
 // removalError returns the error for a node whose id r has removed.
@@ -32,7 +32,7 @@ func removalError(r roster.Roster, id string) error {
 func (m *Membership) Vacate(ctx context.Context, id string) error {
 	member, known := m.Snapshot().Member(id)
 	if !known {
-		return nil // another member was faster
+		return nil // another member has already removed it
 	}
 	err := m.changeRoster(ctx, func(r roster.Roster) (roster.Change, bool) {
 		change, needed := r.Vacate(id)
@@ -44,8 +44,9 @@ func (m *Membership) Vacate(ctx context.Context, id string) error {
 	return err
 }
 
-// describeVacancies gives each new vacancy in r the name, address and state of the member whose seat
-// it holds. From then on they are saved and relayed like those of any member. The caller holds m.mu.
+// describeVacancies gives each new vacancy in r the name, address and state of the member whose
+// seat it holds. From then on they are saved and relayed like those of any member. The caller holds
+// m.mu.
 func (m *Membership) describeVacancies(r roster.Roster) {
 	for _, vacancy := range r.Vacancies() {
 		for id, p := range m.peers {
@@ -70,7 +71,8 @@ func (m *Membership) describeVacancies(r roster.Roster) {
 }
 
 // anyVacancy returns the id of a vacancy in the roster in force, or "". A learner that replaces no
-// member by name or address fills it, because the node may have returned with other ones.
+// member fills any vacancy, because the vacated node may have returned with a different name and
+// address.
 func anyVacancy(s *Snapshot) string {
 	for _, member := range s.Members {
 		if member.Counted && member.Vacant {

@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// stateEntry is the state of a member and when it entered it, as this node sees it.
+// stateEntry records a node's current state and when this node first observed it.
 type stateEntry struct {
 	state State
 	since time.Time
@@ -31,26 +31,26 @@ func (v stateChange) log(logger hclog.Logger) {
 	logger.Info("member changed state", append(facts, "address", v.member.Address, "id", v.member.ID)...)
 }
 
-// cachedSnapshot is a snapshot and the version of the ledger from which it was made.
+// cachedSnapshot is a snapshot and the version of the ledger from which it was built.
 type cachedSnapshot struct {
 	snapshot *Snapshot
 	changes  uint64 // Ledger.Changes
 }
 
-// invalidateSnapshot derives what this node says about itself from what it knows, and makes the
-// next snapshot a new one. The caller holds m.mu.
+// invalidateSnapshot applies the current roster, which also updates this node's info, and marks the
+// cached snapshot as stale. The caller holds m.mu.
 func (m *Membership) invalidateSnapshot() {
-	force := m.ledger.Roster()
-	if force.HasRemoved(m.cfg.ID) {
-		m.endWith(ErrRemoved)
+	inForce := m.ledger.Roster()
+	if inForce.HasRemoved(m.cfg.ID) {
+		m.reportFatal(ErrRemoved)
 	}
-	m.applyRoster(force, m.cfg.Now())
+	m.applyRoster(inForce, m.cfg.Now())
 	m.stale.Store(true)
 }
 
 // snapshotLocked returns the current snapshot. The caller holds m.mu.
 func (m *Membership) snapshotLocked() *Snapshot {
-	// Must be read first, so that a concurrent change invalidates this snapshot.
+	// Read the version first, so that a concurrent change invalidates this snapshot.
 	changes := m.ledger.Changes()
 	last := m.cached.Load()
 	if last != nil && !m.stale.Load() && last.changes == changes {
@@ -58,16 +58,21 @@ func (m *Membership) snapshotLocked() *Snapshot {
 	}
 	now := m.cfg.Now()
 	known := m.ledger.Knowledge()
-	// The ledger may not have called back yet, and decisions are based on this snapshot.
+	// The ledger may not have invoked its callback yet, but the snapshot must match its roster.
 	m.applyRoster(known.Roster, now)
 	s := &Snapshot{
-		Cluster: m.cfg.Cluster, ClusterID: known.Roster.Cluster, Self: m.cfg.ID,
-		Size: m.cfg.ClusterSize, HasSeeds: m.cfg.hasSeeds(), Admitted: m.admittedAt, Announcing: m.isAnnouncing,
+		Cluster:    m.cfg.Cluster,
+		ClusterID:  known.Roster.Cluster,
+		Self:       m.cfg.ID,
+		Size:       m.cfg.ClusterSize,
+		HasSeeds:   m.cfg.hasSeeds(),
+		Admitted:   m.admittedAt,
+		Announcing: m.isAnnouncing,
+		Foreign:    m.foreign,
 	}
 	if known.Roster.IsZero() {
 		s.Waiting = m.waiting
 	}
-	s.Foreign = m.foreign
 	for _, r := range m.ledger.Rosters() {
 		s.Rosters = append(s.Rosters, r.Members())
 	}
@@ -96,19 +101,19 @@ func (m *Membership) snapshotLocked() *Snapshot {
 	return s
 }
 
-// logStateChanges logs the changes of members' states since its last call.
+// logStateChanges logs the state changes that snapshots have recorded since its last call.
 func (m *Membership) logStateChanges() {
 	m.mu.Lock()
 	m.snapshotLocked()
-	moves := m.stateChanges
+	changes := m.stateChanges
 	m.stateChanges = nil
 	m.mu.Unlock()
-	for _, move := range moves {
-		move.log(m.logger)
+	for _, change := range changes {
+		change.log(m.logger)
 	}
 }
 
-// pause waits for d. It returns false if ctx ends before.
+// pause waits for d. It returns false if ctx is done first.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -119,33 +124,35 @@ func pause(ctx context.Context, d time.Duration) bool {
 }
 
 // applyRoster records which roster is in force. The caller holds m.mu.
-func (m *Membership) applyRoster(force roster.Roster, now time.Time) {
-	if m.started.Load() && !force.Equal(m.roster) {
+func (m *Membership) applyRoster(inForce roster.Roster, now time.Time) {
+	if m.started.Load() && !inForce.Equal(m.roster) {
 		m.rosterChanges++
-		if force.Has(m.cfg.ID) && !m.roster.Has(m.cfg.ID) {
+		if inForce.Has(m.cfg.ID) && !m.roster.Has(m.cfg.ID) {
 			m.admittedAt = now
 		}
 	}
-	if !force.Equal(m.roster) {
-		m.describeVacancies(force)
+	if !inForce.Equal(m.roster) {
+		m.describeVacancies(inForce)
 	}
-	m.roster = force
-	m.refreshSelf(force, now)
+	m.roster = inForce
+	m.refreshSelf(inForce, now)
 }
 
-// refreshSelf updates what this node says about itself, with a new time if anything changes. The
-// new time is above all earlier ones, even if the clock was set back. The caller holds m.mu.
-func (m *Membership) refreshSelf(force roster.Roster, now time.Time) {
+// refreshSelf updates this node's info, and gives it a new timestamp if it has changed. Timestamps
+// always increase, even if the clock was set back. The caller holds m.mu.
+func (m *Membership) refreshSelf(inForce roster.Roster, now time.Time) {
 	self := m.self
-	counted := force.Has(m.cfg.ID)
+	counted := inForce.Has(m.cfg.ID)
 	if counted != self.Counted {
-		// What is complete for a learner is not for a member. And what a node has as the only
-		// member of its cluster is not complete for a learner in another one: it would count at
-		// once.
+		// A promoted learner must catch up once more as a member. Conversely, the data of a
+		// single-node cluster is not complete for a learner in another cluster, which would
+		// otherwise be promoted immediately.
 		self.Synced = false
 	}
-	self.Cluster, self.Counted, self.Discovering = force.Cluster, counted, m.wantsOtherCluster(force)
-	self.JoinOnly = m.cfg.JoinOnly && force.IsZero()
+	self.Cluster = inForce.Cluster
+	self.Counted = counted
+	self.Discovering = m.wantsOtherCluster(inForce)
+	self.JoinOnly = m.cfg.JoinOnly && inForce.IsZero()
 	self.Written = self.Written || m.cfg.Writes() > 0
 	if equalIgnoringTime(self, m.published) && m.published.At == m.lastInfoAt {
 		return
@@ -157,9 +164,9 @@ func (m *Membership) refreshSelf(force roster.Roster, now time.Time) {
 	m.infoChanges++
 }
 
-// wantsOtherCluster reports whether this node should join another cluster than that of its roster
-// r: it has none, or it has seeds and is the only member, or it is a learner and no member gossips
-// any more. The caller holds m.mu.
+// wantsOtherCluster reports whether a node with the roster r is discovering. A node without a
+// roster always is. A node with seeds also is if it is the only member, or if it is a learner and
+// no member gossips. The caller holds m.mu.
 func (m *Membership) wantsOtherCluster(r roster.Roster) bool {
 	switch {
 	case r.IsZero():
@@ -177,11 +184,11 @@ func (m *Membership) wantsOtherCluster(r roster.Roster) bool {
 	return true
 }
 
-func (m *Membership) selfState(force roster.Roster) State {
+func (m *Membership) selfState(inForce roster.Roster) State {
 	switch {
-	case force.IsZero():
+	case inForce.IsZero():
 		return Joining
-	case !force.Has(m.cfg.ID):
+	case !inForce.Has(m.cfg.ID):
 		return Syncing
 	case m.self.Stopped:
 		return Stopped
@@ -191,14 +198,14 @@ func (m *Membership) selfState(force roster.Roster) State {
 	return Alive
 }
 
-// publicState returns the state of a peer, and whether snapshots show it. Enrolled nodes are always
-// shown. Others are shown while they gossip and either look for a cluster or are about to be
-// enrolled in this one.
+// publicState returns the state of a peer, and reports whether snapshots list it. Enrolled nodes
+// are always listed. Other nodes are listed while they gossip and are either discovering or about
+// to be enrolled in this cluster.
 func (p *peer) publicState(id string, known roster.Knowledge) (State, bool) {
 	counted := known.Roster.Has(id)
 	switch {
 	case !counted && !known.HasEnrolled(id):
-		// It will be enrolled as soon as the disk allows.
+		// A node of this cluster is enrolled as soon as the disk allows.
 		ours := p.info.Cluster == known.Roster.Cluster && !known.Roster.IsZero()
 		return Joining, (p.info.Discovering || ours) && !p.isGone() && !known.Roster.HasRemoved(id)
 	case p.info.Stopped:
@@ -215,24 +222,24 @@ func (p *peer) publicState(id string, known roster.Knowledge) (State, bool) {
 	return Alive, true
 }
 
-// isGone reports whether a peer does not gossip, has announced that it stops, or is presumed dead.
-// A peer that gossips but does not answer is not gone.
+// isGone reports whether the peer does not gossip, has announced its shutdown, or is presumed dead.
+// A peer that gossips but does not respond to requests is not gone.
 func (p *peer) isGone() bool { return !p.gossiping || p.info.Stopped || p.presumedDead }
 
-// isGone reports whether node id is gone, as far as this node can tell.
+// isGone reports whether node id is gone or unknown. It is false for this node.
 func (m *Membership) isGone(id string) bool {
 	p, _ := m.peerOf(id)
 	return id != m.cfg.ID && p.isGone()
 }
 
-// newcomerTime is for how many probe intervals a member that this node has never heard is not
-// reported as failed. Rosters and gossip spread independently, and when many nodes join, gossip is
-// slower.
+// newcomerTime is the number of probe intervals for which a newly enrolled node that has not
+// gossiped with this node is not reported as failed. Rosters and gossip spread independently, and
+// gossip is slower during a mass join.
 const newcomerTime = 10
 
-// newcomerState returns the state of a node that does not gossip with this one. If the node was
-// enrolled or has begun to count a moment ago, other nodes must have heard it, so it is not
-// reported as failed yet. The caller holds m.mu.
+// newcomerState returns the state of a node that is gone. A node that was enrolled or promoted
+// within newcomerTime, and has never gossiped with this node, is not reported as failed yet,
+// because other nodes have just been in contact with it. The caller holds m.mu.
 func (m *Membership) newcomerState(id string, counted bool, now time.Time) State {
 	if p, known := m.peers[id]; !m.started.Load() || known && !p.metAt.IsZero() {
 		return Failed
@@ -252,7 +259,7 @@ func (m *Membership) newcomerState(id string, counted bool, now time.Time) State
 	return Failed
 }
 
-// expireNewcomers updates the states of nodes for which newcomerTime has ended.
+// expireNewcomers invalidates the snapshot if a node's newcomerTime has expired.
 func (m *Membership) expireNewcomers() {
 	now := m.cfg.Now()
 	for _, member := range m.Snapshot().Members {
@@ -264,10 +271,15 @@ func (m *Membership) expireNewcomers() {
 	}
 }
 
-// buildMember returns the public form of a node, and whether snapshots show it. It records changes
-// of its state. The caller holds m.mu.
+// buildMember returns the Member for node id, and reports whether snapshots list it. It records
+// state changes for the log. The caller holds m.mu.
 func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Time) (Member, bool) {
-	member := Member{ID: id, Counted: known.Roster.Has(id), Enrolled: known.HasEnrolled(id), Vacant: roster.IsVacancy(id)}
+	member := Member{
+		ID:       id,
+		Counted:  known.Roster.Has(id),
+		Enrolled: known.HasEnrolled(id),
+		Vacant:   roster.IsVacancy(id),
+	}
 	i := m.self
 	shown := true
 	if id == m.cfg.ID {
@@ -280,7 +292,8 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 		}
 		i = p.info
 		member.State, shown = p.publicState(id, known)
-		member.Live = member.Enrolled && !p.isGone() && !p.unresponsive && (member.Counted || i.Cluster == known.Roster.Cluster)
+		inCluster := member.Counted || i.Cluster == known.Roster.Cluster
+		member.Live = member.Enrolled && inCluster && !p.isGone() && !p.unresponsive
 	}
 	if !shown {
 		return Member{}, false
@@ -297,7 +310,7 @@ func (m *Membership) buildMember(id string, known roster.Knowledge, now time.Tim
 	member.Version = i.Version
 	member.Disk = i.Disk
 	member.Protocol = i.Protocol
-	// A statement made as a learner does not hold for a member.
+	// A node that announced that it was synced as a learner is not yet synced as a member.
 	member.Synced = i.Synced && (i.Counted || !member.Counted)
 	member.Since = m.states[id].since
 	if before.state != member.State && (hadState || id != m.cfg.ID) {

@@ -16,18 +16,18 @@ import (
 // lookupTime limits the time for resolving the configured name.
 const lookupTime = 5 * time.Second
 
-// Address is where others reach a node.
+// Address is the address at which other nodes reach a node.
 type Address struct {
-	// HostPort is the HOST:PORT that is announced to others.
+	// HostPort is the advertised HOST:PORT.
 	HostPort string
-	// IP is the address of HOST, for gossip, which cannot use names.
+	// IP is the IP address of HOST. Gossip needs it because it cannot use host names.
 	IP netip.Addr
 }
 
 // Finder finds the Address of a node. It is not safe for concurrent use.
 type Finder struct {
-	// Listening is the address at which the node listens. An unspecified one means all addresses.
-	// It may be zero if Configured is set.
+	// Listening is the address on which the node listens. An unspecified address means all
+	// interfaces. It may be zero if Configured is set.
 	Listening netip.AddrPort
 	// Configured is the configured HOST:PORT, or "". HOST is an IP address, a name, or an interface
 	// of this machine.
@@ -38,12 +38,11 @@ type Finder struct {
 	lastConfigured Address // the last result from Configured
 }
 
-// Find returns the address of this node. last is its previous address, if any, and others are the
-// addresses of the nodes that it knows.
+// Find returns the address that this node should advertise. last is its previous address, if any,
+// and others are the addresses of the nodes that it knows.
 //
-// An error means that the configured interface has no address yet, or that the configured name does
-// not resolve, for which Find waits 5 s at most. If Find has returned an address before, it returns
-// that one instead.
+// Find fails if the configured interface has no address yet, or if the configured name does not
+// resolve within 5 s. If an earlier call succeeded, it returns that result instead of an error.
 func (f *Finder) Find(ctx context.Context, last netip.Addr, others []netip.Addr) (Address, error) {
 	if f.system == nil {
 		f.system = newSystem()
@@ -72,7 +71,7 @@ func (f *Finder) Find(ctx context.Context, last netip.Addr, others []netip.Addr)
 	return Address{net.JoinHostPort(ip.String(), strconv.Itoa(int(f.Listening.Port()))), ip.WithZone("")}, nil
 }
 
-// Changed reports whether this machine has other addresses than at the last call of Find.
+// Changed reports whether this machine's addresses have changed since the last call to Find.
 func (f *Finder) Changed() bool {
 	if f.system == nil {
 		return false
@@ -81,9 +80,9 @@ func (f *Finder) Changed() bool {
 	return err == nil && !slices.Equal(own, f.ownAddresses)
 }
 
-// configuredAddress returns the address for f.Configured. choose is called if the name resolves to
-// loopback on this machine, as with the /etc/hosts of Debian: other machines resolve the name
-// correctly, but gossip needs an IP address.
+// configuredAddress returns the address for f.Configured. If that is a host name that resolves to
+// loopback, as in Debian's /etc/hosts, the IP address comes from picked instead. Other machines
+// resolve the name correctly, but gossip needs an IP address that they can reach.
 func (f *Finder) configuredAddress(ctx context.Context, last netip.Addr, picked func() netip.Addr) (Address, error) {
 	host, port, err := net.SplitHostPort(f.Configured)
 	if err != nil {
@@ -115,7 +114,8 @@ func (f *Finder) configuredAddress(ctx context.Context, last netip.Addr, picked 
 	return Address{f.Configured, ip}, nil
 }
 
-// chooseAddress returns the one of own at which others reach this machine.
+// chooseAddress selects one of this machine's addresses, own, by the rules in the package
+// documentation.
 func (f *Finder) chooseAddress(own []netip.Addr, last netip.Addr, others []netip.Addr) netip.Addr {
 	fits := func(ip netip.Addr) bool { return ip.IsValid() && (ip.Is4() || !f.Listening.Addr().Is4()) }
 	isHere := func(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(own, ip) }
@@ -124,7 +124,7 @@ func (f *Finder) chooseAddress(own []netip.Addr, last netip.Addr, others []netip
 	for _, other := range elsewhere {
 		if from, err := f.system.sourceFor(other); err == nil && fits(from) && !from.IsLoopback() {
 			if isHere(last) && sameLink(from, last) {
-				// Systems change their IPv6 address every day, and the previous one still works.
+				// Temporary IPv6 addresses rotate daily, and the previous one still works.
 				from = last
 			}
 			votes[from]++
@@ -154,19 +154,21 @@ func (f *Finder) chooseAddress(own []netip.Addr, last netip.Addr, others []netip
 	return netip.AddrFrom4([4]byte{127, 0, 0, 1}) // there is no network at all
 }
 
-// sameLink reports whether a and b are in the same IPv6 network, where addresses differ in the last
-// 64 bits.
+// sameLink reports whether a and b are IPv6 addresses in the same /64 network.
 func sameLink(a, b netip.Addr) bool {
 	network, err := a.Prefix(64)
 	return a.Is6() && err == nil && network.Contains(b)
 }
 
-// bestAddress returns the address with the highest rank, or the zero one if no rank is above 0. If
-// there are several, it prefers last, so that no node changes its address without need.
+// bestAddress returns the address with the highest rank, or the zero address if no rank is above 0.
+// It prefers last in a tie, to avoid needless address changes.
 func bestAddress(ips []netip.Addr, rank func(netip.Addr) int, last netip.Addr) netip.Addr {
 	var first netip.Addr
 	for _, ip := range ips {
-		if rank(ip) > 0 && (!first.IsValid() || cmp.Or(cmp.Compare(rank(ip), rank(first)), breakTie(ip, first, last)) > 0) {
+		if rank(ip) <= 0 {
+			continue
+		}
+		if !first.IsValid() || cmp.Or(cmp.Compare(rank(ip), rank(first)), breakTie(ip, first, last)) > 0 {
 			first = ip
 		}
 	}
@@ -184,8 +186,8 @@ func breakTie(a, b, last netip.Addr) int {
 	return b.Compare(a)
 }
 
-// rankAddress returns a higher number for addresses that others more likely reach, and 0 for those
-// that are useless to others, such as link-local ones, which need a zone.
+// rankAddress ranks an address by how likely other nodes are to reach it. It returns 0 for
+// addresses that they cannot use, such as link-local ones, which need a zone.
 func rankAddress(ip netip.Addr) int {
 	r := 0
 	switch {

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// system has the functions of the operating system that a Finder uses.
+// system holds the operating system functions that a Finder uses, so that tests can replace them.
 type system struct {
 	// addresses returns all addresses of this machine, in ascending order.
 	addresses func() ([]netip.Addr, error)
-	// ofInterface returns the addresses of the interface with a name, and whether there is one.
+	// ofInterface returns the addresses of the named interface, and reports whether it exists.
 	ofInterface func(name string) ([]netip.Addr, bool)
 	// defaultInterface returns the name of the interface with the default route, or "".
 	defaultInterface func() string
-	// sourceFor returns the address from which this machine would send to another.
+	// sourceFor returns the source address that this machine uses for a destination.
 	sourceFor func(to netip.Addr) (netip.Addr, error)
 	// lookup resolves a name.
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
@@ -59,7 +59,7 @@ func parseAddrs(addrs []net.Addr, err error) ([]netip.Addr, error) {
 	return slices.Compact(ips), err
 }
 
-// sourceFor connects a UDP socket and returns its local address. That sends nothing.
+// sourceFor connects a UDP socket and returns its local address. Connecting sends no packet.
 func sourceFor(to netip.Addr) (netip.Addr, error) {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9))) // any port
 	if err != nil {

@@ -17,17 +17,17 @@ import (
 	"github.com/protocol7/snakes/membership"
 )
 
-// MinDelay and MaxDelay are the limits of the random delay of packets, streams and messages.
+// MinDelay and MaxDelay bound the random latency of packets, streams and messages.
 const (
 	MinDelay = 100 * time.Microsecond
 	MaxDelay = time.Millisecond
 )
 
-// Network connects ports and nodes, and counts traffic. Without a listener, packets are lost, and
-// streams and messages are refused, as by a machine whose process has ended.
+// Network is an in-memory network that counts its traffic. At an address without a listener,
+// packets are lost and streams and messages are refused, as on a machine whose process has exited.
 type Network struct {
-	// Packets and Streams are gossip. Messages are those between memberships; a request and its
-	// answer count as two.
+	// Packets and Streams count gossip. Messages counts the traffic over membership.Link, in which
+	// a request and its response are two messages.
 	Packets, Streams, Messages Traffic
 	// Dropped counts packets that were lost because a queue was full.
 	Dropped atomic.Uint64
@@ -37,7 +37,7 @@ type Network struct {
 	ports      map[string]*Port
 	nodes      map[string]*Node
 	partitions map[string]int            // by address; there is no connection between two partitions
-	isLost     func(message string) bool // messages that get no answer
+	isLost     func(message string) bool // selects the messages to drop
 }
 
 // Traffic is the number and the total size of packets, streams or messages.
@@ -70,15 +70,15 @@ func (n *Network) Heal() {
 	clear(n.partitions)
 }
 
-// Lose makes messages between memberships get lost if which returns true for them.
+// Lose drops the membership.Link messages for which the given function returns true.
 func (n *Network) Lose(which func(message string) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.isLost = which
 }
 
-// awaitArrival waits for the delay from one address to another. If they are separated, it waits
-// until ctx ends.
+// awaitArrival waits for the latency from one address to another. If they are partitioned, it
+// blocks until ctx is done.
 func (n *Network) awaitArrival(ctx context.Context, from, to string) error {
 	n.mu.Lock()
 	cut := n.partitions[from] != n.partitions[to]
@@ -97,8 +97,7 @@ func (n *Network) awaitArrival(ctx context.Context, from, to string) error {
 
 func delay() time.Duration { return MinDelay + rand.N(MaxDelay-MinDelay) }
 
-// queueLength is how many packets or streams can wait in a port, as in the buffers of a kernel.
-// Further ones are lost.
+// queueLength is the number of packets or streams that a port can buffer.
 const queueLength = 2048
 
 // Port receives the gossip for one node. It implements [membership.Transport].
@@ -126,7 +125,12 @@ func (n *Network) Listen(address string) (*Port, error) {
 	if n.ports[address] != nil {
 		return nil, fmt.Errorf("%s: %w", address, syscall.EADDRINUSE)
 	}
-	p := &Port{net: n, addr: at, packets: make(chan *memberlist.Packet, queueLength), streams: make(chan net.Conn, queueLength)}
+	p := &Port{
+		net:     n,
+		addr:    at,
+		packets: make(chan *memberlist.Packet, queueLength),
+		streams: make(chan net.Conn, queueLength),
+	}
 	n.ports[address] = p
 	return p, nil
 }
@@ -182,7 +186,8 @@ func (p *Port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	failed := func(err error) error {
-		return &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr)), Err: err}
+		remote := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))
+		return &net.OpError{Op: "dial", Net: "tcp", Addr: remote, Err: err}
 	}
 	if p.net.awaitArrival(ctx, p.addr.String(), addr) != nil {
 		return nil, failed(os.ErrDeadlineExceeded)

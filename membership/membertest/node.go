@@ -17,15 +17,16 @@ import (
 	"github.com/protocol7/snakes/membership"
 )
 
-// Simulate runs a test in a bubble of testing/synctest. It cannot be parallel to others.
+// Simulate runs a test in a testing/synctest bubble. It changes GOMAXPROCS, so the test must not
+// run in parallel with others.
 func Simulate(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	// The race detector crashes if two threads run timers of one bubble at once (golang/go#78156),
 	// and memberships have many.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
-		// memberlist only ends a probe in progress when it times out, and the clock stops when the
-		// first function of the bubble returns.
+		// A memberlist probe in progress only returns when it times out, and the fake clock stops
+		// when the bubble's root goroutine returns.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		test(t)
 	})
@@ -38,13 +39,13 @@ type Node struct {
 	Config membership.Config
 
 	net    *Network
-	killed atomic.Bool // it was killed
+	killed atomic.Bool
 	close  func()
 }
 
-// Start runs a membership with the given configuration on a port of the network, until Kill or
-// Close. It chooses ID, Origin and Address if they are missing. With synced, the node always
-// announces that it is synced, as if it caught up at once.
+// Start runs a membership with the given configuration on the network, until Kill or Close. It
+// generates ID, Origin and Address if they are missing. With synced, the node always announces that
+// it is synced, as if it caught up instantly.
 func (n *Network) Start(config membership.Config, synced bool) (*Node, error) {
 	if config.ID == "" {
 		config.ID = RandomID()
@@ -64,7 +65,8 @@ func (n *Network) Start(config membership.Config, synced bool) (*Node, error) {
 	config.Transport = port
 	config.Link = link{n, node}
 	node.Config = config
-	if node.Membership, err = membership.New(config); err != nil {
+	node.Membership, err = membership.New(config)
+	if err != nil {
 		return nil, errors.Join(err, port.Shutdown())
 	}
 	n.mu.Lock()
@@ -91,7 +93,7 @@ func (n *Network) Start(config membership.Config, synced bool) (*Node, error) {
 	return node, nil
 }
 
-// sync calls SetSynced whenever that is necessary again, until ended is closed.
+// sync calls SetSynced whenever the flag has been reset, until ended is closed.
 func (n *Node) sync(ended chan struct{}) {
 	for {
 		if me, _ := n.Snapshot().Member(n.Config.ID); me.Enrolled && !me.Synced {
@@ -105,15 +107,15 @@ func (n *Node) sync(ended chan struct{}) {
 	}
 }
 
-// Kill ends the node without notifying others, and returns when it has ended.
+// Kill simulates a crash. It stops the node without notifying other nodes, and waits for it.
 func (n *Node) Kill() {
 	n.killed.Store(true)
-	// A process that ends for this reason announces nothing, and ends gossip in progress.
+	// After a fatal error, Stop announces nothing.
 	n.Refused(membership.ErrRemoved)
 	n.close()
 }
 
-// Close stops the node in good order, and returns when it has ended. After Kill it does nothing.
+// Close shuts the node down gracefully and waits for it. It does nothing after Kill.
 func (n *Node) Close() {
 	if !n.killed.Load() {
 		n.Stop()
@@ -136,7 +138,7 @@ type link struct {
 	from *Node
 }
 
-// findNode returns the node at an address, after the delay on the way there.
+// findNode returns the node at an address, after the network latency.
 func (l link) findNode(ctx context.Context, address string) (*Node, error) {
 	if l.from.killed.Load() {
 		return nil, errors.New("this node was killed")

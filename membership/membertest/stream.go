@@ -72,12 +72,12 @@ func (s *stream) SetReadDeadline(t time.Time) error {
 // SetWriteDeadline implements net.Conn. Write never waits.
 func (s *stream) SetWriteDeadline(time.Time) error { return nil }
 
-// pipe has the data that was written at one end and not read at the other yet.
+// pipe buffers one direction of a stream.
 type pipe struct {
 	mu      sync.Mutex // guards the fields below
 	buffer  bytes.Buffer
 	ended   bool
-	written chan struct{} // closed and replaced with each write; closed for good with the last
+	written chan struct{} // closed and replaced by each write; stays closed after the last
 }
 
 func (p *pipe) write(b []byte, last bool) {
@@ -94,8 +94,8 @@ func (p *pipe) write(b []byte, last bool) {
 	}
 }
 
-// read waits until there is something to read, or until late. After the last write it returns
-// io.EOF.
+// read blocks until data is available or late fires. It returns io.EOF once the last write has been
+// read.
 func (p *pipe) read(b []byte, late <-chan time.Time) (int, error) {
 	for {
 		p.mu.Lock()

@@ -13,24 +13,25 @@ import (
 )
 
 const (
-	// refreshEvery is how often a node checks for networks that are new on its machine.
+	// refreshEvery is the interval at which a node checks its machine for new networks.
 	refreshEvery = 5 * time.Second
-	// answerPause is the minimal time between two multicast answers, from RFC 6762 section 6.
+	// answerPause is the minimum time between two multicast responses, from RFC 6762 section 6.
 	answerPause = time.Second
-	// oneShotTTL is for how many seconds a one-shot resolver may cache an answer, from RFC 6762
-	// section 6.7.
+	// oneShotTTL is the TTL in seconds of responses to one-shot resolvers, from RFC 6762 section
+	// 6.7.
 	oneShotTTL = 10
 )
 
-// Answer answers questions of other nodes until ctx ends, on all networks that the machine has at
-// the time.
+// Answer responds to the queries of other nodes until ctx is done. It also serves networks that
+// appear while it runs.
 func (b *Beacon) Answer(ctx context.Context) {
 	for ctx.Err() == nil {
 		if s, err := openShared(); err == nil {
 			b.answerQuestions(ctx, s)
 			_ = s.Close() // there is nothing left to send
 		}
-		// Another program may have exclusive use of the port, or a network may have disappeared.
+		// Retry later. Another process may have exclusive use of the port, or a network may have
+		// disappeared.
 		select {
 		case <-ctx.Done():
 		case <-time.After(refreshEvery):
@@ -38,25 +39,25 @@ func (b *Beacon) Answer(ctx context.Context) {
 	}
 }
 
-// answerQuestions answers questions that arrive at s until s fails or ctx ends. Questions from port
-// 5353 are answered by multicast: as they were sent to the group, connection tracking of firewalls
-// does not recognize a unicast answer.
+// answerQuestions responds to the queries that arrive at s until s fails or ctx is done. Queries
+// from port 5353 get a multicast response. They were sent to the group, so a firewall's connection
+// tracking would not recognize a unicast response.
 func (b *Beacon) answerQuestions(ctx context.Context, s socket) {
 	defer context.AfterFunc(ctx, func() { _ = s.SetReadDeadline(time.Unix(1, 0)) })()
 	buffer := make([]byte, maxPacket)
 	var on []network
 	var answer []byte            // to be multicast when it is due, or nil
-	var due, refreshed time.Time // refreshed is when on was determined
+	var due, refreshed time.Time // refreshed is when the networks were last listed
 	var last time.Time           // time of the last multicast
 	for ctx.Err() == nil {
 		now := time.Now()
 		if now.Sub(refreshed) >= refreshEvery {
-			on, _ = networks() // if it fails, there is nobody to answer
+			on, _ = networks() // without networks, no queries arrive
 			s.joinGroups(on)
 			refreshed = now
 		}
 		if answer != nil && !now.Before(due) {
-			_ = s.multicast(answer, on) // if it fails, the other node will ask again
+			_ = s.multicast(answer, on) // if it fails, the other node repeats its query
 			answer = nil
 			last = now
 		}
@@ -66,7 +67,7 @@ func (b *Beacon) answerQuestions(ctx context.Context, s socket) {
 		}
 		_ = s.SetReadDeadline(next) // if s is closed this fails, and so does receive
 		if ctx.Err() != nil {
-			return // this deadline may have replaced the one that was set when ctx ended
+			return // the deadline above may have overwritten the one set by AfterFunc
 		}
 		packet, from, err := s.receive(buffer, on)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -81,7 +82,7 @@ func (b *Beacon) answerQuestions(ctx context.Context, s socket) {
 			_, _ = s.WriteTo(reply, nil, from)
 		case answer == nil:
 			answer = reply
-			// Section 6: other nodes answer, too.
+			// A random delay avoids collisions with the responses of other nodes (section 6).
 			due = time.Now().Add(20*time.Millisecond + rand.N(100*time.Millisecond))
 			if earliest := last.Add(answerPause); due.Before(earliest) {
 				due = earliest
@@ -90,7 +91,7 @@ func (b *Beacon) answerQuestions(ctx context.Context, s socket) {
 	}
 }
 
-// makeReply returns the answer to a packet, or nil if there is none.
+// makeReply returns the response to a packet, or nil if it needs none.
 func (b *Beacon) makeReply(packet []byte, from *net.UDPAddr) []byte {
 	var question, answer dns.Msg
 	if question.Unpack(packet) != nil || question.Response || question.Opcode != dns.OpcodeQuery {
@@ -116,7 +117,7 @@ func (b *Beacon) makeReply(packet []byte, from *net.UDPAddr) []byte {
 	return reply
 }
 
-// isKnown reports whether the question lists this node as a known answer (RFC 6762, section 7.1).
+// isKnown reports whether a query's known answers include this node (RFC 6762, section 7.1).
 func (b *Beacon) isKnown(records []dns.RR) bool {
 	return slices.ContainsFunc(records, func(r dns.RR) bool {
 		pointer, ok := r.(*dns.PTR)

@@ -14,22 +14,23 @@ import (
 )
 
 const (
-	// questionInterval is the time between the two questions, from RFC 6762 section 5.2. Wireless
-	// networks lose many packets.
+	// questionInterval is the time after which Find repeats its query, from RFC 6762 section 5.2.
+	// Wireless networks lose many packets.
 	questionInterval = time.Second
-	// answerTime is how long other nodes have to answer a question, and for how long Find waits for
-	// more answers after the first.
+	// answerTime is how long Find waits for responses after its last query, and for further
+	// responses after the first.
 	answerTime = 250 * time.Millisecond
-	// maxFound limits the number of nodes, because anybody can answer any number of times. Fewer
-	// are sufficient to find all others.
+	// maxFound limits the number of results, because anyone on the network can send any number of
+	// responses. Gossip finds the remaining nodes.
 	maxFound = 100
 )
 
-// Find returns the addresses of other nodes of the cluster, or an error that says why there are
-// none.
+// Find returns the addresses of other nodes with the same cluster name, or an error that explains
+// why it found none.
 //
-// It asks from port 5353, so that all answers are multicast, which firewalls accept if they accept
-// multicast DNS at all. If another program has that port for itself, Find asks from another one.
+// It sends its query from port 5353, so that all responses are multicast. Firewalls that allow
+// multicast DNS accept those. If another process has exclusive use of that port, Find uses a random
+// one.
 func (b *Beacon) Find(ctx context.Context) ([]netip.AddrPort, error) {
 	on, err := networks()
 	if err != nil {
@@ -56,7 +57,7 @@ func (b *Beacon) Find(ctx context.Context) ([]netip.AddrPort, error) {
 	reading.Go(func() { b.receiveResponses(ctx, s, on, heard) })
 
 	var found []netip.AddrPort
-	silent := slices.Clone(on) // networks on which this node has not even heard its own question
+	silent := slices.Clone(on) // networks that have not even looped back this node's query
 	ask := func() { problem = errors.Join(problem, s.multicast(packet, on)) }
 	ask()
 	again := time.After(questionInterval)
@@ -88,30 +89,32 @@ func (b *Beacon) Find(ctx context.Context) ([]netip.AddrPort, error) {
 	return nil, explainSilence(silent, problem)
 }
 
-// explainSilence returns why no other node was found. A machine that can receive multicast also
-// receives its own questions, if its firewall accepts them.
+// explainSilence returns the reason why no other node was found. A machine receives its own
+// multicast queries, so a network in silent indicates a local firewall.
 func explainSilence(silent []network, err error) error {
 	if err != nil {
-		return fmt.Errorf("no other node responded, and this node cannot query all networks on UDP port 5353 (multicast DNS): %w", err)
+		return fmt.Errorf("no other node responded, and this node cannot query all networks "+
+			"on UDP port 5353 (multicast DNS): %w", err)
 	}
 	if len(silent) > 0 {
 		var names []string
 		for _, n := range silent {
 			names = append(names, n.Name)
 		}
-		return fmt.Errorf("cannot discover other nodes: a firewall on this machine drops UDP to port 5353 (multicast DNS) on %s", strings.Join(names, ", "))
+		return fmt.Errorf("cannot discover other nodes: a firewall on this machine drops UDP "+
+			"to port 5353 (multicast DNS) on %s", strings.Join(names, ", "))
 	}
-	return errors.New("no other node responded on this network: none is running, its firewall drops UDP to port 5353 (multicast DNS), or the network drops multicast")
+	return errors.New("no other node responded on this network: none is running, " +
+		"its firewall drops UDP to port 5353 (multicast DNS), or the network drops multicast")
 }
 
-// response is the content of one packet: the addresses of nodes, or the address of a node that
-// asks.
+// response summarizes a received packet: the nodes in a response, or the sender of a query.
 type response struct {
 	nodes []netip.AddrPort
 	asker netip.Addr
 }
 
-// receiveResponses passes on what arrives at s until ctx ends.
+// receiveResponses parses the packets that arrive at s and sends them to heard, until ctx is done.
 func (b *Beacon) receiveResponses(ctx context.Context, s socket, on []network, heard chan<- response) {
 	buffer := make([]byte, maxPacket)
 	for {

@@ -12,15 +12,16 @@ import (
 
 const service = "_snakes._tcp"
 
-// Beacon looks for other nodes of a cluster and answers them.
+// Beacon discovers the other nodes of a cluster, and responds to their queries.
 type Beacon struct {
+	// ID identifies this process, and Cluster is the cluster name.
 	ID, Cluster string
 	// Address returns the HOST:PORT of this node. It may change.
 	Address func() string
 }
 
-// parseAnswer returns the addresses of the node that sent an answer, if it is another node of the
-// cluster.
+// parseAnswer returns the addresses in the answer section of a response, if the response comes from
+// another node with the same cluster name.
 func (b *Beacon) parseAnswer(answer []dns.RR) (found []netip.AddrPort) {
 	var port uint16
 	var ours bool
@@ -53,11 +54,11 @@ func (b *Beacon) parseAnswer(answer []dns.RR) (found []netip.AddrPort) {
 	return found
 }
 
-// hostName returns the name of this node in answers.
+// hostName returns the host name in this node's SRV record.
 func (b *Beacon) hostName() string { return b.ID + ".local." }
 
-// Records implements mdns.Zone. It creates the records anew because the address of the node may
-// change.
+// Records implements mdns.Zone. It rebuilds the records on every call, because the node's address
+// may change.
 func (b *Beacon) Records(q dns.Question) []dns.RR {
 	host, port, err := net.SplitHostPort(b.Address())
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/net/ipv4"
 )
 
-// group is the multicast address for questions and answers, from RFC 6762 section 3.
+// group is the multicast DNS address, from RFC 6762 section 3.
 var group = &net.UDPAddr{IP: net.IPv4(224, 0, 0, 251), Port: 5353}
 
-// maxPacket is the maximal size of a packet in bytes, from RFC 6762 section 17.
+// maxPacket is the maximum size of a packet in bytes, from RFC 6762 section 17.
 const maxPacket = 9000
 
 // network is a network of this machine that supports multicast.
@@ -48,7 +48,7 @@ func networks() (all []network, err error) {
 // socket multicasts on all networks. One goroutine may send while another one receives.
 type socket struct{ *ipv4.PacketConn }
 
-// openShared returns a socket at port 5353 that can join the group. All multicast DNS programs on
+// openShared returns a socket on port 5353 that can join the group. All multicast DNS processes on
 // this machine share the port, and only multicast packets reach all of them (RFC 6762, section
 // 15.1).
 func openShared() (socket, error) {
@@ -58,7 +58,7 @@ func openShared() (socket, error) {
 		return socket{}, err
 	}
 	s := socket{ipv4.NewPacketConn(conn)}
-	_ = s.SetControlMessage(ipv4.FlagDst, true) // if it fails, as on Windows, see isLocal
+	_ = s.SetControlMessage(ipv4.FlagDst, true) // fails on Windows, where isLocal checks the source
 	// RFC 6762, section 11: old implementations require it.
 	_ = s.SetMulticastTTL(255)
 	return s, nil
@@ -73,15 +73,15 @@ func openOneShot() (socket, error) {
 	return socket{ipv4.NewPacketConn(conn)}, nil
 }
 
-// joinGroups joins the group on the given networks. It ignores errors, which occur if the socket
-// has joined there already.
+// joinGroups joins the multicast group on the given networks. It ignores errors, which also occur
+// if the socket has already joined.
 func (s socket) joinGroups(on []network) {
 	for _, n := range on {
-		_ = s.JoinGroup(&n.Interface, group) // Find reports networks on which nothing is heard
+		_ = s.JoinGroup(&n.Interface, group) // Find reports networks that deliver nothing
 	}
 }
 
-// multicast sends a packet on each of the networks. It returns an error if that fails on all.
+// multicast sends a packet on each of the networks. It returns an error only if all sends fail.
 func (s socket) multicast(packet []byte, on []network) error {
 	var errs []error
 	for _, n := range on {

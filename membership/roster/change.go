@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// Send prepares a message, which goes to several nodes. The function that it returns sends the
-// message to the ledger of node id and returns the reply.
+// Send prepares a message for several recipients. The returned function sends it to the ledger of
+// node id and returns the reply.
 type Send func(m Message) func(ctx context.Context, id string) (Reply, error)
 
-// ErrNoMajority is returned by Change if ctx ended before a majority of the roster in force had
-// accepted the change. The change may still come into force, because another node may complete it.
+// ErrNoMajority is returned by Change if ctx is done before a majority of the roster in force has
+// accepted the change. The change may still take effect, because another node may complete it.
 var ErrNoMajority = errors.New("no majority accepted the change")
 
-// Change proposes the change that want returns, until it is in force, and also completes any other
-// change that it finds in progress. It calls want with each roster that comes into force; want
-// returns false once there is nothing left to do. Then Change returns nil. It returns an error that
-// wraps ErrNoMajority when ctx ends, or the error of the ledger.
+// Change runs the Paxos proposer. It calls want with the roster in force, proposes the resulting
+// change, and repeats until want returns false and no change is pending. Along the way it completes
+// changes that other nodes have started. It returns an error that wraps ErrNoMajority if ctx is
+// done first, or the error of the local ledger.
 //
-// The functions that send returns are called concurrently, for other nodes only, and must return
-// when their context ends.
+// The functions that send returns are called concurrently, and only for other nodes. They must
+// return when their context is done.
 func (l *Ledger) Change(ctx context.Context, send Send, want func(Roster) (Change, bool)) error {
 	for {
 		base := l.Roster()
@@ -44,7 +44,7 @@ func (l *Ledger) Change(ctx context.Context, send Send, want func(Roster) (Chang
 		if !errors.Is(err, errRefused) {
 			return err
 		}
-		// Random, so that competing proposers separate.
+		// A random backoff lets one of several competing proposers win.
 		pause := time.Duration(10+rand.IntN(100)) * time.Millisecond
 		select {
 		case <-ctx.Done():
@@ -54,10 +54,10 @@ func (l *Ledger) Change(ctx context.Context, send Send, want func(Roster) (Chang
 	}
 }
 
-// errRefused means that this attempt got no majority. The next one may succeed.
+// errRefused means that one attempt got no majority. A retry may succeed.
 var errRefused = errors.New("refused")
 
-// errImplausibleBallot is for a ballot that no correct proposer can have reached.
+// errImplausibleBallot is returned for a ballot that no correct proposer can have reached.
 var errImplausibleBallot = errors.New("implausible ballot")
 
 // decide runs both phases of Paxos, with one ballot, to decide which roster follows base.
@@ -77,7 +77,7 @@ func (l *Ledger) decide(ctx context.Context, send Send, base Roster, change Chan
 	case len(rosters) > 1: // some node has accepted a change
 		next = rosters[1]
 	default:
-		return nil // the change has come into force meanwhile
+		return nil // the pending change has taken effect meanwhile
 	}
 	m.Next = &next
 	m.Want = Change{}
@@ -100,9 +100,9 @@ func accepted(promises []Reply) (next Roster, found bool) {
 	return next, found
 }
 
-// requestMajority sends m to all members of base and returns the positive replies as soon as they
-// are a majority. The ledger of this node answers first: what it promises there is durable, so this
-// node never uses a ballot twice.
+// requestMajority sends m to all members of base, and returns the positive replies as soon as they
+// form a majority. The local ledger votes first. Its promise is durable, so this node never reuses
+// a ballot for the same base.
 func (l *Ledger) requestMajority(ctx context.Context, send Send, base Roster, m Message) (yes []Reply, err error) {
 	own, err := l.Answer(m)
 	if err != nil {
@@ -113,7 +113,7 @@ func (l *Ledger) requestMajority(ctx context.Context, send Send, base Roster, m 
 	}
 	members := base.Members()
 	yes = append(yes, own)
-	// With space for all, so that late answers do not block.
+	// The buffer has room for all replies, so that late senders do not block.
 	answers := make(chan answer, len(members))
 	sendTo := send(m)
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -138,9 +138,10 @@ func (l *Ledger) requestMajority(ctx context.Context, send Send, base Roster, m 
 		case err != nil:
 			missing = append(missing, fmt.Errorf("%s: %w", a.id, err))
 		case !a.reply.OK:
-			missing = append(missing, fmt.Errorf("%s: rejected, having promised round %d", a.id, a.reply.Promised.Round))
+			promised := a.reply.Promised.Round
+			missing = append(missing, fmt.Errorf("%s: rejected, having promised round %d", a.id, promised))
 		case a.reply.From.Roster.Hash() != m.Base:
-			// Its vote is for another base, for whatever reason.
+			// Ballots are unique only per base, so this vote does not count.
 			missing = append(missing, fmt.Errorf("%s: voted on the successor of a different roster", a.id))
 		default:
 			yes = append(yes, a.reply)
@@ -155,7 +156,8 @@ type answer struct {
 	err   error
 }
 
-// mergeReply merges what a reply says about the roster, whether it is positive or not.
+// mergeReply merges the knowledge and the promised round of a reply, even a negative one. If err is
+// not nil, there is no reply, and mergeReply returns err.
 func (l *Ledger) mergeReply(r Reply, err error) error {
 	if err != nil {
 		return err
@@ -166,14 +168,14 @@ func (l *Ledger) mergeReply(r Reply, err error) error {
 	return l.observeRound(r.Promised.Round)
 }
 
-// maxRoundJump is by how much a ballot may exceed all earlier ones. Proposers increase ballots by
-// one, so it is far more than they reach. And it is small enough that a few absurd ballots cannot
-// use up all numbers, after which no change would be possible any more.
+// maxRoundJump is the amount by which a ballot may exceed all earlier ones. Proposers increase
+// rounds by one, so they never come close. The limit keeps a few corrupt ballots from exhausting
+// the numbers, after which no change would be possible.
 const maxRoundJump = 1 << 32
 
-// observeRound records a round, so that this node uses a higher one next. A round that is too high
-// is an error, but the ledger still advances by maxRoundJump, so that ledgers with very different
-// rounds converge.
+// observeRound records a round, so that this node's next ballot is higher. It returns an error for
+// a round that exceeds maxRoundJump, but still advances by that amount, so that ledgers with very
+// different rounds converge.
 func (l *Ledger) observeRound(round uint64) error {
 	for {
 		hint := l.round.Load()

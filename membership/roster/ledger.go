@@ -10,7 +10,8 @@ import (
 	"sync/atomic"
 )
 
-// Ballot orders the attempts to decide what follows a base. The zero Ballot is below all others.
+// Ballot orders the attempts to decide the successor of a base. The zero Ballot is lower than all
+// others.
 type Ballot struct {
 	Round uint64 `json:"round"`
 	Node  string `json:"node"` // the proposer; makes ballots distinct
@@ -20,7 +21,7 @@ func (b Ballot) compare(c Ballot) int {
 	return cmp.Or(cmp.Compare(b.Round, c.Round), cmp.Compare(b.Node, c.Node))
 }
 
-// proposal is a roster that was accepted, under a ballot, to follow the one in force.
+// proposal is a successor of the roster in force, and the ballot under which it was accepted.
 type proposal struct {
 	Ballot Ballot `json:"ballot"`
 	Next   Roster `json:"next"`
@@ -28,21 +29,19 @@ type proposal struct {
 
 // state is the durable state of a ledger.
 type state struct {
-	// Roster is in force.
+	// Roster is the roster in force.
 	Roster Roster `json:"roster"`
 	// Learners are the enrolled nodes that Roster has neither added nor removed, in ascending
-	// order.
-	// Invariant: each node in a roster that this node accepted to follow is in Roster or here.
+	// order. Invariant: every node in Accepted.Next is either in Roster or in Learners.
 	Learners []string `json:"learners,omitempty"`
-	// Promised and Accepted are this node's part in deciding what follows Roster.
+	// Promised and Accepted are this node's Paxos acceptor state for the successor of Roster.
 	Promised Ballot    `json:"promised"`
 	Accepted *proposal `json:"accepted,omitempty"`
 }
 
-// Knowledge is what ledgers send each other: the roster in force, the one that the sender has
-// accepted to follow it, if any, and the learners. These are in ascending order, and the roster in
-// force has neither added nor removed them. They include all nodes of rosters proposed to follow
-// it.
+// Knowledge is the state that ledgers exchange. It consists of the roster in force, the successor
+// that the sender has accepted, if any, and the learners. Learners is in ascending order, and has
+// no node that Roster has added or removed. It includes any node that the accepted successor adds.
 type Knowledge struct {
 	Roster   Roster   `json:"roster"`
 	Accepted *Roster  `json:"accepted,omitempty"`
@@ -52,35 +51,34 @@ type Knowledge struct {
 // HasEnrolled reports whether a node is a member or learner.
 func (k Knowledge) HasEnrolled(id string) bool { return k.Roster.Has(id) || contains(k.Learners, id) }
 
-// ErrOtherCluster is returned by Merge and Answer for knowledge of another cluster, and by Enroll
-// for nodes of another cluster.
+// ErrOtherCluster is returned by Merge, Answer and Enroll if their arguments belong to another
+// cluster.
 var ErrOtherCluster = errors.New("roster belongs to another cluster")
 
 // ErrMoved is returned by Join if the roster has changed since the decision to join.
 var ErrMoved = errors.New("roster was changed concurrently")
 
-// ErrNotEnrolled is returned, with the error of Save, by Merge and Answer if learners could not be
-// saved. Merge has merged everything else.
+// ErrNotEnrolled is returned by Merge and Answer if learners could not be saved. The error also
+// wraps that of Config.Save. Everything else has been merged.
 var ErrNotEnrolled = errors.New("learners not enrolled")
 
-// Ledger is the durable copy of the roster on one node, and its part in changing the roster. It is
-// safe for concurrent use. Methods that only read never wait for the disk.
+// Ledger is one node's durable copy of the roster, and its Paxos proposer and acceptor. It is safe
+// for concurrent use. Read-only methods never block on the disk.
 type Ledger struct {
 	cfg Config
 
 	known atomic.Pointer[snapshot]
 
-	mu sync.Mutex // held while known is replaced, including the time for saving it
-	// enrolling has the nodes that waiting calls want to enroll. The next save includes them all.
-	// Otherwise, when many nodes join, each call would wait for the disk once for each call before
-	// it.
+	mu sync.Mutex // held while known is saved and replaced
+	// enrolling holds the nodes that blocked calls want to enroll. The next save includes them all,
+	// so that a mass join does not need one disk write per call.
 	enrolling enrollmentQueue
-	// round is the highest round observed. It need not be durable; the next proposal uses a higher
-	// one.
+	// round is the highest round observed. It is only a hint for the next ballot, so it need not be
+	// durable.
 	round atomic.Uint64
 }
 
-// enrollmentQueue has nodes that are to be enrolled in a cluster.
+// enrollmentQueue collects the nodes that are waiting to be enrolled in one cluster.
 type enrollmentQueue struct {
 	mu      sync.Mutex // guards the fields below
 	cluster string
@@ -109,12 +107,12 @@ func (c *enrollmentQueue) takeAll(cluster string) []string {
 	return ids
 }
 
-// snapshot is what a ledger knows at one moment. It is immutable.
+// snapshot is the state of a ledger at one moment. It is immutable.
 type snapshot struct {
 	state
 	// version counts the changes since Open.
 	version uint64
-	// proposed has the rosters that other nodes have accepted to follow the one in force. It need
+	// proposed holds the successors of the roster in force that other nodes have accepted. It need
 	// not be durable, because every quorum reports them again.
 	proposed []Roster
 
@@ -131,8 +129,8 @@ type Config struct {
 	// Save makes its argument durable before it returns. It is called with a lock held and must not
 	// call methods that change the ledger.
 	Save func([]byte) error
-	// Changed is called after each change of what the ledger knows, without a lock, before the call
-	// that made the change returns. May be nil.
+	// Changed is called after every change to the ledger, without a lock, before the method that
+	// made the change returns. It may be nil.
 	Changed func()
 }
 
@@ -157,8 +155,7 @@ func Open(cfg Config) (*Ledger, error) {
 	return l, nil
 }
 
-// update calls f, which may change what l knows, with the lock held, and then Config.Changed if
-// there was a change.
+// update calls f with l.mu held, and then calls Config.Changed if f has changed the ledger.
 func (l *Ledger) update(f func() error) error {
 	l.mu.Lock()
 	before := l.known.Load()
@@ -174,13 +171,13 @@ func (l *Ledger) update(f func() error) error {
 // Roster returns the roster in force, or the zero Roster if this node is in no cluster yet.
 func (l *Ledger) Roster() Roster { return l.known.Load().Roster }
 
-// Changes returns how often the knowledge of l has changed since Open. While it stays the same, so
-// do all other results of l.
+// Changes returns the number of changes to l since Open. Callers may cache the results of the other
+// read-only methods while it stays the same.
 func (l *Ledger) Changes() uint64 { return l.known.Load().version }
 
-// Rosters returns the roster in force and those that may follow it, or may have done so already
-// without this node knowing. A quorum must be one in each of them. The result is empty if this node
-// is in no cluster yet.
+// Rosters returns the roster in force, followed by its proposed successors. One of those may
+// already be in force without this node's knowledge, so a quorum needs a majority in each. The
+// result is empty if this node is in no cluster yet.
 func (l *Ledger) Rosters() []Roster {
 	k := l.known.Load()
 	if k.Roster.IsZero() {
@@ -198,11 +195,11 @@ func (l *Ledger) Rosters() []Roster {
 	return rosters
 }
 
-// Pending reports whether a change is in progress with an outcome that this node does not know.
+// Pending reports whether this node knows of a proposed change, but not its outcome.
 func (l *Ledger) Pending() bool { return len(l.Rosters()) > 1 }
 
-// Stamp returns a short text that differs between ledgers with different knowledge. It is cached
-// until something changes, because each request between nodes has it.
+// Stamp returns a short fingerprint of the ledger's Knowledge. It is cached, because every request
+// between nodes includes it.
 func (l *Ledger) Stamp() string { return l.known.Load().stamp() }
 
 func (k *snapshot) stamp() string {
@@ -223,7 +220,7 @@ func (k *snapshot) stamp() string {
 	return k.stampText
 }
 
-// Knowledge returns what l knows durably, which is also what it sends to other ledgers.
+// Knowledge returns the durable state that l sends to other ledgers.
 func (l *Ledger) Knowledge() Knowledge { return l.known.Load().knowledge() }
 
 func (s state) knowledge() Knowledge {
@@ -234,11 +231,10 @@ func (s state) knowledge() Knowledge {
 	return k
 }
 
-// Enroll makes nodes of the given cluster learners, durably and all at once. Nodes that are
-// learners or in the roster in force already do not change. Enroll returns ErrOtherCluster if this
-// node is in another cluster, perhaps since a moment ago, and ErrBadChange if one of the nodes was
-// removed or has an invalid id, or if this node is in no cluster. After either error none was
-// enrolled.
+// Enroll durably and atomically records nodes of the given cluster as learners. It skips nodes that
+// are already learners or members. It returns ErrOtherCluster if this node is in another cluster.
+// It returns ErrBadChange if this node is in no cluster, or if an id is invalid or was removed.
+// After either error, no node was enrolled.
 func (l *Ledger) Enroll(cluster string, ids ...string) error {
 	now := l.known.Load()
 	if err := now.mayEnroll(cluster, ids); err != nil || now.hasEnrolled(ids) {
@@ -272,15 +268,15 @@ func (s state) mayEnroll(cluster string, ids []string) error {
 	return nil
 }
 
-// hasEnrolled reports whether each of ids is a learner or mentioned in the roster.
+// hasEnrolled reports whether each id is a learner, a member or a removed node.
 func (s state) hasEnrolled(ids []string) bool {
 	return !slices.ContainsFunc(ids, func(id string) bool {
 		return !contains(s.Learners, id) && !contains(s.Roster.Added, id) && !contains(s.Roster.Removed, id)
 	})
 }
 
-// enroll makes learners of those ids that the roster in force does not mention. It is called by
-// update.
+// enroll saves as learners the ids that the roster in force does not mention. The caller holds
+// l.mu.
 func (l *Ledger) enroll(ids []string) error {
 	s := l.known.Load().state
 	if s.hasEnrolled(ids) {
@@ -290,10 +286,10 @@ func (l *Ledger) enroll(ids []string) error {
 	return l.save(s)
 }
 
-// Join makes next, a roster of another cluster, the roster in force: the node has bootstrapped that
-// cluster, or becomes a learner in it. before is the roster on which the decision was based. If
-// that is not in force any more, or a change of it is in progress, Join does nothing and returns
-// ErrMoved.
+// Join moves this node to another cluster, whose roster is next. The node has either bootstrapped
+// that cluster or becomes a learner in it. before is the roster on which the caller based its
+// decision. Join does nothing and returns ErrMoved if before is no longer in force, or if this node
+// has accepted a change to it.
 func (l *Ledger) Join(before, next Roster) error {
 	if err := next.validate(); err != nil {
 		return err
@@ -309,9 +305,9 @@ func (l *Ledger) Join(before, next Roster) error {
 	})
 }
 
-// Force applies c without the agreement of others. It is for operators, when no majority is left to
-// ask. If two ledgers force each other's members out, they merge to a roster without members, in
-// which no quorum is possible any more.
+// Force applies c without consensus, for an operator whose cluster has lost its majority. If two
+// ledgers force out each other's members, they merge into a roster without members, in which no
+// quorum is possible.
 func (l *Ledger) Force(c Change) error {
 	return l.update(func() error {
 		s := l.known.Load().state
@@ -323,8 +319,8 @@ func (l *Ledger) Force(c Change) error {
 	})
 }
 
-// Merge merges what another ledger knows. It returns ErrOtherCluster, and merges nothing, if that
-// ledger belongs to another cluster, or l is in none yet.
+// Merge durably merges the knowledge of another ledger. It returns ErrOtherCluster and merges
+// nothing if that ledger belongs to another cluster, or if l is in no cluster yet.
 func (l *Ledger) Merge(k Knowledge) error {
 	if k.Roster.IsZero() {
 		return nil
@@ -336,14 +332,13 @@ func (l *Ledger) Merge(k Knowledge) error {
 	case now.Roster.Cluster != k.Roster.Cluster:
 		return ErrOtherCluster
 	case now.contains(k):
-		return nil // the most common case, which must not wait while something else is saved
+		return nil // the common case, which must not block on a concurrent save
 	}
 	l.enrolling.add(k.Roster.Cluster, k.learners())
 	return l.update(func() error { return l.merge(k) })
 }
 
-// learners returns all nodes that a ledger with this knowledge must know durably, besides those of
-// its roster.
+// learners returns the nodes that a ledger must enroll when it merges k.
 func (k Knowledge) learners() []string {
 	if k.Accepted == nil {
 		return k.Learners
@@ -351,15 +346,18 @@ func (k Knowledge) learners() []string {
 	return merge(k.Learners, k.Accepted.Added)
 }
 
-// contains reports whether other, which is of the same cluster, has nothing new.
+// contains reports whether merging other would change nothing. other must be from the same cluster.
 func (k *snapshot) contains(other Knowledge) bool {
 	if !k.Roster.Contains(other.Roster) || !k.hasEnrolled(other.learners()) {
 		return false
 	}
-	return other.Accepted == nil || !other.Roster.Equal(k.Roster) || slices.ContainsFunc(k.proposed, other.Accepted.Equal)
+	if other.Accepted == nil || !other.Roster.Equal(k.Roster) {
+		return true
+	}
+	return slices.ContainsFunc(k.proposed, other.Accepted.Equal)
 }
 
-// merge is called by update.
+// merge implements Merge. The caller holds l.mu.
 func (l *Ledger) merge(k Knowledge) error {
 	ours := l.known.Load().state
 	if ours.Roster.Cluster != k.Roster.Cluster {
@@ -375,7 +373,7 @@ func (l *Ledger) merge(k Knowledge) error {
 	if k.Accepted != nil {
 		l.recordProposal(k.Roster, *k.Accepted)
 	}
-	// This is the last step: a node with a failing disk must still count quorums in all rosters
+	// Enroll last, because a node with a failing disk must still compute quorums in all rosters
 	// that it knows of.
 	if err := l.enroll(k.learners()); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotEnrolled, err)
@@ -383,17 +381,22 @@ func (l *Ledger) merge(k Knowledge) error {
 	return nil
 }
 
-// recordProposal records that another node has accepted next to follow base. It is called by
-// update.
+// recordProposal records that another node has accepted next as the successor of base. The caller
+// holds l.mu.
 func (l *Ledger) recordProposal(base, next Roster) {
 	now := l.known.Load()
 	if !base.Equal(now.Roster) || slices.ContainsFunc(now.proposed, next.Equal) {
 		return
 	}
-	l.known.Store(&snapshot{state: now.state, version: now.version + 1, proposed: append(slices.Clip(now.proposed), next)})
+	l.known.Store(&snapshot{
+		state:    now.state,
+		version:  now.version + 1,
+		proposed: append(slices.Clip(now.proposed), next),
+	})
 }
 
-// save makes s durable and then publishes it. It is called by update.
+// save adds the queued learners to s, makes s durable, and then publishes it. The caller holds
+// l.mu.
 func (l *Ledger) save(s state) error {
 	s.Learners = s.Roster.unmentioned(merge(s.Learners, l.enrolling.takeAll(s.Roster.Cluster)))
 	b, err := json.MarshalIndent(s, "", "  ")
@@ -428,35 +431,36 @@ func (k Knowledge) validate() error {
 	return k.Roster.checkStep(*k.Accepted)
 }
 
-// Message is a request from one ledger to another.
+// Message is a Paxos prepare or accept request from one ledger to another.
 type Message struct {
-	// From is what the sender knows. The receiver merges it first.
+	// From is the sender's knowledge. The receiver merges it first.
 	From Knowledge `json:"from"`
-	// Base is the hash of the roster that the ballot is about.
+	// Base is the hash of the roster whose successor is being decided.
 	Base   string `json:"base"`
 	Ballot Ballot `json:"ballot"`
-	// Next is the roster to accept; nil requests only a promise.
+	// Next is the roster to accept. It is nil in a prepare request.
 	Next *Roster `json:"next,omitempty"`
-	// Want is, with a request for a promise, the change that the sender would propose. A receiver
-	// with better information refuses, as long as no node has accepted the change.
+	// Want is set in a prepare request, and is the change that the sender intends to propose. The
+	// receiving node may reject the request before its ledger sees it, for example if the change
+	// removes a live member.
 	Want Change `json:"want"`
 }
 
-// Reply is the answer to a Message.
+// Reply is the response to a Message.
 type Reply struct {
 	// OK reports that the ledger has promised or accepted.
 	OK bool `json:"ok"`
-	// From is what the answering ledger knows. If OK is set, it is about the requested base;
-	// otherwise another base may be the reason for the refusal.
+	// From is the knowledge of the replying ledger. If OK is set, its roster is the requested base.
+	// Otherwise a different base may be the reason for the rejection.
 	From Knowledge `json:"from"`
-	// Promised is the highest ballot that the answering ledger has promised.
+	// Promised is the highest ballot that the replying ledger has promised.
 	Promised Ballot `json:"promised"`
-	// Ballot is the ballot under which it accepted From.Accepted.
+	// Ballot is the ballot under which that ledger accepted From.Accepted.
 	Ballot Ballot `json:"ballot"`
 }
 
-// Answer is the acceptor of Paxos. It answers a message from another ledger or from l itself. An
-// error means that nothing was promised or accepted; the knowledge in the message may be merged.
+// Answer runs the Paxos acceptor for a message from another ledger or from l itself. An error means
+// that nothing was promised or accepted, although m.From may have been merged.
 func (l *Ledger) Answer(m Message) (r Reply, err error) {
 	if m.From.Roster.IsZero() {
 		return Reply{}, ErrOtherCluster
@@ -485,7 +489,8 @@ func (l *Ledger) Answer(m Message) (r Reply, err error) {
 	return r, err
 }
 
-// vote promises or accepts, if it may. It is called by update.
+// vote durably promises or accepts if Paxos allows it, and reports whether it did. The caller holds
+// l.mu.
 func (l *Ledger) vote(m Message) (ok bool, err error) {
 	s := l.known.Load().state
 	// A promise requires a ballot above all promised before, so that a proposer that restarts

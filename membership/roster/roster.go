@@ -10,19 +10,18 @@ import (
 )
 
 // Roster is the set of nodes that should exist. The zero Roster belongs to no cluster. A Roster is
-// immutable: its slices are shared and must not be changed.
+// immutable: its slices are shared and must not be modified.
 type Roster struct {
-	// Cluster is the random id that the cluster got when it was bootstrapped, 32 hexadecimal
-	// digits.
+	// Cluster is the random id that was generated at bootstrap, 32 hexadecimal digits.
 	Cluster string `json:"cluster"`
 	// Added and Removed are node ids in ascending order. Both sets only grow.
 	Added   []string `json:"added"`
 	Removed []string `json:"removed,omitempty"`
 }
 
-// Change is one step from a roster to the next. Add joins and Remove leaves; both together are a
-// replacement. Either may be "". Remove may be a node that was never added: N does not change, and
-// that node can never join.
+// Change is one step from a roster to the next. Add and Remove are node ids, and either may be "".
+// Setting both replaces a member. Remove may name a node that was never added, which leaves N
+// unchanged and bars that node permanently.
 type Change struct {
 	Add    string `json:"add,omitempty"`
 	Remove string `json:"remove,omitempty"`
@@ -35,14 +34,14 @@ var ErrBadChange = errors.New("invalid roster change")
 // New returns the roster of a new cluster, with a random id and one member.
 func New(member string) Roster {
 	id := make([]byte, 16)
-	rand.Read(id) // never fails: crypto/rand ends the program if the system has no random numbers
+	rand.Read(id) // never returns an error
 	return Roster{Cluster: hex.EncodeToString(id), Added: []string{member}}
 }
 
 // IsZero reports whether r belongs to no cluster.
 func (r Roster) IsZero() bool { return r.Cluster == "" }
 
-// Members returns the ids that count for N, in ascending order: added and not removed.
+// Members returns the ids that were added and not removed, in ascending order.
 func (r Roster) Members() []string {
 	members := make([]string, 0, len(r.Added))
 	for _, id := range r.Added {
@@ -53,13 +52,13 @@ func (r Roster) Members() []string {
 	return members
 }
 
-// Has reports whether id counts for N.
+// Has reports whether id is a member.
 func (r Roster) Has(id string) bool { return contains(r.Added, id) && !contains(r.Removed, id) }
 
-// HasRemoved reports whether id has left or was forgotten. This is for ever.
+// HasRemoved reports whether id was removed. Removal is permanent.
 func (r Roster) HasRemoved(id string) bool { return contains(r.Removed, id) }
 
-// unmentioned returns those of ids that r has neither added nor removed.
+// unmentioned returns the ids that r has neither added nor removed.
 func (r Roster) unmentioned(ids []string) []string {
 	var strangers []string
 	for _, id := range ids {
@@ -70,7 +69,8 @@ func (r Roster) unmentioned(ids []string) []string {
 	return strangers
 }
 
-// Contains reports whether r has everything that s has.
+// Contains reports whether r belongs to the same cluster as s, and includes all its additions and
+// removals.
 func (r Roster) Contains(s Roster) bool {
 	return r.Cluster == s.Cluster && containsAll(r.Added, s.Added) && containsAll(r.Removed, s.Removed)
 }
@@ -80,7 +80,7 @@ func (r Roster) Equal(s Roster) bool {
 	return r.Cluster == s.Cluster && slices.Equal(r.Added, s.Added) && slices.Equal(r.Removed, s.Removed)
 }
 
-// Hash returns 16 hexadecimal digits, which are equal only for equal rosters.
+// Hash returns a fingerprint of r, as 16 hexadecimal digits.
 func (r Roster) Hash() string {
 	h := sha256.New()
 	fmt.Fprint(h, r.Cluster, len(r.Added), r.Added, r.Removed)
@@ -115,7 +115,7 @@ func (r Roster) With(c Change) (Roster, error) {
 	return next, nil
 }
 
-// checkStep returns an error unless one change leads from r to next.
+// checkStep returns an error unless next is the result of exactly one valid change to r.
 func (r Roster) checkStep(next Roster) error {
 	var c Change
 	for _, id := range next.Added {
@@ -169,7 +169,7 @@ func contains(ids []string, id string) bool {
 	return found
 }
 
-// containsAll reports whether ids has all of some. Both are in ascending order.
+// containsAll reports whether some is a subset of ids. Both must be in ascending order.
 func containsAll(ids, some []string) bool {
 	if len(some) > len(ids) {
 		return false
@@ -185,8 +185,8 @@ func containsAll(ids, some []string) bool {
 	return true
 }
 
-// merge returns the union of a and b, in ascending order. b need not be sorted; the result may be a
-// itself.
+// merge returns the sorted union of a and b. Only a must be sorted. The result is a itself if b
+// adds nothing.
 func merge(a, b []string) []string {
 	if !slices.ContainsFunc(b, func(id string) bool { return !contains(a, id) }) {
 		return a

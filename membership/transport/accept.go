@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// grace is for how long an unclaimed connection cannot be closed in favor of a newer one. In a
-// burst, accepting is faster than the goroutines that deliver; without grace, hundreds of clients
-// that have sent data already would be cut off. While no connection is claimed, it limits accepting
-// to MaxUnclaimed / grace per second (2,048 by default).
+// grace is how long an unclaimed connection is protected from eviction. In a burst, accepting is
+// faster than delivering, so hundreds of clients that have already sent data would otherwise be
+// disconnected. While no connection is being claimed, the grace period limits accepting to
+// MaxUnclaimed / grace connections per second, or 2,048 by default.
 const grace = 500 * time.Millisecond
 
 const (
 	gossipByte = 0xF4 // first byte of memberlist's label header
 	tlsByte    = 0x16 // content type of a TLS handshake record, RFC 8446 section 5.1
-	arrayByte  = '*'  // an array of the Redis protocol, as its client libraries send
+	arrayByte  = '*'  // the start of a command from a Redis client library
 )
 
 // acceptAll starts a goroutine for every connection that accept returns, until accept returns
@@ -38,8 +38,8 @@ func (t *Transport) acceptAll(ctx context.Context, accept func() (*net.TCPConn, 
 		}
 		pause.reset()
 		connCtx, end := context.WithCancel(ctx)
-		at, crowded := t.unclaimed.add(end)
-		if crowded {
+		at, evicted := t.unclaimed.add(end)
+		if evicted {
 			t.count(&t.stats.Crowded)
 		}
 		t.connections.Go(func() {
@@ -50,9 +50,9 @@ func (t *Transport) acceptAll(ctx context.Context, accept func() (*net.TCPConn, 
 	}
 }
 
-// deliver reads the first byte of tcp, which determines the consumer, and waits until that claims
-// the connection. For gossip it waits until the connection is closed. If there is no consumer, or
-// ctx ends first, it closes tcp.
+// deliver reads the first byte of tcp to choose its consumer, and waits until that consumer claims
+// the connection. For a gossip stream, it waits until the stream is closed. It closes tcp if there
+// is no consumer, or if ctx is done first.
 func (t *Transport) deliver(ctx context.Context, tcp *net.TCPConn) {
 	closed := make(chan struct{})
 	closeAtEnd := context.AfterFunc(ctx, func() {
@@ -75,7 +75,7 @@ func (t *Transport) deliver(ctx context.Context, tcp *net.TCPConn) {
 			t.serveStream(ctx, tcp)
 			return
 		}
-	case first == tlsByte, first == arrayByte, first == '\r', first == '\n', 'A' <= first && first <= 'Z', 'a' <= first && first <= 'z':
+	case startsRequest(first):
 		to = t.requests
 	default:
 		t.count(&t.stats.Unknown)
@@ -88,6 +88,14 @@ func (t *Transport) deliver(ctx context.Context, tcp *net.TCPConn) {
 	t.count(&t.stats.Requests)
 }
 
+// startsRequest reports whether a connection with this first byte carries TLS, HTTP or the Redis
+// protocol.
+func startsRequest(first byte) bool {
+	isLetter := 'A' <= first && first <= 'Z' || 'a' <= first && first <= 'z'
+	return isLetter || first == tlsByte || first == arrayByte || first == '\r' || first == '\n'
+}
+
+// BLANK
 // firstByte reads one byte and leaves tcp without a deadline. A timeout of 0 means no limit.
 func firstByte(tcp *net.TCPConn, timeout time.Duration) (byte, error) {
 	if timeout > 0 {
@@ -102,11 +110,10 @@ func firstByte(tcp *net.TCPConn, timeout time.Duration) (byte, error) {
 	return first[0], tcp.SetReadDeadline(time.Time{})
 }
 
-// unclaimed has the unclaimed connections, oldest first.
-// Invariant: there are never more than limit.
+// unclaimed tracks the unclaimed connections, oldest first. It never holds more than limit.
 type unclaimed struct {
 	limit int
-	freed chan struct{} // has an element if a slot was freed since the last receive
+	freed chan struct{} // signals that a slot has become free
 
 	mu    sync.Mutex
 	byAge list.List // of slot; guarded by mu
@@ -121,10 +128,10 @@ func newUnclaimed(limit int) *unclaimed {
 	return &unclaimed{limit: limit, freed: make(chan struct{}, 1)}
 }
 
-// add adds a connection; end closes it. If all slots are taken, add waits for a free one until the
-// grace of the oldest connection ends, and then closes that one. crowded reports that this has
-// happened.
-func (u *unclaimed) add(end context.CancelFunc) (at *list.Element, crowded bool) {
+// add registers a connection, which end closes. If all slots are taken, add waits for a free one
+// until the grace period of the oldest connection expires, and then evicts that connection. evicted
+// reports whether it did so.
+func (u *unclaimed) add(end context.CancelFunc) (at *list.Element, evicted bool) {
 	for {
 		u.mu.Lock()
 		if u.byAge.Len() < u.limit {
@@ -150,7 +157,7 @@ func (u *unclaimed) add(end context.CancelFunc) (at *list.Element, crowded bool)
 	}
 }
 
-// remove removes the connection at an element, unless it was closed for a newer one.
+// remove frees the slot of a connection. It is safe to call after the connection was evicted.
 func (u *unclaimed) remove(at *list.Element) {
 	u.mu.Lock()
 	u.byAge.Remove(at)

@@ -6,9 +6,9 @@ import (
 	"net/netip"
 )
 
-// FinalAdvertiseAddr returns the address that is announced to other nodes: the given one, or without
-// ip the bound one. That must be a specific one: package advertise knows which of several addresses
-// others reach.
+// FinalAdvertiseAddr implements memberlist.Transport. It returns ip and port, or the bound address
+// if ip is empty. It fails if ip is empty and the transport listens on all interfaces, because
+// choosing among them is the job of package advertise.
 func (t *Transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	bound := t.Addr()
 	if ip == "" && !bound.Addr().IsUnspecified() {

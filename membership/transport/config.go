@@ -13,7 +13,7 @@ import (
 
 const defaultMaxUnclaimed = 1024
 
-// Config configures a Transport. Zero fields mean their defaults.
+// Config configures a Transport. A zero field selects the default.
 type Config struct {
 	// Bind is the address to listen on, as host:port. The host is an IPv4 address, an IPv6 address
 	// in brackets, or a name, of which one address is used. 0.0.0.0 means all IPv4 addresses. [::]
@@ -21,29 +21,28 @@ type Config struct {
 	// chooses a port that is free for both TCP and UDP. Required.
 	Bind string
 
-	// Logger gets messages about connections. Default: none.
+	// Logger receives messages about connections. The default discards them.
 	Logger hclog.Logger
 
-	// SniffTimeout is how long an accepted connection may stay silent before it is closed. By default
-	// there is no timeout, because connection pools connect before they have anything to send. Silent
-	// connections count against MaxUnclaimed.
+	// SniffTimeout is how long an accepted connection may stay silent before it is closed. By
+	// default there is no timeout, because connection pools connect before they have anything to
+	// send. Silent connections count against MaxUnclaimed.
 	SniffTimeout time.Duration
 
-	// MaxUnclaimed is the maximal number of accepted connections that are unclaimed. One more
-	// closes the oldest as soon as that has had 500 ms. Default 1024. Each costs a file descriptor
-	// and a goroutine.
+	// MaxUnclaimed is the maximum number of unclaimed connections. A further connection evicts the
+	// oldest once that has waited 500 ms. Each costs a file descriptor and a goroutine. The default
+	// is 1024.
 	MaxUnclaimed int
 
-	// Allow is for nodes that have opened their port but do not take part yet, and for tests that
-	// cut members off from each other. Gossip with remote, in both directions, is possible only
-	// while Allow returns true. Otherwise packets are silently dropped, dials fail, and accepted
-	// streams are closed. The remote port of an accepted stream is an ephemeral one, so cutting off
-	// a member by its port needs an Allow on both sides. It is called concurrently. Default:
-	// everything is allowed.
+	// Allow reports whether gossip with remote is allowed, in both directions. If it is not,
+	// packets are silently dropped, dials fail, and accepted streams are closed. A node uses it to
+	// hold back gossip while it is starting, and tests use it to simulate partitions. An accepted
+	// stream has an ephemeral remote port, so blocking a member by port needs an Allow on both
+	// sides. Allow is called concurrently. The default allows everything.
 	Allow func(remote netip.AddrPort) bool
 }
 
-// Validate returns an error with everything that is wrong with c.
+// Validate returns an error that lists all problems of c, or nil.
 func (c Config) Validate() error {
 	var problems []error
 	if _, _, err := net.SplitHostPort(c.Bind); err != nil {

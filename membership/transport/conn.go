@@ -6,10 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// conn is a TCP connection whose first byte was read already; its consumer reads that byte again.
-// TCPConn is embedded, not hidden behind an interface, so that the consumer can use CloseWrite,
-// ReadFrom (sendfile) and keep-alive. WriteTo is the only other way to read, and is overridden
-// below.
+// conn is a TCP connection that replays the first byte, which deliver has already read. It embeds
+// the concrete TCPConn so that the consumer can use CloseWrite, ReadFrom (sendfile) and keep-alive.
+// Read and WriteTo are the only ways to read, and both are overridden.
 type conn struct {
 	*net.TCPConn
 	first  byte
@@ -22,15 +21,15 @@ func newConn(tcp *net.TCPConn, first byte) *conn {
 	return c
 }
 
-// OpensTLS reports whether a connection begins with a TLS handshake. It must come from a listener
-// of Requests, and nothing may have been read from it yet.
+// OpensTLS reports whether a connection starts with a TLS handshake. The connection must come
+// directly from a listener that Requests returned.
 func OpensTLS(accepted net.Conn) bool {
 	c, ok := accepted.(*conn)
 	return ok && c.first == tlsByte
 }
 
-// Read returns the first byte alone, because waiting for more could block although there is
-// something to read.
+// Read implements net.Conn. The first call returns only the first byte, because waiting for more
+// could block although data is available.
 func (c *conn) Read(p []byte) (int, error) {
 	if len(p) > 0 && c.unread.CompareAndSwap(true, false) {
 		p[0] = c.first

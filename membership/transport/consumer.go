@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// consumer claims connections of one kind, until it has ended.
+// consumer hands connections of one kind to the code that claims them, until end is called.
 type consumer struct {
 	conns chan net.Conn
 	ended chan struct{}
@@ -30,7 +30,8 @@ func isClosed(ch <-chan struct{}) bool {
 	}
 }
 
-// offer waits until conn is claimed. It returns false if o or ctx ended before that.
+// offer waits until conn is claimed. It returns false if the consumer is stopped or ctx is done
+// first.
 func (o *consumer) offer(ctx context.Context, conn net.Conn) bool {
 	if o.hasEnded() {
 		return false

@@ -24,8 +24,8 @@ var errNotAllowed = errors.New("gossip with this address is not allowed")
 
 var _ memberlist.NodeAwareTransport = (*Transport)(nil)
 
-// WriteTo sends b as one packet to addr, an IP address and port, and returns the time. It keeps no
-// reference to b and does not wait for the receiver: success only means that the packet was sent.
+// WriteTo sends b as one packet to addr, an IP address and port, and returns the time of sending.
+// It does not retain b. Success does not mean that the packet arrived.
 func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	if len(b) == 0 || b[0] != gossipByte {
 		return time.Time{}, ErrUnlabelled
@@ -78,12 +78,12 @@ func (t *Transport) StreamCh() <-chan net.Conn {
 	return t.gossip.conns
 }
 
-// Shutdown ends gossip and returns when the last packet was received; requests continue until
-// Close. memberlist calls it first when it shuts down. Later calls do nothing. It never returns an
-// error.
+// Shutdown stops gossip and waits until the goroutine that receives packets has exited. Requests
+// continue until Close. memberlist calls Shutdown at the start of its own shutdown. Later calls do
+// nothing, and the error is always nil.
 func (t *Transport) Shutdown() error {
 	t.gossip.end()
-	_ = t.udp.Close() // what it still has is unwanted gossip; it may be closed already
+	_ = t.udp.Close() // unread packets are not needed, and it may already be closed
 	t.packetLoop.Wait()
 	return nil
 }
@@ -112,8 +112,7 @@ func (t *Transport) readPackets() {
 		if !t.cfg.Allow(unmap(from.AddrPort())) {
 			continue
 		}
-		// memberlist keeps parts of packets in its queues, so each packet gets memory of its own
-		// and of the right size.
+		// memberlist retains parts of packets in its queues, so each packet needs its own copy.
 		packet := &memberlist.Packet{Buf: bytes.Clone(buf[:n]), From: from, Timestamp: received}
 		select {
 		case t.packets <- packet:
@@ -124,7 +123,8 @@ func (t *Transport) readPackets() {
 	}
 }
 
-// enlargeReceiveBuffer requests smaller and smaller sizes until the system accepts one.
+// enlargeReceiveBuffer sets the receive buffer to receiveBufferBytes, halving the size until the
+// operating system accepts it.
 func enlargeReceiveBuffer(udp *net.UDPConn) error {
 	var err error
 	for size := receiveBufferBytes; size >= maxPacketBytes; size /= 2 {

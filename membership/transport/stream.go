@@ -9,19 +9,19 @@ import (
 )
 
 const (
-	// freeStreamBytes is how much every stream may send, which is what a member of a small cluster
-	// sends about it.
+	// freeStreamBytes is the amount that every stream may send. It is enough for the state of a
+	// small cluster.
 	freeStreamBytes = 16 << 10
-	// maxStreamBytes is how much more all open streams together may send.
+	// maxStreamBytes is the additional amount that all open streams share.
 	maxStreamBytes = 64 << 20
 )
 
 var errStreamLimit = errors.New("too many concurrent gossip connections")
 
-// stream is a gossip connection with a limit on what is read from it. Anybody on the network may
-// have opened it: memberlist finds out who sends only after it has read everything into memory.
+// stream is a gossip connection that limits how much can be read from it. Anyone on the network can
+// open one, and memberlist authenticates a message only after reading all of it into memory.
 type stream struct {
-	net.Conn               // an interface, to hide WriteTo of conn, which would read past the limit
+	net.Conn               // an interface, to hide conn.WriteTo, which would bypass the limit
 	total    *atomic.Int64 // countedBytes of all open streams
 	closed   chan struct{}
 
@@ -62,8 +62,8 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// serveStream offers a connection to memberlist and returns when it is closed, which is at the
-// latest when ctx ends.
+// serveStream offers a connection to memberlist, and waits until memberlist closes it. It closes
+// the connection itself if ctx is done first.
 func (t *Transport) serveStream(ctx context.Context, tcp *net.TCPConn) {
 	s := &stream{Conn: newConn(tcp, gossipByte), total: &t.streamBytes, closed: make(chan struct{})}
 	if t.gossip.offer(ctx, s) {

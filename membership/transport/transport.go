@@ -24,7 +24,7 @@ type Transport struct {
 	tcp    *net.TCPListener
 	udp    *net.UDPConn
 
-	gossip      *consumer    // of streams; packets end with it
+	gossip      *consumer    // consumes streams; stopping it also stops packets
 	streamBytes atomic.Int64 // read from all open streams beyond freeStreamBytes each
 	packets     chan *memberlist.Packet
 	packetLoop  sync.WaitGroup
@@ -33,7 +33,7 @@ type Transport struct {
 	unclaimed   *unclaimed
 	connections sync.WaitGroup // acceptAll, and a goroutine for each unclaimed connection and stream
 
-	// stop ends the pauses of acceptAll and closes all unclaimed connections.
+	// stop interrupts the backoff of acceptAll and closes all unclaimed connections.
 	stop     context.CancelFunc
 	close    func() error
 	closeTCP func() error
@@ -42,9 +42,9 @@ type Transport struct {
 	stats   Stats
 }
 
-// Listen opens the TCP and the UDP port of cfg.Bind, and accepts connections and packets until
-// Close. It blocks only to resolve a name in cfg.Bind. The error names the protocol and the port
-// that could not be opened, and wraps the error of the system.
+// Listen opens the TCP and UDP ports of cfg.Bind, and accepts connections and packets until Close.
+// It blocks only to resolve a host name. An error names the protocol and port that could not be
+// opened, and wraps the system's error.
 func Listen(cfg Config) (*Transport, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -80,8 +80,8 @@ func Listen(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// listenBoth opens bind's port for TCP and UDP. For port 0 it tries until the port assigned for TCP
-// is also free for UDP.
+// listenBoth opens the port of bind for both TCP and UDP. For port 0, it retries until the port
+// that the kernel assigns for TCP is also free for UDP.
 func listenBoth(
 	bind *net.TCPAddr, listenUDP func(network string, addr *net.UDPAddr) (*net.UDPConn, error),
 ) (*net.TCPListener, *net.UDPConn, error) {
@@ -107,15 +107,15 @@ func listenBoth(
 }
 
 // Addr returns the address and port on which the transport listens, for both TCP and UDP. The
-// address is unspecified if it listens on all.
+// address is unspecified if it listens on all interfaces.
 func (t *Transport) Addr() netip.AddrPort {
 	return unmap(t.tcp.Addr().(*net.TCPAddr).AddrPort())
 }
 
-// Requests returns a listener for the connections that are not gossip. The listeners of several
-// calls share them. The connections support CloseWrite, deadlines and keep-alive as a [net.TCPConn]
-// does. Closing the listener only ends its Accept, with [net.ErrClosed]: until Close, later request
-// connections go to, or wait for, another listener.
+// Requests returns a listener for the connections that are not gossip. If there are several
+// listeners, each connection goes to one of them. The connections support CloseWrite, deadlines and
+// keep-alive like a [net.TCPConn]. Closing the listener only makes its Accept return
+// [net.ErrClosed]. Later connections wait for another listener until the transport is closed.
 func (t *Transport) Requests() net.Listener {
 	return newListener(t.requests, t.tcp.Addr())
 }
@@ -124,9 +124,9 @@ func (t *Transport) Requests() net.Listener {
 // continue. Calling it again does nothing.
 func (t *Transport) StopAccepting() error { return t.closeTCP() }
 
-// Close ends gossip and requests, closes the port and all unclaimed connections, and returns when
-// all goroutines of the transport have ended. Claimed connections stay open; they belong to their
-// consumers. Later calls wait for the first and return its result.
+// Close stops gossip and requests, closes the port and all unclaimed connections, and waits for the
+// transport's goroutines to exit. Claimed connections stay open, because their consumers own them.
+// Later calls wait for the first and return its result.
 func (t *Transport) Close() error {
 	return t.close()
 }
@@ -140,14 +140,14 @@ func (t *Transport) closeAll() error {
 	return err
 }
 
-// Stats has counts since Listen.
+// Stats holds counters that start at Listen.
 type Stats struct {
 	Streams  uint64 // gossip connections claimed
 	Requests uint64 // request connections claimed
 	// Silent counts connections that were closed or timed out before their first byte.
 	Silent         uint64
 	Unknown        uint64 // connections closed because of their first byte
-	Crowded        uint64 // unclaimed connections closed in favor of newer ones
+	Crowded        uint64 // unclaimed connections evicted for newer ones
 	AcceptErrors   uint64 // failures to accept, such as too many open files
 	Packets        uint64 // gossip packets delivered to memberlist
 	PacketsDropped uint64 // packets that were not gossip
