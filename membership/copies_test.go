@@ -15,8 +15,8 @@ import (
 	"github.com/protocol7/snakes/test/seed"
 )
 
-// Machines made from one image start in any order within some seconds. Each but the first is told
-// to join one of those before it.
+// Machines cloned from one image start in random order within a few seconds. Each but the first has
+// one of the others as its seed.
 func TestCopiesBecomeOneClusterInAnyOrder(t *testing.T) {
 	for seed := range seed.Series(25) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -77,9 +77,9 @@ func startCopies(t *testing.T, random *rand.Rand) {
 	})
 }
 
-// awaitNewID returns the data with which a machine starts again once its node has to give up its
-// id, as package node does it, or nil when the test has ended. Meanwhile it sends requests to all
-// other nodes.
+// awaitNewID waits until a clone has to yield its id, and returns the data with which package node
+// would restart it. It returns nil when the test is over. Meanwhile it sends requests to all other
+// nodes.
 func awaitNewID(t *testing.T, n *node, ended chan struct{}) option {
 	for {
 		select {
@@ -100,8 +100,8 @@ func awaitNewID(t *testing.T, n *node, ended chan struct{}) option {
 	}
 }
 
-// Of machines made from one image, the last one is told to join no other, and one of the others was
-// told to join it. It must find their cluster again as a new node, without seeds.
+// The last clone has no seeds, but is the seed of another clone. After yielding its id, it must
+// find the cluster as a new node without seeds.
 func TestACopyThatAClusterWasToldToJoinJoinsIt(t *testing.T) {
 	for name, hasID := range map[string]bool{"the node with the id was told": true, "another node was told": false} {
 		t.Run(name, func(t *testing.T) {
@@ -138,8 +138,8 @@ func TestACopyThatAClusterWasToldToJoinJoinsIt(t *testing.T) {
 	}
 }
 
-// Each copy is the only member of a cluster that has a learner. If both gave way, only learners
-// would be left, which can neither agree on a member nor bootstrap another cluster.
+// Each clone is the only member of a cluster that has a learner. If both yielded, only learners
+// would remain, and they can neither promote a member nor bootstrap a cluster.
 func TestOfTwoCopiesThatAreRefusedAtOnceOneStays(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -161,8 +161,8 @@ func TestOfTwoCopiesThatAreRefusedAtOnceOneStays(t *testing.T) {
 	})
 }
 
-// Members look for a dead one at an address that a machine with a copy has now. Nobody told them to
-// join that machine, on which people try something out.
+// The members dial a dead member's address, at which someone now experiments with a copy of the
+// data. That address is not a seed, so the copy stays separate.
 func TestACopyAtTheAddressOfADeadMemberStaysByItself(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()

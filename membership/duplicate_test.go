@@ -51,7 +51,7 @@ func copyOf5(t *testing.T, c claim) *Membership {
 	return m
 }
 
-// end returns the error with which a process ends, or nil if it does not.
+// end returns the fatal error of a process, or nil if there is none.
 func (m *Membership) end() error {
 	select {
 	case err := <-m.fatal:
@@ -97,8 +97,8 @@ func TestOneOfTwoCopiesGivesWayWhicheverAsks(t *testing.T) {
 	}
 }
 
-// It takes a while to end, and answers meanwhile. Neither its claims nor other nodes, which ask it
-// whether it is there, may have the process give way that keeps the id.
+// A process that has yielded keeps responding until it exits. Neither its claims nor its responses
+// to pings may make the other process yield too.
 func TestACopyThatGaveWayNoLongerSpeaksForTheID(t *testing.T) {
 	stays, m := copyOf5(t, claim{Joins: true, Writes: 1, Origin: 9}), copyOf5(t, claim{Joins: true, Origin: 1})
 	m.cfg.Link = line{from: m, to: stays}
@@ -123,7 +123,7 @@ func TestACopyThatGaveWayNoLongerSpeaksForTheID(t *testing.T) {
 	}
 }
 
-// The one that a member would refuse either ends then, or continues as a cluster of its own.
+// The clone that a member would reject either exits or continues as a separate cluster.
 func TestACopyGivesWayOnlyToOneThatWouldEndWhenRefused(t *testing.T) {
 	for _, joins := range []bool{false, true} {
 		m := copyOf5(t, claim{Joins: true, Origin: 1})
@@ -134,7 +134,7 @@ func TestACopyGivesWayOnlyToOneThatWouldEndWhenRefused(t *testing.T) {
 	}
 }
 
-// The process that is about to give way gets writes, and the other one asks it for its claim.
+// The process that is about to yield receives writes, and the other one then requests its claim.
 func TestACopyThatIsGivingWayMakesNoHigherClaim(t *testing.T) {
 	a, b := copyOf5(t, claim{Joins: true, Writes: 7, Origin: 9}), copyOf5(t, claim{Joins: true, Origin: 1})
 	a.cfg.Link, b.cfg.Link = line{from: a, to: b}, line{from: b, to: a}
@@ -179,7 +179,7 @@ func TestANodeThatDialsItselfContinues(t *testing.T) {
 	}
 }
 
-// A process of an older release never gives way.
+// A process that runs an older release never yields.
 func TestACopyOfAnOlderReleaseKeepsTheID(t *testing.T) {
 	m, old := copyOf5(t, claim{Joins: true, Writes: 9, Origin: 1}), copyOf5(t, claim{Joins: true, Origin: 2})
 	m.cfg.Link = line{from: m, to: old, old: true}

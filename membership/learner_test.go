@@ -146,7 +146,7 @@ func TestALearnerThatIsAwayIsForgottenEverywhereAndForEver(t *testing.T) {
 	})
 }
 
-// A node that was only tried out must not keep tombstones for ever.
+// A node that was only started as a trial must not block tombstone collection forever.
 func TestALearnerThatIsGoneForTooLongIsRemoved(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -169,8 +169,8 @@ func TestALearnerThatIsGoneForTooLongIsRemoved(t *testing.T) {
 	})
 }
 
-// Of five members, those that fail are removed one after the other, until three are left, even if
-// one of these has failed. A member that was stopped in good order is kept.
+// Failed members are removed one at a time until three remain, even if one of those has failed. A
+// member that shut down gracefully is kept.
 func TestFailedMembersAreForgottenAutomaticallyDownToThree(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -196,8 +196,7 @@ func TestFailedMembersAreForgottenAutomaticallyDownToThree(t *testing.T) {
 	})
 }
 
-// After a power cut the members start one after the other. The absence of the last ones while there
-// was no majority does not count.
+// After a power cut, the members start one at a time. Downtime without a majority does not count.
 func TestMembersAreNotMissedWithoutAMajority(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()

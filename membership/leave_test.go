@@ -17,8 +17,7 @@ import (
 	"github.com/protocol7/snakes/membership/membertest"
 )
 
-// awaitSynced waits until the nodes know that they are synced as members. Before that they agree to
-// no change.
+// awaitSynced waits until the nodes are synced members. Until then they reject roster changes.
 func awaitSynced(t *testing.T, nodes ...*node) {
 	t.Helper()
 	for _, n := range nodes {
@@ -29,8 +28,8 @@ func awaitSynced(t *testing.T, nodes ...*node) {
 	}
 }
 
-// leavesUnheard returns two members of which the first has left, while all its messages about that
-// get lost for some time. Gossip would spread it after 15 probe intervals.
+// leavesUnheard returns two members. The first has left, but its announcements are dropped for a
+// while. Gossip would spread the removal only after 15 probe intervals.
 func leavesUnheard(t *testing.T, net *network, d time.Duration) (a, b *node) {
 	t.Helper()
 	a, b = pair(t, net)
@@ -70,7 +69,7 @@ func TestAMemberThatLeavesLowersN(t *testing.T) {
 	})
 }
 
-// leaveAtOnce makes two nodes leave at the same time. One of them has to stay, because of reason.
+// leaveAtOnce makes two nodes leave concurrently. One of them must stay, with the error reason.
 func leaveAtOnce(t *testing.T, a, b *node, reason error) (left, stays *node) {
 	t.Helper()
 	nodes, errs := []*node{a, b}, make([]error, 2)
@@ -110,8 +109,8 @@ func TestOfTwoThatLeaveAtOnceOneStays(t *testing.T) {
 	})
 }
 
-// Each of them could be spared, but not both. The agreement orders the two changes, and the second
-// one sees the result of the first.
+// Either node could leave, but not both. Consensus orders the two changes, and the second sees the
+// result of the first.
 func TestOfTwoThatLeaveAtOnceOneStaysIfTheOthersNeedIt(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		d := net.start(t, named("d"), seedsOf(a))
@@ -149,7 +148,7 @@ func TestOnlyAMemberWithAMajorityLeaves(t *testing.T) {
 	})
 }
 
-// The remaining member has agreed, but cannot find out by itself that it is alone now.
+// The remaining member has accepted the change, but cannot learn alone that it is in force.
 func TestLeaveReturnsOnceAnotherNodeKnows(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -168,7 +167,7 @@ func TestLeaveReturnsOnceAnotherNodeKnows(t *testing.T) {
 	})
 }
 
-// The answer to the leaving node may get lost, too. From then on the others refuse its requests.
+// The response to the leaving node may be lost too. The other nodes then reject its requests.
 func TestLeaveCountsARefusalAsKnowledge(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -195,8 +194,8 @@ func TestANodeThatLeftUnheardIsNotExpectedBack(t *testing.T) {
 	})
 }
 
-// A node that is stopped after it has left, and before another one knows, makes a last attempt: of
-// two members, the other one could never find out.
+// A node that is stopped before another knows of its removal makes a last attempt to announce it.
+// In a cluster of two, the other member could otherwise never find out.
 func TestStopDuringLeaveInformsAnotherMember(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -207,8 +206,8 @@ func TestStopDuringLeaveInformsAnotherMember(t *testing.T) {
 	})
 }
 
-// A node that gives up leaving may have proposed its removal already. Then any member completes
-// that later on, also the node itself, which ends at once.
+// A cancelled Leave may already have proposed the removal. Any member can complete it later,
+// including the leaving node, which then exits immediately.
 func TestANodeThatCompletesItsOwnRemovalInformsAnotherMember(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -230,7 +229,8 @@ func TestANodeThatCompletesItsOwnRemovalInformsAnotherMember(t *testing.T) {
 	})
 }
 
-// setAside is the disk of a removed node, with what it must remember about others.
+// setAside gives a node the disk of a removed node after archiving, which keeps only the saved
+// members.
 func setAside(of *node) option {
 	return func(n *node) {
 		kept := of.disk.copy()

@@ -18,7 +18,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// memberlist ends a probe in progress only when it times out, after its Shutdown has returned.
+	// A memberlist probe in progress only returns when it times out, which may be after Shutdown.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probe"))
 }
 
@@ -89,12 +89,12 @@ func (d *disk) copy() *disk {
 	return &disk{values: maps.Clone(d.values)}
 }
 
-// split cuts nodes off from all others until heal.
+// split partitions the given nodes from all others until heal.
 func (n *network) split(side ...*node) { n.Split(addresses(side...)...) }
 
 func (n *network) heal() { n.Heal() }
 
-// lose makes messages between nodes get lost if which returns true for them.
+// lose drops the messages for which the given function returns true.
 func (n *network) lose(which func(message string) bool) { n.Lose(which) }
 
 type option func(*node)
@@ -142,7 +142,7 @@ func (n *network) start(t *testing.T, options ...option) *node {
 	return one
 }
 
-// restart starts a node that has ended with its data, at its address.
+// restart starts a stopped or killed node again, with its data and at its address.
 func (n *network) restart(t *testing.T, ended *node, options ...option) *node {
 	t.Helper()
 	return n.start(t, append([]option{named(ended.config.Name), data(ended), at(ended.address)}, options...)...)
@@ -163,17 +163,17 @@ func (l logTo) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// kill ends the node without notifying others.
+// kill simulates a crash, which notifies no other node.
 func (n *node) kill() { n.Kill() }
 
-// stop stops the node in good order.
+// stop shuts the node down gracefully.
 func (n *node) stop() { n.Close() }
 
 func (n *node) hello() membership.Hello { return n.Hello() }
 
 func randomID() string { return membertest.RandomID() }
 
-// picture returns how a node sees the cluster: "3: a=alive b=failed c=alive".
+// picture returns N and the states of all nodes in n's snapshot: "3: a=alive b=failed c=alive".
 func (n *node) picture() string {
 	s := n.Snapshot()
 	known := 0
@@ -188,8 +188,7 @@ func (n *node) picture() string {
 	return fmt.Sprintf("%d: %s", known, strings.Join(members, " "))
 }
 
-// until calls look again and again until it finds no problem, and fails the test with the problem
-// if that takes too long.
+// until polls look until it returns "". After a timeout, it fails the test with the last result.
 func until(t *testing.T, look func() (wrong string)) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(5 * time.Millisecond) {
@@ -203,7 +202,7 @@ func until(t *testing.T, look func() (wrong string)) {
 	}
 }
 
-// unless returns problem if ok is false.
+// unless returns the formatted message if ok is false, and "" otherwise.
 func unless(ok bool, format string, args ...any) (wrong string) {
 	if ok {
 		return ""

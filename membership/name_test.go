@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/membership/membertest"
 )
 
-// hostNamed gives a node a name that was not chosen.
+// hostNamed gives a node a name that counts as derived from its host name.
 func hostNamed(name string) option {
 	return func(n *node) { n.config.Name, n.config.NameFromHost = name, true }
 }
@@ -62,7 +62,7 @@ func TestAChosenNameStays(t *testing.T) {
 	})
 }
 
-// The first laptop is closed when the third one joins, which must not be taken for the first one
+// The first machine is off when the third one joins. The third must not be mistaken for the first
 // with a new disk.
 func TestAMachineWithTheSameHostNameReplacesNoNode(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {

@@ -26,10 +26,10 @@ import (
 	"github.com/protocol7/snakes/membership/transport"
 )
 
-// The tests of this file set what a node has heard about others and check its decisions, without
-// gossip.
+// The tests in this file set a node's knowledge of its peers directly, without gossip, and check
+// its decisions.
 
-// storage is a Storage that works.
+// storage is an in-memory Storage that never fails.
 type storage map[string][]byte
 
 func (s storage) LoadState(name string) ([]byte, error) {
@@ -49,7 +49,7 @@ func (s storage) RemoveState(name string) error {
 	return nil
 }
 
-// nobody is a Link without any node that answers.
+// nobody is a Link on which no node responds.
 type nobody struct{}
 
 func (nobody) Send(context.Context, string, string, []byte) ([]byte, error) {
@@ -60,7 +60,7 @@ func (nobody) Identify(context.Context, string) (string, error) {
 	return "", errors.New("connection refused")
 }
 
-// pinged is a Link to a single node, whose id it is.
+// pinged is a Link on which only the node with this id responds.
 type pinged string
 
 func (id pinged) Send(_ context.Context, to, _ string, _ []byte) ([]byte, error) {
@@ -124,7 +124,7 @@ func addMembers(t *testing.T, m *Membership, digits ...string) {
 	}
 }
 
-// hears makes a node gossip with m since metAt.
+// hears records that a node has been gossiping with m since metAt.
 func (m *Membership) hears(digit string, i info, metAt time.Time) {
 	i.Name, i.Address = "node-"+digit, cmp.Or(i.Address, "127.0.0.1:900"+digit)
 	m.update(func() { m.peers[nodeID(digit)] = &peer{info: i, gossiping: true, metAt: metAt} })
@@ -153,7 +153,7 @@ func TestTheLowestIDBootstrapsOnceSettled(t *testing.T) {
 	}
 }
 
-// TestNoNodeBootstrapsWhileSeedsMayBeStarting: there would be two clusters.
+// Bootstrapping while a member is starting would create a second cluster.
 func TestNoNodeBootstrapsWhileSeedsMayBeStarting(t *testing.T) {
 	six, away := netip.MustParseAddrPort("127.0.0.1:9006"), netip.MustParseAddrPort("127.0.0.1:9007")
 	for name, c := range map[string]struct {
@@ -184,7 +184,7 @@ func TestNoNodeBootstrapsWhileSeedsMayBeStarting(t *testing.T) {
 	}
 }
 
-// Its cluster may continue elsewhere, even if other nodes look for one.
+// Its old cluster may still be running elsewhere, even if the nodes that it meets have none.
 func TestTheLowestIDBootstrapsNothingIfItHadACluster(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	m.previousMembers = map[string]info{}
@@ -278,7 +278,7 @@ func (s *countingStorage) SaveState(name string, value []byte) error {
 	return s.Storage.SaveState(name, value)
 }
 
-// When many nodes join, the roster has a member before gossip does.
+// During a mass join, a new member can appear in the roster before it appears in gossip.
 func TestAMemberThatJustBeganToCountIsNotFailedYet(t *testing.T) {
 	m, _ := alone(t)
 	now := time.Now()
@@ -382,7 +382,7 @@ func TestJoinErrorsAreExplained(t *testing.T) {
 	}
 }
 
-// witness is a Link to members that say whether they reach another one.
+// witness is a Link to members that respond to indirect probes.
 type witness map[string]string // the answer of each, by id
 
 func (w witness) Send(_ context.Context, id, _ string, message []byte) ([]byte, error) {
@@ -442,7 +442,8 @@ func TestAMemberIsNotFailedForRefusingOneNode(t *testing.T) {
 	}
 }
 
-// With force no majority is asked, and this node may not reach a member that others reach.
+// A forced removal needs no majority, but this node may be unable to reach a member that others
+// can.
 func TestForceRemovesNoMemberThatAnotherReaches(t *testing.T) {
 	for said, want := range map[string]error{`{"origin":1,"reached":true}`: ErrMemberAlive, `{"origin":1}`: nil} {
 		m, _ := alone(t)
@@ -641,8 +642,8 @@ func TestANodeIsNotSyncedAfterItHasChangedItsCluster(t *testing.T) {
 	}
 }
 
-// A snapshot may be requested before the ledger has called back about a new roster. What a node
-// says about itself because of that snapshot must stay true.
+// A snapshot may be built before the ledger has invoked its callback for a new roster. The callback
+// must not reset a flag that the caller has set because of that snapshot.
 func TestASnapshotUsesOneRoster(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	var err error
@@ -668,7 +669,7 @@ func TestASnapshotUsesOneRoster(t *testing.T) {
 	}
 }
 
-// Otherwise two new members could wait for each other's data for ever.
+// Otherwise two new members could wait for each other's data forever.
 func TestALearnerCountsOnlyOnceAMajorityIsLiveAndSynced(t *testing.T) {
 	for members, want := range map[string]bool{ // in the roster; upper case for live and synced ones
 		"A": true, "a": false, "AB": true, "Ab": false, "ABc": true, "Abc": false, "ABCd": true, "ABcd": false,
@@ -747,8 +748,8 @@ func TestANodeWithANewIDIsOneNeighbour(t *testing.T) {
 	}
 }
 
-// While it was cut off, it may have refuted a suspicion of its death. Packets get lost, and it does
-// not refute that again.
+// The member may have refuted a suspicion while it was partitioned. Those packets are lost, and it
+// does not repeat the refutation.
 func TestAnUnresponsiveMemberIsDialedOnceItAnswers(t *testing.T) {
 	m, _ := alone(t)
 	tr, err := transport.Listen(transport.Config{Bind: "127.0.0.1:0"})
@@ -802,8 +803,8 @@ func TestOnlyALearnerThatIsGoneIsAGhost(t *testing.T) {
 	}
 }
 
-// A machine that is wiped when its node is about to count leaves a member that will never return. A
-// member is expected back if another node has only its name, or only its address.
+// A machine that is wiped just before its node is promoted leaves a member that never returns. A
+// member is kept, however, if another node has only its name or only its address.
 func TestAMemberThatIsGoneIsAGhostOnceAnotherHasItsNameAndAddress(t *testing.T) {
 	for name, c := range map[string]struct {
 		name, address string // of the member that is gone
@@ -852,8 +853,7 @@ func TestALearnerOfWhichOnlyTheIDIsKnownIsAGhostAfterAWhile(t *testing.T) {
 	}
 }
 
-// Time in which a node itself did not run, or its machine slept, does not count as absence of
-// others.
+// Time during which this node was stopped or suspended does not count as downtime of other nodes.
 func TestAbsenceCountsOnlyWhileThisNodeRuns(t *testing.T) {
 	m, _ := alone(t)
 	six, began := nodeID("6"), time.Now()
@@ -904,8 +904,8 @@ func TestARemovedNodeLooksForNoOtherCluster(t *testing.T) {
 	}
 }
 
-// All nodes that know that a node has left refuse its requests, and it may get no other answer any
-// more.
+// Every node that knows of the removal rejects this node's requests, so a rejection may be the only
+// confirmation.
 func TestARefusalCompletesLeave(t *testing.T) {
 	m, _ := alone(t)
 	for _, change := range []roster.Change{{Add: nodeID("6")}, {Remove: nodeID("5")}} {
@@ -983,7 +983,7 @@ func TestKnownInfosAreNotDecodedAgain(t *testing.T) {
 	}
 }
 
-// A statement from a time that never comes could not be replaced by a later one.
+// No later info could replace one with a timestamp in the far future.
 func TestInfosFromTheFarFutureAreRefused(t *testing.T) {
 	m, _ := alone(t)
 	must(t, m.Enroll(nodeID("6")))
@@ -1022,7 +1022,7 @@ func TestInfosFromTheFarFutureAreRefused(t *testing.T) {
 	}
 }
 
-// Newcomers are enrolled together, so one that is invalid would keep out all others.
+// New nodes are enrolled in one batch, so an invalid one would block all others.
 func TestAnInvalidNodeIDInGossipKeepsNoNodeOut(t *testing.T) {
 	m, _ := alone(t)
 	said := info{Name: "node", Address: "127.0.0.1:9006", Cluster: m.Snapshot().ClusterID, At: 1}
@@ -1091,13 +1091,13 @@ func TestADroppedBroadcastIsRepeated(t *testing.T) {
 	}
 }
 
-// When many nodes have news, gossip takes longer than the timeout. If each node repeated its news,
-// the queue would never be empty.
+// When many nodes have updates, draining the gossip queue takes longer than the timeout. If every
+// node retried, the queue would never empty.
 func TestAQueuedBroadcastIsNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := alone(t)
 		ctx, end := context.WithCancel(t.Context())
-		// So that there is only one piece of news, together with that from the start.
+		// Merge this change with the one from startup, so that there is only one update.
 		m.SetDraining(true)
 		times := 0
 		var published sync.WaitGroup
@@ -1168,8 +1168,8 @@ func TestASuspicionIsForwardedOnceAndChecked(t *testing.T) {
 	})
 }
 
-// memberlist gets suspicions to send while it reports nodes, with its own lock held, and this
-// package waits for neither.
+// memberlist fetches queued suspicions while it holds its own lock, so the queue must not wait for
+// that lock or for this package's.
 func TestSuspicionsAreSentWithoutLocks(t *testing.T) {
 	m, _ := alone(t)
 	m.hears("6", info{Cluster: m.Snapshot().ClusterID}, time.Now())

@@ -90,8 +90,8 @@ func TestNodesOfOtherKeysFormNoCluster(t *testing.T) {
 	})
 }
 
-// Members do not notice a rotation in which each of them takes each step at another time. A member
-// that was away during a step returns with the keys of the step before.
+// A key rotation causes no failures, even if the members take each step at different times. A
+// member that was away during a step returns with the keys of the previous step.
 func TestKeysAreRotatedWithoutLosingMembers(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -99,8 +99,8 @@ func TestKeysAreRotatedWithoutLosingMembers(t *testing.T) {
 		nodes := []*node{a, net.start(t, named("b"), keyed(1), seedsOf(a)), net.start(t, named("c"), keyed(1), seedsOf(a))}
 		const all = "3: a=alive b=alive c=alive"
 		await(t, all, nodes...)
-		// A member that another cannot hear would have failed for good by then. On a busy machine
-		// one may also be late, and returns.
+		// A member with the wrong keys would stay failed. One that is only slow on a busy machine
+		// recovers.
 		lasts := func() {
 			t.Helper()
 			time.Sleep(12 * pace)

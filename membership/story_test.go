@@ -99,7 +99,7 @@ func TestANewNodeUnderADeadOnesNameReplacesIt(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 				b.kill()
-				// At once, while gossip still considers the old one alive.
+				// Start it immediately, while gossip still considers the old node alive.
 				b2 := net.start(t, name("b"), seedsOf(a))
 				for _, n := range []*node{a, b2, c} {
 					awaitGone(t, n, b)
@@ -116,7 +116,7 @@ func TestANewNodeUnderADeadOnesNameReplacesIt(t *testing.T) {
 	}
 }
 
-// awaitGone waits until n is in a cluster and does not know the node gone.
+// awaitGone waits until n is in a cluster and no longer lists the node gone.
 func awaitGone(t *testing.T, n, gone *node) {
 	t.Helper()
 	until(t, func() string {
@@ -162,7 +162,7 @@ func TestASeedThatIsDownAtStartIsTriedForEver(t *testing.T) {
 	})
 }
 
-// If one address is mistyped, people see which, and what is wrong with each.
+// The error names each failing address and its cause, so that an operator can spot a typo.
 func TestANodeThatCannotJoinExplainsEachSeed(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
@@ -232,8 +232,8 @@ func saysNothing(t *testing.T, net *network, address string) (closePort func()) 
 	}
 }
 
-// TestNewNodesWaitForAMemberThatLoadsItsData: that member accepts connections and closes them, and
-// the new nodes must not bootstrap a second cluster.
+// A loading member accepts connections and closes them. The new nodes must not bootstrap a second
+// cluster meanwhile.
 func TestNewNodesWaitForAMemberThatLoadsItsData(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -268,7 +268,7 @@ func TestALongSplitHeals(t *testing.T) {
 	})
 }
 
-// awaitApart returns once Apart of n has these words.
+// awaitApart waits until the error from n.Apart contains words.
 func awaitApart(t *testing.T, n *node, words string) {
 	t.Helper()
 	until(t, func() string {
@@ -277,9 +277,9 @@ func awaitApart(t *testing.T, n *node, words string) {
 	})
 }
 
-// The only member was lost before the other node became one, and each has the other as seed.
-// Neither can know that the cluster will not return, so that an operator has to decide. The learner
-// may have data, which it keeps if it takes the place of the member.
+// The only member was lost before its learner was promoted, and its replacement has that learner as
+// a seed. Neither node can know that the member will not return, so an operator has to decide. The
+// learner keeps its data if it takes the member's place.
 func TestANodeThatReachesNoMemberSaysWhatToDo(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -305,7 +305,8 @@ func TestANodeThatReachesNoMemberSaysWhatToDo(t *testing.T) {
 	})
 }
 
-// The members are gone, and the node that reaches this one was in no cluster: nobody has data.
+// The only reachable node has lost its cluster and its data, so the advice is to bootstrap a new
+// one.
 func TestANodeThatReachesOnlyNodesWithoutAClusterMayBootstrapOne(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
@@ -313,7 +314,7 @@ func TestANodeThatReachesOnlyNodesWithoutAClusterMayBootstrapOne(t *testing.T) {
 		awaitSaved(t, a, "a")
 		a.kill()
 		a = net.start(t, named("a"), setAside(a), at(a.address)) // it waits for its cluster
-		// The node with the lowest id would bootstrap a cluster by itself.
+		// Give b the highest id, because it would bootstrap automatically if it had the lowest.
 		b := net.start(t, named("b"), seedsOf(a), func(n *node) { n.id = strings.Repeat("f", 32) })
 		awaitApart(t, b, "start this node once without --join")
 	})
@@ -681,7 +682,7 @@ func TestStatsCountChangesOfTheRosterAndGossip(t *testing.T) {
 	})
 }
 
-// On a clock that stops while there is something to do, a round of gossip takes no time.
+// This test uses real time, because a round of gossip takes no time on a fake clock.
 func TestStatsAreInSeconds(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()

@@ -9,8 +9,8 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// succession is a cluster of nodes 5, 6 and 8, as node 5 sees it, in which node 9 is a learner.
-// said is the answer of node 8 to the question whether it reaches node 6.
+// succession is node 5's view of a cluster with the members 5, 6 and 8, and the learner 9. said is
+// node 8's response to an indirect probe of node 6.
 func succession(t *testing.T, name, port string, said string) (m *Membership, learner Member) {
 	m, _ = alone(t)
 	m.cfg.Link = witness{nodeID("8"): said}
