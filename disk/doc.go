@@ -134,7 +134,7 @@
 //
 // An I/O error for a single file does not prove that the record is corrupt. The cause may be
 // temporary, such as a wrong owner or an unreachable file server. Get then returns
-// replication.ErrUnread, and the record stays in the digest for a minute. After that it counts as
+// replication.ErrTemporarilyUnreadable, and the record stays in the digest for a minute. After that it counts as
 // damaged, so that other nodes send it. In both states the store retries the read every few seconds
 // and on each Get, and the record recovers as soon as one read succeeds.
 //

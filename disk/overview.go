@@ -64,7 +64,7 @@ func (s *Store) Damaged() (count int, records iter.Seq2[string, replication.Meta
 func (s *Store) Buckets() []uint64 { return replication.BucketsOf(s) }
 
 // Contents returns the intact records in the given buckets. See [replication.ContentsOf].
-func (s *Store) Contents(buckets ...int) []replication.Held {
+func (s *Store) Contents(buckets ...int) []replication.KeyVersion {
 	return replication.ContentsOf(s, buckets)
 }
 
@@ -79,8 +79,8 @@ func (s *Store) Tombstones() iter.Seq2[string, version.Version] {
 	}
 }
 
-// Ending implements replication.Store. It does no I/O.
-func (s *Store) Ending(by int64) iter.Seq2[string, replication.Meta] {
+// ScanExpiring implements replication.Store. It does no I/O.
+func (s *Store) ScanExpiring(by int64) iter.Seq2[string, replication.Meta] {
 	return func(yield func(string, replication.Meta) bool) {
 		for e := range s.index.Expiring(by) {
 			if !yield(e.Key, e.Meta) {
@@ -113,10 +113,10 @@ func (s *Store) Scan(after string) iter.Seq2[string, replication.Meta] {
 
 // Range implements replication.Store. It does no I/O. It blocks writes for about 0.1 ms per
 // thousand keys.
-func (s *Store) Range(span replication.Span) (replication.Stretch, error) {
+func (s *Store) Range(span replication.Span) (replication.RangeResult, error) {
 	found, known := s.index.Range(span)
 	if !known {
-		return replication.Stretch{}, fmt.Errorf("%w: cannot read the key from a record file", replication.ErrDamaged)
+		return replication.RangeResult{}, fmt.Errorf("%w: cannot read the key from a record file", replication.ErrDamaged)
 	}
 	return found, nil
 }

@@ -33,7 +33,7 @@ const (
 func keyPath(key string) string {
 	hash := sha256.Sum256([]byte(key))
 	name := ""
-	if replication.PlainKey(key) {
+	if replication.IsAlphanumericKey(key) {
 		name = plainFileName(key, hash)
 	} else {
 		name = pathFileName(key, hash)

@@ -165,7 +165,7 @@ func (s *Store) handleReadFailure(e index.Entry, cause error) error {
 				"directory", dir, "error", causeOf(cause))
 		}
 		if time.Since(since) < damageAfter {
-			return fmt.Errorf("%w: %w", replication.ErrUnread, cause)
+			return fmt.Errorf("%w: %w", replication.ErrTemporarilyUnreadable, cause)
 		}
 		// If the record is dirty it stays so, because the journal may be readable again before the
 		// file is written.

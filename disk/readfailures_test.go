@@ -38,7 +38,7 @@ func TestATemporaryReadErrorLeavesNoDamage(t *testing.T) {
 		before := s.Digest()
 
 		cause.Store(&failure)
-		if _, err := s.Get("foo"); !errors.Is(err, replication.ErrUnread) || !errors.Is(err, replication.ErrDamaged) || !errors.Is(err, failure) {
+		if _, err := s.Get("foo"); !errors.Is(err, replication.ErrTemporarilyUnreadable) || !errors.Is(err, replication.ErrDamaged) || !errors.Is(err, failure) {
 			t.Errorf("got %v, want ErrUnread, which others take for ErrDamaged, and %v", err, failure)
 		}
 		if _, err := s.Lookup("foo"); err != nil || s.Digest() != before {
@@ -78,7 +78,7 @@ func TestALastingReadErrorIsDamageUntilAReadSucceeds(t *testing.T) {
 		before := s.Digest()
 		cause.Store(&readErrors[0])
 		for i := range keys {
-			if _, err := s.Get(fmt.Sprint("k", i)); !errors.Is(err, replication.ErrUnread) {
+			if _, err := s.Get(fmt.Sprint("k", i)); !errors.Is(err, replication.ErrTemporarilyUnreadable) {
 				t.Fatal(err)
 			}
 		}

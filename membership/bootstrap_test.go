@@ -136,7 +136,7 @@ func replaceUnreachableMembers(t *testing.T, f *fleet, s uint64) {
 	isBack.Store(true)
 	for _, n := range replacements {
 		until(t, func() string {
-			return unless(n.Snapshot().ClusterID == clusterID, "%s has not joined: %v", n.config.Name, n.Apart())
+			return unless(n.Snapshot().ClusterID == clusterID, "%s has not joined: %v", n.config.Name, n.JoinProblem())
 		})
 	}
 	watchClusters(t, 10*pace, clusterID, slices.Concat(old, replacements)...)
@@ -370,8 +370,8 @@ func TestOtherNamesAndJoiningNodesAreNotReportedAsASecondCluster(t *testing.T) {
 		single = net.restart(t, single, seeds(all[0]), logging(&log))
 		awaitOneCluster(t, append(nodes, single)...)
 		time.Sleep(longWait)
-		if log.count("two clusters") > 0 || other.Apart() != nil {
-			t.Errorf("got %d errors about two clusters, and %v on the other cluster", log.count("two clusters"), other.Apart())
+		if log.count("two clusters") > 0 || other.JoinProblem() != nil {
+			t.Errorf("got %d errors about two clusters, and %v on the other cluster", log.count("two clusters"), other.JoinProblem())
 		}
 	})
 }

@@ -195,7 +195,7 @@ func (m *Membership) pingKnownMembers(ctx context.Context) {
 	forAll(m.Snapshot().Members, func(member Member) {
 		if member.ID != m.cfg.ID && member.Address != "" {
 			_, err := m.call(ctx, member.ID, member.Address, message{Ping: true})
-			m.Refused(err)
+			m.Rejected(err)
 		}
 	})
 }

@@ -118,7 +118,7 @@ func TestACopyThatGaveWayNoLongerSpeaksForTheID(t *testing.T) {
 	if _ = stays.resolveDuplicate(t.Context(), "127.0.0.1:9005", false); stays.end() != nil {
 		t.Error("the other one finds it, after a node has joined it: the other one ends, want that it stays")
 	}
-	if m.Refused(ErrDuplicateID); m.idKeptAt != "127.0.0.1:9006" {
+	if m.Rejected(ErrDuplicateID); m.idKeptAt != "127.0.0.1:9006" {
 		t.Errorf("other nodes refuse it: it joins at %q, want the address of the one that keeps the id", m.idKeptAt)
 	}
 }
@@ -195,7 +195,7 @@ func (insider) Identify(context.Context, string) (string, error) { return nodeID
 
 func (i insider) Send(_ context.Context, _, _ string, message []byte) ([]byte, error) {
 	if !bytes.Contains(message, []byte(`"news"`)) {
-		i.of.Refused(ErrDuplicateID)
+		i.of.Rejected(ErrDuplicateID)
 		return nil, ErrDuplicateID
 	}
 	r, err := i.of.ledger.Roster().With(roster.Change{Add: nodeID("6")})

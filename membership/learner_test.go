@@ -247,8 +247,8 @@ func TestALearnerWithAMembersNameIsNoGhostWhileItAnswers(t *testing.T) {
 			return known
 		})
 		other.SetSynced(true)
-		a.Answered(other.id)
-		b.Answered(other.id)
+		a.Responded(other.id)
+		b.Responded(other.id)
 		await(t, "3: a=alive b=alive b=alive", a, b, other)
 	})
 }

@@ -287,13 +287,13 @@ func (m *Membership) Fatal() <-chan error { return m.fatal }
 // found another node.
 func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
 
-// Apart returns an error for operators if this node may not be in the cluster that it belongs to.
+// JoinProblem returns an error for operators if this node may not be in the cluster that it belongs to.
 //
 // For a joining node, the error is the reason why it has not joined. A single-node cluster returns
 // an error while it is about to join another cluster. It also does so while another cluster with
 // the same name looks for a member at its address, because it may be that member and have lost its
 // data.
-func (m *Membership) Apart() error {
+func (m *Membership) JoinProblem() error {
 	known := m.Snapshot()
 	if known.Waiting != "" {
 		return fmt.Errorf("no cluster member has been reached yet, and this node does not bootstrap a cluster: %s",
@@ -318,9 +318,9 @@ func (m *Membership) Apart() error {
 // Config.ProbeInterval. If it stops growing, the node is hung because of its disk or a bug.
 func (m *Membership) Rounds() uint64 { return m.rounds.Load() }
 
-// Refused reports that another node rejected a request from this node. An error that matches
+// Rejected reports that another node rejected a request from this node. An error that matches
 // ErrDuplicateID or ErrRemoved may be fatal; see Fatal. Other errors are ignored.
-func (m *Membership) Refused(err error) {
+func (m *Membership) Rejected(err error) {
 	switch {
 	case errors.Is(err, ErrRemoved):
 		m.isRemovalKnown.Store(true)
@@ -456,12 +456,12 @@ func (p *peer) markRecovered() {
 	p.recoveredAt = time.Now()
 }
 
-// Answered reports that node id has responded to a request.
+// Responded reports that node id has responded to a request.
 //
 // A node that was unresponsive is dialed again, even if memberlist considers it alive. It may have
 // refuted a suspicion while it was partitioned. It does so only once, so the other nodes would
 // still declare it dead later.
-func (m *Membership) Answered(id string) {
+func (m *Membership) Responded(id string) {
 	if member, known := m.Snapshot().Member(id); !known || member.Live {
 		return
 	}

@@ -331,7 +331,7 @@ func TestAMemberThatRefusesConnectionsForLongIsFailedThoughItGossips(t *testing.
 				for _, err := range c.errs {
 					time.Sleep(m.cfg.ProbeInterval)
 					if err == nil {
-						m.Answered(nodeID("6"))
+						m.Responded(nodeID("6"))
 					} else {
 						m.Failed(nodeID("6"), time.Now(), err)
 					}
@@ -344,7 +344,7 @@ func TestAMemberThatRefusesConnectionsForLongIsFailedThoughItGossips(t *testing.
 				if got, want := m.isGone(nodeID("6")), c.want == Failed; got != want {
 					t.Errorf("gone: got %t, want %t", got, want)
 				}
-				m.Answered(nodeID("6"))
+				m.Responded(nodeID("6"))
 				if member, _ := m.Snapshot().Member(nodeID("6")); member.State != Alive || !member.Live {
 					t.Errorf("after an answer: got %+v, want it alive", member)
 				}
@@ -771,8 +771,8 @@ func TestAnUnresponsiveMemberIsDialedOnceItAnswers(t *testing.T) {
 	if got := dialed(); got != "[]" {
 		t.Errorf("one is silent: dials %s, want nobody", got)
 	}
-	m.Answered(nodeID("1"))
-	m.Answered(nodeID("2"))
+	m.Responded(nodeID("1"))
+	m.Responded(nodeID("2"))
 	if got, want := dialed(), "[127.0.0.1:9001]"; got != want {
 		t.Errorf("it answers again: dials %s, want %s", got, want)
 	}
@@ -917,7 +917,7 @@ func TestARefusalCompletesLeave(t *testing.T) {
 	if err := m.Leave(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("while nobody knows: got %v, want DeadlineExceeded", err)
 	}
-	m.Refused(fmt.Errorf("pull: %w", ErrRemoved))
+	m.Rejected(fmt.Errorf("pull: %w", ErrRemoved))
 	if err := m.Leave(t.Context()); err != nil {
 		t.Errorf("refused by another node: got %v", err)
 	}
@@ -1162,7 +1162,7 @@ func TestASuspicionIsForwardedOnceAndChecked(t *testing.T) {
 		gossipDelegate{m}.NotifyMsg([]byte("d" + seven))
 		check("heard after that", nil, nil)
 		time.Sleep(suspicionPeriod * m.cfg.ProbeInterval)
-		m.Answered(six)
+		m.Responded(six)
 		gossipDelegate{m}.NotifyMsg([]byte("d" + six))
 		check("heard again, later", []string{six}, []string{"d" + six})
 	})

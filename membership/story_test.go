@@ -67,7 +67,7 @@ func TestAMemberThatDoesNotAnswerIsSuspectUntilItDoes(t *testing.T) {
 			t.Errorf("a suspect member is live")
 		}
 		await(t, "3: a=alive b=alive c=alive", c)
-		a.Answered(b.id)
+		a.Responded(b.id)
 		// When a partition heals, a request from before may fail after the first new one succeeded.
 		a.Failed(b.id, before, errors.New("cut off"))
 		await(t, "3: a=alive b=alive c=alive", a)
@@ -247,7 +247,7 @@ func TestNewNodesWaitForAMemberThatLoadsItsData(t *testing.T) {
 		time.Sleep(8 * pace) // longer than BootstrapAfter and SettleFor
 		await(t, "0: b=joining c=joining", b, c)
 		awaitApart(t, b, a.address+": it has a different cluster name, or is still loading its data")
-		if why := b.Apart().Error(); strings.Contains(why, "--join") {
+		if why := b.JoinProblem().Error(); strings.Contains(why, "--join") {
 			t.Errorf("while a member may be about to start, b says %q, which would make a second cluster", why)
 		}
 		closePort()
@@ -272,7 +272,7 @@ func TestALongSplitHeals(t *testing.T) {
 func awaitApart(t *testing.T, n *node, words string) {
 	t.Helper()
 	until(t, func() string {
-		why := fmt.Sprint(n.Apart())
+		why := fmt.Sprint(n.JoinProblem())
 		return unless(strings.Contains(why, words), "%s says %s, want %q", n.config.Name, why, words)
 	})
 }
@@ -329,7 +329,7 @@ func TestANodeThatCannotJoinSaysWhy(t *testing.T) {
 		awaitApart(t, net.start(t, named("a"), seedsOf(closed)), "it has a cluster secret, but this node has none")
 		awaitApart(t, net.start(t, named("b"), seedsOf(closed), keyed(2)), "it has a different cluster secret")
 		awaitApart(t, net.start(t, named("c"), seedsOf(open), keyed(2)), "it has no cluster secret")
-		if err := open.Apart(); err != nil {
+		if err := open.JoinProblem(); err != nil {
 			t.Errorf("a cluster of one: got %v", err)
 		}
 	})
@@ -346,7 +346,7 @@ func TestAnotherClusterAtAReusedAddressIsRejected(t *testing.T) {
 		time.Sleep(8 * pace) // long enough for several attempts, which must all fail
 		await(t, "2: x=alive y=alive", x, y)
 		await(t, "3: a=alive b=failed c=alive", a, c)
-		if err := x.Apart(); err != nil {
+		if err := x.JoinProblem(); err != nil {
 			t.Errorf("a cluster of two: got %v", err)
 		}
 		if err := a.Admit(t.Context(), x.hello()); !errors.Is(err, membership.ErrOtherCluster) {

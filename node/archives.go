@@ -139,7 +139,7 @@ func (n *Node) mergeArchive(ctx context.Context, archive disk.Archive) error {
 
 func (n *Node) writeArchived(archive disk.Archive, batch []replication.Record) error {
 	if archive.Reason == reasonRemoved {
-		return n.replication.Replica.Keep(batch)
+		return n.replication.Replica.KeepAsConflicts(batch)
 	}
 	for i, outcome := range n.replication.Replica.Merge(batch) {
 		if outcome.Err != nil {

@@ -26,7 +26,7 @@ type idleRoster struct{}
 func (idleRoster) Stamp() string                                 { return "s1" }
 func (idleRoster) State() []byte                                 { return nil }
 func (idleRoster) Merge([]byte) error                            { return nil }
-func (idleRoster) Refused(error)                                 {}
+func (idleRoster) Rejected(error)                                {}
 func (idleRoster) Admit(context.Context, membership.Hello) error { return nil }
 func (idleRoster) HandleMessage(context.Context, membership.Hello, []byte) ([]byte, error) {
 	return nil, membership.ErrBadMessage
@@ -38,7 +38,7 @@ func newAsking(id string, from func() string, addresses func(id string) (string,
 	return peer.NewClient(peer.ClientConfig{
 		Hello:     func() membership.Hello { return membership.Hello{ID: id, ClusterID: "c1", Address: from(), Origin: 1} },
 		Addresses: addresses, Roster: idleRoster{}, Clock: version.NewClock(nil, version.Timestamp{}), Identity: identity,
-		Waiting: 64 << 20, Between: backpressure.NewLimiter(128 << 20), Logger: hclog.New(&hclog.LoggerOptions{Output: log}),
+		MaxQueuedBytes: 64 << 20, BodyMemory: backpressure.NewLimiter(128 << 20), Logger: hclog.New(&hclog.LoggerOptions{Output: log}),
 	})
 }
 

@@ -58,11 +58,11 @@ func BenchmarkCatchUp(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
 				written = source.overwrite(b, missed, written)
-				asker.Syncer.Heard(source.id, source.store.Seen())
+				asker.Syncer.ObservePeer(source.id, source.store.Seen())
 				time.Sleep(500 * time.Millisecond) // a write may be on its way for that long
 				before := source.bytes.Load()
 				b.StartTimer()
-				asker.Syncer.Heard(source.id, source.store.Seen())
+				asker.Syncer.ObservePeer(source.id, source.store.Seen())
 				asker.awaits(b, source)
 				bytes += source.bytes.Load() - before
 				writes += int64(missed)
@@ -181,8 +181,8 @@ func newBenchNode(b *testing.B, id, dir string, source *benchNode) *benchNode {
 		b.Fatal(err)
 	}
 	answers := peer.NewServer(peer.ServerConfig{
-		Self: id, Replica: n.Replica, Exchange: n.Monitor.Answer, Roster: idleRoster{}, Clock: clock, Between: backpressure.NewLimiter(128 << 20),
-		Ways: new(peer.LinkProber), Log: hclog.NewNullLogger(),
+		Self: id, Replica: n.Replica, Exchange: n.Monitor.HandleExchange, Roster: idleRoster{}, Clock: clock, BodyMemory: backpressure.NewLimiter(128 << 20),
+		Links: new(peer.LinkProber), Log: hclog.NewNullLogger(),
 	})
 	n.address = benchServe(b, web.NewMux(web.Config{}, answers.Routes), &n.bytes)
 	return n
@@ -252,7 +252,7 @@ func (m benchMembers) View() *replication.View {
 }
 
 func (benchMembers) Failed(string, time.Time, error) {}
-func (benchMembers) Answered(string)                 {}
+func (benchMembers) Responded(string)                {}
 func (benchMembers) Enroll(string) error             { return nil }
 func (benchMembers) SetSynced(bool)                  {}
 
@@ -306,7 +306,7 @@ func layRecord(dir string, r replication.Record) error {
 		r.Key, r.Version, len(r.Value), crc32.Checksum(r.Value, castagnoli), r.ContentType)
 	data := fmt.Appendf(nil, "snakes1 %08x %s\n%s", crc32.Checksum(fields, castagnoli), fields, r.Value)
 	hash, name := sha256.Sum256([]byte(r.Key)), r.Key
-	if !replication.PlainKey(name) {
+	if !replication.IsAlphanumericKey(name) {
 		name = strings.ReplaceAll("/"+name, "/", ",")
 	}
 	return os.WriteFile(filepath.Join(dir, "keys", fmt.Sprintf("%x", hash[:1]), name), data, 0o600)

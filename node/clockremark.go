@@ -13,8 +13,8 @@ func (n *Node) reliesOnOwnClock() bool { return isUnsynchronised() && n.hasExpir
 
 // hasExpiringValues reports whether this node stores a client's value with a TTL.
 func (n *Node) hasExpiringValues() bool {
-	for key := range n.store.Ending(math.MaxInt64) {
-		if !replication.OwnKey(key) {
+	for key := range n.store.ScanExpiring(math.MaxInt64) {
+		if !replication.IsInternalKey(key) {
 			return true
 		}
 	}

@@ -76,7 +76,7 @@ func newFileError(err error, mayChange bool) error {
 
 // logSecretWarnings logs likely errors in the secret file.
 func (n *Node) logSecretWarnings(logger hclog.Logger, secrets secret.Set) {
-	if doubts := strings.Join(secrets.Doubts(), "; "); doubts != "" {
+	if doubts := strings.Join(secrets.Warnings(), "; "); doubts != "" {
 		logger.Warn("secret file has a line that may not be a secret", "file", n.cfg.SecretFile+": "+doubts)
 	}
 }

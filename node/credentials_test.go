@@ -72,7 +72,7 @@ func forge(t *testing.T, method, target, op string, from, to *Node) *http.Reques
 }
 
 // send sends r and returns the response.
-func send(t *testing.T, by *http.Client, r *http.Request) webtest.Answer {
+func send(t *testing.T, by *http.Client, r *http.Request) webtest.Reply {
 	t.Helper()
 	response, err := by.Do(r)
 	if err != nil {

@@ -153,7 +153,7 @@ func TestLinesOfAllPartsBecomeEventsWhateverTheLevelOfTheLog(t *testing.T) {
 	kept, _ := log.(*dedupLogger).events.After(0)
 	var got []string
 	for _, e := range kept {
-		got = append(got, fmt.Sprint(e.Level, " ", e.Part, ": ", e.What, " ", e.Facts))
+		got = append(got, fmt.Sprint(e.Level, " ", e.Component, ": ", e.Message, " ", e.Fields))
 	}
 	want := []string{
 		"info node: began map[]", "warn membership: member changed state map[cluster:c node:b]", "info replication: pull is complete map[records:7]",

@@ -29,7 +29,7 @@
 //   - The HTTP server, with one goroutine per connection. A connection that speaks the Redis
 //     protocol gets a goroutine from package redis instead. One shutdown step stops both kinds.
 //   - The Monitor of package replication, with one goroutine per exchange in flight, and the
-//     Syncer, Collector and Memory.
+//     Syncer, Collector and SyncHistory.
 //   - One each for mergeArchives, runLeave, logAdvice, checkDisk, publishDiskState and reloadFiles.
 //   - One that samples request counters for the web UI's charts, and one that responds to mDNS
 //     queries.
@@ -48,7 +48,7 @@
 //
 // Packages membership and transport have their own goroutines, which Stop and Close terminate. Open
 // starts only those of the transport. shutdownSteps defines the shutdown order. The replication
-// Memory is saved last, after everything that modifies it has stopped.
+// SyncHistory is saved last, after everything that modifies it has stopped.
 //
 // # Clocks
 //

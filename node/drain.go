@@ -16,7 +16,7 @@ func (n *Node) Drain() error {
 			n.logger.Info("drained: clients and members use other nodes, until a restart or undrain")
 		}
 		n.membership.SetDraining(true)
-		n.streams.End() // their clients resume on other nodes
+		n.streams.Disconnect() // their clients resume on other nodes
 		n.redis.EndConnections()
 	})
 	return nil

@@ -154,7 +154,7 @@ func (n *Node) tryToLeave(ctx context.Context) error {
 		if err := n.membership.MayLeave(); err != nil {
 			return err // fail before the wait, during which this node rejects writes
 		}
-		if err := n.replication.Monitor.AllHave(ctx); err != nil {
+		if err := n.replication.Monitor.AwaitHandoff(ctx); err != nil {
 			return fmt.Errorf("wait until the live members have all data: %w", context.Cause(ctx))
 		}
 		n.isHandedOver.Store(true)

@@ -169,7 +169,7 @@ func TestWhoIsRemovedAlreadyWaitsForNobodyToHaveEverything(t *testing.T) {
 	await(t, "a says that others may lack something", func() bool {
 		told, _ := a.events.After(0)
 		return slices.ContainsFunc(told, func(e events.Event) bool {
-			return strings.HasPrefix(e.What, "this node was forgotten before it could leave")
+			return strings.HasPrefix(e.Message, "this node was forgotten before it could leave")
 		})
 	})
 }

@@ -162,12 +162,12 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	clock := version.NewClock(n.cfg.Now, floor)
 	n.peers = peer.NewClient(peer.ClientConfig{
-		Clock:     clock,
-		OnRequest: n.metrics.ObservePeerRequest,
-		Identity:  n.identity,
-		Waiting:   n.budget.writeBytes,
-		Between:   n.peerBodies,
-		Logger:    n.logger.Named("peers"),
+		Clock:          clock,
+		OnRequest:      n.metrics.ObservePeerRequest,
+		Identity:       n.identity,
+		MaxQueuedBytes: n.budget.writeBytes,
+		BodyMemory:     n.peerBodies,
+		Logger:         n.logger.Named("peers"),
 	})
 	if err := n.createMembership(); err != nil {
 		return err
@@ -178,7 +178,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.peers.Hello = n.membership.Hello
 	n.peers.Addresses = n.membership.Address
 	n.peers.Roster = n.membership
-	n.peers.OnTrouble = n.links.RecordBack
+	n.peers.OnLinkProblem = n.links.RecordReverseCause
 	return n.createReplication(clock)
 }
 
@@ -257,8 +257,8 @@ func (n *Node) createMembership() (err error) {
 		View:         n.newView,
 		Logger:       n.logger,
 		// n.replication does not exist yet, so these two callbacks must be closures.
-		OnSuspicion: func(id string) { n.replication.Monitor.Urge(id) },
-		CanSpare:    func(ctx context.Context) error { return n.replication.Monitor.CanSpare(ctx) },
+		OnSuspicion: func(id string) { n.replication.Monitor.ExchangeSoon(id) },
+		CanSpare:    func(ctx context.Context) error { return n.replication.Monitor.AwaitSafeRemoval(ctx) },
 		IsNode:      n.peers.IsNode,
 		JoinOnly:    n.cfg.JoinOnly,
 		Writes:      func() uint64 { return n.store.Seen().Missing(new(seen.Set)) },
@@ -296,25 +296,25 @@ func (n *Node) createReplication(clock *version.Clock) (err error) {
 	n.members = &members{Membership: n.membership, isSyncKnown: make(chan struct{})}
 	n.index = &indexGuard{limit: indexLimit(processMemory()), store: n.store, logger: n.logger}
 	n.replication, err = replication.New(replication.Config{
-		Admit:          n.index.admit,
-		TombstoneLimit: n.index.tombstoneLimit,
-		Vacate:         n.membership.Vacate,
-		Store:          n.store,
-		State:          n.store,
-		Members:        n.members,
-		Peers:          n.peers,
-		Clock:          clock,
-		Origin:         n.origin,
-		Now:            n.cfg.Now,
-		Uptime:         newUptime(),
-		Boot:           bootID(),
-		SyncLimit:      n.cfg.SyncLimit,
-		TombstoneAge:   n.cfg.TombstoneAge,
-		LoserAge:       n.cfg.ConflictAge,
-		OwnBytes:       n.budget.writeBytes,
-		Loss:           n.store.Loss().ID,
-		GoneBack:       func(reason error) { n.rollbacks <- reason },
-		Logger:         n.logger,
+		Admit:           n.index.admit,
+		TombstoneLimit:  n.index.tombstoneLimit,
+		Vacate:          n.membership.Vacate,
+		Store:           n.store,
+		State:           n.store,
+		Members:         n.members,
+		Peers:           n.peers,
+		Clock:           clock,
+		Origin:          n.origin,
+		Now:             n.cfg.Now,
+		Uptime:          newUptime(),
+		Boot:            bootID(),
+		SyncLimit:       n.cfg.SyncLimit,
+		TombstoneAge:    n.cfg.TombstoneAge,
+		ConflictAge:     n.cfg.ConflictAge,
+		LocalQueueBytes: n.budget.writeBytes,
+		Loss:            n.store.Loss().ID,
+		OnRollback:      func(reason error) { n.rollbacks <- reason },
+		Logger:          n.logger,
 	})
 	if err != nil {
 		return err

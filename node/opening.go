@@ -77,7 +77,7 @@ func (r *startReporter) report(p disk.OpenProgress) error {
 // close stops the temporary server. The node's main server handles all later connections.
 func (r *startReporter) close() {
 	if r.server != nil {
-		r.server.End(lastRequestTimeout)
+		r.server.DrainAndClose(lastRequestTimeout)
 	}
 }
 

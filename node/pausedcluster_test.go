@@ -158,7 +158,7 @@ func (n *pausableNode) serve(t *testing.T) {
 	server.Start(clientconn.SplitHTTP(connections.Listen(pipeListener{n}, nil, log), commands.Serve))
 	t.Cleanup(func() {
 		close(n.closed)
-		server.End(time.Second)
+		server.DrainAndClose(time.Second)
 		_ = commands.Drain(context.Background())
 		running.Wait()
 		time.Sleep(time.Minute) // connections linger after they are closed
@@ -236,7 +236,7 @@ func (s pausingStore) Cached(key string) (replication.Record, bool, error) {
 	return s.Memory.Cached(key)
 }
 
-func (s pausingStore) Range(span replication.Span) (replication.Stretch, error) {
+func (s pausingStore) Range(span replication.Span) (replication.RangeResult, error) {
 	s.node.step()
 	return s.Memory.Range(span)
 }
@@ -302,7 +302,7 @@ type pausingPeers struct {
 // peerCall lets the caller cancel the delivery of a reply.
 type peerCall func(why error)
 
-func (c peerCall) Leave(why error) { c(why) }
+func (c peerCall) Cancel(why error) { c(why) }
 
 func beginCall[A any](
 	p pausingPeers, id string, answer func(A, error), handle func(*replication.Replica) (A, error),
@@ -351,7 +351,7 @@ func (p pausingPeers) BeginPromise(
 	})
 }
 
-func (p pausingPeers) Range(_ context.Context, id string, span replication.Span) (replication.Stretch, error) {
+func (p pausingPeers) Range(_ context.Context, id string, span replication.Span) (replication.RangeResult, error) {
 	p.from.step()
 	defer p.from.step()
 	return p.from.cluster[id].Replica.Range(span)
@@ -374,7 +374,7 @@ type fixedMembers struct{ node *pausableNode }
 
 func (m fixedMembers) View() *replication.View       { return m.node.view.Load() }
 func (fixedMembers) Failed(string, time.Time, error) {}
-func (fixedMembers) Answered(string)                 {}
+func (fixedMembers) Responded(string)                {}
 func (fixedMembers) SetSynced(bool)                  {}
 func (fixedMembers) Enroll(string) error             { return nil }
 

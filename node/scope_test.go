@@ -71,7 +71,7 @@ func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 // putConflicting stores a value together with a conflicting one.
 func (n *sharedNode) putConflicting(t testing.TB, key, value string) {
 	t.Helper()
-	loser := replication.Loser{Record: replication.Record{Key: key, Value: []byte(value), ContentType: web.PlainText, Version: n.put(t, key, value).Version}}
+	loser := replication.ConflictValue{Record: replication.Record{Key: key, Value: []byte(value), ContentType: web.PlainText, Version: n.put(t, key, value).Version}}
 	n.put(t, key, value)
 	if err := n.replication.WriteAll(t.Context(), []replication.Record{loser.AsRecord()}, replication.LevelDefault)[0].Err; err != nil {
 		t.Fatal(err)
@@ -92,13 +92,13 @@ func (n *sharedNode) plantCanaries(t testing.TB) {
 func (n *sharedNode) foreignState(t testing.TB, grant token.Grant) map[string]version.Version {
 	t.Helper()
 	state := make(map[string]version.Version)
-	for _, prefix := range []string{"", replication.OwnPrefix + "lost/"} {
+	for _, prefix := range []string{"", replication.InternalPrefix + "lost/"} {
 		stretch, err := n.store.Range(replication.Span{Prefix: prefix, Limit: replication.MaxSpan})
 		if err != nil || stretch.More {
 			t.Fatalf("got %d records, %v", len(stretch.Entries), err)
 		}
 		for _, e := range stretch.Entries {
-			if !grant.Reaches(strings.TrimPrefix(e.Key, replication.OwnPrefix+"lost/")) {
+			if !grant.Reaches(strings.TrimPrefix(e.Key, replication.InternalPrefix+"lost/")) {
 				state[e.Key] = e.Version
 			}
 		}

@@ -39,7 +39,7 @@ func (n *Node) sentinelMembers() (members []sentinel.Member) {
 func (n *Node) sentinelHealth() sentinel.Health {
 	self, _ := n.membership.Snapshot().Member(n.id)
 	switch {
-	case n.isStopping.Load(), n.isLeaving.Load(), !self.Counted, !self.Synced, n.membership.Apart() != nil:
+	case n.isStopping.Load(), n.isLeaving.Load(), !self.Counted, !self.Synced, n.membership.JoinProblem() != nil:
 		return sentinel.Unavailable
 	case n.api.Ready() != nil:
 		return sentinel.Degraded

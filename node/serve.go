@@ -174,26 +174,26 @@ func (n *Node) planArchive(cause error) {
 		return
 	}
 	switch {
-	case errors.Is(cause, replication.ErrGoneBack):
+	case errors.Is(cause, replication.ErrRolledBack):
 		n.logger.Error("this node's data is an old copy; archiving it and fetching all data from the other members",
 			"error", cause)
-		if err := n.replication.Memory.GiveUp(); err != nil {
+		if err := n.replication.SyncHistory.PrepareDiscard(); err != nil {
 			n.logger.Error("cannot discard the old copy", "error", err)
 			return
 		}
-		keep := []string{"roster", "members", "cluster", replication.NextLifeState, disk.LossState}
-		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: append(replication.HeldStates(), keep...)}
+		keep := []string{"roster", "members", "cluster", replication.NextGenerationState, disk.LossState}
+		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: append(replication.LegacyConflictStates(), keep...)}
 	case errors.Is(cause, membership.ErrOtherHistory):
 		n.logger.Warn("joining another cluster; " +
 			"archiving this node's data and writing the records that the cluster has never had")
-		n.archive = &disk.ArchiveOptions{Reason: reasonJoined, Keep: replication.HeldStates(), NewID: true}
+		n.archive = &disk.ArchiveOptions{Reason: reasonJoined, Keep: replication.LegacyConflictStates(), NewID: true}
 	case errors.Is(cause, membership.ErrCopy):
 		n.logger.Warn("another machine runs on a copy of this node's data, probably from the same image, " +
 			"and keeps the node id; archiving the local data, " +
 			"joining as a new node and writing the records that the cluster has never had")
 		n.archive = &disk.ArchiveOptions{
 			Reason: reasonJoined,
-			Keep:   append(replication.HeldStates(), "members", "cluster"),
+			Keep:   append(replication.LegacyConflictStates(), "members", "cluster"),
 			NewID:  true,
 		}
 	case errors.Is(cause, membership.ErrRemoved):
@@ -201,7 +201,7 @@ func (n *Node) planArchive(cause error) {
 			"was replaced or was away for too long); archiving its data and joining as a new node")
 		n.archive = &disk.ArchiveOptions{
 			Reason: reasonRemoved,
-			Keep:   append(replication.HeldStates(), "members", "cluster"),
+			Keep:   append(replication.LegacyConflictStates(), "members", "cluster"),
 			NewID:  true,
 		}
 	}

@@ -65,7 +65,7 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 			})
 			n.stoppingServer.Start(n.newListener(n.redis.Serve))
 			n.streams.Close()
-			n.peerServer.End()
+			n.peerServer.Disconnect()
 			commands := make(chan error, 1)
 			go func() { commands <- n.redis.Drain(ctx) }()
 			return errors.Join(n.server.Drain(ctx), n.peerServer.Await(ctx), <-commands)
@@ -91,7 +91,7 @@ func (n *Node) shutdownSteps(now time.Time, timeout time.Duration, stop func()) 
 			// Close the port before its server. Otherwise a new connection would be reset, and the
 			// client could not tell why.
 			err := n.transport.StopAccepting()
-			n.stoppingServer.End(lastRequestTimeout)
+			n.stoppingServer.DrainAndClose(lastRequestTimeout)
 			return errors.Join(err, n.close())
 		}},
 	}

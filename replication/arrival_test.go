@@ -34,7 +34,7 @@ func readSeen(t *testing.T, n *node, level replication.Level, writes ...version.
 	if err := n.Await(t.Context(), "foo", level, writes); err != nil {
 		return "", err
 	}
-	record, _, err := n.GetHere(t.Context(), "foo", level)
+	record, _, err := n.GetWithLocal(t.Context(), "foo", level)
 	if errors.Is(err, replication.ErrNotFound) {
 		return "nothing", nil
 	}
@@ -72,7 +72,7 @@ func TestAReadHasWhatItNamesWhateverBecameOfIt(t *testing.T) {
 			ok(t, err)
 		}, "newer"},
 		"its time is up": {func(t *testing.T, cl cluster) {
-			_, err := cl["a"].PutFor(t.Context(), time.Second, "foo", []byte("short"), "", replication.LevelOne, nil)
+			_, err := cl["a"].PutWithTTL(t.Context(), time.Second, "foo", []byte("short"), "", replication.LevelOne, nil)
 			ok(t, err)
 			time.Sleep(3 * time.Second)
 		}, "nothing"},
@@ -188,7 +188,7 @@ func TestASessionReadsNothingOlderThanItsOwn(t *testing.T) {
 						refused++
 						continue
 					}
-					record, _, err := cl[id].GetHere(t.Context(), "foo", replication.LevelOne)
+					record, _, err := cl[id].GetWithLocal(t.Context(), "foo", replication.LevelOne)
 					if err != nil || record.Version.Compare(receipt.Version) < 0 {
 						t.Fatalf("seed %d: node %s: got %v, %v, want %v or newer", seed, id, record.Version, err, receipt.Version)
 					}

@@ -255,7 +255,7 @@ func TestFrozenReplicaStillCatchesUp(t *testing.T) {
 			n.Replica.Freeze(errors.New("leaving"))
 			m := n.monitor(t)
 			all[i] = make(chan error, 1)
-			go func() { all[i] <- m.AllHave(t.Context()) }()
+			go func() { all[i] <- m.AwaitHandoff(t.Context()) }()
 		}
 		time.Sleep(10 * time.Second)
 		for i := range all {
@@ -284,7 +284,7 @@ func TestAllHaveWaitsUntilEveryLiveMemberToldSo(t *testing.T) {
 		a.put(t, 10, "k", "v")
 		m := a.monitor(t)
 		done, result := make(chan struct{}), error(nil)
-		go func() { defer close(done); result = m.AllHave(t.Context()) }()
+		go func() { defer close(done); result = m.AwaitHandoff(t.Context()) }()
 		waits := func(what string) {
 			t.Helper()
 			time.Sleep(5 * time.Second)
@@ -312,7 +312,7 @@ func TestAllHaveWaitsUntilEveryLiveMemberToldSo(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		cl.put(t, "a", record("more", "v", at(1)))
-		if err := m.AllHave(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		if err := m.AwaitHandoff(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("in vain: got %v, want the context's error", err)
 		}
 	})

@@ -90,7 +90,7 @@ type node struct {
 	members *members
 	peers   *peers
 	state   states
-	// goneBack collects the arguments of Config.GoneBack.
+	// goneBack collects the arguments of Config.OnRollback.
 	goneBack list[error]
 	// watching is the node's monitor while it is running.
 	watching atomic.Pointer[replication.Monitor]
@@ -309,7 +309,7 @@ func (n *node) start(t testing.TB) {
 	}
 	n.config = replication.Config{
 		Store: store, State: &n.state, Members: n.members, Peers: n.peers, Clock: n.clock, Origin: n.origin, Now: n.now, Uptime: n.uptime, Boot: n.with.boot,
-		OwnBytes: n.with.ownBytes, SyncLimit: n.with.syncLimit, LoserBytes: n.with.loserBytes, LoserAge: n.with.loserAge, TombstoneAge: n.with.tombstoneAge, GoneBack: n.goneBack.add,
+		LocalQueueBytes: n.with.ownBytes, SyncLimit: n.with.syncLimit, ConflictBytes: n.with.loserBytes, ConflictAge: n.with.loserAge, TombstoneAge: n.with.tombstoneAge, OnRollback: n.goneBack.add,
 		Loss: n.with.loss,
 	}
 	n.Node = made(t, n.config)
@@ -496,7 +496,7 @@ func (m *members) Failed(id string, _ time.Time, err error) {
 	m.failures.add(fmt.Sprintf("%s: %v", id, err))
 }
 
-func (m *members) Answered(id string) {
+func (m *members) Responded(id string) {
 	if known, _ := m.View().Member(id); !known.Live {
 		m.live(id, true)
 	}
@@ -533,7 +533,7 @@ type peers struct {
 	open  func(id string, mine *seen.Set) (replication.Pull, error)
 	page  func(id string, pull, from uint64) (replication.Page, error)
 	// stretch, if not nil, modifies the result of Range.
-	stretch func(id string, found replication.Stretch) replication.Stretch
+	stretch func(id string, found replication.RangeResult) replication.RangeResult
 	// lost, if not nil, is called for each response, and returns an error to drop it. what is the
 	// kind of call.
 	lost func(ctx context.Context, what, id string) error
@@ -597,7 +597,7 @@ func (p *peers) hear(held replication.Meta, err error) (replication.Meta, error)
 // begun is a replication.Call that runs in its own goroutine.
 type begun struct{ end context.CancelCauseFunc }
 
-func (b begun) Leave(why error) { b.end(why) }
+func (b begun) Cancel(why error) { b.end(why) }
 
 // begin runs call in a goroutine and passes its result to answer. If the call is cancelled, the
 // error is the cause of the cancellation.
@@ -680,7 +680,7 @@ func (p *peers) Silent(id string, since time.Time) bool {
 func (p *peers) Exchange(ctx context.Context, id string, mine replication.Status) (replication.Status, error) {
 	return ask(ctx, p, "exchange", id, func(r *replication.Replica) (replication.Status, error) {
 		if m := p.cluster[id].watching.Load(); m != nil {
-			return m.Answer(p.self.id, mine), nil
+			return m.HandleExchange(p.self.id, mine), nil
 		}
 		return r.Status(p.self.id, mine), nil
 	})
@@ -690,8 +690,8 @@ func (p *peers) Reported(ctx context.Context, id string) ([]replication.Reported
 	return ask(ctx, p, "reported", id, func(r *replication.Replica) ([]replication.Reported, error) { return r.Reported(), nil })
 }
 
-func (p *peers) Range(ctx context.Context, id string, span replication.Span) (replication.Stretch, error) {
-	return ask(ctx, p, "range", id, func(r *replication.Replica) (replication.Stretch, error) {
+func (p *peers) Range(ctx context.Context, id string, span replication.Span) (replication.RangeResult, error) {
+	return ask(ctx, p, "range", id, func(r *replication.Replica) (replication.RangeResult, error) {
 		stretch, err := r.Range(span)
 		if p.stretch != nil {
 			stretch = p.stretch(id, stretch)
@@ -734,7 +734,7 @@ func (n *node) drop(t testing.TB, key string, v version.Version) {
 // forget collects a tombstone as the Collector would.
 func (n *node) forget(t testing.TB, key string, v version.Version) {
 	t.Helper()
-	if err := n.Memory.Collect(n.store.Seen().Until(seen.Of(v.Dot))); err != nil {
+	if err := n.SyncHistory.Collect(n.store.Seen().Until(seen.Of(v.Dot))); err != nil {
 		t.Fatal(err)
 	}
 	n.drop(t, key, v)
@@ -754,7 +754,7 @@ func (cl cluster) promise(t testing.TB, ids string) {
 // node considers it synced.
 func (n *node) wantGoneBack(t testing.TB) {
 	t.Helper()
-	if got := n.goneBack.all(); len(got) != 1 || !errors.Is(got[0], replication.ErrGoneBack) {
+	if got := n.goneBack.all(); len(got) != 1 || !errors.Is(got[0], replication.ErrRolledBack) {
 		t.Errorf("node %s is suspected of %v, want ErrGoneBack once", n.id, got)
 	}
 	if n.Syncer.Synced() || n.told() {

@@ -58,7 +58,7 @@ func livesThroughJump(t *testing.T, ids, jumping string, jump time.Duration, res
 	}
 	for id, n := range cl {
 		for key, receipt := range keys {
-			if off := time.UnixMilli(n.Replica.Time.ToWall(receipt.Ends)).Sub(toldEnd); len(ids) > 2 && off.Abs() > time.Second {
+			if off := time.UnixMilli(n.Replica.Time.ToWall(receipt.ExpiresAt)).Sub(toldEnd); len(ids) > 2 && off.Abs() > time.Second {
 				t.Errorf("%s tells that %s ends %v later than it does", id, key, off)
 			}
 		}
@@ -123,7 +123,7 @@ func TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp(t *testing.T) {
 		want error
 	}{
 		"their clocks agree":                 {},
-		"only the clock of a learner agrees": {map[string]time.Duration{"b": time.Hour}, replication.ErrTimeless},
+		"only the clock of a learner agrees": {map[string]time.Duration{"b": time.Hour}, replication.ErrClusterTimeUnknown},
 	} {
 		runInCluster(t, name, "abcd", setup{jumps: new(atomic.Int64), skew: row.skew, blank: "d"}, func(t *testing.T, cl cluster) {
 			for _, n := range cl {
@@ -142,7 +142,7 @@ func TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp(t *testing.T) {
 				}
 			}
 			for range 50 { // later exchanges must not change the answer
-				if _, err := cl["a"].EndsAfter(time.Minute); !errors.Is(err, row.want) {
+				if _, err := cl["a"].ExpiryAfter(time.Minute); !errors.Is(err, row.want) {
 					t.Fatalf("got %v, want %v", err, row.want)
 				}
 				time.Sleep(100 * time.Millisecond)

@@ -31,7 +31,7 @@ type collecting struct {
 	cluster
 	a      *node
 	log    logged
-	memory *replication.Memory
+	memory *replication.SyncHistory
 	*replication.Collector
 }
 
@@ -42,7 +42,7 @@ func collect(t *testing.T, cl cluster) *collecting {
 	cfg := c.a.config
 	cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &c.log})
 	n := made(t, cfg)
-	c.memory, c.Collector = n.Memory, n.Collector
+	c.memory, c.Collector = n.SyncHistory, n.Collector
 	inBackground(t, c.Run)
 	time.Sleep(time.Second) // so that tests do nothing at the instant of a look
 	return c

@@ -389,7 +389,7 @@ func TestExpiryBelowAHorizonLeavesNoGapsInTheSeenSet(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		for n := range 20 {
-			if _, err := a.PutFor(t.Context(), time.Second, fmt.Sprint("k", n), nil, "", replication.LevelDefault, nil); err != nil {
+			if _, err := a.PutWithTTL(t.Context(), time.Second, fmt.Sprint("k", n), nil, "", replication.LevelDefault, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -416,7 +416,7 @@ func TestValuesBelowAHorizonExpireConcurrently(t *testing.T) {
 	inCluster(t, "a", setup{store: slow}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		for n := range 200 {
-			if _, err := a.PutFor(t.Context(), time.Minute, fmt.Sprint("k", n), nil, "", replication.LevelDefault, nil); err != nil {
+			if _, err := a.PutWithTTL(t.Context(), time.Minute, fmt.Sprint("k", n), nil, "", replication.LevelDefault, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -484,7 +484,7 @@ func TestALargeWriteIsOlderThanItSeems(t *testing.T) {
 		if got := c.Replica.Write([]replication.Record{large}); !errors.Is(got[0].Err, replication.ErrNotReady) {
 			t.Errorf("a large one: got %v, want that it does not count yet", got[0].Err)
 		}
-		time.Sleep(replication.More(len(large.Value)))
+		time.Sleep(replication.TransferTime(len(large.Value)))
 		if got := c.Replica.Write([]replication.Record{large}); got[0].Err != nil {
 			t.Errorf("a large one later: %v", got[0].Err)
 		}

@@ -79,9 +79,9 @@ func TestADeleteThatLostIsKept(t *testing.T) {
 				if got := cl.losers(t, id, row.key); !slices.Equal(got, want) {
 					t.Errorf("node %s, %s: got %q as lost, want %q", id, row.key, got, want)
 				}
-				of, _, _ := cl[id].Losers(t.Context(), row.key, replication.LevelDefault)
+				of, _, _ := cl[id].ConflictVersions(t.Context(), row.key, replication.LevelDefault)
 				for _, v := range of {
-					if l, err := cl[id].Loser(t.Context(), row.key, v); err != nil || l.Deleted != row.deletes {
+					if l, err := cl[id].GetConflictValue(t.Context(), row.key, v); err != nil || l.Deleted != row.deletes {
 						t.Errorf("node %s, %s: a delete lost: %t, %v", id, row.key, l.Deleted, err)
 					}
 				}
@@ -142,7 +142,7 @@ func TestOrdinaryDeletesMakeNoConflict(t *testing.T) {
 func TestTheEndOfAValueIsNoDelete(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
-		if _, err := cl["a"].PutFor(t.Context(), 10*time.Second, "session", []byte("token"), "", replication.LevelOne, nil); err != nil {
+		if _, err := cl["a"].PutWithTTL(t.Context(), 10*time.Second, "session", []byte("token"), "", replication.LevelOne, nil); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
@@ -200,7 +200,7 @@ func TestOldDeletesOfOtherDataAreNotKept(t *testing.T) {
 				t.Fatal(out[0].Err)
 			}
 		}
-		if of, _, err := a.Losers(t.Context(), "k", replication.LevelDefault); err != nil || !slices.Equal(of, []version.Version{early}) {
+		if of, _, err := a.ConflictVersions(t.Context(), "k", replication.LevelDefault); err != nil || !slices.Equal(of, []version.Version{early}) {
 			t.Errorf("got %v, %v, want the delete that a majority may not have had alone", of, err)
 		}
 	})

@@ -30,7 +30,7 @@ func (s *cramped) Get(key string) (replication.Record, error) {
 }
 
 func (s *cramped) Apply(records []replication.Record) []replication.Outcome {
-	if len(records) == 0 || !replication.OwnKey(records[0].Key) {
+	if len(records) == 0 || !replication.IsInternalKey(records[0].Key) {
 		return s.Store.Apply(records)
 	}
 	if s.keeps != nil {
@@ -73,7 +73,7 @@ func TestNothingTakesThePlaceOfAValueThatCannotBeKept(t *testing.T) {
 	}{
 		{"no room", "gone", nil, replication.ErrDiskFull, replication.ErrDiskFull},
 		{"no file handles", "lone", busy, nil, busy},
-		{"an error of the disk that may pass", "lone", replication.ErrUnread, nil, replication.ErrUnread},
+		{"an error of the disk that may pass", "lone", replication.ErrTemporarilyUnreadable, nil, replication.ErrTemporarilyUnreadable},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestADamagedLoserIsKeptAnew(t *testing.T) {
 		}
 		again()
 		for name := range a.store.Scan("-/") {
-			if replication.OwnKey(name) {
+			if replication.IsInternalKey(name) {
 				a.store.Damage(name)
 			}
 		}
@@ -146,7 +146,7 @@ func TestLargeLosersAreKeptInPortions(t *testing.T) {
 	})
 }
 
-// A key keeps at most MaxLosers conflicting values.
+// A key keeps at most MaxConflictsPerKey conflicting values.
 func TestAKeyKeepsItsNewestLosers(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -156,9 +156,9 @@ func TestAKeyKeepsItsNewestLosers(t *testing.T) {
 			putEarly(t, a, fmt.Sprint(i), "one")
 		}
 		time.Sleep(20 * time.Second)
-		of, _, err := a.Losers(t.Context(), "one", replication.LevelDefault)
-		if err != nil || len(of) != replication.MaxLosers {
-			t.Errorf("got %d losers of one key, %v, want %d", len(of), err, replication.MaxLosers)
+		of, _, err := a.ConflictVersions(t.Context(), "one", replication.LevelDefault)
+		if err != nil || len(of) != replication.MaxConflictsPerKey {
+			t.Errorf("got %d losers of one key, %v, want %d", len(of), err, replication.MaxConflictsPerKey)
 		}
 		if got := cl.losers(t, "a", "one"); !strings.HasPrefix(got[len(got)-1], "148") {
 			t.Errorf("the newest: got %s, want 148", got[len(got)-1])
@@ -179,13 +179,13 @@ func TestALoserEndsWhenItsValueWouldHave(t *testing.T) {
 				t.Fatal(out[0].Err)
 			}
 		}
-		lost, err := a.Loser(t.Context(), "session", session.Version)
+		lost, err := a.GetConflictValue(t.Context(), "session", session.Version)
 		if err != nil || lost.Ends != ends {
 			t.Fatalf("got %v, %v, want it to end at %d", lost.Ends, err, ends)
 		}
 		a.syncer(t)
 		time.Sleep(2 * time.Minute)
-		if _, err := a.Loser(t.Context(), "session", session.Version); !errors.Is(err, replication.ErrNotFound) {
+		if _, err := a.GetConflictValue(t.Context(), "session", session.Version); !errors.Is(err, replication.ErrNotFound) {
 			t.Errorf("after its end: got %v, want that it is gone", err)
 		}
 	})

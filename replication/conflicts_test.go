@@ -33,12 +33,12 @@ func (cl cluster) split(cut bool) {
 // losers returns the conflicting values of key through node id, oldest first.
 func (cl cluster) losers(t testing.TB, id, key string) (values []string) {
 	t.Helper()
-	versions, _, err := cl[id].Losers(t.Context(), key, replication.LevelDefault)
+	versions, _, err := cl[id].ConflictVersions(t.Context(), key, replication.LevelDefault)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, v := range versions {
-		l, err := cl[id].Loser(t.Context(), key, v)
+		l, err := cl[id].GetConflictValue(t.Context(), key, v)
 		if err != nil || l.Key != key || l.Version != v || l.Since.IsZero() {
 			t.Fatalf("node %s: loser of %s at %v: got %+v, %v", id, key, v, l, err)
 		}
@@ -92,15 +92,15 @@ func TestTheLoserOfASplitIsOnAllNodes(t *testing.T) {
 				t.Errorf("node %s lists %d keys, want the 5 of clients", id, got)
 			}
 		}
-		if got := cl["b"].Replica.LoserStats(); got.Keys != 3 || got.Values != 3 || got.Dropped != 0 {
+		if got := cl["b"].Replica.ConflictStats(); got.Keys != 3 || got.Values != 3 || got.Dropped != 0 {
 			t.Errorf("got %+v, want 3 keys with a loser each", got)
 		}
-		if lone, none := cl["b"].LargestLoser("early"), cl["b"].LargestLoser("quiet"); lone < int64(len("lone")) || none != 0 {
+		if lone, none := cl["b"].LargestConflictSize("early"), cl["b"].LargestConflictSize("quiet"); lone < int64(len("lone")) || none != 0 {
 			t.Errorf("largest losers: got %d and %d bytes, want those of one and none", lone, none)
 		}
 
-		versions, _, err := cl["b"].Losers(t.Context(), "early", replication.LevelDefault)
-		if err := errors.Join(err, cl["b"].Settle(t.Context(), "early", versions)); err != nil {
+		versions, _, err := cl["b"].ConflictVersions(t.Context(), "early", replication.LevelDefault)
+		if err := errors.Join(err, cl["b"].ResolveConflict(t.Context(), "early", versions)); err != nil {
 			t.Fatal(err)
 		}
 		if got := cl.losers(t, "c", "early"); got != nil {
@@ -121,7 +121,7 @@ func TestValuesThatTheReleaseBeforeHeldBackAreReplicated(t *testing.T) {
 		// values.
 		held := func(key, value string) string {
 			text, _ := json.Marshal(map[string][]byte{
-				kv.LoserName(key, at(1)): []byte(`{"key":"` + key + `","type":"text/plain","node":"node-c"}` + "\n" + value),
+				kv.ConflictKey(key, at(1)): []byte(`{"key":"` + key + `","type":"text/plain","node":"node-c"}` + "\n" + value),
 			})
 			return string(text)
 		}
@@ -171,7 +171,7 @@ func TestTheLargestLosersGoFirst(t *testing.T) {
 		for _, found := range page.Found {
 			left = append(left, found.Key)
 		}
-		if got := a.Replica.LoserStats(); err != nil || !slices.Equal(left, []string{"k0", "k2", "k3", "k4"}) || got.Dropped != 1 {
+		if got := a.Replica.ConflictStats(); err != nil || !slices.Equal(left, []string{"k0", "k2", "k3", "k4"}) || got.Dropped != 1 {
 			t.Errorf("got %q, %+v, %v, want all but the largest", left, got, err)
 		}
 	})
@@ -180,18 +180,18 @@ func TestTheLargestLosersGoFirst(t *testing.T) {
 // The internal key contains the original key, unless that is too long.
 func TestALoserHasANameOfItsOwn(t *testing.T) {
 	keys := rapid.StringMatching(`(-/lost/|a/-/|x)?[a-z0-9.~:@_-]{1,8}(/-/[0-9a-f]{1,3}[.]0[.]1[.]1|/-){0,2}|(a/){60,120}b`).Filter(func(key string) bool {
-		return replication.ValidKey(key) == nil && !replication.OwnKey(key)
+		return replication.ValidKey(key) == nil && !replication.IsInternalKey(key)
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		key, other, v := keys.Draw(t, "key"), keys.Draw(t, "other"), at(rapid.IntRange(0, 59).Draw(t, "at"))
-		name := kv.LoserName(key, v)
-		if err := replication.ValidKey(name); err != nil || !replication.OwnKey(name) {
+		name := kv.ConflictKey(key, v)
+		if err := replication.ValidKey(name); err != nil || !replication.IsInternalKey(name) {
 			t.Fatalf("name for %s: %s: %v", key, name, err)
 		}
-		if told, at, err := kv.ParseLoserName(name); err != nil || at != v || told != key && (told != "" || len(key) < 180) {
+		if told, at, err := kv.ParseConflictKey(name); err != nil || at != v || told != key && (told != "" || len(key) < 180) {
 			t.Errorf("%s tells %q at %v, %v, want %s at %v", name, told, at, err, key, v)
 		}
-		if key != other && name == kv.LoserName(other, v) {
+		if key != other && name == kv.ConflictKey(other, v) {
 			t.Errorf("%s and %s share %s", key, other, name)
 		}
 	})
@@ -210,7 +210,7 @@ func TestPromisesHoldUpNoMerge(t *testing.T) {
 		if err := merge("k"); err != nil {
 			t.Errorf("something newer is there: got %v", err)
 		}
-		if lost, err := a.Replica.Losers(); err != nil || len(lost) != 1 {
+		if lost, err := a.Replica.ConflictEntries(); err != nil || len(lost) != 1 {
 			t.Errorf("got %d conflicting values of k, %v, want the merged one", len(lost), err)
 		}
 		cl.wantHeld(t, "k", "new", "a")

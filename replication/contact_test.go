@@ -57,7 +57,7 @@ func TestAllOfManyAreAskedWhetherTheyHaveEverything(t *testing.T) {
 		cl := settledFifty(t)
 		cl["A"].put(t, 1, "k", "v")
 		began := time.Now()
-		if err := cl["A"].watching.Load().AllHave(t.Context()); err != nil || time.Since(began) > 2*time.Second {
+		if err := cl["A"].watching.Load().AwaitHandoff(t.Context()); err != nil || time.Since(began) > 2*time.Second {
 			t.Errorf("got %v after %v, want nil within 2 s", err, time.Since(began))
 		}
 	})
@@ -70,7 +70,7 @@ func TestThatAllHaveJustAskedAPeerHidesNoDeath(t *testing.T) {
 		cl.run(t)
 		time.Sleep(10 * time.Second)
 		for _, n := range cl {
-			n.watching.Load().Urge("M")
+			n.watching.Load().ExchangeSoon("M")
 		}
 		time.Sleep(1500 * time.Millisecond)
 		cl.spoil("M", refuses)

@@ -35,7 +35,7 @@
 //     if the wall clocks are set. See [ClusterTime].
 //   - early write: a write that may be acknowledged before a majority has it.
 //   - conflicting value: a value that was overwritten by a node that had not seen it, where one of
-//     the two writes was early. It is kept alongside its key. See [Loser].
+//     the two writes was early. It is kept alongside its key. See [ConflictValue].
 //   - expired value: a value whose TTL has elapsed. No later request sees it.
 //   - seen set: the dots of all writes that a node has applied, or discarded in favour of a newer
 //     write. See package seen.
@@ -127,11 +127,11 @@
 //     seen it. Nodes with equal seen sets but different digests pull the differing records from
 //     each other. A record that is missing without a trace is logged but not copied, because the
 //     key may have been deleted. A node that still differs from most members reports this; see
-//     [Syncer.Differs].
+//     [Syncer.HasDiverged].
 //   - Old copies: a node that starts from an old copy of its data could resurrect deleted keys, and
 //     would count toward quorums for writes that it no longer has. Each process therefore fetches
-//     every live member's [Memory] of this node, before it pulls from that member and before it
-//     becomes synced. If the data is an old copy, [Config.GoneBack] is called. The node must then
+//     every live member's [SyncHistory] of this node, before it pulls from that member and before it
+//     becomes synced. If the data is an old copy, [Config.OnRollback] is called. The node must then
 //     discard its data and restart as a blank node.
 //   - Absent nodes: while a node is away, the other nodes keep the tombstones of all keys deleted
 //     in the meantime, until it returns or is forgotten. [CollectorStats] reports how many
@@ -178,7 +178,7 @@
 //
 //	n, err := replication.New(replication.Config{
 //		Store: store, State: store, Members: members, Peers: peers,
-//		Clock: clock, Origin: origin, GoneBack: archiveAndRestart,
+//		Clock: clock, Origin: origin, OnRollback: archiveAndRestart,
 //	})
 //	running.Go(func() { n.Run(ctx) })
 //	...

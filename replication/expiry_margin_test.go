@@ -88,7 +88,7 @@ func TestARequestAfterTheExpiryTimeWaitsForTheMargin(t *testing.T) {
 		runInCluster(t, name, row.ids, setup{skew: row.skew}, func(t *testing.T, cl cluster) {
 			row.prepare(t, cl)
 			for how, sees := range lookups {
-				ends := time.UnixMilli(cl.putFor(t, "a", "k", "v", 50*ms).Ends)
+				ends := time.UnixMilli(cl.putFor(t, "a", "k", "v", 50*ms).ExpiresAt)
 				time.Sleep(time.Until(ends) - ms)
 				if !sees(t, cl, "a") || !time.Now().Before(ends) {
 					t.Errorf("%s: the value is not returned immediately 1 ms before its expiry time", how)
@@ -172,7 +172,7 @@ func TestAValueFromASlowClockDoesNotExpireEarlyWithoutItsWriter(t *testing.T) {
 func TestAPartitionedNodeAllowsForClocksThatAreAhead(t *testing.T) {
 	inCluster(t, "abc", setup{skew: map[string]time.Duration{"c": -100 * time.Millisecond}}, func(t *testing.T, cl cluster) {
 		cl.measureClocks(t)
-		ends := time.UnixMilli(cl.putFor(t, "a", "k", "v", 7*time.Minute).Ends) // until the floor has caught up
+		ends := time.UnixMilli(cl.putFor(t, "a", "k", "v", 7*time.Minute).ExpiresAt) // until the floor has caught up
 		time.Sleep(time.Millisecond)
 		cl.spoil("c", refuses)
 		cl["c"].peers.set("ab", refuses)

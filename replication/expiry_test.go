@@ -20,7 +20,7 @@ import (
 // putFor puts value by node id; it ends after ttl, by the clock of the bubble.
 func (cl cluster) putFor(t testing.TB, id, key, value string, ttl time.Duration) replication.Receipt {
 	t.Helper()
-	receipt, err := cl[id].PutFor(t.Context(), ttl, key, []byte(value), "", replication.LevelDefault, nil)
+	receipt, err := cl[id].PutWithTTL(t.Context(), ttl, key, []byte(value), "", replication.LevelDefault, nil)
 	if err != nil {
 		t.Fatalf("put %s by %s: %v", key, id, err)
 	}
@@ -33,7 +33,7 @@ func (cl cluster) shows(t testing.TB, id, key string, level replication.Level) s
 	t.Helper()
 	record, _, err := cl[id].Get(t.Context(), key, level)
 	missed, tooFew := errors.AsType[*replication.QuorumError](err)
-	if tooFew && !missed.Ended {
+	if tooFew && !missed.JustExpired {
 		t.Errorf("get %s by %s: %v, which does not say that the value may have ended", key, id, err)
 	}
 	switch {
@@ -152,7 +152,7 @@ func TestAReadOfAnEndedValueMakesNoRecordUp(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("bcde", refuses)
-		receipt, err := a.PutFor(t.Context(), time.Second, "k", []byte("v"), "", replication.LevelOne, nil)
+		receipt, err := a.PutWithTTL(t.Context(), time.Second, "k", []byte("v"), "", replication.LevelOne, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -223,7 +223,7 @@ func TestConditionsTakeEndedValuesForGone(t *testing.T) {
 		if _, held := cl.putIf(t, "b", "2", absent); held {
 			t.Error("a first write passed before the end")
 		}
-		if _, err := cl["b"].PutFor(t.Context(), time.Second, "k", []byte("2"), "", replication.LevelDefault, is(first.Version)); err != nil {
+		if _, err := cl["b"].PutWithTTL(t.Context(), time.Second, "k", []byte("2"), "", replication.LevelDefault, is(first.Version)); err != nil {
 			t.Errorf("renewed before the end: %v", err)
 		}
 		time.Sleep(900 * time.Millisecond)
@@ -431,8 +431,8 @@ func TestAWrongClockEndsNothing(t *testing.T) {
 					}
 					time.Sleep(200 * time.Millisecond)
 				}
-				receipt, err := cl["a"].PutFor(t.Context(), ttl, "late", []byte("v"), "", replication.LevelDefault, nil)
-				if off := time.UnixMilli(receipt.Ends).Sub(time.Now().Add(ttl)); err != nil || off.Abs() > time.Second {
+				receipt, err := cl["a"].PutWithTTL(t.Context(), ttl, "late", []byte("v"), "", replication.LevelDefault, nil)
+				if off := time.UnixMilli(receipt.ExpiresAt).Sub(time.Now().Add(ttl)); err != nil || off.Abs() > time.Second {
 					t.Errorf("a value ends %v later than it should, error %v", off, err)
 				}
 				time.Sleep(time.Until(ends) - time.Second)
@@ -469,16 +469,16 @@ func TestAValueLastsAfterAMachineHasSlept(t *testing.T) {
 		var receipt replication.Receipt
 		for tries := 1; ; tries++ {
 			var err error
-			if receipt, err = cl["a"].PutFor(t.Context(), ttl, "k", []byte("v"), "", replication.LevelDefault, nil); err == nil {
+			if receipt, err = cl["a"].PutWithTTL(t.Context(), ttl, "k", []byte("v"), "", replication.LevelDefault, nil); err == nil {
 				t.Logf("put at try %d", tries)
 				break
 			}
-			if !errors.Is(err, replication.ErrTimeless) || tries > 20 {
+			if !errors.Is(err, replication.ErrClusterTimeUnknown) || tries > 20 {
 				t.Fatalf("try %d: %v", tries, err)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-		if off := time.UnixMilli(receipt.Ends).Sub(cl["a"].now().Add(ttl)); off.Abs() > 10*time.Millisecond {
+		if off := time.UnixMilli(receipt.ExpiresAt).Sub(cl["a"].now().Add(ttl)); off.Abs() > 10*time.Millisecond {
 			t.Errorf("it ends %v later than it should", off)
 		}
 		time.Sleep(ttl - time.Second)
@@ -496,15 +496,15 @@ func TestAReplacedValueKeepsItsEnd(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		defer cl.close()
 		keep := func(id, key, value string) (replication.Receipt, error) {
-			return cl[id].PutFor(t.Context(), replication.KeepTTL, key, []byte(value), "", replication.LevelDefault, nil)
+			return cl[id].PutWithTTL(t.Context(), replication.KeepTTL, key, []byte(value), "", replication.LevelDefault, nil)
 		}
 		first := cl.putFor(t, "a", "k", "v", 10*time.Second)
 		cl["a"].mustPut(t, "stays", "v", replication.LevelDefault)
 		time.Sleep(9 * time.Second)
-		if receipt, err := keep("b", "k", "w"); err != nil || receipt.Ends != first.Ends {
-			t.Errorf("got %+v, %v, want the end %d", receipt, err, first.Ends)
+		if receipt, err := keep("b", "k", "w"); err != nil || receipt.ExpiresAt != first.ExpiresAt {
+			t.Errorf("got %+v, %v, want the end %d", receipt, err, first.ExpiresAt)
 		}
-		if receipt, err := keep("b", "stays", "w"); err != nil || receipt.Ends != 0 {
+		if receipt, err := keep("b", "stays", "w"); err != nil || receipt.ExpiresAt != 0 {
 			t.Errorf("in place of one that stays: got %+v, %v", receipt, err)
 		}
 		if got := cl.shows(t, "c", "k", replication.LevelDefault); got != "w" {
@@ -535,7 +535,7 @@ func TestNoReplacementBringsBackAnEarlierEnd(t *testing.T) {
 			cl.spoil(id, takes(5*time.Millisecond))
 		}
 		put := func(id string, ttl time.Duration) replication.Receipt {
-			receipt, err := cl[id].PutFor(t.Context(), ttl, "k", []byte(id), "", replication.LevelDefault, func(replication.Meta) bool { return true })
+			receipt, err := cl[id].PutWithTTL(t.Context(), ttl, "k", []byte(id), "", replication.LevelDefault, func(replication.Meta) bool { return true })
 			if err != nil {
 				t.Error(err)
 			}
@@ -549,8 +549,8 @@ func TestNoReplacementBringsBackAnEarlierEnd(t *testing.T) {
 			}
 			renewed := put("b", time.Hour)
 			running.Wait()
-			if record, _, err := cl["a"].Get(t.Context(), "k", replication.LevelDefault); err != nil || record.Ends != renewed.Ends {
-				t.Fatalf("it ends at %d, %v, want %d", record.Ends, err, renewed.Ends)
+			if record, _, err := cl["a"].Get(t.Context(), "k", replication.LevelDefault); err != nil || record.Ends != renewed.ExpiresAt {
+				t.Fatalf("it ends at %d, %v, want %d", record.Ends, err, renewed.ExpiresAt)
 			}
 		}
 	})

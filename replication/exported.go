@@ -14,7 +14,7 @@ import (
 // Constants of the internal packages, which document them in full.
 const (
 	// DefaultTimeout is how long a request waits for its consistency level. This timeout and the
-	// next two are extended for large values; see More.
+	// next two are extended for large values; see TransferTime.
 	DefaultTimeout = kv.DefaultTimeout
 	// DefaultSilence is how long the default level waits for an unresponsive replica.
 	DefaultSilence = kv.DefaultSilence
@@ -37,16 +37,16 @@ const (
 	MaxValue = kv.MaxValue
 	// MaxContentType is the maximum length of a content type in bytes.
 	MaxContentType = kv.MaxContentType
-	// OwnPrefix is the prefix of all internal keys.
-	OwnPrefix = kv.OwnPrefix
-	// OwnEnd is the lowest string that sorts after all internal keys.
-	OwnEnd = kv.OwnEnd
+	// InternalPrefix is the prefix of all internal keys.
+	InternalPrefix = kv.InternalPrefix
+	// InternalPrefixEnd is the lowest string that sorts after all internal keys.
+	InternalPrefixEnd = kv.InternalPrefixEnd
 	// DeletedType is the content type of a delete that lost a conflict and is kept as an empty
 	// value.
 	DeletedType = kv.DeletedType
-	// LoserRoom is the maximum number of bytes that the record of a conflicting value adds to the
+	// ConflictOverhead is the maximum number of bytes that the record of a conflicting value adds to the
 	// value.
-	LoserRoom = kv.LoserRoom
+	ConflictOverhead = kv.ConflictOverhead
 	// LevelDefault requires three replicas, or fewer if fewer members are available, but always at
 	// least a majority.
 	LevelDefault = quorum.LevelDefault
@@ -68,7 +68,7 @@ const (
 	DiskHangs = quorum.DiskHangs
 	// DefaultTombstoneAge is how long a tombstone is kept after every node is known to have it.
 	DefaultTombstoneAge = replica.DefaultTombstoneAge
-	// KeepTTL makes PutFor keep the expiry time of the value that it replaces.
+	// KeepTTL makes PutWithTTL keep the expiry time of the value that it replaces.
 	KeepTTL = coordinator.KeepTTL
 	// CopyPresent means that the member has a value.
 	CopyPresent = coordinator.CopyPresent
@@ -80,14 +80,14 @@ const (
 	CopyDamaged = coordinator.CopyDamaged
 	// CopyUnreachable means that the member's response was missing or invalid.
 	CopyUnreachable = coordinator.CopyUnreachable
-	// DefaultLoserAge is how long a conflicting value is kept.
-	DefaultLoserAge = replica.DefaultLoserAge
-	// DefaultLoserBytes limits the total size of all conflicting values.
-	DefaultLoserBytes = replica.DefaultLoserBytes
-	// MaxLosers is the maximum number of conflicting values per key. The newest ones are kept.
-	MaxLosers = repair.MaxLosers
-	// NextLifeState names the State entry that must be kept when a node's data is discarded.
-	NextLifeState = replica.NextLifeState
+	// DefaultConflictAge is how long a conflicting value is kept.
+	DefaultConflictAge = replica.DefaultConflictAge
+	// DefaultConflictBytes limits the total size of all conflicting values.
+	DefaultConflictBytes = replica.DefaultConflictBytes
+	// MaxConflictsPerKey is the maximum number of conflicting values per key. The newest ones are kept.
+	MaxConflictsPerKey = repair.MaxConflictsPerKey
+	// NextGenerationState names the State entry that must be kept when a node's data is discarded.
+	NextGenerationState = replica.NextGenerationState
 	// DefaultPageBytes is the maximum size of one page of a pull.
 	DefaultPageBytes = replica.DefaultPageBytes
 	// DefaultPageRecords is the maximum number of records on one page of a pull.
@@ -104,9 +104,9 @@ var (
 	// ErrNotSent is wrapped by errors of Peers for a request that never left this node, because the
 	// queue was full or the context was done.
 	ErrNotSent = kv.ErrNotSent
-	// ErrUnheard is wrapped by errors of Peers for a request that the peer may have executed, but
+	// ErrResponseLost is wrapped by errors of Peers for a request that the peer may have executed, but
 	// whose response was lost: this node had no memory for it, or a retry was rejected.
-	ErrUnheard = kv.ErrUnheard
+	ErrResponseLost = kv.ErrResponseLost
 	// ErrBehind is returned for a backup, a restore with AsNew or a watch on a node that lacks
 	// writes which other nodes have.
 	ErrBehind = kv.ErrBehind
@@ -115,9 +115,9 @@ var (
 	// ErrFenced is wrapped by Store errors for a record or promise whose version is below an
 	// existing promise for the same key.
 	ErrFenced = kv.ErrFenced
-	// ErrTimeless is returned by PutFor if this node has not compared its clock with enough members
+	// ErrClusterTimeUnknown is returned by PutWithTTL if this node has not compared its clock with enough members
 	// to know the cluster time.
-	ErrTimeless = kv.ErrTimeless
+	ErrClusterTimeUnknown = kv.ErrClusterTimeUnknown
 	// ErrUnknownRequest is wrapped by the errors of Peers for a request that the peer does not
 	// support because it runs an older release.
 	ErrUnknownRequest = kv.ErrUnknownRequest
@@ -130,8 +130,8 @@ var (
 	ErrNotFound = kv.ErrNotFound
 	// ErrDamaged is returned by a Store for a record that exists but is corrupt or unreadable.
 	ErrDamaged = kv.ErrDamaged
-	// ErrUnread is an ErrDamaged that may be temporary, because it was caused by a disk error.
-	ErrUnread = kv.ErrUnread
+	// ErrTemporarilyUnreadable is an ErrDamaged that may be temporary, because it was caused by a disk error.
+	ErrTemporarilyUnreadable = kv.ErrTemporarilyUnreadable
 	// ErrReadOnly is returned by writes to a Store after its disk has failed.
 	ErrReadOnly = kv.ErrReadOnly
 	// ErrDiskFull is returned by writes for which there is not enough disk space.
@@ -145,8 +145,8 @@ var (
 	// ErrUnknownMarker is returned by DeletePrefix if this node cannot determine which writes
 	// existed when the deletion started.
 	ErrUnknownMarker = coordinator.ErrUnknownMarker
-	// ErrGoneBack is wrapped by the error that explains why a node's data is an old copy.
-	ErrGoneBack = replica.ErrGoneBack
+	// ErrRolledBack is wrapped by the error that explains why a node's data is an old copy.
+	ErrRolledBack = replica.ErrRolledBack
 )
 
 // Types of the internal packages.
@@ -160,15 +160,15 @@ type (
 	Record = kv.Record
 	// Meta is the metadata of a record.
 	Meta = kv.Meta
-	// Held identifies the current record of a key, without its value.
-	Held = kv.Held
+	// KeyVersion identifies the current record of a key, without its value.
+	KeyVersion = kv.KeyVersion
 	// Entry is a key and the metadata of its record.
 	Entry = kv.Entry
 	// Span is a range of keys in byte order: the first Limit keys (1 to MaxSpan) that start with
 	// Prefix and sort after After.
 	Span = kv.Span
-	// Stretch contains one node's entries within a Span, in ascending key order.
-	Stretch = kv.Stretch
+	// RangeResult contains one node's entries within a Span, in ascending key order.
+	RangeResult = kv.RangeResult
 	// Store durably stores one record per key and the set of dots that this node has seen.
 	Store = kv.Store
 	// Outcome is the result of Store.Apply for one record.
@@ -178,11 +178,11 @@ type (
 	LossError = kv.LossError
 	// ConflictError is the preferred name for LossError.
 	ConflictError = kv.ConflictError
-	// Loser is a conflicting value, which Riak calls a sibling. It was overwritten by a node that
+	// ConflictValue is a conflicting value, which Riak calls a sibling. It was overwritten by a node that
 	// had not seen it. It can also be a delete that lost to a newer value.
-	Loser = kv.Loser
-	// LoserStats summarizes the conflicting values on a node.
-	LoserStats = replica.LoserStats
+	ConflictValue = kv.ConflictValue
+	// ConflictStats summarizes the conflicting values on a node.
+	ConflictStats = replica.ConflictStats
 	// State durably stores small named entries, separately from the records of a Store.
 	State = replica.State
 
@@ -268,8 +268,8 @@ type (
 	Replica = replica.Replica
 	// ClusterTime is the clock that expiry uses. Setting the wall clocks does not affect it.
 	ClusterTime = replica.ClusterTime
-	// Memory is the replication state that a node persists in addition to its records.
-	Memory = replica.Memory
+	// SyncHistory is the replication state that a node persists in addition to its records.
+	SyncHistory = replica.SyncHistory
 	// Watch delivers the changes on this node to a client.
 	Watch = replica.Watch
 	// Scope selects the keys of a Watch: those that start with Prefix, or only Prefix itself if
@@ -298,9 +298,9 @@ type (
 	CollectorStats = repair.CollectorStats
 )
 
-// More returns the additional time that a call may take to transfer values of the given total size.
+// TransferTime returns the additional time that a call may take to transfer values of the given total size.
 // It allows one second per 8 MiB beyond the first MiB.
-func More(bytes int) time.Duration { return kv.More(bytes) }
+func TransferTime(bytes int) time.Duration { return kv.TransferTime(bytes) }
 
 // DigestOf returns a 64-bit hash of key and version.
 func DigestOf(key string, v version.Version) uint64 { return kv.DigestOf(key, v) }
@@ -310,7 +310,7 @@ func BucketsOf(s Store) []uint64 { return kv.BucketsOf(s) }
 
 // ContentsOf returns the versions of the intact records in the given buckets. It scans the whole
 // store.
-func ContentsOf(s Store, buckets []int) []Held { return kv.ContentsOf(s, buckets) }
+func ContentsOf(s Store, buckets []int) []KeyVersion { return kv.ContentsOf(s, buckets) }
 
 // BucketOf returns the digest bucket of key, from 0 to DigestBuckets-1. It is the same on every
 // node.
@@ -319,11 +319,11 @@ func BucketOf(key string) int { return kv.BucketOf(key) }
 // ParseFenced parses the text returned by FencedError.Error.
 func ParseFenced(text string) *FencedError { return kv.ParseFenced(text) }
 
-// OwnKey reports whether key is an internal key.
-func OwnKey(key string) bool { return kv.OwnKey(key) }
+// IsInternalKey reports whether key is an internal key.
+func IsInternalKey(key string) bool { return kv.IsInternalKey(key) }
 
-// PlainKey reports whether key consists of 1 to MaxKeyBytes ASCII letters and digits.
-func PlainKey(key string) bool { return kv.PlainKey(key) }
+// IsAlphanumericKey reports whether key consists of 1 to MaxKeyBytes ASCII letters and digits.
+func IsAlphanumericKey(key string) bool { return kv.IsAlphanumericKey(key) }
 
 // ValidKey returns nil if key is a valid client key or internal key. Otherwise it returns an error
 // that wraps ErrBadKey and describes the problem.
@@ -341,6 +341,6 @@ func NewView(v View, before *View) *View { return quorum.NewView(v, before) }
 // DiskOf returns the disk state that corresponds to an error of Store.Writable.
 func DiskOf(err error) Disk { return quorum.DiskOf(err) }
 
-// HeldStates returns the names of the State entries in which the format 2 preview kept conflicting
+// LegacyConflictStates returns the names of the State entries in which the format 2 preview kept conflicting
 // values while a member ran the format 1 preview, which rejects such records.
-func HeldStates() []string { return repair.HeldStates() }
+func LegacyConflictStates() []string { return repair.LegacyConflictStates() }

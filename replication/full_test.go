@@ -104,7 +104,7 @@ func TestAWriteThatDisksRefusedLeavesTheOldValueReadable(t *testing.T) {
 						wantRead(t, n, replication.LevelQuorum, old)
 					}
 					// A read that must observe the write rejects older records.
-					got, _, err := cl["a"].GetHere(t.Context(), "foo", replication.LevelDefault)
+					got, _, err := cl["a"].GetWithLocal(t.Context(), "foo", replication.LevelDefault)
 					if !errors.As(err, new(*replication.QuorumError)) {
 						t.Errorf("with what a has: got %q, %v, want a quorum error", got.Value, err)
 					}
@@ -193,7 +193,7 @@ func TestFullDisksAcceptUpdatesThatAddNoData(t *testing.T) {
 		always := func(replication.Meta) bool { return true }
 		for id, n := range cl {
 			_, err := n.Update(t.Context(), "lock", replication.LevelDefault, func(current replication.Record) (replication.Record, bool) {
-				current.Ends, _ = n.EndsAfter(time.Hour)
+				current.Ends, _ = n.ExpiryAfter(time.Hour)
 				return current, true
 			})
 			if err != nil {

@@ -45,14 +45,14 @@ func (n *node) restore(t testing.TB, b backup) {
 // giveUp restarts the node without data, as after the detection of an old copy.
 func (n *node) giveUp(t testing.TB) {
 	t.Helper()
-	if err := n.Memory.GiveUp(); err != nil {
+	if err := n.SyncHistory.PrepareDiscard(); err != nil {
 		t.Fatal(err)
 	}
-	next, err := n.state.LoadState(replication.NextLifeState)
+	next, err := n.state.LoadState(replication.NextGenerationState)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.restore(t, backup{store: new(storetest.Memory), state: map[string][]byte{replication.NextLifeState: next}})
+	n.restore(t, backup{store: new(storetest.Memory), state: map[string][]byte{replication.NextGenerationState: next}})
 }
 
 // told reports whether the other nodes consider n synced.
@@ -125,8 +125,8 @@ func TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(3 * time.Second)
-		if toldBy(a.Memory, "c").Missing(c.store.Seen()) > 0 || lost.Missing(toldBy(a.Memory, "c")) > 0 {
-			t.Fatalf("c told a %v and has seen %v", toldBy(a.Memory, "c"), c.store.Seen())
+		if toldBy(a.SyncHistory, "c").Missing(c.store.Seen()) > 0 || lost.Missing(toldBy(a.SyncHistory, "c")) > 0 {
+			t.Fatalf("c told a %v and has seen %v", toldBy(a.SyncHistory, "c"), c.store.Seen())
 		}
 		stop()
 		c.Close()
@@ -167,13 +167,13 @@ func TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain(t *testing.T) {
 // above both, or its reports from the generation that the peers remember would count again.
 func TestDataOfAnEarlierLifeIsAnOldCopy(t *testing.T) {
 	a, none := newCluster(t, "ab", setup{})["a"], new(seen.Set)
-	if err := a.Replica.CheckRollback("b", replication.Status{Seen: none, Recalled: none, RecalledLife: 1}); !errors.Is(err, replication.ErrGoneBack) {
+	if err := a.Replica.CheckRollback("b", replication.Status{Seen: none, PastReports: none, PastReportsGeneration: 1}); !errors.Is(err, replication.ErrRolledBack) {
 		t.Errorf("got %v, want ErrGoneBack", err)
 	}
-	if err := a.Memory.GiveUp(); err != nil {
+	if err := a.SyncHistory.PrepareDiscard(); err != nil {
 		t.Fatal(err)
 	}
-	if next, err := a.state.LoadState(replication.NextLifeState); err != nil || string(next) != "2" {
+	if next, err := a.state.LoadState(replication.NextGenerationState); err != nil || string(next) != "2" {
 		t.Errorf("next life: got %s, %v, want 2", next, err)
 	}
 }
@@ -252,7 +252,7 @@ func TestPullDoesNotUniteWritesOfThisProcessThatItDidNotMake(t *testing.T) {
 		a.peers.page = func(string, uint64, uint64) (replication.Page, error) { return replication.Page{}, nil }
 		s := a.syncer(t)
 		time.Sleep(5 * time.Second)
-		s.Heard("b", seen.Of(at(1).Dot))
+		s.ObservePeer("b", seen.Of(at(1).Dot))
 		time.Sleep(2 * time.Second)
 		if got := s.Stats(); got.Complete > 0 || got.Failed == 0 {
 			t.Errorf("got %+v, want pulls that failed", got)

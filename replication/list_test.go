@@ -127,7 +127,7 @@ func TestListAsksAnotherReplicaForOneThatFails(t *testing.T) {
 func TestListHereFailsWithoutItsOwnNode(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].store.Damage("unknown")
-		_, _, err := cl["a"].ListHere(t.Context(), replication.Span{Limit: 1}, replication.LevelQuorum)
+		_, _, err := cl["a"].ListWithLocal(t.Context(), replication.Span{Limit: 1}, replication.LevelQuorum)
 		if !errors.As(err, new(*replication.QuorumError)) {
 			t.Errorf("got %v, want a quorum error", err)
 		}
@@ -235,9 +235,9 @@ func (cl cluster) blank(id string) {
 }
 
 // retold modifies the Range responses of node id for all nodes.
-func (cl cluster) retold(id string, change func(replication.Stretch) replication.Stretch) {
+func (cl cluster) retold(id string, change func(replication.RangeResult) replication.RangeResult) {
 	for _, n := range cl {
-		n.peers.stretch = func(from string, s replication.Stretch) replication.Stretch {
+		n.peers.stretch = func(from string, s replication.RangeResult) replication.RangeResult {
 			if from != id {
 				return s
 			}
@@ -246,17 +246,19 @@ func (cl cluster) retold(id string, change func(replication.Stretch) replication
 	}
 }
 
-func reversed(s replication.Stretch) replication.Stretch {
+func reversed(s replication.RangeResult) replication.RangeResult {
 	s.Entries = slices.Clone(s.Entries)
 	slices.Reverse(s.Entries)
 	return s
 }
 
-func endless(replication.Stretch) replication.Stretch { return replication.Stretch{More: true} }
+func endless(replication.RangeResult) replication.RangeResult {
+	return replication.RangeResult{More: true}
+}
 
 // nonsense puts a key before all others.
-func nonsense(key string) func(replication.Stretch) replication.Stretch {
-	return func(s replication.Stretch) replication.Stretch {
+func nonsense(key string) func(replication.RangeResult) replication.RangeResult {
+	return func(s replication.RangeResult) replication.RangeResult {
 		s.Entries = append([]replication.Entry{{Key: key, Meta: replication.Meta{Version: at(-1)}}}, s.Entries...)
 		return s
 	}

@@ -51,9 +51,9 @@ func (n *node) refusePulls() {
 func (n *node) wantLost(t *testing.T, mismatches, mended, unexplained uint64) {
 	t.Helper()
 	got := n.Syncer.Stats()
-	if got.Mismatches != mismatches || got.Mended != mended || got.Unexplained != unexplained {
+	if got.Mismatches != mismatches || got.Repaired != mended || got.Unexplained != unexplained {
 		t.Errorf("node %s: got %d mismatches, %d mended and %d unexplained, want %d, %d and %d",
-			n.id, got.Mismatches, got.Mended, got.Unexplained, mismatches, mended, unexplained)
+			n.id, got.Mismatches, got.Repaired, got.Unexplained, mismatches, mended, unexplained)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestANodeDoesNotDifferForWhatIsRepairedOrKnownDamage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cl, _ := twins(t, "abc", 5)
-				if happen(t, cl); cl["a"].Syncer.Differs() {
+				if happen(t, cl); cl["a"].Syncer.HasDiverged() {
 					t.Error("the node says that it differs from most members")
 				}
 			})

@@ -15,9 +15,9 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-func openMemory(t testing.TB, s *states) *replication.Memory {
+func openMemory(t testing.TB, s *states) *replication.SyncHistory {
 	t.Helper()
-	m, err := replica.OpenMemory(replica.Config{State: s}.WithDefaults())
+	m, err := replica.OpenSyncHistory(replica.Config{State: s}.WithDefaults())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func openMemory(t testing.TB, s *states) *replication.Memory {
 }
 
 // toldBy returns all writes that node id has reported, whether or not they are saved yet.
-func toldBy(m *replication.Memory, id string) *seen.Set {
+func toldBy(m *replication.SyncHistory, id string) *seen.Set {
 	for _, r := range m.Reported() {
 		if r.ID == id {
 			return r.Seen
@@ -75,7 +75,7 @@ func TestSaveBringsNothingBackThatBecameVoidMeanwhile(t *testing.T) {
 	if err := m.Save(); err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range []*replication.Memory{m, openMemory(t, &disk)} {
+	for _, m := range []*replication.SyncHistory{m, openMemory(t, &disk)} {
 		wantSet(t, "pulled from b, saved again", m.Pulled("b"), dots(1, 0))
 		wantSet(t, "pulled from c, saved again", m.Pulled("c"), dots(2, 3))
 	}
@@ -144,8 +144,8 @@ func union(sets ...*seen.Set) *seen.Set {
 func TestMemoryIsWhatHappenedAndSurvivesCrashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var disk states
-		open := func() *replication.Memory {
-			m, err := replica.OpenMemory(replica.Config{State: &disk}.WithDefaults())
+		open := func() *replication.SyncHistory {
+			m, err := replica.OpenSyncHistory(replica.Config{State: &disk}.WithDefaults())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -225,7 +225,7 @@ func TestMemoryThatMakesNoSenseIsAnError(t *testing.T) {
 		if err := bad.SaveState("peers", data); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := replica.OpenMemory(replica.Config{State: &bad}.WithDefaults()); err == nil {
+		if _, err := replica.OpenSyncHistory(replica.Config{State: &bad}.WithDefaults()); err == nil {
 			t.Errorf("%s: got no error", name)
 		}
 	}
@@ -235,7 +235,7 @@ func TestMemoryThatMakesNoSenseIsAnError(t *testing.T) {
 // before that still has the data, which must remain detectable as an old copy.
 func TestNextLifeBeginsOnlyWhenTheRestIsGone(t *testing.T) {
 	var disk states
-	if err := openMemory(t, &disk).GiveUp(); err != nil {
+	if err := openMemory(t, &disk).PrepareDiscard(); err != nil {
 		t.Fatal(err)
 	}
 	life := func() string { text, _ := disk.LoadState("life"); return string(text) }
@@ -243,11 +243,11 @@ func TestNextLifeBeginsOnlyWhenTheRestIsGone(t *testing.T) {
 	if got := life(); got != "0" {
 		t.Errorf("with the data still there: got life %s, want 0", got)
 	}
-	next, err := disk.LoadState(replication.NextLifeState)
+	next, err := disk.LoadState(replication.NextGenerationState)
 	if err != nil {
 		t.Fatal(err)
 	}
-	disk = states{pieces: map[string][]byte{replication.NextLifeState: next}}
+	disk = states{pieces: map[string][]byte{replication.NextGenerationState: next}}
 	for range 2 { // also after another restart
 		openMemory(t, &disk)
 		if got := life(); got != "1" {
@@ -282,7 +282,7 @@ func TestMemoryOfWhatWasCollectedIsDurableOrNotThere(t *testing.T) {
 		if err := state.SaveState("collected", []byte(nonsense)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := replica.OpenMemory(replica.Config{State: &state}.WithDefaults()); err == nil {
+		if _, err := replica.OpenSyncHistory(replica.Config{State: &state}.WithDefaults()); err == nil {
 			t.Errorf("%q: got no error", nonsense)
 		}
 	}

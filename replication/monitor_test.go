@@ -319,7 +319,7 @@ func TestRequestsFromBeforeClocksWereSetShowNoSkew(t *testing.T) {
 		for _, id := range []string{"b", "c"} {
 			request := cl[id].Replica.Status("a", replication.Status{})
 			request.Wall = before
-			a.Monitor.Answer(id, request)
+			a.Monitor.HandleExchange(id, request)
 		}
 		for range 100 { // the skew must not show even for a moment
 			time.Sleep(100 * time.Millisecond)
@@ -370,7 +370,7 @@ func TestNodeAloneNeedsNoComparison(t *testing.T) {
 	for ids, want := range map[string]bool{"a": true, "ab": false} {
 		a := newCluster(t, ids, setup{})["a"]
 		a.members.rosters(ids)
-		if got := a.Monitor.Checked(); got != want {
+		if got := a.Monitor.RollbackChecked(); got != want {
 			t.Errorf("members %s, before anything was compared: checked is %v, want %v", ids, got, want)
 		}
 	}

@@ -22,8 +22,8 @@ import (
 type Node struct {
 	*Coordinator
 	*repair.Repairs
-	Replica *Replica
-	Memory  *Memory
+	Replica     *Replica
+	SyncHistory *SyncHistory
 }
 
 // New returns a node that is ready to serve requests. It fails if cfg is invalid, with an error
@@ -37,12 +37,12 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	coordinator := coordinator.New(request.NewSender(replica, cfg.Peers, cfg.OwnBytes, cfg.Logger))
+	coordinator := coordinator.New(request.NewSender(replica, cfg.Peers, cfg.LocalQueueBytes, cfg.Logger))
 	return &Node{
 		Coordinator: coordinator,
 		Repairs:     repair.New(cfg, replica, coordinator),
 		Replica:     replica,
-		Memory:      replica.Memory,
+		SyncHistory: replica.SyncHistory,
 	}, nil
 }
 
@@ -51,11 +51,11 @@ func New(cfg Config) (*Node, error) {
 // only member of a cluster is.
 func (n *Node) Run(ctx context.Context) {
 	var running sync.WaitGroup
-	for _, run := range []func(context.Context){n.Repairs.Run, n.Memory.Run, n.Replica.KeepTime} {
+	for _, run := range []func(context.Context){n.Repairs.Run, n.SyncHistory.Run, n.Replica.KeepTime} {
 		running.Go(func() { run(ctx) })
 	}
 	running.Wait()
-	n.Memory.SaveOrLog()
+	n.SyncHistory.SaveOrLog()
 }
 
 // arrivalTime is how long Await waits for missing writes. A write that was lost in transit is
@@ -63,7 +63,7 @@ func (n *Node) Run(ctx context.Context) {
 const arrivalTime = 3 * time.Second
 
 // Await waits until this node has seen the given writes, for at most the time that it takes to pull
-// a lost write. After it returns nil, GetHere and ListHere return data that is at least as new as
+// a lost write. After it returns nil, GetWithLocal and ListWithLocal return data that is at least as new as
 // those writes.
 //
 // For a Get, key is the key to read, and a newer record of that key also satisfies a write. For a

@@ -44,7 +44,7 @@ func TestAPulledWriteDoesNotBypassThePromiseForAnUpdateThatMissedIt(t *testing.T
 				t.Fatal(err)
 			}
 			cl.wantHeld(t, "k", "+update", "ab")
-			if err := cl["c"].BringPast(t.Context(), pulled); err != nil {
+			if err := cl["c"].CommitFenced(t.Context(), pulled); err != nil {
 				t.Fatal(err)
 			}
 			wait()

@@ -366,9 +366,9 @@ func TestTheTTLOfAConditionalWriteStartsWhenItIsApplied(t *testing.T) {
 		const wait, ttl = 500 * time.Millisecond, 100 * time.Millisecond
 		a, began := cl["a"], time.Now()
 		a.peers.set("bc", takes(wait))
-		receipt, err := a.PutFor(t.Context(), ttl, "k", []byte("v"), "", replication.LevelDefault, absent)
-		if want := began.Add(wait + ttl).UnixMilli(); err != nil || receipt.Ends != want {
-			t.Errorf("expires at %d with error %v, want %d", receipt.Ends, err, want)
+		receipt, err := a.PutWithTTL(t.Context(), ttl, "k", []byte("v"), "", replication.LevelDefault, absent)
+		if want := began.Add(wait + ttl).UnixMilli(); err != nil || receipt.ExpiresAt != want {
+			t.Errorf("expires at %d with error %v, want %d", receipt.ExpiresAt, err, want)
 		}
 	})
 }

@@ -38,10 +38,10 @@ func TestStatsTellHowRequestsEnded(t *testing.T) {
 		put(t.Context(), "foo", replication.LevelAll)
 		_, _, _ = a.List(t.Context(), replication.Span{Limit: 1}, replication.LevelAll)
 		want.Puts.Unknown++
-		want.Gets.TooFew++
+		want.Gets.Unavailable++
 		want.Puts.Abandoned++
-		want.Puts.TooFew++
-		want.Lists.TooFew++
+		want.Puts.Unavailable++
+		want.Lists.Unavailable++
 		if got := a.Stats(); got != want {
 			t.Errorf("without b: got %+v, want %+v", got, want)
 		}
@@ -61,7 +61,7 @@ func TestStatsCountAJoiningNodesRefusals(t *testing.T) {
 		cl["a"].members.rosters()
 		_, _ = cl["a"].Put(t.Context(), "foo", nil, "", replication.LevelDefault)
 		_, _ = cl["a"].Put(t.Context(), "foo", nil, "", replication.LevelOne)
-		if got, want := cl["a"].Stats().Puts, (replication.Outcomes{OK: 1, TooFew: 1}); got != want {
+		if got, want := cl["a"].Stats().Puts, (replication.Outcomes{OK: 1, Unavailable: 1}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})

@@ -86,7 +86,7 @@ func TestRecallAnswersWhatAReadOfOneWould(t *testing.T) {
 		want := func(when, key, want string) {
 			t.Helper()
 			got := "unknown"
-			if record, known := a.Recall(key); known {
+			if record, known := a.GetCached(key); known {
 				got = string(record.Value)
 			}
 			if got != want {

@@ -30,7 +30,7 @@ func TestAMemberCanBeSparedOnceAMajorityHasWhatAMajorityHad(t *testing.T) {
 			wantWait := func(lacking string) {
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()
-				if err := cl[asked].Monitor.CanSpare(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				if err := cl[asked].Monitor.AwaitSafeRemoval(ctx); !errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("%s, while %s lack a write: got %v, want the context's error", asked, lacking, err)
 				}
 			}
@@ -38,7 +38,7 @@ func TestAMemberCanBeSparedOnceAMajorityHasWhatAMajorityHad(t *testing.T) {
 			for _, id := range []string{"b", "c"} {
 				pull(cl[id].store, cl["a"].store)
 			}
-			if err := cl[asked].Monitor.CanSpare(t.Context()); err != nil {
+			if err := cl[asked].Monitor.AwaitSafeRemoval(t.Context()); err != nil {
 				t.Errorf("%s, when all have it: got %v", asked, err)
 			}
 			cl.put(t, "cde", record("new", "bar", at(-8))) // which c has yet to report
@@ -52,7 +52,7 @@ func TestOneOfThreeCanAlwaysBeSpared(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "bar", at(-9)))
 		began := time.Now()
-		if err := cl["b"].Monitor.CanSpare(t.Context()); err != nil || time.Since(began) > 0 {
+		if err := cl["b"].Monitor.AwaitSafeRemoval(t.Context()); err != nil || time.Since(began) > 0 {
 			t.Errorf("got %v after %v, want nil at once", err, time.Since(began))
 		}
 	})

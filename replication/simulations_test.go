@@ -38,13 +38,13 @@ func TestRecordThatIsMissingWithoutATraceIsNotCopied(t *testing.T) {
 			t.Errorf("in an hour there were %d pulls, want ever more rarely", got)
 		}
 		for id, n := range cl {
-			if got, want := n.Syncer.Differs(), id == "a"; got != want {
+			if got, want := n.Syncer.HasDiverged(), id == "a"; got != want {
 				t.Errorf("node %s differs from most: got %t, want %t", id, got, want)
 			}
 		}
 		cl.put(t, "abc", record("k3", "new", at(-1)))
 		time.Sleep(5 * time.Second)
-		if a.Syncer.Differs() {
+		if a.Syncer.HasDiverged() {
 			t.Error("the node still differs when its data are equal again")
 		}
 	})

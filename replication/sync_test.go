@@ -50,10 +50,10 @@ func (cl cluster) run(t *testing.T) {
 // pulled returns the writes that n has recorded as pulled from node id.
 func (n *node) pulled(t testing.TB, id string) *seen.Set {
 	t.Helper()
-	if err := n.Memory.Save(); err != nil {
+	if err := n.SyncHistory.Save(); err != nil {
 		t.Fatal(err)
 	}
-	return n.Memory.Pulled(id)
+	return n.SyncHistory.Pulled(id)
 }
 
 // put puts n keys with the given prefix through a node.
@@ -672,7 +672,7 @@ func TestWhatAPeerHadBeforeItGaveUpItsDataIsNotRemembered(t *testing.T) {
 		a.peers.set("b", refuses)
 		a.put(t, 3, "k", "v")
 		b.peers.page = func(id string, pull, from uint64) (replication.Page, error) {
-			b.Memory.RecordSeen("a", 1, new(seen.Set))
+			b.SyncHistory.RecordSeen("a", 1, new(seen.Set))
 			return b.peers.paged(id, pull, from)
 		}
 		s := b.syncer(t)
@@ -680,8 +680,8 @@ func TestWhatAPeerHadBeforeItGaveUpItsDataIsNotRemembered(t *testing.T) {
 		if got := b.pulled(t, "a"); s.Stats().Complete != 1 || !got.Equal(new(seen.Set)) {
 			t.Errorf("after %d pulls: remembered is %v, want 1 and nothing", s.Stats().Complete, got)
 		}
-		s.Heard("a", seen.Of(at(1).Dot))
-		b.Memory.RecordSeen("a", 2, new(seen.Set))
+		s.ObservePeer("a", seen.Of(at(1).Dot))
+		b.SyncHistory.RecordSeen("a", 2, new(seen.Set))
 		cl.put(t, "b", record("later", "v", at(1))) // which comes by itself, before it would be pulled
 		time.Sleep(200 * time.Millisecond)
 		if got := b.pulled(t, "a"); got.Has(at(1).Dot) {
@@ -715,7 +715,7 @@ func TestPeerThatToldMoreThanItHasIsNotAskedInALoop(t *testing.T) {
 		s := b.syncer(t)
 		time.Sleep(5 * time.Second)
 		b.peers.set("a", takes(time.Millisecond)) // so that a loop would take its time
-		s.Heard("a", seen.Of(at(1).Dot))
+		s.ObservePeer("a", seen.Of(at(1).Dot))
 		time.Sleep(10 * time.Second)
 		if got := b.count("open a"); got != 1 {
 			t.Errorf("%d pulls were opened, want 1", got)

@@ -27,8 +27,8 @@ func TestWritesOfOneCallLeaveTogetherAndEndEachByItself(t *testing.T) {
 				t.Errorf("write %d: got %v from %d replicas, want %v", i, got[i].Err, got[i].Receipt.Acks, want)
 			}
 		}
-		if got[0].Receipt.Ends != ends {
-			t.Errorf("the value expires at %d, want %d", got[0].Receipt.Ends, ends)
+		if got[0].Receipt.ExpiresAt != ends {
+			t.Errorf("the value expires at %d, want %d", got[0].Receipt.ExpiresAt, ends)
 		}
 		cl.wantHeld(t, "written", "bar", "abc")
 		cl.wantHeld(t, "deleted", "gone", "abc")

@@ -38,7 +38,7 @@ type watcher struct {
 // exactly is a Marker that has what was told.
 type exactly struct{ told *seen.Set }
 
-func (e exactly) Told(*seen.Set) *seen.Set { return e.told }
+func (e exactly) Delivered(*seen.Set) *seen.Set { return e.told }
 
 // watching returns a client of node n that goes on from a marker, nil for from now on.
 func watching(t rapid.TB, n *node, prefix string, from *seen.Set) *watcher {
@@ -69,7 +69,7 @@ func (w *watcher) move(n *node, prefix string, from *seen.Set) {
 		w.Close()
 	}
 	if w.Watch, w.marker = watch, from; from == nil {
-		w.marker = watch.Told()
+		w.marker = watch.Delivered()
 	}
 }
 
@@ -87,7 +87,7 @@ func (w *watcher) next(within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
 	batch, err := w.Next(ctx)
-	if told := w.Told(); told != nil {
+	if told := w.Delivered(); told != nil {
 		w.marker = told
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -100,8 +100,8 @@ func (w *watcher) next(within time.Duration) bool {
 		w.completes = append(w.completes, len(w.told)+len(batch.Changes))
 	}
 	if batch.Reset != "" {
-		if len(batch.Changes) > 0 || len(w.Told().Origins()) > 0 {
-			w.t.Errorf("reset with %d changes and marker %v, want none", len(batch.Changes), w.Told())
+		if len(batch.Changes) > 0 || len(w.Delivered().Origins()) > 0 {
+			w.t.Errorf("reset with %d changes and marker %v, want none", len(batch.Changes), w.Delivered())
 		}
 		w.resets = append(w.resets, batch.Reset)
 		clear(w.state)
@@ -296,32 +296,32 @@ func (cl cluster) sync(t testing.TB, from, to string) {
 			break
 		}
 	}
-	if err := errors.Join(n.Memory.Collect(pull.Collected), n.store.Unite(pull.Seen)); err != nil {
+	if err := errors.Join(n.SyncHistory.Collect(pull.Collected), n.store.Unite(pull.Seen)); err != nil {
 		t.Fatal(err)
 	}
-	n.Memory.RecordPull(from, 0, pull.Seen)
+	n.SyncHistory.RecordPull(from, 0, pull.Seen)
 }
 
 // collect has a node drop the tombstones that it has pulled from all others, as Collector does.
 func (cl cluster) collect(t testing.TB, id string) {
 	t.Helper()
 	n := cl[id]
-	if err := n.Memory.Save(); err != nil {
+	if err := n.SyncHistory.Save(); err != nil {
 		t.Fatal(err)
 	}
 	var dots []version.Dot
-	var drops []replication.Held
+	var drops []replication.KeyVersion
 	for key, v := range n.store.Tombstones() {
 		stable := true
 		for other := range cl {
-			stable = stable && (other == id || n.Memory.Pulled(other).Has(v.Dot))
+			stable = stable && (other == id || n.SyncHistory.Pulled(other).Has(v.Dot))
 		}
 		if stable {
 			dots = append(dots, v.Dot)
-			drops = append(drops, replication.Held{Key: key, Version: v})
+			drops = append(drops, replication.KeyVersion{Key: key, Version: v})
 		}
 	}
-	if err := n.Memory.Collect(n.store.Seen().Until(seen.Of(dots...))); err != nil {
+	if err := n.SyncHistory.Collect(n.store.Seen().Until(seen.Of(dots...))); err != nil {
 		t.Fatal(err)
 	}
 	for _, d := range drops {
@@ -379,7 +379,7 @@ func TestWatchFromAMarkerOfBeforeACollectedDeleteBeginsAnew(t *testing.T) {
 		}
 		// So it is on a node that has it from there, and after a restart.
 		cl.sync(t, "a", "b")
-		b.Memory.RecordPull("a", 0, a.store.Seen())
+		b.SyncHistory.RecordPull("a", 0, a.store.Seen())
 		cl.collect(t, "b")
 		for _, n := range []*node{a, b} {
 			n.start(t)
@@ -510,7 +510,7 @@ func TestWatchTellsOfRecordsThatAreDamagedMeanwhile(t *testing.T) {
 func TestWatchIsNotResetForWhatItsNodeHasNotSeen(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
-		if err := a.Memory.Collect(seen.Of(at(-1).Dot)); err != nil {
+		if err := a.SyncHistory.Collect(seen.Of(at(-1).Dot)); err != nil {
 			t.Fatal(err)
 		}
 		w := watching(t, a, "", nil)
@@ -604,7 +604,7 @@ type crowded struct {
 	looking, most atomic.Int32
 }
 
-func (c *crowded) Range(s replication.Span) (replication.Stretch, error) {
+func (c *crowded) Range(s replication.Span) (replication.RangeResult, error) {
 	if now := c.looking.Add(1); now > c.most.Load() {
 		c.most.Store(now)
 	}

@@ -721,7 +721,7 @@ func TestAnAnswerThatWasNotHeardAccusesNobody(t *testing.T) {
 			if what == "probe" {
 				return nil
 			}
-			return replication.ErrUnheard
+			return replication.ErrResponseLost
 		}
 		_, err := a.Put(t.Context(), "foo", []byte("bar"), "", replication.LevelAll)
 		wantWritten(t, err, replication.WrittenUnknown)

@@ -85,7 +85,7 @@ func TestLargeValuesHaveMoreTime(t *testing.T) {
 		if _, err := a.Put(t.Context(), "foo", make([]byte, 1<<20), "", replication.LevelDefault); err == nil {
 			t.Error("1 MiB in 6 s passed")
 		}
-		if got := replication.More(64 << 20); got < 7*time.Second || got > 8*time.Second {
+		if got := replication.TransferTime(64 << 20); got < 7*time.Second || got > 8*time.Second {
 			t.Errorf("64 MiB have %v more", got)
 		}
 	})

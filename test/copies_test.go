@@ -29,7 +29,7 @@ func newCopies(t *testing.T, image string, n int) *cluster.Cluster {
 	t.Helper()
 	c := cluster.New(t, cluster.Options{Nodes: n, ClusterName: "copies"})
 	for _, n := range c.Nodes() {
-		n.PutBack(image)
+		n.RestoreData(image)
 	}
 	return c
 }

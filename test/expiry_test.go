@@ -34,7 +34,7 @@ func TestAKeyIsInvisibleAfterItsTTL(t *testing.T) {
 	}
 	web := func(method, query string, header http.Header) func(history.Endpoint, string) string {
 		return func(e history.Endpoint, key string) string {
-			return fmt.Sprint(e.Ask(method, "/"+key+query, "", header).Status)
+			return fmt.Sprint(e.Request(method, "/"+key+query, "", header).Status)
 		}
 	}
 	for i, c := range []struct {

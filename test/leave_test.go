@@ -291,7 +291,7 @@ func TestRepairGoesOnWithoutWhatIsLost(t *testing.T) {
 	c.Await(time.Minute, "told", func() error { return checkReported(n, others(c, n)...) })
 
 	n.Stop()
-	n.PutBack(old)
+	n.RestoreData(old)
 	lost.Kill()
 	lost.Wipe()
 	n.Start()

@@ -125,7 +125,7 @@ func TestTwinOfALiveNodeExits(t *testing.T) {
 	c.AwaitConverged(time.Minute)
 	twin := c.AddNode()
 	twin.Name = n.Name
-	twin.PutBack(data)
+	twin.RestoreData(data)
 	twin.Launch()
 	if got := twin.AwaitExit(time.Minute); got != 1 {
 		t.Errorf("exit code %d of a second process with the same node id, want 1", got)

@@ -161,14 +161,14 @@ func (c *checker) showProgress(p check.Progress) {
 // error unless the check passed.
 func (c *checker) reportResult(r check.Result) error {
 	path := ""
-	if len(r.Wrong) > 0 && r.History != nil { // there is none with --resume
+	if len(r.Violations) > 0 && r.History != nil { // there is none with --resume
 		var err error
 		if path, err = c.saveHistory(r.History); err != nil {
 			fmt.Fprintln(c.stderr, "could not save the request history:", err)
 			path = ""
 		}
 	}
-	r.Wrong = append([]history.Violation{}, r.Wrong...) // so that an empty list is [] and not null
+	r.Violations = append([]history.Violation{}, r.Violations...) // so that an empty list is [] and not null
 	err := c.printResult(struct {
 		check.Result
 		Slowest float64 `json:"slowest_ms"`
@@ -177,7 +177,7 @@ func (c *checker) reportResult(r check.Result) error {
 	switch {
 	case err != nil:
 		return err
-	case len(r.Wrong) > 0:
+	case len(r.Violations) > 0:
 		return errViolation
 	case !r.Recovered:
 		return errNotRecovered
@@ -201,7 +201,7 @@ func formatCheckResult(r check.Result, path, kept string) string {
 	var text strings.Builder
 	counts := fmt.Sprintf("%d operations, %d outages seen.", r.Operations, r.Outages)
 	switch {
-	case len(r.Wrong) > 0:
+	case len(r.Violations) > 0:
 		fmt.Fprintf(&text, "WRONG %s These responses violate the guarantees:\n", counts)
 	case !r.Recovered:
 		fmt.Fprintf(&text, "DOWN  %s The check is incomplete because no majority is available.\n", counts)
@@ -209,10 +209,10 @@ func formatCheckResult(r check.Result, path, kept string) string {
 		fmt.Fprintf(&text, "OK    %s No acknowledged write was lost, no read went back in time,\n"+
 			"      no lock had two holders, no watch missed a change.\n", counts)
 	}
-	for _, wrong := range r.Wrong[:min(len(r.Wrong), maxWrongPrinted)] {
+	for _, wrong := range r.Violations[:min(len(r.Violations), maxWrongPrinted)] {
 		fmt.Fprintf(&text, "\n%s\n", strings.TrimSpace(wrong.Message))
 	}
-	if more := len(r.Wrong) - maxWrongPrinted; more > 0 {
+	if more := len(r.Violations) - maxWrongPrinted; more > 0 {
 		fmt.Fprintf(&text, "\nand %d more\n", more)
 	}
 	if path != "" {
@@ -220,7 +220,7 @@ func formatCheckResult(r check.Result, path, kept string) string {
 	}
 	fmt.Fprintf(&text, "      %d requests were rejected and %d timed out after %v; the slowest response took %v.\n",
 		r.Refused, r.Late,
-		history.Patience, r.Slowest.Round(time.Millisecond))
+		history.ClientTimeout, r.Slowest.Round(time.Millisecond))
 	if r.Undecided > 0 {
 		fmt.Fprintf(&text, "      %d keys had too many concurrent requests to verify their order.\n", r.Undecided)
 	}
@@ -231,7 +231,7 @@ func formatCheckResult(r check.Result, path, kept string) string {
 			r.LegacyRounds)
 	}
 	switch {
-	case !r.Recovered && len(r.Wrong) == 0 && kept != "":
+	case !r.Recovered && len(r.Violations) == 0 && kept != "":
 		fmt.Fprintf(&text, "      Finish the check once a majority is available: snakes check --resume %s\n", kept)
 	case !r.Cleaned:
 		fmt.Fprintf(&text, "      The test keys still exist. To delete them: snakes delete --prefix %s\n", r.Prefix)

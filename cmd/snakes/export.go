@@ -120,7 +120,7 @@ func (x *exporter) writeKey(key client.Key) error {
 		KeepSlash: x.keyPrefix == "",
 		Value:     key.Value.Data,
 		Type:      key.Value.ContentType,
-		Ends:      key.Ends,
+		ExpiresAt: key.Ends,
 	})
 }
 

@@ -46,7 +46,7 @@ func (i *importer) entries(yield func(importEntry, error) bool) {
 		case e.Tag != "":
 			s.invalid = fmt.Errorf("the YAML tag %s is not supported; remove the tag to import the text after it",
 				printable(e.Tag))
-		case i.skipInvalid && time.Until(e.Ends) > client.MaxTTL: // checkFile rejects it otherwise
+		case i.skipInvalid && time.Until(e.ExpiresAt) > client.MaxTTL: // checkFile rejects it otherwise
 			s.invalid = fmt.Errorf("it expires in more than %d days", client.MaxTTL/(24*time.Hour))
 		case !e.Folder:
 			s.key, s.invalid = e.StoredKey()
@@ -92,7 +92,7 @@ func (i *importer) checkFile() error {
 		switch other, known := origins[e.key]; {
 		case e.Folder:
 			continue
-		case time.Until(e.Ends) > client.MaxTTL:
+		case time.Until(e.ExpiresAt) > client.MaxTTL:
 			return i.rejectAt(e.line, "%q expires in more than %d days", e.Key, client.MaxTTL/(24*time.Hour))
 		case known && other.spelling == e.Key:
 			return i.rejectAt(e.line, "%q is already set on line %d; expected each key once", e.Key, other.line)
@@ -188,7 +188,9 @@ func looksEscaped(e keyfile.Entry) bool {
 	return err == nil && !e.Folder && encodeKey(e.Name()) != key
 }
 
-func hasExpired(e keyfile.Entry) bool { return !e.Ends.IsZero() && time.Until(e.Ends) < client.MinTTL }
+func hasExpired(e keyfile.Entry) bool {
+	return !e.ExpiresAt.IsZero() && time.Until(e.ExpiresAt) < client.MinTTL
+}
 
 // checkNode probes whether the node accepts the file's special keys and its largest value, so that
 // the import does not fail halfway.
@@ -241,10 +243,10 @@ func (i *importer) putKeys(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		value := client.Value{Data: e.Value, ContentType: e.Type, TTL: e.TTL}
-		if !e.Ends.IsZero() {
-			value.TTL = time.Until(e.Ends).Truncate(time.Millisecond)
+		if !e.ExpiresAt.IsZero() {
+			value.TTL = time.Until(e.ExpiresAt).Truncate(time.Millisecond)
 		}
-		if e.invalid != nil || e.Folder || !e.Ends.IsZero() && value.TTL < client.MinTTL {
+		if e.invalid != nil || e.Folder || !e.ExpiresAt.IsZero() && value.TTL < client.MinTTL {
 			continue
 		}
 		batch = append(batch, client.Operation{

@@ -268,7 +268,7 @@ func TestWrongAnswersAreShownEvenIfTheirReportCannotBeSaved(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	c := checker{remoteCommands: newRemoteCommands(program{stdout: &stdout, stderr: &stderr}), report: filepath.Join(t.TempDir(), "none", "report")}
 	lost := history.Violationf(history.LostWrite, "a write is lost")
-	err := c.reportResult(check.Result{Wrong: []history.Violation{lost}, History: history.New()})
+	err := c.reportResult(check.Result{Violations: []history.Violation{lost}, History: history.New()})
 	if !errors.Is(err, errViolation) || !strings.Contains(stdout.String(), "a write is lost") || !strings.Contains(stderr.String(), "could not save") {
 		t.Errorf("got %v, %q, %q", err, &stdout, &stderr)
 	}

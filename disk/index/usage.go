@@ -46,7 +46,7 @@ func FileBytes(keyBytes int, valueBytes int64) int64 {
 func (x *Index) usageOf(r cellRef) Usage {
 	c := x.cells.load(r)
 	key := x.cells.key(r)
-	const own = replication.OwnPrefix
+	const own = replication.InternalPrefix
 	if c.damaged || c.kind == kindTombstone || len(key) >= len(own) && string(key[:len(own)]) == own {
 		return Usage{}
 	}

@@ -58,7 +58,7 @@ func TestUsageEqualsTheSumOverAllKeys(t *testing.T) {
 func checkUsage(t *rapid.T, x *Index, entries map[string]Entry, prefixes []string, random *rand.Rand) {
 	usage, databases := map[string]Usage{}, map[int]Usage{}
 	for key, e := range entries {
-		if e.isLive() && !replication.OwnKey(key) {
+		if e.isLive() && !replication.IsInternalKey(key) {
 			usage[key] = Usage{1, e.Meta.Ends, FileBytes(len(key), e.Meta.Size)}
 			number := 0
 			if match := databasePrefix.FindStringSubmatch(key); match != nil {

@@ -56,7 +56,7 @@ func (x *Index) Tombstones() iter.Seq[Entry] {
 
 // Range returns the entries of span, including damaged ones. known is false if unreadable files may
 // hide keys.
-func (x *Index) Range(span replication.Span) (found replication.Stretch, known bool) {
+func (x *Index) Range(span replication.Span) (found replication.RangeResult, known bool) {
 	<-x.sorted
 	x.mu.RLock()
 	defer x.mu.RUnlock()
@@ -73,7 +73,7 @@ func (x *Index) Range(span replication.Span) (found replication.Stretch, known b
 			}
 			again = strings.HasPrefix(e.Key, span.Prefix) && span.Skips(e.Key)
 			if again {
-				from = replication.OwnEnd
+				from = replication.InternalPrefixEnd
 			}
 			if again || !strings.HasPrefix(e.Key, span.Prefix) {
 				break

@@ -111,7 +111,7 @@ func (n *Node) sync(ended chan struct{}) {
 func (n *Node) Kill() {
 	n.killed.Store(true)
 	// After a fatal error, Stop announces nothing.
-	n.Refused(membership.ErrRemoved)
+	n.Rejected(membership.ErrRemoved)
 	n.close()
 }
 
@@ -183,7 +183,7 @@ func (l link) Send(ctx context.Context, id, address string, message []byte) ([]b
 	answer, err := to.HandleMessage(ctx, l.from.Hello(), message)
 	l.net.Messages.add(len(answer))
 	if err != nil {
-		l.from.Refused(err)
+		l.from.Rejected(err)
 		return nil, err
 	}
 	return answer, l.net.awaitArrival(ctx, address, l.from.Config.Address)

@@ -40,7 +40,7 @@ func (t *Transport) acceptAll(ctx context.Context, accept func() (*net.TCPConn, 
 		connCtx, end := context.WithCancel(ctx)
 		at, evicted := t.unclaimed.add(end)
 		if evicted {
-			t.count(&t.stats.Crowded)
+			t.count(&t.stats.Evicted)
 		}
 		t.connections.Go(func() {
 			defer end()

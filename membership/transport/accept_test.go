@@ -92,7 +92,7 @@ func TestIdleConnectionsBlockNobody(t *testing.T) {
 		dial(t, tr, "G") // claimed, and then idle at the expense of the server
 		wantAnswer(t, tr, "here")
 	}
-	if got := tr.Stats().Crowded; got < 100-32 {
+	if got := tr.Stats().Evicted; got < 100-32 {
 		t.Errorf("crowded: got %d, want at least %d", got, 100-32)
 	}
 	if got := tr.unclaimed.len(); got > 32 {
@@ -113,7 +113,7 @@ func TestOldestUnclaimedConnectionGivesWay(t *testing.T) {
 			}
 			wantRead(t, accept(t, tr.Requests()), "PUT")
 		}
-		if got := tr.Stats(); got.Crowded != 1 || got.Silent != 0 {
+		if got := tr.Stats(); got.Evicted != 1 || got.Silent != 0 {
 			t.Errorf("after %q: got %+v, want one crowded out and none silent", say, got)
 		}
 	}
@@ -162,7 +162,7 @@ func TestBurstOfClientsIsServedInFull(t *testing.T) {
 	}
 	clients.Wait()
 	eventually(t, "no connection is unclaimed", func() bool { return tr.unclaimed.len() == 0 })
-	if got := tr.Stats(); got.Crowded != 0 || got.Requests != 300 {
+	if got := tr.Stats(); got.Evicted != 0 || got.Requests != 300 {
 		t.Errorf("got %+v, want 300 requests and none crowded out", got)
 	}
 }

@@ -60,7 +60,7 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 		return err
 	}
 	setCanonicalPath(w, r, "Content-Location", args.key)
-	a.setExpires(w, receipt.Ends)
+	a.setExpires(w, receipt.ExpiresAt)
 	w.Set("Snakes-Seen", formatETag(receipt.Version)) // not an ETag; see replication.Coordinator.Update
 	return w.Send(http.StatusOK, web.PlainText, sum)
 }

@@ -50,7 +50,7 @@ func TestAddAnswersWithTheSum(t *testing.T) {
 			written = string(value) + " " + contentType
 			return replication.Receipt{Version: someVersion(7), N: 3, Acks: 3}, nil
 		}
-		a := start(t, config).Ask("POST", "/visits?add="+row.add, "")
+		a := start(t, config).Request("POST", "/visits?add="+row.add, "")
 		want := "nothing"
 		if row.status == 200 {
 			want = row.want + " a/b"
@@ -86,7 +86,7 @@ func TestAddSetsATimeToLiveOnce(t *testing.T) {
 		{5000, "&ttl=60s", "Thu, 01 Jan 1970 00:00:05 GMT"},
 	} {
 		ends = row.ends
-		if a := n.Ask("POST", "/visits?add=1"+row.ttl, ""); a.StatusCode != 200 || a.Header.Get("Expires") != row.want {
+		if a := n.Request("POST", "/visits?add=1"+row.ttl, ""); a.StatusCode != 200 || a.Header.Get("Expires") != row.want {
 			t.Errorf("%+v: got %d, Expires %q", row, a.StatusCode, a.Header.Get("Expires"))
 		}
 	}
@@ -109,7 +109,7 @@ func TestAddRefusesWhatItWouldIgnore(t *testing.T) {
 		if row.header != "" {
 			headers = []string{row.header, "*"}
 		}
-		if a := n.Ask(http.MethodPost, row.path, row.body, headers...); fmt.Sprint(a.StatusCode, " ", a.Code(t)) != row.want {
+		if a := n.Request(http.MethodPost, row.path, row.body, headers...); fmt.Sprint(a.StatusCode, " ", a.Code(t)) != row.want {
 			t.Errorf("%+v: got %d %s", row, a.StatusCode, a.Text)
 		}
 	}
@@ -123,11 +123,11 @@ func TestTheTTLOfAnUpdateStartsWhenItIsApplied(t *testing.T) {
 			return replication.Record{Version: someVersion(1), Value: []byte("1")}, replication.Receipt{}, nil
 		}
 		n := start(t, config)
-		if got, want := n.Ask(method, path, "").Header.Get("Expires"), "Thu, 01 Jan 1970 00:01:01 GMT"; got != want {
+		if got, want := n.Request(method, path, "").Header.Get("Expires"), "Thu, 01 Jan 1970 00:01:01 GMT"; got != want {
 			t.Errorf("%s: expires %q, want %q", path, got, want)
 		}
-		coordinator.noTime = replication.ErrTimeless
-		if a := n.Ask(method, path, ""); a.StatusCode != http.StatusServiceUnavailable {
+		coordinator.noTime = replication.ErrClusterTimeUnknown
+		if a := n.Request(method, path, ""); a.StatusCode != http.StatusServiceUnavailable {
 			t.Errorf("%s without the cluster time: got %d %s, want 503", path, a.StatusCode, a.Text)
 		}
 	}

@@ -38,8 +38,8 @@ const (
 // cluster is the part of the membership that the API uses.
 type cluster interface {
 	Snapshot() *membership.Snapshot
-	// Apart returns an error if this node may be separated from the cluster that it belongs to.
-	Apart() error
+	// JoinProblem returns an error if this node may be separated from the cluster that it belongs to.
+	JoinProblem() error
 	// Forget removes a member that is not alive. With force, it does not need a majority.
 	Forget(ctx context.Context, nameOrID string, force bool) error
 }
@@ -96,7 +96,7 @@ type Config struct {
 	Store       access.LocalStore
 	Syncer      interface {
 		Progress() replication.SyncProgress
-		Differs() bool
+		HasDiverged() bool
 	}
 	Collector interface {
 		Stats() replication.CollectorStats
@@ -118,14 +118,14 @@ type Config struct {
 
 	// Quotas measures the scopes of tokens. It is required if a token has a size limit.
 	Quotas *access.Quotas
-	// Troubles returns the connectivity problems between this node and its peers.
-	Troubles func() []client.LinkProblem
+	// LinkProblems returns the connectivity problems between this node and its peers.
+	LinkProblems func() []client.LinkProblem
 	// Drained reports whether clients should choose other nodes.
 	Drained func() bool
-	// Merged returns an error while archived data still has to be replicated to the other members.
-	Merged func() error
-	// Stays returns the reason why a requested leave was cancelled, or "".
-	Stays func() string
+	// CheckMerged returns an error while archived data still has to be replicated to the other members.
+	CheckMerged func() error
+	// LeaveError returns the reason why a requested leave was cancelled, or "".
+	LeaveError func() string
 	// Certificate returns the validity period of the TLS certificate for clients, or nil.
 	Certificate func() *client.Lifetime
 	// FileProblems returns the errors of configuration files that could not be reloaded.
@@ -138,9 +138,9 @@ type Config struct {
 	// ToWall converts an expiry time from cluster time to wall time, and FromWall is its inverse.
 	// See replication.ClusterTime.
 	ToWall, FromWall func(ends int64) int64
-	// ClockAlone reports whether this node stores values with a TTL while its clock is not
+	// ClockUnsynchronised reports whether this node stores values with a TTL while its clock is not
 	// synchronised.
-	ClockAlone func() bool
+	ClockUnsynchronised func() bool
 	// Index returns the memory use of the index. ExpiryLag returns the time since the oldest value
 	// that is awaiting removal expired. Either may be nil.
 	Index     func() client.Index

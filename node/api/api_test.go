@@ -84,7 +84,7 @@ func (f *fakeCoordinator) PutIf(
 	return f.put(key, value, contentType, level)
 }
 
-func (f *fakeCoordinator) PutFor(
+func (f *fakeCoordinator) PutWithTTL(
 	ctx context.Context, ttl time.Duration, key string, value []byte, contentType string, level replication.Level, holds func(replication.Meta) bool,
 ) (replication.Receipt, error) {
 	if holds == nil {
@@ -94,8 +94,8 @@ func (f *fakeCoordinator) PutFor(
 		return replication.Receipt{}, &replication.ConditionError{}
 	}
 	receipt, err := f.PutIf(ctx, key, value, contentType, level, holds)
-	if receipt.Ends = ttl.Milliseconds(); ttl == replication.KeepTTL { // from 1970 on
-		receipt.Ends = f.current.Ends
+	if receipt.ExpiresAt = ttl.Milliseconds(); ttl == replication.KeepTTL { // from 1970 on
+		receipt.ExpiresAt = f.current.Ends
 	}
 	return receipt, err
 }
@@ -112,17 +112,17 @@ func (f *fakeCoordinator) Update(
 		return receipt, &replication.ConditionError{Current: current.Meta()}
 	}
 	receipt, err = f.put(key, next.Value, next.ContentType, level)
-	receipt.Ends = next.Ends
+	receipt.ExpiresAt = next.Ends
 	return receipt, err
 }
 
-func (f *fakeCoordinator) UpdateAlone(
+func (f *fakeCoordinator) UpdateUnbatched(
 	ctx context.Context, key string, level replication.Level, change func(replication.Record) (replication.Record, bool),
 ) (replication.Receipt, error) {
 	return f.Update(ctx, key, level, change)
 }
 
-func (f *fakeCoordinator) EndsAfter(ttl time.Duration) (int64, error) {
+func (f *fakeCoordinator) ExpiryAfter(ttl time.Duration) (int64, error) {
 	return (f.sinceEpoch + ttl).Milliseconds(), f.noTime
 }
 
@@ -161,11 +161,11 @@ func (f *fakeCoordinator) Await(_ context.Context, key string, _ replication.Lev
 	return f.await(key, writes)
 }
 
-func (f *fakeCoordinator) GetHere(_ context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error) {
+func (f *fakeCoordinator) GetWithLocal(_ context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error) {
 	return f.get(key, level)
 }
 
-func (f *fakeCoordinator) ListHere(_ context.Context, span replication.Span, level replication.Level) (replication.Listing, replication.Receipt, error) {
+func (f *fakeCoordinator) ListWithLocal(_ context.Context, span replication.Span, level replication.Level) (replication.Listing, replication.Receipt, error) {
 	return f.list(span, level)
 }
 
@@ -191,7 +191,7 @@ type fakeCluster struct {
 
 func (f *fakeCluster) Snapshot() *membership.Snapshot { return f.snapshot }
 
-func (f *fakeCluster) Apart() error {
+func (f *fakeCluster) JoinProblem() error {
 	if !f.snapshot.Joined() {
 		return errors.New("no cluster member has been reached yet")
 	}
@@ -256,7 +256,7 @@ func (f fakeChanges) Watch(scope replication.Scope, from replication.Marker) (*r
 
 type fakeSyncer replication.SyncProgress
 
-func (fakeSyncer) Differs() bool { return false }
+func (fakeSyncer) HasDiverged() bool { return false }
 
 func (f fakeSyncer) Progress() replication.SyncProgress { return replication.SyncProgress(f) }
 
@@ -320,9 +320,9 @@ func fakes() (testConfig, *fakeCoordinator) {
 		Syncer:  fakeSyncer{}, Collector: fakeCollector{}, Operations: &fakeOperations{},
 		MaxBodyBytes: 128 << 20, MaxWriteBytes: 64 << 20, MaxWatches: 1000,
 		Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
-		Troubles: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, Merged: func() error { return nil },
-		Stays: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
-		ToWall: sameTime, FromWall: sameTime, ClockAlone: func() bool { return false },
+		LinkProblems: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, CheckMerged: func() error { return nil },
+		LeaveError: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
+		ToWall: sameTime, FromWall: sameTime, ClockUnsynchronised: func() bool { return false },
 	}}, coordinator
 }
 
@@ -400,21 +400,23 @@ func (f *fakeCoordinator) ConflictsWithin(_ context.Context, _, after string, li
 	return page, r, replication.Span{After: after, Limit: limit}.Valid()
 }
 
-func (f *fakeCoordinator) Losers(context.Context, string, replication.Level) (losers []version.Version, r replication.Receipt, err error) {
+func (f *fakeCoordinator) ConflictVersions(context.Context, string, replication.Level) (losers []version.Version, r replication.Receipt, err error) {
 	return f.losers, r, nil
 }
 
-func (f *fakeCoordinator) Loser(context.Context, string, version.Version) (replication.Loser, error) {
-	return replication.Loser{}, replication.ErrNotFound
+func (f *fakeCoordinator) GetConflictValue(context.Context, string, version.Version) (replication.ConflictValue, error) {
+	return replication.ConflictValue{}, replication.ErrNotFound
 }
 
-func (f *fakeCoordinator) LargestLoser(string) int64 { return f.largestLoser }
+func (f *fakeCoordinator) LargestConflictSize(string) int64 { return f.largestLoser }
 
-func (f *fakeCoordinator) Settle(_ context.Context, _ string, losers []version.Version) error {
+func (f *fakeCoordinator) ResolveConflict(_ context.Context, _ string, losers []version.Version) error {
 	f.settled = losers
 	return nil
 }
 
-func (f *fakeCoordinator) LoserStats() replication.LoserStats { return replication.LoserStats{} }
+func (f *fakeCoordinator) ConflictStats() replication.ConflictStats {
+	return replication.ConflictStats{}
+}
 
-func (f *fakeCoordinator) Writer(version.Version) string { return "" }
+func (f *fakeCoordinator) WriterName(version.Version) string { return "" }

@@ -45,7 +45,7 @@ func (a *API) getBackup(w *web.Response, r *http.Request, _ arguments) error {
 	}
 	filename := fmt.Sprintf("%s-%s.backup", s.Cluster, began.Format("20060102T150405Z"))
 	w.Header().Set("Content-Disposition", `attachment; filename="`+filename+`"`)
-	w.BeginLong(backup.ContentType)
+	w.StartStreaming(backup.ContentType)
 	if r.Method == http.MethodHead {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	trailer := from.Trailer()
 	fields := []any{
 		"cluster", header.Cluster, "time", header.Time, "written", counts.Written, "present", counts.Present,
-		"newer", counts.Newer, "forgotten", counts.Forgotten, "skipped", counts.Skipped,
+		"newer", counts.Newer, "forgotten", counts.Purged, "skipped", counts.Skipped,
 		"dry_run", options.DryRun, "as_new", options.AsNew,
 	}
 	a.EventLog.Info("backup restored", requestlog.AppendTokenName(fields, w.Grant)...)
@@ -136,7 +136,7 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		Written:   counts.Written,
 		Present:   counts.Present,
 		Newer:     counts.Newer,
-		Forgotten: counts.Forgotten,
+		Forgotten: counts.Purged,
 		Skipped:   counts.Skipped,
 		DryRun:    options.DryRun,
 		AsNew:     options.AsNew,

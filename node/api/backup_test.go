@@ -31,7 +31,7 @@ func (m alone) View() *replication.View {
 }
 
 func (alone) Failed(string, time.Time, error) {}
-func (alone) Answered(string)                 {}
+func (alone) Responded(string)                {}
 func (alone) Enroll(string) error             { return nil }
 func (alone) SetSynced(bool)                  {}
 
@@ -85,7 +85,7 @@ func TestBackupIsWholeAndRestoresElsewhere(t *testing.T) {
 	const n = 2500 // some batches
 	store := stored(t, someRecords(n)...)
 	source := keeping(t, store, nil)
-	got := source.Ask("GET", "/-/backup", "")
+	got := source.Request("GET", "/-/backup", "")
 	if got.StatusCode != 200 || got.Header.Get("Content-Type") != backup.ContentType || got.Header.Get("Snakes-Acks") != "1/1" {
 		t.Fatalf("got %d, %v", got.StatusCode, got.Header)
 	}
@@ -102,7 +102,7 @@ func TestBackupIsWholeAndRestoresElsewhere(t *testing.T) {
 	if trailer.Keys != n || trailer.Deletions != 1 || trailer.Digest != fmt.Sprintf("%016x", store.Digest()) {
 		t.Errorf("trailer: got %+v, want %d keys and digest %016x", trailer, n, store.Digest())
 	}
-	if head := source.Ask("HEAD", "/-/backup", ""); head.StatusCode != 200 || head.Text != "" || head.Header.Get("Content-Type") != backup.ContentType {
+	if head := source.Request("HEAD", "/-/backup", ""); head.StatusCode != 200 || head.Text != "" || head.Header.Get("Content-Type") != backup.ContentType {
 		t.Errorf("HEAD: got %d, %v", head.StatusCode, head.Header)
 	}
 
@@ -120,7 +120,7 @@ func TestBackupIsWholeAndRestoresElsewhere(t *testing.T) {
 		{"", counts(n+1, 0, false), n},
 		{"", counts(0, n+1, false), n},
 	} {
-		a := target.Ask("POST", "/-/restore"+step.query, got.Text)
+		a := target.Request("POST", "/-/restore"+step.query, got.Text)
 		if a.StatusCode != 200 || !strings.HasPrefix(a.Text, `{"cluster":"snakes","node":"node-a","time":"20`) || !strings.HasSuffix(a.Text, step.want+"\n") {
 			t.Errorf("restore %s: got %d %s, want %s", step.query, a.StatusCode, a.Text, step.want)
 		}
@@ -174,7 +174,7 @@ func TestReaderOfABackupThatTakesNothingIsCutOff(t *testing.T) {
 }
 
 func TestRestoreRefusesWhatIsNoWholeBackup(t *testing.T) {
-	whole := keeping(t, stored(t, someRecords(2500)...), nil).Ask("GET", "/-/backup", "").Text
+	whole := keeping(t, stored(t, someRecords(2500)...), nil).Request("GET", "/-/backup", "").Text
 	flipped := []byte(whole)
 	flipped[len(flipped)/2] ^= 1
 	for name, row := range map[string]struct {
@@ -189,7 +189,7 @@ func TestRestoreRefusesWhatIsNoWholeBackup(t *testing.T) {
 		"later format":   {"snakes-backup 3" + whole[15:], "use a later release of snakes to read it", false},
 	} {
 		store := new(storetest.Memory)
-		a := keeping(t, store, nil).Ask("POST", "/-/restore", row.body)
+		a := keeping(t, store, nil).Request("POST", "/-/restore", row.body)
 		if a.StatusCode != 400 || a.Code(t) != "bad-backup" || !strings.Contains(a.Text, row.says) {
 			t.Errorf("%s: got %d %s, want 400 bad-backup and %q", name, a.StatusCode, a.Text, row.says)
 		}
@@ -215,26 +215,26 @@ func TestBackupAndRestoreRefuseWhatMakesNoSense(t *testing.T) {
 	n := start(t, config)
 	for _, what := range []string{"GET /-/backup?x=1", "POST /-/restore?dry-run=yes", "POST /-/restore?asnew=1", "POST /-/restore?as-new="} {
 		method, path, _ := strings.Cut(what, " ")
-		if a := n.Ask(method, path, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
+		if a := n.Request(method, path, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 			t.Errorf("%s: got %d %s", what, a.StatusCode, a.Text)
 		}
 	}
-	a := n.Ask("GET", "/-/backup", "")
+	a := n.Request("GET", "/-/backup", "")
 	if a.StatusCode != 503 || a.Code(t) != "quorum" || a.Header.Get("Snakes-Acks") != "1/3; missing=node-b,node-c" || strings.Contains(a.Text, "?r=") {
 		t.Errorf("without a majority: got %d %v %s, and a backup has no level to ask for less with", a.StatusCode, a.Header, a.Text)
 	}
 	coordinator.backup = func() (*replication.Backup, replication.Receipt, error) {
 		return nil, replication.Receipt{Acks: 3, N: 3}, replication.ErrBehind
 	}
-	if a := n.Ask("GET", "/-/backup", ""); a.StatusCode != 503 || a.Code(t) != "not-ready" {
+	if a := n.Request("GET", "/-/backup", ""); a.StatusCode != 503 || a.Code(t) != "not-ready" {
 		t.Errorf("behind: got %d %s, want 503 not-ready", a.StatusCode, a.Text)
 	}
-	if a := n.Ask("POST", "/-/restore", "x"); a.StatusCode != 507 || a.Code(t) != "disk-full" {
+	if a := n.Request("POST", "/-/restore", "x"); a.StatusCode != 507 || a.Code(t) != "disk-full" {
 		t.Errorf("disk full: got %d %s, want 507 disk-full", a.StatusCode, a.Text)
 	}
 	for what, allow := range map[string]string{"POST /-/backup": "GET, HEAD", "GET /-/restore": "POST"} {
 		method, path, _ := strings.Cut(what, " ")
-		if a := n.Ask(method, path, ""); a.StatusCode != http.StatusMethodNotAllowed || a.Header.Get("Allow") != allow {
+		if a := n.Request(method, path, ""); a.StatusCode != http.StatusMethodNotAllowed || a.Header.Get("Allow") != allow {
 			t.Errorf("%s: got %d, Allow %q, want 405 and %q", what, a.StatusCode, a.Header.Get("Allow"), allow)
 		}
 	}

@@ -97,7 +97,7 @@ func TestEachOperationOfABatchIsAnsweredAsIfItCameAlone(t *testing.T) {
 		{`{"get":"foo","if-match":"1.0.1.1"}`, "412 precondition-failed"},
 		{`{"get":"nope"}`, "404 not-found"},
 	} {
-		a := n.Ask("POST", "/-/batch", "["+row.operation+`,{"get":"nope"}]`)
+		a := n.Request("POST", "/-/batch", "["+row.operation+`,{"get":"nope"}]`)
 		if a.StatusCode != 200 || a.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("%s: got %d %s", row.operation, a.StatusCode, a.Text)
 			continue
@@ -113,7 +113,7 @@ func TestEachOperationOfABatchIsAnsweredAsIfItCameAlone(t *testing.T) {
 	coordinator.get = func(string, replication.Level) (replication.Record, replication.Receipt, error) {
 		return replication.Record{Version: someVersion(1), ContentType: "a/b", Value: []byte("\x00\xff")}, replication.Receipt{Acks: 1, N: 1}, nil
 	}
-	if got := results(t, n.Ask("POST", "/-/batch", `{"get":"foo"}`).Text)[0].String(); got != "200 a/b 00ff" {
+	if got := results(t, n.Request("POST", "/-/batch", `{"get":"foo"}`).Text)[0].String(); got != "200 a/b 00ff" {
 		t.Errorf("a value of bytes: got %s", got)
 	}
 }
@@ -133,7 +133,7 @@ func TestABatchThatMakesNoSenseDoesNothing(t *testing.T) {
 		"foo=bar": 400, good + "x": 400, good + "]": 400, "[" + good + `,{"put":"foo","value":"` + "\xff" + `"}]`: 400, "[" + good + ",null]": 400,
 		"[" + strings.Repeat(good+",", client.MaxBatch) + good + "]": 413,
 	} {
-		a := n.Ask("POST", "/-/batch", body)
+		a := n.Request("POST", "/-/batch", body)
 		if a.StatusCode != status || !strings.Contains(a.Text, "No operation was executed") {
 			t.Errorf("%.80s: got %d %s, want %d", body, a.StatusCode, a.Text, status)
 		}
@@ -144,12 +144,12 @@ func TestABatchThatMakesNoSenseDoesNothing(t *testing.T) {
 		`[{"get":"a"`:                           "Operation 1 of the batch is invalid: the JSON is truncated.",
 		`[{"gte":"a"}]`:                         `Operation 1 of the batch is invalid: unknown field "gte".`,
 	} {
-		if detail, _ := n.Ask("POST", "/-/batch", body).Problem(t)["detail"].(string); !strings.HasPrefix(detail, want) {
+		if detail, _ := n.Request("POST", "/-/batch", body).Problem(t)["detail"].(string); !strings.HasPrefix(detail, want) {
 			t.Errorf("%s: got %q, want %q", body, detail, want)
 		}
 	}
 	for _, body := range []string{"[]", " [ ] ", "\n"} {
-		if a := n.Ask("POST", "/-/batch", body); a.StatusCode != 200 || a.Text != "[]\n" {
+		if a := n.Request("POST", "/-/batch", body); a.StatusCode != 200 || a.Text != "[]\n" {
 			t.Errorf("%q: got %d %s, want no results", body, a.StatusCode, a.Text)
 		}
 	}
@@ -171,7 +171,7 @@ func TestOperationsOnOneKeyAreDoneInTheirOrder(t *testing.T) {
 	for i := range 300 {
 		fmt.Fprintf(&lines, `{"put":"k%d","value":"%s"}`+"\n", i%7, strings.Repeat("x", i/7))
 	}
-	if got := results(t, n.Ask("POST", "/-/batch", lines.String()).Text); len(got) != 300 || got[299].Key != "k5" {
+	if got := results(t, n.Request("POST", "/-/batch", lines.String()).Text); len(got) != 300 || got[299].Key != "k5" {
 		t.Errorf("got %d results, the last %v", len(got), got[len(got)-1])
 	}
 	for key, got := range values {
@@ -193,11 +193,11 @@ func TestEachOperationOfABatchNeedsItsRole(t *testing.T) {
 	for shown, want := range map[string]string{
 		"the-token-that-reads": "[200 image/png some value 403 forbidden 403 forbidden]", "the-token-that-writes": "[200 image/png some value 201 204]",
 	} {
-		if got := fmt.Sprint(results(t, n.Ask("POST", "/-/batch", batch, "Authorization", "Bearer "+shown).Text)); got != want {
+		if got := fmt.Sprint(results(t, n.Request("POST", "/-/batch", batch, "Authorization", "Bearer "+shown).Text)); got != want {
 			t.Errorf("with %s: got %s, want %s", shown, got, want)
 		}
 	}
-	if a := n.Ask("POST", "/-/batch", batch); a.StatusCode != 401 {
+	if a := n.Request("POST", "/-/batch", batch); a.StatusCode != 401 {
 		t.Errorf("without a token: got %d, want 401", a.StatusCode)
 	}
 }
@@ -226,7 +226,7 @@ func TestABatchOfWhichNothingCanBeDoneIsRefusedWhole(t *testing.T) {
 		coordinator.get = func(string, replication.Level) (replication.Record, replication.Receipt, error) {
 			return replication.Record{}, replication.Receipt{}, row.get
 		}
-		if a := n.Ask("POST", "/-/batch", batch); a.StatusCode != row.status || a.Code(t) != row.code {
+		if a := n.Request("POST", "/-/batch", batch); a.StatusCode != row.status || a.Code(t) != row.code {
 			t.Errorf("%v, %v: got %d %s, want %d %s", row.put, row.get, a.StatusCode, a.Text, row.status, row.code)
 		}
 	}
@@ -250,17 +250,17 @@ func TestABatchTakesNoMoreMemoryThanThereIs(t *testing.T) {
 	for i := range 10 {
 		fmt.Fprintf(&gets, `{"get":"k%d"}`, i)
 	}
-	for _, r := range results(t, n.Ask("POST", "/-/batch", gets.String()).Text) {
+	for _, r := range results(t, n.Request("POST", "/-/batch", gets.String()).Text) {
 		count[r.Status]++
 	}
 	if want := fmt.Sprint(map[int]int{200: 3, 413: 6, 503: 1}); fmt.Sprint(count) != want {
 		t.Errorf("ten values of 1 MiB, with memory for three: got %v, want %v", count, want)
 	}
-	if got := results(t, n.Ask("POST", "/-/batch", `{"get":"panics"}{"get":"foo"}`).Text); got[0].String() != "500 internal" || got[1].Status != 200 {
+	if got := results(t, n.Request("POST", "/-/batch", `{"get":"panics"}{"get":"foo"}`).Text); got[0].String() != "500 internal" || got[1].Status != 200 {
 		t.Errorf("a handler that panics: got %.40s", got)
 	}
 	for i := range 2 { // all memory was released
-		if a := n.Ask("GET", "/foo", ""); a.StatusCode != 200 {
+		if a := n.Request("GET", "/foo", ""); a.StatusCode != 200 {
 			t.Errorf("%d: got %d", i, a.StatusCode)
 		}
 	}
@@ -291,7 +291,7 @@ func TestWhatFollowsOnAKeyIsNotDoneBeforeItsTurn(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "d", "e"} {
 		fmt.Fprintf(&batch, `{"get":"%s"}{"delete":"%s"}`, key, key)
 	}
-	got := results(t, start(t, config).Ask("POST", "/-/batch", batch.String()).Text)
+	got := results(t, start(t, config).Request("POST", "/-/batch", batch.String()).Text)
 	for i, want := range []int{200, 204, 503, 503, 200, 204, 200, 204, 413, 413} {
 		if got[i].Status != want {
 			t.Errorf("operation %d: got %v, want %d", i, got[i], want)

@@ -112,7 +112,7 @@ func TestSettlingAConflictThatHasChangedIsRefused(t *testing.T) {
 	config, coordinator := fakes()
 	n := start(t, config)
 	for _, coordinator.current = range []replication.Meta{{Version: someVersion(8)}, {Version: someVersion(8), Deleted: true}} {
-		a := n.Ask("PUT", "/foo", "merged", "If-Match", formatAllValuesTag(someVersion(7), true, nil))
+		a := n.Request("PUT", "/foo", "merged", "If-Match", formatAllValuesTag(someVersion(7), true, nil))
 		if detail, _ := a.Problem(t)["detail"].(string); a.StatusCode != 412 || !strings.Contains(detail, "GET /-/conflicts/KEY") {
 			t.Errorf("got %d: %s", a.StatusCode, a.Text)
 		}
@@ -141,7 +141,7 @@ func TestAnyWriteWithTheETagForAllValuesSettlesAConflict(t *testing.T) {
 		config, coordinator := fakes()
 		coordinator.current, coordinator.losers = replication.Meta{Version: someVersion(7)}, lost
 		method, path, _ := strings.Cut(row.request, " ")
-		a := start(t, config).Ask(method, path, "", "If-Match", row.tag)
+		a := start(t, config).Request(method, path, "", "If-Match", row.tag)
 		if a.StatusCode != row.status || (coordinator.settled != nil) != row.resolves || !strings.Contains(a.Text, row.detail) {
 			t.Errorf("%s with %s: got %d, and settled %v: %s", row.request, row.tag, a.StatusCode, coordinator.settled, a.Text)
 		}
@@ -172,7 +172,7 @@ func TestAWriteTakesTheETagThatAProxyHasChanged(t *testing.T) {
 		{old + `, "x"`, false, false, `contains \"x\"`, `contains \"x\"`},
 	} {
 		for method, want := range map[string]bool{"PUT": row.wrote, "DELETE": row.wrote, "GET": row.read} {
-			a, says := n.Ask(method, "/foo", "", "If-Match", row.tag), row.says
+			a, says := n.Request(method, "/foo", "", "If-Match", row.tag), row.says
 			if method == "GET" {
 				says = row.saysGet
 			}
@@ -181,7 +181,7 @@ func TestAWriteTakesTheETagThatAProxyHasChanged(t *testing.T) {
 			}
 		}
 	}
-	if a := n.Ask("GET", "/foo", "", "If-None-Match", compressedTag(tag, "-gzip")); a.StatusCode != 304 {
+	if a := n.Request("GET", "/foo", "", "If-None-Match", compressedTag(tag, "-gzip")); a.StatusCode != 304 {
 		t.Errorf("a client that has the value compressed: got %d, want 304", a.StatusCode)
 	}
 }

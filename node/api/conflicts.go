@@ -50,7 +50,7 @@ func (a *API) listConflicts(w *web.Response, r *http.Request, args arguments) er
 	}
 	body := conflicts{Conflicts: make([]conflict, len(page.Found)), Next: page.Next}
 	for i, c := range page.Found {
-		found := client.Conflict{Key: c.Key, Lost: c.Losers, Since: c.Since.Truncate(time.Millisecond)}
+		found := client.Conflict{Key: c.Key, Lost: c.Count, Since: c.Since.Truncate(time.Millisecond)}
 		body.Conflicts[i] = conflict{found, nameOf(c.Key)}
 	}
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(body))
@@ -63,7 +63,7 @@ func (a *API) getConflict(w *web.Response, r *http.Request, args arguments) erro
 		return a.getConflictingValue(w, r, args.key, tag)
 	}
 	local, _ := a.Store.Lookup(args.key) // estimates the size; see readValue
-	largest := max(maxValueBytes, local.Size, a.Coordinator.LargestLoser(args.key))
+	largest := max(maxValueBytes, local.Size, a.Coordinator.LargestConflictSize(args.key))
 	return w.WithLimit(r.Context(), a.readLimiter, largest, func() error {
 		if err := w.ReserveMemory(r.Context(), a.responseMemory, valueCopies*maxValueBytes); err != nil {
 			return err
@@ -87,7 +87,7 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 		return client.Values{}, receipt, err
 	}
 	exists := err == nil
-	conflicting, _, err := a.Coordinator.Losers(ctx, key, replication.LevelDefault)
+	conflicting, _, err := a.Coordinator.ConflictVersions(ctx, key, replication.LevelDefault)
 	if err != nil {
 		return client.Values{}, receipt, err
 	}
@@ -97,7 +97,7 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 		Values: []client.ConflictValue{},
 	}
 	left := maxValueBytes
-	add := func(l replication.Loser, isCurrent bool) {
+	add := func(l replication.ConflictValue, isCurrent bool) {
 		v := client.ConflictValue{
 			ETag:    formatETag(l.Version),
 			Current: isCurrent,
@@ -117,11 +117,11 @@ func (a *API) readAllValues(ctx context.Context, key string) (client.Values, rep
 		body.Values = append(body.Values, v)
 	}
 	if exists {
-		add(replication.Loser{Record: current, Node: a.Coordinator.Writer(current.Version)}, true)
+		add(replication.ConflictValue{Record: current, Node: a.Coordinator.WriterName(current.Version)}, true)
 	}
-	// Skip all but the newest MaxLosers values, because the members are about to discard the rest.
-	for _, v := range slices.Backward(conflicting[max(0, len(conflicting)-replication.MaxLosers):]) {
-		l, err := a.Coordinator.Loser(ctx, key, v)
+	// Skip all but the newest MaxConflictsPerKey values, because the members are about to discard the rest.
+	for _, v := range slices.Backward(conflicting[max(0, len(conflicting)-replication.MaxConflictsPerKey):]) {
+		l, err := a.Coordinator.GetConflictValue(ctx, key, v)
 		switch {
 		case errors.Is(err, replication.ErrNotFound): // discarded in the meantime
 		case err != nil:
@@ -141,9 +141,9 @@ func (a *API) getConflictingValue(w *web.Response, r *http.Request, key, tag str
 		return errkind.Errorf(errkind.ErrBadParameter, "etag must be the ETag of a conflicting value, not %q.",
 			web.Truncate(tag))
 	}
-	var value replication.Loser
-	err = w.WithLimit(r.Context(), a.readLimiter, a.Coordinator.LargestLoser(key), func() error {
-		value, err = a.Coordinator.Loser(r.Context(), key, v)
+	var value replication.ConflictValue
+	err = w.WithLimit(r.Context(), a.readLimiter, a.Coordinator.LargestConflictSize(key), func() error {
+		value, err = a.Coordinator.GetConflictValue(r.Context(), key, v)
 		if err == nil {
 			err = w.ReserveMemory(r.Context(), a.responseMemory, int64(len(value.Value)))
 		}
@@ -189,7 +189,7 @@ func (c precondition) resolveConflict(
 	if !c.resolves {
 		return write()
 	}
-	conflicting, receipt, err := to.Losers(ctx, key, replication.LevelDefault)
+	conflicting, receipt, err := to.ConflictVersions(ctx, key, replication.LevelDefault)
 	if err != nil {
 		return receipt, err
 	}
@@ -201,7 +201,7 @@ func (c precondition) resolveConflict(
 	receipt, err = write()
 	if err == nil {
 		// If this fails, the write has still succeeded, and the conflict remains.
-		_ = to.Settle(ctx, key, conflicting)
+		_ = to.ResolveConflict(ctx, key, conflicting)
 	}
 	return receipt, err
 }

@@ -20,10 +20,10 @@ const (
 func mayUse(n *webtest.Node, origin, what string) bool {
 	n.T.Helper()
 	method, path, _ := strings.Cut(what, " ")
-	preflight := n.Ask("OPTIONS", path, "", "Origin", origin, "Access-Control-Request-Method", method, "Access-Control-Request-Headers", "authorization,traceparent", "Sec-Fetch-Site", "cross-site")
+	preflight := n.Request("OPTIONS", path, "", "Origin", origin, "Access-Control-Request-Method", method, "Access-Control-Request-Headers", "authorization,traceparent", "Sec-Fetch-Site", "cross-site")
 	h := preflight.Header
 	allowed := preflight.StatusCode/100 == 2 && h.Get("Access-Control-Allow-Origin") == origin && h.Get("Access-Control-Allow-Methods") == method && h.Get("Access-Control-Allow-Headers") == "authorization,traceparent"
-	answer := n.Ask(method, path, "", "Origin", origin, "Authorization", "Bearer token-of-the-operators", "Sec-Fetch-Site", "cross-site")
+	answer := n.Request(method, path, "", "Origin", origin, "Authorization", "Bearer token-of-the-operators", "Sec-Fetch-Site", "cross-site")
 	readable := answer.Header.Get("Access-Control-Allow-Origin") == origin
 	if allowed != readable {
 		n.T.Errorf("%s from %s: the preflight allows it: %v, and the answer may be read: %v", what, origin, allowed, readable)
@@ -85,7 +85,7 @@ func TestPagesMayReadWhatIsRefusedBeforeItsRoute(t *testing.T) {
 	config, _ := fakes()
 	config.Origins, _ = ParseOrigins([]string{app})
 	config.TLS = true
-	if got := start(t, config).Ask("GET", "/foo", "", "Origin", app); got.StatusCode != 400 || got.Header.Get("Access-Control-Allow-Origin") != app {
+	if got := start(t, config).Request("GET", "/foo", "", "Origin", app); got.StatusCode != 400 || got.Header.Get("Access-Control-Allow-Origin") != app {
 		t.Errorf("without TLS: got %d %v, want 400 that the page may read", got.StatusCode, got.Header)
 	}
 }
@@ -96,7 +96,7 @@ func TestAnswersVaryWithTheOriginWhereSomeAreAllowed(t *testing.T) {
 	n := start(t, config)
 	for _, headers := range [][]string{nil, {"Origin", app}, {"Origin", evil}} {
 		for path, want := range map[string]string{"/foo": "Origin", "/": "Origin, Accept", "/-/members": "Origin"} {
-			if got := strings.Join(n.Ask("GET", path, "", headers...).Header.Values("Vary"), ", "); got != want {
+			if got := strings.Join(n.Request("GET", path, "", headers...).Header.Values("Vary"), ", "); got != want {
 				t.Errorf("GET %s with %v: got Vary %q, want %q", path, headers, got, want)
 			}
 		}

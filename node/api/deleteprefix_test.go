@@ -24,7 +24,7 @@ func TestDeletePrefixGoesOnFromItsMarker(t *testing.T) {
 	var asked []replication.PrefixDeletion
 	coordinator.deletePrefix = func(d replication.PrefixDeletion) (replication.PrefixDeleted, error) {
 		if d.Began != nil {
-			if told := d.Began.Told(nil); told.Hash() != began.Hash() {
+			if told := d.Began.Delivered(nil); told.Hash() != began.Hash() {
 				t.Errorf("goes on from %v, want %v", told, began)
 			}
 			d.Began = nil
@@ -34,12 +34,12 @@ func TestDeletePrefixGoesOnFromItsMarker(t *testing.T) {
 	}
 	n := start(t, config)
 	want := `{"deleted":3,"marker":"user5,` + new(marker.Cache).Text(began) + "\"}\n"
-	a := n.Ask("DELETE", "/-/keys?prefix=user&limit=3", "")
+	a := n.Request("DELETE", "/-/keys?prefix=user&limit=3", "")
 	if a.StatusCode != 200 || a.Text != want || a.Header.Get("Snakes-Acks") != "2/3" {
 		t.Fatalf("got %d %s %v, want %s", a.StatusCode, a.Text, a.Header, want)
 	}
 	given, _, _ := strings.Cut(strings.TrimPrefix(a.Text, `{"deleted":3,"marker":"`), `"`)
-	if a := n.Ask("DELETE", "/-/keys?all=1&marker="+given, ""); a.Text != `{"deleted":3,"marker":""}`+"\n" {
+	if a := n.Request("DELETE", "/-/keys?all=1&marker="+given, ""); a.Text != `{"deleted":3,"marker":""}`+"\n" {
 		t.Errorf("the last answer: got %s", a.Text)
 	}
 	if diff := cmp.Diff([]replication.PrefixDeletion{
@@ -59,7 +59,7 @@ func TestDeletePrefixRefusesWhatMakesNoSense(t *testing.T) {
 		"", "?prefix=", "?all=0", "?all=1&prefix=a", "?prefix=-/x", "?prefix=a//b", "?prefix=a&limit=0", "?prefix=a&limit=-1", "?prefix=a&limit=x",
 		"?prefix=a&marker=", "?prefix=a&marker=b", "?prefix=a&marker=a,b", "?prefix=a&marker=//,0", "?prefix=a&after=b", "?prefix=a&marker=a,0",
 	} {
-		if a := n.Ask("DELETE", "/-/keys"+query, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
+		if a := n.Request("DELETE", "/-/keys"+query, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 			t.Errorf("%s: got %d, want 400 bad-parameter", query, a.StatusCode)
 		}
 	}
@@ -72,7 +72,7 @@ func TestOnlyKeysPlainRestrictsThePrefixOfADeletion(t *testing.T) {
 		coordinator.deletePrefix = func(replication.PrefixDeletion) (replication.PrefixDeleted, error) {
 			return replication.PrefixDeleted{Done: true}, nil
 		}
-		if a := start(t, config).Ask("DELETE", "/-/keys?prefix=2/", ""); a.StatusCode != want {
+		if a := start(t, config).Request("DELETE", "/-/keys?prefix=2/", ""); a.StatusCode != want {
 			t.Errorf("PlainKeys %t: got %d %s, want %d", plain, a.StatusCode, a.Text, want)
 		}
 	}
@@ -109,7 +109,7 @@ func TestEachDeletionOfManyKeysIsInTheLog(t *testing.T) {
 		if marker != "" {
 			step.query += "&marker=" + marker
 		}
-		a := n.Ask("DELETE", "/-/keys?"+step.query, "", "X-Forwarded-For", step.proxied)
+		a := n.Request("DELETE", "/-/keys?"+step.query, "", "X-Forwarded-For", step.proxied)
 		var answer client.PrefixDeleted
 		if err := json.Unmarshal([]byte(a.Text), &answer); err != nil || answer.Deleted != step.keys {
 			t.Fatalf("%+v: got %s, %v", step, a.Text, err)

@@ -30,9 +30,9 @@ func (a *API) getEvents(w *web.Response, r *http.Request, args arguments) error 
 			s.AddEvent("event", a.formatEventID(last), client.LogEvent{
 				Time:  e.Time.UTC(),
 				Level: e.Level,
-				Part:  e.Part,
-				What:  e.What,
-				Facts: e.Facts,
+				Part:  e.Component,
+				What:  e.Message,
+				Facts: e.Fields,
 			})
 		}
 		if s.Flush() != nil || follow == "0" {

@@ -20,23 +20,23 @@ func TestEventsGoOnAfterTheLastOneOfTheSameProcess(t *testing.T) {
 	ctx := within(t, time.Minute)
 	r := n.Open(ctx, "/-/events", "")
 	first, _ := r.Next()
-	if first.Id != "abc-1" || !strings.HasSuffix(first.Data, `,"level":"warn","part":"node","what":"member changed state","facts":{"node":"b","state":"failed"}}`) {
-		t.Errorf("first event: got %q with id %s", first, first.Id)
+	if first.ID != "abc-1" || !strings.HasSuffix(first.Data, `,"level":"warn","part":"node","what":"member changed state","facts":{"node":"b","state":"failed"}}`) {
+		t.Errorf("first event: got %q with id %s", first, first.ID)
 	}
 	r.Next()
 	time.AfterFunc(50*time.Millisecond, func() { log.Add("node", hclog.Info, "third") })
-	if e, _ := r.Next(); e.Id != "abc-3" || !strings.Contains(e.Data, "third") || r.Beats == 0 {
-		t.Errorf("third event: got %q with id %s after %d heartbeats", e, e.Id, r.Beats)
+	if e, _ := r.Next(); e.ID != "abc-3" || !strings.Contains(e.Data, "third") || r.Beats == 0 {
+		t.Errorf("third event: got %q with id %s after %d heartbeats", e, e.ID, r.Beats)
 	}
 	for id, want := range map[string]string{"abc-2": "abc-3", "abd-2": "abc-1", "nonsense": "abc-1"} {
-		if e, _ := n.Open(ctx, "/-/events", id).Next(); e.Id != want {
-			t.Errorf("after %s: got %s, want %s", id, e.Id, want)
+		if e, _ := n.Open(ctx, "/-/events", id).Next(); e.ID != want {
+			t.Errorf("after %s: got %s, want %s", id, e.ID, want)
 		}
 	}
-	if a := n.Ask("GET", "/-/events?follow=0", ""); strings.Count(a.Text, "\nid: ") != 3 {
+	if a := n.Request("GET", "/-/events?follow=0", ""); strings.Count(a.Text, "\nid: ") != 3 {
 		t.Errorf("what is kept: got %q", a.Text)
 	}
-	if a := n.Ask("GET", "/-/events?follow=2", ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
+	if a := n.Request("GET", "/-/events?follow=2", ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 		t.Errorf("bad follow: got %d", a.StatusCode)
 	}
 }

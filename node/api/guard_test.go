@@ -22,7 +22,7 @@ import (
 func statusOf(n *webtest.Node, what string, headers ...string) string {
 	n.T.Helper()
 	method, path, _ := strings.Cut(what, " ")
-	a := n.Ask(method, path, "", headers...)
+	a := n.Request(method, path, "", headers...)
 	if challenge := a.Header.Get("WWW-Authenticate"); (a.StatusCode == 401) != strings.HasPrefix(challenge, "Bearer realm=") && a.StatusCode != 403 {
 		n.T.Errorf("%s: got status %d with challenge %q", what, a.StatusCode, challenge)
 	}
@@ -223,7 +223,7 @@ func TestThePlainCheckOfHAProxySaysWhetherTheNodeIsReady(t *testing.T) {
 	for _, want := range []int{200, 503} {
 		c := n.Dial()
 		c.Send("OPTIONS / HTTP/1.0\r\n\r\n")
-		if got := c.Answer("OPTIONS").StatusCode; got != want {
+		if got := c.ReadResponse("OPTIONS").StatusCode; got != want {
 			t.Errorf("drained: %t: got %d, want %d", drained, got, want)
 		}
 		drained = true

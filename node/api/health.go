@@ -39,7 +39,7 @@ func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 			fmt.Sprintf("writes may be missing: %s; to accept the loss, run: snakes recover --accept-loss",
 				verdict.Missing(*lost)))
 	}
-	if a.ClockAlone() {
+	if a.ClockUnsynchronised() {
 		remarks = append(remarks, "this machine's clock is not synchronised: "+verdict.ClockRisk)
 	}
 	for _, problem := range a.FileProblems() {
@@ -52,7 +52,7 @@ func (a *API) getReady(w *web.Response, r *http.Request, _ arguments) error {
 // may explain why the node is not ready.
 func (a *API) describeLinkProblems() (all []string) {
 	self, _ := a.Cluster.Snapshot().Member(a.Self)
-	for _, t := range a.Troubles() {
+	for _, t := range a.LinkProblems() {
 		if t.Cause != "" {
 			all = append(all,
 				fmt.Sprintf("this node cannot reach %s at %s: %s", t.Name, t.Address, verdict.Why(t, t.Cause)))
@@ -143,7 +143,7 @@ func (a *API) readinessChecks() []check {
 		staying = errors.New("this node is stopping or leaving the cluster")
 	}
 	return slices.Concat(
-		[]check{{"joined", a.Cluster.Apart()}, {"synced", a.checkSynced(s, self)}},
+		[]check{{"joined", a.Cluster.JoinProblem()}, {"synced", a.checkSynced(s, self)}},
 		a.writeChecks(),
 		[]check{{"clock", a.Monitor.Skew()}, {"staying", staying}},
 	)
@@ -167,7 +167,7 @@ func (a *API) checkSynced(s *membership.Snapshot, self membership.Member) error 
 	case self.Synced && self.Counted && s.Announcing:
 		return errors.New("this node has caught up and is informing the other members")
 	case self.Synced && self.Counted:
-		return a.Merged()
+		return a.CheckMerged()
 	case self.Synced && s.Joined():
 		return errors.New("this node has caught up and is waiting for a majority of the members to admit it")
 	}

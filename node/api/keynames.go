@@ -23,7 +23,7 @@ func keyFromPath(r *http.Request, prefix string) string {
 	if !found {
 		return ""
 	}
-	if replication.PlainKey(name) || replication.ValidKey(name) == nil {
+	if replication.IsAlphanumericKey(name) || replication.ValidKey(name) == nil {
 		return name
 	}
 	if strings.Contains(name, "%2F") || strings.Contains(name, "%2f") {
@@ -48,11 +48,11 @@ func setCanonicalPath(w *web.Response, r *http.Request, header, key string) {
 func checkKey(key string) error {
 	err := replication.ValidKey(key)
 	switch {
-	case err == nil && !replication.OwnKey(key):
+	case err == nil && !replication.IsInternalKey(key):
 		return nil
-	case err == nil, key+"/" == replication.OwnPrefix:
+	case err == nil, key+"/" == replication.InternalPrefix:
 		return errkind.Errorf(replication.ErrBadKey, "Keys that start with %s are reserved for the node.",
-			replication.OwnPrefix)
+			replication.InternalPrefix)
 	case key == "", len(key) > replication.MaxKeyBytes:
 		return errkind.Errorf(replication.ErrBadKey, "A key must have 1 to %d characters, but this key has %d.",
 			replication.MaxKeyBytes, len(key))
@@ -75,7 +75,7 @@ func checkKey(key string) error {
 // read such a key if a Redis client or another node created it. If it does not exist, this error is
 // more helpful than "not found".
 func (a *API) checkAccepted(key string) error {
-	if a.AnyKeys || replication.PlainKey(key) || len(key) > replication.MaxKeyBytes {
+	if a.AnyKeys || replication.IsAlphanumericKey(key) || len(key) > replication.MaxKeyBytes {
 		return nil
 	}
 	return errkind.Errorf(replication.ErrBadKey,
@@ -208,7 +208,7 @@ func parsePrefix(args arguments, name string) (string, error) {
 		return "", errkind.Errorf(errkind.ErrBadParameter, "%s must be a key prefix of at most %d characters, not %q.",
 			name, replication.MaxKeyBytes, web.Truncate(sent))
 	}
-	if replication.OwnKey(text) {
+	if replication.IsInternalKey(text) {
 		return "", errkind.Errorf(errkind.ErrBadParameter, "%s must not be %s, which is reserved for the node.",
 			name, web.Truncate(text))
 	}

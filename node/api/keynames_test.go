@@ -63,7 +63,7 @@ func TestAnEscapedPathOfTheNodeIsNoKeyAndNoPath(t *testing.T) {
 	n := start(t, config)
 	for _, path := range []string{"/%2D/leave", "/%2d%2Fleave", "/-%2Fleave", "/%2D"} {
 		for _, method := range []string{"PUT", "DELETE", "GET"} {
-			if a := n.Ask(method, path, ""); a.StatusCode != 400 || a.Code(t) != "bad-key" || len(*keys) > 0 {
+			if a := n.Request(method, path, ""); a.StatusCode != 400 || a.Code(t) != "bad-key" || len(*keys) > 0 {
 				t.Errorf("%s %s: got %d %s, and %q was written; want 400 bad-key", method, path, a.StatusCode, a.Text, *keys)
 			}
 		}
@@ -182,7 +182,7 @@ func TestExistingKeysAreWritableWhateverTheirCharacters(t *testing.T) {
 		{"PUT", "/user:unknown", nil, 503},
 	} {
 		*keys = nil
-		a := n.Ask(row.method, row.target, "", row.header...)
+		a := n.Request(row.method, row.target, "", row.header...)
 		if written := len(*keys) > 0; a.StatusCode != row.want || written != (row.want < 300) || row.want == 400 && a.Code(t) != "bad-key" {
 			t.Errorf("%s %s: got %d %s and writes to %q, want %d", row.method, row.target, a.StatusCode, a.Text, *keys, row.want)
 		}
@@ -208,10 +208,10 @@ func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 		*keys = nil
 		query, text := url.QueryEscape(name), string(web.EncodeLine(name))
 		for _, target := range []string{"/-/value?name=" + query, "/-/value?key=&name=" + query} { // clients that were generated always send key
-			n.Ask("PUT", target, "v")
-			n.Ask("DELETE", target, "")
+			n.Request("PUT", target, "v")
+			n.Request("DELETE", target, "")
 		}
-		a := n.Ask("POST", "/-/batch", `[{"put":"","name":`+text+`,"value":"v"},{"delete":"","name":`+text+`}]`)
+		a := n.Request("POST", "/-/batch", `[{"put":"","name":`+text+`,"value":"v"},{"delete":"","name":`+text+`}]`)
 		if !slices.Equal(*keys, slices.Repeat([]string{want}, 6)) {
 			t.Errorf("%q: wrote %q, want %s; %s", name, *keys, want, a.Text)
 		}
@@ -222,11 +222,11 @@ func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 		if name == "" || strings.HasSuffix(name, "/") {
 			continue
 		}
-		if a := n.Ask("GET", "/-/keys?name-prefix="+query, ""); !strings.Contains(a.Text, `"key":"`+want+`x"`) || name != want && !strings.Contains(a.Text, `"name":`+strings.TrimSuffix(strings.TrimSpace(text), `"`)+`x"`) {
+		if a := n.Request("GET", "/-/keys?name-prefix="+query, ""); !strings.Contains(a.Text, `"key":"`+want+`x"`) || name != want && !strings.Contains(a.Text, `"name":`+strings.TrimSuffix(strings.TrimSpace(text), `"`)+`x"`) {
 			t.Errorf("%q: the list answers %s", name, a.Text)
 		}
 		*keys = nil
-		if n.Ask("DELETE", "/-/keys?name-prefix="+query, ""); !slices.Equal(*keys, []string{want}) {
+		if n.Request("DELETE", "/-/keys?name-prefix="+query, ""); !slices.Equal(*keys, []string{want}) {
 			t.Errorf("%q: deleted what begins with %q, want %s", name, *keys, want)
 		}
 	}
@@ -235,15 +235,15 @@ func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 		"/-/value?name=a&key=b": "bad-parameter", "/-/value?name=" + long: "bad-key", "/-/keys?prefix=a&name-prefix=a": "bad-parameter", "/-/keys?name-prefix=" + long: "bad-parameter",
 		"/-/watch?name=a&prefix=b": "bad-parameter", "/-/watch?key=a&name-prefix=b": "bad-parameter", "/-/watch?name=" + long: "bad-key",
 	} {
-		if a := n.Ask("GET", target, ""); a.StatusCode != 400 || a.Code(t) != code {
+		if a := n.Request("GET", target, ""); a.StatusCode != 400 || a.Code(t) != code {
 			t.Errorf("%.40s: got %d %s, want 400 %s", target, a.StatusCode, a.Text, code)
 		}
 	}
-	a := n.Ask("POST", "/-/batch", `[{"get":"","name":"`+strings.Repeat("%", 90)+`"},{"get":"foo"}]`)
+	a := n.Request("POST", "/-/batch", `[{"get":"","name":"`+strings.Repeat("%", 90)+`"},{"get":"foo"}]`)
 	if !strings.Contains(a.Text, `"status":400`) || !strings.Contains(a.Text, `"status":200`) || !strings.Contains(a.Text, "too long") {
 		t.Errorf("a name without a key beside another operation: got %s", a.Text)
 	}
-	if a := n.Ask("POST", "/-/batch", `[{"get":"a","name":"b"}]`); a.StatusCode != 400 || !strings.Contains(a.Text, "the key must be empty when name is set") {
+	if a := n.Request("POST", "/-/batch", `[{"get":"a","name":"b"}]`); a.StatusCode != 400 || !strings.Contains(a.Text, "the key must be empty when name is set") {
 		t.Errorf("a name beside a key: got %d %s", a.StatusCode, a.Text)
 	}
 }
@@ -263,12 +263,12 @@ func TestABeginningOfKeysIsTakenAsPeopleTypeIt(t *testing.T) {
 		"prefix=-":                               "- ",
 		"prefix=user/.":                          "user/. ",
 	} {
-		if a := n.Ask("GET", "/-/keys?"+query, ""); a.StatusCode != 200 || !strings.Contains(a.Text, `"next":"`+want+`"`) {
+		if a := n.Request("GET", "/-/keys?"+query, ""); a.StatusCode != 200 || !strings.Contains(a.Text, `"next":"`+want+`"`) {
 			t.Errorf("%s: got %d %s, want %q", query, a.StatusCode, a.Text, want)
 		}
 	}
 	for _, path := range []string{"/-/keys?prefix=-/", "/-/watch?prefix=-/lost", "/-/watch?prefix=a//", "/-/keys?after=" + strings.Repeat("a", 256)} {
-		if a := n.Ask("GET", path, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
+		if a := n.Request("GET", path, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 			t.Errorf("%s: got %d %s, want 400 bad-parameter", path, a.StatusCode, a.Text)
 		}
 	}

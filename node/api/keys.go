@@ -63,7 +63,7 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	setCanonicalPath(w, r, "Location", args.key)
 	setVersionHeaders(w, receipt.Version)
-	a.setExpires(w, receipt.Ends)
+	a.setExpires(w, receipt.ExpiresAt)
 	w.Set("Content-Length", "0")
 	w.WriteHeader(http.StatusCreated)
 	return nil

@@ -60,7 +60,7 @@ func TestKeyRequestsAnswerAsTheContractSays(t *testing.T) {
 			}
 			c := n.Dial()
 			c.Send(line + " HTTP/1.1\r\nHost: x\r\n" + strings.ReplaceAll(strings.TrimSpace(headers)+"\n", "\n", "\r\n") + "\r\n" + strings.Repeat("x", length))
-			a := c.Answer(method)
+			a := c.ReadResponse(method)
 			status, code, _ := strings.Cut(want, " ")
 			if method == http.MethodHead && a.Text == "" {
 				code = ""
@@ -85,7 +85,7 @@ func TestKeysAreTakenFromThePathAsSent(t *testing.T) {
 	config, coordinator := fakes()
 	var got string
 	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
-		if !replication.PlainKey(key) { // no client has put it
+		if !replication.IsAlphanumericKey(key) { // no client has put it
 			return replication.Record{}, replication.Receipt{N: 1, Acks: 1}, replication.ErrNotFound
 		}
 		got = key
@@ -151,7 +151,7 @@ func TestPutHandsOverWhatWasSent(t *testing.T) {
 		if row.contentType != "" {
 			headers = []string{"Content-Type", row.contentType}
 		}
-		a := n.Ask("PUT", row.path, row.body, headers...)
+		a := n.Request("PUT", row.path, row.body, headers...)
 		if a.StatusCode != 201 || a.Text != "" || got != row.want {
 			t.Errorf("PUT %s: got %d %q and %s, want 201 and %s", row.path, a.StatusCode, a.Text, got, row.want)
 		}
@@ -169,7 +169,7 @@ func TestValuesOfAnySizeHaveTheirLength(t *testing.T) {
 	n := start(t, config)
 	for _, size := range []int{0, shortValue, shortValue + 1, 4 << 10, 1 << 20} {
 		value = make([]byte, size)
-		if a := n.Ask("GET", "/foo", ""); a.ContentLength != int64(size) || len(a.Text) != size {
+		if a := n.Request("GET", "/foo", ""); a.ContentLength != int64(size) || len(a.Text) != size {
 			t.Errorf("%d bytes: got %d, and the length %d", size, len(a.Text), a.ContentLength)
 		}
 	}
@@ -229,7 +229,7 @@ func TestAnswersTellVersionAndReplicas(t *testing.T) {
 		if method == "PUT" {
 			body = "x"
 		}
-		a := n.Ask(method, path, body, headers...)
+		a := n.Request(method, path, body, headers...)
 		if a.StatusCode != row.status {
 			t.Errorf("%s: got %d, want %d", row.request, a.StatusCode, row.status)
 		}
@@ -293,7 +293,7 @@ func TestFailedRequestsTellWhatTheyNeeded(t *testing.T) {
 		{"GET", missed("", own(replication.ErrDamaged)), 503, "quorum", facts, nil},
 		{"PUT", replication.ErrDiskFull, 507, "disk-full", "", nil},
 		{"PUT", replication.ErrNotReady, 503, "not-ready", "", nil},
-		{"PUT", replication.ErrTimeless, 503, "not-ready", "", nil},
+		{"PUT", replication.ErrClusterTimeUnknown, 503, "not-ready", "", nil},
 		{"GET", replication.ErrClosed, 503, "not-ready", "", nil},
 		{"GET", errors.New("open /data/secret: no such file"), 500, "internal", "", nil},
 	} {
@@ -302,7 +302,7 @@ func TestFailedRequestsTellWhatTheyNeeded(t *testing.T) {
 		if row.method == "PUT" {
 			body = "x"
 		}
-		a := n.Ask(row.method, "/foo", body)
+		a := n.Request(row.method, "/foo", body)
 		if a.StatusCode != row.status || a.Code(t) != row.code {
 			t.Errorf("%s that fails with %q: got %d %s, want %d %s", row.method, row.fails, a.StatusCode, a.Text, row.status, row.code)
 		}

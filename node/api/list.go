@@ -94,7 +94,7 @@ func (a *API) findKeys(ctx context.Context, q listQuery) (replication.Listing, r
 	case q.delimiter != "":
 		return a.Coordinator.ListFolders(ctx, q.span, q.delimiter, q.level, q.writes != nil)
 	case q.writes != nil:
-		return a.Coordinator.ListHere(ctx, q.span, q.level)
+		return a.Coordinator.ListWithLocal(ctx, q.span, q.level)
 	}
 	return a.Coordinator.List(ctx, q.span, q.level)
 }

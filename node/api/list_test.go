@@ -36,7 +36,7 @@ func TestListAnswersAPage(t *testing.T) {
 		"?prefix=&after=&limit=1000&r=2":      text("..1000.2"),
 		"?prefix=none":                        `{"keys":[],"next":""}` + "\n",
 	} {
-		a := n.Ask("GET", "/-/keys"+query, "")
+		a := n.Request("GET", "/-/keys"+query, "")
 		if a.StatusCode != 200 || a.Text != want || a.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("GET /-/keys%s: got %d %s, want %s", query, a.StatusCode, a.Text, want)
 		}
@@ -44,7 +44,7 @@ func TestListAnswersAPage(t *testing.T) {
 			t.Errorf("GET /-/keys%s: Snakes-Acks: got %q, want %q", query, got, want)
 		}
 	}
-	if a := n.Ask("HEAD", "/-/keys", ""); a.StatusCode != 200 || a.Text != "" {
+	if a := n.Request("HEAD", "/-/keys", ""); a.StatusCode != 200 || a.Text != "" {
 		t.Errorf("HEAD: got %d %q", a.StatusCode, a.Text)
 	}
 }
@@ -64,11 +64,11 @@ func TestListRefusesWhatMakesNoSense(t *testing.T) {
 		"limit=0", "limit=1001", "limit=-1", "limit=", "limit=x", "limit=99999999999999999999", "prefix=a//b", "after=-/x", "r=0", "w=1",
 		"prefix=a&prefix=b", "x=1", "values=0", "values=",
 	} {
-		if a := n.Ask("GET", "/-/keys?"+query, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
+		if a := n.Request("GET", "/-/keys?"+query, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 			t.Errorf("?%s: got %d, want 400 bad-parameter", query, a.StatusCode)
 		}
 	}
-	if a := n.Ask("GET", "/-/keys", ""); a.StatusCode != 503 || a.Code(t) != "quorum" || a.Header.Get("Snakes-Acks") != "1/3" {
+	if a := n.Request("GET", "/-/keys", ""); a.StatusCode != 503 || a.Code(t) != "quorum" || a.Header.Get("Snakes-Acks") != "1/3" {
 		t.Errorf("too few replicas: got %d, %q", a.StatusCode, a.Header.Get("Snakes-Acks"))
 	}
 }
@@ -84,12 +84,12 @@ func TestListOfOneLevelHasFolders(t *testing.T) {
 		"delimiter=/": `{"keys":[],"folders":["..100./.default.false/","b/"],"next":"b/"}` + "\n",
 		"prefix=a/&after=a/b/&delimiter=--&limit=7": `{"keys":[],"folders":["a/.a/b/.7.--.default.false/","b/"],"next":"b/"}` + "\n",
 	} {
-		if a := n.Ask("GET", "/-/keys?"+query, ""); a.StatusCode != 200 || a.Text != want {
+		if a := n.Request("GET", "/-/keys?"+query, ""); a.StatusCode != 200 || a.Text != want {
 			t.Errorf("?%s: got %d %s, want %s", query, a.StatusCode, a.Text, want)
 		}
 	}
 	for _, delimiter := range []string{"", "/,", ",", "//", "%20", "%25", strings.Repeat("a", 256)} {
-		if a := n.Ask("GET", "/-/keys?delimiter="+delimiter, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
+		if a := n.Request("GET", "/-/keys?delimiter="+delimiter, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 			t.Errorf("delimiter %q: got %d, want 400 bad-parameter", delimiter, a.StatusCode)
 		}
 	}

@@ -57,14 +57,14 @@ func (a *API) View() client.Members {
 		Unready:       []client.Unready{},
 		Disk:          a.diskStatus(),
 		Tombstones:    uint64(a.Store.TombstoneCount()),
-		Conflicts:     a.Coordinator.LoserStats().Keys,
+		Conflicts:     a.Coordinator.ConflictStats().Keys,
 		Members:       []client.Member{},
-		Troubles:      a.Troubles(),
-		Stays:         a.Stays(),
+		Troubles:      a.LinkProblems(),
+		Stays:         a.LeaveError(),
 		Unit:          a.Unit,
 		HasSeeds:      s.HasSeeds,
-		ClockAlone:    a.ClockAlone(),
-		Differs:       a.Syncer.Differs(),
+		ClockAlone:    a.ClockUnsynchronised(),
+		Differs:       a.Syncer.HasDiverged(),
 	}
 	body.BootstrapWaiting = s.Waiting != ""
 	body.ForeignNodes = s.Foreign

@@ -14,14 +14,14 @@ import (
 func TestMetricsAreTextAndTakeNoParameters(t *testing.T) {
 	config, _ := fakes()
 	n := start(t, config)
-	a := n.Ask("GET", "/-/metrics", "")
+	a := n.Request("GET", "/-/metrics", "")
 	if a.StatusCode != 200 || a.Header.Get("Content-Type") != metrics.ContentType || !strings.Contains(a.Text, "# TYPE snakes_http_requests_total counter") {
 		t.Errorf("got %d %s %.100q, want 200 and metrics", a.StatusCode, a.Header.Get("Content-Type"), a.Text)
 	}
-	if a := n.Ask("GET", "/-/metrics?x=1", ""); a.StatusCode != 400 {
+	if a := n.Request("GET", "/-/metrics?x=1", ""); a.StatusCode != 400 {
 		t.Errorf("with a parameter: got %d, want 400", a.StatusCode)
 	}
-	if a := n.Ask("PUT", "/metrics", "a key like others"); a.StatusCode == 404 {
+	if a := n.Request("PUT", "/metrics", "a key like others"); a.StatusCode == 404 {
 		t.Errorf("the key metrics: got %d", a.StatusCode)
 	}
 }
@@ -34,7 +34,7 @@ func TestEachRouteIsCountedUnderItsOwnPath(t *testing.T) {
 	}, new(API).Routes), nil).Server, nil)
 	for i := range routes {
 		r := &routes[i]
-		n.Ask(http.MethodGet, r.example(), "")
+		n.Request(http.MethodGet, r.example(), "")
 		var text strings.Builder
 		if err := counted.Write(&text); err != nil {
 			t.Fatal(err)

@@ -53,7 +53,7 @@ func TestHandlersReadTheParametersThatAreDescribed(t *testing.T) {
 		if r.Path == valuePath && name != "key" {
 			query.Set("key", "foo")
 		}
-		a := n.Ask(r.Methods[0], r.example()+"?"+query.Encode(), "")
+		a := n.Request(r.Methods[0], r.example()+"?"+query.Encode(), "")
 		var is wire.Problem
 		if err := json.Unmarshal([]byte(a.Text), &is); err != nil || a.StatusCode != http.StatusBadRequest {
 			t.Errorf("%s with a senseless %s: got %d %.100s, want 400", r.Name, name, a.StatusCode, a.Text)
@@ -102,7 +102,7 @@ func TestAKeyIsTheSameInThePathAndAsAParameter(t *testing.T) {
 			if row.header != "" {
 				headers = []string{row.header, row.value}
 			}
-			got := n.Ask(row.method, target, "", headers...)
+			got := n.Request(row.method, target, "", headers...)
 			is := fmt.Sprint(got.StatusCode)
 			for _, name := range []string{"ETag", "Last-Modified", "Expires", "Snakes-Acks", "Content-Type"} {
 				is += "|" + got.Header.Get(name)
@@ -118,7 +118,7 @@ func TestAKeyIsTheSameInThePathAndAsAParameter(t *testing.T) {
 	}
 	for _, request := range []string{"GET " + valuePath, "DELETE " + valuePath + "?key=-/members"} {
 		method, target, _ := strings.Cut(request, " ")
-		if a := n.Ask(method, target, ""); a.StatusCode != http.StatusBadRequest || !strings.Contains(a.Text, "bad-key") {
+		if a := n.Request(method, target, ""); a.StatusCode != http.StatusBadRequest || !strings.Contains(a.Text, "bad-key") {
 			t.Errorf("%s: got %d %s, want 400 bad-key", request, a.StatusCode, a.Text)
 		}
 	}

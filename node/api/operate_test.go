@@ -55,7 +55,7 @@ func TestOperationsAnswerWhatWillHappenOrWhyNot(t *testing.T) {
 		{"repair?accept-loss=1", replication.ErrNotReady, 503, "not-ready", "repair", ""},
 	} {
 		fails, called = row.fails, nil
-		a := n.Ask("POST", "/-/"+row.path, "")
+		a := n.Request("POST", "/-/"+row.path, "")
 		if a.StatusCode != row.status || !strings.Contains(a.Text, row.text) {
 			t.Errorf("%s with %v: got %d %s, want %d with %s", row.path, row.fails, a.StatusCode, a.Text, row.status, row.text)
 		}

@@ -53,7 +53,7 @@ func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
 	}
 	await(t, "100 refusals", func() bool { return statuses[503].Load() >= 100 })
 	for _, path := range []string{"/foo", "/-/healthy", "/-/members"} {
-		if a := n.Ask("GET", path, ""); a.StatusCode != 200 {
+		if a := n.Request("GET", path, ""); a.StatusCode != 200 {
 			t.Errorf("%s beside writes that hang: got %d, want 200", path, a.StatusCode)
 		}
 	}
@@ -65,7 +65,7 @@ func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
 	if got := statuses[201].Load(); got != maxWrites {
 		t.Errorf("%d were served, want %d", got, maxWrites)
 	}
-	if a := n.Ask("PUT", "/foo", "x"); a.StatusCode != 201 {
+	if a := n.Request("PUT", "/foo", "x"); a.StatusCode != 201 {
 		t.Errorf("afterwards: got %d, want 201", a.StatusCode)
 	}
 }
@@ -87,33 +87,33 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 	}
 	var client sync.WaitGroup
 	client.Go(func() {
-		if a := n.Ask("PUT", "/first", large); a.StatusCode != 201 {
+		if a := n.Request("PUT", "/first", large); a.StatusCode != 201 {
 			t.Errorf("first: got %d, want 201", a.StatusCode)
 		}
 	})
 	if got := <-puts; got != "first" {
 		t.Fatalf("got %s", got)
 	}
-	if a := n.Ask("PUT", "/second", large); a.StatusCode != 503 || a.Code(t) != "overloaded" {
+	if a := n.Request("PUT", "/second", large); a.StatusCode != 503 || a.Code(t) != "overloaded" {
 		t.Errorf("without memory: got %d %s, want 503 overloaded", a.StatusCode, a.Text)
 	}
 	asking := n.Dial()
 	asking.Send(fmt.Sprintf("PUT /third HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\nExpect: 100-continue\r\n\r\n", len(large)))
-	if a := asking.Answer("PUT"); a.StatusCode != 503 || a.Code(t) != "overloaded" || !strings.Contains(a.Text, `"written":false`) {
+	if a := asking.ReadResponse("PUT"); a.StatusCode != 503 || a.Code(t) != "overloaded" || !strings.Contains(a.Text, `"written":false`) {
 		t.Errorf("a client that asks before it sends: got %d %s, want 503 overloaded at once, with nothing written", a.StatusCode, a.Text)
 	}
 	chunked := n.Dial()
 	chunked.Send("PUT /third HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n8000\r\n" + large[:0x8000] + "\r\n0\r\n\r\n")
-	if a := chunked.Answer("PUT"); a.StatusCode != 503 || a.Code(t) != "overloaded" {
+	if a := chunked.ReadResponse("PUT"); a.StatusCode != 503 || a.Code(t) != "overloaded" {
 		t.Errorf("chunks without memory: got %d %s, want 503 overloaded", a.StatusCode, a.Text)
 	}
-	if a := n.Ask("PUT", "/small", large[:backpressure.SmallBody]); a.StatusCode != 201 {
+	if a := n.Request("PUT", "/small", large[:backpressure.SmallBody]); a.StatusCode != 201 {
 		t.Errorf("small one: got %d, want 201", a.StatusCode)
 	}
 	wantPut(t, puts, "small")
 	close(hang)
 	client.Wait()
-	if a := n.Ask("PUT", "/fourth", large); a.StatusCode != 201 {
+	if a := n.Request("PUT", "/fourth", large); a.StatusCode != 201 {
 		t.Errorf("with memory again: got %d, want 201", a.StatusCode)
 	}
 	wantPut(t, puts, "fourth")
@@ -124,15 +124,15 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 	if err := a.responseMemory.Acquire(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
-	if a := n.Ask("GET", "/foo", ""); a.StatusCode != 503 || a.Code(t) != "overloaded" {
+	if a := n.Request("GET", "/foo", ""); a.StatusCode != 503 || a.Code(t) != "overloaded" {
 		t.Errorf("large value without memory: got %d, want 503 overloaded", a.StatusCode)
 	}
-	if a := n.Ask("HEAD", "/foo", ""); a.StatusCode != 200 {
+	if a := n.Request("HEAD", "/foo", ""); a.StatusCode != 200 {
 		t.Errorf("HEAD of it: got %d, want 200", a.StatusCode)
 	}
 	a.responseMemory.Release(1)
 	for range 3 {
-		if a := n.Ask("GET", "/foo", ""); a.StatusCode != 200 || a.Text != large {
+		if a := n.Request("GET", "/foo", ""); a.StatusCode != 200 || a.Text != large {
 			t.Errorf("with memory again: got %d and %d bytes, want 200 and all", a.StatusCode, len(a.Text))
 		}
 	}
@@ -160,7 +160,7 @@ func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 	var clients sync.WaitGroup
 	for range 9 {
 		clients.Go(func() {
-			if a := n.Ask("GET", "/foo", ""); a.StatusCode != 503 || a.Header.Get("ETag") != "" {
+			if a := n.Request("GET", "/foo", ""); a.StatusCode != 503 || a.Header.Get("ETag") != "" {
 				t.Errorf("got %d with ETag %q, want 503 and none", a.StatusCode, a.Header.Get("ETag"))
 			}
 		})
@@ -194,7 +194,7 @@ func TestConflictingValuesWaitForMemory(t *testing.T) {
 	} {
 		coordinator.largestLoser = row.largest
 		config.Store.(*fakeStore).size = row.current
-		if a := n.Ask("GET", row.path, ""); a.StatusCode != row.want {
+		if a := n.Request("GET", row.path, ""); a.StatusCode != row.want {
 			t.Errorf("%+v: got %d %s", row, a.StatusCode, a.Text)
 		}
 	}

@@ -40,7 +40,7 @@ func TestEachRouteNeedsTheRoleOfItsDescription(t *testing.T) {
 	for i := range routes {
 		r := &routes[i]
 		for _, method := range r.Methods {
-			n.Ask(method, r.example(), "")
+			n.Request(method, r.example(), "")
 			if found := findRoute(method, pattern); found != r || need != r.Role {
 				t.Errorf("%s %s: found %+v, which needs %s, want %s, which needs %s", method, r.example(), found, need, r.Name, r.Role)
 			}

@@ -77,8 +77,8 @@ func (e scopedEvents) After(number uint64) ([]events.Event, <-chan struct{}) {
 		return kept, changed
 	}
 	for i := range kept {
-		kept[i].Facts = maps.Clone(kept[i].Facts)
-		maps.DeleteFunc(kept[i].Facts, func(name, value string) bool {
+		kept[i].Fields = maps.Clone(kept[i].Fields)
+		maps.DeleteFunc(kept[i].Fields, func(name, value string) bool {
 			return name == "error" || name == "panic" || name == "key" && !e.policy.Grant.Reaches(value)
 		})
 	}

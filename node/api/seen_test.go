@@ -36,7 +36,7 @@ func TestAReadNamesWritesByTheirETags(t *testing.T) {
 			}
 		}
 	}
-	if a := n.Ask("PUT", "/foo?seen="+seven.String(), "x"); a.StatusCode != 400 {
+	if a := n.Request("PUT", "/foo?seen="+seven.String(), "x"); a.StatusCode != 400 {
 		t.Errorf("on a write: got %d, want 400", a.StatusCode)
 	}
 }
@@ -59,7 +59,7 @@ func TestAReadSaysWhyItMissesAWrite(t *testing.T) {
 		{replication.ErrBehind, 503, "not-ready", "is waiting for writes"},
 	} {
 		unseen = row.err
-		a := n.Ask("GET", "/foo?seen="+someVersion(7).String(), "")
+		a := n.Request("GET", "/foo?seen="+someVersion(7).String(), "")
 		if detail, _ := a.Problem(t)["detail"].(string); a.StatusCode != row.status || a.Code(t) != row.code || !strings.Contains(detail, row.detail) {
 			t.Errorf("%v: got %d %s, want %d %s with %q", row.err, a.StatusCode, a.Text, row.status, row.code, row.detail)
 		}
@@ -75,7 +75,7 @@ func TestWhatIsNotThereHasTheETagOfItsDelete(t *testing.T) {
 	}
 	n := start(t, config)
 	tag := formatETag(someVersion(7))
-	if a := n.Ask("GET", "/foo", "", "If-None-Match", tag); a.StatusCode != 404 || a.Header.Get("ETag") != tag {
+	if a := n.Request("GET", "/foo", "", "If-None-Match", tag); a.StatusCode != 404 || a.Header.Get("ETag") != tag {
 		t.Errorf("got %d with ETag %q, want 404 with %q", a.StatusCode, a.Header.Get("ETag"), tag)
 	}
 }

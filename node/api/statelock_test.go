@@ -46,7 +46,7 @@ func TestAStateIsWrittenByTheClientThatHasLockedIt(t *testing.T) {
 		{"GET /state", "", 200, `{"version":4}`},
 	} {
 		method, path, _ := strings.Cut(row.request, " ")
-		if a := n.Ask(method, path, row.body); a.StatusCode != row.status || !strings.Contains(a.Text, row.text) || row.text == "" && a.Text != "" && row.status < 400 {
+		if a := n.Request(method, path, row.body); a.StatusCode != row.status || !strings.Contains(a.Text, row.text) || row.text == "" && a.Text != "" && row.status < 400 {
 			t.Errorf("%s %.40s: got %d %s, want %d %s", row.request, row.body, a.StatusCode, a.Text, row.status, row.text)
 		}
 	}
@@ -58,20 +58,20 @@ func TestAStateThatArrivesAfterItsLockWasTakenIsRefused(t *testing.T) {
 	config, _ := fakes()
 	config.Coordinator = newCoordinator(t, new(storetest.Memory))
 	n := start(t, config)
-	n.Ask("LOCK", "/state", `{"ID":"a-1"}`)
+	n.Request("LOCK", "/state", `{"ID":"a-1"}`)
 	late := n.Dial()
 	late.Send("PUT /state?ID=a-1 HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n")
 	if line, _, err := late.Reader.ReadLine(); err != nil || string(line) != "HTTP/1.1 100 Continue" {
 		t.Fatalf("got %s, %v", line, err)
 	}
 	_, _, _ = late.Reader.ReadLine() // the empty one
-	n.Ask("UNLOCK", "/state", "")
-	n.Ask("LOCK", "/state", `{"ID":"b-2"}`)
+	n.Request("UNLOCK", "/state", "")
+	n.Request("LOCK", "/state", `{"ID":"b-2"}`)
 	late.Send("old")
-	if a := late.Answer("PUT"); a.StatusCode != 423 || a.Text != `{"ID":"b-2"}` {
+	if a := late.ReadResponse("PUT"); a.StatusCode != 423 || a.Text != `{"ID":"b-2"}` {
 		t.Errorf("got %d %s, want 423 and the lock of the other", a.StatusCode, a.Text)
 	}
-	if a := n.Ask("GET", "/state", ""); a.StatusCode != 404 {
+	if a := n.Request("GET", "/state", ""); a.StatusCode != 404 {
 		t.Errorf("got %d %s, want no state", a.StatusCode, a.Text)
 	}
 }

@@ -63,7 +63,7 @@ func TestMembersAreListedInJSON(t *testing.T) {
 		`"since":"2026-11-22T12:00:00Z","rtt_ms":0,"clock_skew_ms":0,"keys":0,"behind":0,"synced":true,"blocks":7},` +
 		`{"id":"00000000000000000000000000000001","name":"zoe","address":"127.0.0.1:9003","state":"syncing","version":"1.0.0",` +
 		`"since":"2026-11-22T12:00:00Z","rtt_ms":0.1,"clock_skew_ms":0,"keys":3,"behind":0,"synced":false,"learner":true,"blocks":0,"progress":{"pulled":3,"offered":17}}]}` + "\n"
-	a := n.Ask("GET", "/-/members", "")
+	a := n.Request("GET", "/-/members", "")
 	if a.StatusCode != 200 || a.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("got %d with %s, want 200 with application/json", a.StatusCode, a.Header.Get("Content-Type"))
 	}
@@ -72,7 +72,7 @@ func TestMembersAreListedInJSON(t *testing.T) {
 	}
 
 	coordinator.writable = func() error { return &replication.QuorumError{} }
-	if a := n.Ask("GET", "/-/members", ""); !strings.Contains(a.Text, `"writable":false`) {
+	if a := n.Request("GET", "/-/members", ""); !strings.Contains(a.Text, `"writable":false`) {
 		t.Errorf("when a plain PUT would fail: got %s, want writable false", a.Text)
 	}
 }
@@ -88,7 +88,7 @@ func TestANodeThatIsJoiningCountsItselfAlone(t *testing.T) {
 		},
 	}
 	n := start(t, config)
-	a := n.Ask("GET", "/-/members", "")
+	a := n.Request("GET", "/-/members", "")
 	if want := `"known":1,"alive":1,"quorum":1,"writable":false`; !strings.Contains(a.Text, want) {
 		t.Errorf("got %s, want %s", a.Text, want)
 	}
@@ -97,7 +97,7 @@ func TestANodeThatIsJoiningCountsItselfAlone(t *testing.T) {
 func TestMembersAreListedAsATable(t *testing.T) {
 	config, _ := threeMembers()
 	n := start(t, config)
-	a := n.Ask("GET", "/-/members?format=text", "")
+	a := n.Request("GET", "/-/members?format=text", "")
 	want := strings.Join([]string{
 		"cluster snakes: 3 members, 2 alive, quorum 2, writable, 7 tombstones, 1 learner",
 		"NAME     ADDRESS         STATE          SINCE                 RTT    SKEW    KEYS  BEHIND  BLOCKS  VERSION  ID",
@@ -116,7 +116,7 @@ func TestMembersAreListedAsATable(t *testing.T) {
 
 	config.Store.(*fakeStore).tombstones = 0
 	config.Cluster.(*fakeCluster).snapshot.Members[0].Counted = true
-	if a := n.Ask("GET", "/-/members?format=text", ""); !strings.HasPrefix(a.Text, "cluster snakes: 3 members, 3 alive, quorum 2, writable\n") {
+	if a := n.Request("GET", "/-/members?format=text", ""); !strings.HasPrefix(a.Text, "cluster snakes: 3 members, 3 alive, quorum 2, writable\n") {
 		t.Errorf("with neither tombstones nor learners: got %s, want a first line without them", a.Text)
 	}
 }
@@ -134,7 +134,7 @@ func TestAMemberThatHasNotEverythingSaysHowFarItIs(t *testing.T) {
 		config.Syncer = fakeSyncer{From: idB, Pulled: min(2, row.offered), Offered: row.offered}
 		n := start(t, config)
 		for path, want := range map[string]string{"members?format=text": row.cell, "members": row.json, "ready": row.ready} {
-			if a := n.Ask("GET", "/-/"+path, ""); !strings.Contains(a.Text, want) || strings.Contains(a.Text, row.not) {
+			if a := n.Request("GET", "/-/"+path, ""); !strings.Contains(a.Text, want) || strings.Contains(a.Text, row.not) {
 				t.Errorf("%s: got %s, want %q and not %q", path, a.Text, want, row.not)
 			}
 		}
@@ -179,7 +179,7 @@ func TestForgetSaysWhyItFails(t *testing.T) {
 		if fails != nil {
 			fails = fmt.Errorf("forget: %w", fails)
 		}
-		a := n.Ask("DELETE", "/-/members/"+row.path, "")
+		a := n.Request("DELETE", "/-/members/"+row.path, "")
 		if a.StatusCode != row.status || a.Code(t) != row.code || !strings.Contains(a.Text, row.detail) {
 			t.Errorf("%s: got %d %s, want %d %s with %q", row.path, a.StatusCode, a.Text, row.status, row.code, row.detail)
 		}
@@ -193,13 +193,13 @@ func TestReadyRemarksWhatIsToBeDoneSoon(t *testing.T) {
 	config, _ := fakes()
 	config.FileProblems = func() []string { return []string{"secret file: open secret.txt: permission denied"} }
 	const remark = "[!] this node will fail to start after a restart: secret file: open secret.txt: permission denied\n"
-	if a := start(t, config).Ask("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.HasSuffix(a.Text, remark) {
+	if a := start(t, config).Request("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.HasSuffix(a.Text, remark) {
 		t.Errorf("a file that cannot be read again: got %d %q, want 200 with %q", a.StatusCode, a.Text, remark)
 	}
 	config, _ = fakes()
-	config.ClockAlone = func() bool { return true }
+	config.ClockUnsynchronised = func() bool { return true }
 	const clock = "\n[!] this machine's clock is not synchronised: "
-	if a := start(t, config).Ask("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.Contains(a.Text, clock) {
+	if a := start(t, config).Request("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.Contains(a.Text, clock) {
 		t.Errorf("a clock that no program keeps right: got %d %q, want 200 with %q", a.StatusCode, a.Text, clock)
 	}
 	for want, store := range map[string]fakeStore{
@@ -211,7 +211,7 @@ func TestReadyRemarksWhatIsToBeDoneSoon(t *testing.T) {
 	} {
 		config, _ := fakes()
 		config.Store = &store
-		a := start(t, config).Ask("GET", "/-/ready", "")
+		a := start(t, config).Request("GET", "/-/ready", "")
 		if _, got, _ := strings.Cut(a.Text, "[+] staying\n"); a.StatusCode != 200 || got != want {
 			t.Errorf("%+v: got %d %s, want 200 and the remark %q", store, a.StatusCode, a.Text, want)
 		}
@@ -273,7 +273,7 @@ func TestReadyNamesWhatIsMissing(t *testing.T) {
 			config, coordinator := fakes()
 			row.broken(&config, coordinator)
 			n := start(t, config)
-			a := n.Ask("GET", "/-/ready", "")
+			a := n.Request("GET", "/-/ready", "")
 			want := 200
 			if len(row.lines) > 0 {
 				want = 503
@@ -296,7 +296,7 @@ func TestReadyNamesWhatIsMissing(t *testing.T) {
 			if strings.Contains(a.Text, "secret") {
 				t.Errorf("the answer tells a path: %s", a.Text)
 			}
-			if a := n.Ask("GET", "/-/healthy", ""); a.StatusCode != 200 {
+			if a := n.Request("GET", "/-/healthy", ""); a.StatusCode != 200 {
 				t.Errorf("healthy: got %d, want 200 whatever is missing", a.StatusCode)
 			}
 		})
@@ -307,11 +307,11 @@ func TestTheRootIsAnIndexForProgramsAndThePageForBrowsers(t *testing.T) {
 	config, _ := fakes()
 	n := start(t, config)
 	for _, path := range []string{"/", "/-/"} {
-		a := n.Ask("GET", path, "", "Accept", "*/*")
+		a := n.Request("GET", path, "", "Accept", "*/*")
 		if a.StatusCode != 200 || !strings.Contains(a.Text, "/-/members") || a.Header.Get("Vary") != "Accept" {
 			t.Errorf("GET %s: got %d %q, want an index", path, a.StatusCode, a.Text)
 		}
-		a = n.Ask("GET", path, "", "Accept", "text/html,application/xhtml+xml;q=0.9,*/*;q=0.8")
+		a = n.Request("GET", path, "", "Accept", "text/html,application/xhtml+xml;q=0.9,*/*;q=0.8")
 		if a.StatusCode != 303 || a.Header.Get("Location") != "/-/ui/" {
 			t.Errorf("GET %s by a browser: got %d to %q, want the page", path, a.StatusCode, a.Header.Get("Location"))
 		}
@@ -334,7 +334,7 @@ func TestOnlyWhatIsRoutedIsAllowedUnderDash(t *testing.T) {
 		"/-/ready": "GET, HEAD", "/-/digest": "GET, HEAD", "/-/inspect/x": "GET, HEAD", "/-/keys": "GET, HEAD, DELETE", "/-/watch": "GET, HEAD", "/-/events": "GET, HEAD",
 		"/-/leave": "POST", "/-/repair": "POST",
 	} {
-		a := n.Ask("PATCH", path, "")
+		a := n.Request("PATCH", path, "")
 		if got := a.Header.Get("Allow"); a.StatusCode != 405 || a.Code(t) != "method-not-allowed" || got != want {
 			t.Errorf("PATCH %s: got %d and Allow %q, want 405 and %q", path, a.StatusCode, got, want)
 		}
@@ -343,7 +343,7 @@ func TestOnlyWhatIsRoutedIsAllowedUnderDash(t *testing.T) {
 		if !strings.Contains(path, "?") {
 			path += "?x=1"
 		}
-		if a := n.Ask("GET", path, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
+		if a := n.Request("GET", path, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 			t.Errorf("GET %s: got %d, want 400 bad-parameter", path, a.StatusCode)
 		}
 	}
@@ -367,7 +367,7 @@ func TestDigestIsThatOfTheStore(t *testing.T) {
 	} {
 		config.Store = tc.store
 		n := start(t, config)
-		if a := n.Ask("GET", "/-/digest", ""); a.StatusCode != 200 || a.Text != tc.want+"\n" {
+		if a := n.Request("GET", "/-/digest", ""); a.StatusCode != 200 || a.Text != tc.want+"\n" {
 			t.Errorf("digest: got %d %q, want 200 %q", a.StatusCode, a.Text, tc.want)
 		}
 	}
@@ -393,7 +393,7 @@ func TestInspectShowsEveryCopy(t *testing.T) {
 		`{"id":"` + idB + `","name":"node-b","state":"deleted","version":"` + v1 + `","size":0,"checksum":"","error":""},` +
 		`{"id":"` + idC + `","name":"node-c","state":"unreachable","version":"","size":0,"checksum":"","error":"no response"},` +
 		`{"id":"d","name":"node-d","state":"damaged","version":"","size":0,"checksum":"","error":"record damaged"}]}` + "\n"
-	if diff := cmp.Diff(want, n.Ask("GET", "/-/inspect/foo", "").Text); diff != "" {
+	if diff := cmp.Diff(want, n.Request("GET", "/-/inspect/foo", "").Text); diff != "" {
 		t.Errorf("inspect (-want +got):\n%s", diff)
 	}
 }
@@ -421,7 +421,7 @@ func TestNodesStayReadyWhileFullDisksBlockAllWrites(t *testing.T) {
 		coordinator.writable = func() error {
 			return &replication.QuorumError{Need: 2, Alive: test.alive, Known: 3, Written: replication.WrittenNo, Causes: causes}
 		}
-		a := start(t, config).Ask("GET", "/-/ready", "")
+		a := start(t, config).Request("GET", "/-/ready", "")
 		if a.StatusCode != test.want || test.want == 200 && !strings.Contains(a.Text, "[!] new data is rejected: a plain PUT needs 2 of 3") {
 			t.Errorf("%+v: got %d: %s", test, a.StatusCode, a.Text)
 		}

@@ -79,7 +79,7 @@ func (a *API) expiryAfter(ttl time.Duration) (int64, error) {
 	if ttl == 0 {
 		return 0, nil
 	}
-	return a.Coordinator.EndsAfter(ttl)
+	return a.Coordinator.ExpiryAfter(ttl)
 }
 
 // setExpires sets the Expires header if the value has a TTL. The time is rounded down, so that no

@@ -39,14 +39,14 @@ func TestATimeToLiveIsTakenOrRefusedClearly(t *testing.T) {
 		{"DELETE /foo?ttl=1h", 400, "", `Unknown parameter "ttl" for DELETE`},
 	} {
 		method, path, _ := strings.Cut(row.request, " ")
-		a := n.Ask(method, path, "x")
+		a := n.Request(method, path, "x")
 		if expires := a.Header.Get("Expires"); a.StatusCode != row.status || expires != row.expires || !strings.Contains(a.Text, strings.ReplaceAll(row.detail, `"`, `\"`)) {
 			t.Errorf("%s: got %d, expires %q: %s", row.request, a.StatusCode, expires, a.Text)
 		}
 	}
 
 	coordinator.current = replication.Meta{Version: someVersion(7), Ends: 90_000}
-	a := n.Ask("PUT", "/foo?ttl=1h", "x", "If-None-Match", "*")
+	a := n.Request("PUT", "/foo?ttl=1h", "x", "If-None-Match", "*")
 	if expires := a.Header.Get("Expires"); a.StatusCode != 412 || expires != "Thu, 01 Jan 1970 00:01:30 GMT" {
 		t.Errorf("a first write of what is there: got %d, and it ends at %q", a.StatusCode, expires)
 	}
@@ -98,7 +98,7 @@ func TestAValueAndItsTimeToLiveAreReplacedApart(t *testing.T) {
 		if name, text, given := strings.Cut(row.header, ": "); given {
 			headers = []string{name, text}
 		}
-		a := n.Ask(method, path, row.body, headers...)
+		a := n.Request(method, path, row.body, headers...)
 		if expires := a.Header.Get("Expires"); a.StatusCode != row.status || expires != row.expires || written != row.written {
 			t.Errorf("%s with %q where there is a value: %t: got %d, expires %q, wrote %q: %s", row.request, row.header, row.there, a.StatusCode, expires, written, a.Text)
 		}
@@ -122,12 +122,12 @@ func TestAnswersSayWhenAValueExpires(t *testing.T) {
 		method, header string
 		status         int
 	}{{"GET", "If-Match", 200}, {"HEAD", "If-Match", 200}, {"GET", "If-None-Match", 304}} {
-		a := n.Ask(row.method, "/foo", "", row.header, tag)
+		a := n.Request(row.method, "/foo", "", row.header, tag)
 		if got := a.Header.Get("Expires"); a.StatusCode != row.status || got != "Mon, 21 Dec 2026 07:30:00 GMT" {
 			t.Errorf("%s %s: got %d, expires %q", row.method, row.header, a.StatusCode, got)
 		}
 	}
-	if a := n.Ask("GET", "/-/keys", ""); !strings.Contains(a.Text, `"ends":"2026-12-21T07:30:00.999Z"`) || strings.Count(a.Text, "ends") != 1 {
+	if a := n.Request("GET", "/-/keys", ""); !strings.Contains(a.Text, `"ends":"2026-12-21T07:30:00.999Z"`) || strings.Count(a.Text, "ends") != 1 {
 		t.Errorf("list: got %s", a.Text)
 	}
 }

@@ -89,7 +89,7 @@ func (a *API) getRecord(
 	if writes == nil {
 		return a.Coordinator.Get(ctx, key, level)
 	}
-	return a.Coordinator.GetHere(ctx, key, level)
+	return a.Coordinator.GetWithLocal(ctx, key, level)
 }
 
 // valueEvent is an event with a value.
@@ -100,7 +100,7 @@ type valueEvent struct {
 
 // addValueEvent adds the event for a change, with the key's current value, which may be newer than
 // the change. Large events are flushed immediately.
-func (s *watchStream) addValueEvent(ctx context.Context, c replication.Held, id string) error {
+func (s *watchStream) addValueEvent(ctx context.Context, c replication.KeyVersion, id string) error {
 	// A corrupt record has size 0 here, and Record below returns its error.
 	local, _ := s.api.Store.Lookup(c.Key)
 	if c.Deleted && local.Version.Compare(c.Version) > 0 {
@@ -125,7 +125,7 @@ func (s *watchStream) addValueEvent(ctx context.Context, c replication.Held, id 
 	case err != nil || len(record.Value) > maxValueBytes:
 		addChange(&s.EventText, c, id)
 	case record.Deleted:
-		addChange(&s.EventText, replication.Held{Key: c.Key, Version: record.Version, Deleted: true}, id)
+		addChange(&s.EventText, replication.KeyVersion{Key: c.Key, Version: record.Version, Deleted: true}, id)
 	default:
 		s.AddEvent(string(client.Put), id, valueEvent{newEvent(c.Key, record.Version), contentOf(record)})
 	}

@@ -95,7 +95,7 @@ func TestListHasValuesUntilThePageIsFull(t *testing.T) {
 	n := start(t, config)
 	var pages []string
 	for after, more := "", true; more; more = after != "" {
-		a := n.Ask("GET", "/-/keys?values=1&after="+after, "")
+		a := n.Request("GET", "/-/keys?values=1&after="+after, "")
 		var page struct {
 			Keys []struct {
 				client.Key
@@ -125,11 +125,11 @@ func TestListHasValuesUntilThePageIsFull(t *testing.T) {
 	if got := strings.Join(pages, "\n"); got != strings.Join(want, "\n") {
 		t.Errorf("got pages\n%s\nwant\n%s", got, strings.Join(want, "\n"))
 	}
-	if a := n.Ask("GET", "/-/keys?values=1&after=large", ""); !strings.Contains(a.Text, `"type":"a/b"`) {
+	if a := n.Request("GET", "/-/keys?values=1&after=large", ""); !strings.Contains(a.Text, `"type":"a/b"`) {
 		t.Errorf("there is no type: %.200s", a.Text)
 	}
 	var old client.Page // what programs have that know of no values
-	if a := n.Ask("GET", "/-/keys", ""); json.Unmarshal([]byte(a.Text), &old) != nil || len(old.Keys) != 6 || strings.Contains(a.Text, `"value"`) {
+	if a := n.Request("GET", "/-/keys", ""); json.Unmarshal([]byte(a.Text), &old) != nil || len(old.Keys) != 6 || strings.Contains(a.Text, `"value"`) {
 		t.Errorf("without values: got %.200s", a.Text)
 	}
 }
@@ -142,7 +142,7 @@ func TestWatchSendsNoDeleteOfAKeyWithANewerValue(t *testing.T) {
 	r := start(t, config).Open(within(t, time.Minute), "/-/watch?values=1&key=foo", "")
 	first := r.Want(`start {"node":"node-a"}`)
 	change(t, replica, 4, "foo", true)
-	if e, ok := r.Next(); !ok || e.Name != "" || e.Data != "" || e.Id == first.Id {
+	if e, ok := r.Next(); !ok || e.Name != "" || e.Data != "" || e.ID == first.ID {
 		t.Errorf("got event %q, want a marker alone", e)
 	}
 	change(t, replica, 6, "foo", true)
@@ -152,7 +152,7 @@ func TestWatchSendsNoDeleteOfAKeyWithANewerValue(t *testing.T) {
 // unreadable is the coordinator of a node that cannot read its own records.
 type unreadable struct{ *fakeCoordinator }
 
-func (unreadable) GetHere(context.Context, string, replication.Level) (r replication.Record, receipt replication.Receipt, err error) {
+func (unreadable) GetWithLocal(context.Context, string, replication.Level) (r replication.Record, receipt replication.Receipt, err error) {
 	return r, receipt, replication.ErrDamaged
 }
 
@@ -165,7 +165,7 @@ func TestListWithSeenHasOnlyLocalValues(t *testing.T) {
 	config.Coordinator = unreadable{coordinator}
 	n := start(t, config)
 	for query, want := range map[string]bool{"": true, "&seen=" + someVersion(8).String(): false} {
-		if a := n.Ask("GET", "/-/keys?r=1&values=1"+query, ""); a.StatusCode != 200 || strings.Contains(a.Text, "some value") != want || !strings.Contains(a.Text, `"foo"`) {
+		if a := n.Request("GET", "/-/keys?r=1&values=1"+query, ""); a.StatusCode != 200 || strings.Contains(a.Text, "some value") != want || !strings.Contains(a.Text, `"foo"`) {
 			t.Errorf("%q: got %s, want a value: %v", query, a.Text, want)
 		}
 	}

@@ -167,7 +167,7 @@ func (s *watchStream) addBatch(ctx context.Context, b replication.Batch) (err er
 
 // addChanges adds an event for each change. Only the last event carries the new marker. The others
 // carry the previous one, so that a client that resumes from them also receives the rest.
-func (s *watchStream) addChanges(ctx context.Context, changes []replication.Held) error {
+func (s *watchStream) addChanges(ctx context.Context, changes []replication.KeyVersion) error {
 	id := repeatableMarker(s.marker)
 	for i, c := range changes {
 		if i == len(changes)-1 {
@@ -184,7 +184,7 @@ func (s *watchStream) addChanges(ctx context.Context, changes []replication.Held
 
 // updateMarker advances s.marker to the writes that the watch has delivered, and returns it.
 func (s *watchStream) updateMarker() string {
-	if delivered := s.watch.Told(); delivered != nil {
+	if delivered := s.watch.Delivered(); delivered != nil {
 		s.marker = s.api.markers.Text(delivered)
 	}
 	return s.marker
@@ -212,7 +212,7 @@ type encodedStep struct {
 }
 
 func (a *API) encodeStep(s *replication.Step) *encodedStep {
-	step := &encodedStep{marker: a.markers.Text(s.Told), starts: make([]int, len(s.Changes))}
+	step := &encodedStep{marker: a.markers.Text(s.After), starts: make([]int, len(s.Changes))}
 	before := repeatableMarker(a.markers.Text(s.Before))
 	for i, c := range s.Changes {
 		id := before
@@ -233,7 +233,7 @@ func repeatableMarker(marker string) string {
 	return marker
 }
 
-func addChange(e *web.EventText, c replication.Held, id string) {
+func addChange(e *web.EventText, c replication.KeyVersion, id string) {
 	name := client.Put
 	if c.Deleted {
 		name = client.Deleted

@@ -72,7 +72,7 @@ func TestWatchIsAStreamOfEventsThatGoesOnAtAnyNode(t *testing.T) {
 	change(t, other, 3, "other", false)
 	config.Changes, config.Name = other, func() string { return "node-b" }
 	config.Self = idB
-	r = start(t, config).Open(ctx, "/-/watch?prefix=us", last.Id)
+	r = start(t, config).Open(ctx, "/-/watch?prefix=us", last.ID)
 	r.Want("put " + eventData("us5", 5))
 }
 
@@ -104,11 +104,11 @@ func TestWatchFromTheBeginningIsAResetAndTheCurrentState(t *testing.T) {
 	n := start(t, config)
 	n.Open(within(t, time.Minute), "/-/watch", "3.of-a-later-release").Want(`reset {"reason":"from the beginning"}`)
 	r := n.Open(within(t, time.Minute), "/-/watch", marker.Beginning)
-	if e := r.Want(`reset {"reason":"from the beginning"}`); e.Id != marker.Beginning {
-		t.Errorf("marker of a reset: got %q, want %q, from which a client begins again", e.Id, marker.Beginning)
+	if e := r.Want(`reset {"reason":"from the beginning"}`); e.ID != marker.Beginning {
+		t.Errorf("marker of a reset: got %q, want %q, from which a client begins again", e.ID, marker.Beginning)
 	}
 	r.Want("put " + eventData("foo", 1))
-	if e := r.Want(` {"event":"complete"}`); e.Id == marker.Beginning {
+	if e := r.Want(` {"event":"complete"}`); e.ID == marker.Beginning {
 		t.Error("a client that goes on from the end of the current state gets it again")
 	}
 	change(t, replica, 3, "foo", true)
@@ -123,11 +123,11 @@ func TestWatchAtRestSendsHeartbeatsAndMarkers(t *testing.T) {
 	first := r.Want(`start {"node":"node-a"}`)
 	change(t, replica, 1, "other", false) // of no key that is watched, but the marker goes on
 	e, ok := r.Next()
-	if !ok || e.Name != "" || e.Data != "" || e.Id == "" || e.Id == first.Id || r.Beats == 0 {
-		t.Errorf("got event %q with id %q after %d heartbeats, want a marker alone", e, e.Id, r.Beats)
+	if !ok || e.Name != "" || e.Data != "" || e.ID == "" || e.ID == first.ID || r.Beats == 0 {
+		t.Errorf("got event %q with id %q after %d heartbeats, want a marker alone", e, e.ID, r.Beats)
 	}
-	m, err := marker.Parse(e.Id)
-	if err != nil || !m.Told(new(seen.Set)).Has(someVersion(1).Dot) {
+	m, err := marker.Parse(e.ID)
+	if err != nil || !m.Delivered(new(seen.Set)).Has(someVersion(1).Dot) {
 		t.Errorf("marker: got %v, error %v", m, err)
 	}
 }
@@ -171,21 +171,21 @@ func TestWatchRefusesWhatMakesNoSense(t *testing.T) {
 	})
 	n := start(t, config)
 	for _, query := range []string{"prefix=a//b", "key=a&prefix=a", "key=a&key=b", "values=2", "values="} {
-		if a := n.Ask("GET", "/-/watch?"+query, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
+		if a := n.Request("GET", "/-/watch?"+query, ""); a.StatusCode != 400 || a.Code(t) != "bad-parameter" {
 			t.Errorf("?%s: got %d, want 400 bad-parameter", query, a.StatusCode)
 		}
 	}
 	for _, query := range []string{"key=", "key=a//b", "key=a/", "key=-/own"} {
-		if a := n.Ask("GET", "/-/watch?"+query, ""); a.StatusCode != 400 || a.Code(t) != "bad-key" {
+		if a := n.Request("GET", "/-/watch?"+query, ""); a.StatusCode != 400 || a.Code(t) != "bad-key" {
 			t.Errorf("?%s: got %d, want 400 bad-key", query, a.StatusCode)
 		}
 	}
 	for _, marker := range []string{"1", "x", "AAAA", "AAAAAAAA", "%", new(marker.Cache).Text(seen.Of(someVersion(1).Dot))[:10]} {
-		if a := n.Ask("GET", "/-/watch", "", headerLastEvent, marker); a.StatusCode != 400 || a.Code(t) != "bad-header" {
+		if a := n.Request("GET", "/-/watch", "", headerLastEvent, marker); a.StatusCode != 400 || a.Code(t) != "bad-header" {
 			t.Errorf("marker %q: got %d, want 400 bad-header", marker, a.StatusCode)
 		}
 	}
-	if a := n.Ask("GET", "/-/watch", ""); a.StatusCode != 503 || a.Code(t) != "not-ready" {
+	if a := n.Request("GET", "/-/watch", ""); a.StatusCode != 503 || a.Code(t) != "not-ready" {
 		t.Errorf("not synced: got %d, want 503 not-ready", a.StatusCode)
 	}
 }

@@ -30,11 +30,11 @@ func TestWatchesAboveTheirNumberAreRefused(t *testing.T) {
 	ctx, leave := context.WithCancel(within(t, time.Minute))
 	n.Open(ctx, "/-/watch", "").Want(`start {"node":"node-a"}`)
 	n.Open(within(t, time.Minute), "/-/watch", "").Want(`start {"node":"node-a"}`)
-	if a := n.Ask("GET", "/-/watch", ""); a.StatusCode != 503 || a.Code(t) != "overloaded" || !strings.Contains(a.Text, "2 watches") {
+	if a := n.Request("GET", "/-/watch", ""); a.StatusCode != 503 || a.Code(t) != "overloaded" || !strings.Contains(a.Text, "2 watches") {
 		t.Errorf("a third of two: got %d, %s; want 503 overloaded, and why", a.StatusCode, a.Text)
 	}
 	leave()
-	await(t, "the place of one that has left", func() bool { return n.Ask("HEAD", "/-/watch", "").StatusCode == 200 })
+	await(t, "the place of one that has left", func() bool { return n.Request("HEAD", "/-/watch", "").StatusCode == 200 })
 }
 
 // newOldReplica returns the replica of a node that has seen writes of many processes. Their records
@@ -67,8 +67,8 @@ func TestWatchGoesOnAfterTenThousandStarts(t *testing.T) {
 		change(t, replica, 1, "seen", false)
 	}
 	last := r.Want("put " + eventData("seen", 1))
-	if len(last.Id) > 4000 {
-		t.Errorf("the marker has %d characters, want it far below the 8 KiB that proxies take", len(last.Id))
+	if len(last.ID) > 4000 {
+		t.Errorf("the marker has %d characters, want it far below the 8 KiB that proxies take", len(last.ID))
 	}
 
 	// At the other node fifty processes have written since, and the one that had.
@@ -80,7 +80,7 @@ func TestWatchGoesOnAfterTenThousandStarts(t *testing.T) {
 	}
 	change(t, other, 3, "zlater", false)
 	config.Changes, config.Name, config.Self = other, func() string { return "node-b" }, idB
-	r = start(t, config).Open(within(t, time.Minute), "/-/watch", last.Id)
+	r = start(t, config).Open(within(t, time.Minute), "/-/watch", last.ID)
 	var keys []string
 	for len(keys) == 0 || !strings.Contains(keys[len(keys)-1], "zlater") {
 		e, ok := r.Next()

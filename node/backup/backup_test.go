@@ -347,7 +347,7 @@ func TestWriterTakesNoRecordThatIsNone(t *testing.T) {
 
 // The largest value also fits with the extra header of a conflicting value.
 func TestLargestValueIsWrittenAndRead(t *testing.T) {
-	value := make([]byte, backup.MaxValue+replication.LoserRoom+1)
+	value := make([]byte, backup.MaxValue+replication.ConflictOverhead+1)
 	for _, c := range []struct {
 		key  string
 		most int

@@ -23,12 +23,12 @@ const (
 	checksumSize = 4
 
 	// MaxValue is the maximum size of a client's value in bytes. No node accepts a larger value.
-	// Internal records can be larger by replication.LoserRoom.
+	// Internal records can be larger by replication.ConflictOverhead.
 	MaxValue = replication.MaxValue
 	// MaxContentType is the maximum length of a content type in bytes.
 	MaxContentType = replication.MaxContentType
 	// maxBody is the maximum size of a frame's body.
-	maxBody = MaxValue + replication.LoserRoom + 1 + replication.MaxKeyBytes + version.Size + 1 + 8 + 2 + MaxContentType
+	maxBody = MaxValue + replication.ConflictOverhead + 1 + replication.MaxKeyBytes + version.Size + 1 + 8 + 2 + MaxContentType
 	// maxText is the maximum size of the JSON in a header or trailer.
 	maxText = 64 << 10
 
@@ -115,7 +115,7 @@ func (t *tally) add(r replication.Record) error {
 		t.total.Deletions++
 		return nil
 	}
-	if !replication.OwnKey(r.Key) {
+	if !replication.IsInternalKey(r.Key) {
 		t.total.Keys++
 	}
 	t.total.Bytes += uint64(len(r.Value))

@@ -55,7 +55,7 @@ func TestNoKeyAsksForSomethingElse(t *testing.T) {
 	})}})
 	ctx := t.Context()
 	check := func(t rapid.TB, key string) {
-		valid := replication.ValidKey(key) == nil && !replication.OwnKey(key) || len(key) > 255 && key == strings.Repeat("a", len(key))
+		valid := replication.ValidKey(key) == nil && !replication.IsInternalKey(key) || len(key) > 255 && key == strings.Repeat("a", len(key))
 		for verb, call := range calls {
 			asked = ""
 			err := call(ctx, c, key)

@@ -37,14 +37,14 @@ func TestNamesAndKeysAreOneToOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := text.Draw(t, "name")
 		key, err := client.EncodeName(name)
-		if err != nil || replication.ValidKey(key) != nil || replication.OwnKey(key) {
+		if err != nil || replication.ValidKey(key) != nil || replication.IsInternalKey(key) {
 			t.Fatalf("%q: got %s, %v, which is no key", name, key, err)
 		}
 		if got := client.DecodeName(key); got != name {
 			t.Fatalf("%q: got %q back from %s", name, got, key)
 		}
 		plain := client.EncodeKey(name)
-		if replication.ValidKey(plain) != nil || replication.OwnKey(plain) {
+		if replication.ValidKey(plain) != nil || replication.IsInternalKey(plain) {
 			return
 		}
 		if !strings.Contains(name, "\x01") && key != plain {

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Kept is the maximum number of events in a [Log].
-const Kept = 500
+// MaxEvents is the maximum number of events in a [Log].
+const MaxEvents = 500
 
 // Event is a log line that was recorded as an event.
 type Event struct {
@@ -19,12 +19,12 @@ type Event struct {
 	Time   time.Time
 	// Level is info, warn or error.
 	Level string
-	// Part is the component that logged the event, such as "membership".
-	Part string
-	// What holds the constant log message.
-	What string
-	// Facts are the key/value fields of the line. The map is shared and must not be modified.
-	Facts map[string]string
+	// Component is the component that logged the event, such as "membership".
+	Component string
+	// Message holds the constant log message.
+	Message string
+	// Fields are the key/value fields of the line. The map is shared and must not be modified.
+	Fields map[string]string
 }
 
 // Log keeps the latest events. It is safe for concurrent use.
@@ -68,12 +68,12 @@ func (l *Log) Add(part string, level hclog.Level, message string, fields ...[]an
 	if level < hclog.Info || level > hclog.Error {
 		return
 	}
-	e := Event{Time: time.Now(), Level: level.String(), Part: part, What: message, Facts: make(map[string]string)}
+	e := Event{Time: time.Now(), Level: level.String(), Component: part, Message: message, Fields: make(map[string]string)}
 	for _, pairs := range fields {
 		for i := 0; i+1 < len(pairs); i += 2 {
 			name := fmt.Sprint(pairs[i])
 			if !slices.Contains(hiddenFields, name) && (name != "error" || part != "disk") {
-				e.Facts[name] = fmt.Sprint(pairs[i+1])
+				e.Fields[name] = fmt.Sprint(pairs[i+1])
 			}
 		}
 	}
@@ -81,7 +81,7 @@ func (l *Log) Add(part string, level hclog.Level, message string, fields ...[]an
 	defer l.mu.Unlock()
 	l.last++
 	e.Number = l.last
-	if len(l.kept) == Kept {
+	if len(l.kept) == MaxEvents {
 		l.kept = slices.Delete(l.kept, 0, 1)
 	}
 	l.kept = append(l.kept, e)

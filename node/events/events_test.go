@@ -19,9 +19,9 @@ func TestEventsHaveNothingOfTheMachine(t *testing.T) {
 	log.Add("replication", hclog.Debug, "nothing of note")
 	kept, _ := log.After(0)
 	want := []events.Event{
-		{Number: 1, Level: "error", Part: "disk", What: "disk failed", Facts: map[string]string{}},
-		{Number: 2, Level: "warn", Part: "membership", What: "member changed state", Facts: map[string]string{"cluster": "c", "node": "b"}},
-		{Number: 3, Level: "error", Part: "replication", What: "pull failed", Facts: map[string]string{"error": "refused"}},
+		{Number: 1, Level: "error", Component: "disk", Message: "disk failed", Fields: map[string]string{}},
+		{Number: 2, Level: "warn", Component: "membership", Message: "member changed state", Fields: map[string]string{"cluster": "c", "node": "b"}},
+		{Number: 3, Level: "error", Component: "replication", Message: "pull failed", Fields: map[string]string{"error": "refused"}},
 	}
 	if diff := cmp.Diff(want, kept, cmpopts.IgnoreFields(events.Event{}, "Time")); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
@@ -34,12 +34,12 @@ func TestTheLastEventsAreKeptAndWhoeverWaitsIsTold(t *testing.T) {
 	if len(none) > 0 {
 		t.Errorf("at first: got %v", none)
 	}
-	for range events.Kept + 10 {
+	for range events.MaxEvents + 10 {
 		log.Add("node", hclog.Info, "x")
 	}
 	<-changed
 	kept, changed := log.After(3)
-	if len(kept) != events.Kept || kept[0].Number != 11 || kept[events.Kept-1].Number != events.Kept+10 {
+	if len(kept) != events.MaxEvents || kept[0].Number != 11 || kept[events.MaxEvents-1].Number != events.MaxEvents+10 {
 		t.Errorf("got %d events from %d on", len(kept), kept[0].Number)
 	}
 	select {

@@ -36,10 +36,10 @@ type Entry struct {
 	Value []byte
 	// Type is the media type of the value, or empty if the file does not specify one.
 	Type string
-	// Ends is the expiry time, and TTL is the time to live from the moment of the import. At most
+	// ExpiresAt is the expiry time, and TTL is the time to live from the moment of the import. At most
 	// one of them is set. A Writer ignores TTL.
-	Ends time.Time
-	TTL  time.Duration
+	ExpiresAt time.Time
+	TTL       time.Duration
 	// KeepSlash means that a leading slash in Key is part of the name.
 	KeepSlash bool
 	// Tag is a custom YAML tag, such as !vault, on the value or on a node that contains it. Such a

@@ -33,7 +33,7 @@ func (p *pass) readAttributes(line int, e *Entry, field func(name string) string
 		p.notes.add(line, "the type %.80q is not a content type such as text/plain, and is ignored", contentType)
 	}
 	if text := field(fieldEnds); text != "" {
-		e.Ends, err = time.Parse(time.RFC3339, text)
+		e.ExpiresAt, err = time.Parse(time.RFC3339, text)
 		if err != nil {
 			return errorAt(line, "expected a time such as 2030-01-02T15:04:05Z for ends, not %.80q", text)
 		}
@@ -45,7 +45,7 @@ func (p *pass) readAttributes(line int, e *Entry, field func(name string) string
 			return errorAt(line, "the ttl %.80q %v; leave it empty for a key that does not expire", text, err)
 		}
 	}
-	if e.TTL != 0 && !e.Ends.IsZero() {
+	if e.TTL != 0 && !e.ExpiresAt.IsZero() {
 		return errorAt(line, "key %.80q has both ttl and ends; expected only one", e.Key)
 	}
 	if text := field(fieldKeepSlash); text != "" {

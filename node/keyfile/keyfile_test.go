@@ -43,7 +43,7 @@ var samples = map[string][]keyfile.Entry{
 	"lines.json": {
 		{Key: "greeting", Value: []byte("hello"), Type: "text/plain"},
 		{Key: "Jörg B.", Value: []byte{0, 1}},
-		{Key: "session", Value: []byte("\uFEFFtoken"), Ends: time.Date(2099, 1, 2, 3, 4, 5, 0, time.UTC)},
+		{Key: "session", Value: []byte("\uFEFFtoken"), ExpiresAt: time.Date(2099, 1, 2, 3, 4, 5, 0, time.UTC)},
 	},
 }
 
@@ -159,7 +159,7 @@ func TestStoredKeyReturnsKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(rapid.String(), rapid.StringMatching(`[-/.a%~]{0,6}`)).Draw(t, "text")
 		key, err := keyfile.Entry{Key: text}.StoredKey()
-		if err == nil && (replication.ValidKey(key) != nil || replication.OwnKey(key)) {
+		if err == nil && (replication.ValidKey(key) != nil || replication.IsInternalKey(key)) {
 			t.Fatalf("%q would be the key %q: %v", text, key, replication.ValidKey(key))
 		}
 	})

@@ -120,6 +120,6 @@ func formatLine(e Entry) (string, error) {
 		KeepSlash bool      `json:"keep_slash,omitempty"`
 		Ends      time.Time `json:"ends,omitzero"`
 		client.Content
-	}{key, e.needsSlashMark(), e.Ends, client.ContentOf(&client.Value{Data: e.Value, ContentType: e.Type})})
+	}{key, e.needsSlashMark(), e.ExpiresAt, client.ContentOf(&client.Value{Data: e.Value, ContentType: e.Type})})
 	return string(line) + "\n", err
 }

@@ -23,7 +23,7 @@ func (w *Writer) countLosses(e Entry) {
 	if w.format == Lines {
 		return
 	}
-	if !e.Ends.IsZero() {
+	if !e.ExpiresAt.IsZero() {
 		w.losses.TTLs++
 	}
 	if collection.TypeOf(e.Type) != collection.String {

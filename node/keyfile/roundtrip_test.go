@@ -54,7 +54,7 @@ func TestExportThenImportReproducesOrReportsEverything(t *testing.T) {
 			records := drawRecords(t)
 			for _, name := range slices.Sorted(maps.Keys(records)) {
 				r := records[name]
-				err := w.Write(keyfile.Entry{Key: name, KeepSlash: true, Value: []byte(r.Value), Type: r.Type, Ends: r.Ends})
+				err := w.Write(keyfile.Entry{Key: name, KeepSlash: true, Value: []byte(r.Value), Type: r.Type, ExpiresAt: r.Ends})
 				if err == nil {
 					written[name] = r
 				} else if format == keyfile.Lines || format == keyfile.Etcd {
@@ -117,7 +117,7 @@ func readRecords(t *rapid.T, text []byte, format keyfile.Format) map[string]reco
 			t.Fatalf("%v in\n%s", err, text)
 		}
 		if !e.Folder {
-			records[e.Name()] = record{string(e.Value), e.Type, e.Ends}
+			records[e.Name()] = record{string(e.Value), e.Type, e.ExpiresAt}
 		}
 	}
 	if notes := r.Notes(); notes != nil {

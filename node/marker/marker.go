@@ -80,11 +80,11 @@ func isFutureFormat(text string) bool {
 	return found && err == nil && number > 2
 }
 
-// Told returns the set of delivered writes. known is this node's seen set. Told returns nil if a
+// Delivered returns the set of delivered writes. known is this node's seen set. Delivered returns nil if a
 // folded marker cannot be decoded, because the node has not seen all delivered writes yet or too
 // many origins have written since. The result is shared and must not be modified, and known must
 // not be modified during the call.
-func (m *Marker) Told(known *seen.Set) *seen.Set {
+func (m *Marker) Delivered(known *seen.Set) *seen.Set {
 	delivered := m.delivered.Load()
 	if delivered == nil {
 		delivered = m.fold.recoverSeen(known, m.unsettled)

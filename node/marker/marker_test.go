@@ -51,7 +51,7 @@ func TestMarkerOfTenThousandOriginsIsShortAndExact(t *testing.T) {
 	if len(text) > 3000 {
 		t.Errorf("the marker has %d characters, want at most 3,000", len(text))
 	}
-	if got := read(t, text).Told(delivered); got == nil || !got.Equal(delivered) {
+	if got := read(t, text).Delivered(delivered); got == nil || !got.Equal(delivered) {
 		t.Error("where nothing has changed it is another set")
 	}
 	// A hundred processes have begun since, and thirty others went on.
@@ -62,11 +62,11 @@ func TestMarkerOfTenThousandOriginsIsShortAndExact(t *testing.T) {
 	for _, origin := range delivered.Origins()[500:530] {
 		grow(known, origin, delivered.Last(origin)+1+r.Uint64N(1000))
 	}
-	if got := read(t, text).Told(known); got == nil || !got.Equal(delivered) {
+	if got := read(t, text).Delivered(known); got == nil || !got.Equal(delivered) {
 		t.Error("where more was written it is another set")
 	}
 	behind := history(rand.New(rand.NewPCG(1, 2)), 9_999)
-	if got := read(t, text).Told(behind); got != nil {
+	if got := read(t, text).Delivered(behind); got != nil {
 		t.Error("a node that is behind has read it")
 	}
 }
@@ -84,7 +84,7 @@ func TestMarkersAreReadAfterManyChanges(t *testing.T) {
 			for range row.changed {
 				grow(known, r.Uint64(), 1+r.Uint64N(1000))
 			}
-			if got := read(t, text).Told(known); got != nil {
+			if got := read(t, text).Delivered(known); got != nil {
 				could++
 				if !got.Equal(delivered) {
 					t.Fatalf("%d changes: it is another set", row.changed)
@@ -113,16 +113,16 @@ func TestMarkersNeverStandForAnythingElse(t *testing.T) {
 		m := read(t, formatFolded(delivered, unsettled))
 		known := delivered.Clone()
 		known.Union(more)
-		if got := m.Told(known); got != nil && !got.Equal(delivered) {
+		if got := m.Delivered(known); got != nil && !got.Equal(delivered) {
 			t.Fatalf("delivered %v, read as %v where %v was seen", delivered, got, known)
 		} else if got == nil && len(unsettled.Origins()) > 0 {
 			t.Fatalf("delivered %v, not read where %v was seen", delivered, known)
 		}
 		m = read(t, formatFolded(delivered, unsettled)) // which has not been read yet
-		if got := m.Told(more); got != nil && !got.Equal(delivered) {
+		if got := m.Delivered(more); got != nil && !got.Equal(delivered) {
 			t.Fatalf("delivered %v, read as %v where only %v was seen", delivered, got, more)
 		}
-		if got := read(t, formatWhole(delivered)).Told(more); !got.Equal(delivered) {
+		if got := read(t, formatWhole(delivered)).Delivered(more); !got.Equal(delivered) {
 			t.Fatalf("delivered %v, read as %v", delivered, got)
 		}
 	})
@@ -140,7 +140,7 @@ func TestGapsThatMayBeFilledAreInTheMarker(t *testing.T) {
 	m := read(t, cache.Text(delivered))
 	known := delivered.Clone()
 	known.Add(version.Dot{Origin: 7, Counter: 2})
-	if got := m.Told(known); got == nil || !got.Equal(delivered) {
+	if got := m.Delivered(known); got == nil || !got.Equal(delivered) {
 		t.Errorf("with the gap filled: got %v", got.Counters(7))
 	}
 	if got, want := m.unsettled.String(), "7:1,3"; got != want {
@@ -176,7 +176,7 @@ func TestParseRefusesWhatIsNoMarker(t *testing.T) {
 func TestMarkersOfLaterFormsBeginAnew(t *testing.T) {
 	set := seen.Of(version.Dot{Origin: 1, Counter: 1})
 	for _, text := range []string{"3.", "3.AAAA", "3." + formatWhole(set), "17.x-y_z"} {
-		if got := read(t, text).Told(set); len(got.Origins()) > 0 {
+		if got := read(t, text).Delivered(set); len(got.Origins()) > 0 {
 			t.Errorf("%q: got %v, want nothing", text, got)
 		}
 	}
@@ -198,7 +198,7 @@ func TestMarkersAreThoseOfEarlierReleases(t *testing.T) {
 	for line := range strings.Lines(string(text)) {
 		markers++
 		marker, set, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
-		delivered := read(t, marker).Told(new(seen.Set))
+		delivered := read(t, marker).Delivered(new(seen.Set))
 		if got := delivered.String(); got != set {
 			t.Errorf("%.40s: got %.80s, want %.80s", marker, got, set)
 		}
@@ -225,7 +225,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		if got := m.Told(set); got != nil && m.fold != nil && got.Checksum() != m.fold.hash {
+		if got := m.Delivered(set); got != nil && m.fold != nil && got.Checksum() != m.fold.hash {
 			t.Fatalf("%q stands for a set that it does not name", text)
 		}
 	})
@@ -249,7 +249,7 @@ func BenchmarkTold(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if read(b, text).Told(known) == nil {
+		if read(b, text).Delivered(known) == nil {
 			b.Fatal("not read")
 		}
 	}

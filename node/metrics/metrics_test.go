@@ -38,7 +38,7 @@ type fake struct {
 	progress replication.SyncProgress
 	collect  replication.CollectorStats
 	differs  bool
-	losers   replication.LoserStats
+	losers   replication.ConflictStats
 	keys     int
 	disk     disk.Stats
 	room     disk.Space
@@ -61,20 +61,20 @@ type (
 	fakeStore       fake
 )
 
-func (f *fakeMembers) Snapshot() *membership.Snapshot          { return &f.snapshot }
-func (f *fakeMembers) Stats() membership.Stats                 { return f.members }
-func (f *fakePort) Stats() transport.Stats                     { return f.port }
-func (f *fakeCoordinator) Stats() replication.CoordinatorStats { return f.requests }
-func (f *fakeCoordinator) Writable() error                     { return f.refusal }
-func (f *fakeCoordinator) LoserStats() replication.LoserStats  { return f.losers }
-func (f *fakeMonitor) Skew() error                             { return f.skew }
-func (f *fakeSyncer) Stats() replication.SyncStats             { return f.sync }
-func (f *fakeSyncer) Progress() replication.SyncProgress       { return f.progress }
-func (f *fakeCollector) Stats() replication.CollectorStats     { return f.collect }
-func (f *fakeSyncer) Differs() bool                            { return f.differs }
-func (f *fakeStore) Len() int                                  { return f.keys }
-func (f *fakeStore) Stats() disk.Stats                         { return f.disk }
-func (f *fakeStore) Space() disk.Space                         { return f.room }
+func (f *fakeMembers) Snapshot() *membership.Snapshot               { return &f.snapshot }
+func (f *fakeMembers) Stats() membership.Stats                      { return f.members }
+func (f *fakePort) Stats() transport.Stats                          { return f.port }
+func (f *fakeCoordinator) Stats() replication.CoordinatorStats      { return f.requests }
+func (f *fakeCoordinator) Writable() error                          { return f.refusal }
+func (f *fakeCoordinator) ConflictStats() replication.ConflictStats { return f.losers }
+func (f *fakeMonitor) Skew() error                                  { return f.skew }
+func (f *fakeSyncer) Stats() replication.SyncStats                  { return f.sync }
+func (f *fakeSyncer) Progress() replication.SyncProgress            { return f.progress }
+func (f *fakeCollector) Stats() replication.CollectorStats          { return f.collect }
+func (f *fakeSyncer) HasDiverged() bool                             { return f.differs }
+func (f *fakeStore) Len() int                                       { return f.keys }
+func (f *fakeStore) Stats() disk.Stats                              { return f.disk }
+func (f *fakeStore) Space() disk.Space                              { return f.room }
 func (f *fakeMonitor) Peer(id string) (replication.PeerStatus, bool) {
 	status, known := f.peers[id]
 	return status, known
@@ -174,10 +174,10 @@ snakes_peer_clock_skew_seconds{peer="b"} -2
 snakes_peer_last_exchange_timestamp_seconds{peer="b"} 1.7e+09`},
 	{"requests for keys end", func(f *fake) {
 		f.requests = replication.CoordinatorStats{
-			Puts:    replication.Outcomes{OK: 1, TooFew: 2, Unknown: 3, Abandoned: 4},
-			Deletes: replication.Outcomes{OK: 5, TooFew: 6, Unknown: 7, Abandoned: 8},
-			Gets:    replication.Outcomes{OK: 9, TooFew: 10, Abandoned: 11},
-			Lists:   replication.Outcomes{OK: 12, TooFew: 13, Abandoned: 14},
+			Puts:    replication.Outcomes{OK: 1, Unavailable: 2, Unknown: 3, Abandoned: 4},
+			Deletes: replication.Outcomes{OK: 5, Unavailable: 6, Unknown: 7, Abandoned: 8},
+			Gets:    replication.Outcomes{OK: 9, Unavailable: 10, Abandoned: 11},
+			Lists:   replication.Outcomes{OK: 12, Unavailable: 13, Abandoned: 14},
 		}
 	}, `
 snakes_quorum_requests_total{op="put",outcome="ok"} 1
@@ -217,13 +217,13 @@ snakes_tombstones_collected_total 5
 snakes_tombstones_waiting{peer="c"} 8
 snakes_tombstones_waiting_seconds{peer="c"} 3600`},
 	{"digests differ", func(f *fake) {
-		f.sync, f.differs = replication.SyncStats{Mismatches: 1, Mended: 2, Unexplained: 3}, true
+		f.sync, f.differs = replication.SyncStats{Mismatches: 1, Repaired: 2, Unexplained: 3}, true
 	}, `
 snakes_digest_mismatches_total 1
 snakes_digest_mended_records_total 2
 snakes_digest_unexplained_records_total 3
 snakes_digest_differs 1`},
-	{"values lose conflicts", func(f *fake) { f.losers = replication.LoserStats{Keys: 2, Values: 3, Bytes: 40, Dropped: 5} }, `
+	{"values lose conflicts", func(f *fake) { f.losers = replication.ConflictStats{Keys: 2, Values: 3, Bytes: 40, Dropped: 5} }, `
 snakes_conflict_keys 2
 snakes_conflict_bytes 40
 snakes_conflict_dropped_values_total 5`},
@@ -258,7 +258,7 @@ snakes_damaged_records_found_total 3
 snakes_damaged_records_mended_total 2`},
 	{"others connect", func(f *fake) {
 		f.port = transport.Stats{
-			Streams: 1, Requests: 2, Silent: 3, Unknown: 4, Crowded: 5, AcceptErrors: 6, Packets: 7, PacketsDropped: 8,
+			Streams: 1, Requests: 2, Silent: 3, Unknown: 4, Evicted: 5, AcceptErrors: 6, Packets: 7, PacketsDropped: 8,
 		}
 	}, `
 snakes_port_connections_total{kind="gossip"} 1

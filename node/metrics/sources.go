@@ -28,7 +28,7 @@ type Sources struct {
 	Coordinator interface {
 		Stats() replication.CoordinatorStats
 		Writable() error
-		LoserStats() replication.LoserStats
+		ConflictStats() replication.ConflictStats
 	}
 	// Monitor tracks the state of the other members. Its Skew returns nil if this node's clock
 	// agrees with theirs.
@@ -39,7 +39,7 @@ type Sources struct {
 	Syncer interface {
 		Stats() replication.SyncStats
 		Progress() replication.SyncProgress
-		Differs() bool
+		HasDiverged() bool
 	}
 	Collector interface {
 		Stats() replication.CollectorStats
@@ -211,7 +211,7 @@ func (s Sources) writeRequests(w metricWriter) {
 	for op, o := range map[string]replication.Outcomes{
 		"put": stats.Puts, "delete": stats.Deletes, "get": stats.Gets, "list": stats.Lists,
 	} {
-		outcomes := map[string]uint64{"ok": o.OK, "too_few": o.TooFew, "abandoned": o.Abandoned}
+		outcomes := map[string]uint64{"ok": o.OK, "too_few": o.Unavailable, "abandoned": o.Abandoned}
 		if op == "put" || op == "delete" {
 			outcomes["unknown"] = o.Unknown
 		}
@@ -228,7 +228,7 @@ func (s Sources) writeRequests(w metricWriter) {
 func (s Sources) writeRepair(w metricWriter) {
 	sync := s.Syncer.Stats()
 	progress := s.Syncer.Progress()
-	conflicts := s.Coordinator.LoserStats()
+	conflicts := s.Coordinator.ConflictStats()
 	pulls := map[string]uint64{"complete": sync.Complete, "incomplete": sync.Incomplete, "failed": sync.Failed}
 	for result, count := range pulls {
 		w.writeCounter("sync_pulls_total", "Anti-entropy pulls of missed writes, by result.", count, "result", result)
@@ -241,13 +241,13 @@ func (s Sources) writeRepair(w metricWriter) {
 		float64(progress.Offered-min(progress.Pulled, progress.Offered)))
 	w.writeCounter("digest_mismatches_total",
 		"Comparisons that found a member with the same seen set but different records.", sync.Mismatches)
-	w.writeCounter("digest_mended_records_total", "Corrupt records repaired by a pull.", sync.Mended)
+	w.writeCounter("digest_mended_records_total", "Corrupt records repaired by a pull.", sync.Repaired)
 	w.writeCounter("digest_unexplained_records_total",
 		"Records that other members have and this node lacks for no known reason. They are not copied.",
 		sync.Unexplained)
 	w.writeGauge("digest_differs",
 		"1 if this node's records differ from those of most members although it has seen the same writes.",
-		fromBool(s.Syncer.Differs()))
+		fromBool(s.Syncer.HasDiverged()))
 	w.writeGauge("conflict_keys", "Keys with conflicting values.", float64(conflicts.Keys))
 	w.writeGauge("conflict_bytes", "Bytes of conflicting values stored.", float64(conflicts.Bytes))
 	w.writeCounter("conflict_dropped_values_total", "Conflicting values dropped because their size limit was reached.",
@@ -300,7 +300,7 @@ func (s Sources) writePort(w metricWriter) {
 		"requests": stats.Requests,
 		"silent":   stats.Silent,
 		"unknown":  stats.Unknown,
-		"crowded":  stats.Crowded,
+		"crowded":  stats.Evicted,
 	} {
 		w.writeCounter("port_connections_total", "Connections to the node's port, by kind.", count, "kind", kind)
 	}

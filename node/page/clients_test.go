@@ -44,14 +44,14 @@ func TestTheClientsPageShowsEachApplication(t *testing.T) {
 	}
 	n := node.start(t)
 
-	page := n.Ask("GET", "/-/ui/clients", "", password("the-token-of-prometheus")...).Text
+	page := n.Request("GET", "/-/ui/clients", "", password("the-token-of-prometheus")...).Text
 	expectText(t, page, ">shop</th>", ">blog</th>", ">201<", ">54,321<", "<em>17</em>", ">1,234<", "<em>full:</em> 5.2 MB <small>of 4.2 MB",
 		">Database 1</th>", ">43,210<", "<em>16</em>", ">1,200<", "&lt;b&gt;worker", "redis-py", ">3 min<", "Only the oldest 200")
 	if got := strings.Count(page, "192.0.2.1:4000"); got != maxConnections {
 		t.Errorf("got %d connections, want %d", got, maxConnections)
 	}
 
-	page = n.Ask("GET", "/-/ui/clients", "", password("the-token-of-the-blog")...).Text
+	page = n.Request("GET", "/-/ui/clients", "", password("the-token-of-the-blog")...).Text
 	expectText(t, page, ">blog</th>", `<a href="/-/ui/keys?prefix=10%2F">Database 10</a>`, ">77<", "No Redis client is connected")
 	if strings.Contains(page, "shop") || strings.Contains(page, "Database 1<") {
 		t.Errorf("a scoped token sees another application: %s", page)

@@ -35,7 +35,7 @@ func (c *conflict) Excerpt(v client.ConflictValue) string {
 
 // findConflict returns all values of key, or nil if none conflict or if that is unknown.
 func (p *Page) findConflict(w *web.Response, r *http.Request, key string) *conflict {
-	if p.api.Coordinator.LoserStats().Keys == 0 {
+	if p.api.Coordinator.ConflictStats().Keys == 0 {
 		return nil
 	}
 	response := p.api.SendSubRequest(w, r, http.MethodGet, api.ConflictsPath+"/"+key, make(http.Header), nil)

@@ -29,28 +29,28 @@ func losing(node *node, loser *replication.Record) *loses {
 	return kept
 }
 
-func (l *loses) Losers(context.Context, string, replication.Level) (found []version.Version, receipt replication.Receipt, err error) {
+func (l *loses) ConflictVersions(context.Context, string, replication.Level) (found []version.Version, receipt replication.Receipt, err error) {
 	if l.loser != nil {
 		found = append(found, l.loser.Version)
 	}
 	return found, receipt, nil
 }
 
-func (l *loses) Loser(context.Context, string, version.Version) (replication.Loser, error) {
+func (l *loses) GetConflictValue(context.Context, string, version.Version) (replication.ConflictValue, error) {
 	if l.loser == nil {
-		return replication.Loser{}, replication.ErrNotFound
+		return replication.ConflictValue{}, replication.ErrNotFound
 	}
-	return replication.Loser{Record: *l.loser, Node: "node-b"}, nil
+	return replication.ConflictValue{Record: *l.loser, Node: "node-b"}, nil
 }
 
-func (l *loses) LargestLoser(string) int64 { return 0 }
+func (l *loses) LargestConflictSize(string) int64 { return 0 }
 
-func (l *loses) Settle(context.Context, string, []version.Version) error {
+func (l *loses) ResolveConflict(context.Context, string, []version.Version) error {
 	l.loser = nil
 	return nil
 }
 
-func (l *loses) Writer(version.Version) string { return "node-a" }
+func (l *loses) WriterName(version.Version) string { return "node-a" }
 
 // A conflicting value can be picked from the key lookup, unless another client has resolved the
 // conflict first.
@@ -58,13 +58,13 @@ func TestWhatLostAConflictCanBeChosenAtTheLookUp(t *testing.T) {
 	node := threeMembers()
 	kept := losing(node, nil)
 	n := node.start(t)
-	if page := n.Ask("GET", "/-/ui/?key=foo", ""); strings.Contains(page.Text, "conflicting values") {
+	if page := n.Request("GET", "/-/ui/?key=foo", ""); strings.Contains(page.Text, "conflicting values") {
 		t.Error("the page tells of a conflict where there is none")
 	}
 	lost := replication.Record{Key: "foo", Version: someVersion(50), ContentType: "text/x", Value: []byte("<b>lost</b>\x00")}
 	kept.set("foo", "current", "text/plain")
 	kept.loser = &lost
-	page := n.Ask("GET", "/-/ui/?key=foo", "")
+	page := n.Request("GET", "/-/ui/?key=foo", "")
 	for _, want := range []string{"conflicting values", "3c 62 3e 6c 6f 73 74", "node-b", "current", "snakes conflicts foo"} {
 		if !strings.Contains(page.Text, want) {
 			t.Errorf("the look-up has no %q", want)
@@ -75,7 +75,7 @@ func TestWhatLostAConflictCanBeChosenAtTheLookUp(t *testing.T) {
 	if a := post(n, "/-/ui/value", form); a.StatusCode != 412 || string(kept.value.Value) != "newer" || kept.loser == nil {
 		t.Errorf("chosen after somebody has written: got %d, and the key has %q", a.StatusCode, kept.value.Value)
 	}
-	form = formIn(t, n.Ask("GET", "/-/ui/?key=foo", "").Text)
+	form = formIn(t, n.Request("GET", "/-/ui/?key=foo", "").Text)
 	if a := post(n, "/-/ui/value", form); a.StatusCode != 200 || string(kept.value.Value) != string(lost.Value) || kept.value.ContentType != "text/x" || kept.loser != nil {
 		t.Errorf("got %d: %s, and the key has %q", a.StatusCode, a.Text, kept.value.Value)
 	}
@@ -94,7 +94,7 @@ func TestADeleteThatLostAConflictCanBeChosen(t *testing.T) {
 	kept := losing(node, &lost)
 	kept.set("foo", "current", "text/plain")
 	n := node.start(t)
-	page := n.Ask("GET", "/-/ui/?key=foo", "").Text
+	page := n.Request("GET", "/-/ui/?key=foo", "").Text
 	if !strings.Contains(page, "(deleted)") || !strings.Contains(page, `action="/-/ui/delete"`) {
 		t.Fatalf("the look-up offers no delete: %s", page)
 	}
@@ -103,7 +103,7 @@ func TestADeleteThatLostAConflictCanBeChosen(t *testing.T) {
 	if a := post(n, "/-/ui/delete", form); a.StatusCode != 412 || kept.value == nil || kept.loser == nil || !strings.Contains(a.Text, "Look up the key") {
 		t.Errorf("chosen after somebody has written: got %d: %s", a.StatusCode, a.Text)
 	}
-	form = formIn(t, n.Ask("GET", "/-/ui/?key=foo", "").Text)
+	form = formIn(t, n.Request("GET", "/-/ui/?key=foo", "").Text)
 	if a := post(n, "/-/ui/delete", form); a.StatusCode != 200 || kept.value != nil || kept.loser != nil {
 		t.Errorf("got %d: %s; the key has a value: %t, and the conflict is there: %t", a.StatusCode, a.Text, kept.value != nil, kept.loser != nil)
 	}
@@ -116,13 +116,13 @@ func TestWhatSomebodyMakesOfAllValuesSettlesTheConflict(t *testing.T) {
 	kept := losing(node, &replication.Record{Key: "foo", Version: someVersion(50), Value: []byte("lost")})
 	kept.set("foo", "current", "text/plain")
 	n := node.start(t)
-	page := n.Ask("GET", "/-/ui/?key=foo", "").Text
+	page := n.Request("GET", "/-/ui/?key=foo", "").Text
 	before, _, found := strings.Cut(page, `">write</a>`)
 	if !found {
 		t.Fatalf("the look-up leads to no form: %s", page)
 	}
 	link := html.UnescapeString(before[strings.LastIndex(before, `"`)+1:])
-	form := formIn(t, n.Ask("GET", link, "").Text)
+	form := formIn(t, n.Request("GET", link, "").Text)
 	kept.loser = &replication.Record{Key: "foo", Version: someVersion(51), Value: []byte("lost, too")}
 	a := post(n, "/-/ui/value", form) // with the text of now, so that this value is kept
 	if a.StatusCode != 412 || kept.loser == nil || !strings.Contains(a.Text, "The values of this key were changed") {

@@ -23,7 +23,7 @@ func TestTheTTLFieldKeepsSetsAndRemovesTheTTL(t *testing.T) {
 		} {
 			kept.set("user:1", data, "x/y")
 			kept.value.Ends = time.Now().Add(time.Hour).UnixMilli()
-			before, form := *kept.value, formIn(t, n.Ask("GET", "/-/ui/value?key=user:1", "").Text)
+			before, form := *kept.value, formIn(t, n.Request("GET", "/-/ui/value?key=user:1", "").Text)
 			form.Set("ttl", typed)
 			began := time.Now()
 			a, after := post(n, "/-/ui/value", form), *kept.value
@@ -49,7 +49,7 @@ func TestATTLChangeThatLostARaceIsNotReportedAsSaved(t *testing.T) {
 	n := node.start(t)
 	for _, data := range []string{"text", "\x00binary"} {
 		kept.set("foo", data, "text/plain")
-		form := formIn(t, n.Ask("GET", "/-/ui/value?key=foo", "").Text)
+		form := formIn(t, n.Request("GET", "/-/ui/value?key=foo", "").Text)
 		form.Set("ttl", "1h")
 		kept.set("foo", data, "text/plain")
 		a := post(n, "/-/ui/value", form)
@@ -66,7 +66,7 @@ func TestANewKeyIsCreatedOnlyIfItIsValidAndDoesNotExist(t *testing.T) {
 	node := threeMembers()
 	kept := keeping(node)
 	n := node.start(t)
-	form := formIn(t, n.Ask("GET", "/-/ui/new?prefix=user:", "").Text)
+	form := formIn(t, n.Request("GET", "/-/ui/new?prefix=user:", "").Text)
 	form.Set("text", "mine")
 	form.Set("ttl", "1h")
 	for key, want := range map[string]string{"user:1": "--keys any", "": "A key must have 1 to", "-/x": "reserved"} {
@@ -91,7 +91,7 @@ func TestFormattingChangesOnlyWhiteSpaceAndStoresNothing(t *testing.T) {
 	kept := keeping(node)
 	n := node.start(t)
 	kept.set("foo", `{"z":12345678901234567890123,"a":1.10,"a":"\u00f6<"}`, "application/json")
-	page := n.Ask("GET", "/-/ui/value?key=foo", "").Text
+	page := n.Request("GET", "/-/ui/value?key=foo", "").Text
 	expectText(t, page, `<span class="field">&#34;z&#34;</span>: <span class="literal">12345678901234567890123</span>`)
 	form := formIn(t, page)
 	form.Set("format", "json")
@@ -120,7 +120,7 @@ func TestACollectionIsEditedAsJSONAndMustStayValid(t *testing.T) {
 	kept := keeping(node)
 	n := node.start(t)
 	kept.set("foo", `{"a":"1"}`, collection.Hash.ContentType())
-	form := formIn(t, n.Ask("GET", "/-/ui/value?key=foo", "").Text)
+	form := formIn(t, n.Request("GET", "/-/ui/value?key=foo", "").Text)
 	form.Set("text", `{"a":["1"]}`)
 	a := post(n, "/-/ui/value", form)
 	if expectText(t, a.Text, "invalid JSON for a Redis hash"); a.StatusCode != 400 || kept.wrote != 1 || formIn(t, a.Text).Encode() != form.Encode() {
@@ -180,7 +180,7 @@ func TestEachKindOfValueHasItsView(t *testing.T) {
 		{`{"a":`, collection.Hash.ContentType(), "", true, []string{"not a valid hash"}},
 	} {
 		kept.set("foo", row.data, row.contentType)
-		page := n.Ask("GET", "/-/ui/value?key=foo"+row.query, "").Text
+		page := n.Request("GET", "/-/ui/value?key=foo"+row.query, "").Text
 		if expectText(t, page, row.want...); formIn(t, page).Has("text") != row.isEditable {
 			t.Errorf("%.20q: want a text field: %t", row.data, row.isEditable)
 		}

@@ -32,8 +32,8 @@ func (p *Page) showEvents(w *web.Response, r *http.Request) error {
 	list := eventList{
 		dialog: p.newDialog(w, sectionEvents, "Events"),
 		Now:    time.Now(),
-		Events: p.latestEvents(w.Grant, events.Kept),
-		Kept:   events.Kept,
+		Events: p.latestEvents(w.Grant, events.MaxEvents),
+		Kept:   events.MaxEvents,
 	}
 	switch level := parameters["level"]; level {
 	case "warn":

@@ -42,7 +42,7 @@ type node struct {
 type coordinator struct {
 	*replication.Node
 	inspect func(key string) (replication.Inspection, error)
-	losers  replication.LoserStats
+	losers  replication.ConflictStats
 }
 
 func (c *coordinator) Inspect(_ context.Context, key string) (replication.Inspection, error) {
@@ -51,7 +51,7 @@ func (c *coordinator) Inspect(_ context.Context, key string) (replication.Inspec
 
 func (c *coordinator) Writable() error { return nil }
 
-func (c *coordinator) LoserStats() replication.LoserStats { return c.losers }
+func (c *coordinator) ConflictStats() replication.ConflictStats { return c.losers }
 
 type cluster struct {
 	snapshot *membership.Snapshot
@@ -59,7 +59,7 @@ type cluster struct {
 }
 
 func (c *cluster) Snapshot() *membership.Snapshot { return c.snapshot }
-func (c *cluster) Apart() error                   { return nil }
+func (c *cluster) JoinProblem() error             { return nil }
 func (c *cluster) Forget(_ context.Context, nameOrID string, force bool) error {
 	return c.forget(nameOrID, force)
 }
@@ -83,7 +83,7 @@ func (store) Space() disk.Space   { return disk.Space{Free: 7 << 30, Size: 9 << 
 
 type syncer struct{}
 
-func (syncer) Differs() bool { return false }
+func (syncer) HasDiverged() bool { return false }
 
 func (syncer) Progress() replication.SyncProgress { return replication.SyncProgress{} }
 
@@ -128,9 +128,9 @@ func threeMembers() *node {
 		},
 		Store: store{}, Syncer: syncer{}, Collector: collector{}, Events: n.events, MaxBodyBytes: 1 << 20, MaxWriteBytes: 1 << 20,
 		Metrics: metrics.New(""), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
-		Troubles: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, Merged: func() error { return nil },
-		Stays: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
-		ToWall: sameTime, FromWall: sameTime, ClockAlone: func() bool { return false },
+		LinkProblems: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, CheckMerged: func() error { return nil },
+		LeaveError: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
+		ToWall: sameTime, FromWall: sameTime, ClockUnsynchronised: func() bool { return false },
 	}
 	n.ask = func(_ context.Context, id string) (client.Members, error) {
 		if id == idA {

@@ -43,7 +43,7 @@ func TestTheKeyListShowsFoldersTypesAndTTLs(t *testing.T) {
 	kept.value.Ends = time.Now().Add(26*time.Hour + 30*time.Minute).UnixMilli()
 	kept.list([]string{"2/user:", "2/user:%3Ci%3EJ%C3%B6rg"}, []string{"2/user:42:"})
 	kept.listing.Next = "2/user:42:"
-	expectText(t, node.start(t).Ask("GET", "/-/ui/keys?prefix=2/user:", "").Text,
+	expectText(t, node.start(t).Request("GET", "/-/ui/keys?prefix=2/user:", "").Text,
 		`<option value="0">Database 0 (all 1,000,000 keys)</option><option value="2" selected>Database 2 (1 key)</option><option value="10">`, `value="user:"`,
 		`href="/-/ui/keys">All keys</a>`, `href="/-/ui/keys?prefix=2%2F">Database 2</a>`, `href="/-/ui/keys?prefix=2%2Fuser%3A">user:</a>`,
 		"<b>1,000,000 keys</b> · 1,200 with a TTL · 4.1 GB on disk",
@@ -68,14 +68,14 @@ func TestASearchIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		"prefix=a&after=a:b&flat=1": `a after "a:b" by nothing`,
 	} {
 		kept.listed = nil
-		if a := n.Ask("GET", "/-/ui/keys?"+query, ""); a.StatusCode != 200 || !slices.Equal(kept.listed, []string{want}) {
+		if a := n.Request("GET", "/-/ui/keys?"+query, ""); a.StatusCode != 200 || !slices.Equal(kept.listed, []string{want}) {
 			t.Errorf("%s: got %d and the lists %q, want %s", query, a.StatusCode, kept.listed, want)
 		}
 	}
 	for query, want := range map[string]string{
 		"prefix=-/": "reserved for the node", "prefix=" + strings.Repeat("a", 5000): "at most 255 characters", "db=10000": "db must be a number", "db=x": "db must be a number",
 	} {
-		if a := n.Ask("GET", "/-/ui/keys?"+query, "", "Accept", "text/html"); a.StatusCode != 400 || !strings.Contains(a.Text, want) {
+		if a := n.Request("GET", "/-/ui/keys?"+query, "", "Accept", "text/html"); a.StatusCode != 400 || !strings.Contains(a.Text, want) {
 			t.Errorf("%.20s: got %d, want 400 and %q", query, a.StatusCode, want)
 		}
 	}
@@ -95,7 +95,7 @@ func TestTheWorkForAPageDependsOnlyOnItsRows(t *testing.T) {
 		kept.set("foo", strings.Repeat("a", size), "text/plain")
 		kept.list(keys, folders)
 		kept.listed, kept.reads, kept.counts = nil, 0, 0
-		a := n.Ask("GET", "/-/ui/keys", "")
+		a := n.Request("GET", "/-/ui/keys", "")
 		if rows := strings.Count(a.Text, `role="rowheader"`); rows != listLimit || len(kept.listed) != 1 || kept.reads != wantReads || kept.counts > len(folders)+2 {
 			t.Errorf("values of %d bytes: %d rows took %d lists, %d reads and %d counts", size, rows, len(kept.listed), kept.reads, kept.counts)
 		}
@@ -108,7 +108,7 @@ func TestTheListDoesNotDescribeAnOutdatedReplica(t *testing.T) {
 	kept.set("foo", "outdated", "text/plain")
 	kept.list([]string{"foo"}, nil)
 	kept.listing.Keys[0].Version = someVersion(9)
-	if a := node.start(t).Ask("GET", "/-/ui/keys", ""); a.StatusCode != 200 || strings.Contains(a.Text, "outdated") {
+	if a := node.start(t).Request("GET", "/-/ui/keys", ""); a.StatusCode != 200 || strings.Contains(a.Text, "outdated") {
 		t.Errorf("got %d: %s", a.StatusCode, a.Text)
 	}
 }
@@ -119,9 +119,9 @@ func TestADeleteReturnsToThePageOfTheList(t *testing.T) {
 	kept.set("user:1", "ann", "text/plain")
 	kept.list([]string{"user:1"}, nil)
 	n := node.start(t)
-	_, link, _ := strings.Cut(n.Ask("GET", "/-/ui/keys?prefix=us&after=use&flat=1", "").Text, `class="remove" href="`)
+	_, link, _ := strings.Cut(n.Request("GET", "/-/ui/keys?prefix=us&after=use&flat=1", "").Text, `class="remove" href="`)
 	link, _, _ = strings.Cut(link, `"`)
-	form := formIn(t, n.Ask("GET", html.UnescapeString(link), "").Text)
+	form := formIn(t, n.Request("GET", html.UnescapeString(link), "").Text)
 	kept.list(nil, nil)
 	expectText(t, post(n, "/-/ui/delete", form).Text, "user:1 was deleted.", `data-location="/-/ui/keys?after=use&amp;flat=1&amp;prefix=us"`)
 	if kept.value != nil || kept.listed[0] != kept.listed[1] {
@@ -155,7 +155,7 @@ func TestEventsHaveAPageOfTheirOwn(t *testing.T) {
 	}
 	n := node.start(t)
 	for query, want := range map[string]int{"": 2 * maxEvents, "?level=warn": 0} {
-		if a := n.Ask("GET", "/-/ui/events"+query, ""); strings.Count(a.Text, "<b>routine</b>") != want || !strings.Contains(a.Text, "<b>a warning</b>") {
+		if a := n.Request("GET", "/-/ui/events"+query, ""); strings.Count(a.Text, "<b>routine</b>") != want || !strings.Contains(a.Text, "<b>a warning</b>") {
 			t.Errorf("%q: want the warning and %d other events: %s", query, want, a.Text)
 		}
 	}
@@ -174,19 +174,19 @@ func TestATokenSeesOnlyItsScope(t *testing.T) {
 	n := node.start(t)
 	shop, monitor := password("the-token-of-the-shop"), password("the-token-of-prometheus")
 
-	a := n.Ask("GET", "/-/ui/keys", "", shop...)
+	a := n.Request("GET", "/-/ui/keys", "", shop...)
 	expectText(t, a.Text, "token <b>shop</b>", `href="/-/ui/keys">Database 2</a>`, `href="/-/ui/new?prefix=2%2f"`)
 	if strings.Count(a.Text, "<option") != 1 || !slices.Equal(kept.listed, []string{`2/ after "" by /,:`}) {
 		t.Errorf("the key browser listed %q, or offers other databases: %s", kept.listed, a.Text)
 	}
 	for _, as := range [][]string{shop, monitor} {
 		for _, path := range []string{"keys?db=10", "value?key=10/private", "file?key=10/private"} {
-			if a := n.Ask("GET", "/-/ui/"+path, "", as...); a.StatusCode != 403 {
+			if a := n.Request("GET", "/-/ui/"+path, "", as...); a.StatusCode != 403 {
 				t.Errorf("%s: got %d, want 403", path, a.StatusCode)
 			}
 		}
 		for _, path := range []string{"/-/ui/", "/-/ui/events"} {
-			if a := n.Ask("GET", path, "", as...); !strings.Contains(a.Text, "request failed") || strings.Contains(a.Text, "private") {
+			if a := n.Request("GET", path, "", as...); !strings.Contains(a.Text, "request failed") || strings.Contains(a.Text, "private") {
 				t.Errorf("%s must show the event without its key: %s", path, a.Text)
 			}
 		}
@@ -194,7 +194,7 @@ func TestATokenSeesOnlyItsScope(t *testing.T) {
 	if a := post(n, "/-/ui/value", url.Values{"key": {"10/private"}, "text": {"x"}, "etag": {"*"}}, shop...); a.StatusCode != 403 || kept.wrote != 1 {
 		t.Errorf("a write outside the scope: got %d", a.StatusCode)
 	}
-	if a := n.Ask("GET", "/-/ui/", "", monitor...); strings.Contains(a.Text, keysPath) || strings.Contains(a.Text, `id="lookup"`) {
+	if a := n.Request("GET", "/-/ui/", "", monitor...); strings.Contains(a.Text, keysPath) || strings.Contains(a.Text, `id="lookup"`) {
 		t.Error("the overview offers keys to a monitor token")
 	}
 

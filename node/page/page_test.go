@@ -25,10 +25,10 @@ import (
 
 // awaitPage polls the overview until it contains all of words. Polling is needed because rendering
 // does not wait long for the views of other members.
-func awaitPage(n *webtest.Node, words ...string) webtest.Answer {
+func awaitPage(n *webtest.Node, words ...string) webtest.Reply {
 	n.T.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		a := n.Ask("GET", "/-/ui/", "")
+		a := n.Request("GET", "/-/ui/", "")
 		missing := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return strings.Contains(a.Text, word) })
 		if len(missing) == 0 {
 			return a
@@ -86,7 +86,7 @@ func TestALargeClusterFitsOnThePage(t *testing.T) {
 	for range 100 {
 		node.events.Add("node", hclog.Error, "something went wrong", []any{"node", "node-1.example.org", "error", strings.Repeat("because ", 20)})
 	}
-	a := start(t, page).Ask("GET", "/-/ui/", "")
+	a := start(t, page).Request("GET", "/-/ui/", "")
 	t.Logf("25 members, 15 minutes of requests, %d events: %d bytes", maxEvents, len(a.Text))
 	if len(a.Text) > 100_000 || !strings.Contains(a.Text, "<polyline") || strings.Count(a.Text, "something went wrong") != maxEvents {
 		t.Errorf("got %d bytes with %d events, want all of it in 100,000", len(a.Text), strings.Count(a.Text, "something went wrong"))
@@ -109,7 +109,7 @@ func TestNothingThatOthersSayIsMarkup(t *testing.T) {
 	}
 	n := node.start(t)
 	for _, path := range []string{"/-/ui/?key=foo", "/-/ui/events", "/-/ui/forget?member=" + idC, "/-/ui/forget?member=%22%3E%3Cscript%3E", "/-/ui/?key=%22%3E%3Cscript%3E", "/-/ui/%22%3E%3Cscript%3E"} {
-		a := n.Ask("GET", path, "", "Accept", "text/html")
+		a := n.Request("GET", path, "", "Accept", "text/html")
 		if got := strings.Count(a.Text, "<script"); got != 1 || strings.Contains(a.Text, `href="javascript:`) {
 			t.Errorf("%s: got %d scripts, want the page's own", path, got)
 		}
@@ -133,7 +133,7 @@ func TestASilentMemberHoldsUpNoPage(t *testing.T) {
 	const seen, silent = `<tr><th scope="row">node-b</th><td class="c alive">`, `<tr><th scope="row">zoe</th><td class="unknown" colspan="4">no response`
 	awaitPage(n, seen, silent)
 	for range 5 {
-		if a := n.Ask("GET", "/-/ui/", ""); !strings.Contains(a.Text, seen) || !strings.Contains(a.Text, silent) {
+		if a := n.Request("GET", "/-/ui/", ""); !strings.Contains(a.Text, seen) || !strings.Contains(a.Text, silent) {
 			t.Errorf("node-b has no view, or zoe has one, or no row: %s", a.Text)
 		}
 	}
@@ -227,7 +227,7 @@ func TestALookUpIsOnThePage(t *testing.T) {
 		}}, nil
 	}
 	n := node.start(t)
-	a := n.Ask("GET", "/-/ui/?key=foo", "")
+	a := n.Request("GET", "/-/ui/?key=foo", "")
 	for _, want := range []string{"1 of 2 members hold it.", "12,345", "364b3fb7", someVersion(2).String() + " <b>wins</b>", "snakes inspect foo --server http://127.0.0.1:9000"} {
 		if !strings.Contains(a.Text, want) {
 			t.Errorf("the look-up has no %q", want)
@@ -236,7 +236,7 @@ func TestALookUpIsOnThePage(t *testing.T) {
 	if strings.Contains(a.Text, "/data/secret") || strings.Index(a.Text, ">node-a</th><td role") > strings.Index(a.Text, ">node-b</th><td role") {
 		t.Error("the look-up shows a path, or is in no order")
 	}
-	if a := n.Ask("GET", "/-/ui/?key=a-b", ""); a.StatusCode != 200 || !strings.Contains(a.Text, `class="error">A key must be 1 to 255`) {
+	if a := n.Request("GET", "/-/ui/?key=a-b", ""); a.StatusCode != 200 || !strings.Contains(a.Text, `class="error">A key must be 1 to 255`) {
 		t.Errorf("of a bad key: got %d, want a page that says so", a.StatusCode)
 	}
 }
@@ -244,18 +244,18 @@ func TestALookUpIsOnThePage(t *testing.T) {
 func TestTheFilesOfThePageStayWhatTheyAre(t *testing.T) {
 	node := threeMembers()
 	n := node.start(t)
-	page := n.Ask("GET", "/-/ui/", "")
+	page := n.Request("GET", "/-/ui/", "")
 	found := regexp.MustCompile(`(?:href|src)="(/-/ui/[a-z-]+-[0-9a-f]{12}\.(?:css|js|svg))"`).FindAllStringSubmatch(page.Text, -1)
 	if len(found) != 3 {
 		t.Fatalf("got files %q, want an icon, a style and a script", found)
 	}
 	for _, m := range found {
-		a := n.Ask("GET", m[1], "")
+		a := n.Request("GET", m[1], "")
 		if a.StatusCode != 200 || len(a.Text) < 100 || !strings.Contains(a.Header.Get("Cache-Control"), "immutable") || strings.HasPrefix(a.Header.Get("Content-Type"), "text/plain") {
 			t.Errorf("%s: got %d, %d bytes, %v", m[1], a.StatusCode, len(a.Text), a.Header)
 		}
 	}
-	if a := n.Ask("GET", "/-/ui/page.css", ""); a.StatusCode != 404 || a.Code(t) != "not-found" {
+	if a := n.Request("GET", "/-/ui/page.css", ""); a.StatusCode != 404 || a.Code(t) != "not-found" {
 		t.Errorf("a file that is not there: got %d", a.StatusCode)
 	}
 }
@@ -263,7 +263,7 @@ func TestTheFilesOfThePageStayWhatTheyAre(t *testing.T) {
 func TestPagesTakeWhatTheyAreFor(t *testing.T) {
 	n := threeMembers().start(t)
 	for path, want := range map[string]string{"/-/ui": "GET, HEAD", "/-/ui/": "GET, HEAD", "/-/ui/live": "GET, HEAD", "/-/ui/forget": "GET, HEAD, POST"} {
-		if a := n.Ask("PATCH", path, ""); a.StatusCode != 405 || a.Header.Get("Allow") != want {
+		if a := n.Request("PATCH", path, ""); a.StatusCode != 405 || a.Header.Get("Allow") != want {
 			t.Errorf("PATCH %s: got %d and Allow %q, want 405 and %q", path, a.StatusCode, a.Header.Get("Allow"), want)
 		}
 	}
@@ -279,7 +279,7 @@ func TestForgettingIsAskedForFirst(t *testing.T) {
 	}
 	n := node.start(t)
 	form := []string{"Content-Type", "application/x-www-form-urlencoded", "Accept", "text/html"}
-	question := n.Ask("GET", "/-/ui/forget?member="+idC, "")
+	question := n.Request("GET", "/-/ui/forget?member="+idC, "")
 	for _, want := range []string{"Forget node-c?", "2 members instead of 3", `<form method="post" action="/-/ui/forget">`, `name="member" value="` + idC + `"`, "snakes forget node-c --server"} {
 		if !strings.Contains(question.Text, want) {
 			t.Errorf("the question has no %q: %s", want, question.Text)
@@ -289,22 +289,22 @@ func TestForgettingIsAskedForFirst(t *testing.T) {
 		t.Error("the question offers force while there is a majority")
 	}
 	for id, want := range map[string]string{idB: "Only a member that has failed or was stopped", "nobody": "Member not found"} {
-		if a := n.Ask("GET", "/-/ui/forget?member="+id, ""); !strings.Contains(a.Text, want) || strings.Contains(a.Text, "<form") {
+		if a := n.Request("GET", "/-/ui/forget?member="+id, ""); !strings.Contains(a.Text, want) || strings.Contains(a.Text, "<form") {
 			t.Errorf("about %s: got %s, want %q and no form", id, a.Text, want)
 		}
 	}
 	if forgotten != nil {
 		t.Fatalf("forgotten by a question: %q", forgotten)
 	}
-	if a := n.Ask("POST", "/-/ui/forget", "member="+idC, form...); a.StatusCode != 200 || !strings.Contains(a.Text, "node-c was forgotten. The cluster now has") {
+	if a := n.Request("POST", "/-/ui/forget", "member="+idC, form...); a.StatusCode != 200 || !strings.Contains(a.Text, "node-c was forgotten. The cluster now has") {
 		t.Errorf("forget: got %d %s", a.StatusCode, a.Text)
 	}
 	fails = membership.ErrMinority
-	if a := n.Ask("POST", "/-/ui/forget", "force=1&member="+idC, form...); a.StatusCode != 409 || !strings.Contains(a.Text, "<h2>No majority of members</h2>") {
+	if a := n.Request("POST", "/-/ui/forget", "force=1&member="+idC, form...); a.StatusCode != 409 || !strings.Contains(a.Text, "<h2>No majority of members</h2>") {
 		t.Errorf("forget that fails: got %d %s", a.StatusCode, a.Text)
 	}
 	for _, body := range []string{"member=nobody", "", "member=%zz"} {
-		if a := n.Ask("POST", "/-/ui/forget", body, form...); a.StatusCode < 400 || a.StatusCode >= 500 {
+		if a := n.Request("POST", "/-/ui/forget", body, form...); a.StatusCode < 400 || a.StatusCode >= 500 {
 			t.Errorf("forget by %q: got %d", body, a.StatusCode)
 		}
 	}
@@ -312,7 +312,7 @@ func TestForgettingIsAskedForFirst(t *testing.T) {
 		t.Errorf("forgotten: %q, want %q", forgotten, want)
 	}
 	node.cluster.snapshot.Members[2].Live = false
-	if a := n.Ask("GET", "/-/ui/forget?member="+idC, ""); !strings.Contains(a.Text, `name="force" value="1"`) || !strings.Contains(a.Text, "snakes forget node-c --force") {
+	if a := n.Request("GET", "/-/ui/forget?member="+idC, ""); !strings.Contains(a.Text, `name="force" value="1"`) || !strings.Contains(a.Text, "snakes forget node-c --force") {
 		t.Errorf("without a majority: no force in %s", a.Text)
 	}
 }
@@ -327,14 +327,14 @@ func TestOnlyThePageItselfMayDoThings(t *testing.T) {
 		{"Origin", "http://evil.example"},
 		{"X-Forwarded-For", "192.0.2.1"},
 	} {
-		if a := n.Ask("POST", "/-/ui/leave", "x=1", append(headers, "Accept", "text/html")...); a.StatusCode != 403 || !strings.Contains(a.Text, "<h2>Forbidden</h2>") {
+		if a := n.Request("POST", "/-/ui/leave", "x=1", append(headers, "Accept", "text/html")...); a.StatusCode != 403 || !strings.Contains(a.Text, "<h2>Forbidden</h2>") {
 			t.Errorf("%q: got %d, want 403 on a page", headers, a.StatusCode)
 		}
 	}
-	if a := n.Ask("GET", "/-/ui/leave", "", "X-Forwarded-For", "192.0.2.1"); strings.Contains(a.Text, "<form") || !strings.Contains(a.Text, "only be changed from the node&#39;s own machine") {
+	if a := n.Request("GET", "/-/ui/leave", "", "X-Forwarded-For", "192.0.2.1"); strings.Contains(a.Text, "<form") || !strings.Contains(a.Text, "only be changed from the node&#39;s own machine") {
 		t.Errorf("from another machine the question has a button: %s", a.Text)
 	}
-	if a := n.Ask("GET", "/-/ui/leave", ""); !strings.Contains(a.Text, "<form") {
+	if a := n.Request("GET", "/-/ui/leave", ""); !strings.Contains(a.Text, "<form") {
 		t.Errorf("from this machine the question has no button: %s", a.Text)
 	}
 }
@@ -349,13 +349,13 @@ func TestADrainedNodeOffersToCallThatOff(t *testing.T) {
 		path, button string
 		drained      bool
 	}{{"drain", "Drain node-a", true}, {"undrain", "Undrain node-a", false}} {
-		if a := n.Ask("GET", "/-/ui/", ""); !strings.Contains(a.Text, `<a class="act" href="/-/ui/`+row.path+`">`) || !strings.Contains(a.Text, ">snakes "+row.path+" --server http://127.0.0.1:9000<") {
+		if a := n.Request("GET", "/-/ui/", ""); !strings.Contains(a.Text, `<a class="act" href="/-/ui/`+row.path+`">`) || !strings.Contains(a.Text, ">snakes "+row.path+" --server http://127.0.0.1:9000<") {
 			t.Errorf("the page does not offer to %s", row.path)
 		}
-		if a := n.Ask("GET", "/-/ui/"+row.path, ""); !strings.Contains(a.Text, "<button>"+row.button+"</button>") || drained.Load() == row.drained {
+		if a := n.Request("GET", "/-/ui/"+row.path, ""); !strings.Contains(a.Text, "<button>"+row.button+"</button>") || drained.Load() == row.drained {
 			t.Errorf("the question: got %s, drained %v", a.Text, drained.Load())
 		}
-		if a := n.Ask("POST", "/-/ui/"+row.path, "x=1"); a.StatusCode != 200 || drained.Load() != row.drained {
+		if a := n.Request("POST", "/-/ui/"+row.path, "x=1"); a.StatusCode != 200 || drained.Load() != row.drained {
 			t.Errorf("%s: got %d, drained %v", row.path, a.StatusCode, drained.Load())
 		}
 	}
@@ -386,9 +386,11 @@ func TestABrowserShowsATokenAsAPassword(t *testing.T) {
 	var left int
 	*node.operations = operations{leave: func() error { left++; return nil }}
 	n := node.start(t)
-	as := func(method, path, token string) webtest.Answer { return n.Ask(method, path, "x=1", password(token)...) }
+	as := func(method, path, token string) webtest.Reply {
+		return n.Request(method, path, "x=1", password(token)...)
+	}
 	for _, path := range []string{"/-/ui/", "/-/ui/live", "/-/ui/leave", "/-/ui/page.css"} {
-		a := n.Ask("GET", path, "", "Accept", "text/html")
+		a := n.Request("GET", path, "", "Accept", "text/html")
 		if a.StatusCode != 401 || !strings.HasPrefix(a.Header.Get("WWW-Authenticate"), "Basic realm=") || !strings.Contains(a.Text, "<h2>Unauthorized</h2>") {
 			t.Errorf("%s without a token: got %d, %v", path, a.StatusCode, a.Header)
 		}

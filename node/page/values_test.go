@@ -49,10 +49,10 @@ func (h *holds) Get(context.Context, string, replication.Level) (replication.Rec
 func (h *holds) PutIf(
 	ctx context.Context, key string, value []byte, contentType string, level replication.Level, holds func(replication.Meta) bool,
 ) (replication.Receipt, error) {
-	return h.PutFor(ctx, 0, key, value, contentType, level, holds)
+	return h.PutWithTTL(ctx, 0, key, value, contentType, level, holds)
 }
 
-func (h *holds) PutFor(
+func (h *holds) PutWithTTL(
 	_ context.Context, ttl time.Duration, key string, value []byte, contentType string, _ replication.Level, holds func(replication.Meta) bool,
 ) (replication.Receipt, error) {
 	if h.fails != nil {
@@ -68,7 +68,7 @@ func (h *holds) PutFor(
 	} else if ttl != 0 {
 		h.value.Ends = time.Now().Add(ttl).UnixMilli()
 	}
-	return replication.Receipt{Version: h.value.Version, Ends: h.value.Ends}, nil
+	return replication.Receipt{Version: h.value.Version, ExpiresAt: h.value.Ends}, nil
 }
 
 func (h *holds) DeleteIf(_ context.Context, _ string, _ replication.Level, holds func(replication.Meta) bool) (replication.Receipt, error) {
@@ -90,11 +90,11 @@ func (h *holds) List(ctx context.Context, span replication.Span, level replicati
 	return h.ListFolders(ctx, span, "nothing", level, false)
 }
 
-func (h *holds) EndsAfter(ttl time.Duration) (int64, error) {
+func (h *holds) ExpiryAfter(ttl time.Duration) (int64, error) {
 	return time.Now().Add(ttl).UnixMilli(), nil
 }
 
-func (h *holds) UpdateAlone(
+func (h *holds) UpdateUnbatched(
 	_ context.Context, key string, _ replication.Level, change func(replication.Record) (replication.Record, bool),
 ) (replication.Receipt, error) {
 	var current replication.Record
@@ -107,7 +107,7 @@ func (h *holds) UpdateAlone(
 	}
 	h.set(key, string(next.Value), next.ContentType)
 	h.value.Ends = next.Ends
-	return replication.Receipt{Version: h.value.Version, Ends: next.Ends}, nil
+	return replication.Receipt{Version: h.value.Version, ExpiresAt: next.Ends}, nil
 }
 
 // set simulates a write by another client.
@@ -178,8 +178,8 @@ func formIn(t rapid.TB, text string) url.Values {
 const formType = "application/x-www-form-urlencoded"
 
 // post sends a form.
-func post(n *webtest.Node, path string, fields url.Values, headers ...string) webtest.Answer {
-	return n.Ask("POST", path, fields.Encode(), append(headers, "Content-Type", formType)...)
+func post(n *webtest.Node, path string, fields url.Values, headers ...string) webtest.Reply {
+	return n.Request("POST", path, fields.Encode(), append(headers, "Content-Type", formType)...)
 }
 
 // password returns the header with which a browser sends a token.
@@ -206,7 +206,7 @@ func TestWhatIsSavedUntouchedStaysAsItWas(t *testing.T) {
 			kept.value.Ends = time.Now().Add(time.Hour).UnixMilli()
 		}
 		before := *kept.value
-		form := formIn(t, n.Ask("GET", "/-/ui/value?key=foo", "").Text)
+		form := formIn(t, n.Request("GET", "/-/ui/value?key=foo", "").Text)
 		if plain := !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' && c != '\n' || c >= 0x7f }); !form.Has("text") && plain {
 			t.Fatalf("%q has no text field", text)
 		}
@@ -235,11 +235,11 @@ func TestNothingThatWasTypedIsLost(t *testing.T) {
 	kept := keeping(node)
 	n := node.start(t)
 	open := func() url.Values {
-		form := formIn(t, n.Ask("GET", "/-/ui/value?key=foo", "").Text)
+		form := formIn(t, n.Request("GET", "/-/ui/value?key=foo", "").Text)
 		form.Set("text", "mine")
 		return form
 	}
-	expect := func(a webtest.Answer, status int, words ...string) url.Values {
+	expect := func(a webtest.Reply, status int, words ...string) url.Values {
 		t.Helper()
 		for _, word := range words {
 			if a.StatusCode != status || !strings.Contains(a.Text, word) {
@@ -275,10 +275,10 @@ func TestADeleteIsOfWhatSomebodyLookedAt(t *testing.T) {
 	n := node.start(t)
 	kept.set("foo", "first", "text/plain")
 	question := func() url.Values {
-		page := n.Ask("GET", "/-/ui/value?key=foo", "").Text
+		page := n.Request("GET", "/-/ui/value?key=foo", "").Text
 		_, link, _ := strings.Cut(page, `<a class="act remove" href="/-/ui/delete`)
 		link, _, _ = strings.Cut(link, `"`)
-		return formIn(t, n.Ask("GET", "/-/ui/delete"+html.UnescapeString(link), "").Text)
+		return formIn(t, n.Request("GET", "/-/ui/delete"+html.UnescapeString(link), "").Text)
 	}
 	form := question()
 	kept.set("foo", "second", "text/plain")
@@ -311,14 +311,14 @@ func TestOnlyWhoMayWriteChangesValues(t *testing.T) {
 	kept.set("foo", "text", "text/plain")
 	n := node.start(t)
 	reads, writes := password("the-token-that-reads"), password("the-token-that-writes")
-	a := n.Ask("GET", "/-/ui/value?key=foo", "", reads...)
+	a := n.Request("GET", "/-/ui/value?key=foo", "", reads...)
 	if a.StatusCode != 200 || formIn(t, a.Text) != nil || strings.Contains(a.Text, "Delete…") || !strings.Contains(a.Text, "\ntext</pre>") {
 		t.Errorf("who may read: got %d %s", a.StatusCode, a.Text)
 	}
-	if a := n.Ask("GET", "/-/ui/delete?key=foo&etag=x", "", reads...); formIn(t, a.Text) != nil || !strings.Contains(a.Text, "with a write token") {
+	if a := n.Request("GET", "/-/ui/delete?key=foo&etag=x", "", reads...); formIn(t, a.Text) != nil || !strings.Contains(a.Text, "with a write token") {
 		t.Errorf("who may read is offered to delete: %s", a.Text)
 	}
-	form := formIn(t, n.Ask("GET", "/-/ui/value?key=foo", "", writes...).Text)
+	form := formIn(t, n.Request("GET", "/-/ui/value?key=foo", "", writes...).Text)
 	for _, path := range []string{"/-/ui/value", "/-/ui/delete"} {
 		for _, headers := range [][]string{reads, append(slices.Clone(writes), "Sec-Fetch-Site", "cross-site"), append(slices.Clone(writes), "Origin", "null")} {
 			if a := post(n, path, form, headers...); a.StatusCode != 403 || kept.wrote != 1 || kept.value == nil {
@@ -350,13 +350,13 @@ func TestAFileIsNoPageOfTheNode(t *testing.T) {
 		"text/html": "application/octet-stream", "text/javascript": "application/octet-stream", "image/png,text/html": "application/octet-stream",
 	} {
 		kept.set("foo", "<script>alert(1)</script>", contentType)
-		a := n.Ask("GET", "/-/ui/file?key=a/J%25C3%25B6rg%2522%250D%250A", "")
+		a := n.Request("GET", "/-/ui/file?key=a/J%25C3%25B6rg%2522%250D%250A", "")
 		h := a.Header
 		if a.StatusCode != 200 || a.Text != "<script>alert(1)</script>" || h.Get("Content-Type") != want || h.Get("X-Content-Type-Options") != "nosniff" ||
 			h.Get("Content-Security-Policy") != "default-src 'none'; sandbox" || h.Get("Content-Disposition") != "attachment; filename*=utf-8''J%C3%B6rg%22%0D%0A" {
 			t.Errorf("%s: got %d %v", contentType, a.StatusCode, h)
 		}
-		image := strings.Contains(n.Ask("GET", "/-/ui/value?key=foo", "").Text, "<img")
+		image := strings.Contains(n.Request("GET", "/-/ui/value?key=foo", "").Text, "<img")
 		if image != (want != "application/octet-stream") {
 			t.Errorf("%s is shown as an image: %v", contentType, image)
 		}
@@ -368,7 +368,7 @@ func TestLargeValuesAreNotOnThePage(t *testing.T) {
 	kept := keeping(node)
 	n := node.start(t)
 	kept.set("foo", strings.Repeat("a", maxText+1), "text/plain")
-	if a := n.Ask("GET", "/-/ui/value?key=foo", ""); formIn(t, a.Text).Has("text") || len(a.Text) > 12_000 || !strings.Contains(a.Text, "too large") || !strings.Contains(a.Text, "65,537 bytes") {
+	if a := n.Request("GET", "/-/ui/value?key=foo", ""); formIn(t, a.Text).Has("text") || len(a.Text) > 12_000 || !strings.Contains(a.Text, "too large") || !strings.Contains(a.Text, "65,537 bytes") {
 		t.Errorf("got %d bytes", len(a.Text))
 	}
 }

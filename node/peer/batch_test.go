@@ -74,7 +74,7 @@ func newFar(t *testing.T, id string) *far {
 func askerFor(t *testing.T, nodes map[string]*far) *Client {
 	t.Helper()
 	p := NewClient(ClientConfig{
-		Waiting: 64 << 20, Between: backpressure.NewLimiter(128 << 20),
+		MaxQueuedBytes: 64 << 20, BodyMemory: backpressure.NewLimiter(128 << 20),
 		Hello: func() membership.Hello {
 			return membership.Hello{ID: idA, ClusterID: "c1", Address: "127.0.0.1:9000", Origin: 0xa}
 		},

@@ -119,7 +119,7 @@ type batch[Q, A any] struct {
 // the deadline, or up to checkInterval later. A zero deadline means that it does not expire.
 //
 // The callback's error is the error of send, errTooManyCalls, context.DeadlineExceeded, or the
-// error passed to Leave. It wraps replication.ErrNotSent if the call was never sent.
+// error passed to Cancel. It wraps replication.ErrNotSent if the call was never sent.
 func (b *batcher[Q, A]) start(req Q, deadline time.Time, callback func(A, error)) *queuedCall[Q, A] {
 	c := &queuedCall[Q, A]{batcher: b, req: req, size: b.size(req), deadline: deadline, callback: callback}
 	b.mu.Lock()
@@ -192,7 +192,7 @@ func (b *batcher[Q, A]) takeBatch(now time.Time) *batch[Q, A] {
 		return true
 	})
 	next.callers = len(next.calls)
-	next.due = now.Add(lateAfter + replication.More(next.bytes))
+	next.due = now.Add(lateAfter + replication.TransferTime(next.bytes))
 	b.queuedBytes -= next.bytes
 	return next
 }
@@ -236,8 +236,8 @@ func (b *batcher[Q, A]) finishBatch(f *batch[Q, A], err error) []*queuedCall[Q, 
 	return f.calls
 }
 
-// Leave implements replication.Call.
-func (c *queuedCall[Q, A]) Leave(cause error) {
+// Cancel implements replication.Call.
+func (c *queuedCall[Q, A]) Cancel(cause error) {
 	c.batcher.mu.Lock()
 	abandoned := c.batcher.abandon(c)
 	c.batcher.mu.Unlock()

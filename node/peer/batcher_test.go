@@ -596,7 +596,7 @@ func TestACallIsAnsweredOnceHoweverItEnds(t *testing.T) {
 			begun := r.start("foo", until, func(string, error) { answers.Add(1) })
 			ending.Go(func() {
 				time.Sleep(time.Duration(rand.N(int64(4 * time.Millisecond))))
-				begun.Leave(errLost)
+				begun.Cancel(errLost)
 			})
 		}
 		ending.Go(func() {

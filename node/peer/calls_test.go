@@ -19,7 +19,7 @@ func answerOf[A any](ctx context.Context, begin func(answer func(A, error)) repl
 	case r := <-results:
 		return r.answer, r.err
 	case <-ctx.Done():
-		call.Leave(ctx.Err())
+		call.Cancel(ctx.Err())
 		r := <-results
 		return r.answer, r.err
 	}

@@ -44,27 +44,27 @@ type ClientConfig struct {
 	// Identity authenticates this node and verifies its peers. It is nil if the cluster has no
 	// secret, in which case connections are not encrypted.
 	Identity *secret.Identity
-	// Waiting limits the total size in bytes of the calls that are queued or in flight, per
+	// MaxQueuedBytes limits the total size in bytes of the calls that are queued or in flight, per
 	// batcher.
-	Waiting int64
-	// Between limits the memory used by HTTP response bodies from peers, in bytes.
-	Between *backpressure.Limiter
+	MaxQueuedBytes int64
+	// BodyMemory limits the memory used by HTTP response bodies from peers, in bytes.
+	BodyMemory *backpressure.Limiter
 	// Logger receives warnings about peers. By default they are discarded.
 	Logger hclog.Logger
 	// OnRequest, if not nil, is called after each request. err is nil if the peer responded, even
 	// with an error. It must not block.
 	OnRequest func(id, op string, took time.Duration, err error)
-	// OnTrouble, if not nil, is called for each HTTP response with the reason why the peer cannot
+	// OnLinkProblem, if not nil, is called for each HTTP response with the reason why the peer cannot
 	// reach this node, or "" if it can. It must not block.
-	OnTrouble func(id, trouble string)
+	OnLinkProblem func(id, trouble string)
 }
 
 // RosterUser is the part of the membership that a Client uses.
 type RosterUser interface {
 	Roster
-	// Refused is called with each error that a peer returns for a whole request. This is how a node
+	// Rejected is called with each error that a peer returns for a whole request. This is how a node
 	// learns that it was removed or that its ID is in use.
-	Refused(err error)
+	Rejected(err error)
 }
 
 // errClosed is returned for calls after Close.
@@ -178,8 +178,8 @@ func begin[A any](p *Client, id string, callback func(A, error), start func(*lin
 // finishedCall is a replication.Call whose callback has already run.
 type finishedCall struct{}
 
-// Leave implements replication.Call.
-func (finishedCall) Leave(error) {}
+// Cancel implements replication.Call.
+func (finishedCall) Cancel(error) {}
 
 // Silent implements replication.Peers. It reports whether node id is to blame for a call that
 // started at since and has no response yet.
@@ -246,7 +246,7 @@ func (p *Client) Reported(ctx context.Context, id string) ([]replication.Reporte
 }
 
 // Range implements replication.Peers.
-func (p *Client) Range(ctx context.Context, id string, span replication.Span) (replication.Stretch, error) {
+func (p *Client) Range(ctx context.Context, id string, span replication.Span) (replication.RangeResult, error) {
 	return invoke(ctx, p, opRange, id, span)
 }
 
@@ -330,7 +330,7 @@ type rawRequest struct {
 	op, id, address string
 	body            []byte
 	maxResponse     int64 // limit for the response body, in bytes
-	reserved        int64 // bytes acquired from Between for the response
+	reserved        int64 // bytes acquired from BodyMemory for the response
 }
 
 // send sends a request, points c at the response body, and calls decode if the request succeeded.
@@ -340,7 +340,7 @@ func (p *Client) send(ctx context.Context, r *rawRequest, c *codec, decode func(
 		ctx, cancel = context.WithTimeout(ctx, defaultCallTimeout)
 		defer cancel()
 	}
-	defer func() { p.Between.Release(r.reserved) }() // only after the response is decoded
+	defer func() { p.BodyMemory.Release(r.reserved) }() // only after the response is decoded
 	began := time.Now()
 	resp, status, repeated, err := p.roundTrip(ctx, r)
 	if p.OnRequest != nil {
@@ -357,11 +357,11 @@ func (p *Client) send(ctx context.Context, r *rawRequest, c *codec, decode func(
 	return err
 }
 
-// maybeExecuted converts replication.ErrNotSent to replication.ErrUnheard. It is for requests that
+// maybeExecuted converts replication.ErrNotSent to replication.ErrResponseLost. It is for requests that
 // the peer may have executed, which must not be reported as unsent.
 func maybeExecuted(err error) error {
 	if errors.Is(err, replication.ErrNotSent) {
-		return fmt.Errorf("%w: %v", replication.ErrUnheard, err)
+		return fmt.Errorf("%w: %v", replication.ErrResponseLost, err)
 	}
 	return err
 }
@@ -421,11 +421,11 @@ func (p *Client) post(ctx context.Context, r *rawRequest) ([]byte, int, error) {
 		p.logger.Warn("node runs an incompatible release", "id", r.id, "address", r.address, "error", err)
 		return nil, 0, err
 	}
-	if p.OnTrouble != nil {
-		p.OnTrouble(r.id, response.Header.Get(headerTrouble))
+	if p.OnLinkProblem != nil {
+		p.OnLinkProblem(r.id, response.Header.Get(headerTrouble))
 	}
 	reserve := func(n int64) error {
-		err := p.Between.Acquire(ctx, n)
+		err := p.BodyMemory.Acquire(ctx, n)
 		if err == nil {
 			r.reserved = n
 		}
@@ -512,7 +512,7 @@ func (p *Client) decodeResponse(op string, c *codec, status int, decode func()) 
 		}
 	}
 	if remoteErr != nil {
-		p.Roster.Refused(remoteErr)
+		p.Roster.Rejected(remoteErr)
 	}
 	return remoteErr
 }

@@ -50,7 +50,7 @@ func (f *fakeNews) Merge(state []byte) error {
 	return f.fails
 }
 
-func (f *fakeNews) Refused(err error) {
+func (f *fakeNews) Rejected(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.refused = append(f.refused, err)
@@ -83,7 +83,7 @@ func asker(t *testing.T, address string) *pair {
 // askerOf returns a client for node A that knows only node B.
 func askerOf(address func() string, news RosterUser, clock *version.Clock) *Client {
 	return NewClient(ClientConfig{
-		Waiting: 64 << 20, Between: backpressure.NewLimiter(128 << 20),
+		MaxQueuedBytes: 64 << 20, BodyMemory: backpressure.NewLimiter(128 << 20),
 		Hello: func() membership.Hello {
 			return membership.Hello{ID: idA, ClusterID: "c1", Address: "127.0.0.1:9000", Origin: 0xa}
 		},
@@ -102,7 +102,7 @@ func newPair(t *testing.T) *pair {
 	p.offers = p.replica.fakeOffers
 	config.Exchange = func(from string, theirs replication.Status) replication.Status { return p.answer(from, theirs) }
 	p.room = backpressure.NewLimiter(1 << 20)
-	config.Between = p.room
+	config.BodyMemory = p.room
 	server := httptest.NewUnstartedServer(nil)
 	server.Config = web.NewServer(newAnswering(config), nil).Server
 	server.Start()
@@ -141,10 +141,10 @@ func TestLargeAnswersToOtherNodesTakeTheirRoom(t *testing.T) {
 func TestAnAnswerWithoutRoomDoesNotSayThatNothingWasSent(t *testing.T) {
 	p := newPair(t)
 	const all = 128 << 20
-	if err := p.asking.Between.Acquire(t.Context(), all); err != nil {
+	if err := p.asking.BodyMemory.Acquire(t.Context(), all); err != nil {
 		t.Fatal(err)
 	}
-	defer p.asking.Between.Release(all)
+	defer p.asking.BodyMemory.Release(all)
 	records := make([]replication.Record, 1000) // too large for a pipeline, so the response needs a reservation
 	for i := range records {
 		records[i] = recordOf(i)
@@ -160,7 +160,7 @@ func TestAnAnswerWithoutRoomDoesNotSayThatNothingWasSent(t *testing.T) {
 		return outcomes
 	}
 	_, err := p.asking.Write(within(t, 10*time.Second), idB, records)
-	if written != len(records) || !errors.Is(err, replication.ErrUnheard) || errors.Is(err, replication.ErrNotSent) {
+	if written != len(records) || !errors.Is(err, replication.ErrResponseLost) || errors.Is(err, replication.ErrNotSent) {
 		t.Errorf("%d of %d records written: got %v, want ErrUnheard alone", written, len(records), err)
 	}
 }
@@ -216,8 +216,8 @@ func TestPeerRequestsCarryWhatTheReplicaAnswers(t *testing.T) {
 
 	set := new(seen.Set)
 	set.Add(version.Dot{Origin: 0xb, Counter: 1})
-	theirs := replication.Status{Origin: 0xb, Wall: time.Unix(1, 2), Keys: 3, Seen: set, SeenHash: set.Checksum(), Recalled: set}
-	mine := replication.Status{Origin: 0xa, Wall: time.Unix(3, 4), SeenHash: 77, Recall: true, Life: 3}
+	theirs := replication.Status{Origin: 0xb, Wall: time.Unix(1, 2), Keys: 3, Seen: set, SeenHash: set.Checksum(), PastReports: set}
+	mine := replication.Status{Origin: 0xa, Wall: time.Unix(3, 4), SeenHash: 77, WantPastReports: true, Generation: 3}
 	p.answer = func(from string, asked replication.Status) replication.Status {
 		if diff := cmp.Diff(mine, asked, sameSets); from != idA || diff != "" {
 			t.Errorf("exchange with %s, want %s (-want +got):\n%s", from, idA, diff)
@@ -229,7 +229,7 @@ func TestPeerRequestsCarryWhatTheReplicaAnswers(t *testing.T) {
 		t.Errorf("exchange (-want +got), %v:\n%s", err, diff)
 	}
 
-	p.replica.reported = []replication.Reported{{ID: idA, Life: 2, Seen: set}, {ID: idB, Seen: new(seen.Set)}}
+	p.replica.reported = []replication.Reported{{ID: idA, Generation: 2, Seen: set}, {ID: idB, Seen: new(seen.Set)}}
 	reported, err := p.asking.Reported(ctx, idB)
 	if diff := cmp.Diff(p.replica.reported, reported, sameSets); diff != "" || err != nil {
 		t.Errorf("reported (-want +got), %v:\n%s", err, diff)
@@ -241,8 +241,8 @@ func TestPeerRequestsCarryWhatTheReplicaAnswers(t *testing.T) {
 	if got, err := invoke(ctx, p.asking, opBuckets, idB, nothing{}); err != nil || !slices.Equal(got, buckets) {
 		t.Errorf("buckets: got %d of them, %v, want %d", len(got), err, len(buckets))
 	}
-	held := []replication.Held{{Key: "foo", Version: someVersion(1)}, {Key: "bar", Version: someVersion(2), Deleted: true}}
-	p.replica.contents = func(buckets []int) []replication.Held {
+	held := []replication.KeyVersion{{Key: "foo", Version: someVersion(1)}, {Key: "bar", Version: someVersion(2), Deleted: true}}
+	p.replica.contents = func(buckets []int) []replication.KeyVersion {
 		if !slices.Equal(buckets, []int{0, 4095}) {
 			t.Errorf("contents of buckets %v, want 0 and 4095", buckets)
 		}
@@ -683,11 +683,11 @@ func TestSpansAndStretchesTravelBetweenNodes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching("[A-Za-z0-9]{0,255}")
 		want := replication.Span{Prefix: text.Draw(t, "prefix"), After: text.Draw(t, "after"), Limit: rapid.IntRange(1, replication.MaxSpan).Draw(t, "limit")}
-		told := replication.Stretch{More: rapid.Bool().Draw(t, "more"), Entries: []replication.Entry{}}
+		told := replication.RangeResult{More: rapid.Bool().Draw(t, "more"), Entries: []replication.Entry{}}
 		for range rapid.IntRange(0, 5).Draw(t, "entries") {
 			told.Entries = append(told.Entries, replication.Entry{Key: rapid.StringMatching("[A-Za-z0-9]{1,255}").Draw(t, "key"), Meta: drawMeta.Draw(t, "meta")})
 		}
-		p.replica.span = func(got replication.Span) (replication.Stretch, error) {
+		p.replica.span = func(got replication.Span) (replication.RangeResult, error) {
 			if got != want {
 				t.Errorf("span: got %+v, want %+v", got, want)
 			}
@@ -699,7 +699,7 @@ func TestSpansAndStretchesTravelBetweenNodes(t *testing.T) {
 		}
 	})
 	for _, fails := range []error{replication.ErrNotReady, replication.ErrDamaged, replication.ErrBadSpan} {
-		p.replica.span = func(replication.Span) (replication.Stretch, error) { return replication.Stretch{}, fails }
+		p.replica.span = func(replication.Span) (replication.RangeResult, error) { return replication.RangeResult{}, fails }
 		if _, err := p.asking.Range(ctx, idB, replication.Span{Limit: 1}); !errors.Is(err, fails) {
 			t.Errorf("got %v, want %v", err, fails)
 		}

@@ -63,9 +63,9 @@ var drawOutcome = rapid.Custom(func(t *rapid.T) replication.Outcome {
 	return replication.Outcome{Current: drawMeta.Draw(t, "current")}
 })
 
-var drawHeld = rapid.Custom(func(t *rapid.T) replication.Held {
+var drawHeld = rapid.Custom(func(t *rapid.T) replication.KeyVersion {
 	r := drawRecord.Draw(t, "record")
-	return replication.Held{Key: r.Key, Version: r.Version, Deleted: r.Deleted}
+	return replication.KeyVersion{Key: r.Key, Version: r.Version, Deleted: r.Deleted}
 })
 
 var drawStatus = rapid.Custom(func(t *rapid.T) replication.Status {
@@ -77,11 +77,11 @@ var drawStatus = rapid.Custom(func(t *rapid.T) replication.Status {
 		SeenHash: rapid.Uint64().Draw(t, "hash"),
 		Digest:   rapid.Uint64().Draw(t, "digest"),
 		Pulled:   rapid.Uint64().Draw(t, "pulled"), Offered: rapid.Uint64().Draw(t, "offered"),
-		Tombstones: rapid.Uint64().Draw(t, "tombstones"),
-		Recall:     rapid.Bool().Draw(t, "recall"),
-		Life:       rapid.Uint64().Draw(t, "life"), RecalledLife: rapid.Uint64().Draw(t, "recalled life"),
-		Recalled: drawSet(t, "recalled"),
-		Seen:     drawSet(t, "seen"),
+		Tombstones:      rapid.Uint64().Draw(t, "tombstones"),
+		WantPastReports: rapid.Bool().Draw(t, "recall"),
+		Generation:      rapid.Uint64().Draw(t, "life"), PastReportsGeneration: rapid.Uint64().Draw(t, "recalled life"),
+		PastReports: drawSet(t, "recalled"),
+		Seen:        drawSet(t, "seen"),
 	}
 	if s.Seen != nil {
 		s.SeenHash = s.Seen.Checksum()
@@ -216,13 +216,13 @@ func FuzzMessages(f *testing.F) {
 	f.Add(byte(1), encode(codeMeta, short.Meta()))
 	f.Add(byte(2), encode(codeOutcomes, []replication.Outcome{{Current: record.Meta()}, {Err: replication.ErrDiskFull}}))
 	f.Add(byte(3), encode(codeStatus, replication.Status{Origin: 1, Seen: set, SeenHash: set.Checksum()}))
-	f.Add(byte(3), encode(codeStatus, replication.Status{Origin: 1, Seen: set, SeenHash: set.Checksum(), Recall: true, Life: 3, RecalledLife: 2, Recalled: set}))
-	f.Add(byte(4), encode(codeHeld, []replication.Held{{Key: "foo", Version: someVersion(1), Deleted: true}}))
+	f.Add(byte(3), encode(codeStatus, replication.Status{Origin: 1, Seen: set, SeenHash: set.Checksum(), WantPastReports: true, Generation: 3, PastReportsGeneration: 2, PastReports: set}))
+	f.Add(byte(4), encode(codeHeld, []replication.KeyVersion{{Key: "foo", Version: someVersion(1), Deleted: true}}))
 	f.Add(byte(5), encode(codeBucketNumbers, []int{0, 4095}))
 	f.Add(byte(6), encode(codeSpan, replication.Span{Prefix: "f", After: "foo", Limit: 1000}))
-	f.Add(byte(7), encode(codeStretch, replication.Stretch{Entries: []replication.Entry{{Key: "foo", Meta: record.Meta()}}, More: true}))
+	f.Add(byte(7), encode(codeStretch, replication.RangeResult{Entries: []replication.Entry{{Key: "foo", Meta: record.Meta()}}, More: true}))
 	f.Add(byte(8), encode(codeKeys, []string{"foo", "bar"}))
-	f.Add(byte(9), encode(codeReported, []replication.Reported{{ID: idA, Life: 1, Seen: set}, {ID: idB, Seen: new(seen.Set)}}))
+	f.Add(byte(9), encode(codeReported, []replication.Reported{{ID: idA, Generation: 1, Seen: set}, {ID: idB, Seen: new(seen.Set)}}))
 	f.Add(byte(10), encode(codePage, replication.Page{Next: 1, Incomplete: true, Records: []replication.Record{record}}))
 	f.Add(byte(11), encode(codePull, replication.Pull{ID: 1, Keys: 2, Seen: set}))
 	f.Add(byte(12), encode(codePromises, []replication.PromiseRequest{{Key: "foo", Version: someVersion(1), Queues: true}}))

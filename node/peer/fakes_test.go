@@ -32,8 +32,8 @@ type fakeReplica struct {
 
 	reported []replication.Reported
 	buckets  func() []uint64
-	contents func(buckets []int) []replication.Held
-	span     func(span replication.Span) (replication.Stretch, error)
+	contents func(buckets []int) []replication.KeyVersion
+	span     func(span replication.Span) (replication.RangeResult, error)
 }
 
 func (f *fakeReplica) Write(records []replication.Record) []replication.Outcome {
@@ -52,9 +52,11 @@ func (f *fakeReplica) Reported() []replication.Reported { return f.reported }
 
 func (f *fakeReplica) Buckets() []uint64 { return f.buckets() }
 
-func (f *fakeReplica) Contents(buckets []int) []replication.Held { return f.contents(buckets) }
+func (f *fakeReplica) Contents(buckets []int) []replication.KeyVersion { return f.contents(buckets) }
 
-func (f *fakeReplica) Range(span replication.Span) (replication.Stretch, error) { return f.span(span) }
+func (f *fakeReplica) Range(span replication.Span) (replication.RangeResult, error) {
+	return f.span(span)
+}
 
 type fakeOffers struct {
 	open func(from string, theirs *seen.Set) (replication.Pull, error)
@@ -108,7 +110,7 @@ func someVersion(n uint64) version.Version {
 func fakes() ServerConfig {
 	return ServerConfig{
 		Self: idA, View: func() client.Members { return client.Members{SelfID: idA, Members: []client.Member{}} },
-		Between: backpressure.NewLimiter(128 << 20), Clock: version.NewClock(nil, version.Timestamp{}), Log: hclog.NewNullLogger(), Ways: new(LinkProber),
+		BodyMemory: backpressure.NewLimiter(128 << 20), Clock: version.NewClock(nil, version.Timestamp{}), Log: hclog.NewNullLogger(), Links: new(LinkProber),
 		Replica: &fakeReplica{
 			fakeOffers: &fakeOffers{
 				open: func(string, *seen.Set) (replication.Pull, error) { return replication.Pull{}, nil },
@@ -122,8 +124,8 @@ func fakes() ServerConfig {
 				return replication.Record{Key: "foo", Version: someVersion(7), Value: []byte("v")}, nil
 			},
 			buckets:  func() []uint64 { return make([]uint64, replication.DigestBuckets) },
-			contents: func([]int) []replication.Held { return nil },
-			span:     func(replication.Span) (replication.Stretch, error) { return replication.Stretch{}, nil },
+			contents: func([]int) []replication.KeyVersion { return nil },
+			span:     func(replication.Span) (replication.RangeResult, error) { return replication.RangeResult{}, nil },
 		},
 		Exchange: func(string, replication.Status) replication.Status { return replication.Status{Seen: new(seen.Set)} },
 		Roster: &fakeRoster{

@@ -29,7 +29,7 @@ type link struct {
 }
 
 func (p *Client) newLink(id string) *link {
-	batched := defaultLimits(p.Waiting)
+	batched := defaultLimits(p.MaxQueuedBytes)
 	single := batched
 	single.calls = 1
 	single.width = fetchWidth
@@ -80,7 +80,7 @@ func newBatcher[Q, A any](
 
 // batchContext returns the context for sending a batch. Its timeout grows with the batch size.
 func (p *Client) batchContext(bytes int) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(p.ctx, batchTimeout+replication.More(bytes))
+	return context.WithTimeout(p.ctx, batchTimeout+replication.TransferTime(bytes))
 }
 
 // sendWrites sends all records of a batch to node id.

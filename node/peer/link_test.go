@@ -13,7 +13,7 @@ func TestFetchesHaveTheTimeOfTheLargestValue(t *testing.T) {
 	ctx, cancel := asker(t, "").asking.newLink(idB).fetches.newContext(keySize("foo"))
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	if left, want := time.Until(deadline), replication.DefaultTimeout+replication.More(backup.MaxValue); left < want {
+	if left, want := time.Until(deadline), replication.DefaultTimeout+replication.TransferTime(backup.MaxValue); left < want {
 		t.Errorf("got %v, want what a read has, %v", left, want)
 	}
 }

@@ -242,8 +242,8 @@ func (p *LinkProber) recordResult(to membership.Neighbour, found client.Cause, n
 	}
 }
 
-// RecordBack records the reason that node id has reported for being unable to reach this node.
-func (p *LinkProber) RecordBack(id, back string) {
+// RecordReverseCause records the reason that node id has reported for being unable to reach this node.
+func (p *LinkProber) RecordReverseCause(id, back string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if state := p.links[id]; state != nil {
@@ -287,8 +287,8 @@ func (s *linkState) trouble(id string) client.LinkProblem {
 	return t
 }
 
-// Troubles returns the links that have problems, sorted by peer name.
-func (p *LinkProber) Troubles() (all []client.LinkProblem) {
+// Problems returns the links that have problems, sorted by peer name.
+func (p *LinkProber) Problems() (all []client.LinkProblem) {
 	neighbours := p.neighbours()
 	p.mu.Lock()
 	defer p.mu.Unlock()

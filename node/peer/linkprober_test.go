@@ -106,7 +106,7 @@ func TestTroubleIsWhatIsFoundTwice(t *testing.T) {
 	} {
 		w.recordResult(all[0], step.found, time.Now())
 		got := client.Cause("")
-		if told := w.Troubles(); len(told) > 0 {
+		if told := w.Problems(); len(told) > 0 {
 			got = told[0].Cause
 		}
 		if got != step.want {
@@ -141,19 +141,19 @@ func TestTroubleEndsWithTheAddress(t *testing.T) {
 	before := w.chooseTargets(time.Now())[0]
 	w.recordResult(before, client.CauseSilent, time.Now())
 	w.recordResult(before, client.CauseSilent, time.Now())
-	if told := w.Troubles(); len(told) != 1 {
+	if told := w.Problems(); len(told) != 1 {
 		t.Fatalf("got %+v, want the trouble", told)
 	}
 	all[0].Address = "10.0.0.101:9000"
 	next := w.chooseTargets(time.Now())
-	if told, cause := w.Troubles(), w.recordSource(all[0].ID, "10.0.0.101:4711"); len(told) != 0 || cause != "" {
+	if told, cause := w.Problems(), w.recordSource(all[0].ID, "10.0.0.101:4711"); len(told) != 0 || cause != "" {
 		t.Errorf("it has another address: got %+v, and it is told %q", told, cause)
 	}
 	if len(next) != 1 {
 		t.Errorf("the way to the new address is not looked at")
 	}
 	w.recordResult(before, client.CauseSilent, time.Now()) // a look that had begun before
-	if told := w.Troubles(); len(told) != 0 {
+	if told := w.Problems(); len(told) != 0 {
 		t.Errorf("a late answer from the old address: got %+v", told)
 	}
 }
@@ -167,15 +167,15 @@ func TestTroubleEndsWhenTheNodeIsBack(t *testing.T) {
 	for range 2 {
 		w.recordResult(all[0], client.CauseRefused, time.Now())
 	}
-	if told := w.Troubles(); len(told) != 1 {
+	if told := w.Problems(); len(told) != 1 {
 		t.Fatalf("got %+v, want the trouble", told)
 	}
 	all[0].Live = true
-	if told := w.Troubles(); len(told) != 0 {
+	if told := w.Problems(); len(told) != 0 {
 		t.Errorf("it is back: got %+v", told)
 	}
 	w.recordResult(all[0], client.CauseRefused, time.Now())
-	if told := w.Troubles(); len(told) != 1 {
+	if told := w.Problems(); len(told) != 1 {
 		t.Errorf("it is live and refuses connections all the same: got %+v", told)
 	}
 }
@@ -227,20 +227,20 @@ func TestATroubleTellsWhereANodeComesFrom(t *testing.T) {
 		t.Errorf("a node that asks is told %q", cause)
 	}
 	w.recordSource(all[1].ID, "10.0.0.2:4711")
-	told := w.Troubles()
+	told := w.Problems()
 	if len(told) != 2 || told[0].Source != "192.0.2.7" || told[1].Source != "" {
 		t.Errorf("got %+v, want the source of the first alone, which is not where it says that it is", told)
 	}
-	w.RecordBack(all[1].ID, "large-packets")
-	if got := w.Troubles()[1].Back; got != client.CauseLarge {
+	w.RecordReverseCause(all[1].ID, "large-packets")
+	if got := w.Problems()[1].Back; got != client.CauseLarge {
 		t.Errorf("it says what keeps it away: got %q", got)
 	}
 	w.recordResult(all[1], client.CauseRefused, time.Now())
-	if got := w.Troubles()[1].Back; got != "" {
+	if got := w.Problems()[1].Back; got != "" {
 		t.Errorf("it has ended: got %q, which it said before", got)
 	}
 	all = all[:1]
-	if got := w.Troubles(); len(got) != 1 || !strings.HasPrefix(got[0].Name, "n1") {
+	if got := w.Problems(); len(got) != 1 || !strings.HasPrefix(got[0].Name, "n1") {
 		t.Errorf("one was forgotten: got %+v", got)
 	}
 }

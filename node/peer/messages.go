@@ -309,17 +309,17 @@ func codeStatus(c *codec, s *replication.Status) {
 	codeNumber(c, &s.Tombstones, math.MaxUint64)
 	codeFixed(c, &s.SeenHash)
 	codeFixed(c, &s.Digest)
-	for _, n := range []*uint64{&s.Pulled, &s.Offered, &s.Life, &s.RecalledLife} {
+	for _, n := range []*uint64{&s.Pulled, &s.Offered, &s.Generation, &s.PastReportsGeneration} {
 		codeNumber(c, n, math.MaxUint64)
 	}
 	hasSeen := s.Seen != nil
-	hasRecalled := s.Recalled != nil
-	codeFlags(c, &hasSeen, &s.Recall, &hasRecalled)
+	hasRecalled := s.PastReports != nil
+	codeFlags(c, &hasSeen, &s.WantPastReports, &hasRecalled)
 	if hasSeen {
 		codeSeen(c, &s.Seen)
 	}
 	if hasRecalled {
-		codeSeen(c, &s.Recalled)
+		codeSeen(c, &s.PastReports)
 	}
 	if c.writing {
 		return
@@ -376,8 +376,8 @@ func codeBucketNumbers(c *codec, numbers *[]int) {
 	codeList(c, numbers, 1, func(c *codec, n *int) { codeNumber(c, n, replication.DigestBuckets-1) })
 }
 
-func codeHeld(c *codec, held *[]replication.Held) {
-	codeList(c, held, minHeld, func(c *codec, h *replication.Held) {
+func codeHeld(c *codec, held *[]replication.KeyVersion) {
+	codeList(c, held, minHeld, func(c *codec, h *replication.KeyVersion) {
 		codeKey(c, &h.Key)
 		codeVersion(c, &h.Version)
 		codeFlags(c, &h.Deleted)
@@ -391,7 +391,7 @@ func codeSpan(c *codec, s *replication.Span) {
 	codeNumber(c, &s.Limit, replication.MaxSpan)
 }
 
-func codeStretch(c *codec, s *replication.Stretch) {
+func codeStretch(c *codec, s *replication.RangeResult) {
 	codeFlags(c, &s.More)
 	codeList(c, &s.Entries, minHeld+1, func(c *codec, e *replication.Entry) {
 		codeKey(c, &e.Key)
@@ -417,7 +417,7 @@ func codeMembers(c *codec, m *client.Members) {
 func codeReported(c *codec, reported *[]replication.Reported) {
 	codeList(c, reported, 3, func(c *codec, r *replication.Reported) {
 		codeText(c, &r.ID, 64)
-		codeNumber(c, &r.Life, math.MaxUint64)
+		codeNumber(c, &r.Generation, math.MaxUint64)
 		codeSeen(c, &r.Seen)
 	})
 }

@@ -290,7 +290,7 @@ func TestTheEndOfANodeAnswersWhatItWasAsked(t *testing.T) {
 	done := make(chan struct{})
 	go func() { defer close(done); p.lookUp(t) }()
 	<-asked
-	p.answering.End()
+	p.answering.Disconnect()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := p.answering.Await(ctx); !errors.Is(err, context.Canceled) {
@@ -335,7 +335,7 @@ func TestAQuestionThatArrivesAsANodeEndsIsAnswered(t *testing.T) {
 		p.conn = there
 		go func() {
 			defer there.Close()
-			p.serve(bufio.NewReader(arriving{bytes.NewReader(question), p.End}))
+			p.serve(bufio.NewReader(arriving{bytes.NewReader(question), p.Disconnect}))
 		}()
 		synctest.Wait() // it reads no more
 		close(answer)
@@ -401,7 +401,7 @@ func TestALateAnswerEndsTheUseOfAPipeline(t *testing.T) {
 // A request for which there is no memory is rejected, and later requests are still served.
 func TestAFullNodeRefusesOnItsPipelineToo(t *testing.T) {
 	room := backpressure.NewLimiter(backpressure.SmallBody + 1)
-	p := newPiping(t, func(config *ServerConfig) { config.Between = room })
+	p := newPiping(t, func(config *ServerConfig) { config.BodyMemory = room })
 	if err := room.Acquire(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
@@ -560,7 +560,7 @@ func TestWhatABrokenQuestionHeldIsGivenBack(t *testing.T) {
 	} {
 		room := backpressure.NewLimiter(1 << 20)
 		config := fakes()
-		config.Between = room
+		config.BodyMemory = room
 		if name == "without proof" {
 			config.PeerOf = func(*tls.ConnectionState) (string, error) { return "", errors.New("none") }
 		}
@@ -635,7 +635,7 @@ func TestARefusalOfTheSecondTryDoesNotSayThatNothingWasSent(t *testing.T) {
 		return answers(records)
 	}
 	_, err := p.asking.Write(t.Context(), idB, []replication.Record{recordOf(1)})
-	if !errors.Is(err, replication.ErrUnheard) || errors.Is(err, replication.ErrNotSent) {
+	if !errors.Is(err, replication.ErrResponseLost) || errors.Is(err, replication.ErrNotSent) {
 		t.Errorf("done, and refused when it came again: got %v, want ErrUnheard alone", err)
 	}
 	_, err = p.asking.Write(t.Context(), idB, []replication.Record{recordOf(1)})

@@ -29,8 +29,8 @@ type replica interface {
 	Fetch(key string) (replication.Record, error)
 	Reported() []replication.Reported
 	Buckets() []uint64
-	Contents(buckets []int) []replication.Held
-	Range(span replication.Span) (replication.Stretch, error)
+	Contents(buckets []int) []replication.KeyVersion
+	Range(span replication.Span) (replication.RangeResult, error)
 	// OpenPull and NextPage serve catch-up: they let a peer pull the records that it is missing.
 	OpenPull(from string, theirs *seen.Set) (replication.Pull, error)
 	NextPage(pull, from uint64) (replication.Page, error)
@@ -59,11 +59,11 @@ type ServerConfig struct {
 	Sentinel func(ctx context.Context, message []byte) ([]byte, error)
 	// View returns this node's view of the cluster.
 	View func() client.Members
-	// Between limits the memory used by the bodies of peer requests and responses.
-	Between *backpressure.Limiter
-	// Ways receives the source address of each HTTP request, and supplies the Snakes-Trouble
+	// BodyMemory limits the memory used by the bodies of peer requests and responses.
+	BodyMemory *backpressure.Limiter
+	// Links receives the source address of each HTTP request, and supplies the Snakes-Trouble
 	// header.
-	Ways *LinkProber
+	Links *LinkProber
 	// Log receives a line for each pipeline request: at debug level normally, and at warn or error
 	// level for failures.
 	Log hclog.Logger
@@ -103,7 +103,7 @@ func NewServer(config ServerConfig) *Server {
 	})
 	handle(s, opReported, func(nothing) ([]replication.Reported, error) { return r.Reported(), nil })
 	handle(s, opBuckets, func(nothing) ([]uint64, error) { return r.Buckets(), nil })
-	handle(s, opContents, func(buckets []int) ([]replication.Held, error) { return r.Contents(buckets), nil })
+	handle(s, opContents, func(buckets []int) ([]replication.KeyVersion, error) { return r.Contents(buckets), nil })
 	handle(s, opRange, r.Range)
 	handle(s, opMembers, func(nothing) (client.Members, error) { return s.View(), nil })
 	handleFrom(s, opMembership, s.handleMembership)
@@ -181,13 +181,13 @@ func (s *Server) serve(h handler) web.Handler {
 		// Peers wait longer for memory than clients do. Each peer has a bounded number of requests
 		// in flight, and unlike a client it cannot fail over to another node.
 		w.MaxWait = replication.DefaultTimeout
-		body, err := w.Body(r, h.maxBody, s.Between)
+		body, err := w.Body(r, h.maxBody, s.BodyMemory)
 		var resp []byte
 		if err == nil {
 			resp, err = h.respond(r.Context(), from, body)
 		}
 		if err == nil {
-			err = w.ReserveMemory(r.Context(), s.Between, int64(len(resp)))
+			err = w.ReserveMemory(r.Context(), s.BodyMemory, int64(len(resp)))
 		}
 		// Read the roster after handling the request, so that the response includes every change
 		// that this node accepted before the request took effect.
@@ -227,7 +227,7 @@ func (s *Server) admitPeer(
 		s.failPeer(w, r, nil, err)
 		return from, false, nil
 	}
-	if trouble := s.Ways.recordSource(from.ID, r.RemoteAddr); trouble != "" {
+	if trouble := s.Links.recordSource(from.ID, r.RemoteAddr); trouble != "" {
 		w.Header().Set(headerTrouble, string(trouble))
 	}
 	w.PreventEviction()

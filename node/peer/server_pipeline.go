@@ -66,9 +66,9 @@ func (p *pipelines) setReadDeadline(conn net.Conn, t time.Time) error {
 	return conn.SetReadDeadline(t)
 }
 
-// End starts a graceful shutdown. Each pipeline finishes the requests that it has already read and
+// Disconnect starts a graceful shutdown. Each pipeline finishes the requests that it has already read and
 // then closes. Clients resend the remaining requests over HTTP.
-func (p *pipelines) End() {
+func (p *pipelines) Disconnect() {
 	p.endAll(func(conn net.Conn) error { return conn.SetReadDeadline(time.Unix(1, 0)) })
 }
 
@@ -174,7 +174,7 @@ func (p *servedPipeline) serve(reader *bufio.Reader) {
 		// handshake. handleRequest checks whether the client has been removed.
 		if p.PeerOf != nil {
 			if id, err := p.PeerOf(p.r.TLS); err != nil || id != p.from.ID {
-				p.Between.Release(q.reserved)
+				p.BodyMemory.Release(q.reserved)
 				return
 			}
 		}
@@ -201,7 +201,7 @@ type requestFrame struct {
 	tag       uint64
 	op, stamp string
 	body      []byte
-	reserved  int64 // bytes acquired from Between
+	reserved  int64 // bytes acquired from BodyMemory
 	err       error // set if there was no memory for the body, which was then discarded
 }
 
@@ -227,7 +227,7 @@ func (p *servedPipeline) readRequest(r *bufio.Reader) (q requestFrame, err error
 		}
 	}
 	if length > backpressure.SmallBody {
-		q.err = p.Between.Acquire(p.r.Context(), length)
+		q.err = p.BodyMemory.Acquire(p.r.Context(), length)
 		if q.err != nil {
 			// Decode only the op and the stamp, which the error response needs.
 			head, err := r.Peek(2 + maxOp + 2 + maxStamp)
@@ -241,11 +241,11 @@ func (p *servedPipeline) readRequest(r *bufio.Reader) (q requestFrame, err error
 	}
 	body := make([]byte, length)
 	if _, err := io.ReadFull(r, body); err != nil {
-		p.Between.Release(q.reserved)
+		p.BodyMemory.Release(q.reserved)
 		return q, err
 	}
 	if err = q.decode(body); err != nil {
-		p.Between.Release(q.reserved)
+		p.BodyMemory.Release(q.reserved)
 	}
 	return q, err
 }
@@ -261,7 +261,7 @@ func (q *requestFrame) decode(frame []byte) error {
 
 // serveRequest handles a request and writes the response frame.
 func (p *servedPipeline) serveRequest(q requestFrame) {
-	defer p.Between.Release(q.reserved)
+	defer p.BodyMemory.Release(q.reserved)
 	began := time.Now()
 	status, body, err := p.handleRequest(q)
 	took := time.Since(began)

@@ -137,7 +137,7 @@ func TestMessagesHaveTheBytesOfPreview2(t *testing.T) {
 	config.Exchange = func(string, replication.Status) replication.Status {
 		return replication.Status{
 			Origin: 0xb, Clock: someVersion(1).Timestamp, Wall: time.Unix(1, 2), Keys: 300, Tombstones: 4, SeenHash: set.Checksum(), Digest: 5,
-			Pulled: 6, Offered: 7, Life: 8, RecalledLife: 9, Seen: set, Recall: true, Recalled: set,
+			Pulled: 6, Offered: 7, Generation: 8, PastReportsGeneration: 9, Seen: set, WantPastReports: true, PastReports: set,
 		}
 	}
 	server := httptest.NewUnstartedServer(nil)
@@ -179,11 +179,11 @@ func TestMessagesHaveTheBytesOfPreview2(t *testing.T) {
 		}
 		return buckets
 	}
-	p.replica.contents = func([]int) []replication.Held {
-		return []replication.Held{{Key: "foo", Version: someVersion(1)}, {Key: "bar", Version: someVersion(2), Deleted: true}}
+	p.replica.contents = func([]int) []replication.KeyVersion {
+		return []replication.KeyVersion{{Key: "foo", Version: someVersion(1)}, {Key: "bar", Version: someVersion(2), Deleted: true}}
 	}
-	p.replica.span = func(replication.Span) (replication.Stretch, error) {
-		return replication.Stretch{Entries: []replication.Entry{{Key: "foo", Meta: record.Meta()}, {Key: "bar", Meta: expiring.Meta()}}, More: true}, nil
+	p.replica.span = func(replication.Span) (replication.RangeResult, error) {
+		return replication.RangeResult{Entries: []replication.Entry{{Key: "foo", Meta: record.Meta()}, {Key: "bar", Meta: expiring.Meta()}}, More: true}, nil
 	}
 	p.roster.consent = func(_ membership.Hello, message []byte) ([]byte, error) { return append(message, '!'), nil }
 
@@ -220,7 +220,7 @@ func TestMessagesHaveTheBytesOfPreview2(t *testing.T) {
 		},
 		"consent": func() error { _, err := p.asking.Send(ctx, idB, p.address, []byte("may I")); return err },
 		"reported": func() error {
-			p.replica.reported = []replication.Reported{{ID: idA, Life: 2, Seen: set}, {ID: idB, Seen: new(seen.Set)}}
+			p.replica.reported = []replication.Reported{{ID: idA, Generation: 2, Seen: set}, {ID: idB, Seen: new(seen.Set)}}
 			_, err := p.asking.Reported(ctx, idB)
 			return err
 		},

@@ -50,7 +50,7 @@ type clusterStore struct {
 
 func (s clusterStore) Lookup(key string) (replication.Meta, error) { return s.keys.Lookup(key) }
 
-func (s clusterStore) Range(span replication.Span) (replication.Stretch, error) {
+func (s clusterStore) Range(span replication.Span) (replication.RangeResult, error) {
 	return s.keys.Range(span)
 }
 
@@ -98,8 +98,8 @@ func (c *cluster) Get(_ context.Context, key string, level replication.Level) (r
 	return r, replication.Receipt{Version: r.Version}, nil
 }
 
-// Recall knows the keys of database 1, as if all others were only on disk.
-func (c *cluster) Recall(key string) (replication.Record, bool) {
+// GetCached knows the keys of database 1, as if all others were only on disk.
+func (c *cluster) GetCached(key string) (replication.Record, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !strings.HasPrefix(key, "1/") {
@@ -218,7 +218,7 @@ func (c *cluster) Lookup(key string) (replication.Meta, error) {
 	return r.Meta(), nil
 }
 
-func (c *cluster) Range(span replication.Span) (s replication.Stretch, err error) {
+func (c *cluster) Range(span replication.Span) (s replication.RangeResult, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.Entries, s.More = c.keys(span, true)
@@ -436,7 +436,7 @@ func (c *testClient) wantEnd() {
 	}
 }
 
-func (c *cluster) UpdateAlone(
+func (c *cluster) UpdateUnbatched(
 	ctx context.Context, key string, level replication.Level, change access.Change,
 ) (replication.Receipt, error) {
 	return c.Update(ctx, key, level, change)

@@ -83,7 +83,7 @@ func TestErrorCodeSaysWhetherToRetry(t *testing.T) {
 		{"set a 1", quorum(replication.WrittenNo), "-TRYAGAIN "},
 		{"set a 1", quorum(replication.WrittenUnknown), "-ERR "},
 		{"incr a", quorum(replication.WrittenUnknown), "-ERR "},
-		{"incr a", replication.ErrTimeless, "-TRYAGAIN "},
+		{"incr a", replication.ErrClusterTimeUnknown, "-TRYAGAIN "},
 		{"get a", quorum(""), "-TRYAGAIN "},
 		{"get a", replication.ErrNotReady, "-TRYAGAIN "},
 		{"incr a", errors.New("open /data/key: no"), "-ERR "},

@@ -76,31 +76,37 @@ func TestRenameWithFailuresAndConcurrentWrites(t *testing.T) {
 	}{
 		{"the copy is rejected", "rename a b", map[int]step{1: fail(rejected)}, "-TRYAGAIN...", `["1" "old"]`},
 		{
-			"the outcome of the copy is unknown", "rename a b", map[int]step{1: fail(unknown)},
+			"the outcome of the copy is unknown", "rename a b",
+			map[int]step{1: fail(unknown)},
 			"-ERR the source key is unchanged, and the destination may have been written...", `["1" "old"]`,
 		},
 		{"the delete is rejected", "rename a b", map[int]step{2: fail(rejected)}, "-TRYAGAIN...", `["1" "old"]`},
 		{
-			"the outcome of the delete is unknown", "rename a b", map[int]step{2: fail(unknown)},
+			"the outcome of the delete is unknown", "rename a b",
+			map[int]step{2: fail(unknown)},
 			"-ERR the destination was written, and the source key may still exist...", `["1" "1"]`,
 		},
 		{
-			"the copy cannot be undone", "rename a b", map[int]step{2: fail(rejected), 3: fail(rejected)},
+			"the copy cannot be undone", "rename a b",
+			map[int]step{2: fail(rejected), 3: fail(rejected)},
 			"-ERR the source key was not deleted, and the destination may hold a copy...", `["1" "1"]`,
 		},
 		{"the source is deleted", "rename a b", map[int]step{2: store(deleted("a"))}, "-ERR no such key", `[nil "old"]`},
 		{
-			"both keys are deleted", "rename a b", map[int]step{2: store(deleted("a"), deleted("b"))},
+			"both keys are deleted", "rename a b",
+			map[int]step{2: store(deleted("a"), deleted("b"))},
 			"-ERR no such key", `[nil nil]`,
 		},
 		{
-			"another rename to the same name wins", "rename a b", map[int]step{2: store(value("b", "1"), deleted("a"))},
+			"another rename to the same name wins", "rename a b",
+			map[int]step{2: store(value("b", "1"), deleted("a"))},
 			"-ERR no such key", `[nil "1"]`,
 		},
 		{"the source changes", "rename a b", map[int]step{2: store(value("a", "2"))}, "OK", `[nil "2"]`},
 		{
 			"the source changes and is then deleted", "rename a b",
-			map[int]step{2: store(value("a", "2")), 4: store(deleted("a"))}, "-ERR no such key", `[nil "old"]`,
+			map[int]step{2: store(value("a", "2")), 4: store(deleted("a"))},
+			"-ERR no such key", `[nil "old"]`,
 		},
 		{
 			"the source keeps changing", "rename a b",
@@ -108,7 +114,8 @@ func TestRenameWithFailuresAndConcurrentWrites(t *testing.T) {
 			"OK", `[nil "4"]`,
 		},
 		{
-			"RENAMENX replaces its own copy", "renamenx a b", map[int]step{1: store(deleted("b")), 2: store(value("a", "2"))},
+			"RENAMENX replaces its own copy", "renamenx a b",
+			map[int]step{1: store(deleted("b")), 2: store(value("a", "2"))},
 			"1", `[nil "2"]`,
 		},
 	} {

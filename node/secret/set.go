@@ -32,7 +32,7 @@ type Set struct {
 	// secrets is a function so that fmt cannot print the keys. For a Set in an unexported field,
 	// fmt does not call String, and would print the content of any other type.
 	secrets func() []pseudorandomKey
-	doubts  []string // see Doubts
+	doubts  []string // see Warnings
 }
 
 // pseudorandomKey is the key that HKDF has extracted from a secret. The secret itself is not kept.
@@ -127,9 +127,9 @@ func Generate() string {
 // IsZero reports whether s has no secrets.
 func (s Set) IsZero() bool { return s.secrets == nil }
 
-// Doubts returns warnings, with line numbers, about likely errors in the file. The secrets are
+// Warnings returns warnings, with line numbers, about likely errors in the file. The secrets are
 // valid regardless.
-func (s Set) Doubts() []string { return s.doubts }
+func (s Set) Warnings() []string { return s.doubts }
 
 // Len returns the number of secrets.
 func (s Set) Len() int { return len(s.all()) }

@@ -88,7 +88,7 @@ func TestDoubtfulLinesAreTold(t *testing.T) {
 		third + "\n\"" + second + "\"":         "line 2 is quoted",
 	} {
 		set, err := Parse([]byte(text))
-		doubts := strings.Join(set.Doubts(), "\n")
+		doubts := strings.Join(set.Warnings(), "\n")
 		if err != nil || (want == "") != (doubts == "") || !strings.Contains(doubts, want) {
 			t.Errorf("%q: got doubts %q, %v; want %q", text, doubts, err, want)
 		}

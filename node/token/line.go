@@ -128,7 +128,7 @@ func parseScope(attributes map[string]string) (scope string, err error) {
 		prefix = decoded
 	}
 	scope += client.EncodeKey(prefix)
-	if replication.ValidKey(scope+"0") != nil || replication.OwnKey(scope) {
+	if replication.ValidKey(scope+"0") != nil || replication.IsInternalKey(scope) {
 		return "", fmt.Errorf("prefix must be the start of a key: "+
 			"shorter than %d characters, not starting with / or -/, and without an empty, . or .. segment",
 			replication.MaxKeyBytes)

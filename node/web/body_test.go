@@ -52,7 +52,7 @@ func TestPutNeedsALengthOrChunks(t *testing.T) {
 			n.T = t
 			c := n.Dial()
 			c.Send("PUT /foo HTTP/1.1\r\nHost: x\r\n" + row.headers + "\r\n" + row.body)
-			a := c.Answer("PUT")
+			a := c.ReadResponse("PUT")
 			if a.StatusCode != row.status || a.Code(t) != row.code {
 				t.Fatalf("got %d %s, want %d %s", a.StatusCode, a.Text, row.status, row.code)
 			}
@@ -78,7 +78,7 @@ func TestABodyThatIsCutShortWritesNothing(t *testing.T) {
 		c := n.Dial()
 		c.Send("PUT /foo HTTP/1.1\r\nHost: x\r\n" + sent)
 		c.CloseWrite() // the client is still there to read
-		if a := c.Answer("PUT"); a.StatusCode != 400 || a.Code(t) != "bad-header" {
+		if a := c.ReadResponse("PUT"); a.StatusCode != 400 || a.Code(t) != "bad-header" {
 			t.Errorf("%q: got %d %s, want 400 bad-header", sent, a.StatusCode, a.Text)
 		}
 		if _, err := c.Reader.ReadByte(); err != io.EOF {
@@ -93,7 +93,7 @@ func TestABodyThatIsCutShortWritesNothing(t *testing.T) {
 	}
 	// The server handles connections in any order, so wait for one more response after the
 	// truncated requests.
-	n.Ask("PUT", "/foo", "x")
+	n.Request("PUT", "/foo", "x")
 	if got := <-puts; got != "x" {
 		t.Errorf("put %q, want only what arrived whole", got)
 	}
@@ -109,11 +109,11 @@ func TestExpectContinueInvitesOnlyBodiesThatWillBeTaken(t *testing.T) {
 		return c
 	}
 	c := expect("PUT /foo", 10)
-	if a := c.Answer("PUT"); a.StatusCode != http.StatusContinue {
+	if a := c.ReadResponse("PUT"); a.StatusCode != http.StatusContinue {
 		t.Fatalf("body that fits: got %d, want 100", a.StatusCode)
 	}
 	c.Send("0123456789")
-	if a := c.Answer("PUT"); a.StatusCode != 201 {
+	if a := c.ReadResponse("PUT"); a.StatusCode != 201 {
 		t.Fatalf("body that fits: got %d, want 201", a.StatusCode)
 	}
 	if got := <-puts; got != "0123456789" {
@@ -132,7 +132,7 @@ func TestExpectContinueInvitesOnlyBodiesThatWillBeTaken(t *testing.T) {
 		{"PUT /-/nothing", 5, 404},
 	} {
 		c := expect(row.request, row.length)
-		if a := c.Answer("PUT"); a.StatusCode != row.status {
+		if a := c.ReadResponse("PUT"); a.StatusCode != row.status {
 			t.Errorf("%s with %d bytes: got %d, want %d and no 100", row.request, row.length, a.StatusCode, row.status)
 		}
 		c.CloseWrite()
@@ -170,12 +170,12 @@ func TestARefusedClientCanReadTheAnswerAfterSendingAll(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: send: %v", row.request, err)
 		}
-		if a := c.Answer("PUT"); a.StatusCode != row.status {
+		if a := c.ReadResponse("PUT"); a.StatusCode != row.status {
 			t.Errorf("%s: got %d, want %d", row.request, a.StatusCode, row.status)
 		}
 		// A fully drained connection can carry the next request.
 		c.Send("GET /foo HTTP/1.1\r\nHost: x\r\n\r\n")
-		if a := c.Answer("GET"); a.StatusCode != 200 {
+		if a := c.ReadResponse("GET"); a.StatusCode != 200 {
 			t.Errorf("%s: next request on the connection: got %d, want 200", row.request, a.StatusCode)
 		}
 	}
@@ -187,7 +187,7 @@ func TestDrainingARefusedBodyEnds(t *testing.T) {
 	c := n.Dial()
 	started := time.Now()
 	c.Send("PUT /foo HTTP/1.1\r\nHost: x\r\nContent-Length: 2000000\r\n\r\nabc") // the rest never follows
-	if a := c.Answer("PUT"); a.StatusCode != 413 {
+	if a := c.ReadResponse("PUT"); a.StatusCode != 413 {
 		t.Fatalf("got %d, want 413", a.StatusCode)
 	}
 	if waited := time.Since(started); waited > drainTime/2 {
@@ -203,7 +203,7 @@ func TestTheRestOfARefusedBodyIsNoRequest(t *testing.T) {
 	const rest = "GET /foo HTTP/1.1\r\nHost: x\r\n\r\n"
 	c := n.Dial()
 	c.Send(fmt.Sprintf("POST /foo HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\nabc", 3+len(rest)))
-	if a := c.Answer("POST"); a.StatusCode != 405 {
+	if a := c.ReadResponse("POST"); a.StatusCode != 405 {
 		t.Fatalf("got %d, want 405", a.StatusCode)
 	}
 	if err := c.SetReadDeadline(time.Now().Add(5 * drainTime)); err != nil {

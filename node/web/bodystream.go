@@ -22,9 +22,9 @@ type BodyWriter struct {
 	Err error
 }
 
-// BeginLong sends the headers of a response of unlimited duration. Write its body with
+// StartStreaming sends the headers of a response of unlimited duration. Write its body with
 // [Response.Writer].
-func (w *Response) BeginLong(contentType string) {
+func (w *Response) StartStreaming(contentType string) {
 	h := w.Header()
 	h.Set("Content-Type", contentType)
 	h.Set("Cache-Control", "no-store")

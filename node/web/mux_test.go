@@ -22,7 +22,7 @@ import (
 func TestEveryAnswerHasARequestID(t *testing.T) {
 	n := start(t, new(shelf), Config{})
 	for _, path := range []string{"/foo", "/foo?x", "/-/nothing", "/-/members"} {
-		first, second := n.Ask("GET", path, ""), n.Ask("GET", path, "")
+		first, second := n.Request("GET", path, ""), n.Request("GET", path, "")
 		if a, b := first.Header.Get("X-Request-Id"), second.Header.Get("X-Request-Id"); len(a) != 16 || len(b) != 16 || a == b {
 			t.Errorf("GET %s twice: got request ids %q and %q, want two of 16 digits", path, a, b)
 		}
@@ -30,7 +30,7 @@ func TestEveryAnswerHasARequestID(t *testing.T) {
 	for sent, kept := range map[string]bool{
 		"abc-DEF_1.2:3": true, strings.Repeat("x", 128): true, strings.Repeat("x", 129): false, "a b": false, `a"b`: false, "\u00e4": false,
 	} {
-		got := n.Ask("GET", "/foo", "", "X-Request-Id", sent).Header.Get("X-Request-Id")
+		got := n.Request("GET", "/foo", "", "X-Request-Id", sent).Header.Get("X-Request-Id")
 		if (got == sent) != kept {
 			t.Errorf("request id %q: got %q, want it kept: %v", sent, got, kept)
 		}
@@ -41,7 +41,7 @@ func TestAPanicAnswers500AndIsLogged(t *testing.T) {
 	s := &shelf{get: func(string) (string, error) { panic("secret") }}
 	log, logger := webtest.Log(hclog.Error)
 	n := start(t, s, Config{Log: logger})
-	a := n.Ask("GET", "/foo", "")
+	a := n.Request("GET", "/foo", "")
 	if a.StatusCode != 500 || a.Code(t) != "internal" || strings.Contains(a.Text, "secret") || strings.Contains(a.Text, ".go:") {
 		t.Errorf("got %d %s, want 500 internal and no word of the panic", a.StatusCode, a.Text)
 	}
@@ -99,7 +99,7 @@ func TestRequestsAreLoggedOnceByTheirWeight(t *testing.T) {
 			log, logger := webtest.Log(row.level)
 			fails = row.fails
 			n := start(t, s, Config{Log: logger})
-			a := n.Ask("GET", row.path, "")
+			a := n.Request("GET", row.path, "")
 			var got []map[string]any
 			for _, line := range log.Take(t) {
 				if line["request_id"] == a.Header.Get("X-Request-Id") {
@@ -160,9 +160,9 @@ func TestNoPathOfAClientIsALabelOfAMetric(t *testing.T) {
 	counted := metrics.New("")
 	n := start(t, new(shelf), Config{Metrics: counted})
 	for _, path := range []string{"/secret1", "/a/secret2", "//secret3", "/-/secret4", "/-/secret5/x", "/-/ready/secret6", "/-"} {
-		n.Ask("GET", path, "")
+		n.Request("GET", path, "")
 	}
-	n.Ask("PATCH", "/secret7", "")
+	n.Request("PATCH", "/secret7", "")
 	n.Raw("OPTIONS * HTTP/1.1")
 	var text strings.Builder
 	if err := counted.Write(&text); err != nil {

@@ -101,8 +101,8 @@ func (s *Server) Drain(ctx context.Context) error {
 	return s.Shutdown(ctx)
 }
 
-// End drains the server for at most limit, and then closes the remaining connections.
-func (s *Server) End(limit time.Duration) {
+// DrainAndClose drains the server for at most limit, and then closes the remaining connections.
+func (s *Server) DrainAndClose(limit time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	if s.Drain(ctx) != nil {

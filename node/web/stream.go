@@ -26,16 +26,16 @@ func NewStreams() *Streams {
 	return s
 }
 
-// End closes the streams that are open now. Later streams are not affected.
-func (s *Streams) End() {
+// Disconnect closes the streams that are open now. Later streams are not affected.
+func (s *Streams) Disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.endAll()
 	s.untilEnd, s.endAll = context.WithCancel(s.untilClose)
 }
 
-// OnEnd arranges for f to be called at the next End or Close, unless stop is called first.
-func (s *Streams) OnEnd(f func()) (stop func() bool) {
+// OnDisconnect arranges for f to be called at the next End or Close, unless stop is called first.
+func (s *Streams) OnDisconnect(f func()) (stop func() bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return context.AfterFunc(s.untilEnd, f)
@@ -82,7 +82,7 @@ type Stream struct {
 // or the node closes the stream. The caller must call done when it has finished.
 func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done func()) {
 	w.conn.LimitSendBuffer()
-	w.BeginLong("text/event-stream")
+	w.StartStreaming("text/event-stream")
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := w.mux.OnShutdown(cancel)
 	stopRevoke := w.Grant.OnRevoke(cancel)

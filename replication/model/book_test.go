@@ -347,7 +347,7 @@ func (w *world) unsettled() error {
 		if p.volume.Digest() != first.volume.Digest() {
 			errs = append(errs, fmt.Errorf("I4: digests of %s and %s differ", name, w.called(first.id)))
 		}
-		for key := range p.volume.Ending(time.Now().UnixMilli()) {
+		for key := range p.volume.ScanExpiring(time.Now().UnixMilli()) {
 			errs = append(errs, fmt.Errorf("%s has %s, which has ended", name, key))
 		}
 		errs = append(errs, w.kept(p))

@@ -194,9 +194,9 @@ type trusting struct{ replication.Peers }
 // Exchange implements replication.Peers.
 func (t trusting) Exchange(ctx context.Context, id string, mine replication.Status) (replication.Status, error) {
 	theirs, err := t.Peers.Exchange(ctx, id, mine)
-	theirs.RecalledLife = 0
-	if theirs.Recalled != nil {
-		theirs.Recalled = new(seen.Set)
+	theirs.PastReportsGeneration = 0
+	if theirs.PastReports != nil {
+		theirs.PastReports = new(seen.Set)
 	}
 	return theirs, err
 }
@@ -244,9 +244,9 @@ func (l lateEnds) BeginWrite(
 // early is a store that has values ended as soon as their time is up by the clock of the node.
 type early struct{ replication.Store }
 
-// Ending implements replication.Store.
-func (e early) Ending(by int64) iter.Seq2[string, replication.Meta] {
-	return e.Store.Ending(by + time.Second.Milliseconds())
+// ScanExpiring implements replication.Store.
+func (e early) ScanExpiring(by int64) iter.Seq2[string, replication.Meta] {
+	return e.Store.ScanExpiring(by + time.Second.Milliseconds())
 }
 
 // timeless does not hear what time it is for others.

@@ -134,8 +134,8 @@ var _ replication.Peers = peers{}
 // begun is a call in a goroutine of its own.
 type begun struct{ end context.CancelCauseFunc }
 
-// Leave implements replication.Call.
-func (b begun) Leave(why error) { b.end(why) }
+// Cancel implements replication.Call.
+func (b begun) Cancel(why error) { b.end(why) }
 
 // begin calls call, whose error is why its context was ended, if it was.
 func begin[A any](until time.Time, call func(ctx context.Context) (A, error), answer func(A, error)) begun {
@@ -241,7 +241,7 @@ func (n peers) NextPage(ctx context.Context, id string, pull, from uint64) (repl
 func (n peers) Exchange(ctx context.Context, id string, mine replication.Status) (replication.Status, error) {
 	theirs, err := call(ctx, n.from, id, func(to *process) (replication.Status, error) {
 		to.clock.Observe(mine.Clock)
-		return to.Monitor.Answer(n.from.id, mine), nil
+		return to.Monitor.HandleExchange(n.from.id, mine), nil
 	})
 	n.from.clock.Observe(theirs.Clock)
 	return theirs, err
@@ -255,8 +255,8 @@ func (n peers) Reported(ctx context.Context, id string) ([]replication.Reported,
 }
 
 // Range implements replication.Peers.
-func (n peers) Range(ctx context.Context, id string, span replication.Span) (replication.Stretch, error) {
-	return call(ctx, n.from, id, func(to *process) (replication.Stretch, error) {
+func (n peers) Range(ctx context.Context, id string, span replication.Span) (replication.RangeResult, error) {
+	return call(ctx, n.from, id, func(to *process) (replication.RangeResult, error) {
 		return to.Replica.Range(span)
 	})
 }

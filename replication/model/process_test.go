@@ -62,7 +62,7 @@ func (w *world) start(m *machine) *process {
 func (p *process) replicate() {
 	cfg := replication.Config{
 		Store: p.volume, State: p.volume, Members: p.membership, Peers: peers{p}, Clock: p.clock, Origin: p.origin, Now: p.machine.now, Uptime: uptime, Boot: "1",
-		TombstoneAge: minAge, GoneBack: func(error) { p.w.background.Go(func() { p.w.goneBack(p) }) },
+		TombstoneAge: minAge, OnRollback: func(error) { p.w.background.Go(func() { p.w.goneBack(p) }) },
 	}
 	if p.w.legacy {
 		withLegacyMember(p, &cfg)
@@ -213,8 +213,8 @@ func (m *membership) Failed(id string, sent time.Time, _ error) {
 	}
 }
 
-// Answered implements replication.Members.
-func (m *membership) Answered(id string) {
+// Responded implements replication.Members.
+func (m *membership) Responded(id string) {
 	if member, known := m.View().Member(id); known && !member.Live {
 		m.update(func() {
 			if c := m.peers[id]; c != nil {
@@ -495,7 +495,7 @@ func (m *membership) leave(ctx context.Context) {
 	all := false // others have everything
 	for !m.ledger.Roster().HasRemoved(m.p.id) && ctx.Err() == nil {
 		step, cancel := context.WithTimeout(ctx, 10*time.Second)
-		if m.p.w.mutant.hurried || m.p.Monitor.AllHave(step) == nil {
+		if m.p.w.mutant.hurried || m.p.Monitor.AwaitHandoff(step) == nil {
 			all = true
 			m.change(step, func(r roster.Roster) (roster.Change, bool) {
 				return roster.Change{Remove: m.p.id}, r.Has(m.p.id) && len(r.Members()) > 1
@@ -534,7 +534,7 @@ func (m *membership) forget(ctx context.Context, id string) {
 	if m.ledger.Roster().Has(id) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		if m.p.Monitor.CanSpare(ctx) != nil {
+		if m.p.Monitor.AwaitSafeRemoval(ctx) != nil {
 			return
 		}
 	}

@@ -115,7 +115,7 @@ func (p *process) keepRemoved(ctx context.Context, archive *storetest.Memory) {
 				missing = append(missing, must(archive.Get(key)))
 			}
 		}
-		if p.Replica.Keep(missing) == nil {
+		if p.Replica.KeepAsConflicts(missing) == nil {
 			return
 		}
 	}

@@ -177,13 +177,13 @@ func (q query) read(s kv.Store) map[string]any {
 	found, err := s.Range(q.Span)
 	all := map[string]any{
 		"Lacking": keys, "Lacking is complete": complete, "Range": found, "Range fails": describe(kv.Meta{}, err),
-		"Scan": entriesOf(s.Scan(q.After)), "Ending": entriesOf(s.Ending(q.By)),
+		"Scan": entriesOf(s.Scan(q.After)), "Ending": entriesOf(s.ScanExpiring(q.By)),
 		"Digest": s.Digest(), "Seen": s.Seen().String(), "SeenHash": s.SeenHash(),
 		"Len": s.Len(), "TombstoneCount": s.TombstoneCount(), "Writable": s.Writable(),
 	}
-	var tombstones []kv.Held
+	var tombstones []kv.KeyVersion
 	for key, v := range s.Tombstones() {
-		tombstones = append(tombstones, kv.Held{Key: key, Version: v, Deleted: true})
+		tombstones = append(tombstones, kv.KeyVersion{Key: key, Version: v, Deleted: true})
 	}
 	all["Tombstones"] = tombstones
 	count, damaged := s.Damaged()

@@ -351,8 +351,8 @@ func (m *Memory) Tombstones() iter.Seq2[string, version.Version] {
 	return pairs(found, func(e kv.Entry) version.Version { return e.Version })
 }
 
-// Ending implements kv.Store. It scans all records.
-func (m *Memory) Ending(by int64) iter.Seq2[string, kv.Meta] {
+// ScanExpiring implements kv.Store. It scans all records.
+func (m *Memory) ScanExpiring(by int64) iter.Seq2[string, kv.Meta] {
 	found := m.list(func(e kv.Entry) bool { return e.Ends != 0 && e.Ends <= by && !m.damaged[e.Key] })
 	slices.SortStableFunc(found, func(a, b kv.Entry) int { return cmp.Compare(a.Ends, b.Ends) })
 	return pairs(found, metaOf)
@@ -379,7 +379,7 @@ func (m *Memory) Drop(key string, v version.Version) (bool, error) {
 
 // Len implements kv.Store.
 func (m *Memory) Len() int {
-	return len(m.list(func(e kv.Entry) bool { return !e.Deleted && !m.damaged[e.Key] && !kv.OwnKey(e.Key) }))
+	return len(m.list(func(e kv.Entry) bool { return !e.Deleted && !m.damaged[e.Key] && !kv.IsInternalKey(e.Key) }))
 }
 
 // Scan implements kv.Store.
@@ -388,15 +388,15 @@ func (m *Memory) Scan(after string) iter.Seq2[string, kv.Meta] {
 }
 
 // Range implements kv.Store. It scans all records.
-func (m *Memory) Range(span kv.Span) (kv.Stretch, error) {
+func (m *Memory) Range(span kv.Span) (kv.RangeResult, error) {
 	found := m.list(func(e kv.Entry) bool {
 		return e.Key > span.After && strings.HasPrefix(e.Key, span.Prefix) && !span.Skips(e.Key)
 	})
 	if m.hasUnknown() {
-		return kv.Stretch{}, fmt.Errorf("%w: of an unknown key", kv.ErrDamaged)
+		return kv.RangeResult{}, fmt.Errorf("%w: of an unknown key", kv.ErrDamaged)
 	}
 	n := min(len(found), span.Limit)
-	return kv.Stretch{Entries: found[:n], More: n < len(found)}, nil
+	return kv.RangeResult{Entries: found[:n], More: n < len(found)}, nil
 }
 
 // hasUnknown reports whether there is a corrupt record whose key is unknown.

@@ -113,7 +113,7 @@ func testIterators(t *testing.T, s kv.Store) {
 		last = key
 		apply(t, s, put(key, int(meta.Version.Counter)+keys, "new"))
 	}
-	for key, meta := range firstOf(s.Ending(math.MaxInt64), 300) {
+	for key, meta := range firstOf(s.ScanExpiring(math.MaxInt64), 300) {
 		apply(t, s, tombstone(key, int(meta.Version.Counter)+keys))
 	}
 	for key, v := range firstOf(s.Tombstones(), 100) {

@@ -147,7 +147,7 @@ var errReadOnly = errors.New("the node rejected READONLY")
 // readStatus reads a reply and returns it with the status that it would have in HTTP.
 func (c *valkeyConn) readStatus() (status int, body []byte, err error) {
 	body, err = c.ReadReply()
-	if refusal, isRefused := errors.AsType[redis.Refusal](err); isRefused {
+	if refusal, isRefused := errors.AsType[redis.ServerError](err); isRefused {
 		return http.StatusInternalServerError, []byte(refusal), nil
 	}
 	if err == nil && body == nil {

@@ -197,7 +197,7 @@ func (c *Cluster) Start() {
 		n.Launch("--join", c.nodes[0].Addr())
 	}
 	for _, n := range c.nodes[1:] {
-		n.AwaitAnswer(startDeadline)
+		n.AwaitResponse(startDeadline)
 	}
 	c.AwaitMembers(time.Minute)
 }
@@ -214,7 +214,7 @@ func (c *Cluster) StartAll(args ...string) {
 		}
 	}
 	for _, n := range started {
-		n.AwaitAnswer(startDeadline)
+		n.AwaitResponse(startDeadline)
 	}
 }
 

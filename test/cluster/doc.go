@@ -19,7 +19,7 @@
 //
 // # Fault injection
 //
-// Kill, Stop, Freeze, Wipe, PutBack and command-line arguments work with every kind of network.
+// Kill, Stop, Freeze, Wipe, RestoreData and command-line arguments work with every kind of network.
 // With Options.Network set to Namespaces or Relayed, each node has its own network stack and
 // address. Cut then silently drops packets between nodes, like a network partition. With Relayed,
 // Shape can also delay, drop or reorder packets. This package does not manipulate clocks or disks.

@@ -166,16 +166,16 @@ func cleanEnvironment(more []string) []string {
 	return append(env, more...)
 }
 
-// Start is Launch followed by AwaitAnswer, and returns the startup time.
+// Start is Launch followed by AwaitResponse, and returns the startup time.
 func (n *Node) Start(args ...string) time.Duration {
 	n.cluster.t.Helper()
 	n.Launch(args...)
-	return n.AwaitAnswer(startDeadline)
+	return n.AwaitResponse(startDeadline)
 }
 
-// AwaitAnswer waits until the process responds to an HTTP request with any status, and returns the
+// AwaitResponse waits until the process responds to an HTTP request with any status, and returns the
 // time since its start. It fails the test if the process exits first, or takes longer than d.
-func (n *Node) AwaitAnswer(d time.Duration) time.Duration {
+func (n *Node) AwaitResponse(d time.Duration) time.Duration {
 	t := n.cluster.t
 	t.Helper()
 	p := n.lastStarted()
@@ -204,8 +204,8 @@ func (n *Node) Kill() {
 	}
 }
 
-// End is like Kill, but the process may already have exited.
-func (n *Node) End() {
+// KillIfRunning is like Kill, but the process may already have exited.
+func (n *Node) KillIfRunning() {
 	n.cluster.t.Helper()
 	if err := n.lastStarted().kill(); err != nil {
 		n.cluster.t.Fatalf("kill %s: %v", n, err)
@@ -316,9 +316,9 @@ func (n *Node) CopyData() string {
 	return dir
 }
 
-// PutBack replaces the data directory of a stopped node with a copy from CopyData, as if an old
+// RestoreData replaces the data directory of a stopped node with a copy from CopyData, as if an old
 // snapshot were restored. The copy can be used again.
-func (n *Node) PutBack(dir string) {
+func (n *Node) RestoreData(dir string) {
 	n.cluster.t.Helper()
 	n.Wipe()
 	if err := os.CopyFS(n.Data, os.DirFS(dir)); err != nil {

@@ -62,12 +62,12 @@ func digestOf(has map[string]history.Found) string {
 
 // hasConflicts reports whether a node has conflicting values.
 func hasConflicts(e history.Endpoint) bool {
-	a := e.Ask(http.MethodGet, "/-/conflicts?limit=1", "", nil)
+	a := e.Request(http.MethodGet, "/-/conflicts?limit=1", "", nil)
 	return a.Err == nil && a.Status == http.StatusOK && strings.Contains(a.Body, `"lost":`)
 }
 
 func getJSON(e history.Endpoint, path string, into any) error {
-	a := e.Ask(http.MethodGet, path, "", nil)
+	a := e.Request(http.MethodGet, path, "", nil)
 	if a.Err != nil || a.Status != http.StatusOK {
 		return fmt.Errorf("%s%s: status %d %.200q: %w", e.URL, path, a.Status, a.Body, a.Err)
 	}
@@ -109,7 +109,7 @@ func Values(nodes []history.Endpoint, has map[string]history.Found, prefix strin
 			continue
 		}
 		for _, n := range nodes {
-			a := n.Ask(http.MethodGet, "/"+key+"?r=1", "", nil)
+			a := n.Request(http.MethodGet, "/"+key+"?r=1", "", nil)
 			number, err := history.NumberOf(key, a.Body)
 			if err = errors.Join(a.Err, err); err != nil || a.Status != http.StatusOK || a.Version != has[key].Version {
 				errs = append(errs, fmt.Errorf("%s returned %d for %s at %v, want %v: %w",

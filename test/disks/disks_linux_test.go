@@ -223,7 +223,7 @@ func TestWritesThatTooFewDisksTakeAreRefusedAndHarmNoKey(t *testing.T) {
 	k.refused(t, 503, "the disks of n1 and n2 failed", "restart the nodes")
 
 	for i := range 2 {
-		c.Node(i + 1).End()
+		c.Node(i + 1).KillIfRunning()
 		must(t, volumes[i+1].Restore())
 		c.Node(i + 1).Start()
 	}

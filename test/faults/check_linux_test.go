@@ -19,8 +19,8 @@ func TestCheckFindsDisksThatDropSyncs(t *testing.T) {
 	isLostLedgerKey := func(v history.Violation) bool {
 		return v.Anomaly == history.LostWrite && strings.Contains(v.Message, result.Prefix+"any")
 	}
-	if err != nil || !slices.ContainsFunc(result.Wrong, isLostLedgerKey) {
+	if err != nil || !slices.ContainsFunc(result.Violations, isLostLedgerKey) {
 		t.Errorf("%v, no lost key of the ledger: %+v", err, result.Counts)
 	}
-	t.Log(history.Summary(result.Wrong))
+	t.Log(history.Summary(result.Violations))
 }

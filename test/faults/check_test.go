@@ -138,8 +138,8 @@ func TestCheckFindsNothingWrong(t *testing.T) {
 			t.Parallel()
 			needs(t, f)
 			result, err := newTestbed(t, f, cluster.Options{}).runCheck(f, *seed, max(3, *rounds))
-			if err != nil || len(result.Wrong) > 0 || !result.Recovered || result.Operations == 0 {
-				t.Errorf("%v, %+v\n%s", err, result.Counts, history.Summary(result.Wrong))
+			if err != nil || len(result.Violations) > 0 || !result.Recovered || result.Operations == 0 {
+				t.Errorf("%v, %+v\n%s", err, result.Counts, history.Summary(result.Violations))
 			}
 			t.Logf("%+v, served within %v", result.Counts, result.Slowest)
 		})

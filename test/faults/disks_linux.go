@@ -106,7 +106,7 @@ func (s *testbed) powerCut(victims ...int) activeFault {
 	}
 	for _, v := range victims {
 		cluster.Must(s.t, s.volumes[v].Cut())
-		s.Node(v).End()
+		s.Node(v).KillIfRunning()
 	}
 	return activeFault{
 		victims: victims, what: fmt.Sprintf("power cut of %v", victims),
@@ -146,7 +146,7 @@ func breakDisks(disks int, how func(*volume.Volume) error, lying bool) func(*tes
 		}
 		heal := func() {
 			for _, v := range broken {
-				s.Node(v).End()
+				s.Node(v).KillIfRunning()
 				cluster.Must(s.t, s.volumes[v].Restore())
 				s.Node(v).Start()
 			}
@@ -211,7 +211,7 @@ func tamperCalls(name string, nodes int, calls, verb string) fault {
 					if i > 0 {
 						s.AwaitMembers(settleLimit) // keep a majority available
 					}
-					s.Node(v).End()
+					s.Node(v).KillIfRunning()
 					cluster.Must(s.t, stops[i]())
 					s.Node(v).Start()
 				}

@@ -93,7 +93,7 @@ func startDuplicate(s *testbed, random *rand.Rand) activeFault {
 	n := s.Node(victim)
 	data := s.copyData(victim)
 	twin := cluster.New(s.t, cluster.Options{Nodes: 1, ClusterName: s.name}).Node(0)
-	twin.PutBack(data)
+	twin.RestoreData(data)
 	twin.Launch("--join", n.Addr())
 	if code := twin.AwaitExit(settleLimit); code != 1 {
 		s.t.Errorf("the duplicate of %s exited with code %d, want 1", n, code)
@@ -115,7 +115,7 @@ func (s *testbed) startAgain(nodes []int) {
 		s.Node(i).Launch()
 	}
 	for _, i := range nodes {
-		s.Node(i).AwaitAnswer(settleLimit)
+		s.Node(i).AwaitResponse(settleLimit)
 	}
 }
 
@@ -156,7 +156,7 @@ func oldCopy(s *testbed, random *rand.Rand) activeFault {
 	copied := s.copyData(victim)
 	time.Sleep(time.Duration(random.Int64N(int64(500 * time.Millisecond))))
 	n.Kill()
-	n.PutBack(copied)
+	n.RestoreData(copied)
 	return activeFault{
 		victims: []int{victim}, diskLost: true, what: fmt.Sprintf("an old copy of n%d", victim),
 		heal: func() { n.Start() },

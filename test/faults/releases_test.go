@@ -53,8 +53,8 @@ func TestMixedReleasesAreAsConsistentAsTheEarlierOne(t *testing.T) {
 			// 'snakes check' recognizes such a cluster, and does not report its known exception.
 			s.redis = false
 			result, err := s.runCheck(f, *seed, 2)
-			if err != nil || len(result.Wrong) > 0 || result.LegacyRounds == 0 {
-				t.Errorf("snakes check: %v, %+v\n%s", err, result.Counts, history.Summary(result.Wrong))
+			if err != nil || len(result.Violations) > 0 || result.LegacyRounds == 0 {
+				t.Errorf("snakes check: %v, %+v\n%s", err, result.Counts, history.Summary(result.Violations))
 			}
 		})
 	}

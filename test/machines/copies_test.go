@@ -21,7 +21,7 @@ func TestCopiesOnOneNetworkFindEachOther(t *testing.T) {
 			image := m.Node(0).CopyData()
 			for i, n := range m.Nodes() {
 				if i > 0 {
-					n.PutBack(image)
+					n.RestoreData(image)
 				}
 				m.Launch(i, "--join", "mdns")
 			}

@@ -51,7 +51,7 @@ func (m *Machines) StartAll() {
 func (m *Machines) Start(i int, args ...string) {
 	m.t.Helper()
 	m.Launch(i, args...)
-	m.Node(i).AwaitAnswer(startTime)
+	m.Node(i).AwaitResponse(startTime)
 }
 
 // Launch starts the node on machine i and returns immediately. Without args, all nodes but the

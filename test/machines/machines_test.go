@@ -154,7 +154,7 @@ func TestWhoGetsTheAddressOfADeadMemberIsLeftAlone(t *testing.T) {
 	heir.Wipe()
 	heir.Name = "staging1"
 	m.Launch(2, "--join", address(200))
-	heir.AwaitAnswer(patience)
+	heir.AwaitResponse(patience)
 	m.Throughout(8*time.Second, "two clusters", func() error { // the others look every five seconds
 		seen, err := heir.Members()
 		if err == nil && len(seen.Members) != 1 {

@@ -212,7 +212,7 @@ func (r *rig) runRound(p plan) error {
 			return err
 		}
 		err := r.cutAt(moment{limit: p.cut.delay})
-		r.node.End()
+		r.node.KillIfRunning()
 		if err != nil {
 			return err
 		}
@@ -236,7 +236,7 @@ var corruptionReport = regexp.MustCompile(`(?i)corrupt|damaged|invalid file cont
 // reset returns the rig to an empty directory after a round that failed at any point.
 func (r *rig) reset() error {
 	if r.node.Running() {
-		r.node.End()
+		r.node.KillIfRunning()
 	}
 	return errors.Join(r.volume.Cut(), r.restorePower(), r.removeData())
 }
@@ -258,7 +258,7 @@ func (r *rig) restorePower() error {
 // removeData stops the node and durably removes its data directory.
 func (r *rig) removeData() error {
 	if r.node.Running() {
-		r.node.End()
+		r.node.KillIfRunning()
 	}
 	r.history = history.New()
 	r.nodeID = ""
@@ -293,7 +293,7 @@ func (r *rig) runClients(p plan) error {
 		err = r.cutAt(p.cut)
 		time.Sleep(afterCut)
 	}
-	r.node.End()
+	r.node.KillIfRunning()
 	clients.Stop()
 	writes, late := judgeHistory(r.history, r.volume.Outage())
 	r.writes += writes
@@ -378,7 +378,7 @@ func (r *rig) startNode(p plan, cuts []moment) error {
 	for _, m := range cuts {
 		r.node.Launch()
 		err := r.cutAt(m)
-		r.node.End()
+		r.node.KillIfRunning()
 		if err = errors.Join(err, r.restorePower()); err != nil {
 			return err
 		}

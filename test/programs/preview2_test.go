@@ -55,7 +55,7 @@ func TestAProgramUsesAllThatRecordsAreMadeOf(t *testing.T) {
 	if len(has) != 2 || !has[replication.Held{Key: "a/b", Version: value.Version}] || !has[replication.Held{Key: "gone", Version: gone.Version, Deleted: true}] {
 		t.Errorf("got contents %v", has)
 	}
-	for key, found := range store.Ending(ends) {
+	for key, found := range store.ScanExpiring(ends) {
 		if key != "a/b" || found != meta || store.Format() != value.Format() {
 			t.Errorf("got %s %+v, of format %d", key, found, store.Format())
 		}

@@ -19,7 +19,7 @@ func TestAFullClusterServesRenewalsAndDeletesByPrefix(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Nodes: 3})
 	for i, n := range c.Nodes() {
 		v := disk{kind: volume.Kind{Type: "ext4"}, size: 80 << 20, bytes: int64(34+2*min(i, 1)) << 20}.new(t)
-		t.Cleanup(n.End)
+		t.Cleanup(n.KillIfRunning)
 		n.Data = filepath.Join(v.Dir, "data")
 	}
 	c.Start()

@@ -108,12 +108,12 @@ func (r *round) startNodes(t testing.TB, c *cluster.Cluster, w *watch) {
 	nodes := c.Nodes()
 	first := nodes[0]
 	first.Launch()
-	first.AwaitAnswer(patience)
+	first.AwaitResponse(patience)
 	launched := time.Now()
 	for _, n := range nodes[1:] {
 		n.Launch("--join", first.Addr())
 		if !r.Plan.Together && n != nodes[len(nodes)-1] {
-			n.AwaitAnswer(patience)
+			n.AwaitResponse(patience)
 		}
 	}
 	last := time.Now()

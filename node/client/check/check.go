@@ -71,7 +71,7 @@ type Progress struct {
 type Counts struct {
 	Operations uint64 `json:"operations"`
 	Refused    uint64 `json:"refused"` // requests that were rejected, or whose connection failed
-	Late       uint64 `json:"late"`    // requests without a response within history.Patience
+	Late       uint64 `json:"late"`    // requests without a response within history.ClientTimeout
 	// Outages is how many times a member went down.
 	Outages int `json:"outages"`
 	// Undecided is the number of keys whose linearizability check timed out.
@@ -88,8 +88,8 @@ type Result struct {
 	Prefix string `json:"prefix"`
 	// Slowest is the highest latency of a successful request.
 	Slowest time.Duration `json:"-"`
-	// Wrong lists the violations, with lost writes first.
-	Wrong []history.Violation `json:"wrong"`
+	// Violations lists the violations, with lost writes first.
+	Violations []history.Violation `json:"wrong"`
 	// Recovered is true if every key could be read at the end, so that all acknowledged writes were
 	// verified.
 	Recovered bool `json:"recovered"`
@@ -140,7 +140,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	if cfg.Redis {
 		startLockers(working, r.mutex, r.endpoints, r.mutex.holdRedisLock)
 	}
-	for n := 0; working.Err() == nil && len(r.Wrong) == 0; n++ {
+	for n := 0; working.Err() == nil && len(r.Violations) == 0; n++ {
 		r.runRound(working, n)
 		r.compareCopies(working)
 		if r.collectViolations() != nil {
@@ -162,7 +162,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 
 // report adds the violations that Config.Ignore does not exclude to the result.
 func (r *run) report(violations ...history.Violation) {
-	r.Wrong = append(r.Wrong, r.withoutIgnored(violations)...)
+	r.Violations = append(r.Violations, r.withoutIgnored(violations)...)
 }
 
 func (r *run) withoutIgnored(violations []history.Violation) []history.Violation {
@@ -176,7 +176,7 @@ func (r *run) withoutIgnored(violations []history.Violation) []history.Violation
 // since the last call. It returns the error of the ledger file, if any.
 func (r *run) collectViolations() error {
 	lost, err := r.ledger.takeViolations()
-	r.Wrong = slices.Concat(r.withoutIgnored(lost), r.Wrong)
+	r.Violations = slices.Concat(r.withoutIgnored(lost), r.Violations)
 	r.report(r.locks.takeViolations()...)
 	r.report(r.mutex.takeViolations()...)
 	r.report(r.members.judgeFailures(time.Now())...)
@@ -212,7 +212,7 @@ func (r *run) compareLedger(ctx context.Context) error {
 		r.Recovered = r.ledger.compareAll(ctx) == nil
 	}
 	err := r.collectViolations()
-	done := r.Recovered && len(r.Wrong) == 0 // otherwise the keys are kept for diagnosis
+	done := r.Recovered && len(r.Violations) == 0 // otherwise the keys are kept for diagnosis
 	// Remove the file first, because a later Resume would report the deleted keys as lost.
 	if closeErr := r.ledger.closeFile(done); closeErr != nil || !done {
 		return errors.Join(err, closeErr)
@@ -280,12 +280,12 @@ func (r *run) closeClients() {
 func (r *run) checkRedis() error {
 	for _, e := range r.endpoints {
 		_, err := e.Do("GET", r.Config.Prefix)
-		refusal, refused := errors.AsType[redis.Refusal](err)
+		refusal, refused := errors.AsType[redis.ServerError](err)
 		switch {
 		case errors.Is(err, redis.ErrProtocol):
 			return fmt.Errorf("%s does not accept Redis commands: %w; "+
 				"it must be a node of release 1.1.0 or later, not an HTTP proxy", e.URL, err)
-		case refused && !refusal.IsForNow():
+		case refused && !refusal.IsRetryable():
 			return fmt.Errorf("%s rejects Redis commands: %w", e.URL, err)
 		}
 	}

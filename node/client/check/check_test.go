@@ -124,7 +124,7 @@ func TestTheFileGoesBeforeItsKeys(t *testing.T) {
 	}))
 	defer s.Close()
 	result, err := Resume(t.Context(), Config{Servers: []string{s.URL}}, path)
-	if _, missing := os.Stat(path); err != nil || len(result.Wrong) > 0 || !result.Recovered || missing == nil {
+	if _, missing := os.Stat(path); err != nil || len(result.Violations) > 0 || !result.Recovered || missing == nil {
 		t.Errorf("got %+v, %v; the file: %v", result, err, missing)
 	}
 }
@@ -250,8 +250,8 @@ func TestAllKeysMustBeTheSameInTheEnd(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began, r := time.Now(), &run{members: &observer{healthy: time.Now()}}
 				r.awaitDigests(t.Context(), func(context.Context) ([]string, error) { return []string{"1", c.digest(time.Since(began))}, nil })
-				if len(r.Wrong) != c.wrong {
-					t.Errorf("got %q, want %d", r.Wrong, c.wrong)
+				if len(r.Violations) != c.wrong {
+					t.Errorf("got %q, want %d", r.Violations, c.wrong)
 				}
 			})
 		})

@@ -78,7 +78,7 @@ func TestRunFindsWhatIsWrongWithCommands(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), lasts)
 			defer cancel()
 			result, err := Run(ctx, cfg)
-			wrong := messages(result.Wrong)
+			wrong := messages(result.Violations)
 			if err != nil || !strings.Contains(wrong, c.want) || (wrong == "") != (c.want == "") {
 				t.Errorf("got %v, %+v, %.1000s; want %q", err, result.Counts, wrong, c.want)
 			}
@@ -151,7 +151,7 @@ func TestRunFindsWhatServersDoWrong(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), lasts)
 			defer cancel()
 			result, err := Run(ctx, cfg)
-			wrong := messages(result.Wrong)
+			wrong := messages(result.Violations)
 			if err != nil || !strings.Contains(wrong, c.want) || (wrong == "") != (c.want == "") || result.Cleaned != (wrong == "") || result.History == nil {
 				t.Errorf("got %v, %+v, %.1000s; want %q", err, result.Counts, wrong, c.want)
 			}

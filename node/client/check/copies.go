@@ -137,7 +137,7 @@ func (r *run) findRevived(etags map[string][]string) (wrong []history.Violation)
 			continue
 		}
 		i := slices.IndexFunc(each, func(etag string) bool { return etag != "" })
-		if a := r.endpoints[i].Ask(http.MethodGet, "/"+key, "", nil); a.Status == http.StatusOK {
+		if a := r.endpoints[i].Request(http.MethodGet, "/"+key, "", nil); a.Status == http.StatusOK {
 			wrong = append(wrong, history.Violationf(history.RevivedKey,
 				"%s: was deleted in an earlier round, but n%d returns it again at version %v", key, i, a.Version))
 		}
@@ -150,7 +150,7 @@ func (r *run) findRevived(etags map[string][]string) (wrong []history.Violation)
 func (r *run) awaitCopies(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.Recovery+copyLimit)
 	defer cancel()
-	for healthy := time.Now(); !r.compareCopies(ctx) && len(r.Wrong) == 0 && ctx.Err() == nil; time.Sleep(retryPause) {
+	for healthy := time.Now(); !r.compareCopies(ctx) && len(r.Violations) == 0 && ctx.Err() == nil; time.Sleep(retryPause) {
 		if !r.members.healthySince().IsZero() {
 			healthy = time.Now()
 		} else if time.Since(healthy) > marginAfter {
@@ -166,7 +166,7 @@ func (r *run) awaitCopies(ctx context.Context) {
 func (r *run) awaitDigests(ctx context.Context, fetch func(context.Context) ([]string, error)) {
 	began := time.Now()
 	first := ""
-	for ; ctx.Err() == nil && len(r.Wrong) == 0; pause(ctx, retryPause) {
+	for ; ctx.Err() == nil && len(r.Violations) == 0; pause(ctx, retryPause) {
 		digests, err := fetch(ctx)
 		what := strings.Join(digests, ", ")
 		if err != nil || len(slices.Compact(digests)) == 1 {

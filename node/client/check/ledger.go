@@ -137,8 +137,8 @@ func (l *ledger) keyOf(node int, i uint64) string {
 func (l *ledger) doOperation(o history.Operation) history.Operation {
 	o.Client = -2 - o.Node
 	o.Setting = "d"
-	o = o.Do(func() time.Duration { return time.Since(l.began) }, func(method, body string) history.Answer {
-		return l.endpoints[o.Node].Ask(method, "/"+o.Key, body, nil)
+	o = o.Do(func() time.Duration { return time.Since(l.began) }, func(method, body string) history.Response {
+		return l.endpoints[o.Node].Request(method, "/"+o.Key, body, nil)
 	})
 	l.members.recordOperations(l.began, o)
 	return o

@@ -229,7 +229,7 @@ func (b *observer) recordOperations(began time.Time, operations ...history.Opera
 			continue
 		case o.Status/100 == 4:
 			continue // a condition that did not hold
-		case took >= history.Patience:
+		case took >= history.ClientTimeout:
 			b.counts.Late++
 		default:
 			b.counts.Refused++
@@ -323,7 +323,7 @@ func (b *observer) markOutages(now time.Time) {
 // timeout only counts if the server responded to a poll meanwhile, because otherwise this process
 // may have been suspended. b.mu must be held.
 func (b *observer) mustServe(f failure) bool {
-	late := f.to.Sub(f.from) >= history.Patience
+	late := f.to.Sub(f.from) >= history.ClientTimeout
 	around := func(v view) bool {
 		return v.to.After(f.from.Add(-marginBefore)) && v.from.Before(f.to.Add(marginAfter))
 	}

@@ -74,17 +74,17 @@ func (r *run) runRound(ctx context.Context, n int) {
 	load.Stop()
 	last, err := r.readAll(ctx, load)
 	r.judgeHistory(h, began)
-	if err == nil && len(r.Wrong) == 0 {
+	if err == nil && len(r.Violations) == 0 {
 		reread := func() (map[string]history.Operation, error) { return r.readAll(ctx, load) }
 		var wrong []history.Violation
 		wrong, err = watches.compareEvents(r.members, last, reread)
 		r.report(wrong...)
 	}
 	r.Recovered = err == nil
-	if len(r.Wrong) > 0 {
+	if len(r.Violations) > 0 {
 		return
 	}
-	cleaning, cancel := context.WithTimeout(context.WithoutCancel(ctx), history.Patience)
+	cleaning, cancel := context.WithTimeout(context.WithoutCancel(ctx), history.ClientTimeout)
 	defer cancel()
 	// Keys that remain after an error are deleted at the end of the run.
 	if _, err := r.each[0].DeletePrefix(cleaning, client.PrefixDeletion{Prefix: prefix}); err == nil {

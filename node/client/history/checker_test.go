@@ -165,8 +165,8 @@ func TestAGatewayAnswersForNoNode(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", http.StatusBadGateway) }))
 	defer s.Close()
 	h := New()
-	o := h.Do(Operation{Kind: Put, Key: "foo", Setting: "d"}, func(method, body string) Answer {
-		return Endpoint{URL: s.URL, HTTP: s.Client()}.Ask(method, "/foo", body, nil)
+	o := h.Do(Operation{Kind: Put, Key: "foo", Setting: "d"}, func(method, body string) Response {
+		return Endpoint{URL: s.URL, HTTP: s.Client()}.Request(method, "/foo", body, nil)
 	})
 	if o.Outcome != Unknown || o.Note != "" {
 		t.Errorf("got %+v, want an unknown outcome and nothing wrong", o)

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// Patience is how long a client waits for a response. Nodes respond within a second when
+	// ClientTimeout is how long a client waits for a response. Nodes respond within a second when
 	// another node fails; the rest allows for a busy machine.
-	Patience = 2 * time.Second
+	ClientTimeout = 2 * time.Second
 	// keysPerSetting is the number of keys per setting. It is small, so that clients contend.
 	keysPerSetting = 6
 	// onceKeys is the number of keys that PutOnce writes. DeleteOnce deletes half of them.
@@ -131,7 +131,7 @@ func (c *Clients) onceKey(i int) string { return fmt.Sprintf("%sonce%d", c.Prefi
 func (c *Clients) Send(o Operation) Operation {
 	o.Client = -1
 	o.Setting = cmp.Or(o.Setting, "d")
-	return c.record(o, func(method, body string) Answer { return c.Nodes[o.Node].Ask(method, "/"+o.Key, body, nil) })
+	return c.record(o, func(method, body string) Response { return c.Nodes[o.Node].Request(method, "/"+o.Key, body, nil) })
 }
 
 // doOne sends one request and records it.
@@ -173,8 +173,8 @@ func (c *Clients) doOne(client, node int, s Setting, random *rand.Rand) Operatio
 			header = o.precondition()
 		}
 	}
-	o = c.record(o, func(method, body string) Answer {
-		return c.Nodes[node].Ask(method, "/"+o.Key+query, body, header)
+	o = c.record(o, func(method, body string) Response {
+		return c.Nodes[node].Request(method, "/"+o.Key+query, body, header)
 	})
 	if s.Conditional && o.Kind != Remove && o.Answered() {
 		c.seen.Store(o.Key, o)
@@ -195,7 +195,7 @@ func (c *Clients) doRedis(o Operation, counts bool, random *rand.Rand) Operation
 	default:
 		o.Kind = Put
 	}
-	return c.record(o, func(method, body string) Answer { return c.Nodes[o.Node].askRedis(method, o.Key, body, n < 5) })
+	return c.record(o, func(method, body string) Response { return c.Nodes[o.Node].askRedis(method, o.Key, body, n < 5) })
 }
 
 // drawKey returns a random key of a setting.
@@ -226,20 +226,20 @@ func misuseRequest(random *rand.Rand, query string) (string, http.Header) {
 	return query, http.Header{"If-Match": {`"1"`}}
 }
 
-// record sends the request of o with ask, waits for at most Patience, and records the result.
-func (c *Clients) record(o Operation, ask func(method, body string) Answer) Operation {
-	return c.History.Do(o, func(method, body string) Answer {
-		return c.await(func() Answer { return ask(method, body) })
+// record sends the request of o with ask, waits for at most ClientTimeout, and records the result.
+func (c *Clients) record(o Operation, ask func(method, body string) Response) Operation {
+	return c.History.Do(o, func(method, body string) Response {
+		return c.await(func() Response { return ask(method, body) })
 	})
 }
 
 // errPatience is the error of an operation whose client timed out.
-var errPatience = fmt.Errorf("no response within %v", Patience)
+var errPatience = fmt.Errorf("no response within %v", ClientTimeout)
 
-// await calls ask and waits for at most Patience. After a timeout the request stays pending,
+// await calls ask and waits for at most ClientTimeout. After a timeout the request stays pending,
 // because a node that has received it may still execute it.
-func (c *Clients) await(ask func() Answer) Answer {
-	answers := make(chan Answer, 1)
+func (c *Clients) await(ask func() Response) Response {
+	answers := make(chan Response, 1)
 	c.pending.Add(1)
 	go func() {
 		a := ask()
@@ -249,12 +249,12 @@ func (c *Clients) await(ask func() Answer) Answer {
 	select {
 	case a := <-answers:
 		return a
-	case <-time.After(Patience):
+	case <-time.After(ClientTimeout):
 	}
 	select {
 	case a := <-answers: // this process was delayed, and the response has arrived
 		return a
 	default:
-		return Answer{Err: errPatience}
+		return Response{Err: errPatience}
 	}
 }

@@ -8,7 +8,7 @@
 //
 //	h := history.New()
 //	h.Do(history.Operation{Kind: history.Put, Key: "foo", Setting: "d"}, func(method, body string) history.Answer {
-//		return node.Ask(method, "/foo", body, nil)
+//		return node.Request(method, "/foo", body, nil)
 //	})
 //	violations := history.Check(h.Operations, history.Circumstances{})
 //

@@ -38,7 +38,7 @@ const (
 	Done outcome = "done"
 	// Absent means that a Get or Take found no value.
 	Absent outcome = "absent"
-	// Refused means that the operation had no effect: the status was 4xx, or "written" was false.
+	// Rejected means that the operation had no effect: the status was 4xx, or "written" was false.
 	Refused outcome = "refused"
 	// Unknown means that there was no response, or an inconclusive one. A write may then take
 	// effect at any later time.
@@ -163,7 +163,7 @@ func (o Operation) precondition() http.Header {
 	return http.Header{"If-Match": {`"` + o.After.String() + `"`}}
 }
 
-// Answered reports whether the node executed the operation.
+// Responded reports whether the node executed the operation.
 func (o Operation) Answered() bool { return o.Outcome == Done || o.Outcome == Absent }
 
 // Found is the value that a node stores for a key.
@@ -192,7 +192,7 @@ func (h *History) At(t time.Time) time.Duration { return t.Sub(h.began) }
 
 // Do sends the request of an operation with ask, and records the result. Each put gets a unique
 // value.
-func (h *History) Do(o Operation, ask func(method, body string) Answer) Operation {
+func (h *History) Do(o Operation, ask func(method, body string) Response) Operation {
 	if o.Kind == Put {
 		h.mu.Lock()
 		h.values++
@@ -215,7 +215,7 @@ func (h *History) add(o Operation) {
 
 // Do sends the request of o with ask, and returns o with the result. now returns the time of the
 // history.
-func (o Operation) Do(now func() time.Duration, ask func(method, body string) Answer) Operation {
+func (o Operation) Do(now func() time.Duration, ask func(method, body string) Response) Operation {
 	method := http.MethodGet
 	body := ""
 	switch {
@@ -244,7 +244,7 @@ func (h *History) Len() int {
 	return len(h.Operations)
 }
 
-// Answered returns how many operations the nodes have executed.
+// Responded returns how many operations the nodes have executed.
 func (h *History) Answered() (count int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -100,8 +100,8 @@ func overHTTP(k kind, query string) func(*Clients, Operation) Operation {
 	return func(c *Clients, o Operation) Operation {
 		o.Kind = k
 		o.Via = "HTTP"
-		return c.record(o, func(method, body string) Answer {
-			a := c.Nodes[o.Node].Ask(method, "/"+o.Key+query, body, nil)
+		return c.record(o, func(method, body string) Response {
+			a := c.Nodes[o.Node].Request(method, "/"+o.Key+query, body, nil)
 			a.unversioned = k == Add
 			return a
 		})
@@ -134,8 +134,8 @@ func (c *Clients) putIfMatch(o Operation) Operation {
 	o.Conditional = true
 	o.Expected = read.Value
 	o.After = read.Version
-	return c.record(o, func(method, body string) Answer {
-		return c.Nodes[o.Node].Ask(method, "/"+o.Key, body, o.precondition())
+	return c.record(o, func(method, body string) Response {
+		return c.Nodes[o.Node].Request(method, "/"+o.Key, body, o.precondition())
 	})
 }
 
@@ -145,7 +145,7 @@ func overRedis(k kind, ifAbsent bool) func(*Clients, Operation) Operation {
 		o.Kind = k
 		o.Via = "Redis"
 		o.Conditional = ifAbsent
-		return c.record(o, func(_, value string) Answer {
+		return c.record(o, func(_, value string) Response {
 			return o.answerOfReply(c.Nodes[o.Node].Do(o.command(value)...))
 		})
 	}
@@ -161,7 +161,7 @@ func afterRejectedSet(k kind, ifAbsent bool) func(*Clients, Operation) Operation
 		o.Kind = k
 		o.Via = "a pipeline after a rejected SET"
 		o.Conditional = ifAbsent
-		return c.record(o, func(_, value string) Answer {
+		return c.record(o, func(_, value string) Response {
 			var invalid error
 			a := o.answerOfReply(c.Nodes[o.Node].withConn(func(conn *redis.Conn) ([]byte, error) {
 				pipeline := redis.AppendCommand(nil, "SET", o.Key, "0", "EX", "0")
@@ -204,7 +204,7 @@ func (c *Clients) transact(o Operation, between func() Operation) Operation {
 	get := o
 	get.Kind = Get
 	get.Via = "GET after WATCH"
-	read := c.record(get, func(string, string) Answer {
+	read := c.record(get, func(string, string) Response {
 		conn, reply, err := e.watch(o.Key)
 		watching <- conn
 		return get.answerOfReply(reply, err)
@@ -225,7 +225,7 @@ func (c *Clients) transact(o Operation, between func() Operation) Operation {
 	write.Via = "WATCH and EXEC"
 	write.Conditional = true
 	write.Expected = read.Value
-	return c.record(write, func(_, value string) Answer { return e.exec(<-watching, write.Key, value) })
+	return c.record(write, func(_, value string) Response { return e.exec(<-watching, write.Key, value) })
 }
 
 // watch sends WATCH and GET, and returns the connection with the GET's reply.
@@ -246,14 +246,14 @@ func (e Endpoint) watch(key string) (*redis.Conn, []byte, error) {
 }
 
 // exec sets the key that conn is watching in a transaction, and releases conn.
-func (e Endpoint) exec(conn *redis.Conn, key, value string) Answer {
+func (e Endpoint) exec(conn *redis.Conn, key, value string) Response {
 	_, err := conn.Do("MULTI")
 	if err == nil {
 		_, err = conn.Do("SET", key, value)
 	}
 	if err != nil {
 		_ = conn.Close() // which discards the transaction
-		return Answer{Err: err, unsent: true}
+		return Response{Err: err, unsent: true}
 	}
 	reply, err := conn.Do("EXEC")
 	if err != nil {
@@ -262,9 +262,9 @@ func (e Endpoint) exec(conn *redis.Conn, key, value string) Answer {
 	}
 	e.Redis.put(conn)
 	if reply == nil {
-		return Answer{Status: http.StatusPreconditionFailed}
+		return Response{Status: http.StatusPreconditionFailed}
 	}
-	return Answer{Status: http.StatusCreated, unversioned: true}
+	return Response{Status: http.StatusCreated, unversioned: true}
 }
 
 // command returns the Redis command for an operation on a mixed key. SET NX has the option GET, so
@@ -284,8 +284,8 @@ func (o Operation) command(value string) []string {
 }
 
 // answerOfReply translates the reply to o.command into the equivalent HTTP response.
-func (o Operation) answerOfReply(reply []byte, err error) Answer {
-	a := Answer{Status: http.StatusOK, Body: string(reply), unversioned: true}
+func (o Operation) answerOfReply(reply []byte, err error) Response {
+	a := Response{Status: http.StatusOK, Body: string(reply), unversioned: true}
 	switch {
 	case err != nil:
 		return answerOfError(err)

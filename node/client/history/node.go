@@ -33,8 +33,8 @@ type Endpoint struct {
 	Legacy bool
 }
 
-// Answer is a response. Err is set if the response is missing or incomplete.
-type Answer struct {
+// Response is a response. Err is set if the response is missing or incomplete.
+type Response struct {
 	Status   int
 	Version  version.Version
 	Body     string
@@ -46,13 +46,13 @@ type Answer struct {
 	unsent, unversioned bool
 }
 
-// Ask sends one HTTP request and returns the response. It is safe for concurrent use.
-func (e Endpoint) Ask(method, path, body string, header http.Header) (a Answer) {
+// Request sends one HTTP request and returns the response. It is safe for concurrent use.
+func (e Endpoint) Request(method, path, body string, header http.Header) (a Response) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, e.URL+path, strings.NewReader(body))
 	if err != nil {
-		return Answer{Err: err}
+		return Response{Err: err}
 	}
 	maps.Copy(request.Header, header)
 	if e.Token != "" {
@@ -60,11 +60,11 @@ func (e Endpoint) Ask(method, path, body string, header http.Header) (a Answer) 
 	}
 	response, err := e.HTTP.Do(request)
 	if err != nil {
-		return Answer{Err: err}
+		return Response{Err: err}
 	}
 	defer response.Body.Close()
 	content, err := io.ReadAll(response.Body)
-	a = Answer{Status: response.StatusCode, Body: string(content), Err: err}
+	a = Response{Status: response.StatusCode, Body: string(content), Err: err}
 	if a.Status >= http.StatusInternalServerError && response.Header.Get("Snakes-Node") == "" {
 		a.Err = errGateway
 	}
@@ -75,7 +75,7 @@ func (e Endpoint) Ask(method, path, body string, header http.Header) (a Answer) 
 }
 
 // fillIn records the response in o.
-func (a Answer) fillIn(o *Operation) {
+func (a Response) fillIn(o *Operation) {
 	o.Status = a.Status
 	o.Version = a.Version
 	o.Existing = a.existing

@@ -29,7 +29,7 @@ func (g Outage) Covers(o Operation) bool {
 	return o.Node == g.Node && o.Start <= g.To && o.End >= g.From
 }
 
-// FindOutages returns the outages in a history. A write that takes Patience or longer counts as
+// FindOutages returns the outages in a history. A write that takes ClientTimeout or longer counts as
 // failed, even if it succeeds.
 func FindOutages(operations []Operation) []Outage {
 	plain := map[int][]Operation{}
@@ -58,7 +58,7 @@ func FindOutages(operations []Operation) []Outage {
 // It sorts writes.
 func failedSeries(writes []Operation) []Period {
 	slices.SortFunc(writes, func(a, b Operation) int { return cmp.Compare(a.Start, b.Start) })
-	timedOut := func(o Operation) bool { return o.End-o.Start >= Patience }
+	timedOut := func(o Operation) bool { return o.End-o.Start >= ClientTimeout }
 	succeeded := func(o Operation) bool { return o.Outcome == Done && !timedOut(o) }
 	var periods []Period
 	for first := 0; first < len(writes); {
@@ -70,7 +70,7 @@ func failedSeries(writes []Operation) []Period {
 		if next < len(writes) {
 			period.To = min(period.To, writes[next].Start) // that write may have overtaken a slow one
 		}
-		isLong := period.To-period.From >= Patience/2 && slices.ContainsFunc(writes[first:next], timedOut)
+		isLong := period.To-period.From >= ClientTimeout/2 && slices.ContainsFunc(writes[first:next], timedOut)
 		if isLong || next-first >= outageFailures {
 			periods = append(periods, period)
 		}

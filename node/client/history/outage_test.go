@@ -24,7 +24,7 @@ func TestFindOutages(t *testing.T) {
 	const ms, ok, unavailable = time.Millisecond, http.StatusCreated, http.StatusServiceUnavailable
 	quorum := writes(40, "q", 10*ms, ms, ok)
 	rejected := writes(10, "d", 0, ms, unavailable)
-	timeout := writes(1, "d", 0, Patience, 0)
+	timeout := writes(1, "d", 0, ClientTimeout, 0)
 	changed := func(all []Operation, change func(*Operation)) []Operation {
 		all = slices.Clone(all)
 		for i := range all {
@@ -38,10 +38,10 @@ func TestFindOutages(t *testing.T) {
 	}{
 		"all writes are rejected":     {[][]Operation{rejected, quorum}, 1},
 		"all writes time out":         {[][]Operation{timeout, quorum}, 1},
-		"all writes succeed too late": {[][]Operation{writes(1, "d", 0, 2*Patience, ok), quorum}, 1},
+		"all writes succeed too late": {[][]Operation{writes(1, "d", 0, 2*ClientTimeout, ok), quorum}, 1},
 		"some writes are rejected":    {[][]Operation{rejected, writes(10, "d", 50*ms, ms, ok), quorum}, 0},
 		"one of many writes is slow":  {[][]Operation{timeout, writes(30, "d", 50*ms, ms, ok), quorum}, 0},
-		"the machine stalls":          {[][]Operation{timeout, writes(10, "q", 10*ms, Patience, ok)}, 0},
+		"the machine stalls":          {[][]Operation{timeout, writes(10, "q", 10*ms, ClientTimeout, ok)}, 0},
 		"there is no majority":        {[][]Operation{rejected, writes(40, "q", 10*ms, ms, unavailable)}, 0},
 		"only w=1 succeeds":           {[][]Operation{rejected, writes(40, "o", 10*ms, ms, ok)}, 0},
 		"the requests are invalid":    {[][]Operation{writes(10, "d", 0, ms, http.StatusBadRequest), quorum}, 0},

@@ -75,7 +75,7 @@ func (e Endpoint) withConn(exchange func(*redis.Conn) ([]byte, error)) ([]byte, 
 		e.Redis.Close() // the node has probably exited, which broke the other connections too
 		return nil, err
 	}
-	if refusal, ok := errors.AsType[redis.Refusal](err); ok && refusal.IsForNow() {
+	if refusal, ok := errors.AsType[redis.ServerError](err); ok && refusal.IsRetryable() {
 		// A node that is not ready closes the connection, which would make the next outcome
 		// unknown.
 		_ = c.Close()
@@ -100,7 +100,7 @@ func (e Endpoint) takeConn() (*redis.Conn, error) {
 }
 
 func isRefusal(err error) bool {
-	_, ok := errors.AsType[redis.Refusal](err)
+	_, ok := errors.AsType[redis.ServerError](err)
 	return ok
 }
 
@@ -147,7 +147,7 @@ func (e Endpoint) dialRedis() (*redis.Conn, error) {
 
 // askRedis sends the command that is equivalent to an HTTP request with the given method. If renews
 // is true, a read also renews the session's TTL.
-func (e Endpoint) askRedis(method, key, body string, renews bool) Answer {
+func (e Endpoint) askRedis(method, key, body string, renews bool) Response {
 	args := []string{"GET", key}
 	done := http.StatusOK
 	switch {
@@ -169,31 +169,31 @@ func (e Endpoint) askRedis(method, key, body string, renews bool) Answer {
 	case reply == nil:
 		done = http.StatusNotFound
 	}
-	return Answer{Status: done, Body: string(reply), unversioned: true}
+	return Response{Status: done, Body: string(reply), unversioned: true}
 }
 
 // answerOfError translates an error of Do into an Answer.
-func answerOfError(err error) Answer {
+func answerOfError(err error) Response {
 	if errors.Is(err, ErrNotSent) {
-		return Answer{Err: err, unsent: true}
+		return Response{Err: err, unsent: true}
 	}
-	if refusal, ok := errors.AsType[redis.Refusal](err); ok {
+	if refusal, ok := errors.AsType[redis.ServerError](err); ok {
 		return answerOf(refusal)
 	}
-	return Answer{Err: err}
+	return Response{Err: err}
 }
 
 // answerOf translates an error reply into the equivalent HTTP response. After ERR it is unknown
 // whether anything was written. Codes other than ERR, TRYAGAIN and LOADING are unexpected.
-func answerOf(refusal redis.Refusal) Answer {
+func answerOf(refusal redis.ServerError) Response {
 	code, detail, _ := strings.Cut(string(refusal), " ")
 	problem := struct {
 		Detail  string `json:"detail"`
 		Written any    `json:"written,omitempty"`
 	}{Detail: detail}
-	a := Answer{Status: http.StatusServiceUnavailable}
+	a := Response{Status: http.StatusServiceUnavailable}
 	switch {
-	case refusal.IsForNow():
+	case refusal.IsRetryable():
 		problem.Written = false
 	case code == "ERR":
 	default:

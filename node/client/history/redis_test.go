@@ -113,7 +113,7 @@ func TestWhatARedisReplySaysOfACommand(t *testing.T) {
 		{Put, "", Unknown, false},
 	} {
 		e := answer(t, c.reply)
-		o := New().Do(Operation{Kind: c.kind, Key: "count", Setting: "n"}, func(method, body string) Answer {
+		o := New().Do(Operation{Kind: c.kind, Key: "count", Setting: "n"}, func(method, body string) Response {
 			return e.askRedis(method, "count", body, false)
 		})
 		if o.Outcome != c.outcome || (o.Note != "") != c.invalid {
@@ -143,7 +143,7 @@ func TestACommandThatWasNotSentHadNoEffect(t *testing.T) {
 	}
 	e = answer(t, "-WRONGPASS no such token\r\n")
 	e.Token = "abc"
-	if _, err := e.Do("INCR", "foo"); !errors.Is(err, ErrNotSent) || !errors.Is(err, redis.Refusal("WRONGPASS no such token")) {
+	if _, err := e.Do("INCR", "foo"); !errors.Is(err, ErrNotSent) || !errors.Is(err, redis.ServerError("WRONGPASS no such token")) {
 		t.Errorf("a wrong token: got %v", err)
 	}
 }

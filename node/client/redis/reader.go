@@ -19,24 +19,24 @@ var (
 	ErrTooLarge = errors.New("the reply is too large")
 )
 
-// Refusal is an error reply from the server. It starts with an error code, such as ERR.
-type Refusal string
+// ServerError is an error reply from the server. It starts with an error code, such as ERR.
+type ServerError string
 
 // Error implements error.
-func (r Refusal) Error() string { return string(r) }
+func (r ServerError) Error() string { return string(r) }
 
 // Code returns the error code, which is the first word of the reply.
-func (r Refusal) Code() string {
+func (r ServerError) Code() string {
 	code, _, _ := strings.Cut(string(r), " ")
 	return code
 }
 
 // Contains reports whether the reply contains text.
-func (r Refusal) Contains(text string) bool { return strings.Contains(string(r), text) }
+func (r ServerError) Contains(text string) bool { return strings.Contains(string(r), text) }
 
-// IsForNow reports whether the command had no effect and can be retried: on any node after
+// IsRetryable reports whether the command had no effect and can be retried: on any node after
 // TRYAGAIN, and on another node after LOADING.
-func (r Refusal) IsForNow() bool { return r.Code() == "TRYAGAIN" || r.Code() == "LOADING" }
+func (r ServerError) IsRetryable() bool { return r.Code() == "TRYAGAIN" || r.Code() == "LOADING" }
 
 // Limit bounds the memory used for one reply.
 type Limit struct {
@@ -90,7 +90,7 @@ func (r *Reader) Walk(limit Limit, visit func(Element) error) error {
 			return err
 		}
 		if marker == '-' {
-			failure = cmp.Or(failure, error(Refusal(text)))
+			failure = cmp.Or(failure, error(ServerError(text)))
 			continue
 		}
 		kind := Value

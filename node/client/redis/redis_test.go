@@ -29,7 +29,7 @@ func TestReadReplyReturnsTheTextOfEachReply(t *testing.T) {
 		if got == nil {
 			text = "nil"
 		}
-		if refusal, is := errors.AsType[Refusal](err); is {
+		if refusal, is := errors.AsType[ServerError](err); is {
 			text, err = string(refusal), nil
 		}
 		if text != want || err != nil {
@@ -57,7 +57,7 @@ func TestInvalidRepliesAreProtocolErrors(t *testing.T) {
 
 func TestAnErrorInAnArrayLeavesTheConnectionUsable(t *testing.T) {
 	c := conversation(t, "*2\r\n-ERR first\r\n:1\r\n+next\r\n")
-	if got, err := c.ReadReply(); !errors.Is(err, Refusal("ERR first")) {
+	if got, err := c.ReadReply(); !errors.Is(err, ServerError("ERR first")) {
 		t.Errorf("got %q, %v; want the error in the array", got, err)
 	}
 	if got, err := c.ReadReply(); string(got) != "next" || err != nil {

@@ -18,10 +18,10 @@ type Backend interface {
 	backendWriter
 
 	ConflictsWithin(ctx context.Context, prefix, after string, limit int, l level) (conflictPage, receipt, error)
-	Losers(ctx context.Context, key string, l level) ([]version.Version, receipt, error)
-	Loser(ctx context.Context, key string, v version.Version) (replication.Loser, error)
-	LargestLoser(key string) int64
-	Settle(ctx context.Context, key string, versions []version.Version) error
+	ConflictVersions(ctx context.Context, key string, l level) ([]version.Version, receipt, error)
+	GetConflictValue(ctx context.Context, key string, v version.Version) (replication.ConflictValue, error)
+	LargestConflictSize(key string) int64
+	ResolveConflict(ctx context.Context, key string, versions []version.Version) error
 
 	Backup(ctx context.Context) (*replication.Backup, receipt, error)
 	Restore(ctx context.Context, options replication.RestoreOptions) (*replication.Restore, error)
@@ -30,25 +30,25 @@ type Backend interface {
 // ClusterStatus has the methods of a Backend that reveal no keys, and that every token may
 // therefore call.
 type ClusterStatus interface {
-	// EndsAfter returns the expiry time for a TTL that starts now.
-	EndsAfter(ttl time.Duration) (int64, error)
-	// LoserStats returns the totals of this node's conflicting values.
-	LoserStats() replication.LoserStats
-	// Writer returns the name of the node that coordinated a write, or "" if it is unknown.
-	Writer(v version.Version) string
+	// ExpiryAfter returns the expiry time for a TTL that starts now.
+	ExpiryAfter(ttl time.Duration) (int64, error)
+	// ConflictStats returns the totals of this node's conflicting values.
+	ConflictStats() replication.ConflictStats
+	// WriterName returns the name of the node that coordinated a write, or "" if it is unknown.
+	WriterName(v version.Version) string
 	// Writable returns why a write at the default consistency level would fail now, or nil.
 	Writable() error
 }
 
 type backendReader interface {
-	Recall(key string) (r record, known bool)
+	GetCached(key string) (r record, known bool)
 	Get(ctx context.Context, key string, l level) (record, receipt, error)
-	GetHere(ctx context.Context, key string, l level) (record, receipt, error)
+	GetWithLocal(ctx context.Context, key string, l level) (record, receipt, error)
 	GetAll(ctx context.Context, keys []string, l level) []replication.Result
 	Inspect(ctx context.Context, key string) (replication.Inspection, error)
 	Await(ctx context.Context, key string, l level, writes []version.Version) error
 	List(ctx context.Context, span replication.Span, l level) (listing, receipt, error)
-	ListHere(ctx context.Context, span replication.Span, l level) (listing, receipt, error)
+	ListWithLocal(ctx context.Context, span replication.Span, l level) (listing, receipt, error)
 	ListFolders(
 		ctx context.Context, span replication.Span, delimiter string, l level, here bool,
 	) (listing, receipt, error)
@@ -57,14 +57,14 @@ type backendReader interface {
 type backendWriter interface {
 	Put(ctx context.Context, key string, value []byte, contentType string, l level) (receipt, error)
 	PutIf(ctx context.Context, key string, value []byte, contentType string, l level, c Condition) (receipt, error)
-	PutFor(
+	PutWithTTL(
 		ctx context.Context, ttl time.Duration, key string, value []byte, contentType string, l level, c Condition,
 	) (receipt, error)
 	Delete(ctx context.Context, key string, l level) (receipt, error)
 	DeleteIf(ctx context.Context, key string, l level, c Condition) (receipt, error)
 	WriteAll(ctx context.Context, records []record, l level) []replication.Result
 	Update(ctx context.Context, key string, l level, change Change) (receipt, error)
-	UpdateAlone(ctx context.Context, key string, l level, change Change) (receipt, error)
+	UpdateUnbatched(ctx context.Context, key string, l level, change Change) (receipt, error)
 	DeletePrefix(ctx context.Context, d replication.PrefixDeletion) (replication.PrefixDeleted, receipt, error)
 	Flush(ctx context.Context, prefix string, skip func(key string) bool, l level) (deleted int, err error)
 }
@@ -76,7 +76,7 @@ type LocalStore interface {
 
 	Lookup(key string) (replication.Meta, error)
 	Get(key string) (record, error)
-	Range(span replication.Span) (replication.Stretch, error)
+	Range(span replication.Span) (replication.RangeResult, error)
 	RandomKey(prefix string) (key string, found bool)
 	Usage(prefix string) disk.Usage
 	Databases() map[int]disk.Usage

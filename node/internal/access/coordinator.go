@@ -29,13 +29,13 @@ func NewCoordinator(policy *Policy, backend Backend) *Coordinator {
 	return &Coordinator{ClusterStatus: backend, policy: policy, backend: backend}
 }
 
-// Recall returns the record of key if this node can serve it from memory. A key outside the scope
+// GetCached returns the record of key if this node can serve it from memory. A key outside the scope
 // is reported as unknown, so that the caller falls back to a read, which returns the error.
-func (c *Coordinator) Recall(key string) (r record, known bool) {
+func (c *Coordinator) GetCached(key string) (r record, known bool) {
 	if c.policy.CheckRead(key) != nil {
 		return record{}, false
 	}
-	return c.backend.Recall(key)
+	return c.backend.GetCached(key)
 }
 
 // Get reads a key. The receipt is also valid with replication.ErrNotFound.
@@ -46,12 +46,12 @@ func (c *Coordinator) Get(ctx context.Context, key string, l level) (record, rec
 	return c.backend.Get(ctx, key, l)
 }
 
-// GetHere is like Get, but this node must be one of the replicas that respond.
-func (c *Coordinator) GetHere(ctx context.Context, key string, l level) (record, receipt, error) {
+// GetWithLocal is like Get, but this node must be one of the replicas that respond.
+func (c *Coordinator) GetWithLocal(ctx context.Context, key string, l level) (record, receipt, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return record{}, receipt{}, err
 	}
-	return c.backend.GetHere(ctx, key, l)
+	return c.backend.GetWithLocal(ctx, key, l)
 }
 
 // GetAll reads several keys, and returns one result for each. Only the keys outside the scope fail.
@@ -121,17 +121,17 @@ func (c *Coordinator) List(ctx context.Context, span replication.Span, l level) 
 	return c.backend.List(ctx, span, l)
 }
 
-// ListHere is like List, but this node must be one of the replicas that respond.
-func (c *Coordinator) ListHere(ctx context.Context, span replication.Span, l level) (listing, receipt, error) {
+// ListWithLocal is like List, but this node must be one of the replicas that respond.
+func (c *Coordinator) ListWithLocal(ctx context.Context, span replication.Span, l level) (listing, receipt, error) {
 	prefix, err := c.policy.Narrow(span.Prefix)
 	if err != nil {
 		return listing{}, receipt{}, err
 	}
 	span.Prefix = prefix
-	return c.backend.ListHere(ctx, span, l)
+	return c.backend.ListWithLocal(ctx, span, l)
 }
 
-// ListFolders lists one level of a tree of keys, like ListHere if here is set. delimiter is a
+// ListFolders lists one level of a tree of keys, like ListWithLocal if here is set. delimiter is a
 // comma-separated list.
 //
 // A level above the scope has a single folder. With the scope config/web/, the top level has only
@@ -174,28 +174,28 @@ func (c *Coordinator) ConflictsWithin(
 	return c.backend.ConflictsWithin(ctx, prefix, after, limit, l)
 }
 
-// Losers returns the versions of the conflicting values of key.
-func (c *Coordinator) Losers(ctx context.Context, key string, l level) ([]version.Version, receipt, error) {
+// ConflictVersions returns the versions of the conflicting values of key.
+func (c *Coordinator) ConflictVersions(ctx context.Context, key string, l level) ([]version.Version, receipt, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return nil, receipt{}, err
 	}
-	return c.backend.Losers(ctx, key, l)
+	return c.backend.ConflictVersions(ctx, key, l)
 }
 
-// Loser returns the conflicting value of key that has version v.
-func (c *Coordinator) Loser(ctx context.Context, key string, v version.Version) (replication.Loser, error) {
+// GetConflictValue returns the conflicting value of key that has version v.
+func (c *Coordinator) GetConflictValue(ctx context.Context, key string, v version.Version) (replication.ConflictValue, error) {
 	if err := c.policy.CheckRead(key); err != nil {
-		return replication.Loser{}, err
+		return replication.ConflictValue{}, err
 	}
-	return c.backend.Loser(ctx, key, v)
+	return c.backend.GetConflictValue(ctx, key, v)
 }
 
-// LargestLoser returns the size of the largest conflicting value of key, or 0 outside the scope.
-func (c *Coordinator) LargestLoser(key string) int64 {
+// LargestConflictSize returns the size of the largest conflicting value of key, or 0 outside the scope.
+func (c *Coordinator) LargestConflictSize(key string) int64 {
 	if c.policy.CheckRead(key) != nil {
 		return 0
 	}
-	return c.backend.LargestLoser(key)
+	return c.backend.LargestConflictSize(key)
 }
 
 // Backup starts a backup of all keys. It needs an unrestricted grant, which an admin always has.

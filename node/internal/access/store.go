@@ -38,10 +38,10 @@ func (s *Store) Get(key string) (record, error) {
 }
 
 // Range returns the metadata of this node's records in span.
-func (s *Store) Range(span replication.Span) (replication.Stretch, error) {
+func (s *Store) Range(span replication.Span) (replication.RangeResult, error) {
 	prefix, err := s.policy.Narrow(span.Prefix)
 	if err != nil {
-		return replication.Stretch{}, err
+		return replication.RangeResult{}, err
 	}
 	span.Prefix = prefix
 	return s.local.Range(span)

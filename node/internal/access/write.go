@@ -46,7 +46,7 @@ func (c *Coordinator) Write(ctx context.Context, w Write) (receipt, error) {
 	case w.Delete:
 		return c.backend.Delete(ctx, w.Key, w.Level)
 	case w.TTL != 0:
-		return c.backend.PutFor(ctx, w.TTL, w.Key, w.Value, w.ContentType, w.Level, w.If)
+		return c.backend.PutWithTTL(ctx, w.TTL, w.Key, w.Value, w.ContentType, w.Level, w.If)
 	case w.If != nil:
 		return c.backend.PutIf(ctx, w.Key, w.Value, w.ContentType, w.Level, w.If)
 	}
@@ -99,7 +99,7 @@ func (c *Coordinator) Update(ctx context.Context, u Update) (receipt, error) {
 
 func (c *Coordinator) update(ctx context.Context, u Update) (receipt, error) {
 	if u.Alone {
-		return c.backend.UpdateAlone(ctx, u.Key, u.Level, u.Change)
+		return c.backend.UpdateUnbatched(ctx, u.Key, u.Level, u.Change)
 	}
 	return c.backend.Update(ctx, u.Key, u.Level, u.Change)
 }
@@ -152,12 +152,12 @@ func (c *Coordinator) Flush(ctx context.Context, prefix string, skip func(key st
 	return c.backend.Flush(ctx, prefix, skip, l)
 }
 
-// Settle discards the conflicting values of key that have the given versions.
-func (c *Coordinator) Settle(ctx context.Context, key string, versions []version.Version) error {
+// ResolveConflict discards the conflicting values of key that have the given versions.
+func (c *Coordinator) ResolveConflict(ctx context.Context, key string, versions []version.Version) error {
 	if err := c.policy.CheckWrite(key); err != nil {
 		return err
 	}
-	return c.backend.Settle(ctx, key, versions)
+	return c.backend.ResolveConflict(ctx, key, versions)
 }
 
 // Restore starts restoring a backup. It needs an unrestricted grant, which an admin always has.

@@ -95,14 +95,14 @@ func TestConnectionsThatKeepTheNodeWaitingAreEvicted(t *testing.T) {
 				c := n.Dial()
 				c.Send(first)
 				if name == "idle" {
-					c.Answer("GET")
+					c.ReadResponse("GET")
 				}
 				slow = append(slow, c)
 				awaitOpen(t, d, i+1)
 			}
 			webtest.Await(t, "answer to others", func() bool {
 				d.MakeEvictable()
-				a := n.Ask("GET", "/foo", "")
+				a := n.Request("GET", "/foo", "")
 				if a.StatusCode != 200 && a.Code(t) != "overloaded" { // possible until the server has read from all connections
 					t.Fatalf("got %d %s beside them, want 200", a.StatusCode, a.Text)
 				}
@@ -140,7 +140,7 @@ func TestConnectionsThatTakeNoAnswerAreEvicted(t *testing.T) {
 		n.Dial().Send("GET /large HTTP/1.1\r\nHost: x\r\n\r\n")
 		awaitOpen(t, d, i+1)
 	}
-	webtest.Await(t, "answer to others", func() bool { return n.Ask("GET", "/foo", "").StatusCode == 200 })
+	webtest.Await(t, "answer to others", func() bool { return n.Request("GET", "/foo", "").StatusCode == 200 })
 	if _, evicted := d.Stats(); evicted == 0 {
 		t.Error("no connection was evicted")
 	}
@@ -157,7 +157,7 @@ func TestConnectionsThatWorkAndThoseOfPeersStay(t *testing.T) {
 	peer := n.Dial()
 	ask := "POST " + web.PeerPath + "ask HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n"
 	peer.Send(ask)
-	if a := peer.Answer("POST"); a.StatusCode != 200 {
+	if a := peer.ReadResponse("POST"); a.StatusCode != 200 {
 		t.Fatalf("peer: got %d %s", a.StatusCode, a.Text)
 	}
 	var working []*webtest.Conn
@@ -169,7 +169,7 @@ func TestConnectionsThatWorkAndThoseOfPeersStay(t *testing.T) {
 	}
 	d.MakeEvictable() // old enough to be evicted if they were waiting
 	for range 3 {
-		a := n.Ask("GET", "/foo", "")
+		a := n.Request("GET", "/foo", "")
 		if a.Header.Get("Access-Control-Allow-Origin") == "" {
 			t.Error("above their number: a page of another site may not read why")
 		}
@@ -177,12 +177,12 @@ func TestConnectionsThatWorkAndThoseOfPeersStay(t *testing.T) {
 			t.Errorf("above their number: got %d %s, close %v; want 503 overloaded, and the connection closed", a.StatusCode, a.Text, a.Close)
 		}
 		for _, path := range vitalPaths {
-			if a := n.Ask("GET", path, ""); a.StatusCode != 200 {
+			if a := n.Request("GET", path, ""); a.StatusCode != 200 {
 				t.Errorf("%s above their number: got %d, want 200", path, a.StatusCode)
 			}
 		}
 		peer.Send(ask)
-		if a := peer.Answer("POST"); a.StatusCode != 200 {
+		if a := peer.ReadResponse("POST"); a.StatusCode != 200 {
 			t.Errorf("peer beside them: got %d", a.StatusCode)
 		}
 	}
@@ -190,12 +190,12 @@ func TestConnectionsThatWorkAndThoseOfPeersStay(t *testing.T) {
 	for range 10 {
 		n.Dial()
 	}
-	if a := n.Ask("GET", "/-/healthy", ""); a.StatusCode != 200 {
+	if a := n.Request("GET", "/-/healthy", ""); a.StatusCode != 200 {
 		t.Errorf("healthy beside silent ones: got %d, want 200", a.StatusCode)
 	}
 	close(hang)
 	for _, c := range working {
-		if a := c.Answer("PUT"); a.StatusCode != 201 {
+		if a := c.ReadResponse("PUT"); a.StatusCode != 201 {
 			t.Errorf("a request that was under way: got %d, want 201", a.StatusCode)
 		}
 	}
@@ -239,7 +239,7 @@ func TestTheFirstLineTellsWhoseConnectionItIs(t *testing.T) {
 		client := n.Dial()
 		client.Send(sent[:3])
 		client.Send(sent[3:])
-		if answer := client.Answer("GET"); answer.StatusCode == 0 {
+		if answer := client.ReadResponse("GET"); answer.StatusCode == 0 {
 			t.Errorf("%.40q: no answer", sent)
 		}
 	}

@@ -79,7 +79,7 @@ func TestQuorumDetailsSayWhatHappenedAndWhatCanPass(t *testing.T) {
 	}
 	const ended = "This value has expired, and only a majority can determine whether it was deleted or renewed. " +
 		"This request needs 2 of 3 members; 1 can respond and 1 responded in time. Retry."
-	if got := describeQuorum(&replication.QuorumError{Need: 2, Alive: 1, Known: 3, Acks: 1, Ended: true}, true); got != ended {
+	if got := describeQuorum(&replication.QuorumError{Need: 2, Alive: 1, Known: 3, Acks: 1, JustExpired: true}, true); got != ended {
 		t.Errorf("a value whose time is up: got %s\nwant %s", got, ended)
 	}
 	const overtaken = "The outcome of this write is unknown, because another client may have changed the key concurrently through another node. " +

@@ -12,7 +12,7 @@ import (
 var rejections = []error{
 	ErrOverloaded, ErrStarting, ErrForbidden, ErrQuota, membership.ErrNotSynced,
 	replication.ErrClosed, replication.ErrNotReady, replication.ErrBehind,
-	replication.ErrTimeless, replication.ErrFenced, replication.ErrReadOnly, replication.ErrMemoryFull,
+	replication.ErrClusterTimeUnknown, replication.ErrFenced, replication.ErrReadOnly, replication.ErrMemoryFull,
 }
 
 // MayHaveTakenEffect reports whether a write that failed with err may still have been applied. It

@@ -16,7 +16,7 @@ func TestOnlyWritesWithoutEffectAreRetryable(t *testing.T) {
 	}{
 		{ErrOverloaded, false, true},
 		{fmt.Errorf("put: %w", replication.ErrClosed), false, true},
-		{replication.ErrTimeless, false, true},
+		{replication.ErrClusterTimeUnknown, false, true},
 		{&replication.QuorumError{Written: replication.WrittenNo}, false, true},
 		{&replication.QuorumError{Op: "list"}, false, true},
 		{&replication.QuorumError{Written: replication.WrittenUnknown}, true, true},

@@ -103,7 +103,7 @@ var kinds = []Kind{
 		"The record of this key is corrupt on this node. Read it from another member."),
 	newKind(replication.ErrFenced, "fenced", Unavailable, "not-ready", "Key is being written",
 		"Another client is making a conditional write to this key. Retry the request."),
-	newKind(replication.ErrTimeless, "timeless", Unavailable, "not-ready", "Cluster time is unknown",
+	newKind(replication.ErrClusterTimeUnknown, "timeless", Unavailable, "not-ready", "Cluster time is unknown",
 		"This node cannot determine which values have expired. "+
 			"Since its machine booted, it has reached no other member, or only a member whose clock differs. "+
 			"Retry in a second, and synchronize the clocks if the error persists. Nothing was written."),

@@ -85,7 +85,7 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 			"overloaded. Nothing was written. Retry the write."
 	}
 	var b strings.Builder
-	if e.Ended {
+	if e.JustExpired {
 		b.WriteString("This value has expired, and only a majority can determine whether it was deleted or renewed. ")
 	}
 	able := verdict.Count(e.Alive, "is alive", "are alive")
@@ -147,7 +147,7 @@ func passingLevel(e *replication.QuorumError) string {
 		reach = e.Acks // some members appear to be alive but do not respond
 	}
 	switch {
-	case (e.Conditional || e.Ended) && reach < replication.Majority(e.Known):
+	case (e.Conditional || e.JustExpired) && reach < replication.Majority(e.Known):
 		return ""
 	case reach < 1, e.Op == "backup", e.Op == "restore": // backups have no level
 		return ""

@@ -64,7 +64,7 @@ func bitfield(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	copy(value, entry.Value)
 	reply = applyFieldOperations(operations, value)
 	if !bytes.Equal(value, entry.Value) {
-		entry.set(value, entry.Ends)
+		entry.set(value, entry.ExpiresAt)
 	}
 	return reply
 }

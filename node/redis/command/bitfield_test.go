@@ -68,8 +68,8 @@ func TestBitRangeEdgeCases(t *testing.T) {
 
 func TestBitfieldKeepsTheTTL(t *testing.T) {
 	expiry := time.Now().Add(time.Hour)
-	entry := &Entry{Exists: true, Value: []byte("A"), Ends: expiry}
-	if runBitCommand(t, entry, "bitfield k incrby u8 0 1"); !entry.Changed || !entry.Ends.Equal(expiry) {
+	entry := &Entry{Exists: true, Value: []byte("A"), ExpiresAt: expiry}
+	if runBitCommand(t, entry, "bitfield k incrby u8 0 1"); !entry.Changed || !entry.ExpiresAt.Equal(expiry) {
 		t.Errorf("got %+v, want a changed value that expires at %v", entry, expiry)
 	}
 }

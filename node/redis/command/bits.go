@@ -61,7 +61,7 @@ func setBit(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	copy(value, entry.Value)
 	value[position/8] &^= 1 << (7 - position%8)
 	value[position/8] |= (bit[0] - '0') << (7 - position%8)
-	entry.set(value, entry.Ends)
+	entry.set(value, entry.ExpiresAt)
 	return resp.Number(before)
 }
 

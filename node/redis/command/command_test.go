@@ -41,7 +41,7 @@ func FuzzCommand(f *testing.F) {
 			before.Value = value
 		}
 		if left > 0 {
-			before.Ends = now.Add(time.Duration(left%1e9+1) * time.Millisecond)
+			before.ExpiresAt = now.Add(time.Duration(left%1e9+1) * time.Millisecond)
 		}
 		original := bytes.Clone(value)
 
@@ -56,11 +56,11 @@ func FuzzCommand(f *testing.F) {
 		if int64(len(after.Value)) > most {
 			t.Errorf("the value has %d bytes", len(after.Value))
 		}
-		if !after.Exists && (after.Value != nil || !after.Ends.IsZero()) {
+		if !after.Exists && (after.Value != nil || !after.ExpiresAt.IsZero()) {
 			t.Errorf("a value that does not exist is %+v", after)
 		}
-		if !after.Ends.IsZero() && !after.Ends.After(now) {
-			t.Errorf("the value is kept, and ended at %v", after.Ends)
+		if !after.ExpiresAt.IsZero() && !after.ExpiresAt.After(now) {
+			t.Errorf("the value is kept, and ended at %v", after.ExpiresAt)
 		}
 		if reply.Kind == resp.Error && after.Changed {
 			t.Errorf("%s, but the value changed", reply.Text)

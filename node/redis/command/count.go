@@ -65,7 +65,7 @@ func add(entry *Entry, n int64) resp.Reply {
 	if !ok {
 		return errOverflow
 	}
-	entry.set(strconv.AppendInt(nil, sum, 10), entry.Ends)
+	entry.set(strconv.AppendInt(nil, sum, 10), entry.ExpiresAt)
 	return resp.Number(sum)
 }
 
@@ -89,6 +89,6 @@ func incrByFloat(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	if reply, ok := entry.fits(int64(len(text))); !ok {
 		return reply
 	}
-	entry.set(text, entry.Ends)
+	entry.set(text, entry.ExpiresAt)
 	return resp.Value(text)
 }

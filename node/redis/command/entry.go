@@ -13,7 +13,7 @@ import (
 // Changed is set. An expired value is passed as one that does not exist. Use Clone to copy an entry to
 // which a command has been applied.
 type Entry struct {
-	// Exists is false if there is no value. Type, ContentType, Value and Ends are then empty.
+	// Exists is false if there is no value. Type, ContentType, Value and ExpiresAt are then empty.
 	Exists bool
 	// Type is the Redis type that ContentType implies.
 	Type collection.Type
@@ -23,8 +23,8 @@ type Entry struct {
 	// caller may pass the bytes of a record and replies may share them. After a change to a
 	// collection it is nil until Encode is called.
 	Value []byte
-	// Ends is the expiry time in whole milliseconds. Zero means no TTL.
-	Ends time.Time
+	// ExpiresAt is the expiry time in whole milliseconds. Zero means no TTL.
+	ExpiresAt time.Time
 	// Changed is set when a command writes the value, changes its TTL or deletes it. It stays false
 	// after a no-op, such as SET NX on an existing key.
 	Changed bool
@@ -38,7 +38,7 @@ type Entry struct {
 
 // set stores a string. A zero expiry means no TTL.
 func (e *Entry) set(value []byte, expiry time.Time) {
-	*e = Entry{Exists: true, Value: value, Ends: expiry, Changed: true, MaxValue: e.MaxValue}
+	*e = Entry{Exists: true, Value: value, ExpiresAt: expiry, Changed: true, MaxValue: e.MaxValue}
 }
 
 // remove deletes the value.

@@ -71,7 +71,7 @@ func expire(c timeFormat) ApplyFunc {
 		if !ok {
 			return errExpireTime(args)
 		}
-		if !entry.Exists || !condition.holds(entry.Ends, expiry) {
+		if !entry.Exists || !condition.holds(entry.ExpiresAt, expiry) {
 			return resp.Number(0)
 		}
 		entry.setExpiry(expiry, now)
@@ -127,14 +127,14 @@ func (e *Entry) setExpiry(expiry, now time.Time) {
 		e.remove()
 		return
 	}
-	e.Ends = expiry
+	e.ExpiresAt = expiry
 	e.Changed = true
 }
 
 func persist(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
-	expires := !entry.Ends.IsZero()
+	expires := !entry.ExpiresAt.IsZero()
 	if expires {
-		entry.Ends = time.Time{}
+		entry.ExpiresAt = time.Time{}
 		entry.Changed = true
 	}
 	return resp.OneIf(expires)
@@ -147,10 +147,10 @@ func ttl(c timeFormat) ApplyFunc {
 		switch {
 		case !entry.Exists:
 			return resp.Number(-2)
-		case entry.Ends.IsZero():
+		case entry.ExpiresAt.IsZero():
 			return resp.Number(-1)
 		}
-		left := entry.Ends.UnixMilli()
+		left := entry.ExpiresAt.UnixMilli()
 		if !c.absolute {
 			left = max(left-now.UnixMilli(), 0)
 		}

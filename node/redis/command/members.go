@@ -98,7 +98,7 @@ func (c *members) commit() {
 		e.remove()
 		return
 	}
-	e.set(nil, e.Ends)
+	e.set(nil, e.ExpiresAt)
 	e.Type = c.kind
 	e.ContentType = c.kind.ContentType()
 	e.members = c

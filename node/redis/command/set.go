@@ -117,7 +117,7 @@ func store(
 	}
 	switch {
 	case o.keep:
-		entry.set(value, entry.Ends)
+		entry.set(value, entry.ExpiresAt)
 	case o.expiry == nil:
 		entry.set(value, time.Time{})
 	case entry.Exists || expiry.After(now):

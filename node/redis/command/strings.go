@@ -34,7 +34,7 @@ func appendTo(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	}
 	value := make([]byte, 0, length)
 	value = append(value, entry.Value...)
-	entry.set(append(value, args[2]...), entry.Ends)
+	entry.set(append(value, args[2]...), entry.ExpiresAt)
 	return resp.Number(int64(length))
 }
 
@@ -98,6 +98,6 @@ func setRange(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	value := make([]byte, max(end, int64(len(entry.Value))))
 	copy(value, entry.Value)
 	copy(value[offset:], part)
-	entry.set(value, entry.Ends)
+	entry.set(value, entry.ExpiresAt)
 	return resp.Number(int64(len(value)))
 }

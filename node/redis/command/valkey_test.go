@@ -44,7 +44,7 @@ func do(t *testing.T, keys map[string]*Entry, args [][]byte) resp.Reply {
 	if !bytes.Equal(before.Value, beforeBytes) {
 		t.Errorf("%q changed the bytes of the value before it", args)
 	}
-	if !entry.Changed && (entry.Exists != before.Exists || !entry.Ends.Equal(before.Ends) ||
+	if !entry.Changed && (entry.Exists != before.Exists || !entry.ExpiresAt.Equal(before.ExpiresAt) ||
 		!bytes.Equal(entry.Value, before.Value)) {
 		t.Errorf("%q does not say that it changed something", args)
 	}

@@ -5,5 +5,5 @@
 // fail the test instead of returning errors. A test also fails if it leaks a goroutine.
 //
 //	n := webtest.Start(t, server, nil)
-//	if a := n.Ask("GET", "/foo", ""); a.StatusCode != 404 { ... }
+//	if a := n.Request("GET", "/foo", ""); a.StatusCode != 404 { ... }
 package webtest

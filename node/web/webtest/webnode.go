@@ -41,15 +41,15 @@ func Start(t testing.TB, server *http.Server, listen func(net.Listener) net.List
 	return &Node{T: t, Address: at.Listener.Addr().String(), Client: client}
 }
 
-// An Answer is a response whose body has been read.
-type Answer struct {
+// An Reply is a response whose body has been read.
+type Reply struct {
 	*http.Response
 	Text string
 }
 
 // Problem decodes the body as problem+json. It fails the test if a required field is missing or
 // wrong.
-func (a Answer) Problem(t testing.TB) map[string]any {
+func (a Reply) Problem(t testing.TB) map[string]any {
 	t.Helper()
 	if got := a.Header.Get("Content-Type"); got != "application/problem+json" {
 		t.Fatalf("content type: got %q, want application/problem+json; body %q", got, a.Text)
@@ -80,7 +80,7 @@ func (a Answer) Problem(t testing.TB) map[string]any {
 }
 
 // Code returns the error code of the response, or "" for a status below 400.
-func (a Answer) Code(t testing.TB) string {
+func (a Reply) Code(t testing.TB) string {
 	t.Helper()
 	if a.StatusCode < 400 {
 		return ""
@@ -93,8 +93,8 @@ func (a Answer) Code(t testing.TB) string {
 	return code
 }
 
-// Ask sends a request. headers holds pairs of name and value, and may include Host.
-func (n *Node) Ask(method, path, body string, headers ...string) Answer {
+// Request sends a request. headers holds pairs of name and value, and may include Host.
+func (n *Node) Request(method, path, body string, headers ...string) Reply {
 	n.T.Helper()
 	r, err := http.NewRequestWithContext(n.T.Context(), method, "http://"+n.Address+path, strings.NewReader(body))
 	if err != nil {
@@ -112,14 +112,14 @@ func (n *Node) Ask(method, path, body string, headers ...string) Answer {
 }
 
 // Read reads the whole response and closes its body.
-func (n *Node) Read(resp *http.Response) Answer {
+func (n *Node) Read(resp *http.Response) Reply {
 	n.T.Helper()
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		n.T.Fatalf("read response: %v", err)
 	}
-	return Answer{resp, string(text)}
+	return Reply{resp, string(text)}
 }
 
 // Dial returns a connection for requests that no client library would send.
@@ -149,8 +149,8 @@ func (c *Conn) Send(text string) {
 	}
 }
 
-// Answer reads the response to a request with the given method.
-func (c *Conn) Answer(method string) Answer {
+// ReadResponse reads the response to a request with the given method.
+func (c *Conn) ReadResponse(method string) Reply {
 	c.n.T.Helper()
 	resp, err := http.ReadResponse(c.Reader, &http.Request{Method: method})
 	if err != nil {
@@ -160,12 +160,12 @@ func (c *Conn) Answer(method string) Answer {
 }
 
 // Raw sends a request line and header lines without validating them, and returns the response.
-func (n *Node) Raw(requestLine string, headers ...string) Answer {
+func (n *Node) Raw(requestLine string, headers ...string) Reply {
 	n.T.Helper()
 	c := n.Dial()
 	c.Send(requestLine + "\r\nHost: x\r\n" + strings.Join(append(headers, ""), "\r\n") + "\r\n")
 	method, _, _ := strings.Cut(requestLine, " ")
-	return c.Answer(method)
+	return c.ReadResponse(method)
 }
 
 // Await polls until condition is true, and fails the test after 30 s.

@@ -9,7 +9,7 @@ import (
 )
 
 // Event is a server-sent event, or an id without one.
-type Event struct{ Name, Id, Data string }
+type Event struct{ Name, ID, Data string }
 
 // String returns the name and the data. It omits the id, which differs between runs.
 func (e Event) String() string { return e.Name + " " + e.Data }
@@ -57,7 +57,7 @@ func (r *Stream) Next() (e Event, ok bool) {
 		case "event":
 			e.Name = value
 		case "id":
-			e.Id = value
+			e.ID = value
 		case "data":
 			e.Data = value
 		case ":":
@@ -74,8 +74,8 @@ func (r *Stream) Next() (e Event, ok bool) {
 func (r *Stream) Want(want string) Event {
 	r.t.Helper()
 	e, ok := r.Next()
-	if !ok || e.String() != want || e.Id == "" {
-		r.t.Fatalf("got event %q with id %q, want %s", e, e.Id, want)
+	if !ok || e.String() != want || e.ID == "" {
+		r.t.Fatalf("got event %q with id %q, want %s", e, e.ID, want)
 	}
 	return e
 }

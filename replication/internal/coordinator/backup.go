@@ -187,4 +187,4 @@ func (b *Backup) fetch(ctx context.Context, e kv.Entry) (kv.Record, error) {
 
 // Collected returns the set of writes whose tombstones this node may have dropped. Call it after
 // the last record has been read. The caller must not modify the set.
-func (b *Backup) Collected() *seen.Set { return b.c.replica.Memory.Collected() }
+func (b *Backup) Collected() *seen.Set { return b.c.replica.SyncHistory.Collected() }

@@ -19,9 +19,9 @@ import (
 // values conflicts, and Riak calls them siblings.
 type Conflict struct {
 	Key string
-	// Losers is the number of conflicting values, and Since is when the first one was detected.
-	Losers int
-	Since  time.Time
+	// Count is the number of conflicting values, and Since is when the first one was detected.
+	Count int
+	Since time.Time
 }
 
 // Conflicts is one page of a list of conflicts.
@@ -45,9 +45,9 @@ func (c *Coordinator) Conflicts(
 func (c *Coordinator) ConflictsWithin(
 	ctx context.Context, prefix, after string, limit int, level quorum.Level,
 ) (page Conflicts, receipt kv.Receipt, err error) {
-	span := kv.Span{Prefix: kv.LoserPrefix, Limit: kv.MaxSpan}
+	span := kv.Span{Prefix: kv.ConflictPrefix, Limit: kv.MaxSpan}
 	if after != "" {
-		span.After = kv.LoserPrefix + after
+		span.After = kv.ConflictPrefix + after
 	}
 	indexes := make(map[string]int) // maps a key to its position in page.Found
 	for {
@@ -56,7 +56,7 @@ func (c *Coordinator) ConflictsWithin(
 			return Conflicts{}, receipt, err
 		}
 		for _, e := range names.Keys {
-			key, err := c.keyOfLoser(ctx, e.Key)
+			key, err := c.keyOfConflict(ctx, e.Key)
 			if err != nil || !strings.HasPrefix(key, prefix) {
 				continue // after an error, the conflict has just been resolved or its record is unreadable
 			}
@@ -70,11 +70,11 @@ func (c *Coordinator) ConflictsWithin(
 				page.Found = append(page.Found, Conflict{Key: key, Since: e.Version.Time()})
 			}
 			found := &page.Found[i]
-			found.Losers++
+			found.Count++
 			if e.Version.Time().Before(found.Since) {
 				found.Since = e.Version.Time()
 			}
-			after = strings.TrimPrefix(e.Key, kv.LoserPrefix)
+			after = strings.TrimPrefix(e.Key, kv.ConflictPrefix)
 		}
 		if names.Next == "" {
 			return page, receipt, nil
@@ -83,10 +83,10 @@ func (c *Coordinator) ConflictsWithin(
 	}
 }
 
-// keyOfLoser returns the key that a conflicting value belongs to, given the name of its record. It
+// keyOfConflict returns the key that a conflicting value belongs to, given the name of its record. It
 // reads the record if the name does not contain the key.
-func (c *Coordinator) keyOfLoser(ctx context.Context, name string) (string, error) {
-	key, _, err := kv.ParseLoserName(name)
+func (c *Coordinator) keyOfConflict(ctx context.Context, name string) (string, error) {
+	key, _, err := kv.ParseConflictKey(name)
 	if err != nil || key != "" {
 		return key, err
 	}
@@ -94,62 +94,62 @@ func (c *Coordinator) keyOfLoser(ctx context.Context, name string) (string, erro
 	if err != nil {
 		return "", err
 	}
-	loser, err := kv.DecodeLoser(record)
-	return loser.Key, err
+	value, err := kv.DecodeConflictValue(record)
+	return value.Key, err
 }
 
-// Losers returns the versions of the conflicting values of key, oldest first. The error wraps
+// ConflictVersions returns the versions of the conflicting values of key, oldest first. The error wraps
 // ErrBadKey or is one of List.
-func (c *Coordinator) Losers(
+func (c *Coordinator) ConflictVersions(
 	ctx context.Context, key string, level quorum.Level,
-) (losers []version.Version, receipt kv.Receipt, err error) {
+) (versions []version.Version, receipt kv.Receipt, err error) {
 	if err := kv.ValidKey(key); err != nil {
 		return nil, kv.Receipt{}, err
 	}
-	span := kv.Span{Prefix: kv.LoserPrefixOf(key), Limit: kv.MaxSpan}
+	span := kv.Span{Prefix: kv.ConflictPrefixOf(key), Limit: kv.MaxSpan}
 	for {
 		names, receipt, err := c.List(ctx, span, level)
 		if err != nil {
 			return nil, receipt, err
 		}
 		for _, e := range names.Keys {
-			if _, v, err := kv.ParseLoserName(e.Key); err == nil && kv.LoserName(key, v) == e.Key {
-				losers = append(losers, v)
+			if _, v, err := kv.ParseConflictKey(e.Key); err == nil && kv.ConflictKey(key, v) == e.Key {
+				versions = append(versions, v)
 			}
 		}
 		span.After = names.Next
 		if span.After == "" {
-			slices.SortFunc(losers, version.Version.Compare)
-			return losers, receipt, nil
+			slices.SortFunc(versions, version.Version.Compare)
+			return versions, receipt, nil
 		}
 	}
 }
 
-// Loser returns the conflicting value of key with version v. The errors are those of Get.
-func (c *Coordinator) Loser(ctx context.Context, key string, v version.Version) (kv.Loser, error) {
-	record, _, err := c.Get(ctx, kv.LoserName(key, v), quorum.LevelDefault)
+// GetConflictValue returns the conflicting value of key with version v. The errors are those of Get.
+func (c *Coordinator) GetConflictValue(ctx context.Context, key string, v version.Version) (kv.ConflictValue, error) {
+	record, _, err := c.Get(ctx, kv.ConflictKey(key, v), quorum.LevelDefault)
 	if err != nil {
-		return kv.Loser{}, err
+		return kv.ConflictValue{}, err
 	}
-	return kv.DecodeLoser(record)
+	return kv.DecodeConflictValue(record)
 }
 
-// LargestLoser returns the size of the largest conflicting value of key in the local store, which
+// LargestConflictSize returns the size of the largest conflicting value of key in the local store, which
 // nearly always has all of them.
-func (c *Coordinator) LargestLoser(key string) (bytes int64) {
+func (c *Coordinator) LargestConflictSize(key string) (bytes int64) {
 	// An error is treated as an empty result.
-	found, _ := c.replica.Store.Range(kv.Span{Prefix: kv.LoserPrefixOf(key), Limit: kv.MaxSpan})
+	found, _ := c.replica.Store.Range(kv.Span{Prefix: kv.ConflictPrefixOf(key), Limit: kv.MaxSpan})
 	for _, e := range found.Entries {
 		bytes = max(bytes, e.Size)
 	}
 	return bytes
 }
 
-// Settle resolves a conflict by deleting the conflicting values of key with the given versions. The
+// ResolveConflict resolves a conflict by deleting the conflicting values of key with the given versions. The
 // errors are those of Delete. After an error, some of the values may have been deleted.
-func (c *Coordinator) Settle(ctx context.Context, key string, losers []version.Version) error {
-	for _, v := range losers {
-		_, err := c.Delete(ctx, kv.LoserName(key, v), quorum.LevelDefault)
+func (c *Coordinator) ResolveConflict(ctx context.Context, key string, versions []version.Version) error {
+	for _, v := range versions {
+		_, err := c.Delete(ctx, kv.ConflictKey(key, v), quorum.LevelDefault)
 		if err != nil && !errors.Is(err, kv.ErrNotFound) {
 			return fmt.Errorf("settle conflict: %w", err)
 		}
@@ -157,9 +157,9 @@ func (c *Coordinator) Settle(ctx context.Context, key string, losers []version.V
 	return nil
 }
 
-// LoserStats returns this node's statistics on conflicting values.
-func (c *Coordinator) LoserStats() replica.LoserStats { return c.replica.LoserStats() }
+// ConflictStats returns this node's statistics on conflicting values.
+func (c *Coordinator) ConflictStats() replica.ConflictStats { return c.replica.ConflictStats() }
 
-// Writer returns the name of the node that coordinated the write with version v, or an empty string
+// WriterName returns the name of the node that coordinated the write with version v, or an empty string
 // if the name is no longer known.
-func (c *Coordinator) Writer(v version.Version) string { return c.replica.WriterName(v.Origin) }
+func (c *Coordinator) WriterName(v version.Version) string { return c.replica.WriterName(v.Origin) }

@@ -124,7 +124,7 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 		return kv.Receipt{}, err
 	}
 	if from != nil {
-		done.Began = from.Told(c.replica.Seen())
+		done.Began = from.Delivered(c.replica.Seen())
 		if done.Began != nil {
 			return kv.Receipt{}, nil
 		}
@@ -145,7 +145,7 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 	existing.Union(c.replica.Seen())
 	done.Began = existing
 	if from != nil {
-		done.Began = from.Told(done.Began) // this node may have been lagging
+		done.Began = from.Delivered(done.Began) // this node may have been lagging
 	}
 	if done.Began == nil {
 		return receipt, ErrUnknownMarker
@@ -217,7 +217,7 @@ func (c *Coordinator) writeTombstones(ctx context.Context, tombstones []kv.Recor
 	}
 	proposals, ctx := errgroup.WithContext(ctx)
 	for _, t := range tombstones {
-		proposals.Go(func() error { return c.BringPast(ctx, t) })
+		proposals.Go(func() error { return c.CommitFenced(ctx, t) })
 	}
 	err = proposals.Wait()
 	if missed, ok := errors.AsType[*kv.QuorumError](err); ok {

@@ -51,12 +51,12 @@ func (c *Coordinator) List(ctx context.Context, span kv.Span, level quorum.Level
 	return c.listLive(ctx, span, level, false)
 }
 
-// ListHere is like List, but fails unless this node is one of the replicas that respond.
-func (c *Coordinator) ListHere(ctx context.Context, span kv.Span, level quorum.Level) (Listing, kv.Receipt, error) {
+// ListWithLocal is like List, but fails unless this node is one of the replicas that respond.
+func (c *Coordinator) ListWithLocal(ctx context.Context, span kv.Span, level quorum.Level) (Listing, kv.Receipt, error) {
 	return c.listLive(ctx, span, level, true)
 }
 
-// listLive implements List, and ListHere if requireLocal is true.
+// listLive implements List, and ListWithLocal if requireLocal is true.
 func (c *Coordinator) listLive(
 	ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool,
 ) (Listing, kv.Receipt, error) {
@@ -155,17 +155,17 @@ type rangeQuery struct {
 	request.Request
 	c         *Coordinator
 	span      kv.Span
-	stretches []kv.Stretch // the replies of the replicas
+	stretches []kv.RangeResult // the replies of the replicas
 }
 
 // AskLocal implements request.Query.
 func (q *rangeQuery) AskLocal(string) request.Reply {
 	stretch, err := q.c.replica.Store.Range(q.span)
-	return request.Reply{Stretch: &stretch, Err: err}
+	return request.Reply{Range: &stretch, Err: err}
 }
 
-// AskMemory implements request.Query. The index of the store is always in memory.
-func (q *rangeQuery) AskMemory() (got request.Reply, known bool) { return q.AskLocal(""), true }
+// AskCache implements request.Query. The index of the store is always in memory.
+func (q *rangeQuery) AskCache() (got request.Reply, known bool) { return q.AskLocal(""), true }
 
 // AskPeer implements request.Query. A reply that does not match the span counts as a failure of the
 // peer.
@@ -176,12 +176,12 @@ func (q *rangeQuery) AskPeer(ctx context.Context, vote *request.Vote) {
 		sent := time.Now()
 		stretch, err := c.sender.Peers.Range(ctx, id, span)
 		if err == nil {
-			err = span.Answers(stretch)
+			err = span.ValidateResult(stretch)
 		}
 		if ctx.Err() == nil { // a cancelled call says nothing about the peer's health
 			c.sender.Report(id, sent, err)
 		}
-		return request.Reply{Stretch: &stretch, Err: err}
+		return request.Reply{Range: &stretch, Err: err}
 	})
 }
 
@@ -189,7 +189,7 @@ func (q *rangeQuery) AskPeer(ctx context.Context, vote *request.Vote) {
 func (q *rangeQuery) HandleReply(vote *request.Vote, got request.Reply) {
 	vote.SetResult(got.Err)
 	if got.Err == nil {
-		q.stretches = append(q.stretches, *got.Stretch)
+		q.stretches = append(q.stretches, *got.Range)
 	}
 }
 
@@ -265,7 +265,7 @@ const (
 // as listing those keys.
 //
 // span.Limit counts keys and folders together. To continue after a folder, set span.After to that
-// folder. If requireLocal is true, this node must respond, as in ListHere. The errors are those of
+// folder. If requireLocal is true, this node must respond, as in ListWithLocal. The errors are those of
 // List. A delimiter that cannot occur in a key is an error that wraps ErrBadSpan.
 func (c *Coordinator) ListFolders(
 	ctx context.Context, span kv.Span, delimiter string, level quorum.Level, requireLocal bool,

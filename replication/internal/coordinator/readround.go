@@ -205,15 +205,15 @@ func (r *readRound) errorFor(mayBeExpired bool) error {
 		return r.err
 	}
 	own := *missed
-	own.Ended = mayBeExpired
+	own.JustExpired = mayBeExpired
 	return &own
 }
 
 // AskLocal implements request.Query. Each read has looked up this node's record itself.
 func (r *readRound) AskLocal(string) request.Reply { return request.Reply{} }
 
-// AskMemory implements request.Query.
-func (r *readRound) AskMemory() (got request.Reply, known bool) { return request.Reply{}, true }
+// AskCache implements request.Query.
+func (r *readRound) AskCache() (got request.Reply, known bool) { return request.Reply{}, true }
 
 // AskPeer implements request.Query.
 func (r *readRound) AskPeer(_ context.Context, vote *request.Vote) { r.LookupAll(vote, r.keys) }

@@ -51,9 +51,9 @@ type Restored struct {
 	Present uint64
 	// Newer counts the records that were not written because their key has a newer version.
 	Newer uint64
-	// Forgotten counts the records whose key was deleted and whose tombstone has been collected.
+	// Purged counts the records whose key was deleted and whose tombstone has been collected.
 	// These keys stay deleted. It is always 0 with AsNew.
-	Forgotten uint64
+	Purged uint64
 	// Skipped counts the tombstones, internal records and expired values that AsNew omits.
 	Skipped uint64
 }
@@ -141,7 +141,7 @@ func (r *Restore) Finish(seen, collected *seen.Set) error {
 	if r.options.AsNew || r.options.DryRun {
 		return nil
 	}
-	err := r.c.replica.Memory.Collect(collected)
+	err := r.c.replica.SyncHistory.Collect(collected)
 	if err == nil {
 		err = r.c.replica.Store.Unite(seen)
 	}
@@ -160,7 +160,7 @@ func (r *Restore) Finish(seen, collected *seen.Set) error {
 // the write is in the seen set.
 func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 	seen := r.c.replica.Seen()
-	collected := r.c.replica.Memory.Collected()
+	collected := r.c.replica.SyncHistory.Collected()
 	store := r.c.replica.Store
 	var missing, unconfirmed []kv.Record // only this node may have the unconfirmed records
 	for _, record := range records {
@@ -173,11 +173,11 @@ func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 		case err == nil && current.Version.Compare(record.Version) > 0:
 			r.counts.Newer++
 		case errors.Is(err, kv.ErrNotFound) && seen.Has(record.Version.Dot):
-			r.counts.Forgotten++
+			r.counts.Purged++
 		// The key was deleted and its tombstone collected. It was then written again by a node
 		// whose clock was behind the record's timestamp.
 		case err == nil && seen.Has(record.Version.Dot) && collected.Has(record.Version.Dot):
-			r.counts.Forgotten++
+			r.counts.Purged++
 		// The local record is older, missing or corrupt. If the dot has been seen, the record was
 		// lost and is written again.
 		case err == nil, errors.Is(err, kv.ErrNotFound), errors.Is(err, kv.ErrDamaged):
@@ -257,7 +257,7 @@ func (c *Coordinator) writeAll(ctx context.Context, records []kv.Record) (delete
 	}
 	r := c.sender.NewRequest(op, quorum.LevelQuorum)
 	r.Op = request.OpRestore
-	r.TransferTime = kv.More(request.SizeOf(records))
+	r.TransferTime = kv.TransferTime(request.SizeOf(records))
 	r.RequireLocal = true
 	if err := r.CheckStart(); err != nil {
 		return nil, err
@@ -298,7 +298,7 @@ func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 	sent := time.Now()
 	outcomes, err := c.sender.SendAll(id, records)
 	if err == nil && len(outcomes) != len(records) {
-		err = fmt.Errorf("%w: %d outcomes for %d records", kv.ErrNonsense, len(outcomes), len(records))
+		err = fmt.Errorf("%w: %d outcomes for %d records", kv.ErrInvalidResponse, len(outcomes), len(records))
 	}
 	rejected := error(nil)
 	for i := 0; err == nil && rejected == nil && i < len(records); i++ {
@@ -312,7 +312,7 @@ func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 			done, rejected = c.commit(context.Background(), records[i], quorum.LevelQuorum)
 			outcomes[i] = kv.Outcome{Current: done.current}
 		}
-		if errors.Is(rejected, kv.ErrNonsense) {
+		if errors.Is(rejected, kv.ErrInvalidResponse) {
 			err = rejected
 		}
 	}
@@ -329,7 +329,7 @@ func (c *Coordinator) sendAllTo(id string, records []kv.Record) request.Reply {
 // writeAsNew writes the values that differ from the local ones. It returns the first error.
 func (r *Restore) writeAsNew(ctx context.Context, records []kv.Record) error {
 	records = slices.DeleteFunc(slices.Clone(records), func(record kv.Record) bool {
-		if record.Deleted || kv.OwnKey(record.Key) || r.c.replica.IsExpired(record.Ends) {
+		if record.Deleted || kv.IsInternalKey(record.Key) || r.c.replica.IsExpired(record.Ends) {
 			r.counts.Skipped++
 			return true
 		}

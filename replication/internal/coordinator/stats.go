@@ -13,10 +13,10 @@ import (
 type Outcomes struct {
 	// OK counts the requests that met their consistency level, including reads of missing keys.
 	OK uint64
-	// TooFew counts the requests that missed their level and had no effect, because too few
+	// Unavailable counts the requests that missed their level and had no effect, because too few
 	// replicas were available or responded in time, or because this node had not joined its
 	// cluster.
-	TooFew uint64
+	Unavailable uint64
 	// Unknown counts the writes that missed their level but may still take effect.
 	Unknown uint64
 	// Abandoned counts the requests that the client cancelled.
@@ -44,7 +44,7 @@ type requestStats struct{ puts, deletes, gets, lists outcomeCounter }
 type outcomeCounter struct{ ok, tooFew, unknown, abandoned atomic.Uint64 }
 
 func (o *outcomeCounter) outcomes() Outcomes {
-	return Outcomes{OK: o.ok.Load(), TooFew: o.tooFew.Load(), Unknown: o.unknown.Load(), Abandoned: o.abandoned.Load()}
+	return Outcomes{OK: o.ok.Load(), Unavailable: o.tooFew.Load(), Unknown: o.unknown.Load(), Abandoned: o.abandoned.Load()}
 }
 
 // count records a request that finished with err.

@@ -52,7 +52,7 @@ func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, le
 		w.clientDeadline = deadline
 		w.Request, w.err = c.newWriteRequest(ctx, op, level)
 	}
-	c.sender.Writer.Gather(func() {
+	c.sender.Writer.Batch(func() {
 		for i := range writes {
 			if w := &writes[i]; results[i].Err == nil && w.err == nil {
 				w.begin()
@@ -62,7 +62,7 @@ func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, le
 	finishAll(len(records), func(i int) {
 		if results[i].Err == nil {
 			results[i].Receipt, results[i].Err = writes[i].finish(ctx)
-			results[i].Receipt.Ends = records[i].Ends
+			results[i].Receipt.ExpiresAt = records[i].Ends
 		}
 	})
 	return results

@@ -44,6 +44,6 @@ func (c *Coordinator) isTransient(missed *kv.QuorumError) bool {
 	since := c.replica.Members.View().Since
 	return !since.IsZero() && time.Since(since) < kv.DefaultSilence ||
 		slices.ContainsFunc(missed.Causes, func(by kv.Cause) bool {
-			return errors.Is(by.Err, kv.ErrClosed) || errors.Is(by.Err, kv.ErrLate)
+			return errors.Is(by.Err, kv.ErrClosed) || errors.Is(by.Err, kv.ErrRepairTooLate)
 		})
 }

@@ -8,7 +8,7 @@ import (
 
 const (
 	// DefaultTimeout is how long a request waits for the replicas that its consistency level needs.
-	// This timeout and the next two are longer for large values, see More.
+	// This timeout and the next two are longer for large values, see TransferTime.
 	DefaultTimeout = 5 * time.Second
 	// DefaultSilence is how long the default level waits for an unresponsive replica, and the
 	// timeout of a status exchange. The replica is then reported to Members as failed, unless this
@@ -25,16 +25,16 @@ const (
 	RequestTimeout = DefaultTimeout + time.Second
 )
 
-// More returns the extra time that a call gets for transferring values of the given total size. The
+// TransferTime returns the extra time that a call gets for transferring values of the given total size. The
 // first MiB is free, and the rest counts at 8 MiB/s, which busy disks and networks still reach.
-func More(bytes int) time.Duration {
+func TransferTime(bytes int) time.Duration {
 	return time.Duration(max(0, bytes-1<<20)) * time.Second / (8 << 20)
 }
 
-// UnderWay is how long a promise can matter. A proposer sends nothing after its timeout, and a plain
+// InFlightWindow is how long a promise can matter. A proposer sends nothing after its timeout, and a plain
 // write that it did not see is not acknowledged after its own timeout. Large values take longer, see
 // SyncState.mayBreakPromise in package replica.
-const UnderWay = DefaultTimeout + time.Second
+const InFlightWindow = DefaultTimeout + time.Second
 
 // ErrDeadline is the Err of a *QuorumError for a write whose Deadline has passed.
 var ErrDeadline = errors.New("the deadline of the request has passed")

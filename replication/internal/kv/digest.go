@@ -45,17 +45,17 @@ func BucketsOf(s Store) []uint64 {
 
 // ContentsOf returns the versions of the intact records in the given buckets, including tombstones,
 // in ascending key order. It ignores invalid bucket numbers. It scans the whole store.
-func ContentsOf(s Store, buckets []int) (contents []Held) {
+func ContentsOf(s Store, buckets []int) (contents []KeyVersion) {
 	for key, meta := range s.Scan("") {
 		if slices.Contains(buckets, BucketOf(key)) {
-			contents = append(contents, Held{Key: key, Version: meta.Version, Deleted: meta.Deleted})
+			contents = append(contents, KeyVersion{Key: key, Version: meta.Version, Deleted: meta.Deleted})
 		}
 	}
 	return contents
 }
 
-// Held identifies the current record of a key, without its value.
-type Held struct {
+// KeyVersion identifies the current record of a key, without its value.
+type KeyVersion struct {
 	Key     string
 	Version version.Version
 	// Deleted reports whether the record is a tombstone.

@@ -17,10 +17,10 @@ var (
 	// ErrNotSent is wrapped by errors of Peers for a request that never left this node, because the
 	// queue was full or the context was done. It implies nothing about the health of the peer.
 	ErrNotSent = errors.New("request was not sent")
-	// ErrUnheard is wrapped by errors of Peers for a request that the peer may have executed, but
+	// ErrResponseLost is wrapped by errors of Peers for a request that the peer may have executed, but
 	// whose response was lost: this node had no memory for it, or a retry was rejected. It implies
 	// nothing about the health of the peer.
-	ErrUnheard = errors.New("no response was received")
+	ErrResponseLost = errors.New("no response was received")
 	// ErrBehind is returned for a backup, or a restore with AsNew, if this node did not receive
 	// another node's writes in time. It is also returned for a watch on a node that was absent and
 	// has not pulled the writes that it missed.
@@ -31,13 +31,13 @@ var (
 	// ErrClosed is returned by the methods of a Coordinator after Close.
 	ErrClosed = errors.New("coordinator is closed")
 
-	// ErrOwnCrowded is the error of the local replica for a write that did not fit into the queue
+	// ErrLocalQueueFull is the error of the local replica for a write that did not fit into the queue
 	// of the local store.
-	ErrOwnCrowded = fmt.Errorf("%w: too many writes are queued for this node's disk", ErrNotSent)
+	ErrLocalQueueFull = fmt.Errorf("%w: too many writes are queued for this node's disk", ErrNotSent)
 
-	// ErrForgetful is the reply of a replica that has stored a record but must not acknowledge it,
+	// ErrRecoveringPromises is the reply of a replica that has stored a record but must not acknowledge it,
 	// because the replica may have lost a promise that forbids the record.
-	ErrForgetful = fmt.Errorf("%w: it has the record, but cannot vote until it has recovered its promises", ErrNotReady)
+	ErrRecoveringPromises = fmt.Errorf("%w: it has the record, but cannot vote until it has recovered its promises", ErrNotReady)
 
 	// ErrPromoted invalidates the reply of a learner that became a member during the request.
 	ErrPromoted = fmt.Errorf("%w: it has just become a voting member, so the request is retried", ErrNotReady)
@@ -45,12 +45,12 @@ var (
 	// ErrCatchingUp is the reply of a node that is not synced.
 	ErrCatchingUp = fmt.Errorf("%w: it has not caught up", ErrNotReady)
 
-	// ErrSilent is the error of a replica that has not responded in time.
-	ErrSilent = errors.New("no response in time")
-	// ErrLate is the error of a replica that needs read repair after the request's deadline.
-	ErrLate = errors.New("too late to repair the replica")
-	// ErrNonsense is wrapped by the error for a response that violates the protocol.
-	ErrNonsense = errors.New("invalid response")
+	// ErrResponseTimeout is the error of a replica that has not responded in time.
+	ErrResponseTimeout = errors.New("no response in time")
+	// ErrRepairTooLate is the error of a replica that needs read repair after the request's deadline.
+	ErrRepairTooLate = errors.New("too late to repair the replica")
+	// ErrInvalidResponse is wrapped by the error for a response that violates the protocol.
+	ErrInvalidResponse = errors.New("invalid response")
 	// ErrIncomplete is wrapped by the error for a pull whose source could not read a record.
 	ErrIncomplete = errors.New("the peer could not read a record")
 )
@@ -64,8 +64,8 @@ type Receipt struct {
 	// Missing lists, in ascending order, the names of the members that are not live or that failed
 	// in this request. It is nil if there are none.
 	Missing []string
-	// Ends is the expiry time of a value that was written with a TTL, as in Record.Ends.
-	Ends int64
+	// ExpiresAt is the expiry time of a value that was written with a TTL, as in Record.ExpiresAt.
+	ExpiresAt int64
 }
 
 // Written indicates whether a failed write may have taken effect.
@@ -96,9 +96,9 @@ type QuorumError struct {
 	Causes []Cause
 	// Conditional is true for a conditional write, which requires a majority at any level.
 	Conditional bool
-	// Ended is true if the value has just expired. A read then requires a majority at any level, to
+	// JustExpired is true if the value has just expired. A read then requires a majority at any level, to
 	// determine whether the value still exists.
-	Ended bool
+	JustExpired bool
 	// Err is the error of the caller's context if that was done before the level was met.
 	Err error
 }
@@ -140,16 +140,16 @@ func (e *QuorumError) Unwrap() []error {
 	return errs
 }
 
-// IsOfRecord reports whether err, returned by a call to a peer, concerns a record in the peer's
+// IsRecordError reports whether err, returned by a call to a peer, concerns a record in the peer's
 // store.
-func IsOfRecord(err error) bool {
+func IsRecordError(err error) bool {
 	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged) || errors.Is(err, ErrFenced)
 }
 
-// IsOfDisk reports whether err, returned by a call to a peer, is a disk error. It may come from the
+// IsDiskError reports whether err, returned by a call to a peer, is a disk error. It may come from the
 // peer's disk, or from the local disk if that could not store data from the response. In both cases
 // the peer has responded.
-func IsOfDisk(err error) bool { return errors.Is(err, ErrDiskFull) || errors.Is(err, ErrReadOnly) }
+func IsDiskError(err error) bool { return errors.Is(err, ErrDiskFull) || errors.Is(err, ErrReadOnly) }
 
 // UnseenError is returned by a read that must observe a given write if this node has not seen that
 // write. It wraps ErrBehind unless the write is lost.
@@ -182,9 +182,9 @@ func (e *UnseenError) Unwrap() error {
 	return ErrBehind
 }
 
-// ErrTimeless is returned by PutFor if this node does not know the cluster time. Since its machine
+// ErrClusterTimeUnknown is returned by PutWithTTL if this node does not know the cluster time. Since its machine
 // booted, the node has compared clocks with no other member, or only with one that disagrees.
-var ErrTimeless = errors.New("cluster time is unknown: this node has compared clocks with too few members")
+var ErrClusterTimeUnknown = errors.New("cluster time is unknown: this node has compared clocks with too few members")
 
 // LossError is the Err of an Outcome for a record that was not applied because of a conflict.
 // Applying it would have discarded the older of two records, which the writer of the newer record

@@ -12,18 +12,18 @@ const MaxKeyBytes = 255
 // and backed up like other keys. Clients cannot access them, and lists, watches and key counts
 // exclude them.
 const (
-	// OwnPrefix is the prefix of all internal keys. A node's HTTP routes have the same prefix.
-	OwnPrefix = "-/"
-	// OwnEnd is the lowest string that sorts after all internal keys.
-	OwnEnd = "-0"
+	// InternalPrefix is the prefix of all internal keys. A node's HTTP routes have the same prefix.
+	InternalPrefix = "-/"
+	// InternalPrefixEnd is the lowest string that sorts after all internal keys.
+	InternalPrefixEnd = "-0"
 )
 
-// OwnKey reports whether key is an internal key.
-func OwnKey(key string) bool { return strings.HasPrefix(key, OwnPrefix) }
+// IsInternalKey reports whether key is an internal key.
+func IsInternalKey(key string) bool { return strings.HasPrefix(key, InternalPrefix) }
 
-// PlainKey reports whether key consists of 1 to MaxKeyBytes ASCII letters and digits. The format 1
+// IsAlphanumericKey reports whether key consists of 1 to MaxKeyBytes ASCII letters and digits. The format 1
 // preview accepts no other keys.
-func PlainKey(key string) bool {
+func IsAlphanumericKey(key string) bool {
 	for _, c := range []byte(key) {
 		if !isAlphanumeric(c) {
 			return false
@@ -43,7 +43,7 @@ func ValidKey(key string) error {
 	if len(key) == 0 || len(key) > MaxKeyBytes {
 		return fmt.Errorf("%w: %d characters, want 1 to %d", ErrBadKey, len(key), MaxKeyBytes)
 	}
-	if key == OwnPrefix[:len(OwnPrefix)-1] {
+	if key == InternalPrefix[:len(InternalPrefix)-1] {
 		return fmt.Errorf("%w: %s is reserved for the node", ErrBadKey, key)
 	}
 	isCanonical := true

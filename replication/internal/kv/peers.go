@@ -16,9 +16,9 @@ var ErrUnknownRequest = errors.New("node does not support this request")
 
 // Reported is the set of writes that one node has reported to its peers as seen.
 type Reported struct {
-	ID   string
-	Life uint64    // the highest generation of its data that the node has reported
-	Seen *seen.Set // the writes reported in that generation; must not be modified
+	ID         string
+	Generation uint64    // the highest generation of its data that the node has reported
+	Seen       *seen.Set // the writes reported in that generation; must not be modified
 }
 
 // Peers carries requests to other nodes. Implementations are safe for concurrent use.
@@ -67,18 +67,18 @@ type Peers interface {
 	// Exchange sends this node's status to node id and returns the peer's status.
 	Exchange(ctx context.Context, id string, mine Status) (Status, error)
 	// Reported returns the seen sets that other nodes have reported to node id; see
-	// Memory.Reported. The error wraps ErrUnknownRequest if the peer's release does not support
+	// SyncHistory.Reported. The error wraps ErrUnknownRequest if the peer's release does not support
 	// this request.
 	Reported(ctx context.Context, id string) ([]Reported, error)
 	// Range calls Store.Range on node id. The errors are those of BeginLookup.
-	Range(ctx context.Context, id string, span Span) (Stretch, error)
+	Range(ctx context.Context, id string, span Span) (RangeResult, error)
 }
 
 // Call is an asynchronous call to a peer. It is safe for concurrent use.
 type Call interface {
-	// Leave cancels the call unless it has finished. The call then fails with an error that wraps
+	// Cancel cancels the call unless it has finished. The call then fails with an error that wraps
 	// why, and also ErrNotSent if it had not been sent. Otherwise the request may still arrive.
-	Leave(why error)
+	Cancel(why error)
 }
 
 // Status is the state that a node reports about itself in an exchange.
@@ -106,15 +106,15 @@ type Status struct {
 	// synced. They are 0 if there is no such pull.
 	Pulled, Offered uint64
 
-	// Recall, in a request, asks the peer to set Recalled in its response. Recalled contains all
+	// WantPastReports, in a request, asks the peer to set PastReports in its response. PastReports contains all
 	// writes that the requesting node has ever reported to the peer as seen, and is used to detect
 	// an old copy. If requested, it is not nil. It must not be modified.
-	Recall   bool
-	Recalled *seen.Set
-	// Life is the generation of the node's data, which increases whenever the node discards its
-	// data. Reports from earlier generations are void. RecalledLife accompanies Recalled, and is
+	WantPastReports bool
+	PastReports     *seen.Set
+	// Generation is the generation of the node's data, which increases whenever the node discards its
+	// data. Reports from earlier generations are void. PastReportsGeneration accompanies PastReports, and is
 	// the highest generation that the requesting node has ever reported to the peer.
-	Life, RecalledLife uint64
+	Generation, PastReportsGeneration uint64
 }
 
 // Pull describes the records that a source node offers to a node that lacks them.
@@ -124,7 +124,7 @@ type Pull struct {
 	// Seen is the source's seen set at the time the pull was opened. The receiver may merge it into
 	// its own set once all pages are durable and none was incomplete.
 	Seen *seen.Set
-	// Collected is the source's Memory.Collected at the time it listed the keys. nil means the
+	// Collected is the source's SyncHistory.Collected at the time it listed the keys. nil means the
 	// empty set. The receiver gets no tombstones for these dots, so it cannot pass them on either.
 	Collected *seen.Set
 	// Keys is the number of keys offered.
@@ -160,7 +160,7 @@ func Await[A any](ctx context.Context, begin func(answer func(A, error)) Call) (
 	case r := <-results:
 		return r.answer, r.err
 	case <-ctx.Done():
-		call.Leave(ctx.Err())
+		call.Cancel(ctx.Err())
 		r := <-results
 		return r.answer, r.err
 	}

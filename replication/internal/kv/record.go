@@ -66,7 +66,7 @@ func (r Record) Valid() error {
 
 const (
 	// MaxValue is the maximum size of a client's value in bytes. No node accepts a larger value.
-	// Internal records can be larger by LoserRoom.
+	// Internal records can be larger by ConflictOverhead.
 	MaxValue = 64 << 20
 	// MaxContentType is the maximum length of a content type in bytes.
 	MaxContentType = 255
@@ -82,7 +82,7 @@ func (r Record) ValidForAll() error {
 	}
 	isUnprintable := func(c rune) bool { return c < ' ' || c > '~' } // not allowed in HTTP headers
 	switch {
-	case len(r.Value) > MaxValue && !(OwnKey(r.Key) && len(r.Value) <= MaxValue+LoserRoom):
+	case len(r.Value) > MaxValue && !(IsInternalKey(r.Key) && len(r.Value) <= MaxValue+ConflictOverhead):
 		return fmt.Errorf("key %s: invalid value of %d bytes", r.Key, len(r.Value))
 	case len(r.ContentType) > MaxContentType || strings.ContainsFunc(r.ContentType, isUnprintable):
 		return fmt.Errorf("key %s: invalid content type %.80q", r.Key, r.ContentType)
@@ -98,7 +98,7 @@ const Format = 2
 // Format returns the lowest format that can represent r. It exists for external programs; nodes do
 // not need format 1.
 func (r Record) Format() int {
-	if r.Ends != 0 || !PlainKey(r.Key) {
+	if r.Ends != 0 || !IsAlphanumericKey(r.Key) {
 		return Format
 	}
 	return 1
@@ -113,9 +113,9 @@ var (
 	// ErrDamaged is returned by a Store for a record that exists but is corrupt or unreadable. Such
 	// a record must be treated as unknown, never as absent.
 	ErrDamaged = errors.New("record damaged")
-	// ErrUnread is an ErrDamaged that may be temporary: the disk returned an error, and the record
+	// ErrTemporarilyUnreadable is an ErrDamaged that may be temporary: the disk returned an error, and the record
 	// may be intact.
-	ErrUnread = fmt.Errorf("%w: it is temporarily unreadable", ErrDamaged)
+	ErrTemporarilyUnreadable = fmt.Errorf("%w: it is temporarily unreadable", ErrDamaged)
 	// ErrReadOnly is returned by writes to a Store after its disk has failed.
 	ErrReadOnly = errors.New("store is read-only until restart")
 	// ErrDiskFull is returned by writes for which there is not enough disk space. Such writes

@@ -15,13 +15,13 @@ type Span struct {
 	Prefix, After string
 	Limit         int
 	// All includes the store's internal keys, which are otherwise included only if Prefix starts
-	// with OwnPrefix. It applies to the local store and is not sent to other nodes.
+	// with InternalPrefix. It applies to the local store and is not sent to other nodes.
 	All bool
 }
 
 // Skips reports whether key is an internal key that s excludes. If so, s excludes all keys up to
-// OwnEnd.
-func (s Span) Skips(key string) bool { return OwnKey(key) && !s.All && !OwnKey(s.Prefix) }
+// InternalPrefixEnd.
+func (s Span) Skips(key string) bool { return IsInternalKey(key) && !s.All && !IsInternalKey(s.Prefix) }
 
 // ErrBadSpan is wrapped by the errors that functions return for an invalid Span.
 var ErrBadSpan = errors.New("invalid key range")
@@ -45,24 +45,24 @@ type Entry struct {
 	Meta
 }
 
-// Stretch contains one node's entries within a Span, in ascending key order. More reports whether
+// RangeResult contains one node's entries within a Span, in ascending key order. More reports whether
 // the node has further keys after the last entry.
-type Stretch struct {
+type RangeResult struct {
 	Entries []Entry
 	More    bool
 }
 
-// Answers returns an error that wraps ErrNonsense unless x is a valid response to a request for s.
-func (s Span) Answers(x Stretch) error {
+// ValidateResult returns an error that wraps ErrInvalidResponse unless x is a valid response to a request for s.
+func (s Span) ValidateResult(x RangeResult) error {
 	after := s.After
 	for _, e := range x.Entries {
 		if e.Key <= after || !strings.HasPrefix(e.Key, s.Prefix) || s.Skips(e.Key) {
-			return fmt.Errorf("%w: keys out of order or range", ErrNonsense)
+			return fmt.Errorf("%w: keys out of order or range", ErrInvalidResponse)
 		}
 		after = e.Key
 	}
 	if len(x.Entries) > s.Limit || x.More && len(x.Entries) == 0 {
-		return fmt.Errorf("%w: got %d keys, requested %d, more: %t", ErrNonsense, len(x.Entries), s.Limit, x.More)
+		return fmt.Errorf("%w: got %d keys, requested %d, more: %t", ErrInvalidResponse, len(x.Entries), s.Limit, x.More)
 	}
 	return nil
 }

@@ -97,10 +97,10 @@ type Store interface {
 	// the store.
 	Tombstones() iter.Seq2[string, version.Version]
 
-	// Ending yields the live records that expire at or before by (see Record.Ends), earliest first,
+	// ScanExpiring yields the live records that expire at or before by (see Record.Ends), earliest first,
 	// as of some time during the call. It skips corrupt records. The cost is proportional to the
 	// number of records yielded. The loop body may block or call the store.
-	Ending(by int64) iter.Seq2[string, Meta]
+	ScanExpiring(by int64) iter.Seq2[string, Meta]
 
 	// TombstoneCount returns the number of tombstones without scanning the keys.
 	TombstoneCount() int
@@ -124,7 +124,7 @@ type Store interface {
 	// records. The error is ErrDamaged if there are corrupt records whose keys are unknown. The
 	// cost is proportional to the size of the result, not to the number of keys. The caller owns
 	// the slice.
-	Range(span Span) (Stretch, error)
+	Range(span Span) (RangeResult, error)
 
 	// Writable returns nil if the store accepts writes, and otherwise an error that wraps
 	// ErrReadOnly, ErrDiskHangs or ErrDiskFull.
@@ -151,16 +151,16 @@ type Outcome struct {
 }
 
 // Accepted returns the replica's current record from the outcomes of applying one record. The error
-// is that of the outcome, or wraps ErrNonsense.
+// is that of the outcome, or wraps ErrInvalidResponse.
 func Accepted(outcomes []Outcome, record Record) (Meta, error) {
 	if len(outcomes) != 1 {
-		return Meta{}, fmt.Errorf("%w: %d outcomes for one record", ErrNonsense, len(outcomes))
+		return Meta{}, fmt.Errorf("%w: %d outcomes for one record", ErrInvalidResponse, len(outcomes))
 	}
 	current := outcomes[0].Current
 	err := outcomes[0].Err
 	if err == nil && current.Version.Compare(record.Version) < 0 {
 		return Meta{}, fmt.Errorf("%w: replica has %v after it was sent %v",
-			ErrNonsense, current.Version, record.Version)
+			ErrInvalidResponse, current.Version, record.Version)
 	}
 	return current, err
 }

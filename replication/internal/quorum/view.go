@@ -23,7 +23,7 @@ type Members interface {
 	// err. Answered reports that a request got a response. These reports change Member.Live. A
 	// failure is ignored if its request was sent before the node last returned.
 	Failed(id string, sent time.Time, err error)
-	Answered(id string)
+	Responded(id string)
 
 	// SetSynced announces whether this node is synced. It is called when Node.Run starts and
 	// whenever the state changes. Afterwards View reflects the state, and replication reads it from
@@ -246,9 +246,9 @@ func DiskOf(err error) Disk {
 	return ""
 }
 
-// Refusal returns an error if a node in state d is known to reject a value, or a tombstone if
+// WriteError returns an error if a node in state d is known to reject a value, or a tombstone if
 // tombstone is true. The write is then not sent to that node, so the error wraps ErrNotSent.
-func (d Disk) Refusal(tombstone bool) error {
+func (d Disk) WriteError(tombstone bool) error {
 	err := diskErrors[d]
 	if err == nil || d == DiskFull && tombstone {
 		return nil

@@ -137,7 +137,7 @@ func (c *Collector) advanceRounds(ctx context.Context, passed time.Duration) {
 // beginRound starts a round, unless every stable tombstone is already in one. It first saves the
 // history of pulls, because only durable pulls make a tombstone stable.
 func (c *Collector) beginRound() {
-	if err := c.cfg.Replica.Memory.Save(); err != nil {
+	if err := c.cfg.Replica.SyncHistory.Save(); err != nil {
 		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		return
 	}
@@ -163,7 +163,7 @@ func (c *Collector) dropTombstones(ctx context.Context, round *collection) {
 	// Record the collection before dropping anything, so that a node or client can detect that it
 	// may have missed a deletion. Use the seen set from the start of the round, which all healthy
 	// peers have reached by now.
-	if err := c.cfg.Replica.Memory.Collect(round.seen.Until(round.tombstones)); err != nil {
+	if err := c.cfg.Replica.SyncHistory.Collect(round.seen.Until(round.tombstones)); err != nil {
 		c.cfg.Logger.Warn("cannot purge tombstones", "error", err)
 		return
 	}
@@ -290,7 +290,7 @@ func (s *survey) addBlocked(id string, v version.Version, now time.Time) {
 // it is dropped.
 func (c *Collector) stability() stability {
 	view := c.cfg.Members.View()
-	return newStability(view, c.cfg.Replica.Seen(), c.cfg.Replica.Memory.Pulled, c.cfg.Replica.Clock.Observe)
+	return newStability(view, c.cfg.Replica.Seen(), c.cfg.Replica.SyncHistory.Pulled, c.cfg.Replica.Clock.Observe)
 }
 
 // fingerprint returns a hash of all inputs of a survey with s, except the clock. The seen set and

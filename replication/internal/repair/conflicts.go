@@ -21,8 +21,8 @@ const (
 	// conflictCost is the overhead of a conflicting value in bytes, for its file and its index
 	// entry.
 	conflictCost = 4 << 10
-	// MaxLosers is the maximum number of conflicting values per key. The newest ones are kept.
-	MaxLosers = 100
+	// MaxConflictsPerKey is the maximum number of conflicting values per key. The newest ones are kept.
+	MaxConflictsPerKey = 100
 )
 
 // limitConflicts periodically deletes the conflicting values that exceed their limits, until ctx is
@@ -38,7 +38,7 @@ func (e expirer) limitConflicts(ctx context.Context) {
 				e.cfg.Logger.Warn("conflicting values are pending on this node", "error", err)
 			}
 		}
-		conflicts, err := r.Losers()
+		conflicts, err := r.ConflictEntries()
 		if err != nil {
 			continue // a damaged record, which the store logs
 		}
@@ -53,7 +53,7 @@ func (e expirer) limitConflicts(ctx context.Context) {
 // values, and each node deletes only the values that it is responsible for.
 func (e expirer) deleteExcess(ctx context.Context, conflicts []kv.Entry) {
 	var tombstones []kv.Record
-	for _, c := range chooseExcess(conflicts, e.cfg.LoserBytes) {
+	for _, c := range chooseExcess(conflicts, e.cfg.ConflictBytes) {
 		if e.isResponsible(c.Key) {
 			tombstones = append(tombstones, e.cfg.Replica.TombstoneAfter(c.Key, c.Version))
 		}
@@ -66,14 +66,14 @@ func (e expirer) deleteExcess(ctx context.Context, conflicts []kv.Entry) {
 }
 
 // chooseExcess returns the conflicting values to delete. conflicts must be sorted oldest first. It
-// first selects all but the newest MaxLosers values of each key. It then selects the largest
+// first selects all but the newest MaxConflictsPerKey values of each key. It then selects the largest
 // values, oldest first among equal sizes, until the remainder fits into maxBytes.
 func chooseExcess(conflicts []kv.Entry, maxBytes int64) (excess []kv.Entry) {
 	var kept []kv.Entry
 	perKey := make(map[string]int)
 	total := int64(0)
 	for _, c := range slices.Backward(conflicts) {
-		if key := replica.ConflictGroup(c.Key); perKey[key] == MaxLosers {
+		if key := replica.ConflictGroup(c.Key); perKey[key] == MaxConflictsPerKey {
 			excess = append(excess, c)
 		} else {
 			perKey[key]++
@@ -93,10 +93,10 @@ func chooseExcess(conflicts []kv.Entry, maxBytes int64) (excess []kv.Entry) {
 	return excess
 }
 
-// HeldStates returns the names of the State entries in which the format 2 preview kept conflicting
+// LegacyConflictStates returns the names of the State entries in which the format 2 preview kept conflicting
 // values while a member ran the format 1 preview, which rejects such records. These entries must be
 // kept when a node's data is discarded.
-func HeldStates() []string {
+func LegacyConflictStates() []string {
 	names := make([]string, 512)
 	for i := range names {
 		names[i] = fmt.Sprintf("losers-%d", i)
@@ -104,11 +104,11 @@ func HeldStates() []string {
 	return names
 }
 
-// migrateLegacyConflicts stores the conflicting values in HeldStates as ordinary records, which the
+// migrateLegacyConflicts stores the conflicting values in LegacyConflictStates as ordinary records, which the
 // other members then pull. It removes each entry once its values are durable, and leaves unreadable
 // entries unchanged.
 func (e expirer) migrateLegacyConflicts() error {
-	for _, name := range HeldStates() {
+	for _, name := range LegacyConflictStates() {
 		saved, err := e.cfg.State.LoadState(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -123,9 +123,9 @@ func (e expirer) migrateLegacyConflicts() error {
 		}
 		var records []kv.Record
 		for key, value := range values {
-			records = append(records, kv.Record{Key: key, ContentType: kv.LoserType, Value: value})
+			records = append(records, kv.Record{Key: key, ContentType: kv.ConflictContentType, Value: value})
 		}
-		if err := e.cfg.Replica.KeepRecords(records); err != nil {
+		if err := e.cfg.Replica.StoreConflictRecords(records); err != nil {
 			return err
 		}
 		if err := e.cfg.State.RemoveState(name); err != nil {

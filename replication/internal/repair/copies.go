@@ -11,11 +11,11 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// AllHave waits until every live member, and at least one, has reported all writes that this node
+// AwaitHandoff waits until every live member, and at least one, has reported all writes that this node
 // had seen at the time of the call. A leaving node calls it to hand over its data. It starts extra
 // exchanges, because the node accepts no writes in the meantime and other coordinators may need it
 // for their quorums. Any error is that of ctx.
-func (m *Monitor) AllHave(ctx context.Context) error {
+func (m *Monitor) AwaitHandoff(ctx context.Context) error {
 	local := m.cfg.Replica.Seen()
 	return wait.Until(ctx, func() (bool, error) {
 		view := m.cfg.Members.View()
@@ -53,7 +53,7 @@ func (m *Monitor) UnderReplicated(set *seen.Set) (writes uint64, known bool) {
 			member := &rule.Members[i]
 			if count, found := lacking[member.ID]; found && count <= most {
 				return quorum.Acked
-			} else if member.Disk.Refusal(false) != nil {
+			} else if member.Disk.WriteError(false) != nil {
 				return quorum.Failed
 			}
 			return quorum.Pending
@@ -77,7 +77,7 @@ func (m *Monitor) countLacking(view *quorum.View, set *seen.Set) map[string]uint
 		if !member.Live || p == nil || p.seen == nil {
 			continue
 		}
-		if count := set.Missing(p.seen); count == 0 || member.Disk.Refusal(false) == nil {
+		if count := set.Missing(p.seen); count == 0 || member.Disk.WriteError(false) == nil {
 			lacking[member.ID] = count
 		}
 	}

@@ -57,6 +57,6 @@
 //     overload. The Monitor keeps contacting it, and so notices when it returns.
 //   - An absent node blocks the collection of all tombstones that were not pulled from it, until it
 //     returns, is forgotten or has its seat vacated.
-//   - If this node's data is an old copy, Config.GoneBack is called, and the node must discard the
+//   - If this node's data is an old copy, Config.OnRollback is called, and the node must discard the
 //     data.
 package repair

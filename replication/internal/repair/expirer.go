@@ -85,7 +85,7 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 	var batch []kv.Record
 	size := 0
 	rest := time.Duration(0)
-	for key, current := range e.cfg.Store.Ending(by.UnixMilli()) {
+	for key, current := range e.cfg.Store.ScanExpiring(by.UnixMilli()) {
 		if e.isResponsible(key) != areOwn {
 			continue
 		}
@@ -135,7 +135,7 @@ func (r *Repairs) ExpiryBacklog() (values uint64) {
 // expiredValues yields the values whose expiry time has passed, oldest first.
 func (e expirer) expiredValues(yield func(string, kv.Meta) bool) {
 	if now, known := e.cfg.Replica.ClusterTime(); known {
-		e.cfg.Store.Ending(now.UnixMilli())(yield)
+		e.cfg.Store.ScanExpiring(now.UnixMilli())(yield)
 	}
 }
 
@@ -170,7 +170,7 @@ func (e expirer) replicate(ctx context.Context, stored, fenced []kv.Record) {
 	var others sync.WaitGroup
 	view := e.cfg.Members.View()
 	for _, m := range view.Members {
-		if m.Live && m.ID != view.Self && len(stored) > 0 && m.Disk.Refusal(true) == nil {
+		if m.Live && m.ID != view.Self && len(stored) > 0 && m.Disk.WriteError(true) == nil {
 			others.Go(func() {
 				// Errors are ignored, because the peer pulls any tombstones that it misses.
 				_, _ = kv.Await(ctx, func(answer func([]kv.Outcome, error)) kv.Call {
@@ -184,7 +184,7 @@ func (e expirer) replicate(ctx context.Context, stored, fenced []kv.Record) {
 	agreeing.SetLimit(fencedWorkers)
 	for _, r := range fenced {
 		agreeing.Go(func() error {
-			if err := e.cfg.Coordinator.BringPast(ctx, r); err != nil {
+			if err := e.cfg.Coordinator.CommitFenced(ctx, r); err != nil {
 				return err
 			}
 			return e.cfg.Store.Unite(seen.Of(r.Version.Dot)) // this node now has a newer record

@@ -51,7 +51,7 @@ func (s *Syncer) recordReplaced(p *peer, err error) {
 	before := s.damaged
 	s.updateDamage()
 	if s.damaged < before {
-		s.stats.Mended += uint64(before - s.damaged)
+		s.stats.Repaired += uint64(before - s.damaged)
 		return
 	}
 	p.repair.delay(minLostPause, maxLostPause)

@@ -70,7 +70,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			}
 		}
 		pause := time.Until(nextRound)
-		if !m.Checked() {
+		if !m.RollbackChecked() {
 			pause = min(pause, Interval/10) // poll for new members to check this node's data against
 		}
 		if m.wake.Await(ctx, pause) != nil {
@@ -106,9 +106,9 @@ func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 	return ids
 }
 
-// Urge requests an exchange with the given peers before the next round, because their state may
-// have changed. A peer is still contacted at most twice per interval. Urge does not block.
-func (m *Monitor) Urge(ids ...string) {
+// ExchangeSoon requests an exchange with the given peers before the next round, because their state may
+// have changed. A peer is still contacted at most twice per interval. ExchangeSoon does not block.
+func (m *Monitor) ExchangeSoon(ids ...string) {
 	m.mu.Lock()
 	for _, id := range ids {
 		if p := m.byID[id]; p != nil { // a new member is contacted immediately anyway
@@ -144,7 +144,7 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	status.SeenHash = local.Checksum()
 	m.mu.Lock()
 	p := m.peer(id)
-	status.Recall = !p.isCompared()
+	status.WantPastReports = !p.isCompared()
 	if p.seen == nil || p.seen.Hash() != local.Hash() {
 		status.Seen = local // the peer probably has a different set, so it needs this one
 	}
@@ -157,8 +157,8 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	if ctx.Err() != nil {
 		return false
 	}
-	if err == nil && status.Recall && remote.Recalled == nil {
-		err = fmt.Errorf("%w: the response omits the writes that this node reported", kv.ErrNonsense)
+	if err == nil && status.WantPastReports && remote.PastReports == nil {
+		err = fmt.Errorf("%w: the response omits the writes that this node reported", kv.ErrInvalidResponse)
 	}
 	if err != nil {
 		m.reportFailure(id, began, err)
@@ -179,7 +179,7 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	p.status.RTT = rtt
 	m.updateClock(p, remote.Wall, clock, rtt)
 	m.mu.Unlock()
-	m.cfg.Members.Answered(id)
+	m.cfg.Members.Responded(id)
 	m.recordReport(id, status, remote)
 	return true
 }
@@ -189,18 +189,18 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 func (m *Monitor) reportFailure(id string, began time.Time, err error) {
 	isLate := errors.Is(err, context.DeadlineExceeded)
 	switch {
-	case kv.IsOfDisk(err):
-		m.cfg.Members.Answered(id)
-	case isLate && (m.cfg.Coordinator.IsBehind(began) || !m.cfg.Peers.Silent(id, began)):
+	case kv.IsDiskError(err):
+		m.cfg.Members.Responded(id)
+	case isLate && (m.cfg.Coordinator.IsOverloaded(began) || !m.cfg.Peers.Silent(id, began)):
 		// One of the two nodes is overloaded, so the peer is slow but not dead.
 	default:
 		m.cfg.Members.Failed(id, began, err)
 	}
 }
 
-// Answer handles an exchange that node from started, and returns this node's status. It processes
+// HandleExchange handles an exchange that node from started, and returns this node's status. It processes
 // the peer's status like a response, so that one exchange informs both nodes.
-func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
+func (m *Monitor) HandleExchange(from string, remote kv.Status) kv.Status {
 	if m.cfg.Members.View().IsOnlyMember() {
 		// The peer is a learner and adopts this node's time. An outgoing exchange would establish
 		// that too, but the roster may grow before one takes place.
@@ -231,7 +231,7 @@ func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
 		p.heardAt = now
 	}
 	m.mu.Unlock()
-	remote.Recalled = nil // only valid in responses
+	remote.PastReports = nil // only valid in responses
 	if remote.Seen == nil || m.provesOldCopy(from, remote) {
 		return answer
 	}
@@ -244,7 +244,7 @@ func (m *Monitor) Answer(from string, remote kv.Status) kv.Status {
 
 // recordReport passes the peer's status to the other components of this node.
 func (m *Monitor) recordReport(id string, local, remote kv.Status) {
-	m.cfg.Replica.Memory.RecordSeen(id, remote.Life, remote.Seen)
+	m.cfg.Replica.SyncHistory.RecordSeen(id, remote.Generation, remote.Seen)
 	m.cfg.Replica.Clock.Observe(remote.Clock)
 	m.cfg.Replica.Conflicts.RecordSeen(id, remote.Origin, remote.Seen)
 	m.heard(id, local, remote)
@@ -288,19 +288,19 @@ func (m *Monitor) provesOldCopy(id string, remote kv.Status) bool {
 	return reason != nil
 }
 
-// reportRollback switches to the OldCopy phase and calls Config.GoneBack, which discards this
+// reportRollback switches to the OldCopy phase and calls Config.OnRollback, which discards this
 // node's data. Only the first call has an effect.
 func (m *Monitor) reportRollback(reason error) {
-	if m.cfg.Replica.SyncState.GoBack() {
+	if m.cfg.Replica.SyncState.MarkOldCopy() {
 		m.cfg.Logger.Error("this node's data is an old copy", "error", reason)
-		m.cfg.GoneBack(reason)
+		m.cfg.OnRollback(reason)
 	}
 }
 
-// Checked reports whether this node has verified that its data is not an old copy. That requires a
+// RollbackChecked reports whether this node has verified that its data is not an old copy. That requires a
 // successful exchange with every live member, and with at least one unless this node is the only
 // member.
-func (m *Monitor) Checked() bool {
+func (m *Monitor) RollbackChecked() bool {
 	view := m.cfg.Members.View()
 	compared := 0
 	m.mu.Lock()

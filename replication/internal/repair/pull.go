@@ -53,7 +53,7 @@ func (s *Syncer) pullRecords(ctx context.Context, id string, local *seen.Set) (*
 		}
 	}
 	if opened.Collected != nil {
-		if err := s.cfg.Replica.Memory.Collect(opened.Collected); err != nil {
+		if err := s.cfg.Replica.SyncHistory.Collect(opened.Collected); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +88,7 @@ func (s *Syncer) pullPages(ctx context.Context, id string, opened kv.Pull) (uint
 			break
 		}
 		if page.Next <= from {
-			return 0, fmt.Errorf("%w: key %d comes after key %d", kv.ErrNonsense, page.Next, from)
+			return 0, fmt.Errorf("%w: key %d comes after key %d", kv.ErrInvalidResponse, page.Next, from)
 		}
 		from = page.Next
 	}
@@ -110,7 +110,7 @@ func (s *Syncer) openPull(ctx context.Context, id string, local *seen.Set) (kv.P
 		return s.cfg.Peers.OpenPull(ctx, id, local)
 	})
 	if err == nil && opened.Seen == nil {
-		err = fmt.Errorf("%w: pull without a seen set", kv.ErrNonsense)
+		err = fmt.Errorf("%w: pull without a seen set", kv.ErrInvalidResponse)
 	}
 	if err == nil {
 		err = s.cfg.Replica.CheckRollback(id, kv.Status{Seen: opened.Seen})
@@ -118,11 +118,11 @@ func (s *Syncer) openPull(ctx context.Context, id string, local *seen.Set) (kv.P
 	if err != nil || s.cfg.Replica.SyncState.Phase() != replica.CatchingUp {
 		return opened, err
 	}
-	if err := s.cfg.Replica.Memory.CheckSources(s.cfg.Members.View(), local, opened); err != nil {
+	if err := s.cfg.Replica.SyncHistory.CheckSources(s.cfg.Members.View(), local, opened); err != nil {
 		s.monitor.reportRollback(err)
 		return opened, err
 	}
-	return opened, s.cfg.Replica.Memory.AddSource(id, opened.Seen)
+	return opened, s.cfg.Replica.SyncHistory.AddSource(id, opened.Seen)
 }
 
 // errNoSpace means that the local disk is full, and only some records of a page were stored.
@@ -185,7 +185,7 @@ func (s *Syncer) applyFenced(ctx context.Context, r kv.Record) error {
 	if isHere() {
 		return nil
 	}
-	if err := s.cfg.Coordinator.BringPast(ctx, r); err != nil {
+	if err := s.cfg.Coordinator.CommitFenced(ctx, r); err != nil {
 		return err
 	}
 	if !isHere() {
@@ -210,7 +210,7 @@ func (s *Syncer) copyReported(ctx context.Context, id string) error {
 	self := s.cfg.Members.View().Self
 	for _, r := range reported {
 		if r.ID != self {
-			s.cfg.Replica.Memory.RecordSeen(r.ID, r.Life, r.Seen)
+			s.cfg.Replica.SyncHistory.RecordSeen(r.ID, r.Generation, r.Seen)
 		}
 	}
 	return nil

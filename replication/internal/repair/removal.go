@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// CanSpare waits until a dead member can be removed from the roster safely, so that every quorum of
+// AwaitSafeRemoval waits until a dead member can be removed from the roster safely, so that every quorum of
 // the remaining members has each write that was acknowledged at level quorum.
 //
 // Such a write is on a majority, and so in every quorum. That still holds after one of its replicas
@@ -18,8 +18,8 @@ import (
 // write that any majority had. Later writes reach a majority without the dead member. A roster of
 // three needs no wait, because both remaining members are in every quorum.
 //
-// CanSpare relies on the Monitor's exchanges, so Run must be running. Any error is that of ctx.
-func (m *Monitor) CanSpare(ctx context.Context) error {
+// AwaitSafeRemoval relies on the Monitor's exchanges, so Run must be running. Any error is that of ctx.
+func (m *Monitor) AwaitSafeRemoval(ctx context.Context) error {
 	began := m.cfg.Replica.Now()
 	// required is the union of the first seen set that each member reports after began.
 	required := new(seen.Set)
@@ -46,7 +46,7 @@ func (m *Monitor) CanSpare(ctx context.Context) error {
 		if complete >= quorum.Majority(len(view.Rosters[0])-1) && quorum.IsUpToDate(view, hasReported) {
 			return true, nil
 		}
-		m.Urge(view.Rosters[0]...)
+		m.ExchangeSoon(view.Rosters[0]...)
 		return false, nil
 	})
 }

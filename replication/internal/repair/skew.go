@@ -60,7 +60,7 @@ func (m *Monitor) wallSkew() (median time.Duration, peers int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.medianSkew(local, func(p *peer) (time.Duration, bool) {
-		return p.status.Skew, p.status.SkewKnown && !local.IsSetSince(p.clock.at)
+		return p.status.Skew, p.status.SkewKnown && !local.WallSteppedSince(p.clock.at)
 	})
 }
 
@@ -102,7 +102,7 @@ func (m *Monitor) updateClock(p *peer, answered time.Time, local replica.Reading
 		}
 		p.status.Skew = remote.Add(p.clock.ahead).Sub(local.Wall)
 		// If this node's wall clock was set, the peer's probably was too, and ahead is outdated.
-		p.status.SkewKnown = !local.IsSetSince(p.clock.confirmedAt)
+		p.status.SkewKnown = !local.WallSteppedSince(p.clock.confirmedAt)
 	}
 	m.correctTime(p, local, remote, replica.ExpiryMargin+rtt/2)
 	m.boundClocks(local)
@@ -123,7 +123,7 @@ func (m *Monitor) updateClockBounds() {
 func (m *Monitor) boundClocks(local replica.Reading) {
 	view := m.cfg.Members.View()
 	clock := m.cfg.Replica.Time
-	own := clock.Own(local.Up)
+	own := clock.Uncorrected(local.Up)
 	clocks := map[string]replica.ClockRange{view.Self: {Earliest: own, Latest: own, Up: local.Up}}
 	for _, member := range view.Others {
 		p := m.byID[member.ID]
@@ -159,7 +159,7 @@ func (m *Monitor) boundClocks(local replica.Reading) {
 func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, margin time.Duration) {
 	current := m.cfg.Members.View()
 	clock := m.cfg.Replica.Time
-	own := clock.Own(local.Up)
+	own := clock.Uncorrected(local.Up)
 	median, peers := m.medianSkew(local, func(p *peer) (time.Duration, bool) {
 		// Only a difference beyond the measurement error counts, so that the result does not
 		// jitter.
@@ -201,7 +201,7 @@ func (m *Monitor) recordWall(p *peer, wall time.Time) {
 	if ahead.Abs() <= replica.ExpiryMargin {
 		ahead = 0
 	}
-	if (ahead-p.clock.lastAhead).Abs() <= replica.ExpiryMargin && !local.IsSetSince(p.clock.lastAt) {
+	if (ahead-p.clock.lastAhead).Abs() <= replica.ExpiryMargin && !local.WallSteppedSince(p.clock.lastAt) {
 		p.clock.ahead = ahead
 		p.clock.confirmedAt = local
 	}

@@ -74,8 +74,8 @@ type SyncStats struct {
 	// Mismatches counts how often a peer had the same seen set but a different digest. A persistent
 	// mismatch counts once.
 	Mismatches uint64
-	// Mended counts the corrupt records that were replaced.
-	Mended uint64
+	// Repaired counts the corrupt records that were replaced.
+	Repaired uint64
 	// Unexplained counts the records that a peer offered for keys that have no record on this node,
 	// although this node has seen their dots. They were not copied.
 	Unexplained uint64
@@ -93,23 +93,23 @@ func newSyncer(cfg config, monitor *Monitor) *Syncer {
 	}
 	monitor.heard = func(id string, local, remote kv.Status) {
 		s.compareDigests(id, local, remote)
-		s.Heard(id, remote.Seen)
+		s.ObservePeer(id, remote.Seen)
 	}
 	return s
 }
 
-// Heard processes the seen set that peer id reported in an exchange. The set must not be modified
-// afterwards. Heard does not block.
+// ObservePeer processes the seen set that peer id reported in an exchange. The set must not be modified
+// afterwards. ObservePeer does not block.
 //
 // A recent write may still be in flight from its coordinator to this node, and should not be pulled
 // merely because the peer received it first. The first reported set with a missing write is
 // therefore kept as pending until all its writes have arrived. Writes that are still missing after
 // the grace period are assumed to be lost, and are pulled.
-func (s *Syncer) Heard(id string, remote *seen.Set) {
+func (s *Syncer) ObservePeer(id string, remote *seen.Set) {
 	member, _ := s.cfg.Members.View().Member(id)
 	local := s.cfg.Replica.Seen()
 	now := time.Now()
-	generation := s.cfg.Replica.Memory.LifeOf(id)
+	generation := s.cfg.Replica.SyncHistory.GenerationOf(id)
 	s.mu.Lock()
 	p := s.peer(id)
 	if now.Sub(s.lastHeard) > awayAfter {
@@ -151,7 +151,7 @@ func (s *Syncer) clearPending(id string, p *peer, local *seen.Set) {
 	if p.pending == nil || p.pending.Missing(local) > 0 {
 		return
 	}
-	s.cfg.Replica.Memory.RecordPull(id, p.pendingGeneration, p.pending)
+	s.cfg.Replica.SyncHistory.RecordPull(id, p.pendingGeneration, p.pending)
 	p.pending = nil
 	p.isUpToDate = p.isUpToDate || !p.isAway
 	if p.retry.isPending {
@@ -244,7 +244,7 @@ func (s *Syncer) updatePhase() {
 	}
 	hasData := quorum.CaughtUp(view, state.Phase() == replica.Comparing, s.isLossAccepted.Load(), s.isPulled)
 	s.mu.Unlock()
-	if hasData && s.monitor.Checked() {
+	if hasData && s.monitor.RollbackChecked() {
 		err := state.Sync(view)
 		if err != nil && s.syncError == nil {
 			s.cfg.Logger.Error("cannot mark this node as synced", "error", err)
@@ -283,7 +283,7 @@ func (s *Syncer) nextSource() string {
 	local := s.cfg.Replica.Seen()
 	now := time.Now()
 	if len(view.Rosters) > 0 {
-		s.cfg.Replica.Memory.Retain(func(id string) bool {
+		s.cfg.Replica.SyncHistory.Retain(func(id string) bool {
 			_, known := view.Member(id)
 			return known
 		})
@@ -330,7 +330,7 @@ func (s *Syncer) nextSource() string {
 // pullFrom pulls from one peer and records the result.
 func (s *Syncer) pullFrom(ctx context.Context, id string) {
 	// If the peer starts a new generation during the pull, RecordPull ignores the result.
-	generation := s.cfg.Replica.Memory.LifeOf(id)
+	generation := s.cfg.Replica.SyncHistory.GenerationOf(id)
 	began := time.Now()
 	local, replacesLost := s.seenForPull(id)
 	set, err := s.pullRecords(ctx, id, local)
@@ -346,7 +346,7 @@ func (s *Syncer) pullFrom(ctx context.Context, id string) {
 	}
 	p.isUpToDate = p.isUpToDate || !began.Before(s.returnedAt) && (err == nil || errors.Is(err, kv.ErrIncomplete))
 	if err == nil {
-		s.cfg.Replica.Memory.RecordPull(id, generation, set)
+		s.cfg.Replica.SyncHistory.RecordPull(id, generation, set)
 		p.isPulled = true
 		p.retry = retry{}
 		// The pull is more recent than the pending set. If the peer has lost part of that set,

@@ -77,9 +77,9 @@ type Reading struct {
 // Read reads the wall clock and the uptime.
 func (t *ClusterTime) Read() Reading { return Reading{Up: t.uptime(), Wall: t.wall()} }
 
-// IsSetSince reports whether the wall clock was set by more than ExpiryMargin between an earlier
+// WallSteppedSince reports whether the wall clock was set by more than ExpiryMargin between an earlier
 // reading and r.
-func (r Reading) IsSetSince(before Reading) bool {
+func (r Reading) WallSteppedSince(before Reading) bool {
 	return (r.Wall.Sub(before.Wall) - (r.Up - before.Up)).Abs() > ExpiryMargin
 }
 
@@ -90,10 +90,10 @@ func (t *ClusterTime) Now() time.Time {
 	return t.steady.base.Add(t.uptime())
 }
 
-// Own returns the value of the local clock at the given uptime. Peers are sent this value instead
+// Uncorrected returns the value of the local clock at the given uptime. Peers are sent this value instead
 // of the corrected time. Otherwise the nodes would follow each other's corrections and drift
 // without bound.
-func (t *ClusterTime) Own(up time.Duration) time.Time {
+func (t *ClusterTime) Uncorrected(up time.Duration) time.Time {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.base.Add(up)

@@ -21,10 +21,10 @@ const (
 	DefaultTombstoneAge = 10 * time.Minute
 	// AgeSteps is the number of times that repair.Collector wakes up per Config.TombstoneAge.
 	AgeSteps = 10
-	// DefaultLoserAge is how long a conflicting value is kept.
-	DefaultLoserAge = 30 * 24 * time.Hour
-	// DefaultLoserBytes limits the total size of all conflicting values.
-	DefaultLoserBytes = 1 << 30
+	// DefaultConflictAge is how long a conflicting value is kept.
+	DefaultConflictAge = 30 * 24 * time.Hour
+	// DefaultConflictBytes limits the total size of all conflicting values.
+	DefaultConflictBytes = 1 << 30
 )
 
 // Config configures this package and the layers above it. SyncLimit and all fields after it may be
@@ -59,24 +59,24 @@ type Config struct {
 	// ErrMemoryFull, rejects the write. Records from other nodes are always stored, because the
 	// replicas could not converge otherwise. Admit must not block. nil admits all writes.
 	Admit func(key string, deleted bool) error
-	// LoserAge is how long a conflicting value is kept, 30 days by default. LoserBytes limits the
+	// ConflictAge is how long a conflicting value is kept, 30 days by default. ConflictBytes limits the
 	// total size of all conflicting values, 1 GiB by default. Above the limit, the largest values
 	// are deleted first, and among values of equal size the oldest.
-	LoserAge   time.Duration
-	LoserBytes int64
-	// OwnBytes limits the writes that are queued for the local Store, in bytes of values plus an
+	ConflictAge   time.Duration
+	ConflictBytes int64
+	// LocalQueueBytes limits the writes that are queued for the local Store, in bytes of values plus an
 	// overhead per write. The default is 64 MiB. It bounds the memory that is used while the store
 	// hangs. Further writes fail locally, as on an overloaded peer, and this node pulls them later.
 	// A write of any size is accepted if the queue is empty.
-	OwnBytes int64
+	LocalQueueBytes int64
 	// Loss identifies the last event in which Store lost acknowledged writes, and is empty if there
 	// was none. After a new loss, this node does not count for reads until it has caught up, like a
 	// blank node. The detection of old copies still applies.
 	Loss string
-	// GoneBack is called once if the records that peers keep about this node prove that its data is
-	// an old copy. The reason wraps ErrGoneBack. The node must then stop, discard its data (see
-	// Memory.GiveUp) and restart without it. GoneBack must not block.
-	GoneBack func(reason error)
+	// OnRollback is called once if the records that peers keep about this node prove that its data is
+	// an old copy. The reason wraps ErrRolledBack. The node must then stop, discard its data (see
+	// SyncHistory.PrepareDiscard) and restart without it. OnRollback must not block.
+	OnRollback func(reason error)
 	// Now reads the same wall clock as Clock. nil means time.Now.
 	Now func() time.Time
 	// Uptime returns the machine's uptime, or reads another clock that advances steadily even if
@@ -107,8 +107,8 @@ func (cfg Config) Validate() error {
 	require(cfg.Clock != nil, "Clock is missing")
 	require(cfg.Origin != 0, "Origin must not be 0")
 	require(cfg.SyncLimit >= 0, "SyncLimit %d is negative", cfg.SyncLimit)
-	require(cfg.LoserAge >= 0, "LoserAge %v is negative", cfg.LoserAge)
-	require(cfg.LoserBytes >= 0, "LoserBytes %d is negative", cfg.LoserBytes)
+	require(cfg.ConflictAge >= 0, "ConflictAge %v is negative", cfg.ConflictAge)
+	require(cfg.ConflictBytes >= 0, "ConflictBytes %d is negative", cfg.ConflictBytes)
 	require(cfg.TombstoneAge == 0 || cfg.TombstoneAge >= AgeSteps,
 		"TombstoneAge %v is below %v", cfg.TombstoneAge, time.Duration(AgeSteps))
 	return errors.Join(errs...)
@@ -117,11 +117,11 @@ func (cfg Config) Validate() error {
 // WithDefaults returns a copy of cfg in which zero fields have their default values.
 func (cfg Config) WithDefaults() Config {
 	cfg.TombstoneAge = cmp.Or(cfg.TombstoneAge, DefaultTombstoneAge)
-	cfg.LoserAge = cmp.Or(cfg.LoserAge, DefaultLoserAge)
-	cfg.LoserBytes = cmp.Or(cfg.LoserBytes, DefaultLoserBytes)
-	cfg.OwnBytes = cmp.Or(cfg.OwnBytes, 64<<20)
-	if cfg.GoneBack == nil {
-		cfg.GoneBack = func(error) {}
+	cfg.ConflictAge = cmp.Or(cfg.ConflictAge, DefaultConflictAge)
+	cfg.ConflictBytes = cmp.Or(cfg.ConflictBytes, DefaultConflictBytes)
+	cfg.LocalQueueBytes = cmp.Or(cfg.LocalQueueBytes, 64<<20)
+	if cfg.OnRollback == nil {
+		cfg.OnRollback = func(error) {}
 	}
 	if cfg.Admit == nil {
 		cfg.Admit = func(string, bool) error { return nil }

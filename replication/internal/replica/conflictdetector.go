@@ -30,7 +30,7 @@ type conflictDetector struct {
 
 	age     time.Duration // how long a conflicting value is kept
 	Dropped atomic.Uint64 // conflicting values dropped for lack of space
-	stats   atomic.Pointer[LoserStats]
+	stats   atomic.Pointer[ConflictStats]
 }
 
 // process is a process of another node.
@@ -106,7 +106,7 @@ func (r *Replica) IsOnMajority(write version.Dot) bool {
 	}
 	view := r.Members.View()
 	return view.HasMajority(func(i int) bool {
-		return i == view.SelfIndex || r.Memory.hasSeen(view.Members[i].ID, write)
+		return i == view.SelfIndex || r.SyncHistory.hasSeen(view.Members[i].ID, write)
 	})
 }
 
@@ -114,7 +114,7 @@ func (r *Replica) IsOnMajority(write version.Dot) bool {
 func (r *Replica) isOnAll(write version.Dot) bool {
 	view := r.Members.View()
 	return len(view.Members) > 1 && !slices.ContainsFunc(view.Members, func(m quorum.Member) bool {
-		return m.ID != view.Self && !r.Memory.hasSeen(m.ID, write)
+		return m.ID != view.Self && !r.SyncHistory.hasSeen(m.ID, write)
 	})
 }
 

@@ -27,9 +27,9 @@ type applyFunc func([]kv.Record) []kv.Outcome
 
 // conflictBatch holds records that the store rejected with a *ConflictError.
 type conflictBatch struct {
-	indexes  []int             // of the rejected records
-	versions []version.Version // of the records that lose the conflicts
-	values   []kv.Loser        // the losing records that must be kept
+	indexes  []int              // of the rejected records
+	versions []version.Version  // of the records that lose the conflicts
+	values   []kv.ConflictValue // the losing records that must be kept
 	bytes    int
 }
 
@@ -113,9 +113,9 @@ func (r *Replica) applyAgain(b conflictBatch, records []kv.Record, outcomes []kv
 // loadConflict returns the value or delete with version lost, or nil if it need not be kept. That
 // is either record itself, if it arrived after a newer one, or the stored record that it would
 // overwrite.
-func (r *Replica) loadConflict(record kv.Record, lost version.Version, source *seen.Set) (*kv.Loser, error) {
+func (r *Replica) loadConflict(record kv.Record, lost version.Version, source *seen.Set) (*kv.ConflictValue, error) {
 	current, err := r.Store.Get(record.Key)
-	isGone := errors.Is(err, kv.ErrDamaged) && !errors.Is(err, kv.ErrUnread) || errors.Is(err, kv.ErrNotFound)
+	isGone := errors.Is(err, kv.ErrDamaged) && !errors.Is(err, kv.ErrTemporarilyUnreadable) || errors.Is(err, kv.ErrNotFound)
 	if err != nil && !isGone {
 		return nil, fmt.Errorf("check for a conflict: %w", err)
 	}
@@ -129,7 +129,7 @@ func (r *Replica) loadConflict(record kv.Record, lost version.Version, source *s
 			return nil, nil // nothing is left to keep, or the source has checked it for conflicts
 		}
 	}
-	if !isGone && IsSameValue(newer, older) || r.IsExpired(older.Ends) || kv.OwnKey(older.Key) {
+	if !isGone && IsSameValue(newer, older) || r.IsExpired(older.Ends) || kv.IsInternalKey(older.Key) {
 		return nil, nil
 	}
 	// Once a member has collected a tombstone, its writes no longer name that tombstone as their
@@ -138,7 +138,7 @@ func (r *Replica) loadConflict(record kv.Record, lost version.Version, source *s
 	if older.Deleted && (!canConflict(older.Version, newer.Version) || isStored && r.isOnAll(lost.Dot)) {
 		return nil, nil
 	}
-	return &kv.Loser{Record: older, Node: r.WriterName(lost.Origin)}, nil
+	return &kv.ConflictValue{Record: older, Node: r.WriterName(lost.Origin)}, nil
 }
 
 // canConflict reports whether a delete that loses to newer may be kept. The tombstone of an expired
@@ -154,18 +154,18 @@ func IsSameValue(a, b kv.Record) bool {
 }
 
 // keepConflicts durably stores conflicting values under their internal keys.
-func (r *Replica) keepConflicts(values []kv.Loser) error {
+func (r *Replica) keepConflicts(values []kv.ConflictValue) error {
 	records := make([]kv.Record, len(values))
 	for i, value := range values {
 		records[i] = value.AsRecord()
 	}
-	return r.KeepRecords(records)
+	return r.StoreConflictRecords(records)
 }
 
-// KeepRecords stores records that contain conflicting values, except those whose key already has a
-// record or tombstone. They expire after Config.LoserAge, or at the value's own expiry time if that
+// StoreConflictRecords stores records that contain conflicting values, except those whose key already has a
+// record or tombstone. They expire after Config.ConflictAge, or at the value's own expiry time if that
 // is earlier.
-func (r *Replica) KeepRecords(records []kv.Record) error {
+func (r *Replica) StoreConflictRecords(records []kv.Record) error {
 	fresh := slices.DeleteFunc(records, func(record kv.Record) bool {
 		_, err := r.Store.Lookup(record.Key)
 		return err == nil // another node was first, or a client has resolved the conflict since
@@ -180,7 +180,7 @@ func (r *Replica) KeepRecords(records []kv.Record) error {
 			now = time.Unix(0, fresh[i].Version.Wall)
 		}
 		fresh[i].Ends = now.Add(r.Conflicts.age).UnixMilli()
-		if value, err := kv.DecodeLoser(fresh[i]); err == nil && value.Ends != 0 {
+		if value, err := kv.DecodeConflictValue(fresh[i]); err == nil && value.Ends != 0 {
 			fresh[i].Ends = min(fresh[i].Ends, value.Ends)
 		}
 	}
@@ -210,35 +210,35 @@ func (r *Replica) Merge(records []kv.Record) []kv.Outcome {
 	for i := range outcomes {
 		o := &outcomes[i]
 		isSuperseded := errors.Is(o.Err, kv.ErrFenced) && o.Current.Version.Compare(records[i].Version) > 0
-		if isSuperseded || errors.Is(o.Err, kv.ErrForgetful) { // in which case the record is stored
+		if isSuperseded || errors.Is(o.Err, kv.ErrRecoveringPromises) { // in which case the record is stored
 			o.Err = nil
 		}
 	}
 	return outcomes
 }
 
-// Keep durably stores the values of records as conflicting values, without changing their keys. It
+// KeepAsConflicts durably stores the values of records as conflicting values, without changing their keys. It
 // skips tombstones, expired values, and values that equal the current value of their key. Records
 // that already contain conflicting values are kept as such.
-func (r *Replica) Keep(records []kv.Record) error {
-	var values []kv.Loser
+func (r *Replica) KeepAsConflicts(records []kv.Record) error {
+	var values []kv.ConflictValue
 	for _, record := range records {
-		if kv.OwnKey(record.Key) {
-			if value, err := kv.DecodeLoser(record); err == nil && !r.IsExpired(record.Ends) {
+		if kv.IsInternalKey(record.Key) {
+			if value, err := kv.DecodeConflictValue(record); err == nil && !r.IsExpired(record.Ends) {
 				values = append(values, value)
 			}
 			continue
 		}
 		current, err := r.Store.Get(record.Key)
 		if !record.Deleted && !r.IsExpired(record.Ends) && (err != nil || !IsSameValue(record, current)) {
-			values = append(values, kv.Loser{Record: record, Node: r.WriterName(record.Version.Origin)})
+			values = append(values, kv.ConflictValue{Record: record, Node: r.WriterName(record.Version.Origin)})
 		}
 	}
 	return r.keepConflicts(values)
 }
 
-// LoserStats summarizes the conflicting values on this node.
-type LoserStats struct {
+// ConflictStats summarizes the conflicting values on this node.
+type ConflictStats struct {
 	// Keys is the number of keys with conflicting values, Values the number of these values, and
 	// Bytes their total size.
 	Keys, Values int
@@ -247,9 +247,9 @@ type LoserStats struct {
 	Dropped uint64
 }
 
-// LoserStats returns statistics that may be a few seconds old.
-func (r *Replica) LoserStats() LoserStats {
-	var s LoserStats
+// ConflictStats returns statistics that may be a few seconds old.
+func (r *Replica) ConflictStats() ConflictStats {
+	var s ConflictStats
 	if last := r.Conflicts.stats.Load(); last != nil {
 		s = *last
 	}
@@ -259,7 +259,7 @@ func (r *Replica) LoserStats() LoserStats {
 
 // UpdateStats recomputes the statistics from the entries of all conflicting values.
 func (d *conflictDetector) UpdateStats(conflicts []kv.Entry) {
-	s := &LoserStats{Values: len(conflicts)}
+	s := &ConflictStats{Values: len(conflicts)}
 	keys := make(map[string]bool)
 	for _, e := range conflicts {
 		s.Bytes += e.Size
@@ -269,9 +269,9 @@ func (d *conflictDetector) UpdateStats(conflicts []kv.Entry) {
 	d.stats.Store(s)
 }
 
-// Losers returns the entries of all records that store conflicting values, oldest first.
-func (r *Replica) Losers() (conflicts []kv.Entry, err error) {
-	span := kv.Span{Prefix: kv.LoserPrefix, Limit: kv.MaxSpan}
+// ConflictEntries returns the entries of all records that store conflicting values, oldest first.
+func (r *Replica) ConflictEntries() (conflicts []kv.Entry, err error) {
+	span := kv.Span{Prefix: kv.ConflictPrefix, Limit: kv.MaxSpan}
 	for more := true; more; {
 		page, err := r.Store.Range(span)
 		if err != nil {

@@ -2,7 +2,7 @@
 // nodes.
 //
 // A [Replica] applies records to the store, makes promises as a Paxos acceptor, serves lookups and
-// pulls, and delivers changes to each [Watch]. Its [Memory] holds the seen sets that other nodes
+// pulls, and delivers changes to each [Watch]. Its [SyncHistory] holds the seen sets that other nodes
 // have reported. A Replica sends no requests and does not decide whether enough replicas have a
 // record.
 //

@@ -16,7 +16,7 @@ import (
 // joins through a partitioned member, and that member is removed before the others learn of the new
 // node. This node may then have pulled values that those tombstones had deleted, which CheckSources
 // detects. While the source is still a member, the others keep the tombstones for it.
-func (m *Memory) AddSource(id string, had *seen.Set) error {
+func (m *SyncHistory) AddSource(id string, had *seen.Set) error {
 	if m.sources[id] != nil {
 		return nil
 	}
@@ -28,9 +28,9 @@ func (m *Memory) AddSource(id string, had *seen.Set) error {
 	return nil
 }
 
-// CheckSources returns an error that wraps ErrGoneBack if this node may have values whose
+// CheckSources returns an error that wraps ErrRolledBack if this node may have values whose
 // tombstones were already collected. local is this node's seen set at the time it opened the pull.
-func (m *Memory) CheckSources(view *quorum.View, local *seen.Set, opened kv.Pull) error {
+func (m *SyncHistory) CheckSources(view *quorum.View, local *seen.Set, opened kv.Pull) error {
 	if opened.Collected == nil || opened.Collected.Missing(local) == 0 {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (m *Memory) CheckSources(view *quorum.View, local *seen.Set, opened kv.Pull
 		if missing := opened.Collected.Missing(uniteSets(local, &source.reported)); missing > 0 {
 			return fmt.Errorf("%w: it comes from node %s, which was removed while missing %d writes, "+
 				"including deletes whose tombstones the members have purged",
-				ErrGoneBack, id, missing)
+				ErrRolledBack, id, missing)
 		}
 	}
 	return nil

@@ -76,7 +76,7 @@ func (r *Replica) OpenPull(from string, remote *seen.Set) (kv.Pull, error) {
 	keys, isComplete := r.Store.Lacking(remote)
 	// Read this set after the keys, so that it contains every tombstone that was dropped before
 	// they were listed. A tombstone that is dropped later makes its page incomplete.
-	collected := r.Memory.Collected()
+	collected := r.SyncHistory.Collected()
 
 	id := rand.Uint64() // random, so that it differs from the ids of earlier processes
 	r.pulls.add(id, &openPull{to: from, keys: keys, isComplete: isComplete, usedAt: time.Now()})

@@ -24,7 +24,7 @@ type Replica struct {
 	PageBytes, PageRecords int
 
 	Store        kv.Store
-	Memory       *Memory
+	SyncHistory  *SyncHistory
 	Members      quorum.Members
 	Clock        *version.Clock
 	Now          func() time.Time // the wall clock
@@ -63,7 +63,7 @@ const (
 // New returns a replica. cfg must be valid and have its defaults set. New fails if cfg.State cannot
 // be read.
 func New(cfg Config) (*Replica, error) {
-	memory, err := OpenMemory(cfg)
+	memory, err := OpenSyncHistory(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func New(cfg Config) (*Replica, error) {
 		PageBytes:   DefaultPageBytes,
 		PageRecords: DefaultPageRecords,
 		Store:       cfg.Store,
-		Memory:      memory,
+		SyncHistory: memory,
 		Members:     cfg.Members,
 		Clock:       cfg.Clock,
 		// Round strips the monotonic reading, so that the time is comparable with other nodes'
@@ -93,7 +93,7 @@ func New(cfg Config) (*Replica, error) {
 	r.leases.byKey = make(map[string]*lease)
 	r.watchHub = newWatchHub(r)
 	r.lastSeen.Store(new(seen.Set))
-	r.Conflicts.age = cfg.LoserAge
+	r.Conflicts.age = cfg.ConflictAge
 	r.Store.RefuseConflicts(r.isConcurrent)
 	// Continue after any earlier writes of this origin, because a dot must never identify two
 	// writes.
@@ -167,7 +167,7 @@ func (r *Replica) WriteThen(records []kv.Record, applied func()) []kv.Outcome {
 	}
 	for i := range outcomes {
 		if outcomes[i].Err == nil && r.SyncState.mayBreakPromise(len(records[i].Value)) {
-			outcomes[i] = kv.Outcome{Err: kv.ErrForgetful}
+			outcomes[i] = kv.Outcome{Err: kv.ErrRecoveringPromises}
 		}
 	}
 	return outcomes
@@ -238,28 +238,28 @@ func (r *Replica) Fetch(key string) (kv.Record, error) { return r.Store.Get(key)
 
 // Range serves Store.Range to other nodes. The error wraps ErrBadSpan if span is invalid, and
 // ErrNotReady as for Lookup.
-func (r *Replica) Range(span kv.Span) (kv.Stretch, error) {
+func (r *Replica) Range(span kv.Span) (kv.RangeResult, error) {
 	if err := span.Valid(); err != nil {
-		return kv.Stretch{}, err
+		return kv.RangeResult{}, err
 	}
 	if err := r.CheckSynced(); err != nil {
-		return kv.Stretch{}, err
+		return kv.RangeResult{}, err
 	}
 	return r.Store.Range(span)
 }
 
-// Reported serves Memory.Reported to nodes that are catching up.
-func (r *Replica) Reported() []kv.Reported { return r.Memory.Reported() }
+// Reported serves SyncHistory.Reported to nodes that are catching up.
+func (r *Replica) Reported() []kv.Reported { return r.SyncHistory.Reported() }
 
 // Buckets returns the digests of all buckets. A node of release 1.0.0 requests them, and then
 // Contents, if its digest differs from this node's.
 func (r *Replica) Buckets() []uint64 { return kv.BucketsOf(r.Store) }
 
 // Contents returns the versions of the records in the given buckets.
-func (r *Replica) Contents(buckets []int) []kv.Held { return kv.ContentsOf(r.Store, buckets) }
+func (r *Replica) Contents(buckets []int) []kv.KeyVersion { return kv.ContentsOf(r.Store, buckets) }
 
 // Status returns the response to an exchange in which node from sent remote. The response omits the
-// seen set if both nodes have the same one, and includes Recalled if remote requests it.
+// seen set if both nodes have the same one, and includes PastReports if remote requests it.
 func (r *Replica) Status(from string, remote kv.Status) kv.Status {
 	s := r.OwnStatus()
 	if s.SeenHash != remote.SeenHash {
@@ -267,22 +267,22 @@ func (r *Replica) Status(from string, remote kv.Status) kv.Status {
 		s.SeenHash = s.Seen.Checksum() // the set may have grown since
 		s.Digest = r.Store.Digest()
 	}
-	if remote.Recall {
-		s.Recalled, s.RecalledLife = r.Memory.reportedBy(from, remote.Life)
+	if remote.WantPastReports {
+		s.PastReports, s.PastReportsGeneration = r.SyncHistory.reportedBy(from, remote.Generation)
 	}
-	s.Wall = r.Time.Own(r.Time.Read().Up) // read last, so that slow copying is not seen as skew
+	s.Wall = r.Time.Uncorrected(r.Time.Read().Up) // read last, so that slow copying is not seen as skew
 	return s
 }
 
 // OwnStatus returns the status of this node, without its seen set.
 func (r *Replica) OwnStatus() kv.Status {
 	s := kv.Status{
-		Origin:   r.origin,
-		Clock:    r.Clock.Last(),
-		Wall:     r.Now(),
-		Keys:     uint64(r.Store.Len()),
-		Life:     r.Memory.Life,
-		SeenHash: r.Seen().Checksum(),
+		Origin:     r.origin,
+		Clock:      r.Clock.Last(),
+		Wall:       r.Now(),
+		Keys:       uint64(r.Store.Len()),
+		Generation: r.SyncHistory.Generation,
+		SeenHash:   r.Seen().Checksum(),
 	}
 	s.Digest = r.Store.Digest()
 	s.Tombstones = uint64(r.Store.TombstoneCount())
@@ -293,11 +293,11 @@ func (r *Replica) OwnStatus() kv.Status {
 	return s
 }
 
-// ErrGoneBack is wrapped by the error that explains why a node's data is an old copy.
-var ErrGoneBack = errors.New("data went back in time")
+// ErrRolledBack is wrapped by the error that explains why a node's data is an old copy.
+var ErrRolledBack = errors.New("data went back in time")
 
-// CheckRollback returns an error that wraps ErrGoneBack if the status of peer id proves that this
-// node's data is an old copy. If remote.Recalled is not nil, it contains all writes that this node
+// CheckRollback returns an error that wraps ErrRolledBack if the status of peer id proves that this
+// node's data is an old copy. If remote.PastReports is not nil, it contains all writes that this node
 // has ever reported to that peer.
 func (r *Replica) CheckRollback(id string, remote kv.Status) error {
 	// The counter advances before a dot is sent, so a peer can only know a higher counter if this
@@ -306,19 +306,19 @@ func (r *Replica) CheckRollback(id string, remote kv.Status) error {
 	own := r.counter.Load()
 	if last > own {
 		return fmt.Errorf("%w: node %s has seen write %d of this process, which has made %d",
-			ErrGoneBack, id, last, own)
+			ErrRolledBack, id, last, own)
 	}
-	if remote.Recalled == nil {
+	if remote.PastReports == nil {
 		return nil
 	}
-	r.Memory.recordOwnGeneration(remote.RecalledLife)
-	if remote.RecalledLife > r.Memory.Life {
+	r.SyncHistory.recordOwnGeneration(remote.PastReportsGeneration)
+	if remote.PastReportsGeneration > r.SyncHistory.Generation {
 		return fmt.Errorf("%w: node %s remembers generation %d of this data, but the data is from generation %d",
-			ErrGoneBack, id, remote.RecalledLife, r.Memory.Life)
+			ErrRolledBack, id, remote.PastReportsGeneration, r.SyncHistory.Generation)
 	}
 	// A node reports only durable writes, and its seen set never shrinks.
-	if missing := remote.Recalled.Missing(r.Seen()); missing > 0 {
-		return fmt.Errorf("%w: %d writes that this node had reported to node %s are missing", ErrGoneBack, missing, id)
+	if missing := remote.PastReports.Missing(r.Seen()); missing > 0 {
+		return fmt.Errorf("%w: %d writes that this node had reported to node %s are missing", ErrRolledBack, missing, id)
 	}
 	return nil
 }

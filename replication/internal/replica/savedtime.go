@@ -69,7 +69,7 @@ func (r *Replica) KeepTime(ctx context.Context) {
 			continue
 		}
 		now.boot = r.boot
-		if r.Memory.saveTime(now) {
+		if r.SyncHistory.saveTime(now) {
 			last = now
 		}
 	}
@@ -77,7 +77,7 @@ func (r *Replica) KeepTime(ctx context.Context) {
 
 // loadTime loads the time that the previous process saved. If there is none, the cluster time
 // starts at the wall clock.
-func (m *Memory) loadTime() {
+func (m *SyncHistory) loadTime() {
 	for _, name := range []string{timeState, wallTimeState} {
 		var err error
 		m.savedTime, err = load(m.state, name, savedTime{}, parseSavedTime)
@@ -91,7 +91,7 @@ func (m *Memory) loadTime() {
 }
 
 // saveTime saves t and reports whether it succeeded.
-func (m *Memory) saveTime(t savedTime) bool {
+func (m *SyncHistory) saveTime(t savedTime) bool {
 	if err := m.state.SaveState(timeState, t.encode()); err != nil {
 		m.logger.Warn("cannot save the time", "error", err)
 		return false

@@ -22,10 +22,10 @@ const (
 // Step is the next set of changes for all watches that have delivered the same writes. It is built
 // once for all of them and is immutable afterwards, except for the field that watchHub.mu guards.
 type Step struct {
-	// Before and Told are the sets of writes that a watch has delivered before and after the step.
-	Before, Told *seen.Set
+	// Before and After are the sets of writes that a watch has delivered before and after the step.
+	Before, After *seen.Set
 	// Changes are the current records whose dots are not in Before, in ascending key order.
-	Changes []kv.Held
+	Changes []kv.KeyVersion
 	// expiresAt is the earliest expiry time of the changed values, as in Record.Ends, or 0 if none
 	// has a TTL. The step is not delivered after that time.
 	expiresAt int64
@@ -56,7 +56,7 @@ func (s *Step) Once(encode func() any) any {
 
 // findScope returns the bounds of the changes whose keys are in scope, as Changes[first:end].
 func (s *Step) findScope(scope Scope) (first, end int) {
-	first, _ = slices.BinarySearchFunc(s.Changes, scope.Prefix, func(c kv.Held, prefix string) int {
+	first, _ = slices.BinarySearchFunc(s.Changes, scope.Prefix, func(c kv.KeyVersion, prefix string) int {
 		return strings.Compare(c.Key, prefix)
 	})
 	for end = first; end < len(s.Changes) && scope.contains(s.Changes[end].Key); {
@@ -82,7 +82,7 @@ func (c stepCache) find(delivered *seen.Set, latest, seenHash uint64) *Step {
 		}
 	}
 	if len(c) > 0 { // a watch that is slightly ahead can join the others at their last step
-		if s := c[len(c)-1]; isLater(s) && s.Before.Missing(delivered) == 0 && delivered.Missing(s.Told) == 0 {
+		if s := c[len(c)-1]; isLater(s) && s.Before.Missing(delivered) == 0 && delivered.Missing(s.After) == 0 {
 			return s
 		}
 	}

@@ -37,7 +37,7 @@ import (
 //
 // A node stores every write that it receives, but a learner's acknowledgements never count. A
 // member delays its acknowledgements because it may have lost a promise that forbids the write.
-// After kv.UnderWay, no such write is in flight any more.
+// After kv.InFlightWindow, no such write is in flight any more.
 type Phase = uint32
 
 // The phases of a node. The phase is Current until Node.Run starts.
@@ -62,7 +62,7 @@ type SyncState struct {
 
 	// Only the Syncer uses the fields below.
 	cfg    Config
-	memory *Memory
+	memory *SyncHistory
 	mark   string // the mark saved when this node was last synced as a member; see markOf
 	// isMember is whether this node is in the roster in force, and cluster is the id of its
 	// cluster. since is when either of them last changed.
@@ -74,7 +74,7 @@ type SyncState struct {
 // syncedState names the State entry that stores SyncState.mark.
 const syncedState = "synced"
 
-func openSyncState(cfg Config, memory *Memory) (*SyncState, error) {
+func openSyncState(cfg Config, memory *SyncHistory) (*SyncState, error) {
 	mark, err := load(cfg.State, syncedState, "", func(mark []byte) (string, error) { return string(mark), nil })
 	return &SyncState{cfg: cfg, memory: memory, mark: mark}, err
 }
@@ -122,7 +122,7 @@ func (s *SyncState) Sync(view *quorum.View) error {
 	if before != Comparing && before != CatchingUp {
 		return nil
 	}
-	hasPromises := before == Comparing || view.IsOnlyMember() || s.memory.Life == 0 && s.cfg.Loss == ""
+	hasPromises := before == Comparing || view.IsOnlyMember() || s.memory.Generation == 0 && s.cfg.Loss == ""
 	if !hasPromises && s.mayBreakPromise(0) {
 		return nil
 	}
@@ -149,14 +149,14 @@ func (s *SyncState) CatchUp() { s.phase.CompareAndSwap(Behind, Current) }
 // FallBehind switches from Current to Behind.
 func (s *SyncState) FallBehind() { s.phase.CompareAndSwap(Current, Behind) }
 
-// GoBack switches to OldCopy. It returns false if the node was already in that phase.
-func (s *SyncState) GoBack() bool { return s.phase.Swap(OldCopy) != OldCopy }
+// MarkOldCopy switches to OldCopy. It returns false if the node was already in that phase.
+func (s *SyncState) MarkOldCopy() bool { return s.phase.Swap(OldCopy) != OldCopy }
 
 // mayBreakPromise reports whether a write with a value of the given size could violate a promise
 // that this node has lost. Larger writes stay in flight for longer.
 func (s *SyncState) mayBreakPromise(bytes int) bool {
 	since := s.promisesLostBefore.Load()
-	return since != nil && time.Since(*since) < kv.UnderWay+kv.More(bytes)
+	return since != nil && time.Since(*since) < kv.InFlightWindow+kv.TransferTime(bytes)
 }
 
 // SyncProgress is the progress of the current pull, in keys.

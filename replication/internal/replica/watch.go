@@ -41,7 +41,7 @@ type Batch struct {
 	Reset string
 	// Changes are the changed records in ascending key order, including tombstones. They must not
 	// be modified.
-	Changes []kv.Held
+	Changes []kv.KeyVersion
 	// Step, if not nil, is shared by all watches that had delivered the same writes, whatever their
 	// scope. Changes is then the part of Step.Changes that starts at index First.
 	Step  *Step
@@ -55,10 +55,10 @@ type Batch struct {
 // Marker is a watch marker. It represents the writes that were delivered to a client, possibly by
 // another node.
 type Marker interface {
-	// Told returns the delivered writes, reconstructed with the help of known, which is this node's
+	// Delivered returns the delivered writes, reconstructed with the help of known, which is this node's
 	// seen set. It returns nil if that is not possible, for example because this node is behind.
 	// Neither set may be modified.
-	Told(known *seen.Set) *seen.Set
+	Delivered(known *seen.Set) *seen.Set
 }
 
 // Watch delivers the changes on this node to a client. It works like a pull by a node that stores
@@ -114,7 +114,7 @@ func (r *Replica) Watch(scope Scope, marker Marker) (*Watch, error) {
 	if err := (kv.Span{Prefix: scope.Prefix, Limit: 1}).Valid(); err != nil {
 		return nil, fmt.Errorf("watch: %w", err)
 	}
-	if kv.OwnKey(scope.Prefix) {
+	if kv.IsInternalKey(scope.Prefix) {
 		return nil, fmt.Errorf("watch: %w: internal keys cannot be watched", kv.ErrBadSpan)
 	}
 	if err := r.CheckSynced(); err != nil {
@@ -136,9 +136,9 @@ func (r *Replica) Watch(scope Scope, marker Marker) (*Watch, error) {
 // Close releases the watch, which must not be used afterwards.
 func (w *Watch) Close() { w.replica.watchHub.removeWatch() }
 
-// Told returns the position after the batches that Next has returned, or nil while the watch waits
+// Delivered returns the position after the batches that Next has returned, or nil while the watch waits
 // for the writes in its marker. The set is valid on any node and must not be modified.
-func (w *Watch) Told() *seen.Set { return w.delivered }
+func (w *Watch) Delivered() *seen.Set { return w.delivered }
 
 // Next waits for the next batch and returns it. After an error of ctx, it can be called again
 // without losing changes. Other errors wrap ErrNotReady if this node is no longer synced, or
@@ -200,7 +200,7 @@ func (w *Watch) readMarker(ctx context.Context, known *seen.Set) (*seen.Set, err
 		return nil, err
 	}
 	defer w.replica.watchHub.endScan()
-	return w.marker.Told(known), nil
+	return w.marker.Delivered(known), nil
 }
 
 // reset restarts the watch from an empty state, and returns the batch that announces the reason.
@@ -244,10 +244,10 @@ func (w *Watch) deliverStep(ctx context.Context) (Batch, error) {
 	if w.delivered.Hash() != s.Before.Hash() {
 		// The watch is joining others that are slightly behind it, so omit the changes that it has
 		// already delivered.
-		isDelivered := func(c kv.Held) bool { return w.delivered.Has(c.Version.Dot) }
+		isDelivered := func(c kv.KeyVersion) bool { return w.delivered.Has(c.Version.Dot) }
 		b = Batch{Changes: slices.DeleteFunc(slices.Clone(b.Changes), isDelivered)}
 	}
-	w.delivered = s.Told
+	w.delivered = s.After
 	w.latest = s.latest
 	b.Complete = w.isBacklogDelivered()
 	return b, nil
@@ -296,7 +296,7 @@ func (w *Watch) Record(key string) (kv.Record, error) {
 }
 
 // scanPage returns the changes among the next scanKeys keys, and whether the scan has finished.
-func (w *Watch) scanPage() (changes []kv.Held, isLast bool, err error) {
+func (w *Watch) scanPage() (changes []kv.KeyVersion, isLast bool, err error) {
 	span := kv.Span{Prefix: w.scope.Prefix, After: w.scan.after, Limit: scanKeys}
 	if w.scope.Exact {
 		span.Limit = 1 // the first key with a prefix is the prefix itself, if that is a key
@@ -312,7 +312,7 @@ func (w *Watch) scanPage() (changes []kv.Held, isLast bool, err error) {
 		if w.scan.isReset && e.Deleted || w.replica.IsExpired(e.Ends) {
 			continue
 		}
-		changes = append(changes, kv.Held{Key: e.Key, Version: e.Version, Deleted: e.Deleted})
+		changes = append(changes, kv.KeyVersion{Key: e.Key, Version: e.Version, Deleted: e.Deleted})
 	}
 	isLast = !page.More || w.scope.Exact
 	if !isLast {
@@ -324,7 +324,7 @@ func (w *Watch) scanPage() (changes []kv.Held, isLast bool, err error) {
 // hasLostTombstones reports whether a tombstone that is not in delivered may have been collected.
 // Only the writes in local count, which is this node's seen set from before it read the keys.
 func (r *Replica) hasLostTombstones(delivered, local *seen.Set) bool {
-	collected := r.Memory.Collected()
+	collected := r.SyncHistory.Collected()
 	undelivered := collected.Missing(delivered)
 	return undelivered > 0 && collected.Missing(uniteSets(delivered, local)) < undelivered
 }

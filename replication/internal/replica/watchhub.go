@@ -135,7 +135,7 @@ func (h *watchHub) findStep(delivered *seen.Set, latest uint64) (s *Step, target
 			number:   h.latest,
 			seenHash: seenHash,
 			Before:   delivered,
-			Told:     h.replica.Seen(),
+			After:    h.replica.Seen(),
 			built:    make(chan struct{}),
 		}
 		h.steps = append(h.steps, s)
@@ -202,13 +202,13 @@ func (h *watchHub) buildStep(s *Step) {
 	defer close(s.built)
 	began := time.Now()
 	h.mu.Lock()
-	s.Told = h.replica.Seen() // read again, because the watch may have waited
+	s.After = h.replica.Seen() // read again, because the watch may have waited
 	h.mu.Unlock()
 	keys, isComplete := h.replica.Store.Lacking(s.Before)
 	// hasLostTombstones comes last, so that it detects tombstones that were dropped in the
 	// meantime.
 	s.isTooLarge = !isComplete || len(keys) > maxStepChanges || !h.readChanges(s, keys) ||
-		h.replica.hasLostTombstones(s.Before, s.Told)
+		h.replica.hasLostTombstones(s.Before, s.After)
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -221,16 +221,16 @@ func (h *watchHub) buildStep(s *Step) {
 
 // readChanges adds the current records of keys to the step, and reports whether all are known.
 func (h *watchHub) readChanges(s *Step, keys []string) bool {
-	s.Changes = make([]kv.Held, 0, len(keys))
+	s.Changes = make([]kv.KeyVersion, 0, len(keys))
 	for _, key := range keys {
-		if kv.OwnKey(key) {
+		if kv.IsInternalKey(key) {
 			continue
 		}
 		current, err := h.replica.Store.Lookup(key)
 		switch {
 		case err == nil && h.replica.IsExpired(current.Ends): // its tombstone follows
 		case err == nil:
-			s.Changes = append(s.Changes, kv.Held{Key: key, Version: current.Version, Deleted: current.Deleted})
+			s.Changes = append(s.Changes, kv.KeyVersion{Key: key, Version: current.Version, Deleted: current.Deleted})
 			if current.Ends != 0 && (s.expiresAt == 0 || current.Ends < s.expiresAt) {
 				s.expiresAt = current.Ends
 			}

@@ -68,7 +68,7 @@ func TestStepsThatAreKeptForSlowWatchesAreLimited(t *testing.T) {
 				if err != nil || batch.Reset != "" {
 					t.Fatalf("%s: a watch that needs older steps ends with reset %q, %v", name, batch.Reset, err)
 				}
-				if slices.ContainsFunc(batch.Changes, func(c kv.Held) bool { return c.Key == "early" }) {
+				if slices.ContainsFunc(batch.Changes, func(c kv.KeyVersion) bool { return c.Key == "early" }) {
 					return
 				}
 			}

@@ -54,12 +54,12 @@ func (w *Writer) send(batch []*queuedWrite, until time.Time, t *turn) {
 func (s *Sender) writeTo(p *part, until time.Time, t *turn) {
 	sent := time.Now()
 	if until.IsZero() {
-		until = sent.Add(kv.DefaultStragglerTimeout + kv.More(SizeOf(p.records)))
+		until = sent.Add(kv.DefaultStragglerTimeout + kv.TransferTime(SizeOf(p.records)))
 	}
 	s.Peers.BeginWrite(p.id, p.records, until, func(outcomes []kv.Outcome, err error) {
 		t.countReply()
 		if err == nil && len(outcomes) != len(p.records) {
-			err = fmt.Errorf("%w: %d outcomes for %d records", kv.ErrNonsense, len(outcomes), len(p.records))
+			err = fmt.Errorf("%w: %d outcomes for %d records", kv.ErrInvalidResponse, len(outcomes), len(p.records))
 		}
 		if err != nil {
 			outcomes = nil
@@ -79,7 +79,7 @@ func (s *Sender) writeTo(p *part, until time.Time, t *turn) {
 // nil.
 func (p *part) findInvalid(outcomes []kv.Outcome) error {
 	for i := range outcomes {
-		if _, err := kv.Accepted(outcomes[i:i+1], p.records[i]); errors.Is(err, kv.ErrNonsense) {
+		if _, err := kv.Accepted(outcomes[i:i+1], p.records[i]); errors.Is(err, kv.ErrInvalidResponse) {
 			return err
 		}
 	}

@@ -21,8 +21,8 @@ type Query interface {
 	// AskLocal queries this node. It may run in another goroutine, so it must use only the
 	// immutable parts of the query.
 	AskLocal(id string) Reply
-	// AskMemory is like AskLocal, but returns false instead of reading from disk.
-	AskMemory() (got Reply, known bool)
+	// AskCache is like AskLocal, but returns false instead of reading from disk.
+	AskCache() (got Reply, known bool)
 	// AskPeer starts a call to a peer.
 	AskPeer(ctx context.Context, vote *Vote)
 	// HandleReply handles a reply to any call of the query.
@@ -98,7 +98,7 @@ func (r *Request) askMemory(q Query) bool {
 	if !r.CanAsk(rule, rule.SelfIndex) {
 		return false
 	}
-	got, known := q.AskMemory()
+	got, known := q.AskCache()
 	if known {
 		q.HandleReply(r.VoteOf(rule.SelfIndex), got)
 	}

@@ -29,7 +29,7 @@ func (q *ownPromises) add(f kv.PromiseRequest, call PendingCall) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.calls) >= maxOwnPromises {
-		call.Deliver(Reply{Err: kv.ErrOwnCrowded})
+		call.Deliver(Reply{Err: kv.ErrLocalQueueFull})
 		return
 	}
 	q.requests = append(q.requests, f)

@@ -122,8 +122,8 @@ func (p *probe) AskLocal(string) Reply {
 	return Reply{Outcomes: outcomes, Err: firstFailure(outcomes)}
 }
 
-// AskMemory implements Query. The index of the store is always in memory.
-func (p *probe) AskMemory() (got Reply, known bool) { return p.AskLocal(""), true }
+// AskCache implements Query. The index of the store is always in memory.
+func (p *probe) AskCache() (got Reply, known bool) { return p.AskLocal(""), true }
 
 // AskPeer implements Query.
 func (p *probe) AskPeer(_ context.Context, vote *Vote) { p.lookupAll(vote, p.keys, firstFailure) }

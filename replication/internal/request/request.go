@@ -51,7 +51,7 @@ type Request struct {
 	stamp       *Stamp // of a plain write, until isProbing finds that it was sent
 	inbox       *inbox // allocated by the first call
 
-	TransferTime time.Duration // extra time for a large value, see kv.More
+	TransferTime time.Duration // extra time for a large value, see kv.TransferTime
 	Began        time.Time     // zero before Start
 	Deadline     Deadline
 	// SendUntil is when all calls of the request expire, including those that the client does not
@@ -87,9 +87,9 @@ type Reply struct {
 	MaybeDuplicated bool
 	// Unsent is true if the record was sent to no replica, because its probe failed.
 	Unsent   bool
-	Stretch  *kv.Stretch  // for a list
-	Seen     *seen.Set    // for a backup; nil if it equals this node's seen set
-	Outcomes []kv.Outcome // for a call with several keys or records
+	Range    *kv.RangeResult // for a list
+	Seen     *seen.Set       // for a backup; nil if it equals this node's seen set
+	Outcomes []kv.Outcome    // for a call with several keys or records
 	Err      error
 }
 
@@ -123,7 +123,7 @@ func (s *Sender) NewRequest(op string, level quorum.Level) Request {
 		vote.ID = m.ID
 		vote.index = i
 		if !r.read {
-			if err := s.Refusal(m, r.Self, op == OpDelete || op == OpUpdate); err != nil {
+			if err := s.WriteError(m, r.Self, op == OpDelete || op == OpUpdate); err != nil {
 				vote.SetResult(err)
 			}
 		}
@@ -253,16 +253,16 @@ func (r *Request) Start() {
 	r.Deadline = Deadline{r.Began, r.sender.Replica.Now()}.add(kv.DefaultTimeout + r.TransferTime)
 }
 
-// IsOver reports whether the deadline has passed by at least the given duration, on either clock.
+// IsPastDeadline reports whether the deadline has passed by at least the given duration, on either clock.
 // Replies that were buffered while the machine was suspended are still read, but may be stale.
-func (r *Request) IsOver(by time.Duration) bool {
+func (r *Request) IsPastDeadline(by time.Duration) bool {
 	return time.Since(r.Deadline.At) >= by || r.sender.Replica.Now().Sub(r.Deadline.Wall) >= by
 }
 
 // ExtendDeadline extends the deadline by the transfer time of a value of the given size, and
 // returns that time.
 func (r *Request) ExtendDeadline(bytes int) time.Duration {
-	more := kv.More(bytes)
+	more := kv.TransferTime(bytes)
 	r.Deadline = r.Deadline.add(more)
 	return more
 }
@@ -276,7 +276,7 @@ func (r *Request) Stop() {
 	}
 	for i := range r.Votes {
 		if call := r.Votes[i].Call; call != nil {
-			call.Leave(errLeft)
+			call.Cancel(errLeft)
 		}
 	}
 }

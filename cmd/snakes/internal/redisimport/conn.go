@@ -83,23 +83,23 @@ func (c *conn) authenticate(e Endpoint) (err error) {
 	case e.Password != "":
 		_, err = c.do("AUTH", e.Password)
 	}
-	rejection, isRejected := errors.AsType[redis.Refusal](err)
+	rejection, isRejected := errors.AsType[redis.ServerError](err)
 	// The text of the reply is not reported, because "unknown command" quotes the arguments.
 	switch {
 	case !isRejected:
 		return err
 	case rejection.Contains("without any password configured"), rejection.Contains("no password is set"):
-		return redis.Refusal("ERR the server requires no password; remove it")
+		return redis.ServerError("ERR the server requires no password; remove it")
 	case rejection.Contains("max number of clients"):
-		return redis.Refusal("ERR max number of clients reached")
+		return redis.ServerError("ERR max number of clients reached")
 	case rejection.Contains("TLS"):
-		return redis.Refusal("DENIED the server requires TLS")
+		return redis.ServerError("DENIED the server requires TLS")
 	case rejection.Code() == "DENIED":
-		return redis.Refusal("DENIED the server runs in protected mode, and accepts only local connections")
+		return redis.ServerError("DENIED the server runs in protected mode, and accepts only local connections")
 	case rejection.Code() == "LOADING":
-		return redis.Refusal("LOADING the server is starting or shutting down")
+		return redis.ServerError("LOADING the server is starting or shutting down")
 	}
-	return redis.Refusal("WRONGPASS the server rejected the credentials")
+	return redis.ServerError("WRONGPASS the server rejected the credentials")
 }
 
 func (c *conn) close() {

@@ -136,7 +136,7 @@ func (s *scanner) pipeline(records []*record, st step) (remaining []*record, err
 	}
 	for _, r := range records {
 		err := st.receive(r)
-		if rejection, ok := errors.AsType[redis.Refusal](err); ok && slices.Contains(keyErrorCodes, rejection.Code()) {
+		if rejection, ok := errors.AsType[redis.ServerError](err); ok && slices.Contains(keyErrorCodes, rejection.Code()) {
 			err = failed("the source replied: %v", rejection)
 		}
 		switch o, isOutcome := errors.AsType[outcome](err); {
@@ -194,7 +194,7 @@ func (s *scanner) receiveUsage(r *record) error {
 		return nil
 	}
 	reply, err := s.conn.receive(smallReply)
-	if _, isRejected := errors.AsType[redis.Refusal](err); isRejected {
+	if _, isRejected := errors.AsType[redis.ServerError](err); isRejected {
 		return nil // the source does not allow MEMORY; the limit on the reply still applies
 	}
 	if err != nil || len(reply) == 0 {

@@ -31,7 +31,7 @@ func connectSource(ctx context.Context, e Endpoint, timeout time.Duration) (*con
 
 // explainConnection adds the likely remedy to an error from the first commands on the source.
 func explainConnection(e Endpoint, err error) error {
-	rejection, _ := errors.AsType[redis.Refusal](err)
+	rejection, _ := errors.AsType[redis.ServerError](err)
 	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, isNotTLS := errors.AsType[tls.RecordHeaderError](err)
 	operation, _ := errors.AsType[*net.OpError](err)
@@ -61,7 +61,7 @@ func explainConnection(e Endpoint, err error) error {
 // data that a copy leaves out.
 func inspectSource(c *conn, database int) (keys int64, notes []string, err error) {
 	info, err := c.do("INFO")
-	rejection, isRejected := errors.AsType[redis.Refusal](err)
+	rejection, isRejected := errors.AsType[redis.ServerError](err)
 	switch {
 	case isRejected && (rejection.Code() == "NOPERM" || rejection.Contains("unknown command")):
 		return 0, []string{

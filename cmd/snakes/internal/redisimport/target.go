@@ -218,7 +218,7 @@ func (w *writer) doAll(commands ...[]string) (reply []string, first error) {
 
 // isBroken reports whether err leaves a connection unusable.
 func isBroken(err error) bool {
-	_, isReply := errors.AsType[redis.Refusal](err)
+	_, isReply := errors.AsType[redis.ServerError](err)
 	return err != nil && !isReply
 }
 
@@ -228,7 +228,7 @@ func outcomeOf(err error) (outcome, bool) {
 	if err == nil {
 		return outcome{result: resultCopied}, true
 	}
-	rejection, _ := errors.AsType[redis.Refusal](err)
+	rejection, _ := errors.AsType[redis.ServerError](err)
 	if rejection.Code() == "TOOLARGE" || rejection.Contains("--keys plain") {
 		return failed("the node replied: %v", rejection), true
 	}
@@ -238,14 +238,14 @@ func outcomeOf(err error) (outcome, bool) {
 // isTransient reports whether another attempt may succeed. Nodes reply with ERR if the outcome of a
 // write is unknown.
 func isTransient(err error) bool {
-	rejection, isReply := errors.AsType[redis.Refusal](err)
+	rejection, isReply := errors.AsType[redis.ServerError](err)
 	return !isReply || slices.Contains([]string{"TRYAGAIN", "LOADING", "ERR"}, rejection.Code()) &&
 		!rejection.Contains("unknown command") && !rejection.Contains("TLS")
 }
 
 // explainTarget describes an error of the cluster, and wraps the matching error of package client.
 func explainTarget(err error) error {
-	rejection, isReply := errors.AsType[redis.Refusal](err)
+	rejection, isReply := errors.AsType[redis.ServerError](err)
 	switch code := rejection.Code(); {
 	case errors.Is(err, redis.ErrProtocol):
 		return fmt.Errorf("%w; --server must be a node or a TCP load balancer, not an HTTP proxy", err)

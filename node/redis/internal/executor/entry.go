@@ -48,7 +48,7 @@ func (c *Config) entryOf(r replication.Record) command.Entry {
 	entry.Type = collection.TypeOf(r.ContentType)
 	entry.ContentType = r.ContentType
 	if r.Ends != 0 {
-		entry.Ends = time.UnixMilli(c.Clock.ToWall(r.Ends))
+		entry.ExpiresAt = time.UnixMilli(c.Clock.ToWall(r.Ends))
 	}
 	return entry
 }
@@ -59,9 +59,9 @@ func (c *Config) recordOf(entry, before *command.Entry, current replication.Reco
 		return replication.Record{Deleted: true}
 	}
 	next := replication.Record{Value: entry.Value, ContentType: entry.ContentType, Ends: current.Ends}
-	if !entry.Ends.Equal(before.Ends) {
-		if next.Ends = 0; !entry.Ends.IsZero() {
-			next.Ends = c.Clock.FromWall(min(entry.Ends.UnixMilli(), maxExpiry))
+	if !entry.ExpiresAt.Equal(before.ExpiresAt) {
+		if next.Ends = 0; !entry.ExpiresAt.IsZero() {
+			next.Ends = c.Clock.FromWall(min(entry.ExpiresAt.UnixMilli(), maxExpiry))
 		}
 	}
 	if next.ContentType != "" { // no command has written a string

@@ -26,7 +26,7 @@ const (
 
 // Coordinator reads and writes keys across the cluster. See [access.Coordinator].
 type Coordinator interface {
-	Recall(key string) (record replication.Record, known bool)
+	GetCached(key string) (record replication.Record, known bool)
 	Get(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error)
 	GetAll(ctx context.Context, keys []string, level replication.Level) []replication.Result
 	WriteAll(ctx context.Context, records []replication.Record, level replication.Level) []replication.Result
@@ -214,7 +214,7 @@ func (e *Executor) ReadCached(key string, apply command.ApplyFunc, args [][]byte
 		return reply, false
 	}
 	started := time.Now()
-	record, known := e.Coordinator.Recall(key)
+	record, known := e.Coordinator.GetCached(key)
 	if !known || buffered+len(record.Value) > backpressure.SmallBody { // larger replies need a reservation
 		return reply, false
 	}

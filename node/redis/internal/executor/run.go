@@ -149,7 +149,7 @@ func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
 		case !isBlind:
 			updates = append(updates, t)
 		case record.Ends != 0 && !isTimeKnown:
-			t.fail(replication.ErrTimeless)
+			t.fail(replication.ErrClusterTimeUnknown)
 		default:
 			blind = append(blind, t)
 			records = append(records, record)
@@ -234,7 +234,7 @@ func (e *Executor) applyTo(t *task, current replication.Record) (next replicatio
 	}
 	next = e.recordOf(&entry, &before, current)
 	if !isTimeKnown && next.Ends != 0 && next.Ends != current.Ends {
-		return current, false, replication.ErrTimeless
+		return current, false, replication.ErrClusterTimeUnknown
 	}
 	return next, true, nil
 }

@@ -21,7 +21,7 @@ type Coordinator interface {
 
 // Store holds the records of this node.
 type Store interface {
-	Range(span replication.Span) (replication.Stretch, error)
+	Range(span replication.Span) (replication.RangeResult, error)
 	Usage(prefix string) disk.Usage
 	RandomKey(prefix string) (key string, found bool)
 }

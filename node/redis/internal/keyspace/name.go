@@ -56,11 +56,11 @@ func (d *Database) encode(name []byte) (string, error) {
 	}
 	full := d.prefix + string(name)
 	switch {
-	case replication.PlainKey(full):
+	case replication.IsAlphanumericKey(full):
 		return full, nil
 	case d.PlainKeys:
 		return "", errNotPlain
-	case !strings.Contains(full, "%") && replication.ValidKey(full) == nil && !replication.OwnKey(full):
+	case !strings.Contains(full, "%") && replication.ValidKey(full) == nil && !replication.IsInternalKey(full):
 		return full, nil // needs no escaping, which EncodeName is slower to find out
 	}
 	if key, err := client.EncodeName(full); err == nil { // it fails only for a long name

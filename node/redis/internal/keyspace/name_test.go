@@ -37,7 +37,7 @@ func FuzzKey(f *testing.F) {
 		name := strings.Repeat(part, int(count))
 		d := new(Keyspace).Database(int(database)%(MaxDatabase+1), replication.LevelDefault)
 		key, err := d.Key([]byte(name))
-		if err != nil || replication.ValidKey(key) != nil || replication.OwnKey(key) {
+		if err != nil || replication.ValidKey(key) != nil || replication.IsInternalKey(key) {
 			t.Fatalf("got %q, %v; want a valid client key", key, err)
 		}
 		if other, _ := d.Key([]byte(name + "x")); other == key {

@@ -26,7 +26,7 @@ func newSortedKeys(n int) *sortedKeys {
 	return s
 }
 
-func (s *sortedKeys) read(span replication.Span) (found replication.Stretch) {
+func (s *sortedKeys) read(span replication.Span) (found replication.RangeResult) {
 	first, _ := slices.BinarySearch(s.keys, max(span.After+"\x00", span.Prefix))
 	for _, key := range s.keys[first:] {
 		if !strings.HasPrefix(key, span.Prefix) {
@@ -40,7 +40,7 @@ func (s *sortedKeys) read(span replication.Span) (found replication.Stretch) {
 	return found
 }
 
-func (s *sortedKeys) Range(span replication.Span) (replication.Stretch, error) {
+func (s *sortedKeys) Range(span replication.Span) (replication.RangeResult, error) {
 	found := s.read(span)
 	s.searched += len(found.Entries)
 	return found, nil

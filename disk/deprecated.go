@@ -1,6 +1,8 @@
 package disk
 
 import (
+	"iter"
+
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -82,3 +84,8 @@ func (s *Store) Fence(key string, b version.Version) (replication.Meta, error) {
 func (s *Store) Spare(isConflict func(loser, winner version.Version) bool) {
 	s.RefuseConflicts(isConflict)
 }
+
+// Ending is the former name of [Store.ScanExpiring].
+//
+// Deprecated: Use [Store.ScanExpiring].
+func (s *Store) Ending(by int64) iter.Seq2[string, replication.Meta] { return s.ScanExpiring(by) }

@@ -15,27 +15,27 @@ import (
 // A conflicting value is stored in a record with the internal key -/lost/KEY/-/VERSION, or
 // -/lost/-/SHA256/-/VERSION if that key would be too long.
 const (
-	// LoserPrefix is the prefix of the keys of all such records.
-	LoserPrefix      = OwnPrefix + "lost/"
-	versionSeparator = "/" + OwnPrefix
+	// ConflictPrefix is the prefix of the keys of all such records.
+	ConflictPrefix   = InternalPrefix + "lost/"
+	versionSeparator = "/" + InternalPrefix
 )
 
-// LoserType is the content type of a record that stores a conflicting value.
-const LoserType = "application/octet-stream"
+// ConflictContentType is the content type of a record that stores a conflicting value.
+const ConflictContentType = "application/octet-stream"
 
 // DeletedType is the content type of a delete that lost a conflict and is kept as an empty value.
 // Clients cannot send it, because it is not a valid media type. Older releases show such a delete
 // as an empty value and reject an attempt to write it back.
 const DeletedType = "deleted"
 
-// LoserRoom is the maximum number of bytes that the record of a conflicting value adds to the
+// ConflictOverhead is the maximum number of bytes that the record of a conflicting value adds to the
 // value. It covers a key, a content type and a node name, with up to six bytes per character in
 // JSON.
-const LoserRoom = 8 << 10
+const ConflictOverhead = 8 << 10
 
-// Loser is a conflicting value, which Riak calls a sibling. It was overwritten by a node that had
+// ConflictValue is a conflicting value, which Riak calls a sibling. It was overwritten by a node that had
 // not seen it. It can also be a delete that lost to a newer value.
-type Loser struct {
+type ConflictValue struct {
 	// Record is the original record under its original key. A delete is a tombstone with
 	// DeletedType.
 	Record
@@ -53,38 +53,38 @@ type conflictHeader struct {
 	Ends        int64  `json:"ends,omitempty"`
 }
 
-// LoserPrefixOf returns the common prefix of the internal keys that store the conflicting values of
+// ConflictPrefixOf returns the common prefix of the internal keys that store the conflicting values of
 // key. The internal keys for a longer key can have the same prefix, so callers must check matches
-// with ParseLoserName.
-func LoserPrefixOf(key string) string {
+// with ParseConflictKey.
+func ConflictPrefixOf(key string) string {
 	const longest = 60 // length of a version's text form
-	if name := LoserPrefix + key + versionSeparator; len(name)+longest <= MaxKeyBytes {
+	if name := ConflictPrefix + key + versionSeparator; len(name)+longest <= MaxKeyBytes {
 		return name
 	}
 	sum := sha256.Sum256([]byte(key))
-	return LoserPrefix + OwnPrefix + hex.EncodeToString(sum[:]) + versionSeparator
+	return ConflictPrefix + InternalPrefix + hex.EncodeToString(sum[:]) + versionSeparator
 }
 
-// LoserName returns the internal key that stores the conflicting value of key with version v.
-func LoserName(key string, v version.Version) string { return LoserPrefixOf(key) + v.String() }
+// ConflictKey returns the internal key that stores the conflicting value of key with version v.
+func ConflictKey(key string, v version.Version) string { return ConflictPrefixOf(key) + v.String() }
 
-// ParseLoserName is the inverse of LoserName. The returned key is empty if name contains its hash
+// ParseConflictKey is the inverse of ConflictKey. The returned key is empty if name contains its hash
 // instead.
-func ParseLoserName(name string) (key string, v version.Version, err error) {
-	text, ok := strings.CutPrefix(name, LoserPrefix)
+func ParseConflictKey(name string) (key string, v version.Version, err error) {
+	text, ok := strings.CutPrefix(name, ConflictPrefix)
 	at := strings.LastIndex(text, versionSeparator)
 	if !ok || at < 0 {
 		return "", version.Version{}, fmt.Errorf("%w: %q does not identify a conflicting value", ErrBadKey, name)
 	}
 	v, err = version.Parse(text[at+len(versionSeparator):])
-	if OwnKey(text) {
+	if IsInternalKey(text) {
 		return "", v, err
 	}
 	return text[:at], v, err
 }
 
 // AsRecord returns the record that stores l. The caller assigns its version and expiry time.
-func (l Loser) AsRecord() Record {
+func (l ConflictValue) AsRecord() Record {
 	if l.Deleted {
 		l.ContentType = DeletedType
 	}
@@ -94,19 +94,19 @@ func (l Loser) AsRecord() Record {
 	value = append(value, head...)
 	value = append(value, '\n')
 	value = append(value, l.Value...)
-	return Record{Key: LoserName(l.Key, l.Version), ContentType: LoserType, Value: value}
+	return Record{Key: ConflictKey(l.Key, l.Version), ContentType: ConflictContentType, Value: value}
 }
 
-// DecodeLoser returns the conflicting value that r stores.
-func DecodeLoser(r Record) (Loser, error) {
-	_, v, err := ParseLoserName(r.Key)
+// DecodeConflictValue returns the conflicting value that r stores.
+func DecodeConflictValue(r Record) (ConflictValue, error) {
+	_, v, err := ParseConflictKey(r.Key)
 	if err != nil {
-		return Loser{}, err
+		return ConflictValue{}, err
 	}
 	line, value, found := bytes.Cut(r.Value, []byte("\n"))
 	var head conflictHeader
-	if err = json.Unmarshal(line, &head); err != nil || !found || LoserName(head.Key, v) != r.Key {
-		return Loser{}, fmt.Errorf("%w: %s does not contain a conflicting value", ErrDamaged, r.Key)
+	if err = json.Unmarshal(line, &head); err != nil || !found || ConflictKey(head.Key, v) != r.Key {
+		return ConflictValue{}, fmt.Errorf("%w: %s does not contain a conflicting value", ErrDamaged, r.Key)
 	}
 	kept := Record{
 		Key:         head.Key,
@@ -116,5 +116,5 @@ func DecodeLoser(r Record) (Loser, error) {
 		Value:       value,
 		Ends:        head.Ends,
 	}
-	return Loser{Record: kept, Node: head.Node, Since: r.Version.Time()}, nil
+	return ConflictValue{Record: kept, Node: head.Node, Since: r.Version.Time()}, nil
 }

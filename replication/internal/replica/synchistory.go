@@ -31,28 +31,28 @@ type State interface {
 }
 
 const (
-	// The names of the State entries of a Memory. generation.go has two more.
+	// The names of the State entries of a SyncHistory. generation.go has two more.
 	peersState     = "peers"
 	collectedState = "collected"
 	sourcesState   = "provenance"
 	timeState      = "cluster-time"
 	wallTimeState  = "time" // written by release 1.0.0; see parseSavedTime
-	// saveInterval is how often a Memory is saved if it has changed. A longer interval keeps
+	// saveInterval is how often a SyncHistory is saved if it has changed. A longer interval keeps
 	// tombstones for longer, and a shorter one causes more disk writes.
 	saveInterval = 30 * time.Second
 )
 
-// Memory is the replication state that a node persists in addition to its records. For each peer,
+// SyncHistory is the replication state that a node persists in addition to its records. For each peer,
 // it holds the writes that the peer has reported as seen, which reveal an old copy, and the writes
 // that were pulled from the peer, which tombstone collection needs. For this node, it holds the set
 // of collected tombstones, the generation and provenance of the data, and the last saved cluster
 // time. It is safe for concurrent use.
-type Memory struct {
-	state     State
-	logger    hclog.Logger
-	Life      uint64                  // the generation of this node's data; see openGeneration
-	sources   map[string]*peerHistory // see AddSource; only the Syncer uses it
-	savedTime savedTime               // saved by the previous process
+type SyncHistory struct {
+	state      State
+	logger     hclog.Logger
+	Generation uint64                  // the generation of this node's data; see openGeneration
+	sources    map[string]*peerHistory // see AddSource; only the Syncer uses it
+	savedTime  savedTime               // saved by the previous process
 
 	saving sync.Mutex // serializes Save and Collect
 
@@ -76,15 +76,15 @@ type peerHistory struct {
 	durable *seen.Set
 }
 
-// OpenMemory loads the Memory from cfg.State. Missing entries are treated as empty. It fails if an
+// OpenSyncHistory loads the SyncHistory from cfg.State. Missing entries are treated as empty. It fails if an
 // entry is unreadable or invalid.
-func OpenMemory(cfg Config) (*Memory, error) {
+func OpenSyncHistory(cfg Config) (*SyncHistory, error) {
 	state := cfg.State
-	m := &Memory{state: state, logger: cfg.Logger}
+	m := &SyncHistory{state: state, logger: cfg.Logger}
 	var errs [4]error
 	m.peers, errs[0] = loadPeers(state, peersState)
 	m.collected, errs[1] = load(state, collectedState, new(seen.Set), decodeCollected)
-	m.Life, errs[2] = openGeneration(state)
+	m.Generation, errs[2] = openGeneration(state)
 	m.sources, errs[3] = loadPeers(state, sourcesState)
 	m.loadTime()
 	if err := errors.Join(errs[:]...); err != nil {
@@ -96,7 +96,7 @@ func OpenMemory(cfg Config) (*Memory, error) {
 // RecordSeen records that node id has seen set in the given generation of its data. It ignores a
 // report from an earlier generation than the highest known one. It neither modifies nor retains
 // set.
-func (m *Memory) RecordSeen(id string, generation uint64, set *seen.Set) {
+func (m *SyncHistory) RecordSeen(id string, generation uint64, set *seen.Set) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if p := m.peer(id, generation); generation == p.generation {
@@ -106,7 +106,7 @@ func (m *Memory) RecordSeen(id string, generation uint64, set *seen.Set) {
 
 // RecordPull is like RecordSeen, but also records that this node durably has the peer's record, or
 // a newer one, for every write in set.
-func (m *Memory) RecordPull(id string, generation uint64, set *seen.Set) {
+func (m *SyncHistory) RecordPull(id string, generation uint64, set *seen.Set) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if p := m.peer(id, generation); generation == p.generation {
@@ -116,7 +116,7 @@ func (m *Memory) RecordPull(id string, generation uint64, set *seen.Set) {
 }
 
 // addSet merges set into to. The caller holds m.mu.
-func (m *Memory) addSet(to, set *seen.Set) {
+func (m *SyncHistory) addSet(to, set *seen.Set) {
 	if before := to.Hash(); before != set.Hash() { // usually the peer reports the same set again
 		to.Union(set)
 		m.hasChanged = m.hasChanged || to.Hash() != before
@@ -125,7 +125,7 @@ func (m *Memory) addSet(to, set *seen.Set) {
 
 // peer returns the history of node id. It starts an empty one if the node is unknown or has
 // reached a higher generation. The caller holds m.mu.
-func (m *Memory) peer(id string, generation uint64) *peerHistory {
+func (m *SyncHistory) peer(id string, generation uint64) *peerHistory {
 	p := m.peers[id]
 	if p == nil || generation > p.generation {
 		p = &peerHistory{generation: generation, durable: new(seen.Set)}
@@ -136,7 +136,7 @@ func (m *Memory) peer(id string, generation uint64) *peerHistory {
 }
 
 // hasSeen reports whether node id has reported d as seen.
-func (m *Memory) hasSeen(id string, d version.Dot) bool {
+func (m *SyncHistory) hasSeen(id string, d version.Dot) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.peers[id]
@@ -145,7 +145,7 @@ func (m *Memory) hasSeen(id string, d version.Dot) bool {
 
 // reportedBy returns the highest generation of node id and the writes that the node has reported in
 // it. generation is the one that the node currently claims.
-func (m *Memory) reportedBy(id string, generation uint64) (reported *seen.Set, highest uint64) {
+func (m *SyncHistory) reportedBy(id string, generation uint64) (reported *seen.Set, highest uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.peer(id, generation)
@@ -153,20 +153,20 @@ func (m *Memory) reportedBy(id string, generation uint64) (reported *seen.Set, h
 }
 
 // Reported returns the writes that each peer has reported to this node, sorted by id.
-func (m *Memory) Reported() []kv.Reported {
+func (m *SyncHistory) Reported() []kv.Reported {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	reported := make([]kv.Reported, 0, len(m.peers))
 	for _, id := range slices.Sorted(maps.Keys(m.peers)) {
 		p := m.peers[id]
-		reported = append(reported, kv.Reported{ID: id, Life: p.generation, Seen: p.reported.Clone()})
+		reported = append(reported, kv.Reported{ID: id, Generation: p.generation, Seen: p.reported.Clone()})
 	}
 	return reported
 }
 
 // Pulled returns the writes that were pulled from node id, as of the last successful Save. The set
 // must not be modified.
-func (m *Memory) Pulled(id string) *seen.Set {
+func (m *SyncHistory) Pulled(id string) *seen.Set {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if p := m.peers[id]; p != nil {
@@ -177,7 +177,7 @@ func (m *Memory) Pulled(id string) *seen.Set {
 
 // Retain deletes the history of the nodes for which isKnown returns false. isKnown must not call
 // methods of m.
-func (m *Memory) Retain(isKnown func(id string) bool) {
+func (m *SyncHistory) Retain(isKnown func(id string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := len(m.peers)
@@ -187,7 +187,7 @@ func (m *Memory) Retain(isKnown func(id string) bool) {
 
 // Save durably stores the history of all peers if it has changed. It blocks on the disk. After a
 // disk error, the previously saved history remains valid.
-func (m *Memory) Save() error {
+func (m *SyncHistory) Save() error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
 	m.mu.Lock()
@@ -216,14 +216,14 @@ func (m *Memory) Save() error {
 }
 
 // Run calls SaveOrLog every saveInterval until ctx is done.
-func (m *Memory) Run(ctx context.Context) {
+func (m *SyncHistory) Run(ctx context.Context) {
 	for wait.Sleep(ctx, saveInterval) == nil {
 		m.SaveOrLog()
 	}
 }
 
 // SaveOrLog calls Save and logs any error.
-func (m *Memory) SaveOrLog() {
+func (m *SyncHistory) SaveOrLog() {
 	if err := m.Save(); err != nil {
 		m.logger.Warn("cannot persist peer state", "error", err)
 	}
@@ -235,7 +235,7 @@ func (m *Memory) SaveOrLog() {
 //
 // For each origin, the set also contains all other seen dots up to the last such tombstone, because
 // a set of only tombstones would have a gap for each live key. It must not be modified.
-func (m *Memory) Collected() *seen.Set {
+func (m *SyncHistory) Collected() *seen.Set {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.collected
@@ -243,7 +243,7 @@ func (m *Memory) Collected() *seen.Set {
 
 // Collect durably adds set to the result of Collected. After an error, that result is unchanged.
 // Collect blocks on the disk unless set adds nothing. It neither modifies nor retains set.
-func (m *Memory) Collect(set *seen.Set) error {
+func (m *SyncHistory) Collect(set *seen.Set) error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
 	before := m.Collected()
