@@ -41,7 +41,10 @@ assign_tests() {
   tier_tests "$1" | while read -r package test; do
     owner=$package
     for suite in $split; do
-      if [[ $package = "${suite%:*}" && $test = *"${suite#*:}"* ]]; then owner=$suite; fi
+      if [[ $package = "${suite%:*}" && $test = *"${suite#*:}"* ]]; then
+        owner=$suite
+        break
+      fi
     done
     echo "$owner $test"
   done

@@ -16,7 +16,7 @@ declare -A areas=(
 
 # Each line below is a suite, followed by the areas that switch it on.
 #
-#   PACKAGE:WORD   the tests of the package whose names contain the word
+#   PACKAGE:WORD   the tests of the package whose names contain the word; the first such line wins
 #   PACKAGE        all other tests of the package in that tier
 #
 # A suite also runs if its own package or test/cluster changed. A suite without areas always runs,
@@ -59,7 +59,7 @@ e2e_alone='
 
 system_cpu='
   test/faults:CheckFindsEachPlantedBug  all
-  test/faults:EachPlantedBugIsFound     all
+  test/faults:Planted                   all
   test/power                            storage
   test/deploy/release                   binaries
   test/clock                            cluster
