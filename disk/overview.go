@@ -116,7 +116,8 @@ func (s *Store) Scan(after string) iter.Seq2[string, replication.Meta] {
 func (s *Store) Range(span replication.Span) (replication.RangeResult, error) {
 	found, known := s.index.Range(span)
 	if !known {
-		return replication.RangeResult{}, fmt.Errorf("%w: cannot read the key from a record file", replication.ErrDamaged)
+		return replication.RangeResult{}, fmt.Errorf("%w: cannot read the key from a record file",
+			replication.ErrDamaged)
 	}
 	return found, nil
 }
