@@ -62,7 +62,7 @@ var bugs = []bug{
 			new:  "{ return nil }",
 		},
 		causes: []history.Anomaly{history.LostWrite, history.StaleRead},
-		fault:  "power cut of all", within: 400, mount: "noauto_da_alloc",
+		fault:  "power cut of all after large writes", within: 100, mount: "noauto_da_alloc", load: 100,
 	},
 	{
 		name: "live list used as N",

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/protocol7/snakes/node/client/history"
 	"github.com/protocol7/snakes/test/cluster"
 	"github.com/protocol7/snakes/test/volume"
 )
@@ -46,6 +47,11 @@ var diskFaults = []fault{
 	damageFiles("corrupt index", "index-?"),
 	damageFiles("corrupt state", "state/*", "begin"),
 	damageFiles("corrupt identity", "node", "format"),
+	{
+		name: "power cut of all after large writes", prepare: mountVolumes,
+		args: []string{"--checkpoint-size", "4MiB"},
+		hold: between(0, 300*time.Millisecond), inject: fillSegmentsAndCutPower,
+	},
 }
 
 func privateMounts() { volume.PrivateMounts() }
@@ -112,6 +118,19 @@ func (s *testbed) powerCut(victims ...int) activeFault {
 		victims: victims, what: fmt.Sprintf("power cut of %v", victims),
 		heal: func() { s.restorePower(victims...) },
 	}
+}
+
+// fillSegmentsAndCutPower cuts the power of all nodes while their journals quickly start new
+// segments.
+//
+// Creating or extending a file makes ext4 sync all names, which hides a missing sync of a
+// directory. The fault therefore writes more than a checkpoint, so that segments reuse old files,
+// and needs a checkpoint size at which a segment holds several of its 64 KiB values.
+func fillSegmentsAndCutPower(s *testbed, random *rand.Rand) activeFault {
+	for i := range 80 + random.IntN(40) {
+		s.load.Send(history.Operation{Kind: history.Put, Key: s.load.Prefix + "bulk", Node: i % len(s.nodes)})
+	}
+	return s.powerCut(random.Perm(len(s.nodes))...)
 }
 
 func (s *testbed) restorePower(nodes ...int) {

@@ -45,17 +45,19 @@ func (p patch) build(t *testing.T) string {
 type tally struct {
 	anomalies []history.Anomaly       // the anomalies that count
 	found     []history.Violation     // the violations that count
+	counted   map[history.Anomaly]int // their number by anomaly
 	ignored   map[history.Anomaly]int // the number of other violations
 }
 
 func newTally(anomalies []history.Anomaly) *tally {
-	return &tally{anomalies: anomalies, ignored: map[history.Anomaly]int{}}
+	return &tally{anomalies: anomalies, counted: map[history.Anomaly]int{}, ignored: map[history.Anomaly]int{}}
 }
 
 // ignore records v, and reports whether the search must continue in spite of it.
 func (y *tally) ignore(v history.Violation) bool {
 	if slices.Contains(y.anomalies, v.Anomaly) {
 		y.found = append(y.found, v)
+		y.counted[v.Anomaly]++
 		return false
 	}
 	y.ignored[v.Anomaly]++
@@ -104,7 +106,8 @@ func findEachBug(t *testing.T, search checker) {
 			if len(y.found) == 0 {
 				t.Fatalf("none of %q was found in %d rounds; ignored: %v", b.causes, s.rounds, y.ignored)
 			}
-			t.Logf("found in round %d; ignored: %v\n%s", s.rounds, y.ignored, history.Summary(y.found[:1]))
+			t.Logf("found in round %d: %v; ignored: %v\n%s",
+				s.rounds, y.counted, y.ignored, history.Summary(y.found[:1]))
 		})
 	}
 }
