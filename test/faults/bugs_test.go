@@ -37,9 +37,9 @@ type bug struct {
 	load         int
 }
 
-// wideInterval is the interval between faults for bugs that only make requests fail. 'snakes check'
-// excuses a failure if no majority was available within a few seconds of it, and the next fault may
-// hit another node.
+// wideInterval is an interval between faults in which the cluster recovers and serves 'snakes
+// check'. The check excuses a failed request if no majority was available within a few seconds of
+// it, and cannot notice a lost write without reading it.
 const wideInterval = 12 * time.Second
 
 // bugs are changes that look harmless, or like optimizations.
@@ -52,7 +52,7 @@ var bugs = []bug{
 			new:  "err := error(nil)\n\tif err == nil && j.end",
 		},
 		causes: []history.Anomaly{history.LostWrite, history.StaleRead},
-		fault:  "power cut of all", within: 20,
+		fault:  "power cut of all", within: 20, interval: wideInterval,
 	},
 	{
 		name: "sync of directories skipped",

@@ -308,3 +308,23 @@ func TestARequestWithoutAResponseNamesTheCause(t *testing.T) {
 		t.Errorf("got %q, want the error of the connection", o)
 	}
 }
+
+func TestAViolationIsReportedWhileNoServerIsAvailable(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	isFailedRequest := func(v history.Violation) bool { return v.Anomaly == history.FailedRequest }
+	r, err := newRun(Config{Servers: []string{server.URL}, Prefix: "check", Ignore: isFailedRequest})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.closeClients()
+	lost := history.Violationf(history.LostWrite, "lost")
+	r.ledger.wrong = []history.Violation{history.Violationf(history.FailedRequest, "ignored"), lost}
+	load := &history.Clients{History: history.New(), Nodes: r.endpoints}
+	load.PutOnce()
+	if _, err := r.readAll(t.Context(), load); err == nil || len(r.Violations) != 1 || r.Violations[0] != lost {
+		t.Errorf("got %v and the violations %q, want an error and only the lost write", err, r.Violations)
+	}
+}

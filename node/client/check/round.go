@@ -135,6 +135,7 @@ var errUnavailable = errors.New("no server is available")
 // readAll reads every key of a round through each available server, and returns the last read of
 // each key. It retries until every key has been read, for at most Config.Recovery after ctx is
 // done.
+// It stops earlier once a violation has been found.
 func (r *run) readAll(ctx context.Context, load *history.Clients) (map[string]history.Operation, error) {
 	for load.Pending() > 0 { // these writes may still happen
 		time.Sleep(waitPause)
@@ -151,6 +152,12 @@ func (r *run) readAll(ctx context.Context, load *history.Clients) (map[string]hi
 			return last, nil
 		}
 		r.reportProgress(load.History, true)
+		// The cluster may never recover from a loss of data, so a known violation must not wait for
+		// that.
+		_ = r.collectViolations() // a later call returns the error of the ledger file again
+		if len(r.Violations) > 0 {
+			return last, errUnavailable
+		}
 		if ctx.Err() != nil && deadline.IsZero() {
 			deadline = time.Now().Add(r.Recovery)
 		}
