@@ -225,9 +225,6 @@ func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 	case plan.Apply == nil:
 		c.reply = plan.Reply
 		return
-	case plan.Steps() == 0:
-		c.reply = s.executor.ChargeReply(s.executor.ApplyWithoutKey(plan.Apply, args))
-		return
 	}
 	keys, problem := s.resolveKeys(&plan)
 	if keys == nil {

@@ -21,7 +21,7 @@ func TestIncompatibilitiesHaveOwnCodesAndAreReported(t *testing.T) {
 		"xadd tag a", "-UNSUPPORTED...",
 		"XADD tag b", "-UNSUPPORTED...",
 		`eval "return redis.call('xlen', KEYS[1])" 1 a`, "-UNSUPPORTED...",
-		`eval "return redis.call('del', ARGV[1])" 0 a`, "-CROSSSLOT...",
+		`eval "return redis.call('del', 'a', 'b')" 0`, "-CROSSSLOT...",
 		"multi", "OK", "setrange a 200000 x", "QUEUED", "exec", "[-TOOLARGE...",
 		"cluster slots", "-ERR unknown command...",
 		"set a 1 EX 0", "-ERR invalid expire time...",

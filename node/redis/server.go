@@ -21,7 +21,6 @@ import (
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/internal/slowlog"
 	"github.com/protocol7/snakes/node/redis/internal/transport"
-	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/script"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -268,21 +267,3 @@ func (n nodeView) Status() command.NodeStatus {
 
 // Ready implements command.Node.
 func (n nodeView) Ready() error { return n.server.config.Ready() }
-
-// scriptEngine implements command.Scripts.
-type scriptEngine struct{ *script.Engine }
-
-// Plan implements command.Scripts.
-func (e scriptEngine) Plan(args [][]byte) command.Plan {
-	call, problem := e.Parse(args)
-	if call == nil {
-		return command.Plan{Reply: problem}
-	}
-	run := func(entry *command.Entry, _ [][]byte, now time.Time) resp.Reply {
-		return call.Run(context.Background(), entry, now)
-	}
-	if !call.HasKey {
-		return command.ScriptPlan(run, call.ReadOnly)
-	}
-	return command.ScriptPlan(run, call.ReadOnly, call.Key)
-}

@@ -70,7 +70,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	s.transaction = transaction{session: s, memory: requests.NewReservation()}
 	s.sentinel = sentinelSession{session: s}
 	s.env = command.Env{
-		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scriptEngine{server.scripts},
+		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scripts{s},
 		Sentinel: &s.sentinel,
 		Activity: activity{s},
 	}

@@ -309,7 +309,7 @@ func TestCommandsCannotBlockAKeyForLong(t *testing.T) {
 	if got := len(c.ops); got < 2 || got > 4 {
 		t.Errorf("got %d operations, want some", got)
 	}
-	endless := `eval "while true do end" 1 a`
+	endless := `eval "redis.call('get', KEYS[1]) while true do end" 1 a`
 	client.want("multi", "OK", endless, "QUEUED", endless, "QUEUED", endless, "QUEUED", "incr a", "QUEUED", "exec", "-ERR the commands on this key took too long...", "get a", `"40"`)
 }
 

@@ -16,7 +16,7 @@ type Plan struct {
 	// atomic, so transactions and scripts return Reply instead.
 	Rename *Rename
 
-	// Apply executes one step. If Args is empty, it is called once with an empty entry.
+	// Apply executes one step.
 	Apply ApplyFunc
 	// Args holds Width arguments for each step, of which the first is the key.
 	Args  [][]byte
@@ -40,9 +40,9 @@ func (p *Plan) StepArgs(name []byte, i int) [][]byte {
 	return append(append(make([][]byte, 0, 1+p.Width), name), p.Args[i*p.Width:(i+1)*p.Width]...)
 }
 
-// ScriptPlan returns the plan for a script that declares the given keys, at most one.
-func ScriptPlan(run ApplyFunc, readOnly bool, keys ...[]byte) Plan {
-	return Plan{Apply: run, Args: keys, Width: 1, Join: joinOne, ReadOnly: readOnly, IsScript: true}
+// ScriptPlan returns the plan for a script that is bound to key.
+func ScriptPlan(run ApplyFunc, readOnly bool, key []byte) Plan {
+	return Plan{Apply: run, Args: [][]byte{key}, Width: 1, Join: joinOne, ReadOnly: readOnly, IsScript: true}
 }
 
 func planScript(env *Env, args [][]byte) Plan { return env.Scripts.Plan(args) }

@@ -65,10 +65,15 @@ func onSameKey(apply ApplyFunc) func(*Env, [][]byte) Plan {
 	return func(_ *Env, args [][]byte) Plan { return planOnOneKey(args[1:3], args, apply) }
 }
 
+// AreSame reports whether keys names at most one distinct key.
+func AreSame(keys [][]byte) bool {
+	return !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(key, keys[0]) })
+}
+
 // planOnOneKey plans a command that must be atomic across its keys, so that they must all be equal. apply
 // receives the whole command.
 func planOnOneKey(keys, args [][]byte, apply ApplyFunc) Plan {
-	if slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(key, keys[0]) }) {
+	if !AreSame(keys) {
 		return Plan{Reply: ErrCrossSlot.Reply()}
 	}
 	step := func(entry *Entry, _ [][]byte, now time.Time) resp.Reply { return apply(entry, args, now) }

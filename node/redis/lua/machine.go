@@ -20,6 +20,8 @@ type Machine struct {
 	// OnUndefined, if not nil, is called with the name of an undefined global that the script reads,
 	// or of a nil variable or field that it calls, before the error is raised.
 	OnUndefined func(name string)
+	// Seed determines the results of math.random until the script calls math.randomseed.
+	Seed uint64
 
 	globals *Table
 	// variables holds the global variables of this run only; see SetGlobal.
@@ -34,7 +36,7 @@ type Machine struct {
 	cancelled <-chan struct{}
 	steps     int // remaining until the next clock check
 	allocated int
-	aborted   bool // a LimitError is unwinding the stack
+	aborted   bool // a LimitError or an interruption is unwinding the stack
 
 	// stack estimates the bytes of Go stack in use, and peakStack is the part already charged.
 	stack, peakStack int
@@ -111,7 +113,8 @@ func (m *Machine) Run(p *Program) (results []Value, err error) {
 }
 
 // Do calls f, which may charge work and memory to the machine. The error is an [*Error] if f raised
-// a Lua error, a [*LimitError] if it exceeded a limit, or wraps [ErrInternal].
+// a Lua error, a [*LimitError] if it exceeded a limit, the argument of [Machine.Interrupt], or wraps
+// [ErrInternal].
 func (m *Machine) Do(f func()) (err error) {
 	defer func() {
 		switch e := recover().(type) {
@@ -120,12 +123,24 @@ func (m *Machine) Do(f func()) (err error) {
 			err = e
 		case *LimitError:
 			err = e
+		case interruption:
+			err = e.cause
 		default:
 			err = fmt.Errorf("%w: %v\n%s", ErrInternal, e, debug.Stack())
 		}
 	}()
 	f()
 	return nil
+}
+
+// interruption is the panic value of Interrupt.
+type interruption struct{ cause error }
+
+// Interrupt stops the script from within a native function, and does not return. The script cannot
+// catch the error.
+func (m *Machine) Interrupt(cause error) {
+	m.aborted = true
+	panic(interruption{cause})
 }
 
 // site identifies an operation in a script, for error messages.

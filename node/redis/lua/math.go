@@ -77,7 +77,7 @@ func randomSeed(c Call) []Value {
 
 func random(c Call) []Value {
 	if c.random == nil {
-		c.random = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+		c.random = rand.New(rand.NewPCG(c.Seed, 1))
 	}
 	r := c.random.Float64()
 	low := 1.0

@@ -1,7 +1,6 @@
 package script
 
 import (
-	"bytes"
 	"strconv"
 	"strings"
 	"time"
@@ -19,7 +18,13 @@ type session struct {
 	*Call
 	// entry is a copy, so that the writes of a failed script can be discarded.
 	entry command.Entry
-	now   time.Time
+	// now is the time for commands on the key, and clock the time that TIME returns.
+	now, clock time.Time
+
+	isBinding    bool // the run stops at the first key
+	hasUsedKey   bool
+	hasSucceeded bool
+	logLines     int // the calls of redis.log so far
 	// resp3 is set by redis.setresp(3).
 	resp3 bool
 	// lacks is the first missing feature that the script has tried to use.
@@ -107,7 +112,7 @@ func (s *session) execute(c lua.Call) resp.Reply {
 		}
 	}
 	before := len(s.entry.Value)
-	reply := s.apply(args)
+	reply := s.apply(c.Machine, args)
 	s.noteMissing(command.MissingFeature(reply))
 	// A command replaces the value, so only growth adds to the live heap. The cost of a command depends
 	// on the size of the value, which --max-value bounds.
@@ -119,8 +124,8 @@ func (s *session) execute(c lua.Call) resp.Reply {
 // argumentBytes is the memory of one argument of a command, excluding its text.
 const argumentBytes = 24
 
-// apply applies a command to the key of the script.
-func (s *session) apply(args [][]byte) resp.Reply {
+// apply validates and executes a command of the script.
+func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	c, found := command.Find(args[0])
 	if !found {
 		if reply, ok := command.Unsupported(args[0]); ok {
@@ -141,13 +146,7 @@ func (s *session) apply(args [][]byte) resp.Reply {
 	if reply.Kind == resp.Error {
 		return reply
 	}
-	for _, key := range keys {
-		if !s.HasKey || !bytes.Equal(key, s.Key) {
-			return resp.Errorf(command.CodeCrossSlot+" Script attempted to access the key '%.100s', which is not in KEYS; "+
-				"snakes runs a script on one key", key)
-		}
-	}
-	return c.ApplyToOne(&s.entry, args, s.now)
+	return s.applyToBoundKey(m, c, args, keys)
 }
 
 var errReplyArguments = resp.Errorf("ERR wrong number or type of arguments")
@@ -226,7 +225,10 @@ func logText(c lua.Call) []lua.Value {
 	s := c.Host.(*session)
 	text := strings.TrimSuffix(string(message), " ")
 	c.Alloc(len(text)) // This bounds how much one script can log.
-	s.engine.config.Log.Log(levels[level], "message from script", "text", text, "script", s.script.hash)
+	s.logLines++
+	if s.logLines > s.linesLogged {
+		s.engine.config.Log.Log(levels[level], "message from script", "text", text, "script", s.script.hash)
+	}
 	c.CheckTime()
 	return nil
 }

@@ -1,9 +1,9 @@
 package script
 
 import (
-	"bytes"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -14,9 +14,8 @@ import (
 
 // Call is one parsed EVAL, EVALSHA, EVAL_RO or EVALSHA_RO command.
 type Call struct {
-	// Key is the key that the script declares, if HasKey is set.
-	Key    []byte
-	HasKey bool
+	// Key is the first key that the script uses. [Call.Bind] sets it.
+	Key []byte
 	// ReadOnly is set if the script cannot write, so that it only needs a read of the key.
 	ReadOnly bool
 
@@ -25,6 +24,12 @@ type Call struct {
 	program *lua.Program
 	// keys and args become KEYS and ARGV.
 	keys, args [][]byte
+
+	// seed and boundAt let every run repeat the choices that the script made during Bind.
+	seed    uint64
+	boundAt time.Time
+	// linesLogged is the number of lines that the script logged during Bind. Later runs skip them.
+	linesLogged int
 }
 
 // Parse returns the call for a command, or nil and an error reply. args is the whole command, whose
@@ -35,15 +40,7 @@ func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
 	if reply.Kind == resp.Error {
 		return nil, reply
 	}
-	c := &Call{engine: e, keys: keys, args: args[3+len(keys):]}
-	for _, key := range keys {
-		if c.HasKey && !bytes.Equal(key, c.Key) {
-			return nil, resp.Errorf("CROSSSLOT Keys in request don't hash to the same slot: " +
-				"in snakes, a script can declare only one key")
-		}
-		c.Key = key
-		c.HasKey = true
-	}
+	c := &Call{engine: e, keys: keys, args: args[3+len(keys):], seed: rand.Uint64()}
 	if !strings.HasPrefix(name, "evalsha") {
 		c.script, c.program, reply = e.register(args[1], &e.evaluated)
 	} else if c.script = e.find(strings.ToLower(string(args[1]))); c.script != nil {
@@ -58,28 +55,35 @@ func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
 	return c, resp.Reply{}
 }
 
-// Run runs the script on the entry of its key, and modifies the entry only if the script succeeds.
-// Run may be called again with a newer entry.
-func (c *Call) Run(ctx context.Context, entry *command.Entry, now time.Time) (reply resp.Reply) {
-	s := &session{Call: c, entry: entry.Clone(), now: now}
-	err := c.engine.withMachine(ctx, func(m *lua.Machine) error {
+// run runs the script once. It returns an error instead of a reply if the script was stopped.
+func (s *session) run(ctx context.Context) (reply resp.Reply, err error) {
+	err = s.engine.withMachine(ctx, func(m *lua.Machine) error {
 		m.Host = s
 		m.OnUndefined = s.noteUndefined
-		m.SetGlobal("KEYS", stringArray(c.keys))
-		m.SetGlobal("ARGV", stringArray(c.args))
-		results, err := m.Run(c.program)
+		m.Seed = s.seed
+		m.SetGlobal("KEYS", stringArray(s.keys))
+		m.SetGlobal("ARGV", stringArray(s.args))
+		results, err := m.Run(s.program)
 		if raised, ok := errors.AsType[*lua.Error](err); ok {
-			return m.Do(func() { reply = c.errorReply(m, raised) })
+			return m.Do(func() { reply = s.errorReply(m, raised) })
 		} else if err != nil {
 			return err
 		}
 		return m.Do(func() {
 			reply = s.toReply(m, results)
-			*entry = s.entry
+			s.hasSucceeded = true
 		})
 	})
-	if err != nil {
-		reply = c.engine.abortReply(c.script, err)
+	return reply, err
+}
+
+// finalReply returns the reply to the client for the result of run.
+func (s *session) finalReply(reply resp.Reply, err error) resp.Reply {
+	switch {
+	case err == errSeveralKeys, err == errOtherKey:
+		reply = command.ErrCrossSlot.Reply()
+	case err != nil:
+		reply = s.engine.abortReply(s.script, err)
 	}
 	s.noteMissing(reply.Lacks)
 	return reply.Lacking(s.lacks)

@@ -1,9 +1,12 @@
 // Package script implements EVAL, EVALSHA and SCRIPT: Lua scripts that read and modify one key.
 //
 // An [Engine] caches the scripts that the node has received. [Engine.Parse] turns a command into a
-// [Call] without accessing the store. [Call.Run] is a function of the key's value, like the commands
-// of package command, so the store can apply it atomically and retry it. A script that fails writes
-// nothing. In Redis, the writes that precede the error persist.
+// [Call], and [Call.Bind] finds its key by running it up to the first command that names one. KEYS
+// plays no part in that. Neither accesses the store.
+//
+// [Call.Run] then runs the script from the start. It is a function of the key's value, like the
+// commands of package command, so the store can apply it atomically and retry it. A script that fails
+// writes nothing. In Redis, the writes that precede the error persist.
 //
 // # Limits
 //

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/redis/valkeytest"
@@ -21,6 +23,9 @@ func run(t testing.TB, e *Engine, entry *command.Entry, source string, args ...s
 	}
 	call, reply := e.Parse(line)
 	if call == nil {
+		return reply
+	}
+	if reply, isDone := call.Bind(context.Background(), entry.MaxValue, time.Now()); isDone {
 		return reply
 	}
 	return call.Run(context.Background(), entry, time.Now())
@@ -63,18 +68,43 @@ func TestFailedScriptChangesNothing(t *testing.T) {
 	}
 }
 
-func TestUndeclaredKeysAreRejected(t *testing.T) {
+// A script runs once to find its key and again on the value, and must choose the same key both times.
+func TestKeyMayDependOnTimeAndChance(t *testing.T) {
+	var log strings.Builder
+	e := New(Config{Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	call, _ := e.Parse(valkeytest.Split(t, `eval "redis.log(redis.LOG_WARNING, 'before')
+		local key = redis.call('time')[1] .. ':' .. math.random(1e9)
+		redis.call('set', key, 1, 'ex', 60)
+		redis.log(redis.LOG_WARNING, 'after')
+		return key" 0`))
+	bound := time.Unix(1000, 0)
+	if reply, isDone := call.Bind(t.Context(), 0, bound); isDone {
+		t.Fatalf("Bind replied %s", valkeytest.Show(reply))
+	}
+	var entry command.Entry
+	applied := bound.Add(2 * time.Second)
+	reply := call.Run(t.Context(), &entry, applied)
+	if string(reply.Text) != string(call.Key) || !entry.Ends.Equal(applied.Add(time.Minute)) {
+		t.Errorf("bound to %s: got %s with the expiry time %v", call.Key, valkeytest.Show(reply), entry.Ends)
+	}
+	if strings.Count(log.String(), "before") != 1 || strings.Count(log.String(), "after") != 1 {
+		t.Errorf("want each line once, got\n%s", &log)
+	}
+}
+
+func TestOnlyASecondKeyIsRejected(t *testing.T) {
 	e := New(Config{})
 	for line, want := range map[string]string{
-		`eval "return redis.call('get', 'other')" 1 k`:            "the key 'other', which is not in KEYS",
-		`eval "return redis.call('get', ARGV[1])" 1 k other`:      "the key 'other', which is not in KEYS",
-		`eval "return redis.call('get', 'k')" 0`:                  "the key 'k', which is not in KEYS",
-		`eval "return redis.call('mget', KEYS[1], 'other')" 1 k`:  "the key 'other', which is not in KEYS",
-		`eval "return 1" 2 k other`:                               "CROSSSLOT",
-		`eval "return #KEYS" 2 k k`:                               "(integer) 2",
-		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`: "(integer) 0",
-		`eval "return redis.call('xadd', KEYS[1], 1)" 1 k`:        "UNSUPPORTED unknown command 'xadd'",
-		`eval "return redis.call('scan', 0)" 1 k`:                 "UNSUPPORTED SCAN cannot be called from a script",
+		`eval "return redis.call('incr', 'other')" 1 k`:                                    "(integer) 1",
+		`eval "return redis.call('incr', '')" 0`:                                           "(integer) 1",
+		`eval "return redis.call('mget', KEYS[1], 'other')" 1 k`:                           "(error) CROSSSLOT",
+		`eval "redis.call('get', 'k') return type(redis.pcall('get', 'other'))" 1 k`:       `"table"`,
+		`eval "redis.call('get', 'k') return type(redis.pcall('get', 'other'))" 2 k other`: "(error) CROSSSLOT",
+		`eval "return 1" 2 k other`:                                                        "(integer) 1",
+		`eval "return #KEYS" 2 k k`:                                                        "(integer) 2",
+		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`:                          "(integer) 0",
+		`eval "return redis.call('xadd', KEYS[1], 1)" 1 k`:                                 "UNSUPPORTED unknown command 'xadd'",
+		`eval "return redis.call('scan', 0)" 1 k`:                                          "UNSUPPORTED SCAN cannot be called from a script",
 	} {
 		got := valkeytest.Show(execute(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))
 		if !strings.Contains(got, want) {

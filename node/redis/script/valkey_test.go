@@ -40,11 +40,12 @@ func execute(t *testing.T, engine *Engine, keys map[string]*command.Entry, args 
 	if call == nil {
 		return reply
 	}
+	if reply, isDone := call.Bind(t.Context(), 0, time.Now()); isDone {
+		return reply
+	}
 	entry := keys[string(call.Key)]
 	if entry == nil {
 		entry = &command.Entry{}
-	}
-	if call.HasKey {
 		keys[string(call.Key)] = entry
 	}
 	return call.Run(t.Context(), entry, time.Now())
