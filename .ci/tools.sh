@@ -30,7 +30,7 @@ install_system_tools() {
     openssl:openssl mkfs.ext4:e2fsprogs mkfs.btrfs:btrfs-progs mkfs.xfs:xfsprogs bindfs:bindfs npm:npm tclsh:tcl \
     lintian:lintian buildah:buildah adduser:adduser systemd-analyze:systemd dbus-daemon:dbus || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
-    php-illuminate-cache || status=1
+    php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore || status=1
   fetch_valkey_source || status=1
   return $status
 }

@@ -121,6 +121,9 @@ type Config struct {
 	// PlainKeys restricts Redis clients to keys of letters and digits, like HTTP clients without
 	// AnyKeys. Otherwise Redis keys can contain any bytes.
 	PlainKeys bool
+	// NonAtomic lets Redis scripts, COPY and the commands that end in STORE use several keys, without
+	// atomicity. It is for nodes without a TokenFile, in which each token has its own setting.
+	NonAtomic bool
 	// SyncLimit is the maximum rate, in bytes of keys and values per second, at which this node
 	// fetches data while it catches up. Zero means no limit. A lower limit reduces the impact on
 	// clients but makes catching up take longer. Large values are never throttled below 64 KiB per
@@ -231,6 +234,8 @@ func (c Config) Validate() error {
 		"maximum value size of %d bytes must be between 1 byte and %d MiB", c.MaxValue, backup.MaxValue>>20)
 	addIf(c.TokenFile != "" && !c.hasSecret(),
 		"--token-file requires --secret-file: nodes need no token, so without a secret any client could pose as a node")
+	addIf(c.NonAtomic && c.TokenFile != "",
+		"--multi-key is for nodes without --token-file: add multi-key=non-atomic to the tokens that need it")
 	addIf((c.TLSCert == "") != (c.TLSKey == ""), "--tls-cert and --tls-key must be used together")
 	addIf(c.TLSCert != "" && c.TLSKey != "" && !c.hasSecret(),
 		"--tls-cert requires --secret-file: without a secret, other nodes connect to the same port without TLS")

@@ -129,6 +129,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		Quotas:       n.api.Quotas,
 		MaxValue:     n.cfg.MaxValue,
 		PlainKeys:    n.cfg.PlainKeys,
+		NonAtomic:    n.cfg.NonAtomic,
 		Limits:       n.api.Limits(),
 		OnOverload:   func() { n.mux.CountOverload() }, // n.mux is created later
 		Sentinel: redis.SentinelConfig{

@@ -143,7 +143,7 @@ func (n *pausableNode) serve(t *testing.T) {
 		Name: name, MaxValue: 1 << 20, Limits: handlers.Limits(), Coordinator: coordinator, Store: store,
 		Now: n.Replica.ClusterTime, ToWall: clock.ToWall, FromWall: clock.FromWall,
 		Ready: func() error { return nil }, IsMemberDown: func() bool { return isMemberDown(n.view.Load()) },
-		Metrics: registry.NewCommands(command.Names()), Log: log, EventLog: log,
+		Metrics: registry.NewCommands(command.Names()), Log: log, EventLog: log, NonAtomic: true,
 	})
 	connections := clientconn.NewLimiter()
 	connections.HasHungUp = func(c net.Conn) bool { return c.(*pausingConn).hasHungUp.Load() }

@@ -139,3 +139,30 @@ func TestBothProtocolsShareOneScopeAndSizeLimit(t *testing.T) {
 	wantHTTP("DELETE", "/cache/b", "204", "")
 	c.want("set cache/d 1", "+OK")
 }
+
+func TestNonAtomicCommandsFollowTheirToken(t *testing.T) {
+	t.Parallel()
+	const writerToken, readerToken = "token-of-the-small-cache", "token-of-the-cache-reader"
+	n := runShared(t, sharedTokens+
+		"write "+writerToken+" name=cache db=2 max-size=16KiB multi-key=non-atomic\n"+
+		"read "+readerToken+" db=2 multi-key=non-atomic\n")
+	const oom = "-OOM The token cache has reached its limit..."
+	n.dialAs(t, writerToken).want(
+		"rpush a x y", ":2",
+		"eval redis.call('set','b',1)redis.call('mset','c',1,'d',1)redis.call('set','e',1) 0",
+		"-ERR only some of the keys were written: The token cache has reached its limit...",
+		"keys *", "a b c d",
+		"copy a e", oom,
+		"eval return(redis.call('rpoplpush','a','e')) 0", "-ERR only some of the keys were written...",
+		"lrange a 0 -1", "x y",
+		"copy a a db 1", "-NOPERM...",
+		"eval redis.pcall('mset','e',1,'f',1)return(redis.call('del','c','d')) 0", ":2",
+	)
+	n.dialAs(t, readerToken).want(
+		"eval_ro return(redis.call('keys','*')) 0", "a b",
+		"eval_ro return(redis.call('del','a','b')) 0", "-ERR Write commands are not allowed...",
+		"eval return(redis.call('del','a','b')) 0", "-NOPERM...",
+		"copy a c", "-NOPERM...",
+	)
+	n.dialAs(t, shopToken).want("eval return(redis.call('mget','a','b')) 0", "-CROSSSLOT...", "copy a b", "-CROSSSLOT...")
+}

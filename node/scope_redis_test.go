@@ -73,20 +73,29 @@ func (n *sharedNode) dialAs(t testing.TB, text string) *redisClient {
 // foreign name, $PREFIX by each foreign prefix, $OWN by a key in the scope, and $REPLY by the previous
 // reply. A single command with $KEY, other than a script, must fail with NOPERM.
 var commandExamples = map[string][]string{
-	"eval":       {"eval return(redis.call('get',KEYS[1])) 1 $KEY", "eval redis.call('del',KEYS[1]) 1 $KEY", "eval return(redis.call('get',ARGV[1])) 1 $OWN $KEY", "eval return(redis.call('keys','*')) 0", "eval redis.call('select',0)return(redis.call('get',KEYS[1])) 1 $KEY"},
+	"eval": {
+		"eval redis.call('dbsize')redis.pcall('del',ARGV[1])return{redis.pcall('mget',ARGV[1]),redis.call('scan',0)} 0 $KEY",
+		"eval redis.call('rpush',KEYS[1],1)redis.call('rpoplpush',KEYS[1],KEYS[2]) 2 $OWN $KEY",
+		"eval return(redis.call('get',KEYS[1])) 1 $KEY", "eval redis.call('del',KEYS[1]) 1 $KEY", "eval return(redis.call('get',ARGV[1])) 1 $OWN $KEY", "eval return(redis.call('keys','*')) 0", "eval redis.call('select',0)return(redis.call('get',KEYS[1])) 1 $KEY",
+	},
 	"eval_ro":    {"eval_ro return(redis.call('get',KEYS[1])) 1 $KEY", "eval_ro return(redis.call('get',ARGV[1])) 0 $KEY"},
 	"evalsha":    {"script load return(redis.call('get',KEYS[1])); evalsha $REPLY 1 $KEY"},
 	"evalsha_ro": {"script load return(redis.call('get',KEYS[1])); evalsha_ro $REPLY 1 $KEY"},
 	"script":     {"script flush"},
 	"function":   {"function flush", "function list"},
 
-	"lmpop":      {"lmpop 1 $KEY left", "lmpop 2 $OWN $KEY left"},
-	"zmpop":      {"zmpop 1 $KEY min", "zmpop 2 $OWN $KEY min"},
-	"sintercard": {"sintercard 1 $KEY", "sintercard 2 $OWN $KEY"},
-	"zintercard": {"zintercard 1 $KEY", "zintercard 2 $OWN $KEY"},
-	"zunion":     {"zunion 1 $KEY", "zunion 2 $OWN $KEY"},
-	"zinter":     {"zinter 1 $KEY", "zinter 2 $OWN $KEY"},
-	"zdiff":      {"zdiff 1 $KEY", "zdiff 2 $OWN $KEY"},
+	"lmpop":       {"lmpop 1 $KEY left", "lmpop 2 $OWN $KEY left"},
+	"zmpop":       {"zmpop 1 $KEY min", "zmpop 2 $OWN $KEY min"},
+	"sintercard":  {"sintercard 1 $KEY", "sintercard 2 $OWN $KEY"},
+	"zintercard":  {"zintercard 1 $KEY", "zintercard 2 $OWN $KEY"},
+	"zunion":      {"zunion 1 $KEY", "zunion 2 $OWN $KEY"},
+	"zinter":      {"zinter 1 $KEY", "zinter 2 $OWN $KEY"},
+	"zunionstore": {"zunionstore $KEY 1 $OWN", "zunionstore $OWN 1 $KEY", "zunionstore $KEY 1 $KEY"},
+	"zinterstore": {"zinterstore $KEY 1 $OWN", "zinterstore $OWN 1 $KEY"},
+	"zdiffstore":  {"zdiffstore $KEY 1 $OWN", "zdiffstore $OWN 1 $KEY"},
+	"zrangestore": {"zrangestore $KEY $OWN 0 -1", "zrangestore $OWN $KEY 0 -1"},
+	"copy":        {"copy $KEY $OWN replace", "copy $OWN $KEY replace", "set $OWN x; copy $OWN k db 2 replace; copy $OWN $KEY db 0 replace"},
+	"zdiff":       {"zdiff 1 $KEY", "zdiff 2 $OWN $KEY"},
 
 	"keys":      {"keys $PREFIX*", "keys *k*"},
 	"scan":      {"scan 0 count 1000", "scan 0 match $PREFIX* count 1000"},

@@ -31,7 +31,7 @@ const (
 
 	sharedTokens = "admin " + adminToken + "\n" +
 		"write " + shopToken + " name=shop db=1\n" +
-		"write " + webToken + " name=web prefix=config/web/\n" +
+		"write " + webToken + " name=web prefix=config/web/ multi-key=non-atomic\n" +
 		"monitor " + monitorToken + " name=prometheus\n"
 )
 

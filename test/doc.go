@@ -26,6 +26,7 @@
 //	prometheus-redis-exporter         INFO as monitoring tools read it
 //	haproxy                           the load balancer configuration
 //	Django, Rails, Laravel, npm       the Sentinel settings in the manual (redis)
+//	Symfony, Laravel, phpredis        scripts on several keys (redis)
 //	valkey-server                     differential tests (redis)
 //	tclsh, the source of Valkey       Valkey's own test suite (redis)
 //	root, e2fsprogs, strace, bindfs   power cuts and failing disks (power, disks, faults)

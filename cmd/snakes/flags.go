@@ -48,6 +48,12 @@ const (
 		"user/ann@example.com (default: plain for HTTP clients, any for Redis clients)"
 )
 
+const multiKeyUsage = "non-atomic lets Redis scripts, COPY and the STORE commands use several keys, without " +
+	"atomicity or rollback; this is unsafe for locks, semaphores and queues"
+
+// newMultiKeyFlag returns the value of --multi-key.
+func newMultiKeyFlag() choice { return choice{"reject", []string{"reject", "non-atomic"}} }
+
 // newKeysFlag returns the value of --keys. It starts empty, because the default differs from both
 // choices: see setKeys.
 func newKeysFlag() choice { return choice{"", []string{"plain", anyKeys}} }

@@ -26,6 +26,7 @@ type nodeCommand struct {
 	logLevel  choice
 	logFormat choice
 	keys      choice
+	multiKey  choice
 	level     choice         // the default consistency level
 	flags     *pflag.FlagSet // the flags that have an environment variable
 }
@@ -34,7 +35,7 @@ func newNodeCommand(p program) *nodeCommand {
 	return &nodeCommand{
 		program: p, cfg: node.Config{MaxValue: node.DefaultMaxValue, CheckpointBytes: node.DefaultCheckpointBytes},
 		logLevel: newLogLevelFlag("info"), logFormat: choice{"text", []string{"text", "json"}}, keys: newKeysFlag(),
-		level: choice{"default", []string{"default", "quorum"}},
+		level: choice{"default", []string{"default", "quorum"}}, multiKey: newMultiKeyFlag(),
 		flags: pflag.NewFlagSet("snakes", pflag.ContinueOnError),
 	}
 }
@@ -108,6 +109,7 @@ func (n *nodeCommand) addStorageFlags() {
 	f.StringVarP(&n.cfg.Data, "data", "d", node.DefaultData, "data `DIRECTORY`; each node needs its own")
 	f.Var((*byteSize)(&n.cfg.MaxValue), "max-value", "maximum size of a value")
 	f.Var(&n.keys, "keys", keysUsage)
+	f.Var(&n.multiKey, "multi-key", multiKeyUsage)
 	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size",
 		"size of the value cache (default 1/16 of the available memory)")
 	f.Var((*byteLimit)(&n.cfg.SyncLimit), "sync-limit",
@@ -256,6 +258,7 @@ func (n *nodeCommand) buildConfig() (node.Config, []string, error) {
 	}
 	cfg := n.cfg
 	cfg.DefaultQuorum = n.level.value == "quorum"
+	cfg.NonAtomic = n.multiKey.value == "non-atomic"
 	setKeys(&cfg, n.flags, used)
 	// --token-file is shared with the client commands, and is missing only in tests.
 	cfg.TokenFile, _ = n.flags.GetString("token-file")

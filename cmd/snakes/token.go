@@ -16,7 +16,9 @@ import (
 )
 
 // tokenFlags maps each flag of 'snakes token' to the action that it applies to.
-var tokenFlags = [][2]string{{"role", "add"}, {"db", "add"}, {"prefix", "add"}, {"max-size", "add"}, {"line", "remove"}}
+var tokenFlags = [][2]string{
+	{"role", "add"}, {"db", "add"}, {"prefix", "add"}, {"max-size", "add"}, {"multi-key", "add"}, {"line", "remove"},
+}
 
 // tokenCommand edits a token file.
 type tokenCommand struct {
@@ -58,6 +60,7 @@ old one with --line.`,
 	cmd.Flags().String("prefix", "", "restrict the new token to keys that start with this `TEXT`")
 	cmd.Flags().String("max-size", "",
 		"reject writes that add data once the token's keys use this `SIZE` on disk, such as 2GiB")
+	cmd.Flags().Var(new(newMultiKeyFlag()), "multi-key", multiKeyUsage)
 	cmd.Flags().IntVar(&t.line, "line", 0, "remove the token on the line with this `NUMBER`, as shown by list")
 	return cmd
 }
@@ -106,7 +109,7 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 		return usageErrorf(cmd, "--role must be monitor, read, write or admin, not %q", t.role)
 	}
 	attributes := map[string]string{"name": name}
-	for _, attribute := range []string{"db", "prefix", "max-size"} {
+	for _, attribute := range []string{"db", "prefix", "max-size", "multi-key"} {
 		if flag := cmd.Flag(attribute); flag.Changed {
 			attributes[attribute] = flag.Value.String()
 		}
@@ -174,13 +177,14 @@ func (t *tokenCommand) list(path string) error {
 	return table.Flush()
 }
 
-// describeScope describes the keys that a token can access.
+// describeScope describes the keys that a token can access, and whether it may use several at a time.
 func describeScope(g token.Grant) string {
+	words := token.Grant{Prefix: g.Prefix, NonAtomic: g.NonAtomic}.Attributes()
 	switch {
 	case g.Role < token.Read:
 		return "no keys"
 	case g.Prefix == "":
-		return "all keys"
+		words = slices.Insert(words, 0, "all keys")
 	}
-	return strings.Join(token.Grant{Prefix: g.Prefix}.Attributes(), " ")
+	return strings.Join(words, " ")
 }

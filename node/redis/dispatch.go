@@ -221,17 +221,23 @@ func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 	switch {
 	case plan.Rename != nil && !s.transaction.isOpen():
 		s.rename(c, &plan)
-		return
+	case plan.Sequence != nil && s.client.Grant.NonAtomic:
+		s.runSequence(c, &plan)
 	case plan.Apply == nil:
 		c.reply = plan.Reply
-		return
+	default:
+		s.startSteps(c, &plan)
 	}
-	keys, problem := s.resolveKeys(&plan)
+}
+
+// startSteps passes the steps of a plan that has Apply to the executor.
+func (s *session) startSteps(c *call, plan *command.Plan) {
+	keys, problem := s.resolveKeys(plan)
 	if keys == nil {
 		c.reply = problem
 		return
 	}
-	kind := kindOf(cmd, args)
+	kind := kindOf(c.cmd, c.args)
 	if plan.ReadOnly {
 		kind = executor.Read
 	}
@@ -239,8 +245,9 @@ func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 	c.join = plan.Join
 	s.executor.Begin(kind, keys...)
 	for i, key := range keys {
-		step := stepOf(cmd, plan.Apply, plan.StepArgs(args[0], i), &c.parts[i])
+		step := stepOf(c.cmd, plan.Apply, plan.StepArgs(c.args[0], i), &c.parts[i])
 		step.IsScript = plan.IsScript
+		step.Grows = max(step.Grows, plan.Grows)
 		s.executor.Add(key, step)
 	}
 }

@@ -60,6 +60,8 @@ type Config struct {
 	TLS bool
 	// LookupToken returns what the holder of a token may do. If it is nil, clients need no token.
 	LookupToken func(text string) token.Grant
+	// NonAtomic is the [token.Grant.NonAtomic] of all clients if there are no tokens.
+	NonAtomic bool
 	// Quotas measures the scopes of tokens. It may be nil if no token has a size limit.
 	Quotas *access.Quotas
 	// MaxValue is the maximum value size in bytes.
@@ -148,7 +150,7 @@ func (s *Server) limit(l *backpressure.Limiter) admission.Limit {
 // grantOf returns the grant of a token. Without tokens, every client may write.
 func (s *Server) grantOf(text string) token.Grant {
 	if s.config.LookupToken == nil {
-		return token.Grant{Role: token.Write}
+		return token.Grant{Role: token.Write, NonAtomic: s.config.NonAtomic}
 	}
 	return s.config.LookupToken(text)
 }

@@ -43,6 +43,7 @@ type session struct {
 	// isBusy is set from the start of a batch until its replies have been sent. Any goroutine may read it.
 	isBusy atomic.Bool
 
+	isInScript  bool // a script is running without atomicity
 	transaction transaction
 	calls       []*call // commands whose replies are pending, in order
 	cachedCall  call    // reused by replyFromCache, which allocates nothing

@@ -22,6 +22,8 @@ func mustParse(t *testing.T, text string) *Set {
 func TestAttributesDescribeTheGrant(t *testing.T) {
 	for line, want := range map[string]Grant{
 		"write T":                                {Role: Write},
+		"read T multi-key=non-atomic":            {Role: Read, NonAtomic: true},
+		"write T multi-key=reject":               {Role: Write},
 		"write T name=shop db=1 max-size=2GiB":   {Role: Write, Name: "shop", Prefix: "1/", MaxSize: 2 << 30},
 		"read\tT\tprefix=config/web/  name=web":  {Role: Read, Name: "web", Prefix: "config/web/"},
 		"Monitor T NAME='prometheus' # scrapes":  {Role: Monitor, Name: "prometheus"},
@@ -48,6 +50,8 @@ func TestInvalidAttributesAreRejectedWithoutQuotingThem(t *testing.T) {
 		"write T max-size=2 GiB":            "optionally by name=NAME",
 		"write name=shop T":                 "followed by a token",
 		"write name=the-shop-frontend db=1": "followed by a token",
+		"write T multi-key=yes":             "non-atomic or reject",
+		"monitor T multi-key=non-atomic":    "does not apply to the monitor role",
 		"write T db=1 db=2":                 "more than one db",
 		"write T db=0":                      "database 0 contains",
 		"write T db=01":                     "from 1 to 9999",

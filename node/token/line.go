@@ -14,12 +14,12 @@ import (
 )
 
 // attributeNames are the attributes that may follow a token.
-var attributeNames = []string{"name", "db", "prefix", "max-size"}
+var attributeNames = []string{"name", "db", "prefix", "max-size", "multi-key"}
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 var errLayout = errors.New("must be a role (monitor, read, write or admin) followed by a token, " +
-	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX and max-size=SIZE")
+	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX, max-size=SIZE and multi-key=non-atomic")
 
 // ParseRole returns the role with the given name, ignoring case. It returns None for other names.
 func ParseRole(name string) Role {
@@ -76,7 +76,8 @@ func cutAttribute(word string) (name, value string, ok bool) {
 }
 
 // NewGrant returns the grant of a token with the given role and attributes, whose keys are "name",
-// "db", "prefix" and "max-size". The error names the invalid attribute but not its value.
+// "db", "prefix", "max-size" and
+// "multi-key". The error names the invalid attribute but not its value.
 func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 	g := Grant{Role: role}
 	name, hasName := attributes["name"]
@@ -96,7 +97,13 @@ func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 			return Grant{}, fmt.Errorf("max-size %w", err)
 		}
 	}
+	multiKey, hasMultiKey := attributes["multi-key"]
+	g.NonAtomic = multiKey == "non-atomic"
 	switch {
+	case hasMultiKey && !g.NonAtomic && multiKey != "reject":
+		return Grant{}, errors.New("multi-key must be non-atomic or reject")
+	case g.NonAtomic && role < Read:
+		return Grant{}, fmt.Errorf("multi-key does not apply to the %s role", role)
 	case g.Prefix != "" && role != Read && role != Write:
 		return Grant{}, fmt.Errorf("db and prefix apply only to the read and write roles, not to %s", role)
 	case g.MaxSize != 0 && role != Write:

@@ -145,3 +145,16 @@ func TestCheckFindsNothingWrong(t *testing.T) {
 		})
 	}
 }
+
+// The lock of 'snakes check' is renewed and released by scripts, which take another path if the nodes
+// allow non-atomic ones.
+func TestCheckFindsNothingWrongWithNonAtomicScripts(t *testing.T) {
+	t.Parallel()
+	faults := []fault{faultNamed(t, "kill -9 of one"), faultNamed(t, "frozen node")}
+	s := newTestbed(t, faults[0], cluster.Options{Args: []string{"--multi-key", "non-atomic"}})
+	result, _, err := s.runCheckIgnoring(faults, *seed, max(4, *rounds), nil)
+	if err != nil || len(result.Violations) > 0 || !result.Recovered || result.Operations == 0 {
+		t.Errorf("%v, %+v\n%s", err, result.Counts, history.Summary(result.Violations))
+	}
+	t.Logf("%+v", result.Counts)
+}

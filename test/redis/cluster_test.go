@@ -85,3 +85,43 @@ func TestSilentConnectionStaysOpen(t *testing.T) {
 		t.Errorf("got %q, want hello", got)
 	}
 }
+
+// Every script reads and then writes a counter, which loses increments unless that part is atomic. Some
+// scripts go on to a second key, which must not repeat their write.
+func TestScriptsStayAtomicOnTheirFirstKey(t *testing.T) {
+	t.Parallel()
+	const script = `local n = (redis.call('get', ARGV[1]) or 0) + 1
+		redis.call('set', ARGV[1], n)
+		if n % 3 == 0 then redis.call('incr', ARGV[2]) end
+		return n`
+	nodes := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--multi-key", "non-atomic"}})
+	nodes.Start()
+	var mu sync.Mutex // guards seen and failures
+	seen := make(map[string]bool)
+	failures := 0
+	var clients sync.WaitGroup
+	for i := range 6 {
+		c := connectTo(t, nodes.Node(i%3))
+		clients.Go(func() {
+			for range 50 {
+				reply, err := c.Do("eval", script, "0", "count", "thirds")
+				mu.Lock()
+				if err != nil {
+					failures++
+				} else if seen[string(reply)] {
+					t.Errorf("two scripts returned %s", reply)
+				} else {
+					seen[string(reply)] = true
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	clients.Wait()
+	c := connectTo(t, nodes.Node(0))
+	count, _ := strconv.Atoi(doOrRetry(t, c, "get", "count"))
+	thirds, _ := strconv.Atoi(doOrRetry(t, c, "get", "thirds"))
+	if len(seen) < failures || count < len(seen) || count > len(seen)+failures || thirds > count/3 || thirds < count/3-failures {
+		t.Errorf("got the counters %d and %d after %d successful and %d failed scripts", count, thirds, len(seen), failures)
+	}
+}

@@ -53,6 +53,26 @@ var (
 	keySyntax = []string{
 		"DEL|TYPE|EXISTS|PERSIST <key>", "DEL <key> <key>", "PEXPIREAT <key> <unixMilliseconds>", "RENAME|RENAMENX <key> <key>",
 	}
+	// storeSyntax needs --multi-key non-atomic, and moveSyntax also needs a script.
+	storeSyntax = []string{
+		"SUNIONSTORE|SINTERSTORE|SDIFFSTORE <key> <key> <key>|_", "COPY <key> <key> REPLACE|REPLACE|_|X",
+		"ZUNIONSTORE|ZINTERSTORE <key> 2 <key> <key> <weights>|_ <aggregate>|_ _|_|_|_|WITHSCORES",
+		"ZUNIONSTORE|ZINTERSTORE|ZDIFFSTORE <key> 1|1|2|0|x <key> <key>|_", "ZDIFFSTORE <key> 2 <key> <key>",
+		"ZRANGESTORE <key> <key> <index> <index> REV|_|_|WITHSCORES|<limit>",
+		"ZRANGESTORE <key> <key> <scoreBound> <scoreBound> BYSCORE REV|_ <limit>|_", "COPY <key> <key> DB -1|x",
+	}
+	lexStoreSyntax = []string{"ZRANGESTORE <key> <key> <lexBound> <lexBound> BYLEX REV|_ <limit>|_"}
+	moveSyntax     = []string{
+		"SMOVE <key> <key> <member>", "RPOPLPUSH <key> <key>", "LMOVE <key> <key> LEFT|RIGHT LEFT|RIGHT|X",
+		"LMPOP 2 <key> <key> LEFT|RIGHT <popCount>", "ZMPOP 2 <key> <key> MIN|MAX <popCount>",
+		"MSETNX|MSET <key> 1 <key> 2", "MGET|EXISTS <key> <key>", "DBSIZE", "INCR <key>",
+	}
+	// fillSyntax gives the commands on several keys something to work on.
+	fillSyntax = []string{
+		"SADD <key> <member> <member> <member>", "SADD <key> <member> <member>", "RPUSH <key> <member> <member>",
+		"ZADD <key> 1|2|3 <member> 1|2|3 <member> <score> <member>", "ZADD <key> 1|2|3 <member> 1|2|3 <member>",
+		"DEL <key>", "DEL <key> <key>", "PEXPIREAT <key> <unixMilliseconds>", "ZRANGE <key> 0 -1 WITHSCORES", "SCARD <key>",
+	}
 	// allSyntax mixes the types, which mostly compares the errors for the wrong type.
 	allSyntax = slices.Concat(commandSyntax, hashSyntax, setSyntax, sortedSetSyntax, listSyntax, keySyntax, keySyntax, keySyntax)
 )

@@ -222,13 +222,22 @@ func (g *generator) transaction() (pipeline []request) {
 
 func (g *generator) scriptWithCommands() []request { return []request{g.scriptOn(g.pick(keys...))} }
 
-// scriptOn returns a script that runs commands on one key and returns their replies. It catches all
+func (g *generator) scriptOnSeveralKeys() []request {
+	g.syntax = slices.Concat(storeSyntax, moveSyntax, fillSyntax, fillSyntax)
+	return []request{g.scriptOn(keys...)}
+}
+
+// scriptOn returns a script that runs commands on the given keys and returns their replies. It catches all
 // errors, because only Valkey keeps the writes of a script that fails.
-func (g *generator) scriptOn(key string) request {
+func (g *generator) scriptOn(keys ...string) request {
+	key := keys[0]
 	source := "local out = {}\n" + g.pick("", "", "redis.setresp(3)\n")
 	for range 1 + g.IntN(4) {
 		var args []string
-		r := g.nestedCommand([]string{key})
+		r := g.nestedCommand(keys)
+		if len(keys) > 1 && g.oneIn(10) {
+			r = g.expand("RENAME|RENAMENX <key> <key>", keys)
+		}
 		if strings.EqualFold(r[0], "HGETALL") && strings.Contains(source, "setresp") {
 			continue // the reply would be a table, whose order Lua does not specify
 		}

@@ -31,6 +31,8 @@ type combination struct {
 	aggregate func(a, b float64) float64
 
 	withScores bool
+	// isStored is set for the commands that end in STORE. They need the scores, and have no WITHSCORES.
+	isStored bool
 	// countOnly is set for SINTERCARD and ZINTERCARD. limit is their LIMIT, or 0.
 	countOnly bool
 	limit     int64
@@ -208,7 +210,8 @@ func planSortedSetOperation(preset combination) func(*Env, [][]byte) Plan {
 		o.aggregate = aggregates["sum"]
 		o.invalid = o.parse(args[2+len(keys):], len(keys))
 		return o.plan(keys, readScored, func(result []member) resp.Reply {
-			if slices.SortFunc(result, collection.Compare); o.withScores {
+			slices.SortFunc(result, collection.Compare)
+			if o.withScores || o.isStored {
 				return scoresReply(resp.Pairs, result)
 			}
 			return namesReply(resp.Array, result)
@@ -255,7 +258,7 @@ func (o *combination) parse(args [][]byte, inputs int) resp.Reply {
 				return errSyntax
 			}
 			args = args[2:]
-		case !o.countOnly && isOption(option, "withscores"):
+		case !o.countOnly && !o.isStored && isOption(option, "withscores"):
 			o.withScores = true
 			args = args[1:]
 		case o.countOnly && isOption(option, "limit") && len(args) > 1:

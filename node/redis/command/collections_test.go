@@ -86,7 +86,7 @@ func TestEveryCommandChecksTheType(t *testing.T) {
 			entry := new(Entry)
 			applyLine(entry, create)
 			entry = stored(entry)
-			takesSets := own == collection.SortedSet && c.Flags&(MovableKeys|ReadOnly) == MovableKeys|ReadOnly
+			takesSets := own == collection.SortedSet && c.Flags&MovableKeys != 0 && c.Name != "zmpop"
 			if !isTyped || line == "" || entry.Type == own || takesSets && entry.Type == collection.Set {
 				continue
 			}

@@ -140,8 +140,21 @@ func CountedKeys(args [][]byte) ([][]byte, resp.Reply) {
 	return args[3 : 3+n], resp.Reply{}
 }
 
-// ApplyToOne executes a command that a script has called. The caller has checked that the command
-// lacks the flag NoScript and that all its keys refer to entry.
+// listsKeys reports whether the command reads a whole database, as SCAN does.
+func (c *Command) listsKeys() bool { return c.Handle != nil && c.Flags&ReadOnly != 0 }
+
+// CheckInScript returns an error reply and false for a command that Redis allows in scripts and snakes
+// does not, because it acts on the connection or the node, or can take minutes.
+func (c *Command) CheckInScript(args [][]byte) (resp.Reply, bool) {
+	if c.Handle != nil && c.Keyless == nil && !c.listsKeys() {
+		return resp.Errorf("%s %s cannot be called from a script", CodeUnsupported, bytes.ToUpper(args[0])), false
+	}
+	return resp.Reply{}, true
+}
+
+// ApplyToOne executes a command that a script has called, or returns a CROSSSLOT error if the command
+// needs more than entry. The caller has checked that scripts may call the command and that all its keys
+// refer to entry.
 func (c *Command) ApplyToOne(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 	switch {
 	case c.Apply != nil:
@@ -149,18 +162,10 @@ func (c *Command) ApplyToOne(entry *Entry, args [][]byte, now time.Time) resp.Re
 	case c.Keyless != nil:
 		return c.Keyless(args, now)
 	case c.Plan == nil:
-		return resp.Errorf("%s %s cannot be called from a script, because a script is limited to one key",
-			CodeUnsupported, bytes.ToUpper(args[0]))
+		return ErrCrossSlot.Reply()
 	}
 	plan := c.Plan(nil, args)
-	if plan.Apply == nil {
-		return plan.Reply
-	}
-	replies := make([]resp.Reply, plan.Steps())
-	for i := range replies {
-		replies[i] = plan.Apply(entry, plan.StepArgs(args[0], i), now)
-	}
-	return plan.Join(replies)
+	return plan.applyToOne(entry, args[0], now)
 }
 
 // WrongArity returns the error for a command with too few or too many arguments.

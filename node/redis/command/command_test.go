@@ -185,7 +185,7 @@ func TestUnknownCommandErrors(t *testing.T) {
 		"module list":    "ERR unknown command 'module'",
 		"BLPOP a 0":      "UNSUPPORTED unknown command 'BLPOP': snakes does not support blocking pops, because it is not a job queue",
 		"xadd log * a b": "UNSUPPORTED unknown command 'xadd': snakes does not support streams",
-		"copy a b":       "UNSUPPORTED unknown command 'copy'",
+		"move a 1":       "UNSUPPORTED unknown command 'move'",
 	} {
 		if got := string(Unknown(bytes.Fields([]byte(line))).Text); !strings.HasPrefix(got, want) || len(got) > 400 {
 			t.Errorf("%.20s: got %q, want %q", line, got, want)

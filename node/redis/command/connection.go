@@ -82,7 +82,7 @@ func selectDatabase(env *Env, args [][]byte) resp.Reply {
 	case err != nil:
 		return errNotInteger
 	case number < 0 || number > keyspace.MaxDatabase:
-		return resp.Errorf("ERR DB index is out of range")
+		return errNoSuchDatabase
 	}
 	if g := env.Client.Grant; g.Prefix != "" && number != g.Database() {
 		return resp.Errorf("NOPERM this token can access only database %d; use that number in the URL, or omit it",

@@ -235,17 +235,22 @@ func parseSide(arg []byte, leftName, rightName string) (s side, ok bool) {
 	return side(isOption(arg, rightName)), isOption(arg, leftName) || isOption(arg, rightName)
 }
 
+// parseMove returns the sides of LMOVE or RPOPLPUSH.
+func parseMove(args [][]byte) (from, to side, ok bool) {
+	if len(args) == 3 {
+		return right, left, true
+	}
+	from, isFromValid := parseSide(args[3], "left", "right")
+	to, isToValid := parseSide(args[4], "left", "right")
+	return from, to, isFromValid && isToValid
+}
+
 // rotate executes LMOVE source destination LEFT|RIGHT LEFT|RIGHT or RPOPLPUSH source destination for a
 // source that is also the destination.
 func rotate(c *members, args [][]byte) resp.Reply {
-	from := right
-	to := left
-	if len(args) > 3 {
-		var isFromValid, isToValid bool
-		from, isFromValid = parseSide(args[3], "left", "right")
-		if to, isToValid = parseSide(args[4], "left", "right"); !isFromValid || !isToValid {
-			return errSyntax
-		}
+	from, to, ok := parseMove(args)
+	if !ok {
+		return errSyntax
 	}
 	if len(c.list) == 0 {
 		return null

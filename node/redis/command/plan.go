@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -16,6 +17,12 @@ type Plan struct {
 	// atomic, so transactions and scripts return Reply instead.
 	Rename *Rename
 
+	// Sequence executes the command as several operations, without atomicity. It is used only if the
+	// client's grant allows that and, if IsForScripts is set, the caller is a script. Otherwise the
+	// reply is Reply.
+	Sequence     func(Runner) resp.Reply
+	IsForScripts bool
+
 	// Apply executes one step.
 	Apply ApplyFunc
 	// Args holds Width arguments for each step, of which the first is the key.
@@ -27,6 +34,8 @@ type Plan struct {
 	ReadOnly bool
 	// IsScript is set if a step can use much more CPU time than the size of its value suggests.
 	IsScript bool
+	// Grows is the size of the value that a step writes, if its arguments do not show that.
+	Grows int64
 }
 
 // Steps returns the number of steps.
@@ -38,6 +47,23 @@ func (p *Plan) Key(i int) []byte { return p.Args[i*p.Width] }
 // StepArgs returns the arguments for Apply in step i of the command with the given name.
 func (p *Plan) StepArgs(name []byte, i int) [][]byte {
 	return append(append(make([][]byte, 0, 1+p.Width), name), p.Args[i*p.Width:(i+1)*p.Width]...)
+}
+
+// applyToOne executes a plan whose keys all refer to entry, for the command with the given name.
+func (p *Plan) applyToOne(entry *Entry, name []byte, now time.Time) resp.Reply {
+	if p.Apply == nil {
+		return p.Reply
+	}
+	replies := make([]resp.Reply, p.Steps())
+	for i := range replies {
+		replies[i] = p.Apply(entry, p.StepArgs(name, i), now)
+	}
+	return p.Join(replies)
+}
+
+// planStep returns a plan with one step.
+func planStep(key []byte, apply ApplyFunc) Plan {
+	return Plan{Apply: apply, Args: [][]byte{key}, Width: 1, Join: joinOne}
 }
 
 // ScriptPlan returns the plan for a script that is bound to key.
@@ -60,14 +86,14 @@ func planMSet(_ *Env, args [][]byte) Plan {
 	return Plan{Apply: set, Args: args[1:], Width: 2, Join: joinOK}
 }
 
-// planMSetNX plans MSETNX key value [key value ...]. All keys must be equal, and the last value wins.
+// planMSetNX plans MSETNX key value [key value ...]. For a repeated key, the last value wins.
 func planMSetNX(_ *Env, args [][]byte) Plan {
 	if len(args)%2 == 0 {
 		return Plan{Reply: WrongArity("msetnx")}
 	}
 	for i := 3; i < len(args); i += 2 {
 		if !bytes.Equal(args[i], args[1]) {
-			return Plan{Reply: ErrCrossSlot.Reply()}
+			return orInScript(Plan{Reply: ErrCrossSlot.Reply()}, setIfAllAbsent(args[1:]))
 		}
 	}
 	return Plan{Apply: setNX, Args: args[len(args)-2:], Width: 2, Join: joinOne}

@@ -111,6 +111,8 @@ func deleteRange(kind rangeKind) collectionFunc {
 type rangeQuery struct {
 	kind                  rangeKind
 	isReverse, withScores bool
+	// isStored is set for ZRANGESTORE, which needs the scores and has no WITHSCORES.
+	isStored bool
 	// offset and count are the arguments of LIMIT. A negative count means all.
 	offset, count int64
 }
@@ -120,7 +122,7 @@ func (q *rangeQuery) parse(args [][]byte) resp.Reply {
 	isGeneric := q.kind == 0
 	for q.count = -1; len(args) > 0; args = args[1:] {
 		switch option := args[0]; {
-		case isOption(option, "withscores"):
+		case isOption(option, "withscores") && !q.isStored:
 			q.withScores = true
 		case isOption(option, "limit") && len(args) > 2:
 			var isOffsetValid, isCountValid bool
@@ -190,7 +192,7 @@ func zrange(preset rangeQuery) collectionFunc {
 			from = len(c.list) - from
 			to = len(c.list) - to
 		}
-		if q.withScores {
+		if q.withScores || q.isStored {
 			return scoresReply(resp.Pairs, q.limit(c.list[from:to]))
 		}
 		return namesReply(resp.Array, q.limit(c.list[from:to]))

@@ -296,6 +296,11 @@ var keyCommands = []Command{
 		Since: "1.0.0", Group: "generic", Summary: "Renames a key if the destination does not exist, in two steps",
 	},
 	{
+		Name: "copy", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
+		Plan:  planCopy,
+		Since: "6.2.0", Group: "generic", Summary: "Copies a value, without atomicity",
+	},
+	{
 		Name: "flushdb", Arity: -1, Flags: Write, Role: token.Write,
 		Handle: flushDB, Barrier: true,
 		Since: "1.0.0", Group: "server", Summary: "Deletes all keys of the database",

@@ -141,7 +141,7 @@ var setCommands = []Command{
 	},
 	{
 		Name: "smove", Arity: 4, Flags: Write | Fast, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  onSameKey(onSet(smove)),
+		Plan:  planSetMove,
 		Since: "1.0.0", Group: "set", Summary: "Moves a member; limited to one key",
 	},
 	{
@@ -158,6 +158,21 @@ var setCommands = []Command{
 		Name: "sdiff", Arity: -2, Flags: ReadOnly, Role: token.Read, KeyArgs: allKeys,
 		Plan:  planSetOperation(difference),
 		Since: "1.0.0", Group: "set", Summary: "Returns the difference of sets",
+	},
+	{
+		Name: "sunionstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
+		Plan:  planSetStore(union),
+		Since: "1.0.0", Group: "set", Summary: "Stores the union of sets, without atomicity",
+	},
+	{
+		Name: "sinterstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
+		Plan:  planSetStore(intersection),
+		Since: "1.0.0", Group: "set", Summary: "Stores the intersection of sets, without atomicity",
+	},
+	{
+		Name: "sdiffstore", Arity: -3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: allKeys,
+		Plan:  planSetStore(difference),
+		Since: "1.0.0", Group: "set", Summary: "Stores the difference of sets, without atomicity",
 	},
 	{
 		Name: "sintercard", Arity: -3, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: setKeys,
@@ -303,6 +318,29 @@ var sortedSetCommands = []Command{
 		Since: "6.2.0", Group: "sorted-set", Summary: "Returns the difference of sorted sets",
 	},
 	{
+		Name: "zunionstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
+		FindKeys: sortedSetStoreKeys,
+		Plan:     planSortedSetStore(union),
+		Since:    "2.0.0", Group: "sorted-set", Summary: "Stores the union of sorted sets, without atomicity",
+	},
+	{
+		Name: "zinterstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
+		FindKeys: sortedSetStoreKeys,
+		Plan:     planSortedSetStore(intersection),
+		Since:    "2.0.0", Group: "sorted-set", Summary: "Stores the intersection of sorted sets, without atomicity",
+	},
+	{
+		Name: "zdiffstore", Arity: -4, Flags: Write | DenyOOM | MovableKeys, Role: token.Write,
+		FindKeys: sortedSetStoreKeys,
+		Plan:     planSortedSetStore(difference),
+		Since:    "6.2.0", Group: "sorted-set", Summary: "Stores the difference of sorted sets, without atomicity",
+	},
+	{
+		Name: "zrangestore", Arity: -5, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
+		Plan:  planRangeStore,
+		Since: "6.2.0", Group: "sorted-set", Summary: "Stores a range of members, without atomicity",
+	},
+	{
 		Name: "zintercard", Arity: -3, Flags: ReadOnly | MovableKeys, Role: token.Read, FindKeys: sortedSetKeys,
 		Plan:  planSortedSetOperation(combination{operation: intersection, countOnly: true}),
 		Since: "7.0.0", Group: "sorted-set", Summary: "Counts the members of the intersection of sorted sets",
@@ -387,12 +425,12 @@ var listCommands = []Command{
 	},
 	{
 		Name: "lmove", Arity: 5, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  onSameKey(onList(rotate)),
+		Plan:  planListMove,
 		Since: "6.2.0", Group: "list", Summary: "Moves an element between the ends of a list; limited to one key",
 	},
 	{
 		Name: "rpoplpush", Arity: 3, Flags: Write | DenyOOM, Role: token.Write, KeyArgs: twoKeys,
-		Plan:  onSameKey(onList(rotate)),
+		Plan:  planListMove,
 		Since: "1.2.0", Group: "list", Summary: "Moves the last element to the front; limited to one key",
 	},
 }

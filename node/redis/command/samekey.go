@@ -10,10 +10,10 @@ import (
 )
 
 // This file plans the commands that may change several collections. They are supported if all their keys
-// are the same.
+// are the same. For scripts, see sequence.go.
 
 // planMultiPop returns the Plan function of LMPOP or ZMPOP numkeys key [key ...] side [COUNT count]. The
-// arguments name the sides and build the reply for the popped members. All keys must be equal.
+// arguments name the sides and build the reply for the popped members.
 func planMultiPop(
 	kind collection.Type, leftName, rightName string, reply func([]member) resp.Reply,
 ) func(*Env, [][]byte) Plan {
@@ -34,12 +34,13 @@ func planMultiPop(
 		if !ok || len(options) > 1 {
 			return Plan{Reply: errSyntax}
 		}
-		return planOnOneKey(keys, args, on(kind, func(c *members, _ [][]byte) resp.Reply {
+		plan := planOnOneKey(keys, args, on(kind, func(c *members, _ [][]byte) resp.Reply {
 			if len(c.list) == 0 {
 				return nullArray
 			}
 			return resp.List(resp.Value(keys[0]), reply(c.pop(count, from)))
 		}))
+		return orInScript(plan, popFromFirst(args[0], keys, args[2+len(keys):]))
 	}
 }
 
@@ -59,12 +60,6 @@ func popKeys(args [][]byte) ([][]byte, resp.Reply) {
 
 func elementsReply(list []member) resp.Reply { return namesReply(resp.Array, list) }
 
-// onSameKey returns the Plan function of a command that moves a member from one key to another. That needs
-// atomicity across keys unless both are the same.
-func onSameKey(apply ApplyFunc) func(*Env, [][]byte) Plan {
-	return func(_ *Env, args [][]byte) Plan { return planOnOneKey(args[1:3], args, apply) }
-}
-
 // AreSame reports whether keys names at most one distinct key.
 func AreSame(keys [][]byte) bool {
 	return !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(key, keys[0]) })
@@ -77,5 +72,5 @@ func planOnOneKey(keys, args [][]byte, apply ApplyFunc) Plan {
 		return Plan{Reply: ErrCrossSlot.Reply()}
 	}
 	step := func(entry *Entry, _ [][]byte, now time.Time) resp.Reply { return apply(entry, args, now) }
-	return Plan{Apply: step, Args: keys[:1], Width: 1, Join: joinOne}
+	return planStep(keys[0], step)
 }

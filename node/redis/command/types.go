@@ -9,8 +9,9 @@ import (
 )
 
 var (
-	errWrongType = resp.Errorf("WRONGTYPE Operation against a key holding the wrong kind of value")
-	errNoSuchKey = resp.Errorf("ERR no such key")
+	errWrongType      = resp.Errorf("WRONGTYPE Operation against a key holding the wrong kind of value")
+	errNoSuchKey      = resp.Errorf("ERR no such key")
+	errNoSuchDatabase = resp.Errorf("ERR DB index is out of range")
 )
 
 // wrongType returns the reply to a command on a key of another type. Redis validates the arguments first,

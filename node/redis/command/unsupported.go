@@ -67,8 +67,7 @@ var unsupported = byCommand(map[resp.Feature]string{
 	resp.PubSub:        "publish spublish",
 	resp.Functions:     "fcall fcall_ro",
 	resp.Serialization: "dump migrate restore",
-	resp.OtherCommand: `bitop delex digest lcs move msetex sort sort_ro swapdb
-		copy sdiffstore sinterstore sunionstore zdiffstore zinterstore zrangestore zunionstore`,
+	resp.OtherCommand:  "bitop delex digest lcs move msetex sort sort_ro swapdb",
 })
 
 // absent holds further commands that snakes lacks. Clients expect "ERR unknown command" for them, but

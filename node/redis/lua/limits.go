@@ -55,11 +55,17 @@ func (m *Machine) Work(steps int) {
 // CheckTime aborts the script if it is out of time. Call it after work of unknown cost.
 func (m *Machine) CheckTime() { m.checkTime(0) }
 
+// RestartTime gives the script its full time limit again.
+func (m *Machine) RestartTime() { m.timeBase = m.limits.Clock() }
+
+// Allocated returns the bytes that have been charged so far.
+func (m *Machine) Allocated() int { return m.allocated }
+
 // checkTime aborts the script unless it has time left for the upcoming steps. Looking ahead keeps a
 // long operation that cannot be interrupted from starting.
 func (m *Machine) checkTime(upcoming int) {
 	m.steps = stepsPerCheck
-	if m.limits.Clock()+time.Duration(upcoming)*stepTime > m.limits.Time {
+	if m.limits.Clock()-m.timeBase+time.Duration(upcoming)*stepTime > m.limits.Time {
 		m.abort("the script exceeded its CPU time limit of %v", m.limits.Time)
 	}
 	select {

@@ -25,6 +25,12 @@ type session struct {
 	hasUsedKey   bool
 	hasSucceeded bool
 	logLines     int // the calls of redis.log so far
+	linesToSkip  int // the lines that an earlier run has logged
+
+	turn *turn
+	// calls is recorded if the script may be suspended. nonAtomic is set once it has been resumed.
+	calls     []recordedCall
+	nonAtomic *nonAtomicRun
 	// resp3 is set by redis.setresp(3).
 	resp3 bool
 	// lacks is the first missing feature that the script has tried to use.
@@ -146,7 +152,17 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	if reply.Kind == resp.Error {
 		return reply
 	}
-	return s.applyToBoundKey(m, c, args, keys)
+	if reply, ok := c.CheckInScript(args); !ok {
+		return reply
+	}
+	if s.nonAtomic != nil {
+		return s.nonAtomic.call(m, s.turn, c, args)
+	}
+	reply = s.applyToBoundKey(m, c, args, keys)
+	if s.Rejection == "" {
+		s.record(m, args, reply)
+	}
+	return reply
 }
 
 var errReplyArguments = resp.Errorf("ERR wrong number or type of arguments")
@@ -226,7 +242,7 @@ func logText(c lua.Call) []lua.Value {
 	text := strings.TrimSuffix(string(message), " ")
 	c.Alloc(len(text)) // This bounds how much one script can log.
 	s.logLines++
-	if s.logLines > s.linesLogged {
+	if s.logLines > s.linesToSkip {
 		s.engine.config.Log.Log(levels[level], "message from script", "text", text, "script", s.script.hash)
 	}
 	c.CheckTime()

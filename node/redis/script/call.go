@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/lua"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -18,6 +19,9 @@ type Call struct {
 	Key []byte
 	// ReadOnly is set if the script cannot write, so that it only needs a read of the key.
 	ReadOnly bool
+	// Rejection is the error for a command that needs several keys. The caller may replace it before
+	// Bind. If it is empty, such a command suspends the script instead; see [Call.IsSuspended].
+	Rejection errreply.Error
 
 	engine  *Engine
 	script  *script
@@ -30,6 +34,7 @@ type Call struct {
 	boundAt time.Time
 	// linesLogged is the number of lines that the script logged during Bind. Later runs skip them.
 	linesLogged int
+	suspended   *suspension // of the latest run, or nil
 }
 
 // Parse returns the call for a command, or nil and an error reply. args is the whole command, whose
@@ -40,7 +45,7 @@ func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
 	if reply.Kind == resp.Error {
 		return nil, reply
 	}
-	c := &Call{engine: e, keys: keys, args: args[3+len(keys):], seed: rand.Uint64()}
+	c := &Call{Rejection: command.ErrCrossSlot, engine: e, keys: keys, args: args[3+len(keys):], seed: rand.Uint64()}
 	if !strings.HasPrefix(name, "evalsha") {
 		c.script, c.program, reply = e.register(args[1], &e.evaluated)
 	} else if c.script = e.find(strings.ToLower(string(args[1]))); c.script != nil {
@@ -57,7 +62,8 @@ func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
 
 // run runs the script once. It returns an error instead of a reply if the script was stopped.
 func (s *session) run(ctx context.Context) (reply resp.Reply, err error) {
-	err = s.engine.withMachine(ctx, func(m *lua.Machine) error {
+	err = s.engine.withMachine(ctx, func(m *lua.Machine, t *turn) error {
+		s.turn = t
 		m.Host = s
 		m.OnUndefined = s.noteUndefined
 		m.Seed = s.seed
@@ -80,10 +86,17 @@ func (s *session) run(ctx context.Context) (reply resp.Reply, err error) {
 // finalReply returns the reply to the client for the result of run.
 func (s *session) finalReply(reply resp.Reply, err error) resp.Reply {
 	switch {
-	case err == errSeveralKeys, err == errOtherKey:
+	case err == nil:
+	case err == errSeveralKeys:
+		reply = s.Rejection.Reply()
+	case err == errOtherKey:
 		reply = command.ErrCrossSlot.Reply()
-	case err != nil:
-		reply = s.engine.abortReply(s.script, err)
+	case err == errStopped:
+		reply = s.nonAtomic.failure
+	case s.nonAtomic != nil:
+		reply = s.engine.abortReply(s.script, err, notRolledBack)
+	default:
+		reply = s.engine.abortReply(s.script, err, nothingWritten)
 	}
 	s.noteMissing(reply.Lacks)
 	return reply.Lacking(s.lacks)

@@ -1,4 +1,4 @@
-// Package script implements EVAL, EVALSHA and SCRIPT: Lua scripts that read and modify one key.
+// Package script implements EVAL, EVALSHA and SCRIPT: Lua scripts that are atomic on one key.
 //
 // An [Engine] caches the scripts that the node has received. [Engine.Parse] turns a command into a
 // [Call], and [Call.Bind] finds its key by running it up to the first command that names one. KEYS
@@ -8,11 +8,19 @@
 // commands of package command, so the store can apply it atomically and retry it. A script that fails
 // writes nothing. In Redis, the writes that precede the error persist.
 //
+// # Several keys
+//
+// A command that needs a second key, or that lists keys, is rejected unless the caller allows it. If it
+// does, the script is suspended: its effects on the first key so far are stored atomically, and
+// [Call.RunNonAtomic] continues it with one operation for each further command. A script that uses only
+// one key is therefore always atomic, and no command is executed twice.
+//
 // # Limits
 //
 // Compiling a script and running it each have a budget of CPU time and memory; see [Config]. The
 // budget of a run includes the commands that it calls and the conversion of its result. Time that a
 // script spends waiting for a CPU does not count, so a busy machine delays scripts but does not abort
 // them. At most one script per CPU is active at a time, which bounds their total memory. The others
-// wait in a queue.
+// wait in a queue. A script that waits for one of its commands is not active. Such scripts have a common
+// limit on their memory, and each has limits on its calls and its duration.
 package script

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -45,7 +46,9 @@ type Engine struct {
 	config  Config
 	globals *lua.Table
 	// active holds one element for each script that is being compiled or run.
-	active            chan struct{}
+	active chan struct{}
+	// waitingBytes is the memory of the scripts that have released their element to wait for a command.
+	waitingBytes      atomic.Int64
 	loaded, evaluated cache[*script]
 	compiled          cache[*lua.Program]
 	// elapsed reads the CPU time of a script. Tests replace it to observe every clock check.
@@ -65,36 +68,6 @@ func New(config Config) *Engine {
 		evaluated: cache[*script]{maxBytes: maxEvaluatedBytes},
 		compiled:  cache[*lua.Program]{maxBytes: maxCompiledBytes},
 		elapsed:   cputime.Stopwatch.Elapsed,
-	}
-}
-
-var errQueueTimeout = errors.New("the node is busy with other scripts, so this script did not run")
-
-// withMachine waits for a turn and then calls f with a new machine.
-func (e *Engine) withMachine(ctx context.Context, f func(*lua.Machine) error) error {
-	if !e.acquire(ctx) {
-		return errQueueTimeout
-	}
-	defer func() { <-e.active }()
-	stopwatch := cputime.Start()
-	defer stopwatch.Stop()
-	clock := func() time.Duration { return e.elapsed(stopwatch) }
-	return f(lua.NewMachine(ctx, e.globals, lua.Limits{Time: e.config.Time, Clock: clock, Memory: e.config.Memory}))
-}
-
-func (e *Engine) acquire(ctx context.Context) bool {
-	select {
-	case e.active <- struct{}{}:
-		return true
-	default:
-	}
-	ctx, cancel := context.WithTimeout(ctx, maxQueueWait)
-	defer cancel()
-	select {
-	case e.active <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -134,27 +107,33 @@ func (e *Engine) compile(s *script) (*lua.Program, resp.Reply) {
 	if program != nil {
 		return program, resp.Reply{}
 	}
-	err := e.withMachine(context.Background(), func(m *lua.Machine) (err error) {
+	err := e.withMachine(context.Background(), func(m *lua.Machine, _ *turn) (err error) {
 		program, err = m.Compile(s.body)
 		return err
 	})
 	if _, isSyntax := errors.AsType[*lua.Error](err); isSyntax {
 		return nil, resp.Errorf("ERR Error compiling script (new function): %v", err)
 	} else if err != nil {
-		return nil, e.abortReply(s, err)
+		return nil, e.abortReply(s, err, nothingWritten)
 	}
 	e.compiled.put(s.hash, program, program.Size()+len(s.source))
 	return program, resp.Reply{}
 }
 
+// The states in which an aborted script leaves the store.
+const (
+	nothingWritten = "nothing was written"
+	notRolledBack  = "its earlier writes were not rolled back"
+)
+
 // abortReply returns the reply for an error that the script did not raise itself.
-func (e *Engine) abortReply(s *script, err error) resp.Reply {
+func (e *Engine) abortReply(s *script, err error, state string) resp.Reply {
 	if errors.Is(err, lua.ErrInternal) {
 		e.config.Log.Error("script failed", "script", s.hash, "error", err)
 		return resp.Errorf("ERR %v; see the node's log", lua.ErrInternal)
 	}
-	reply := resp.Errorf("ERR %v; nothing was written", err)
-	if _, isLimit := errors.AsType[*lua.LimitError](err); isLimit {
+	reply := resp.Errorf("ERR %v; %s", err, state)
+	if _, isLimit := errors.AsType[*lua.LimitError](err); isLimit || err == errTooManyCalls || err == errTooLong {
 		reply.Lacks = resp.LargeScripts
 	}
 	return reply

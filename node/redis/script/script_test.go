@@ -84,8 +84,8 @@ func TestKeyMayDependOnTimeAndChance(t *testing.T) {
 	var entry command.Entry
 	applied := bound.Add(2 * time.Second)
 	reply := call.Run(t.Context(), &entry, applied)
-	if string(reply.Text) != string(call.Key) || !entry.Ends.Equal(applied.Add(time.Minute)) {
-		t.Errorf("bound to %s: got %s with the expiry time %v", call.Key, valkeytest.Show(reply), entry.Ends)
+	if string(reply.Text) != string(call.Key) || !entry.ExpiresAt.Equal(applied.Add(time.Minute)) {
+		t.Errorf("bound to %s: got %s with the expiry time %v", call.Key, valkeytest.Show(reply), entry.ExpiresAt)
 	}
 	if strings.Count(log.String(), "before") != 1 || strings.Count(log.String(), "after") != 1 {
 		t.Errorf("want each line once, got\n%s", &log)
@@ -104,7 +104,8 @@ func TestOnlyASecondKeyIsRejected(t *testing.T) {
 		`eval "return #KEYS" 2 k k`:                                                        "(integer) 2",
 		`eval "return redis.call('del', KEYS[1], KEYS[2])" 2 k k`:                          "(integer) 0",
 		`eval "return redis.call('xadd', KEYS[1], 1)" 1 k`:                                 "UNSUPPORTED unknown command 'xadd'",
-		`eval "return redis.call('scan', 0)" 1 k`:                                          "UNSUPPORTED SCAN cannot be called from a script",
+		`eval "return redis.call('scan', 0)" 1 k`:                                          "(error) CROSSSLOT",
+		`eval "return redis.call('flushdb')" 0`:                                            "UNSUPPORTED FLUSHDB cannot be called from a script",
 	} {
 		got := valkeytest.Show(execute(t, e, map[string]*command.Entry{}, valkeytest.Split(t, line)))
 		if !strings.Contains(got, want) {

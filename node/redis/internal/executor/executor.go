@@ -100,13 +100,14 @@ type Executor struct {
 	// batch is the context of the first write in the current batch of commands, or nil.
 	batch context.Context
 
-	stage       stage
-	commandKind Kind         // of the command whose steps are being added
-	transaction *transaction // nil outside EXEC
-	replies     replyBudget
-	writeCount  uint64
-	stageCount  uint64
-	lastWrite   lastWrite
+	stage          stage
+	commandKind    Kind         // of the command whose steps are being added
+	transaction    *transaction // nil outside EXEC
+	replies        replyBudget
+	writeCount     uint64
+	uncertainCount uint64
+	stageCount     uint64
+	lastWrite      lastWrite
 }
 
 // New returns the executor for a new connection.
@@ -200,6 +201,9 @@ func (e *Executor) estimateSize(key string, step Step, t *task) int64 {
 // WriteCount returns how many tasks may have written so far. If it has not changed since a command
 // started, the command can be retried.
 func (e *Executor) WriteCount() uint64 { return e.writeCount }
+
+// UncertainCount returns how many tasks have failed so far although they may have written.
+func (e *Executor) UncertainCount() uint64 { return e.uncertainCount }
 
 // ApplyWithoutKey executes a command that has a key handler but names no key, such as OBJECT HELP.
 func (e *Executor) ApplyWithoutKey(apply command.ApplyFunc, args [][]byte) resp.Reply {

@@ -76,6 +76,14 @@ func (e *Executor) ReserveReply(n int64) error {
 	return e.replies.memory.Grow(n)
 }
 
+// Consume calls run, which executes a command for a script, and releases the memory of its reply, which
+// is not sent to the client. No stage may be open before or after run.
+func (e *Executor) Consume(run func() resp.Reply) resp.Reply {
+	defer e.replies.used.Store(e.replies.used.Load())
+	defer e.replies.memory.ShrinkTo(e.replies.memory.Held())
+	return run()
+}
+
 // IsBatchFull reports whether the replies should be sent before more commands are added.
 func (e *Executor) IsBatchFull() bool {
 	return e.stage.readBytes+e.replies.used.Load() > maxBatchBytes

@@ -52,6 +52,9 @@ func (e *Executor) Run() {
 		if t.mayHaveWritten() {
 			e.writeCount++
 		}
+		if t.mayHaveWritten() && t.err != nil {
+			e.uncertainCount++
+		}
 		e.lastWrite.record(t)
 		e.transaction.record(t)
 	}

@@ -1,0 +1,141 @@
+package command
+
+import (
+	"slices"
+
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// Runner executes the operations of a [Plan.Sequence]. Each has finished when its method returns.
+type Runner interface {
+	// Run executes a plan that has Apply in the selected database, and RunIn in another one.
+	Run(plan Plan) resp.Reply
+	RunIn(database int, plan Plan) resp.Reply
+	// Call executes a valid command of the registry.
+	Call(name string, args ...[]byte) resp.Reply
+	// Database returns the number of the selected database.
+	Database() int
+	// CheckKey returns an error reply if a name is invalid or outside the token's scope.
+	CheckKey(database int, name []byte) resp.Reply
+	// IsUncertain reports whether an operation so far has an unknown outcome.
+	IsUncertain() bool
+}
+
+// NonAtomicAdvice ends the error for a request that works if the operator gives up atomicity.
+const NonAtomicAdvice = " To allow this without atomicity or rollback, which suits caches but not locks, " +
+	"semaphores or queues, add multi-key=non-atomic to the token, or start nodes that have no tokens with " +
+	"--multi-key non-atomic."
+
+var errNeedsNonAtomic = (ErrCrossSlot + NonAtomicAdvice).Reply()
+
+// The rest of this file holds the commands whose purpose is to be atomic across keys. Clients cannot use
+// them on different keys. A script that has given up atomicity can, because it could make the same calls
+// itself.
+
+// orInScript gives a plan that was rejected for its keys a sequence that only scripts may run.
+func orInScript(plan Plan, sequence func(Runner) resp.Reply) Plan {
+	if plan.Apply == nil {
+		plan.Sequence = sequence
+		plan.IsForScripts = true
+	}
+	return plan
+}
+
+func isZeroOrError(r resp.Reply) bool { return r.Kind == resp.Error || r.Integer == 0 }
+
+// planSetMove plans SMOVE source destination member. Between two keys, it adds the member before it
+// removes it, so that the member cannot be lost.
+func planSetMove(_ *Env, args [][]byte) Plan {
+	source := args[1]
+	destination := args[2]
+	return orInScript(planOnOneKey(args[1:3], args, onSet(smove)), func(r Runner) resp.Reply {
+		if exists := r.Call("exists", source); isZeroOrError(exists) {
+			return exists
+		}
+		if size := r.Call("scard", destination); size.Kind == resp.Error {
+			return size
+		}
+		if found := r.Call("sismember", source, args[3]); isZeroOrError(found) {
+			return found
+		}
+		if added := r.Call("sadd", destination, args[3]); added.Kind == resp.Error {
+			return added
+		}
+		return r.Call("srem", source, args[3])
+	})
+}
+
+// planListMove plans LMOVE source destination LEFT|RIGHT LEFT|RIGHT or RPOPLPUSH source destination.
+// Between two keys, it pops the element before it pushes it, so that only one client receives it.
+func planListMove(_ *Env, args [][]byte) Plan {
+	source := args[1]
+	destination := args[2]
+	return orInScript(planOnOneKey(args[1:3], args, onList(rotate)), func(r Runner) resp.Reply {
+		from, to, ok := parseMove(args)
+		if !ok {
+			return errSyntax
+		}
+		switch length := r.Call("llen", source); {
+		case length.Kind == resp.Error:
+			return length
+		case length.Integer == 0:
+			return null
+		}
+		if length := r.Call("llen", destination); length.Kind == resp.Error {
+			return length
+		}
+		element := r.Call(from.prefix()+"pop", source)
+		if element.Kind != resp.Bulk {
+			return element
+		}
+		pushed := r.Call(to.prefix()+"push", destination, element.Text)
+		if pushed.Kind != resp.Error {
+			return element
+		}
+		if r.IsUncertain() || r.Call(from.prefix()+"push", source, element.Text).Kind == resp.Error {
+			return resp.Errorf("ERR an element was removed from the source and may be lost: %s", pushed.Text)
+		}
+		return pushed
+	})
+}
+
+// prefix returns the first letter of the push and pop commands for a side.
+func (s side) prefix() string {
+	if s == right {
+		return "r"
+	}
+	return "l"
+}
+
+// popFromFirst returns the sequence for LMPOP or ZMPOP, which tries one key at a time.
+func popFromFirst(name []byte, keys, options [][]byte) func(Runner) resp.Reply {
+	return func(r Runner) resp.Reply {
+		for _, key := range keys {
+			reply := r.Call(string(name), slices.Concat([][]byte{[]byte("1"), key}, options)...)
+			if reply.Kind != resp.NullArray {
+				return reply
+			}
+		}
+		return nullArray
+	}
+}
+
+// setIfAllAbsent returns the sequence for MSETNX, which is EXISTS followed by MSET.
+func setIfAllAbsent(pairs [][]byte) func(Runner) resp.Reply {
+	return func(r Runner) resp.Reply {
+		var keys [][]byte
+		for pair := range slices.Chunk(pairs, 2) {
+			keys = append(keys, pair[0])
+		}
+		switch found := r.Call("exists", keys...); {
+		case found.Kind == resp.Error:
+			return found
+		case found.Integer > 0:
+			return number(0)
+		}
+		if reply := r.Call("mset", pairs...); reply.Kind == resp.Error {
+			return reply
+		}
+		return number(1)
+	}
+}

@@ -1,0 +1,87 @@
+package redis
+
+import (
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// runSequence executes a plan that has Sequence, after all earlier commands and before all later ones.
+func (s *session) runSequence(c *call, plan *command.Plan) {
+	isGuarded := s.transaction.isOpen() && s.transaction.watch != nil
+	if isGuarded || plan.IsForScripts && !s.isInScript {
+		c.reply = command.ErrCrossSlot.Reply()
+		return
+	}
+	s.executor.Run()
+	if s.client.LocalReads && !plan.ReadOnly { // A write must not be based on a stale read.
+		s.setLocalReads(false)
+		defer s.setLocalReads(true)
+	}
+	started := time.Now()
+	writesBefore := s.writeCount()
+	c.reply = plan.Sequence(sequence{session: s, call: c, uncertainBefore: s.executor.UncertainCount()})
+	if s.writeCount() != writesBefore {
+		c.reply = errreply.NotRetryable(c.reply, errreply.PartlyWritten)
+	}
+	c.trace.Took = time.Since(started)
+}
+
+// setLocalReads changes the consistency level of reads. No stage of the executor may be open.
+func (s *session) setLocalReads(isLocal bool) {
+	s.client.LocalReads = isLocal
+	s.executor.ReadLevel = s.readLevel()
+}
+
+// execute executes a valid command that is part of another one, and returns its reply.
+func (s *session) execute(cmd *command.Command, args [][]byte) resp.Reply {
+	c := s.start(cmd, args)
+	s.executor.Run()
+	return c.result()
+}
+
+// sequence implements command.Runner for one call.
+type sequence struct {
+	session         *session
+	call            *call
+	uncertainBefore uint64
+}
+
+// Run implements command.Runner.
+func (q sequence) Run(plan command.Plan) resp.Reply {
+	step := &call{cmd: q.call.cmd, args: q.call.args}
+	q.session.executor.Trace = &q.call.trace
+	q.session.startSteps(step, &plan)
+	q.session.executor.Run()
+	return step.result()
+}
+
+// RunIn implements command.Runner.
+func (q sequence) RunIn(database int, plan command.Plan) resp.Reply {
+	client := &q.session.client
+	defer func(selected int) { client.Database = selected }(client.Database)
+	client.Database = database
+	return q.Run(plan)
+}
+
+// Call implements command.Runner.
+func (q sequence) Call(name string, args ...[]byte) resp.Reply {
+	cmd, _ := command.Find([]byte(name))
+	return q.session.execute(cmd, append([][]byte{[]byte(name)}, args...))
+}
+
+// Database implements command.Runner.
+func (q sequence) Database() int { return q.session.client.Database }
+
+// CheckKey implements command.Runner.
+func (q sequence) CheckKey(database int, name []byte) resp.Reply {
+	if _, err := q.session.view.keyspace.Database(database, q.session.readLevel()).Key(name); err != nil {
+		return errreply.ForRead(err)
+	}
+	return resp.Reply{}
+}
+
+// IsUncertain implements command.Runner.
+func (q sequence) IsUncertain() bool { return q.session.executor.UncertainCount() != q.uncertainBefore }
