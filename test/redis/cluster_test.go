@@ -125,3 +125,27 @@ func TestScriptsStayAtomicOnTheirFirstKey(t *testing.T) {
 		t.Errorf("got the counters %d and %d after %d successful and %d failed scripts", count, thirds, len(seen), failures)
 	}
 }
+
+func TestShutdownStopsALongScriptWithAReply(t *testing.T) {
+	t.Parallel()
+	nodes := cluster.New(t, cluster.Options{Nodes: 1, Args: []string{"--multi-key", "non-atomic", "--drain-timeout", "1m"}})
+	nodes.Start()
+	n := nodes.Node(0)
+	application := connectTo(t, n)
+	observer := connectTo(t, n)
+	result := make(chan error, 1)
+	go func() {
+		_, err := application.Do("eval", "while true do redis.call('incr', 'a') redis.call('incr', 'b') end", "0")
+		result <- err
+	}()
+	nodes.Await(time.Minute, "the script has reached its second key", func() error {
+		if reply, err := observer.Do("exists", "b"); string(reply) != "1" {
+			return fmt.Errorf("got %q, %v", reply, err)
+		}
+		return nil
+	})
+	n.Stop()
+	if got := fmt.Sprint(<-result); !strings.Contains(got, "earlier writes remain") || !strings.Contains(got, "shutting down") {
+		t.Errorf("got %s, want an error that reports the shutdown and the earlier writes", got)
+	}
+}
