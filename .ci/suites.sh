@@ -89,6 +89,7 @@ system_wait='
 '
 
 system_alone='
+  test/faults:OnSlowDisks               cluster server redis
   test                                  server
   test/overload                         server
   test/scale                            cluster

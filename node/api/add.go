@@ -33,8 +33,7 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	var sum []byte
 	var rejection error
-	var receipt replication.Receipt
-	err = a.limitUpdate(w, r, args.key, func(ctx context.Context) error {
+	receipt, err := a.limitUpdate(w, r, args.key, func(ctx context.Context) (replication.Receipt, error) {
 		change := func(current replication.Record) (replication.Record, bool) {
 			next, err := add.addTo(current)
 			if err == nil && next.Ends == 0 {
@@ -44,8 +43,7 @@ func (a *API) addToKey(w *web.Response, r *http.Request, args arguments) error {
 			rejection = err
 			return next, err == nil
 		}
-		receipt, err = a.Coordinator.Update(ctx, access.Update{Key: args.key, Change: change, Level: args.level})
-		return err
+		return a.Coordinator.Update(ctx, access.Update{Key: args.key, Change: change, Level: args.level})
 	})
 	w.SetAcks(receipt)
 	_, unchanged := errors.AsType[*replication.ConditionError](err)

@@ -74,26 +74,31 @@ func (a *API) writeValue(
 	w *web.Response, r *http.Request,
 	condition precondition, ttl time.Duration, v replication.Record, level replication.Level,
 ) (receipt replication.Receipt, err error) {
-	err = a.limitWrite(w, r, int64(len(v.Value)), func(ctx context.Context) error {
+	return a.limitWrite(w, r, int64(len(v.Value)), func(ctx context.Context) (replication.Receipt, error) {
 		write := access.Write{Key: v.Key, Value: v.Value, ContentType: v.ContentType, TTL: ttl, Level: level}
-		receipt, err = condition.write(ctx, a.Coordinator, write)
+		return condition.write(ctx, a.Coordinator, write)
+	})
+}
+
+// writeFunc performs a write with the given context.
+type writeFunc func(ctx context.Context) (replication.Receipt, error)
+
+// limitWrite calls write once writeLimiter admits a value of the given size. An admitted write
+// continues even if the client disconnects.
+func (a *API) limitWrite(w *web.Response, r *http.Request, size int64, write writeFunc) (replication.Receipt, error) {
+	var receipt replication.Receipt
+	err := w.WithLimit(r.Context(), a.writeLimiter, size, func() (err error) {
+		started := time.Now()
+		receipt, err = write(context.WithoutCancel(r.Context()))
+		a.writeLimiter.Observe(size, started.Add(receipt.KeyWait)) // a contended key is no sign of overload
 		return err
 	})
 	return receipt, err
 }
 
-// limitWrite calls write once writeLimiter admits a value of the given size. An admitted write
-// continues even if the client disconnects.
-func (a *API) limitWrite(w *web.Response, r *http.Request, size int64, write func(ctx context.Context) error) error {
-	return w.WithLimit(r.Context(), a.writeLimiter, size, func() error {
-		defer a.writeLimiter.Observe(size, time.Now())
-		return write(context.WithoutCancel(r.Context()))
-	})
-}
-
 // limitUpdate is like limitWrite, for a read-modify-write of key. It estimates the size from the
 // local replica, which is almost always up to date.
-func (a *API) limitUpdate(w *web.Response, r *http.Request, key string, write func(ctx context.Context) error) error {
+func (a *API) limitUpdate(w *web.Response, r *http.Request, key string, write writeFunc) (replication.Receipt, error) {
 	local, _ := a.Store.Lookup(key) // the size is 0 if there is no record
 	return a.limitWrite(w, r, local.Size, write)
 }

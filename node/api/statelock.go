@@ -92,7 +92,7 @@ func (a *API) updateLock(
 	w *web.Response, r *http.Request, key string, change func(lock []byte) (next []byte),
 ) (lock []byte, err error) {
 	key += stateLockSuffix
-	err = a.limitUpdate(w, r, key, func(ctx context.Context) error {
+	_, err = a.limitUpdate(w, r, key, func(ctx context.Context) (replication.Receipt, error) {
 		change := func(current replication.Record) (next replication.Record, write bool) {
 			var before []byte
 			if !current.Version.IsZero() && !current.Deleted {
@@ -105,8 +105,7 @@ func (a *API) updateLock(
 				Deleted:     lock == nil,
 			}, !bytes.Equal(lock, before)
 		}
-		_, err := a.Coordinator.Update(ctx, access.Update{Key: key, Change: change})
-		return err
+		return a.Coordinator.Update(ctx, access.Update{Key: key, Change: change})
 	})
 	if _, unchanged := errors.AsType[*replication.ConditionError](err); unchanged {
 		err = nil

@@ -55,8 +55,8 @@ func (a *API) renewValue(
 				"Omit either value=keep or the body. Nothing was written.")
 	}
 	var expiryErr error
-	err = a.limitUpdate(w, r, key, func(ctx context.Context) error {
-		receipt, err = condition.resolveConflict(ctx, a.Coordinator, key, func() (replication.Receipt, error) {
+	receipt, err = a.limitUpdate(w, r, key, func(ctx context.Context) (replication.Receipt, error) {
+		return condition.resolveConflict(ctx, a.Coordinator, key, func() (replication.Receipt, error) {
 			change := func(current replication.Record) (next replication.Record, write bool) {
 				exists := !current.Version.IsZero() && !current.Deleted
 				next = current
@@ -65,7 +65,6 @@ func (a *API) renewValue(
 			}
 			return a.Coordinator.Update(ctx, access.Update{Key: key, Change: change, Alone: true, Level: level})
 		})
-		return err
 	})
 	if _, unchanged := errors.AsType[*replication.ConditionError](err); unchanged && expiryErr != nil {
 		err = expiryErr

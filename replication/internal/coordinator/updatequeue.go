@@ -59,11 +59,13 @@ func (q *updateQueue) add(u *update) (isFirst bool) {
 	return isFirst
 }
 
-// snapshot returns the updates that are queued for a target now.
-func (q *updateQueue) snapshot(t target) []*update {
+// snapshot returns the updates that are queued for a target now, and whether several clients have been
+// waiting for it.
+func (q *updateQueue) snapshot(t target) (updates []*update, isHot bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.byTarget[t].updates
+	b := q.byTarget[t]
+	return b.updates, max(len(b.updates), b.clients) > 1
 }
 
 // maxGather limits the pause between two rounds on a hot key.
@@ -133,7 +135,9 @@ func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error)
 		written = u.abandon()
 		cause = ctx.Err()
 	}
-	return r.Receipt(version.Version{}), u.explain(r.QuorumError(written, cause), written)
+	receipt := r.Receipt(version.Version{})
+	receipt.KeyWait = time.Since(u.began)
+	return receipt, u.explain(r.QuorumError(written, cause), written)
 }
 
 // isNoOp reports whether the update is known to leave the record unchanged. If this node's own record
@@ -197,7 +201,7 @@ func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
 	}
 	p.isOverdue = func() bool { return slices.ContainsFunc(updates, (*update).isOverdue) }
 	p.beforePrepare = func() {
-		updates = c.updates.snapshot(t)
+		updates, p.isHot = c.updates.snapshot(t)
 		for _, u := range updates {
 			p.highest = later(p.highest, u.above)
 		}

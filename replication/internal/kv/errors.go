@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -66,6 +67,9 @@ type Receipt struct {
 	Missing []string
 	// ExpiresAt is the expiry time of a value that was written with a TTL, as in Record.ExpiresAt.
 	ExpiresAt int64
+	// KeyWait is how long an update waited for its turn at the key. That part of its latency depends on the
+	// contention for the key, not on the load of this node.
+	KeyWait time.Duration
 }
 
 // Written indicates whether a failed write may have taken effect.

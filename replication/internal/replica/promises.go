@@ -73,6 +73,20 @@ func (l *leases) observeWrite(took time.Duration) {
 	l.writeLatency.Store(old + (int64(min(took, maxLeaseTime/writesPerLease))-old)/4)
 }
 
+// observePromises extends the leases of promises whose sync was slower than the estimate, and raises the
+// estimate immediately. The first round on a disk that has suddenly slowed down would otherwise lose its
+// lease. Fast promises are no sample, because most of them need no sync.
+func (l *leases) observePromises(requests []kv.PromiseRequest, took time.Duration) {
+	took = min(took, maxLeaseTime/writesPerLease)
+	if writesPerLease*took <= l.duration() {
+		return
+	}
+	l.writeLatency.Store(int64(took))
+	for _, f := range requests {
+		l.update(f.Key, f.Version.Origin, func(k *lease) { k.expires = time.Now().Add(l.duration()) })
+	}
+}
+
 // duration returns how long a new lease lasts. If a lease expired during its round, another
 // proposer could overtake that round, and the outcome of its updates would be unknown.
 func (l *leases) duration() time.Duration {
@@ -222,7 +236,10 @@ func (r *Replica) PromiseAll(requests []kv.PromiseRequest) []kv.Outcome {
 	if len(leased) == 0 {
 		return outcomes
 	}
-	for n, o := range r.Store.PromiseAll(leased) {
+	start := time.Now()
+	promised := r.Store.PromiseAll(leased)
+	r.leases.observePromises(leased, time.Since(start))
+	for n, o := range promised {
 		outcomes[indexes[n]] = o
 		if o.Err != nil {
 			r.leases.release(leased[n].Key, leased[n].Version)

@@ -64,7 +64,9 @@ func (s *Sender) writeTo(p *part, until time.Time, t *turn) {
 		if err != nil {
 			outcomes = nil
 		} else {
-			s.latencies.observe(p.id, time.Since(sent))
+			took := time.Since(sent)
+			s.latencies.observe(p.id, took)
+			s.observeWrite(p.id, took)
 		}
 		s.Report(p.id, sent, cmp.Or(err, p.findInvalid(outcomes)))
 		if errors.Is(err, kv.ErrDiskFull) { // it concerns the whole call, so the records may be stored

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// latencies holds a moving average of the latency of each peer. The samples are writes and status
-// exchanges. Both go to all live peers, so the averages stay comparable and current without extra
-// messages. The zero value is ready to use, and it is safe for concurrent use.
+// latencies holds a moving average of the latency of each replica. The samples come from writes and
+// status exchanges. Both go to all live peers, so the averages stay comparable and current without
+// extra messages. The zero value is ready to use, and it is safe for concurrent use.
 type latencies struct {
 	byID sync.Map // of *atomic.Int64, in nanoseconds
 }

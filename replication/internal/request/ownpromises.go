@@ -71,6 +71,7 @@ func (q *ownPromises) work(s *Sender) {
 		}
 		for i, o := range s.Replica.PromiseAll(requests) {
 			if !requests[i].Releases {
+				calls[i].observePromise(o.Err)
 				calls[i].Deliver(Reply{Current: o.Current, Err: o.Err})
 			}
 		}

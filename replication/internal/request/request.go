@@ -40,6 +40,8 @@ type Request struct {
 	prefersNearest bool
 	// RequireLocal is true if this node must be one of the replicas that respond.
 	RequireLocal bool
+	// SkipsSlow is true while prepare messages are not sent to members with slow disks, see isSlow.
+	SkipsSlow bool
 
 	Level quorum.Level
 	Self  string

@@ -87,8 +87,15 @@ func (e *Executor) admitAndRun(tasks []*task) {
 		e.readAll(tasks)
 		return
 	}
-	defer limit.Observe(cost, time.Now()) // the write limit adapts to the speed of the disks
+	started := time.Now()
 	e.writeAll(ctx, tasks)
+	// The write limit adapts to the speed of the disks. Admitting fewer writes would not shorten the wait
+	// for a contended key, whose updates share their rounds.
+	keyWait := time.Duration(0)
+	for _, t := range tasks {
+		keyWait = max(keyWait, t.receipt.KeyWait)
+	}
+	limit.Observe(cost, started.Add(keyWait))
 }
 
 // separateIfRejected runs the steps of t one at a time if they were rejected together for lack of space or

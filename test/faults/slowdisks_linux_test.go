@@ -1,0 +1,95 @@
+//go:build system
+
+package faults
+
+import (
+	"fmt"
+	"net/http"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/test/cluster"
+	"github.com/protocol7/snakes/test/contents"
+)
+
+// slowDown delays every sync of a node until the end of the test.
+func slowDown(t testing.TB, n *cluster.Node, latency time.Duration) {
+	t.Helper()
+	if _, err := exec.LookPath("strace"); err != nil {
+		cluster.SkipMissing(t, "%v", err)
+	}
+	stop, err := attachStrace(n.PID(), "fdatasync,fsync,syncfs", fmt.Sprint("delay_enter=", latency.Microseconds()))
+	cluster.Must(t, err)
+	t.Cleanup(func() {
+		n.KillIfRunning()
+		cluster.Must(t, stop())
+	})
+}
+
+// incrementFor runs 64 clients, spread over nodes, that increment one key for the given time. If useHTTP is
+// set, half of them use HTTP. It returns the increments per second. Every increment must succeed.
+func incrementFor(t testing.TB, duration time.Duration, useHTTP bool, nodes ...*cluster.Node) float64 {
+	var done, failed atomic.Int64
+	var running sync.WaitGroup
+	began := time.Now()
+	for client := range 64 {
+		e := contents.EndpointOf(nodes[client%len(nodes)])
+		increment := func() error {
+			_, err := e.Do("INCR", "counter")
+			return err
+		}
+		if useHTTP && client%2 == 0 {
+			increment = func() error {
+				if r := e.Request(http.MethodPost, "/counter?add=1", "", nil); r.Status != http.StatusOK {
+					return fmt.Errorf("%+v", r)
+				}
+				return nil
+			}
+		}
+		running.Go(func() {
+			defer e.Redis.Close()
+			defer e.HTTP.CloseIdleConnections()
+			for time.Since(began) < duration {
+				if err := increment(); err == nil {
+					done.Add(1)
+				} else if failed.Add(1) <= 5 {
+					t.Errorf("increment through %s: %v", e.URL, err)
+				}
+			}
+		})
+	}
+	running.Wait()
+	if failed.Load() > 0 {
+		t.Errorf("%d of %d increments failed", failed.Load(), failed.Load()+done.Load())
+	}
+	return float64(done.Load()) / time.Since(began).Seconds()
+}
+
+func TestAContendedCounterOnSlowDisksHasNoErrors(t *testing.T) {
+	c := cluster.Start(t, members)
+	for _, n := range c.Nodes() {
+		slowDown(t, n, 100*time.Millisecond)
+	}
+	t.Logf("%.0f increments per second", incrementFor(t, 15*time.Second, true, c.Nodes()...))
+}
+
+// BenchmarkOneSlowDisk reports the throughput of a contended INCR while one node needs 200 ms per sync,
+// relative to the same cluster before. The clients use the other two nodes. Each node is the slow one once,
+// so one of the results has a slow arbiter.
+func BenchmarkOneSlowDisk(b *testing.B) {
+	for slow := range members {
+		b.Run(fmt.Sprint("node ", slow), func(b *testing.B) {
+			c := cluster.Start(b, members)
+			healthy := []*cluster.Node{c.Node((slow + 1) % members), c.Node((slow + 2) % members)}
+			before := incrementFor(b, 5*time.Second, false, healthy...)
+			slowDown(b, c.Node(slow), 200*time.Millisecond)
+			after := incrementFor(b, 10*time.Second, false, healthy...)
+			b.ReportMetric(before, "INCR/s")
+			b.ReportMetric(after/before, "ratio")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
