@@ -28,7 +28,7 @@
 //   - clone: a second process with the same node id, which runs on a copy of the data directory.
 //   - live: the node gossips and responded to the last request, so requests may be sent to it.
 //     Callers report the outcome of their requests through [Membership.Failed] and
-//     [Membership.Answered].
+//     [Membership.Responded].
 //   - suspect: the node gossips but does not respond to requests, or it has just become a member
 //     and does not gossip yet. This is unrelated to memberlist's own suspicion, which memberlist
 //     does not expose.

@@ -105,7 +105,7 @@ func (m *Membership) reportForeignNodes(loggedAt *time.Time) {
 	}
 }
 
-// explainForeignNode returns the error that Apart reports on a single-node cluster that has had
+// explainForeignNode returns the error that JoinProblem reports on a single-node cluster that has had
 // contact with the foreign node at address.
 func explainForeignNode(address string) error {
 	return fmt.Errorf("this node is a single-node cluster, but another cluster with the same name, at %s, "+

@@ -268,7 +268,7 @@ func TestALongSplitHeals(t *testing.T) {
 	})
 }
 
-// awaitApart waits until the error from n.Apart contains words.
+// awaitApart waits until the error from n.JoinProblem contains words.
 func awaitApart(t *testing.T, n *node, words string) {
 	t.Helper()
 	until(t, func() string {

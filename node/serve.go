@@ -182,7 +182,8 @@ func (n *Node) planArchive(cause error) {
 			return
 		}
 		keep := []string{"roster", "members", "cluster", replication.NextGenerationState, disk.LossState}
-		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: append(replication.LegacyConflictStates(), keep...)}
+		keep = append(replication.LegacyConflictStates(), keep...)
+		n.archive = &disk.ArchiveOptions{Reason: reasonRolledBack, Keep: keep}
 	case errors.Is(cause, membership.ErrOtherHistory):
 		n.logger.Warn("joining another cluster; " +
 			"archiving this node's data and writing the records that the cluster has never had")

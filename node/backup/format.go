@@ -28,7 +28,8 @@ const (
 	// MaxContentType is the maximum length of a content type in bytes.
 	MaxContentType = replication.MaxContentType
 	// maxBody is the maximum size of a frame's body.
-	maxBody = MaxValue + replication.ConflictOverhead + 1 + replication.MaxKeyBytes + version.Size + 1 + 8 + 2 + MaxContentType
+	maxBody = MaxValue + replication.ConflictOverhead + 1 + replication.MaxKeyBytes + version.Size +
+		1 + 8 + 2 + MaxContentType
 	// maxText is the maximum size of the JSON in a header or trailer.
 	maxText = 64 << 10
 

@@ -68,7 +68,8 @@ func (l *Log) Add(part string, level hclog.Level, message string, fields ...[]an
 	if level < hclog.Info || level > hclog.Error {
 		return
 	}
-	e := Event{Time: time.Now(), Level: level.String(), Component: part, Message: message, Fields: make(map[string]string)}
+	e := Event{Time: time.Now(), Level: level.String(), Component: part, Message: message}
+	e.Fields = make(map[string]string)
 	for _, pairs := range fields {
 		for i := 0; i+1 < len(pairs); i += 2 {
 			name := fmt.Sprint(pairs[i])

@@ -150,7 +150,8 @@ func (r *run) findRevived(etags map[string][]string) (wrong []history.Violation)
 func (r *run) awaitCopies(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.Recovery+copyLimit)
 	defer cancel()
-	for healthy := time.Now(); !r.compareCopies(ctx) && len(r.Violations) == 0 && ctx.Err() == nil; time.Sleep(retryPause) {
+	healthy := time.Now()
+	for ; !r.compareCopies(ctx) && len(r.Violations) == 0 && ctx.Err() == nil; time.Sleep(retryPause) {
 		if !r.members.healthySince().IsZero() {
 			healthy = time.Now()
 		} else if time.Since(healthy) > marginAfter {

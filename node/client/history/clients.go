@@ -131,7 +131,9 @@ func (c *Clients) onceKey(i int) string { return fmt.Sprintf("%sonce%d", c.Prefi
 func (c *Clients) Send(o Operation) Operation {
 	o.Client = -1
 	o.Setting = cmp.Or(o.Setting, "d")
-	return c.record(o, func(method, body string) Response { return c.Nodes[o.Node].Request(method, "/"+o.Key, body, nil) })
+	return c.record(o, func(method, body string) Response {
+		return c.Nodes[o.Node].Request(method, "/"+o.Key, body, nil)
+	})
 }
 
 // doOne sends one request and records it.
@@ -195,7 +197,9 @@ func (c *Clients) doRedis(o Operation, counts bool, random *rand.Rand) Operation
 	default:
 		o.Kind = Put
 	}
-	return c.record(o, func(method, body string) Response { return c.Nodes[o.Node].askRedis(method, o.Key, body, n < 5) })
+	return c.record(o, func(method, body string) Response {
+		return c.Nodes[o.Node].askRedis(method, o.Key, body, n < 5)
+	})
 }
 
 // drawKey returns a random key of a setting.

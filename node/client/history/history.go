@@ -38,7 +38,7 @@ const (
 	Done outcome = "done"
 	// Absent means that a Get or Take found no value.
 	Absent outcome = "absent"
-	// Rejected means that the operation had no effect: the status was 4xx, or "written" was false.
+	// Refused means that the operation had no effect: the status was 4xx, or "written" was false.
 	Refused outcome = "refused"
 	// Unknown means that there was no response, or an inconclusive one. A write may then take
 	// effect at any later time.
@@ -163,7 +163,7 @@ func (o Operation) precondition() http.Header {
 	return http.Header{"If-Match": {`"` + o.After.String() + `"`}}
 }
 
-// Responded reports whether the node executed the operation.
+// Answered reports whether the node executed the operation.
 func (o Operation) Answered() bool { return o.Outcome == Done || o.Outcome == Absent }
 
 // Found is the value that a node stores for a key.
@@ -244,7 +244,7 @@ func (h *History) Len() int {
 	return len(h.Operations)
 }
 
-// Responded returns how many operations the nodes have executed.
+// Answered returns how many operations the nodes have executed.
 func (h *History) Answered() (count int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

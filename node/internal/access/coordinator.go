@@ -183,7 +183,9 @@ func (c *Coordinator) ConflictVersions(ctx context.Context, key string, l level)
 }
 
 // GetConflictValue returns the conflicting value of key that has version v.
-func (c *Coordinator) GetConflictValue(ctx context.Context, key string, v version.Version) (replication.ConflictValue, error) {
+func (c *Coordinator) GetConflictValue(
+	ctx context.Context, key string, v version.Version,
+) (replication.ConflictValue, error) {
 	if err := c.policy.CheckRead(key); err != nil {
 		return replication.ConflictValue{}, err
 	}

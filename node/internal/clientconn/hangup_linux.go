@@ -18,7 +18,8 @@ func hasHungUp(c net.Conn) (hungUp bool) {
 	raw, err := socket.SyscallConn()
 	if err == nil {
 		err = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1) // otherwise the ACK follows within 40 ms
+			// If this fails, the ACK follows within 40 ms.
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1)
 			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 			hungUp = err == nil && info.State != unix.BPF_TCP_ESTABLISHED // the BPF_ names are those of the TCP states
 		})

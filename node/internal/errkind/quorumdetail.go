@@ -81,8 +81,8 @@ func describeQuorum(e *replication.QuorumError, namesLevel bool) string {
 			"Read the key before you retry."
 	}
 	if errors.Is(e.Err, replication.ErrDeadline) && e.Written == replication.WrittenNo {
-		return "The write timed out before it could be applied, because its key is busy or this node was paused or is " +
-			"overloaded. Nothing was written. Retry the write."
+		return "The write timed out before it could be applied, because its key is busy or this node was paused " +
+			"or is overloaded. Nothing was written. Retry the write."
 	}
 	var b strings.Builder
 	if e.JustExpired {

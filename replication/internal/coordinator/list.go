@@ -52,7 +52,9 @@ func (c *Coordinator) List(ctx context.Context, span kv.Span, level quorum.Level
 }
 
 // ListWithLocal is like List, but fails unless this node is one of the replicas that respond.
-func (c *Coordinator) ListWithLocal(ctx context.Context, span kv.Span, level quorum.Level) (Listing, kv.Receipt, error) {
+func (c *Coordinator) ListWithLocal(
+	ctx context.Context, span kv.Span, level quorum.Level,
+) (Listing, kv.Receipt, error) {
 	return c.listLive(ctx, span, level, true)
 }
 

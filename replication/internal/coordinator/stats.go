@@ -41,10 +41,15 @@ func (c *Coordinator) Stats() CoordinatorStats {
 type requestStats struct{ puts, deletes, gets, lists outcomeCounter }
 
 // outcomeCounter holds the counters behind Outcomes.
-type outcomeCounter struct{ ok, tooFew, unknown, abandoned atomic.Uint64 }
+type outcomeCounter struct{ ok, unavailable, unknown, abandoned atomic.Uint64 }
 
 func (o *outcomeCounter) outcomes() Outcomes {
-	return Outcomes{OK: o.ok.Load(), Unavailable: o.tooFew.Load(), Unknown: o.unknown.Load(), Abandoned: o.abandoned.Load()}
+	return Outcomes{
+		OK:          o.ok.Load(),
+		Unavailable: o.unavailable.Load(),
+		Unknown:     o.unknown.Load(),
+		Abandoned:   o.abandoned.Load(),
+	}
 }
 
 // count records a request that finished with err.
@@ -56,14 +61,14 @@ func (o *outcomeCounter) count(err error) {
 	missed, isMissed := errors.AsType[*kv.QuorumError](err)
 	switch {
 	case errors.Is(err, kv.ErrNotReady):
-		o.tooFew.Add(1)
+		o.unavailable.Add(1)
 	case !isMissed: // an invalid request or a failed condition
 	case errors.Is(missed.Err, context.Canceled):
 		o.abandoned.Add(1)
 	case missed.Written == kv.WrittenUnknown:
 		o.unknown.Add(1)
 	default:
-		o.tooFew.Add(1)
+		o.unavailable.Add(1)
 	}
 }
 
@@ -98,7 +103,7 @@ func (m *clientMeter) busy() bool {
 // total returns the number of finished client requests.
 func (s *requestStats) total() (finished uint64) {
 	for _, o := range []*outcomeCounter{&s.puts, &s.deletes, &s.gets, &s.lists} {
-		finished += o.ok.Load() + o.tooFew.Load() + o.unknown.Load() + o.abandoned.Load()
+		finished += o.ok.Load() + o.unavailable.Load() + o.unknown.Load() + o.abandoned.Load()
 	}
 	return finished
 }

@@ -38,7 +38,8 @@ var (
 
 	// ErrRecoveringPromises is the reply of a replica that has stored a record but must not acknowledge it,
 	// because the replica may have lost a promise that forbids the record.
-	ErrRecoveringPromises = fmt.Errorf("%w: it has the record, but cannot vote until it has recovered its promises", ErrNotReady)
+	ErrRecoveringPromises = fmt.Errorf(
+		"%w: it has the record, but cannot vote until it has recovered its promises", ErrNotReady)
 
 	// ErrPromoted invalidates the reply of a learner that became a member during the request.
 	ErrPromoted = fmt.Errorf("%w: it has just become a voting member, so the request is retried", ErrNotReady)

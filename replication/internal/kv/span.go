@@ -62,7 +62,8 @@ func (s Span) ValidateResult(x RangeResult) error {
 		after = e.Key
 	}
 	if len(x.Entries) > s.Limit || x.More && len(x.Entries) == 0 {
-		return fmt.Errorf("%w: got %d keys, requested %d, more: %t", ErrInvalidResponse, len(x.Entries), s.Limit, x.More)
+		return fmt.Errorf("%w: got %d keys, requested %d, more: %t",
+			ErrInvalidResponse, len(x.Entries), s.Limit, x.More)
 	}
 	return nil
 }

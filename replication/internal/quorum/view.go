@@ -20,7 +20,7 @@ type Members interface {
 	View() *View
 
 	// Failed reports that a request sent to node id at the given time got no response, because of
-	// err. Answered reports that a request got a response. These reports change Member.Live. A
+	// err. Responded reports that a request got a response. These reports change Member.Live. A
 	// failure is ignored if its request was sent before the node last returned.
 	Failed(id string, sent time.Time, err error)
 	Responded(id string)

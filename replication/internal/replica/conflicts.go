@@ -115,7 +115,8 @@ func (r *Replica) applyAgain(b conflictBatch, records []kv.Record, outcomes []kv
 // overwrite.
 func (r *Replica) loadConflict(record kv.Record, lost version.Version, source *seen.Set) (*kv.ConflictValue, error) {
 	current, err := r.Store.Get(record.Key)
-	isGone := errors.Is(err, kv.ErrDamaged) && !errors.Is(err, kv.ErrTemporarilyUnreadable) || errors.Is(err, kv.ErrNotFound)
+	isCorrupt := errors.Is(err, kv.ErrDamaged) && !errors.Is(err, kv.ErrTemporarilyUnreadable)
+	isGone := isCorrupt || errors.Is(err, kv.ErrNotFound)
 	if err != nil && !isGone {
 		return nil, fmt.Errorf("check for a conflict: %w", err)
 	}

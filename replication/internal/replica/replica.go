@@ -318,7 +318,8 @@ func (r *Replica) CheckRollback(id string, remote kv.Status) error {
 	}
 	// A node reports only durable writes, and its seen set never shrinks.
 	if missing := remote.PastReports.Missing(r.Seen()); missing > 0 {
-		return fmt.Errorf("%w: %d writes that this node had reported to node %s are missing", ErrRolledBack, missing, id)
+		return fmt.Errorf("%w: %d writes that this node had reported to node %s are missing",
+			ErrRolledBack, missing, id)
 	}
 	return nil
 }

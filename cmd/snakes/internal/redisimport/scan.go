@@ -136,7 +136,8 @@ func (s *scanner) pipeline(records []*record, st step) (remaining []*record, err
 	}
 	for _, r := range records {
 		err := st.receive(r)
-		if rejection, ok := errors.AsType[redis.ServerError](err); ok && slices.Contains(keyErrorCodes, rejection.Code()) {
+		rejection, ok := errors.AsType[redis.ServerError](err)
+		if ok && slices.Contains(keyErrorCodes, rejection.Code()) {
 			err = failed("the source replied: %v", rejection)
 		}
 		switch o, isOutcome := errors.AsType[outcome](err); {
