@@ -155,8 +155,8 @@ var bugs = []bug{
 		name: "increment retried after an unknown outcome",
 		patch: patch{
 			file: "replication/internal/coordinator/proposer.go",
-			old:  "; len(p.maybeAccepted) > 0 {",
-			new:  "; len(p.maybeAccepted) > 1<<20 {",
+			old:  "len(p.maybeAccepted) > 0 {\n\t\t\treturn p.proposeAgain",
+			new:  "len(p.maybeAccepted) > 1<<20 {\n\t\t\treturn p.proposeAgain",
 		},
 		causes: []history.Anomaly{history.AppliedTwice},
 		fault:  "delay and jitter", within: 160, plain: "n", load: 60,
