@@ -328,3 +328,23 @@ func TestAViolationIsReportedWhileNoServerIsAvailable(t *testing.T) {
 		t.Errorf("got %v and the violations %q, want an error and only the lost write", err, r.Violations)
 	}
 }
+
+// Replicas may differ during a partition, even if no side has a majority that would report the
+// others as down.
+func TestAClusterWithoutAMajorityIsNotHealthy(t *testing.T) {
+	b := newObserver(make([]*client.Client, 3))
+	for _, isolated := range []bool{false, true} {
+		for i, self := range []string{"a", "b", "c"} {
+			v := view{self: self, known: 3}
+			if isolated {
+				v.absent = map[string]bool{"a": true, "b": true, "c": true}
+				delete(v.absent, self)
+			}
+			b.views[i] = []view{v}
+		}
+		b.countOutages()
+		if healthy := !b.healthySince().IsZero(); healthy == isolated {
+			t.Errorf("all nodes isolated: %t; got healthy: %t", isolated, healthy)
+		}
+	}
+}

@@ -170,7 +170,11 @@ func (b *observer) countOutages() {
 	}
 	b.down = now
 	incomplete := len(now) > 0 || slices.ContainsFunc(b.views, func(views []view) bool {
-		return len(views) == 0 || views[len(views)-1].catchingUp
+		if len(views) == 0 {
+			return true
+		}
+		last := views[len(views)-1]
+		return last.catchingUp || len(last.absent) > 0 // now is empty if every server is in a minority
 	})
 	switch {
 	case incomplete:
