@@ -16,10 +16,15 @@ import (
 )
 
 func (r *remoteCommands) newBackupCommand() *cobra.Command {
-	return &cobra.Command{
+	var scope backup.Scope
+	var level string
+	cmd := &cobra.Command{
 		Use: "backup FILE|-", Short: "Back up all keys to a file",
 		Long: `Writes all keys, values and tombstones of the running cluster to FILE, or to standard output with
 "-". The backup includes every write that a majority acknowledged before the backup started.
+
+--db and --prefix back up the keys of one application. If the cluster has lost its majority, -r 1
+backs up the node at --server alone, and marks the backup as possibly incomplete.
 
 The backup is verified as it is written. FILE appears only once it is complete and synced to disk,
 and only its owner can read it. The command asks for confirmation before it overwrites a file,
@@ -28,30 +33,42 @@ unless --yes is given.
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes backup monday.backup\n  snakes backup - | ssh elsewhere 'cat > monday.backup'",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			isLocal, err := parseSavedLevel(cmd, level)
+			if err != nil {
+				return err
+			}
+			options := client.BackupOptions{Keys: client.KeySelection(scope), Local: isLocal}
 			var target backupTarget = outputTarget{r.stdout}
 			if args[0] == "-" && isTerminal(r.stdout) {
 				return usageErrorf(cmd,
 					"cannot write a backup to a terminal; specify a FILE or redirect standard output")
 			}
 			if args[0] != "-" {
-				var err error
 				if target, err = r.createFileTarget(cmd.Context(), args[0]); err != nil {
 					return err
 				}
 			}
 			defer target.discard()
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
-				return r.saveBackup(cmd.Context(), c, target, r.idleTimeout(cmd))
+				return r.saveBackup(cmd.Context(), c, target, options, r.idleTimeout(cmd))
 			})
 		},
 	}
+	addScopeFlags(cmd, &scope, "back up")
+	addSavedLevelFlag(cmd, &level)
+	return cmd
 }
 
 func (r *remoteCommands) newVerifyCommand() *cobra.Command {
-	return &cobra.Command{
+	var scope backup.Scope
+	cmd := &cobra.Command{
 		Use: "verify FILE|-", Short: "Check that a backup file is complete and intact",
 		Long: `Reads a backup from FILE, or from standard input with "-", and prints a summary. Exits with 1 if the
-backup is truncated or corrupt. This command does not contact the cluster.`,
+backup is truncated or corrupt. This command does not contact the cluster.
+
+The number of keys in each Redis database and top-level prefix goes to standard error. --db and
+--prefix limit that table, and make the command fail if the backup has no such keys. The whole file
+is verified in any case.`,
 		Example:     "  snakes verify monday.backup\n  snakes verify <(gunzip -c monday.backup.gz)",
 		Annotations: localWithFormats,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,17 +77,24 @@ backup is truncated or corrupt. This command does not contact the cluster.`,
 				return err
 			}
 			defer in.Close()
-			summary, err := r.verifyBackup(cmd.Context(), in)
+			summary, err := r.verifyBackup(cmd.Context(), in, scope)
 			if err != nil {
 				return err
 			}
-			return r.printSummary(summary)
+			err = r.printSummary(summary)
+			if !r.wantsJSON() {
+				fmt.Fprint(r.stderr, summary.formatGroups())
+			}
+			return err
 		},
 	}
+	addScopeFlags(cmd, &scope, "count")
+	return cmd
 }
 
 func (r *remoteCommands) newRestoreCommand() *cobra.Command {
 	var options client.RestoreOptions
+	var scope backup.Scope
 	cmd := &cobra.Command{
 		Use: "restore FILE|-", Short: "Restore keys from a backup",
 		Long: `Merges a backup from FILE, or from standard input with "-", into the cluster at --server. Missing
@@ -81,55 +105,110 @@ Use --as-new to undo unwanted writes or deletes. It stores every value in the ba
 which overwrites the current value. Keys that already have that value, and keys that are not in the
 backup, are not changed. --as-new asks for confirmation, unless --yes is given.
 
+Use --db or --prefix to restore one application and leave all other keys unchanged. --dry-run shows
+what would be written in each Redis database and top-level prefix.
+
 A regular FILE is fully verified before anything is written. Standard input and pipes are verified
 during the restore, so if they are corrupt, the records before the corruption have already been
 restored.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: `  snakes restore monday.backup --dry-run
-  snakes restore monday.backup`,
+  snakes restore monday.backup
+  snakes restore monday.backup --db 1 --as-new`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in, err := r.openBackup(args[0])
 			if err != nil {
 				return err
 			}
 			defer in.Close()
+			options.Keys = client.KeySelection(scope)
 			name := "the backup"
 			if in.seeker != nil {
-				s, err := r.verifyBackup(cmd.Context(), in)
+				s, err := r.verifyBackup(cmd.Context(), in, scope)
 				if err != nil {
 					return err
 				}
 				name = fmt.Sprintf("the backup of cluster %s taken at %s",
 					printable(s.Cluster), s.Time.UTC().Format(time.RFC3339))
 			}
-			if options.AsNew && !options.DryRun {
-				warning := "restore --as-new overwrites current values with the values in " + name + "."
-				if err := r.confirm(cmd.Context(), warning); err != nil {
+			return r.withClient(cmd.Context(), func(c *client.Client) error {
+				if options.AsNew && !options.DryRun && !r.yes {
+					if err := r.confirmRestore(cmd, c, in, name, options); err != nil {
+						return err
+					}
+				}
+				restored, err := r.restoreBackup(cmd.Context(), c, in, options, r.idleTimeout(cmd))
+				if err != nil {
 					return err
 				}
-			}
-			return r.withClient(cmd.Context(), func(c *client.Client) error {
-				return r.restoreBackup(cmd.Context(), c, in, options, r.idleTimeout(cmd))
+				return r.printRestored(restored)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false,
 		"count the records that would be restored, without writing them")
 	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "store the values as new writes, overwriting current values")
+	addScopeFlags(cmd, &scope, "restore")
 	return cmd
+}
+
+// confirmRestore asks for confirmation of a restore with --as-new. If the backup can be read twice,
+// the prompt includes the result of a dry run.
+func (r *remoteCommands) confirmRestore(
+	cmd *cobra.Command, c *client.Client, file *backupFile, name string, options client.RestoreOptions,
+) error {
+	warning := "restore --as-new overwrites current values with the values in " + name + "."
+	if scope := backup.Scope(options.Keys); scope.IsAll() {
+		warning += "\nThis affects every application in the backup. To select one, pass --db or --prefix."
+	} else {
+		warning += "\nThis affects only " + scope.String() + "."
+	}
+	if file.seeker != nil {
+		options.DryRun = true
+		predicted, err := r.restoreBackup(cmd.Context(), c, file, options, r.idleTimeout(cmd))
+		if err != nil {
+			return err
+		}
+		if _, err := file.seeker.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		warning += "\n" + formatRestoredGroups(predicted) + "It " + describeRestored(predicted) + "."
+	}
+	return r.confirm(cmd.Context(), warning)
+}
+
+// printRestored prints the result of a restore, and for a dry run also the result for each group.
+func (r *remoteCommands) printRestored(restored client.Restored) error {
+	err := r.printResult(restored.Body, describeRestored(restored)+"\n")
+	if restored.DryRun && !r.wantsJSON() {
+		fmt.Fprint(r.stderr, formatRestoredGroups(restored))
+	}
+	if restored.Incomplete {
+		fmt.Fprintln(r.stderr, "the backup is possibly incomplete, because it was taken from a single node with -r 1")
+	}
+	return err
 }
 
 // backupSummary describes a complete backup.
 type backupSummary struct {
 	backup.Header
+	// Groups is set by verify and restore.
+	Groups []backupGroup `json:"groups,omitempty"`
 	backup.Trailer
 }
 
 // String returns the summary in one line.
 func (s backupSummary) String() string {
-	return fmt.Sprintf("cluster %s, from %s, %s: %s, %s, %d bytes, digest %s",
-		printable(s.Cluster), printable(s.Node), s.Time.UTC().Format(time.RFC3339),
+	remarks := ""
+	if !s.Scope.IsAll() {
+		remarks += ", only " + printable(s.Scope.String())
+	}
+	if s.Incomplete {
+		remarks += ", possibly incomplete"
+	}
+	return fmt.Sprintf("cluster %s, from %s, %s%s: %s, %s, %d bytes, digest %s",
+		printable(s.Cluster), printable(s.Node), s.Time.UTC().Format(time.RFC3339), remarks,
 		pluralize(s.Keys, "key"), pluralize(s.Deletions, "deletion"), s.Bytes, s.Digest)
 }
 
@@ -140,13 +219,13 @@ func (r *remoteCommands) printSummary(s backupSummary) error {
 // saveBackup writes a backup to target and verifies it as it arrives. It fails if the transfer
 // stalls for idle.
 func (r *remoteCommands) saveBackup(
-	ctx context.Context, c *client.Client, target backupTarget, idle time.Duration,
+	ctx context.Context, c *client.Client, target backupTarget, options client.BackupOptions, idle time.Duration,
 ) error {
 	timer := newIdleTimer(ctx, idle)
 	defer timer.stop()
-	body, receipt, err := c.Backup(timer.ctx)
+	body, receipt, err := c.BackupWith(timer.ctx, options)
 	if err != nil {
-		return timer.explain(err)
+		return suggestLocal(explainOldNode(timer.explain(err)))
 	}
 	defer body.Close()
 	reader := &transferReader{Reader: body, timer: timer, progress: newProgress(r.stderr, "backup")}
@@ -164,7 +243,7 @@ func (r *remoteCommands) saveBackup(
 	if err := r.warnOfMissing(receipt, nil); err != nil {
 		return err
 	}
-	summary := backupSummary{header, trailer}
+	summary := backupSummary{Header: header, Trailer: trailer}
 	if _, isOutput := target.(outputTarget); isOutput {
 		fmt.Fprintln(r.stderr, summary)
 		return nil
@@ -203,8 +282,11 @@ func (r *remoteCommands) openBackup(name string) (*backupFile, error) {
 
 var errCompressed = errors.New("the file is compressed; pass it as <(gunzip -c FILE)")
 
-// verifyBackup reads and verifies the whole backup, and then rewinds file if it is seekable.
-func (r *remoteCommands) verifyBackup(ctx context.Context, file *backupFile) (backupSummary, error) {
+// verifyBackup reads and verifies the whole backup, and then rewinds file if it is seekable. It
+// fails if the backup has no record in scope.
+func (r *remoteCommands) verifyBackup(
+	ctx context.Context, file *backupFile, scope backup.Scope,
+) (backupSummary, error) {
 	reader := &transferReader{Reader: file, progress: newProgress(r.stderr, "verify"), size: file.size}
 	summary, err := interruptible(ctx, func() (s backupSummary, err error) {
 		buffered := bufio.NewReader(reader)
@@ -212,8 +294,7 @@ func (r *remoteCommands) verifyBackup(ctx context.Context, file *backupFile) (ba
 		if magic, _ := buffered.Peek(2); string(magic) == "\x1f\x8b" {
 			return s, errCompressed
 		}
-		s.Header, s.Trailer, err = backup.Verify(buffered)
-		return s, err
+		return summarizeBackup(buffered, scope)
 	})
 	if errors.Is(err, errInterrupted) {
 		return backupSummary{}, err
@@ -222,17 +303,19 @@ func (r *remoteCommands) verifyBackup(ctx context.Context, file *backupFile) (ba
 	if err != nil {
 		return summary, fmt.Errorf("%s: %w", file.name, err)
 	}
+	if err := summary.checkScope(file.name, scope); err != nil {
+		return summary, err
+	}
 	if file.seeker != nil {
 		_, err = file.seeker.Seek(0, io.SeekStart)
 	}
 	return summary, err
 }
 
-// restoreBackup uploads a backup to the cluster and prints the result. It fails if the transfer
-// stalls for idle.
+// restoreBackup uploads a backup to the cluster. It fails if the transfer stalls for idle.
 func (r *remoteCommands) restoreBackup(
 	ctx context.Context, c *client.Client, file *backupFile, options client.RestoreOptions, idle time.Duration,
-) error {
+) (client.Restored, error) {
 	timer := newIdleTimer(ctx, idle)
 	defer timer.stop()
 	reader := &transferReader{
@@ -253,9 +336,9 @@ func (r *remoteCommands) restoreBackup(
 	restored, err := c.Restore(timer.ctx, body, options)
 	reader.progress.clear()
 	if err != nil {
-		return timer.explain(err)
+		return client.Restored{}, explainOldNode(timer.explain(err))
 	}
-	return r.printResult(restored.Body, describeRestored(restored)+"\n")
+	return restored, nil
 }
 
 func describeRestored(r client.Restored) string {

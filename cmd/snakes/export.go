@@ -17,6 +17,7 @@ import (
 func (r *remoteCommands) newExportCommand() *cobra.Command {
 	format := choice{string(keyfile.Lines), append([]string{string(keyfile.Etcdctl)}, keyfile.Formats...)}
 	slash := false
+	var level string
 	cmd := &cobra.Command{
 		Use: "export [PREFIX]", Short: "Export keys as JSON, CSV, .env, or for etcd or Consul",
 		Long: `Writes all keys, or those that start with PREFIX, and their values to standard output. --format is
@@ -32,6 +33,9 @@ one of:
   env      variables for a shell or a .env file, without PREFIX: db/host becomes DB_HOST='a'
   csv      a table for spreadsheets, escaped so that no value is run as a formula
 
+If the cluster has lost its majority, -r 1 exports what the node at --server has, which may be
+incomplete. A token with a scope exports only the keys in that scope. Both cause a warning.
+
 An export is not a snapshot: keys written while it runs may or may not be included. To back up a
 cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes export > keys.json\n  snakes export config/ --format consul | consul kv import -",
@@ -40,8 +44,15 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 				return usageErrorf(cmd,
 					"--slash cannot be used with --format consul, because Consul rejects keys that start with a slash")
 			}
+			isLocal, err := parseSavedLevel(cmd, level)
+			if err != nil {
+				return err
+			}
 			buffered := bufio.NewWriterSize(r.stdout, 64<<10)
 			e := &exporter{remoteCommands: r, out: keyfile.NewWriter(buffered, keyfile.Format(format.value))}
+			if isLocal {
+				e.level = client.One
+			}
 			if slash {
 				e.keyPrefix = "/"
 			}
@@ -49,7 +60,10 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 				e.trimPrefix = client.DecodeName(encodeKey(strings.Join(args, "")))
 			}
 			e.isConsul = keyfile.Format(format.value) == keyfile.Consul
-			err := r.withClient(cmd.Context(), func(c *client.Client) error {
+			err = r.withClient(cmd.Context(), func(c *client.Client) error {
+				if err := e.findScope(cmd.Context(), c, strings.Join(args, "")); err != nil {
+					return err
+				}
 				return e.exportKeys(cmd.Context(), c, strings.Join(args, ""), r.idleTimeout(cmd))
 			})
 			if err == nil {
@@ -66,6 +80,7 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 	}
 	cmd.Flags().Var(&format, "format", "output format")
 	cmd.Flags().BoolVar(&slash, "slash", false, "add a leading slash to each key, as is common in etcd")
+	addSavedLevelFlag(cmd, &level)
 	return cmd
 }
 
@@ -76,8 +91,25 @@ type exporter struct {
 	keyPrefix  string // written before each key
 	trimPrefix string // removed from the start of each key
 	isConsul   bool
+	level      client.Level
 
+	scope string   // the token's scope if it hides some of the requested keys, or else empty
 	large []string // keys whose values exceed Consul's limit
+}
+
+// findScope determines whether the token's scope hides keys that start with prefix. Nodes before
+// release 1.3.0 do not report the scope.
+func (x *exporter) findScope(ctx context.Context, c *client.Client, prefix string) error {
+	if x.token == "" {
+		return nil
+	}
+	limited, cancel := x.withTimeout(ctx)
+	defer cancel()
+	members, err := c.Members(limited)
+	if err == nil && members.Access != nil && !strings.HasPrefix(encodeKey(prefix), members.Access.Prefix) {
+		x.scope = members.Access.Prefix
+	}
+	return err
 }
 
 // exportKeys writes the keys that start with prefix. It fails if the transfer stalls for idle.
@@ -85,14 +117,14 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 	timer := newIdleTimer(ctx, idle)
 	defer timer.stop()
 	span := client.Span{Prefix: prefix, Limit: client.MaxPage, Values: true}
-	for page, err := range c.Pages(timer.ctx, span, client.Default) {
+	for page, err := range c.Pages(timer.ctx, span, x.level) {
 		if err != nil {
 			return timer.explain(err)
 		}
 		timer.restart()
 		for _, key := range page.Keys {
 			if key.Value == nil { // too large for a list
-				value, _, err := c.Get(timer.ctx, key.Key, client.Default)
+				value, _, err := c.Get(timer.ctx, key.Key, x.level)
 				if errors.Is(err, client.ErrNotFound) { // deleted meanwhile
 					continue
 				}
@@ -140,8 +172,15 @@ func trimName(name, prefix string) string {
 // (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general).
 const maxConsulValue = 512 << 10
 
-// warnOfLosses warns about data that the output format cannot represent.
+// warnOfLosses warns about data that the export may lack, or that its format cannot represent.
 func (x *exporter) warnOfLosses() {
+	if x.scope != "" {
+		fmt.Fprintf(x.stderr, "the export has only the keys that start with %s, because the token cannot read others\n",
+			printable(x.scope))
+	}
+	if x.level == client.One {
+		fmt.Fprintln(x.stderr, "the export is possibly incomplete, because it was read from a single node with -r 1")
+	}
 	if len(x.large) > 0 {
 		fmt.Fprintf(x.stderr, "Consul rejects values above 512 KiB unless you raise its kv_max_value_size: %s\n",
 			strings.Join(x.large, ", "))

@@ -77,7 +77,7 @@ that is skipped is listed, and the exit code is 1 if a key of a supported type c
 	cmd.Flags().StringVar(&options.prefix, "prefix", "", "`TEXT` to prepend to each key, such as app/")
 	cmd.Flags().BoolVar(&options.skipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
 	cmd.Flags().BoolVar(&options.keepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
-	cmd.Flags().BoolVar(&options.dryRun, "dry-run", false, "validate the input without writing anything")
+	cmd.Flags().BoolVar(&options.dryRun, "dry-run", false, "predict the result without writing anything")
 	options.redis.addFlags(cmd.Flags())
 	return cmd
 }
@@ -130,6 +130,14 @@ func (r *remoteCommands) importFile(ctx context.Context, path string, options im
 	if !options.dryRun {
 		return r.withClient(ctx, func(c *client.Client) error { return i.putKeys(ctx, c) })
 	}
+	err = r.withClient(ctx, func(c *client.Client) error { return i.predict(ctx, c) })
+	// A file can also be validated on a machine without a cluster.
+	if servers, _ := r.serversFlag(); len(servers) > 0 || !errors.Is(err, client.ErrUnreachable) {
+		return err
+	}
+	fmt.Fprintf(r.stderr,
+		"only the file was checked, because no node responded at %s; pass --server to check a cluster\n",
+		client.DefaultServer)
 	fmt.Fprintf(r.stderr, "would import %s\n", pluralize(i.keys, "key"))
 	if len(i.largest.Value) > node.DefaultMaxValue {
 		fmt.Fprintf(r.stderr, "the value of %s has %d bytes, which exceeds the default --max-value of the nodes\n",

@@ -22,6 +22,7 @@ type importer struct {
 
 	keys         uint64 // in the file, without the skipped keys
 	special      string // a key that requires --keys any, or empty
+	commonPrefix string // of all keys
 	largest      keyfile.Entry
 	put, skipped uint64
 	progress     *progress
@@ -134,6 +135,10 @@ func (i *importer) count(e importEntry) {
 	if hasExpired(e.Entry) {
 		return
 	}
+	if i.keys == 0 {
+		i.commonPrefix = e.key
+	}
+	i.commonPrefix = commonPrefix(i.commonPrefix, e.key)
 	i.keys++
 	if strings.ContainsAny(e.key, "-._~:@/%") { // the characters of a key other than letters and digits
 		i.special = e.key

@@ -62,10 +62,17 @@ func (r *remoteCommands) importRedis(cmd *cobra.Command, rawURL string, options 
 	}
 	out := &redisReport{out: r.stderr, progress: newProgress(r.stderr, "import")}
 	return r.withClient(cmd.Context(), func(c *client.Client) error {
-		copier, err := redisimport.Open(cmd.Context(), redisimport.Config{
+		config := redisimport.Config{
 			Source: source, Targets: r.redisTargets(c, database), Prefix: options.prefix,
-			IfAbsent: options.ifAbsent, DryRun: options.dryRun, Timeout: r.timeout, OnSkip: out.printSkipped,
-		})
+			IfAbsent: options.ifAbsent, Timeout: r.timeout, OnSkip: out.printSkipped,
+		}
+		if options.dryRun {
+			config.Predict, err = r.predictRedisWrites(cmd.Context(), c, database, options)
+			if err != nil {
+				return err
+			}
+		}
+		copier, err := redisimport.Open(cmd.Context(), config)
 		if err != nil {
 			return err
 		}
@@ -85,6 +92,25 @@ func (r *remoteCommands) importRedis(cmd *cobra.Command, rawURL string, options 
 		return fmt.Errorf("at least %s imported; it is safe to repeat the import: %w",
 			verdict.Count(int(counts.Copied), "key was", "keys were"), err)
 	})
+}
+
+// predictRedisWrites returns the value of redisimport.Config.Predict for a dry run.
+func (r *remoteCommands) predictRedisWrites(
+	ctx context.Context, c *client.Client, database int, options importOptions,
+) (func(name string, size int64) (bool, error), error) {
+	start := options.prefix
+	if database != 0 {
+		start = fmt.Sprintf("%d/%s", database, options.prefix)
+	}
+	prefix, err := client.EncodePrefix(start)
+	if err != nil {
+		return nil, err
+	}
+	forecast, err := r.newImportForecast(ctx, c, prefix, options.ifAbsent)
+	if err != nil {
+		return nil, err
+	}
+	return func(name string, size int64) (bool, error) { return forecast.writeName(start+name, size) }, nil
 }
 
 // parseSource returns the source for a URL, with its password and TLS settings.

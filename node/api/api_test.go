@@ -173,6 +173,11 @@ func (f *fakeCoordinator) Backup(context.Context) (*replication.Backup, replicat
 	return f.backup()
 }
 
+func (f *fakeCoordinator) BackupLocal() (*replication.Backup, error) {
+	b, _, err := f.backup()
+	return b, err
+}
+
 func (f *fakeCoordinator) Restore(_ context.Context, options replication.RestoreOptions) (*replication.Restore, error) {
 	return f.restore(options)
 }

@@ -29,19 +29,26 @@ const (
 	restoreBytes   = replication.DefaultPageBytes
 )
 
-// getBackup streams all records. If it fails midway, it aborts the connection, so that the backup
+// getBackup streams the selected records. If it fails midway, it aborts the connection, so that the backup
 // has no trailer.
-func (a *API) getBackup(w *web.Response, r *http.Request, _ arguments) error {
-	began := time.Now().UTC()
-	from, receipt, err := a.Coordinator.Backup(r.Context())
-	w.SetAcks(receipt)
+func (a *API) getBackup(w *web.Response, r *http.Request, args arguments) error {
+	scope, err := parseBackupScope(args)
 	if err != nil {
 		return err
+	}
+	began := time.Now().UTC()
+	from, isLocal, err := a.startBackup(w, r, args)
+	if err != nil {
+		return err
+	}
+	if !scope.IsAll() {
+		from.Restrict(scope.Prefix, scope.Contains)
 	}
 	s := a.Cluster.Snapshot()
 	self, _ := s.Member(a.Self)
 	header := backup.Header{
 		Cluster: s.Cluster, ClusterID: s.ClusterID, Node: a.Name(), NodeID: a.Self, Release: self.Version, Time: began,
+		Scope: scope, Incomplete: isLocal,
 	}
 	filename := fmt.Sprintf("%s-%s.backup", s.Cluster, began.Format("20060102T150405Z"))
 	w.Header().Set("Content-Disposition", `attachment; filename="`+filename+`"`)
@@ -59,6 +66,23 @@ func (a *API) getBackup(w *web.Response, r *http.Request, _ arguments) error {
 	}
 	out.ClearDeadline()
 	return nil
+}
+
+// startBackup starts a backup at the requested consistency level. isLocal is set for level one.
+func (a *API) startBackup(
+	w *web.Response, r *http.Request, args arguments,
+) (from *replication.Backup, isLocal bool, err error) {
+	switch level, present := args.lookup("r"); {
+	case level == "1" || level == "one":
+		from, err = a.Coordinator.BackupLocal()
+		return from, true, err
+	case present && level != "quorum":
+		return nil, false, errkind.Errorf(errkind.ErrBadParameter,
+			"r must be quorum or 1 for a backup, not %q.", web.Truncate(level))
+	}
+	from, receipt, err := a.Coordinator.Backup(r.Context())
+	w.SetAcks(receipt)
+	return from, false, err
 }
 
 func (a *API) writeBackup(ctx context.Context, to io.Writer, header backup.Header, from *replication.Backup) error {
@@ -86,6 +110,10 @@ func (a *API) writeBackup(ctx context.Context, to io.Writer, header backup.Heade
 // before it is written, so a backup that is corrupt near its end is restored in part.
 func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) error {
 	options := replication.RestoreOptions{DryRun: args.hasAny("dry-run"), AsNew: args.hasAny("as-new")}
+	scope, err := parseBackupScope(args)
+	if err != nil {
+		return err
+	}
 	// Reject only multipart forms, and accept any other content type.
 	if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); rejectMultipart(mediaType) != nil {
 		return errkind.Errorf(errkind.ErrUnsupported,
@@ -98,9 +126,10 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	w.Quiet = true
 	in := w.Reader(r)
+	restorer := &restorer{to: restore, scope: scope, body: in, fromWall: a.FromWall}
 	from, err := backup.NewReader(in)
 	if err == nil {
-		err = a.applyBackup(r.Context(), from, in, restore)
+		err = restorer.run(r.Context(), from)
 	}
 	counts := restore.Counts()
 	switch {
@@ -119,20 +148,26 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	}
 	in.ClearDeadline()
 	header := from.Header()
-	trailer := from.Trailer()
 	fields := []any{
 		"cluster", header.Cluster, "time", header.Time, "written", counts.Written, "present", counts.Present,
 		"newer", counts.Newer, "forgotten", counts.Purged, "skipped", counts.Skipped,
 		"dry_run", options.DryRun, "as_new", options.AsNew,
 	}
-	a.EventLog.Info("backup restored", requestlog.AppendTokenName(fields, w.Grant)...)
+	if !scope.IsAll() { // the prefix is not logged, because tokens without access to it can read events
+		fields = append(fields, "partial", true)
+	}
+	message := "backup restored"
+	if options.DryRun {
+		message = "dry run of a restore finished; nothing was written"
+	}
+	a.EventLog.Info(message, requestlog.AppendTokenName(fields, w.Grant)...)
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(client.Restored{
 		Cluster:   header.Cluster,
 		Node:      header.Node,
 		Time:      header.Time,
-		Keys:      trailer.Keys,
-		Deletions: trailer.Deletions,
-		Bytes:     trailer.Bytes,
+		Keys:      restorer.selected.Keys,
+		Deletions: restorer.selected.Deletions,
+		Bytes:     restorer.selected.Bytes,
 		Written:   counts.Written,
 		Present:   counts.Present,
 		Newer:     counts.Newer,
@@ -140,6 +175,9 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 		Skipped:   counts.Skipped,
 		DryRun:    options.DryRun,
 		AsNew:     options.AsNew,
+
+		Groups:     restorer.sortedGroups(),
+		Incomplete: header.Incomplete,
 	}))
 }
 
@@ -150,33 +188,4 @@ func describeCounts(options replication.RestoreOptions, counts replication.Resto
 	}
 	return fmt.Sprintf("Before the error, %s written; nothing needs to be undone.",
 		verdict.Count(int(counts.Written), "record was", "records were"))
-}
-
-// applyBackup restores the records of from in batches. It reads the next batch only after the
-// previous one is written, so the client cannot send faster than the members can write.
-func (a *API) applyBackup(ctx context.Context, from *backup.Reader, in *web.BodyReader, to *replication.Restore) error {
-	var batch []replication.Record
-	bytes := 0
-	for {
-		record, err := from.Next()
-		size := len(record.Key) + len(record.ContentType) + len(record.Value)
-		isEnd := errors.Is(err, io.EOF)
-		if err != nil && !isEnd {
-			return err
-		}
-		if len(batch) > 0 && (isEnd || len(batch) == restoreRecords || bytes+size > restoreBytes) {
-			if err := to.Apply(ctx, batch); err != nil {
-				return err
-			}
-			in.ResetDeadline()
-			batch = nil // not reused, because a slow replica may still be reading it
-			bytes = 0
-		}
-		if isEnd {
-			return to.Finish(from.Seen(), from.Collected())
-		}
-		record.Ends = a.FromWall(record.Ends)
-		batch = append(batch, record)
-		bytes += size
-	}
 }

@@ -239,3 +239,31 @@ func TestBackupAndRestoreRefuseWhatMakesNoSense(t *testing.T) {
 		}
 	}
 }
+
+// Neither kind of partial restore may add writes to the seen set that it has left out, because the
+// complete restore would then treat their keys as deleted.
+func TestCompleteRestoreAfterAPartialOneWritesTheRemainingKeys(t *testing.T) {
+	source := keeping(t, stored(t, someRecords(20)...), nil)
+	complete := source.Request("GET", "/-/backup", "").Text
+	partial := source.Request("GET", "/-/backup?prefix=key0001", "").Text
+	for path, file := range map[string]string{"/-/restore": partial, "/-/restore?prefix=key0001": complete} {
+		store := new(storetest.Memory)
+		target := keeping(t, store, nil)
+		got := target.Request("POST", path, file)
+		if !strings.Contains(got.Text, `"keys":10,"deletions":0,`) || store.Len() != 10 {
+			t.Errorf("%s: got %s and %d keys, want 10", path, got.Text, store.Len())
+		}
+		if store.Seen().Has(someRecords(20)[0].Version.Dot) {
+			t.Errorf("%s: the node has seen a write outside the prefix", path)
+		}
+		got = target.Request("POST", "/-/restore", complete)
+		if !strings.Contains(got.Text, `"written":11,"present":10,"newer":0,"forgotten":0`) || store.Len() != 20 {
+			t.Errorf("after %s: got %s and %d keys, want 20", path, got.Text, store.Len())
+		}
+	}
+	for _, query := range []string{"prefix=", "db=", "db=x", "prefix=-/", "r=all"} {
+		if got := source.Request("GET", "/-/backup?"+query, ""); got.StatusCode != http.StatusBadRequest {
+			t.Errorf("%s: got %d, want 400", query, got.StatusCode)
+		}
+	}
+}

@@ -30,6 +30,7 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.View()))
 	}
 	view := a.View()
+	view.Access = a.describeAccess(w.Grant)
 	if a.MayChangeCluster(r) { // only administrators need to know the path
 		view.Disk.Directory = a.Directory
 	}

@@ -90,6 +90,12 @@ var (
 		Description: "maximum number of keys per page",
 		Schema:      schema{"type": "integer", "minimum": 1, "maximum": replication.MaxSpan, "default": defaultLimit},
 	}
+	backupDatabase = Parameter{
+		Name:        "db",
+		Description: "only the keys of this Redis database",
+		Schema:      schema{"type": "integer", "minimum": 0, "maximum": token.MaxDatabase},
+	}
+	backupPrefix = keyParameter("prefix", "only the keys with this prefix, within `db` if that is given")
 	acceptedLoss = Parameter{
 		Name:        "accept-loss",
 		Description: "`1` confirms the data loss",
@@ -571,6 +577,8 @@ var operatorRoutes = []Route{
 		Summary: "download a backup of all keys",
 		Description: "The backup contains values and tombstones. Writes continue while it runs. " +
 			"See [Backups](backups.md).",
+		Query: []Parameter{backupDatabase, backupPrefix, enumParameter("r",
+			"`1` backs up this node alone, which needs no majority but may miss writes", "1", "one", "quorum")},
 		Responses: okResponse("the backup; a truncated backup has no trailer", anyBody, "Snakes-Acks"),
 		Errors:    readErrors,
 		serve:     (*API).getBackup,
@@ -582,8 +590,12 @@ var operatorRoutes = []Route{
 		Role:        token.Admin,
 		Summary:     "restore the backup in the request body, keeping newer values",
 		Description: "See [Backups](backups.md).",
-		Query: []Parameter{flagParameter("dry-run", "`1` counts the records without writing them"), flagParameter(
-			"as-new", "`1` writes the values with new versions, so that they replace newer values")},
+		Query: []Parameter{
+			flagParameter("dry-run", "`1` counts the records without writing them"),
+			flagParameter("as-new", "`1` writes the values with new versions, so that they replace newer values"),
+			backupDatabase,
+			backupPrefix,
+		},
 		Body:      anyBody,
 		Responses: okResponse("a summary of the restore", jsonOf(client.Restored{})),
 		Errors:    []string{"bad-backup", "unsupported", "quorum", "not-ready", "disk-full", "memory-full"},

@@ -62,7 +62,7 @@ func TestMembersAreListedInJSON(t *testing.T) {
 		`{"id":"0000000000000000000000000000000c","name":"node-c","address":"127.0.0.1:9002","state":"failed","version":"1.0.0",` +
 		`"since":"2026-11-22T12:00:00Z","rtt_ms":0,"clock_skew_ms":0,"keys":0,"behind":0,"synced":true,"blocks":7},` +
 		`{"id":"00000000000000000000000000000001","name":"zoe","address":"127.0.0.1:9003","state":"syncing","version":"1.0.0",` +
-		`"since":"2026-11-22T12:00:00Z","rtt_ms":0.1,"clock_skew_ms":0,"keys":3,"behind":0,"synced":false,"learner":true,"blocks":0,"progress":{"pulled":3,"offered":17}}]}` + "\n"
+		`"since":"2026-11-22T12:00:00Z","rtt_ms":0.1,"clock_skew_ms":0,"keys":3,"behind":0,"synced":false,"learner":true,"blocks":0,"progress":{"pulled":3,"offered":17}}],"access":{"role":"write"}}` + "\n"
 	a := n.Request("GET", "/-/members", "")
 	if a.StatusCode != 200 || a.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("got %d with %s, want 200 with application/json", a.StatusCode, a.Header.Get("Content-Type"))

@@ -25,6 +25,11 @@
 // previous checksum. The trailer contains the number of records and the SHA-256 of everything
 // before its frame. The package's constants limit the lengths of keys, content types and values.
 //
+// # Partial backups
+//
+// A backup of a [Scope] has the same format, with empty seen and collected sets. Every release
+// therefore restores it without drawing conclusions about the keys that it lacks.
+//
 // # Invariants
 //
 //   - A record returned by [Reader.Next] is exactly as it was written, and so is everything before

@@ -67,6 +67,11 @@ type Header struct {
 	// Time is the start time of the backup, by that node's clock. The backup contains every write
 	// that was acknowledged before this time.
 	Time time.Time `json:"time"`
+	// Scope selects the keys of a partial backup. It is zero for a backup of all keys.
+	Scope Scope `json:"scope,omitzero"`
+	// Incomplete is set if the node wrote the backup without consulting the other members. The
+	// backup may then lack writes that were acknowledged before Time.
+	Incomplete bool `json:"possibly_incomplete,omitempty"`
 	// Format is the format of a backup that was read. It is 2, or 0 for a backup from the format 1
 	// preview. Writers ignore it.
 	Format int `json:"-"`

@@ -21,7 +21,46 @@ import (
 // The error is [ErrQuorum] if fewer than a majority of the members responded, and [ErrNotReady] if
 // the node is not synced or lacks data that other members have.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, Receipt, error) {
+	return c.BackupWith(ctx, BackupOptions{})
+}
+
+// KeySelection selects the keys of a partial backup or restore. The zero value selects all keys.
+// Nodes before release 1.3.0 reject any other value with [ErrBadRequest], before they do anything.
+type KeySelection struct {
+	// Prefix selects the keys that start with it. The prefix of Redis database N is "N/".
+	Prefix string
+	// DatabaseZero excludes the keys of all Redis databases other than 0.
+	DatabaseZero bool
+}
+
+// query returns the parameters for s.
+func (s KeySelection) query() url.Values {
+	query := make(url.Values)
+	if s.Prefix != "" {
+		query.Set("prefix", s.Prefix)
+	}
+	if s.DatabaseZero {
+		query.Set("db", "0")
+	}
+	return query
+}
+
+// BackupOptions are the options of [Client.BackupWith].
+type BackupOptions struct {
+	// Keys selects the keys to back up.
+	Keys KeySelection
+	// Local backs up the responding node alone. That needs no majority, but the backup may lack
+	// acknowledged writes, and is marked accordingly. It requires release 1.3.0.
+	Local bool
+}
+
+// BackupWith is like [Client.Backup], with options.
+func (c *Client) BackupWith(ctx context.Context, options BackupOptions) (io.ReadCloser, Receipt, error) {
 	q := request{method: http.MethodGet, path: "/-/backup", want: http.StatusOK, isCostly: true, isStreamed: true}
+	q.query = options.Keys.query()
+	if options.Local {
+		q.query.Set("r", "1")
+	}
 	r, err := c.open(ctx, q)
 	if err != nil {
 		return nil, Receipt{}, fmt.Errorf("backup: %w", err)
@@ -46,6 +85,21 @@ type RestoreOptions struct {
 	DryRun bool
 	// AsNew writes the values of the backup as new versions, which replace the current values.
 	AsNew bool
+	// Keys selects the records of the backup to restore. All other keys are left unchanged.
+	Keys KeySelection
+}
+
+// RestoredGroup is the outcome of a restore for one Redis database or top-level prefix. The counts
+// are defined as in [Restored].
+type RestoredGroup struct {
+	// Prefix is the start of the keys, such as "1/" or "session:". It is empty for the remaining
+	// keys, and "-/" for conflicting values.
+	Prefix    string `json:"prefix"`
+	Written   uint64 `json:"written"`
+	Present   uint64 `json:"present"`
+	Newer     uint64 `json:"newer"`
+	Forgotten uint64 `json:"forgotten"`
+	Skipped   uint64 `json:"skipped"`
 }
 
 // Restored summarizes the outcome of a restore.
@@ -55,8 +109,13 @@ type Restored struct {
 	Cluster string    `json:"cluster"`
 	Node    string    `json:"node"`
 	Time    time.Time `json:"time"`
-	// Keys is the number of values in the backup, Bytes is their total size, and Deletions is the
-	// number of tombstones.
+	// Incomplete is set if the backup was taken with [BackupOptions].Local.
+	Incomplete bool `json:"possibly_incomplete,omitempty"`
+	// Groups has the outcome for each Redis database and top-level prefix, ordered by prefix. It is
+	// empty for releases before 1.3.0.
+	Groups []RestoredGroup `json:"groups,omitempty"`
+	// Keys is the number of selected values in the backup, Bytes is their total size, and Deletions
+	// is the number of selected tombstones.
 	Keys      uint64 `json:"keys"`
 	Deletions uint64 `json:"deletions"`
 	Bytes     uint64 `json:"bytes"`
@@ -91,7 +150,7 @@ type Restored struct {
 // error, part of the backup may have been restored, unless the node rejected the request
 // immediately.
 func (c *Client) Restore(ctx context.Context, body io.Reader, options RestoreOptions) (Restored, error) {
-	query := make(url.Values)
+	query := options.Keys.query()
 	if options.DryRun {
 		query.Set("dry-run", "1")
 	}

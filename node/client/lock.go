@@ -167,9 +167,9 @@ func (c *Client) Lock(ctx context.Context, name string, cfg LockConfig) (*Lock, 
 }
 
 // Token returns the fencing token, which is higher than the tokens of all earlier holders of the
-// same place (see [Lock.Place]). The first token is the time in microseconds at which the key was
-// created, and each new holder increments it. Tokens therefore keep increasing even if the key is
-// deleted, unless the clock of the process that recreates it is behind.
+// same place (see [Lock.Place]). It is the time in microseconds at which the lock was acquired, or
+// the previous token plus one if that is higher. Tokens therefore keep increasing even if the key
+// is deleted or restored from a backup, unless the clock of the next holder is behind.
 func (l *Lock) Token() int64 { return l.token }
 
 // Place returns the slot that this process holds, from 1 to [LockConfig].Holders. No two processes

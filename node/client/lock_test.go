@@ -244,7 +244,7 @@ func TestADeadHolderKeepsTheLockForItsTime(t *testing.T) {
 		began := time.Now()
 		time.AfterFunc(600*time.Millisecond, func() { k.again() }) // nodes may rewrite a value, which must not count as a renewal
 		l := lock(t, c, time.Second)
-		if took := time.Since(began); took < time.Second || l.Token() != 8 {
+		if took := time.Since(began); took < time.Second || l.Token() <= 7 {
 			t.Errorf("got token %d after %v", l.Token(), took)
 		}
 		brief, cancel := context.WithTimeout(t.Context(), 2*time.Second)
@@ -293,4 +293,25 @@ func TestWhatIsNoLockIsLeftAlone(t *testing.T) {
 	if _, err := newClient(t, refusing(t)).Lock(t.Context(), "k", client.LockConfig{}); !errors.Is(err, client.ErrUnreachable) {
 		t.Errorf("without a server: got %v", err)
 	}
+}
+
+func TestFencingTokenGrowsWhenTheStoredOneIsOutdatedOrAhead(t *testing.T) {
+	keyOnAMachine(t, func(t *testing.T, k *oneKey, _ *machine, c *client.Client) {
+		first := lock(t, c, time.Second)
+		unlock(t, first)
+		time.Sleep(time.Second) // fake time
+		k.change(`{"token":7}`) // as after a restore
+		next := lock(t, c, time.Second)
+		unlock(t, next)
+		if next.Token() <= first.Token() {
+			t.Errorf("got token %d after %d", next.Token(), first.Token())
+		}
+		ahead := time.Now().Add(time.Hour).UnixMicro()
+		k.change(fmt.Sprintf(`{"token":%d}`, ahead))
+		last := lock(t, c, time.Second)
+		unlock(t, last)
+		if last.Token() != ahead+1 {
+			t.Errorf("got token %d after %d", last.Token(), ahead)
+		}
+	})
 }

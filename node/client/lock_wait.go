@@ -184,7 +184,9 @@ func (w *lockWaiter) takePlace(s *lockState) error {
 		w.hasWaited = true
 		return errReserved
 	default:
-		*place = lockPlace{Token: place.Token + 1, Holder: w.self.startingNow()}
+		// The stored token may be outdated if the key was restored from a backup.
+		token := max(place.Token+1, time.Now().UnixMicro())
+		*place = lockPlace{Token: token, Holder: w.self.startingNow()}
 		s.Awaited = false
 		s.Waiting = nil
 	}

@@ -39,7 +39,7 @@ func TestALockIsWaitedForThroughAnOutage(t *testing.T) {
 		time.AfterFunc(6*time.Minute, func() { k.change(`{"token":7}`) })
 		began := time.Now()
 		l := lock(t, c, time.Hour)
-		if took := time.Since(began); took < 6*time.Minute || took > 6*time.Minute+time.Second || l.Token() != 8 {
+		if took := time.Since(began); took < 6*time.Minute || took > 6*time.Minute+time.Second || l.Token() <= 7 {
 			t.Errorf("got token %d after %v", l.Token(), took)
 		}
 		unlock(t, l)

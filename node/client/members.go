@@ -87,6 +87,8 @@ type Members struct {
 	// Stays is the reason why the responding node did not leave after Client.Leave. It is empty if
 	// the node is leaving or was not asked to leave.
 	Stays string `json:"stays,omitempty"`
+	// Access has the permissions of the client's token. It is nil for releases before 1.3.0.
+	Access *Access `json:"access,omitempty"`
 }
 
 // Lifetime is the validity period of a certificate.

@@ -58,7 +58,7 @@ func TestNoMethodReachesAKeyOutsideTheScope(t *testing.T) {
 			if reachesBackend(scoped.Method(i), "blog/a") {
 				t.Errorf("%s reaches a key outside the scope", name)
 			}
-			needsAllKeys := name == "Backup" || name == "Restore"
+			needsAllKeys := name == "Backup" || name == "BackupLocal" || name == "Restore"
 			if got := reachesBackend(scoped.Method(i), "shop/a"); got == needsAllKeys {
 				t.Errorf("%s reaches the backend for a key in the scope: %t", name, got)
 			}

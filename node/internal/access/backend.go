@@ -24,6 +24,7 @@ type Backend interface {
 	ResolveConflict(ctx context.Context, key string, versions []version.Version) error
 
 	Backup(ctx context.Context) (*replication.Backup, receipt, error)
+	BackupLocal() (*replication.Backup, error)
 	Restore(ctx context.Context, options replication.RestoreOptions) (*replication.Restore, error)
 }
 

@@ -207,3 +207,11 @@ func (c *Coordinator) Backup(ctx context.Context) (*replication.Backup, receipt,
 	}
 	return c.backend.Backup(ctx)
 }
+
+// BackupLocal is like Backup, but does not consult the other members.
+func (c *Coordinator) BackupLocal() (*replication.Backup, error) {
+	if !c.policy.isUnrestricted {
+		return nil, c.policy.Forbidden()
+	}
+	return c.backend.BackupLocal()
+}

@@ -20,6 +20,16 @@ import (
 type Backup struct {
 	c    *Coordinator
 	seen *seen.Set
+	// isPartial is set if Records may omit writes that this node has seen. The backup then has empty
+	// sets, because a restore treats a write that is in the seen set but has no record as deleted.
+	isPartial bool
+	selection *selection // nil selects all keys
+}
+
+// selection is the keys of a restricted Backup.
+type selection struct {
+	prefix string
+	keep   func(key string) bool
 }
 
 // Backup starts a backup of all keys. It first waits until this node has every write that the live,
@@ -61,6 +71,20 @@ func (c *Coordinator) backup(ctx context.Context) (*Backup, kv.Receipt, error) {
 	}
 	// As in a pull, the seen set must be read before any record.
 	return &Backup{c: c, seen: c.replica.Seen()}, receipt, nil
+}
+
+// BackupLocal starts a backup of the records that this node has now, without contacting other
+// members. It may therefore lack acknowledged writes. The error wraps ErrClosed or ErrDamaged.
+func (c *Coordinator) BackupLocal() (*Backup, error) {
+	if err := c.enter(); err != nil {
+		return nil, fmt.Errorf("%s: %w", request.OpBackup, err)
+	}
+	defer c.leave()
+	if _, err := c.replica.Store.Range(kv.Span{Limit: 1}); err != nil {
+		return nil, fmt.Errorf("%s: %w", request.OpBackup, err)
+	}
+	// A node that is not synced may have lost records of writes that it has seen.
+	return &Backup{c: c, seen: c.replica.Seen(), isPartial: c.replica.CheckSynced() != nil}, nil
 }
 
 // catchUp waits until this node has every write that the members had seen at the time of the call.
@@ -128,10 +152,22 @@ func (c *Coordinator) awaitSeen(ctx context.Context, target *seen.Set, deadline 
 	return err
 }
 
+// Restrict makes Records yield only the keys that start with prefix and for which keep returns true.
+// Seen and Collected are then empty. Call it before any other method.
+func (b *Backup) Restrict(prefix string, keep func(key string) bool) {
+	b.isPartial = true
+	b.selection = &selection{prefix, keep}
+}
+
 // Seen returns this node's seen set from before any record was read. For each write in the set,
 // Records yields its record or a newer one of the same key, unless that was a tombstone which has
 // been collected. The caller must not modify the set.
-func (b *Backup) Seen() *seen.Set { return b.seen }
+func (b *Backup) Seen() *seen.Set {
+	if b.isPartial {
+		return new(seen.Set)
+	}
+	return b.seen
+}
 
 // Records yields the current records, including tombstones, in ascending key order. It holds only a
 // few records in memory at a time, and fetches a locally corrupt record from another member.
@@ -141,6 +177,9 @@ func (b *Backup) Seen() *seen.Set { return b.seen }
 func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 	return func(yield func(kv.Record, error) bool) {
 		span := kv.Span{Limit: kv.MaxSpan, All: true}
+		if b.selection != nil {
+			span.Prefix = b.selection.prefix
+		}
 		for more := true; more; {
 			found, err := b.c.replica.Store.Range(span)
 			if err != nil {
@@ -148,6 +187,10 @@ func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 				return
 			}
 			for _, e := range found.Entries {
+				span.After = e.Key
+				if b.selection != nil && !b.selection.keep(e.Key) {
+					continue
+				}
 				record, err := b.fetch(ctx, e)
 				switch {
 				case errors.Is(err, kv.ErrNotFound): // a tombstone that has just been collected
@@ -157,7 +200,6 @@ func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 				case !yield(record, nil):
 					return
 				}
-				span.After = e.Key
 			}
 			more = found.More
 		}
@@ -187,4 +229,9 @@ func (b *Backup) fetch(ctx context.Context, e kv.Entry) (kv.Record, error) {
 
 // Collected returns the set of writes whose tombstones this node may have dropped. Call it after
 // the last record has been read. The caller must not modify the set.
-func (b *Backup) Collected() *seen.Set { return b.c.replica.SyncHistory.Collected() }
+func (b *Backup) Collected() *seen.Set {
+	if b.isPartial {
+		return new(seen.Set)
+	}
+	return b.c.replica.SyncHistory.Collected()
+}

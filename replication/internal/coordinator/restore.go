@@ -34,7 +34,8 @@ const restoreWrites = 64
 
 // RestoreOptions configures a restore.
 type RestoreOptions struct {
-	// DryRun counts the records without writing any.
+	// DryRun counts the records without writing any. It fails like a real restore if the cluster
+	// does not accept writes or new keys now.
 	DryRun bool
 	// AsNew writes each value in the backup as a new write, which replaces the current value of its
 	// key. Keys that already have the same value, and keys without a value in the backup, are left
@@ -82,7 +83,7 @@ func (c *Coordinator) Restore(ctx context.Context, options RestoreOptions) (*Res
 		defer c.leave()
 		err = c.replica.CheckSynced()
 	}
-	if err == nil && !options.DryRun {
+	if err == nil {
 		writes := c.sender.NewRequest(request.OpRestore, quorum.LevelQuorum)
 		err = writes.CheckStart()
 	}
@@ -137,6 +138,8 @@ func (r *Restore) Apply(ctx context.Context, records []kv.Record) error {
 // seen set of the backup into the local one, so that an older backup cannot resurrect keys that
 // this backup knew to be deleted. With AsNew or DryRun it does nothing. Finish neither modifies nor
 // retains the sets. Any error comes from the disk.
+//
+// Do not call Finish if records of the backup were left out. They would count as deleted.
 func (r *Restore) Finish(seen, collected *seen.Set) error {
 	if r.options.AsNew || r.options.DryRun {
 		return nil
@@ -186,14 +189,12 @@ func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 			return err
 		}
 	}
+	if err := r.admit(missing); err != nil {
+		return err
+	}
 	if len(missing)+len(unconfirmed) == 0 || r.options.DryRun {
 		r.counts.Written += uint64(len(missing))
 		return nil
-	}
-	for _, record := range missing {
-		if err := r.c.replica.Admit(record.Key, record.Deleted); err != nil {
-			return err
-		}
 	}
 	deleted, err := r.c.writeAllWithRetries(ctx, append(unconfirmed, missing...), nil)
 	if err != nil {
@@ -215,6 +216,16 @@ func (r *Restore) merge(ctx context.Context, records []kv.Record) error {
 	// restored records on the other nodes, so the tombstones are sent to all members.
 	_, err = r.c.writeAllWithRetries(ctx, slices.Collect(maps.Values(deleted)), nil)
 	return err
+}
+
+// admit returns an error if Config.Admit rejects one of the records.
+func (r *Restore) admit(records []kv.Record) error {
+	for _, record := range records {
+		if err := r.c.replica.Admit(record.Key, record.Deleted); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeAllWithRetries calls writeAll, and retries while too few peers acknowledge the records. If
@@ -342,7 +353,7 @@ func (r *Restore) writeAsNew(ctx context.Context, records []kv.Record) error {
 	})
 	if r.options.DryRun {
 		r.counts.Written += uint64(len(records))
-		return nil
+		return r.admit(records)
 	}
 	writes, groupCtx := errgroup.WithContext(ctx)
 	writes.SetLimit(restoreWrites)

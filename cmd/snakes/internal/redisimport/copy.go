@@ -1,6 +1,7 @@
 package redisimport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,8 +33,11 @@ type Config struct {
 	Targets []Endpoint
 	// Prefix is prepended to each key.
 	Prefix string
-	// IfAbsent keeps the keys that exist in the cluster. DryRun reads the source without writing.
-	IfAbsent, DryRun bool
+	// IfAbsent keeps the keys that exist in the cluster.
+	IfAbsent bool
+	// Predict, if not nil, is called instead of writing a key, with its name in the source and the
+	// size of its stored value. It reports whether the key would be written. An error stops the copy.
+	Predict func(name string, size int64) (isWritten bool, err error)
 	// Timeout limits the wait for a reply, and the retries of a write. Zero means no limit.
 	Timeout time.Duration
 	// OnSkip is called for each key that is unsupported or has failed, from several goroutines.
@@ -159,9 +163,15 @@ func (c *Copier) scan(submit func(batch) error) error {
 		*b = batch{}
 		return submit(full)
 	}
+	var rejected error // by Predict
 	s := scanner{conn: c.source, maxValue: c.maxValue, tally: c.tally, emit: func(r *record) error {
-		if c.config.DryRun {
-			return outcome{result: resultCopied}
+		if c.config.Predict != nil {
+			isWritten, err := c.config.Predict(r.name, r.size)
+			rejected = err
+			if isWritten {
+				return outcome{result: resultCopied}
+			}
+			return cmp.Or[error](err, outcome{result: resultExisting})
 		}
 		b := &pending
 		if !r.isString() {
@@ -174,7 +184,7 @@ func (c *Copier) scan(submit func(batch) error) error {
 		return flush(b)
 	}}
 	if err := s.run(); err != nil {
-		return fmt.Errorf("read from %s: %w", c.config.Source, err)
+		return cmp.Or(rejected, fmt.Errorf("read from %s: %w", c.config.Source, err))
 	}
 	if len(pending.records) > 0 {
 		return flush(&pending)

@@ -1,0 +1,173 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/replication"
+)
+
+// addScopeFlags adds --db and --prefix to a command, and stores their value in scope before the
+// command runs. verb is what the command does with the keys.
+func addScopeFlags(cmd *cobra.Command, scope *backup.Scope, verb string) {
+	database := cmd.Flags().String("db", "", verb+" only the Redis database with this `NUMBER`")
+	prefix := cmd.Flags().String("prefix", "", verb+" only the keys that start with `TEXT`, within --db if it is given")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
+		*scope, err = backup.ParseScope(*database, encodeKey(*prefix))
+		if err != nil {
+			return usageErrorf(cmd, "--%v", err)
+		}
+		return nil
+	}
+}
+
+// parseSavedLevel reports whether the read level of backup or export is 1, so that the command
+// saves what a single node has.
+func parseSavedLevel(cmd *cobra.Command, level string) (isLocal bool, err error) {
+	switch level {
+	case "", "quorum":
+		return false, nil
+	case "1", "one":
+		return true, nil
+	}
+	return false, usageErrorf(cmd, "--read-level must be quorum or 1, not %q", level)
+}
+
+// addSavedLevelFlag adds the flag that parseSavedLevel parses.
+func addSavedLevelFlag(cmd *cobra.Command, level *string) {
+	cmd.Flags().StringVarP(level, "read-level", "r", "",
+		"consistency `LEVEL`: quorum (default), or 1 to save the possibly incomplete data of a single node")
+}
+
+// suggestLocal adds advice to the error of a backup or export that lacks a majority.
+func suggestLocal(err error) error {
+	if errors.Is(err, client.ErrQuorum) {
+		return fmt.Errorf("%w\nTo save the data of this node alone, which may be incomplete, pass -r 1", err)
+	}
+	return err
+}
+
+// explainOldNode adds advice to the error of a node that rejects a parameter of a backup or restore.
+// The command has validated the parameters, so the node does not know them.
+func explainOldNode(err error) error {
+	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == "bad-parameter" {
+		return fmt.Errorf("%w\nNothing was changed. --db, --prefix and -r require a node of 1.3.0 or later", err)
+	}
+	return err
+}
+
+// backupGroup counts the records of one database or top-level prefix in a backup.
+type backupGroup struct {
+	Prefix    string `json:"prefix"`
+	Keys      uint64 `json:"keys"`
+	Deletions uint64 `json:"deletions"`
+	Bytes     uint64 `json:"bytes"`
+}
+
+// summarizeBackup reads and verifies a whole backup, and counts its records within scope by group.
+func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
+	from, err := backup.NewReader(in)
+	if err != nil {
+		return backupSummary{}, err
+	}
+	grouper := backup.Grouper{Within: cmp.Or(scope.Prefix, from.Header().Scope.Prefix)}
+	groups := make(map[string]backupGroup)
+	for {
+		record, err := from.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			sorted := slices.SortedFunc(maps.Values(groups), func(a, b backupGroup) int {
+				return strings.Compare(a.Prefix, b.Prefix)
+			})
+			return backupSummary{Header: from.Header(), Groups: sorted, Trailer: from.Trailer()}, nil
+		case err != nil:
+			return backupSummary{}, err
+		case !scope.Contains(record.Key):
+			continue
+		}
+		prefix := grouper.GroupOf(record.Key)
+		group := groups[prefix]
+		group.Prefix = prefix
+		group.Bytes += uint64(len(record.Value))
+		if record.Deleted {
+			group.Deletions++
+		} else {
+			group.Keys++
+		}
+		groups[prefix] = group
+	}
+}
+
+// checkScope returns an error if a scope was requested of which the backup has no record. That is
+// most likely a typing error or the wrong file.
+func (s backupSummary) checkScope(name string, scope backup.Scope) error {
+	if scope.IsAll() || len(s.Groups) > 0 {
+		return nil
+	}
+	return fmt.Errorf("%s has no keys of %s; to see what it contains, run snakes verify without --db and --prefix",
+		name, scope)
+}
+
+// groupRow is a line of a table with one line for each group.
+type groupRow struct {
+	prefix string
+	counts []uint64
+}
+
+// formatGroups returns a table of the groups in the backup.
+func (s backupSummary) formatGroups() string {
+	var rows []groupRow
+	for _, g := range s.Groups {
+		rows = append(rows, groupRow{g.Prefix, []uint64{g.Keys, g.Deletions, g.Bytes}})
+	}
+	return formatGroupTable("KEYS\tDELETIONS\tBYTES", rows)
+}
+
+// formatRestoredGroups returns a table of the outcome of a restore for each group.
+func formatRestoredGroups(r client.Restored) string {
+	var rows []groupRow
+	for _, g := range r.Groups {
+		rows = append(rows, groupRow{g.Prefix, []uint64{g.Written, g.Present, g.Newer + g.Forgotten + g.Skipped}})
+	}
+	return formatGroupTable("TO WRITE\tUNCHANGED\tSKIPPED", rows)
+}
+
+// formatGroupTable returns a table with the given count columns. It is empty if no key has a prefix,
+// because the table would only repeat the totals.
+func formatGroupTable(columns string, rows []groupRow) string {
+	if len(rows) == 0 || len(rows) == 1 && rows[0].prefix == "" {
+		return ""
+	}
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "GROUP\t"+columns)
+	for _, row := range rows {
+		fmt.Fprint(table, describeGroup(row.prefix))
+		for _, count := range row.counts {
+			fmt.Fprintf(table, "\t%d", count)
+		}
+		fmt.Fprintln(table)
+	}
+	_ = table.Flush() // writing to a strings.Builder does not fail
+	return text.String()
+}
+
+func describeGroup(prefix string) string {
+	switch {
+	case prefix == "":
+		return "other keys"
+	case replication.IsInternalKey(prefix):
+		return "conflicting values"
+	}
+	return printable(backup.Scope{Prefix: prefix}.String())
+}

@@ -1,0 +1,134 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/node/web"
+	"github.com/protocol7/snakes/replication"
+)
+
+// parseBackupScope returns the keys that the parameters db and prefix select.
+func parseBackupScope(args arguments) (backup.Scope, error) {
+	for _, name := range []string{"db", "prefix"} {
+		if text, present := args.lookup(name); present && text == "" {
+			return backup.Scope{}, errkind.Errorf(errkind.ErrBadParameter,
+				"%s must not be empty. Omit it to select all keys.", name)
+		}
+	}
+	database, _ := args.lookup("db")
+	prefix, _ := args.lookup("prefix")
+	scope, err := backup.ParseScope(database, encodeIfNeeded(prefix))
+	if err != nil {
+		return backup.Scope{}, errkind.Errorf(errkind.ErrBadParameter, "%v.", err)
+	}
+	return scope, nil
+}
+
+// restorer restores the records of a backup that are within a scope, and counts them by group.
+type restorer struct {
+	to       *replication.Restore
+	scope    backup.Scope
+	body     *web.BodyReader
+	fromWall func(ends int64) int64
+
+	selected backup.Trailer // the totals of the records in the scope
+	groups   map[string]client.RestoredGroup
+
+	// The records that have been read but not yet written. They all belong to one group.
+	batch      []replication.Record
+	batchBytes int
+	batchGroup string
+}
+
+// run restores the records of from in batches. It reads the next batch only after the previous one
+// is written, so the client cannot send faster than the members can write.
+func (r *restorer) run(ctx context.Context, from *backup.Reader) error {
+	r.groups = make(map[string]client.RestoredGroup)
+	grouper := backup.Grouper{Within: cmp.Or(r.scope.Prefix, from.Header().Scope.Prefix)}
+	for {
+		record, err := from.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return r.finish(ctx, from)
+		case err != nil:
+			return err
+		case !r.scope.Contains(record.Key):
+			continue
+		}
+		group := grouper.GroupOf(record.Key)
+		size := len(record.Key) + len(record.ContentType) + len(record.Value)
+		if group != r.batchGroup || len(r.batch) == restoreRecords || r.batchBytes+size > restoreBytes {
+			if err := r.flush(ctx); err != nil {
+				return err
+			}
+		}
+		r.count(record)
+		record.Ends = r.fromWall(record.Ends)
+		r.batch = append(r.batch, record)
+		r.batchBytes += size
+		r.batchGroup = group
+	}
+}
+
+// finish writes the last batch, and completes the restore.
+func (r *restorer) finish(ctx context.Context, from *backup.Reader) error {
+	if err := r.flush(ctx); err != nil {
+		return err
+	}
+	// The seen set of the backup also covers the records outside the scope. A node that merged it
+	// would treat those keys as deleted, and would neither pull nor restore them.
+	if !r.scope.IsAll() {
+		return nil
+	}
+	return r.to.Finish(from.Seen(), from.Collected())
+}
+
+func (r *restorer) count(record replication.Record) {
+	r.selected.Bytes += uint64(len(record.Value))
+	if record.Deleted {
+		r.selected.Deletions++
+	} else if !replication.IsInternalKey(record.Key) {
+		r.selected.Keys++
+	}
+}
+
+// flush writes the batch, and adds its outcome to its group.
+func (r *restorer) flush(ctx context.Context) error {
+	if len(r.batch) == 0 {
+		return nil
+	}
+	before := r.to.Counts()
+	if err := r.to.Apply(ctx, r.batch); err != nil {
+		return err
+	}
+	after := r.to.Counts()
+	group := r.groups[r.batchGroup]
+	group.Prefix = r.batchGroup
+	group.Written += after.Written - before.Written
+	group.Present += after.Present - before.Present
+	group.Newer += after.Newer - before.Newer
+	group.Forgotten += after.Purged - before.Purged
+	group.Skipped += after.Skipped - before.Skipped
+	r.groups[r.batchGroup] = group
+
+	r.body.ResetDeadline()
+	r.batch = nil // not reused, because a slow replica may still be reading it
+	r.batchBytes = 0
+	return nil
+}
+
+// sortedGroups returns the outcome for each group, ordered by prefix.
+func (r *restorer) sortedGroups() []client.RestoredGroup {
+	return slices.SortedFunc(maps.Values(r.groups), func(a, b client.RestoredGroup) int {
+		return strings.Compare(a.Prefix, b.Prefix)
+	})
+}

@@ -1,0 +1,125 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/protocol7/snakes/replication"
+)
+
+const (
+	// maxDatabase is the highest Redis database number.
+	maxDatabase = 9999
+	// maxPrefixGroups limits the groups that are not databases, because every key may have a
+	// top-level prefix of its own.
+	maxPrefixGroups = 100
+)
+
+// Scope selects the keys of a partial backup or restore. The zero Scope selects all records. Every
+// other scope excludes internal keys, and therefore conflicting values.
+type Scope struct {
+	// Prefix selects the keys that start with it. It is URL-encoded like a key. The prefix of Redis
+	// database N is "N/".
+	Prefix string `json:"prefix,omitempty"`
+	// DatabaseZero excludes the keys of the Redis databases 1 to 9999.
+	DatabaseZero bool `json:"database_zero,omitempty"`
+}
+
+// ParseScope returns the scope of the keys in a Redis database that start with a URL-encoded prefix.
+// Either argument may be empty.
+func ParseScope(database, prefix string) (Scope, error) {
+	s := Scope{Prefix: prefix, DatabaseZero: database == "0"}
+	if database != "" && !s.DatabaseZero {
+		if !isDatabase(database) {
+			return Scope{}, fmt.Errorf("db must be a number from 0 to %d", maxDatabase)
+		}
+		s.Prefix = database + "/" + prefix
+	}
+	if (replication.Span{Prefix: s.Prefix, Limit: 1}).Valid() != nil || replication.IsInternalKey(s.Prefix) {
+		return Scope{}, fmt.Errorf("prefix must be the start of a key: at most %d characters, "+
+			"not starting with / or -/, and without an empty, . or .. segment", replication.MaxKeyBytes)
+	}
+	if s.DatabaseZero && databaseOf(prefix) != "" {
+		return Scope{}, errors.New("prefix selects another database than db 0")
+	}
+	return s, nil
+}
+
+// IsAll reports whether s selects all records.
+func (s Scope) IsAll() bool { return s == Scope{} }
+
+// Contains reports whether s selects key.
+func (s Scope) Contains(key string) bool {
+	switch {
+	case s.IsAll():
+		return true
+	case replication.IsInternalKey(key), s.DatabaseZero && databaseOf(key) != "":
+		return false
+	}
+	return strings.HasPrefix(key, s.Prefix)
+}
+
+// String describes s, for example as "database 1" or "prefix shop/".
+func (s Scope) String() string {
+	database := databaseOf(s.Prefix)
+	rest := strings.TrimPrefix(s.Prefix, database+"/")
+	if s.DatabaseZero {
+		database = "0"
+	}
+	switch {
+	case s.IsAll():
+		return "all keys"
+	case database == "":
+		return "prefix " + s.Prefix
+	case rest == "":
+		return "database " + database
+	}
+	return "prefix " + rest + " in database " + database
+}
+
+// databaseOf returns the number of the Redis database that contains key, or "" for database 0.
+func databaseOf(key string) string {
+	if first, _, found := strings.Cut(key, "/"); found && isDatabase(first) {
+		return first
+	}
+	return ""
+}
+
+// isDatabase reports whether text is the canonical form of a number from 1 to maxDatabase.
+func isDatabase(text string) bool {
+	if text == "" || text[0] < '1' || text[0] > '9' {
+		return false
+	}
+	number, err := strconv.Atoi(text)
+	return err == nil && number <= maxDatabase
+}
+
+// Grouper assigns keys to the groups by which backups and restores are summarized. The zero value
+// is ready to use. It is not safe for concurrent use.
+type Grouper struct {
+	// Within is a prefix of all keys. No group is wider than it.
+	Within string
+
+	last     string // the most recent top-level prefix
+	prefixes int
+}
+
+// GroupOf returns the prefix of the group of key: its Redis database, such as "1/", or else its
+// start up to the first slash or colon. It returns Within for keys without such a prefix, and for
+// all top-level prefixes after the first hundred. Keys must be passed in ascending order.
+func (g *Grouper) GroupOf(key string) string {
+	prefix := key[:strings.IndexAny(key, "/:")+1]
+	switch {
+	case len(prefix) <= len(g.Within):
+		return g.Within
+	case databaseOf(key) != "", replication.IsInternalKey(key), prefix == g.last:
+		return prefix
+	case g.prefixes == maxPrefixGroups:
+		return g.Within
+	}
+	g.last = prefix
+	g.prefixes++
+	return prefix
+}

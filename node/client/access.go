@@ -1,0 +1,25 @@
+package client
+
+// Access describes the permissions of the token that a request was sent with.
+type Access struct {
+	// Role is monitor, read, write or admin. It is write if the node requires no tokens.
+	Role string `json:"role"`
+	// Prefix is the start of all keys that the token can access. It is empty if there is no scope.
+	Prefix string `json:"prefix,omitempty"`
+	// Quota is nil if the token has no size limit.
+	Quota *Quota `json:"quota,omitempty"`
+}
+
+// Quota is the size limit of a token, and the disk usage of its scope on the responding node.
+type Quota struct {
+	// Name is the name of the token, or its role if it has none.
+	Name string `json:"name"`
+	// MaxSize is the limit as the token file has it, such as "2GB". MaxBytes is its value.
+	MaxSize  string `json:"max_size"`
+	MaxBytes int64  `json:"max_bytes"`
+	// Bytes is the disk space that the keys in the scope use.
+	Bytes int64 `json:"bytes"`
+}
+
+// IsReached reports whether the node rejects writes that add data.
+func (q Quota) IsReached() bool { return q.Bytes >= q.MaxBytes }
