@@ -201,7 +201,8 @@ func (m *Membership) resetUnusedStandalone() (bool, error) {
 	if self, saved := infos[m.cfg.ID]; !saved || len(infos) > 1 || self.Discovering {
 		return false, nil
 	}
-	// The roster goes first: after a crash in between, the node bootstraps no cluster either.
+	// Remove the roster first. After a crash in between, the node looks as if it had lost its
+	// cluster, and so does not bootstrap one.
 	for _, name := range []string{rosterState, membersState} {
 		if err := m.cfg.Storage.RemoveState(name); err != nil {
 			return false, fmt.Errorf("discard the unused single-node cluster: %w", err)

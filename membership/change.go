@@ -22,9 +22,8 @@ const canSpareTimeout = 4 * time.Second
 // Forget permanently removes the member or learner with the given name or node id. The node must be
 // gone. Removing a member reduces N by one.
 //
-// Forget first waits up to canSpareTimeout until the remaining members have all acknowledged
-// writes; see Config.CanSpare. It then waits up to changeTimeout for a majority to accept the
-// change.
+// Forget first waits up to canSpareTimeout until the removal cannot lose an acknowledged write; see
+// Config.CanSpare. It then waits up to changeTimeout for a majority to accept the change.
 //
 // With force, Forget skips the first wait, and applies the change locally if there is no majority.
 // This is safe only if the missing members are permanently lost, because they would otherwise keep

@@ -13,6 +13,9 @@
 //
 //   - roster: the durable set of node ids that should exist. The roster in force is the latest one
 //     that this node knows to have been decided. N is its size, and a quorum is a majority of N.
+//   - ledger: this node's durable copy of the roster, which also runs Paxos for roster changes. Its
+//     knowledge is the part that nodes exchange: the roster, any accepted successor, and the
+//     learners. See [roster.Ledger].
 //   - member: a node in the roster in force. It counts toward N.
 //   - learner: a node that follows the roster but is not in it yet, as in Raft.
 //   - synced: the node has caught up with the members' data. The caller reports this through
@@ -32,8 +35,11 @@
 //   - suspect: the node gossips but does not respond to requests, or it has just become a member
 //     and does not gossip yet. This is unrelated to memberlist's own suspicion, which memberlist
 //     does not expose.
-//   - gone: neither live nor suspect. The node does not gossip, has refused connections for a while
-//     with no other sign of life, or has announced its shutdown.
+//   - gone: the node does not gossip, has refused connections for a while with no other sign of
+//     life, or has announced its shutdown.
+//   - down: the member is gone and is shown as stopped, if it announced its shutdown, or as failed.
+//     A new member that has not gossiped yet is gone but not down, because it is shown as suspect.
+//   - joining: the node is not enrolled in a cluster yet.
 //   - discovering: the node is in no cluster, or is alone in its own cluster and configured to join
 //     another.
 //   - vacancy: an id in the roster that belongs to no node. It holds the seat of a member whose
@@ -51,7 +57,8 @@
 //  2. The node copies the member's roster and becomes a learner. The other nodes enroll it, and the
 //     caller starts to catch up.
 //  3. Once the learner is synced, the live member with the lowest id proposes to add it to the
-//     roster. The same change may remove a dead member that the learner replaces.
+//     roster. The same change may remove a dead member that the learner replaces. The new member
+//     is not synced until it has caught up once more.
 //  4. As a member, the node is live, suspect or gone, according to gossip and to the outcome of
 //     requests. It counts toward N in all three cases.
 //  5. The node is removed by another roster change: it leaves, is forgotten or is replaced.
@@ -65,13 +72,13 @@
 //   - A node with seeds and [Config.ClusterSize] bootstraps a cluster only when that many nodes
 //     without a cluster have met and all their seeds have responded. A node with [Config.JoinOnly]
 //     never does. [Snapshot.Waiting] has the reason while a node waits.
-//   - Only enrolled nodes are ever live or served. A node that gossips or sends a request is
-//     enrolled first, and is then listed until it is removed, even while it is away. A snapshot
-//     also lists discovering nodes and nodes that are about to be enrolled, in state joining and
-//     only while they gossip.
+//   - Only enrolled nodes are ever live. A node of this cluster is enrolled when it gossips, and
+//     before [Membership.Admit] accepts a request from it. It is then listed until it is removed,
+//     even while it is away. A snapshot also lists discovering nodes and nodes that are about to be
+//     enrolled, in state joining and only while they gossip.
 //   - A [Snapshot] is immutable. A change made by a call is visible in [Membership.Snapshot] when
 //     the call returns. Snapshots are built on demand, so a burst of changes costs only one.
-//   - memberlist invokes its callbacks with its own lock held, so they only record facts and
+//   - memberlist invokes most callbacks with its own lock held, so those only record facts and
 //     return. No memberlist method is called with this package's lock held.
 //   - With keys configured, gossip is never sent or accepted in plaintext. Gossip that is not
 //     encrypted with one of this node's keys is dropped.
@@ -86,7 +93,8 @@
 //   - runEnrollment logs changes of member states, and enrolls nodes that gossip as part of this
 //     cluster.
 //   - runMaintenance finds a cluster and a unique name for this node, promotes learners, removes
-//     ghosts, saves infos and reports foreign nodes.
+//     ghosts, saves infos and downtimes, marks nodes that refuse connections as failed, and reports
+//     foreign nodes.
 //   - runPublisher publishes this node's info through gossip.
 //   - runDiscovery determines this node's advertised address, and dials nodes that should be
 //     gossiping with it but are not. It also makes the bootstrap decisions that depend on dialing.
@@ -94,8 +102,9 @@
 //     is set.
 //
 // runDiscovery wakes up on a timer and when an unresponsive node responds again. The others wake up
-// on changes. memberlist runs its own goroutines. Its metrics go to a single sink per process,
-// which separates them by node for [Membership.Stats].
+// on changes, and all but runPublisher also twice per [Config.ProbeInterval]. memberlist runs its
+// own goroutines. Its metrics go to a single sink per process, which separates them by node for
+// [Membership.Stats].
 //
 // # Failure handling
 //

@@ -20,8 +20,8 @@ import (
 // including headers, label and encryption.
 const maxPacket = 1200
 
-// gossipDelegate implements the callbacks of memberlist. memberlist calls them with its own lock
-// held, so they only record facts and return.
+// gossipDelegate implements the callbacks of memberlist. memberlist calls most of them with its own
+// lock held, so those only record facts and return.
 type gossipDelegate struct{ *Membership }
 
 func (m *Membership) memberlistConfig(v *gossipSession) (c *memberlist.Config, err error) {

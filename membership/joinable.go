@@ -14,8 +14,9 @@ import (
 var errUnexpectedNode = errors.New("an unexpected node is at that address")
 
 // joinableClusters records the clusters that a discovering node may join, which are those that its
-// seeds lead to. It must not join any cluster that contacts it, because that cluster may be looking
-// for a dead member whose address this node has inherited. Membership.mu guards the fields.
+// seeds lead to. The node must not join a cluster merely because that cluster contacts it. The
+// cluster may be looking for a dead member whose address this node has inherited. Membership.mu
+// guards the fields.
 type joinableClusters struct {
 	// ids holds the id of every cluster that one of the nodes below has been in.
 	ids map[string]bool

@@ -161,7 +161,7 @@ func (m *Membership) peerOf(id string) (p peer, known bool) {
 	return peer{}, false
 }
 
-// anyPeer reports whether is returns true for any peer. It calls is with m.mu held.
+// anyPeer reports whether any peer satisfies the predicate, which it calls with m.mu held.
 func (m *Membership) anyPeer(is func(id string, p *peer) bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -287,7 +287,8 @@ func (m *Membership) Fatal() <-chan error { return m.fatal }
 // found another node.
 func (m *Membership) Discovered() <-chan struct{} { return m.discovered }
 
-// JoinProblem returns an error for operators if this node may not be in the cluster that it belongs to.
+// JoinProblem returns an error for operators if this node may not be in the cluster that it belongs
+// to.
 //
 // For a joining node, the error is the reason why it has not joined. A single-node cluster returns
 // an error while it is about to join another cluster. It also does so while another cluster with

@@ -105,8 +105,8 @@ const (
 	// refused immediately. Those to a frozen or starved process are not, because its kernel accepts
 	// them.
 	refusalPeriod = 2
-	// indirectProbes is the number of other nodes that must confirm the failure, like ping-req in
-	// SWIM. A firewall can also refuse connections.
+	// indirectProbes is how many other live nodes, if there are that many, must confirm the
+	// failure, like ping-req in SWIM. A firewall can also refuse connections.
 	indirectProbes = 3
 )
 

@@ -31,7 +31,8 @@ const defaultCallTimeout = 30 * time.Second
 
 var errNoAddress = errors.New("address is unknown")
 
-// ClientConfig configures a Client. All fields except the last three are required.
+// ClientConfig configures a Client. Identity, Logger, OnRequest and OnLinkProblem may be nil. All
+// other fields are required.
 type ClientConfig struct {
 	// Hello returns the current identity of this node.
 	Hello func() membership.Hello
@@ -54,8 +55,8 @@ type ClientConfig struct {
 	// OnRequest, if not nil, is called after each request. err is nil if the peer responded, even
 	// with an error. It must not block.
 	OnRequest func(id, op string, took time.Duration, err error)
-	// OnLinkProblem, if not nil, is called for each HTTP response with the reason why the peer cannot
-	// reach this node, or "" if it can. It must not block.
+	// OnLinkProblem, if not nil, is called for each HTTP response with the reason why the peer
+	// cannot reach this node, or "" if it can. It must not block.
 	OnLinkProblem func(id, trouble string)
 }
 
@@ -357,8 +358,8 @@ func (p *Client) send(ctx context.Context, r *rawRequest, c *codec, decode func(
 	return err
 }
 
-// maybeExecuted converts replication.ErrNotSent to replication.ErrResponseLost. It is for requests that
-// the peer may have executed, which must not be reported as unsent.
+// maybeExecuted converts replication.ErrNotSent to replication.ErrResponseLost. It is for requests
+// that the peer may have executed, which must not be reported as unsent.
 func maybeExecuted(err error) error {
 	if errors.Is(err, replication.ErrNotSent) {
 		return fmt.Errorf("%w: %v", replication.ErrResponseLost, err)

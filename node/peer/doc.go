@@ -21,8 +21,12 @@
 //   - batch: calls of one kind that are sent to one peer in a single request.
 //   - batcher: the queue that combines calls into batches. There is one per peer and kind of call.
 //   - pipeline: a connection that was upgraded from HTTP and multiplexes batches as binary frames.
-//   - roster stamp: a short fingerprint of a node's copy of the roster, comparable to an ETag.
+//   - catch-up: a node fetches the records that it lacks from a peer. One such transfer is a pull.
+//   - roster: the list of members. A learner is a node that is not in the roster yet, as in Raft.
+//     A node's roster state is its serialized copy of the roster, the learners and their metadata.
+//   - roster stamp: a short fingerprint of the roster and the learners, comparable to an ETag.
 //   - link: the network path to a peer and back. A cause is the reason why a link does not work.
+//     The type link holds the batchers and pipelines for one peer.
 //
 // # The path of a write
 //
@@ -45,8 +49,9 @@
 //
 // Headers identify the sender, its cluster and the intended receiver (hello.go). A node rejects
 // requests that are addressed to another node, or that come from another cluster or a removed node.
-// Membership messages are the exception: any node may send them, and package membership decides how
-// to respond. With a cluster secret, all connections use mutual TLS (connections.go).
+// Membership messages must name the right receiver too, but any node may send them, and package
+// membership decides how to respond. With a cluster secret, all connections use mutual TLS
+// (connections.go).
 //
 // # Invariants
 //
@@ -56,7 +61,8 @@
 //     if it comes from that node.
 //   - Before the caller sees a response or a remote error, this node has merged the roster state
 //     that the peer had after handling the request. If the merge fails, the call fails. Membership
-//     messages carry no such state, and Client.decodeResponse describes one exception for learners.
+//     messages and rejections of the sender carry no such state, and Client.decodeResponse
+//     describes one exception for learners.
 //   - The clock has observed the timestamps in a response before the caller sees them.
 //   - With a secret, a request under /-/peer/ gets only a 403 unless it arrived over TLS from the
 //     node that it names as its sender. Likewise, no request is sent to a node that has not proven
@@ -66,7 +72,7 @@
 //
 //   - A lookup returns the peer's state from after the lookup started, and a write is acknowledged
 //     only once it is durable there. A call never joins a request that has already been sent.
-//   - Each call has its own outcome and its own deadline, and does not affect the other calls.
+//   - Each call has its own outcome. It can expire or be cancelled without affecting the others.
 //   - A call that was not sent fails with replication.ErrNotSent and does not count as a failure of
 //     the peer.
 //   - A pipeline is only an optimization. A request that it fails to deliver is sent over HTTP.

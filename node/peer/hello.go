@@ -16,7 +16,8 @@ import (
 const (
 	// peerType is the content type of all bodies between nodes.
 	peerType = "application/vnd.snakes.peer"
-	// protocol is the version of the protocol between nodes. There is only one so far.
+	// protocol is the version of the wire format. Nodes with different versions cannot communicate,
+	// and there is only one so far. Compatible additions raise membership.Protocol instead.
 	protocol = "1"
 )
 
@@ -31,7 +32,7 @@ const (
 	headerOrigin   = "Snakes-Origin"  // the origin of the sender's writes, in hexadecimal
 	headerRoster   = "Snakes-Roster"  // the sender's Roster.Stamp
 	// headerFormat is the highest record format that the sender supports. Nodes that omit it, as
-	// preview 1 does, are rejected.
+	// the format 1 preview does, are rejected.
 	headerFormat = "Snakes-Format"
 )
 
@@ -51,9 +52,10 @@ func checkFormat(h http.Header) error {
 // Roster is this node's copy of the cluster roster. Requests carry its stamp, and responses carry
 // its state if the stamps differ, so roster changes spread with the regular traffic.
 type Roster interface {
-	// Stamp returns a short, header-safe string that changes whenever the result of State does.
+	// Stamp returns a short, header-safe string that changes whenever the roster or the set of
+	// learners does. It does not cover the metadata of the nodes.
 	Stamp() string
-	// State returns the serialized roster.
+	// State returns the serialized roster, learners and node metadata.
 	State() []byte
 	// Merge merges the State of a peer. After it returns nil, cluster snapshots include the result.
 	// If it returns membership.ErrNotEnrolled, everything except new learners was merged.

@@ -242,7 +242,8 @@ func (p *LinkProber) recordResult(to membership.Neighbour, found client.Cause, n
 	}
 }
 
-// RecordReverseCause records the reason that node id has reported for being unable to reach this node.
+// RecordReverseCause records the reason that node id has reported for being unable to reach this
+// node.
 func (p *LinkProber) RecordReverseCause(id, back string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -59,7 +59,7 @@ func newMessage[Q, A any](
 //
 // A response with status 200 starts with the value described here, and any other response starts
 // with an error (see codeError). The responder's roster state follows in both cases. It is empty if
-// the requester already has the same state.
+// the requester has the same roster stamp.
 var (
 	// opWrite stores records, opLookup returns the metadata of keys, and opFetch returns one
 	// record.

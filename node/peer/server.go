@@ -82,7 +82,8 @@ type Server struct {
 	pipelines
 }
 
-// NewServer returns a Server. The caller must call End and Close.
+// NewServer returns a Server. To shut it down, the caller calls Disconnect and Await, and then
+// Close.
 func NewServer(config ServerConfig) *Server {
 	s := &Server{ServerConfig: config, handlers: make(map[string]handler)}
 	r := config.Replica
@@ -162,8 +163,7 @@ func (s *Server) Routes(route web.HandleFunc) {
 	}
 }
 
-// rosterUpdate returns this node's roster state, or nil if the peer's stamp shows that it has the
-// same state.
+// rosterUpdate returns this node's roster state, or nil if the peer has the same stamp.
 func (s *Server) rosterUpdate(stamp string) []byte {
 	if s.Roster.Stamp() == stamp {
 		return nil

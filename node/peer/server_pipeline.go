@@ -36,7 +36,7 @@ type pipelines struct {
 	running sync.WaitGroup
 }
 
-// addConn registers a pipeline. It returns false after End or Close.
+// addConn registers a pipeline. It returns false after Disconnect or Close.
 func (p *pipelines) addConn(conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -55,8 +55,8 @@ func (p *pipelines) removeConn(conn net.Conn) {
 	p.running.Done()
 }
 
-// setReadDeadline sets the deadline for the next read. After End, it keeps the expired deadline and
-// returns the error of an interrupted read.
+// setReadDeadline sets the deadline for the next read. After Disconnect, it keeps the expired
+// deadline and returns the error of an interrupted read.
 func (p *pipelines) setReadDeadline(conn net.Conn, t time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,8 +66,8 @@ func (p *pipelines) setReadDeadline(conn net.Conn, t time.Time) error {
 	return conn.SetReadDeadline(t)
 }
 
-// Disconnect starts a graceful shutdown. Each pipeline finishes the requests that it has already read and
-// then closes. Clients resend the remaining requests over HTTP.
+// Disconnect starts a graceful shutdown. Each pipeline finishes the requests that it has already
+// read and then closes. Clients resend the remaining requests over HTTP.
 func (p *pipelines) Disconnect() {
 	p.endAll(func(conn net.Conn) error { return conn.SetReadDeadline(time.Unix(1, 0)) })
 }
@@ -298,7 +298,8 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 		return web.Status(err), encodeError(err, nil), err
 	}
 	h, known := p.handlers[q.op]
-	// Other ops are not allowed on pipelines, because their responses need a memory reservation.
+	// Only these three ops may use a pipeline. The responses of the others need a memory
+	// reservation.
 	known = known && (q.op == opWrite.op || q.op == opLookup.op || q.op == opPromise.op)
 	err = q.err
 	if err == nil && !known {

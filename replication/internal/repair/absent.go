@@ -7,15 +7,15 @@ import (
 	"github.com/protocol7/snakes/replication/internal/quorum"
 )
 
-// vacateAbsent bounds the tombstones that are kept for absent nodes, see Config.TombstoneLimit. It
-// adds passed to the absence of each node that is not live.
+// vacateAbsent bounds the tombstones that are kept for absent nodes. It calls Config.Vacate for
+// each one that blocks more than Config.TombstoneLimit. passed is the time since the last call.
 //
-// This node never stops waiting on its own. The tombstones become stable only once the roster no
-// longer has the node's id, and from then on no member accepts anything from it.
+// The Collector never drops tombstones merely because a node is absent. They become stable only
+// once the roster no longer has the node's id, and from then on no member accepts anything from it.
 //
 // A node always gets Config.TombstoneAge to return, because its tombstones would be kept that long
-// anyway. Time without a live majority does not count. Otherwise, after a power failure or a
-// network partition, the members that return last would have to copy all data.
+// anyway. That period restarts whenever there is no live, synced majority. Otherwise, after a power
+// failure or a network partition, the members that return last would have to copy all data.
 func (c *Collector) vacateAbsent(ctx context.Context, passed time.Duration) {
 	if c.cfg.TombstoneLimit == nil || c.cfg.Vacate == nil {
 		return

@@ -21,7 +21,8 @@ const (
 	// conflictCost is the overhead of a conflicting value in bytes, for its file and its index
 	// entry.
 	conflictCost = 4 << 10
-	// MaxConflictsPerKey is the maximum number of conflicting values per key. The newest ones are kept.
+	// MaxConflictsPerKey is the maximum number of conflicting values per key. The newest ones are
+	// kept.
 	MaxConflictsPerKey = 100
 )
 
@@ -66,8 +67,8 @@ func (e expirer) deleteExcess(ctx context.Context, conflicts []kv.Entry) {
 }
 
 // chooseExcess returns the conflicting values to delete. conflicts must be sorted oldest first. It
-// first selects all but the newest MaxConflictsPerKey values of each key. It then selects the largest
-// values, oldest first among equal sizes, until the remainder fits into maxBytes.
+// first selects all but the newest MaxConflictsPerKey values of each key. It then selects the
+// largest values, oldest first among equal sizes, until the remainder fits into maxBytes.
 func chooseExcess(conflicts []kv.Entry, maxBytes int64) (excess []kv.Entry) {
 	var kept []kv.Entry
 	perKey := make(map[string]int)
@@ -93,9 +94,9 @@ func chooseExcess(conflicts []kv.Entry, maxBytes int64) (excess []kv.Entry) {
 	return excess
 }
 
-// LegacyConflictStates returns the names of the State entries in which the format 2 preview kept conflicting
-// values while a member ran the format 1 preview, which rejects such records. These entries must be
-// kept when a node's data is discarded.
+// LegacyConflictStates returns the names of the State entries in which the format 2 preview kept
+// conflicting values while a member ran the format 1 preview, which rejects such records. These
+// entries must be kept when a node's data is discarded.
 func LegacyConflictStates() []string {
 	names := make([]string, 512)
 	for i := range names {
@@ -104,9 +105,9 @@ func LegacyConflictStates() []string {
 	return names
 }
 
-// migrateLegacyConflicts stores the conflicting values in LegacyConflictStates as ordinary records, which the
-// other members then pull. It removes each entry once its values are durable, and leaves unreadable
-// entries unchanged.
+// migrateLegacyConflicts stores the conflicting values in LegacyConflictStates as ordinary records,
+// which the other members then pull. It removes each entry once its values are durable, and leaves
+// unreadable entries unchanged.
 func (e expirer) migrateLegacyConflicts() error {
 	for _, name := range LegacyConflictStates() {
 		saved, err := e.cfg.State.LoadState(name)

@@ -11,10 +11,10 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// AwaitHandoff waits until every live member, and at least one, has reported all writes that this node
-// had seen at the time of the call. A leaving node calls it to hand over its data. It starts extra
-// exchanges, because the node accepts no writes in the meantime and other coordinators may need it
-// for their quorums. Any error is that of ctx.
+// AwaitHandoff waits until every other live member, and at least one, has reported all writes that
+// this node had seen at the time of the call. A leaving node calls it to hand over its data. It
+// starts extra exchanges to finish sooner, because the node accepts no writes in the meantime and
+// other coordinators may need it for their quorums. Any error is that of ctx.
 func (m *Monitor) AwaitHandoff(ctx context.Context) error {
 	local := m.cfg.Replica.Seen()
 	return wait.Until(ctx, func() (bool, error) {

@@ -65,9 +65,9 @@ func (s *Syncer) compareDigests(id string, local, remote kv.Status) {
 	}
 }
 
-// HasDiverged reports whether this node's records differ from those of a majority with the same seen
-// set, even after two pulls from each of those members. Only a bug or a faulty disk can cause that.
-// The remedy is to discard this node's data and pull everything again.
+// HasDiverged reports whether this node's records differ from those of a majority with the same
+// seen set, even after two pulls from each of those members. Only a bug or a faulty disk can cause
+// that. The remedy is to discard this node's data and pull everything again.
 func (s *Syncer) HasDiverged() bool {
 	view := s.cfg.Members.View()
 	s.mu.Lock()

@@ -6,9 +6,21 @@
 // seen. A node that has seen a dot has its record or a newer record of the same key. Comparing two
 // seen sets therefore shows which writes a node lacks, without reading any keys.
 //
+// # Terms
+//
+//   - Config, Members, View: the node's [replica.Config], its interface to package membership, and
+//     the snapshot of the cluster that this interface returns.
+//   - synced: the node has caught up, so its replies count for reads.
+//   - old copy: data that was rolled back, such as a disk restored from a snapshot.
+//   - generation: a number that increases whenever a node discards its data.
+//   - missed write: a write whose dot this node has not seen.
+//   - lost record: a record whose dot this node has seen, but that is corrupt or missing.
+//   - fenced record: a record that the local replica rejects because it has promised a higher
+//     version to a conditional write. Such a record is committed through consensus instead.
+//
 // # Tasks
 //
-// [Repairs.Run] runs five tasks, each in its own goroutine:
+// [Repairs.Run] runs five goroutines, two of them for the expirer:
 //
 //   - The [Monitor] exchanges status with a few peers per second. A status contains the seen set, a
 //     digest of the data and a clock reading. The exchanges detect failed peers, correct the
@@ -29,6 +41,7 @@
 //
 //  1. An exchange shows that a peer has seen a dot that this node lacks. The Syncer records the
 //     peer's seen set as pending, and waits half a second in case the write is still in flight.
+//     It does not wait if either node has just started or returned.
 //  2. The Syncer opens a pull by sending its own seen set. The peer lists the keys whose current
 //     records are not in that set.
 //  3. The Syncer fetches those records page by page and applies them, pausing between pages while
@@ -37,8 +50,12 @@
 //     the writes that were overwritten in the meantime. It records that it has pulled this set from
 //     that peer.
 //
-// A tombstone is stable once this node has pulled it from every other node. The Collector drops it
-// after it has been stable for Config.TombstoneAge, when no older write can be in flight.
+// If all writes of the pending set arrive in time, as they normally do, no request is sent, and the
+// set counts as pulled from that peer.
+//
+// A tombstone is stable once this node has pulled it from every other node, in either way. The
+// Collector drops it after it has been stable for Config.TombstoneAge, when no older write can be
+// in flight.
 //
 // # Invariants
 //
@@ -56,7 +73,7 @@
 //   - A peer that fails an exchange is reported to Members, unless the cause is a disk error or
 //     overload. The Monitor keeps contacting it, and so notices when it returns.
 //   - An absent node blocks the collection of all tombstones that were not pulled from it, until it
-//     returns, is forgotten or has its seat vacated.
+//     returns, is removed, or is replaced in the roster by a vacancy; see Config.Vacate.
 //   - If this node's data is an old copy, Config.OnRollback is called, and the node must discard the
 //     data.
 package repair

@@ -16,9 +16,9 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Interval is the time between two rounds of a Monitor, with a jitter of 25%. See contact for the
-// peers that a round contacts. A shorter interval detects frozen and returning peers sooner, but
-// causes more traffic.
+// Interval is the time between two rounds of a Monitor, with a jitter of 25%. choosePeers selects
+// the peers that a round contacts. A shorter interval detects frozen and returning peers sooner,
+// but causes more traffic.
 const Interval = 1 * time.Second
 
 // Monitor periodically exchanges Status with the other nodes. It acts as a failure detector, and
@@ -106,8 +106,9 @@ func (m *Monitor) beginExchanges(now time.Time, isRound bool) []string {
 	return ids
 }
 
-// ExchangeSoon requests an exchange with the given peers before the next round, because their state may
-// have changed. A peer is still contacted at most twice per interval. ExchangeSoon does not block.
+// ExchangeSoon requests an exchange with the given peers before the next round, because their state
+// may have changed. A peer is still contacted at most twice per interval. ExchangeSoon does not
+// block.
 func (m *Monitor) ExchangeSoon(ids ...string) {
 	m.mu.Lock()
 	for _, id := range ids {
@@ -198,8 +199,8 @@ func (m *Monitor) reportFailure(id string, began time.Time, err error) {
 	}
 }
 
-// HandleExchange handles an exchange that node from started, and returns this node's status. It processes
-// the peer's status like a response, so that one exchange informs both nodes.
+// HandleExchange handles an exchange that node from started, and returns this node's status. It
+// processes the peer's status like a response, so that one exchange informs both nodes.
 func (m *Monitor) HandleExchange(from string, remote kv.Status) kv.Status {
 	if m.cfg.Members.View().IsOnlyMember() {
 		// The peer is a learner and adopts this node's time. An outgoing exchange would establish
@@ -297,9 +298,9 @@ func (m *Monitor) reportRollback(reason error) {
 	}
 }
 
-// RollbackChecked reports whether this node has verified that its data is not an old copy. That requires a
-// successful exchange with every live member, and with at least one unless this node is the only
-// member.
+// RollbackChecked reports whether this node has verified that its data is not an old copy. That
+// requires a successful exchange with every live member, and with at least one unless this node is
+// the only member.
 func (m *Monitor) RollbackChecked() bool {
 	view := m.cfg.Members.View()
 	compared := 0

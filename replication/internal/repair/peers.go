@@ -61,7 +61,7 @@ type peer struct {
 // learns of the remaining nodes' writes through them.
 //
 // A roster member that was never contacted is contacted immediately, because a node must check its
-// data against all members before it is synced.
+// data against all live members before it is synced; see Monitor.RollbackChecked.
 type contact struct {
 	counts   bool // whether the peer is in a roster
 	isAsking bool // whether an outgoing exchange is in flight

@@ -26,8 +26,8 @@ const (
 	// replica.maxPullIdle, after which the source closes the pull. The rate limit is only exceeded
 	// by a single record that would need a longer pause.
 	maxLimitWait = 30 * time.Second
-	// fencedWorkers is how many records below a promise are handled concurrently, so that they
-	// share round trips and syncs. After a crash, a promise for all keys can reject a whole page.
+	// fencedWorkers is how many fenced records are committed concurrently, so that they share round
+	// trips and syncs. After a crash, a promise for all keys can reject a whole page.
 	fencedWorkers = 64
 )
 

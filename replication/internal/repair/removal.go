@@ -9,8 +9,8 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// AwaitSafeRemoval waits until a dead member can be removed from the roster safely, so that every quorum of
-// the remaining members has each write that was acknowledged at level quorum.
+// AwaitSafeRemoval waits until a dead member can be removed from the roster safely, so that every
+// quorum of the remaining members has each write that was acknowledged at level quorum.
 //
 // Such a write is on a majority, and so in every quorum. That still holds after one of its replicas
 // is removed, but not after two out of five: a quorum of the remaining three can then exclude the
@@ -18,7 +18,8 @@ import (
 // write that any majority had. Later writes reach a majority without the dead member. A roster of
 // three needs no wait, because both remaining members are in every quorum.
 //
-// AwaitSafeRemoval relies on the Monitor's exchanges, so Run must be running. Any error is that of ctx.
+// AwaitSafeRemoval relies on the Monitor's exchanges, so Run must be running. Any error is that of
+// ctx.
 func (m *Monitor) AwaitSafeRemoval(ctx context.Context) error {
 	began := m.cfg.Replica.Now()
 	// required is the union of the first seen set that each member reports after began.

@@ -16,8 +16,8 @@ import (
 
 const (
 	// grace is how long the Syncer waits for a write that a peer has seen before it pulls the
-	// write. With a lower value, writes in flight are transferred twice. With a higher value, lost
-	// writes are missing for longer.
+	// write. With a lower value, writes in flight are transferred twice. With a higher value,
+	// missed writes are repaired later.
 	grace = 500 * time.Millisecond
 	// callTimeout is how long a peer may take to open a pull or return a page. With a lower value,
 	// pulls from slow peers fail. With a higher value, a hanging peer delays other pulls for
@@ -98,13 +98,13 @@ func newSyncer(cfg config, monitor *Monitor) *Syncer {
 	return s
 }
 
-// ObservePeer processes the seen set that peer id reported in an exchange. The set must not be modified
-// afterwards. ObservePeer does not block.
+// ObservePeer processes the seen set that peer id reported in an exchange. The set must not be
+// modified afterwards. ObservePeer does not block.
 //
 // A recent write may still be in flight from its coordinator to this node, and should not be pulled
 // merely because the peer received it first. The first reported set with a missing write is
 // therefore kept as pending until all its writes have arrived. Writes that are still missing after
-// the grace period are assumed to be lost, and are pulled.
+// the grace period are pulled.
 func (s *Syncer) ObservePeer(id string, remote *seen.Set) {
 	member, _ := s.cfg.Members.View().Member(id)
 	local := s.cfg.Replica.Seen()

@@ -194,7 +194,7 @@ func (w *Watch) awaitMarker(ctx context.Context) (Batch, error) {
 	}
 }
 
-// readMarker calls Marker.Told. That can take milliseconds, so it counts as a scan.
+// readMarker calls Marker.Delivered. That can take milliseconds, so it counts as a scan.
 func (w *Watch) readMarker(ctx context.Context, known *seen.Set) (*seen.Set, error) {
 	if err := w.replica.watchHub.beginScan(ctx); err != nil {
 		return nil, err
