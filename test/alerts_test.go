@@ -26,10 +26,9 @@ import (
 
 var besideTime = flag.Duration("beside", 6*time.Second, "how long Prometheus looks at a healthy cluster; for a real try: 15m, with -timeout 1h")
 
-// recording has the metrics of nodes over some time: the values of each series that alerts use, NaN
-// where there was none.
+// recording holds samples of each series that the alerts use. A missing sample is NaN.
 type recording struct {
-	took     time.Duration // from the first look to the last
+	took     time.Duration // from the first sample to the last
 	looks    int
 	series   map[string][]float64
 	counters map[string]bool // by metric
@@ -37,8 +36,8 @@ type recording struct {
 
 var sample = regexp.MustCompile(`^(\w+)(?:\{(.*)\})? (\S+)$`)
 
-// minSamples is how often metrics are read at least, also on a slow machine. In two or three
-// samples, a gauge that rises and falls may only rise.
+// minSamples is the minimum number of samples, even on a slow machine. With only two or three, a
+// gauge that fluctuates could appear to grow steadily.
 const minSamples = 12
 
 // recordMetrics reads the metrics of the nodes four times a second, until done returns true.
@@ -127,7 +126,7 @@ func (r *recording) extrapolate(id string) string {
 // firing is an alert and the address of the node for which it fires.
 type firing struct{ alert, instance string }
 
-// TestAlertsFireForWhatNodesTell that no other test here brings about.
+// These alerts have causes that no other test here can produce on real nodes.
 func TestAlertsFireForWhatNodesTell(t *testing.T) {
 	t.Parallel()
 	checkAlerts(t, sickMetrics, true, firing{"SnakesCertificateEnds", "sick"}, firing{"SnakesFileRefused", "sick"}, firing{"SnakesClockOff", "sick"}, firing{"SnakesDigestMismatch", "sick"}, firing{"SnakesDiskFull", "sick"}, firing{"SnakesDiskHangs", "sick"},
@@ -143,7 +142,7 @@ func TestASecondClusterPagesOnlyIfTheContactLasts(t *testing.T) {
 	}, true, firing{"SnakesTwoClusters", "lasting"})
 }
 
-// Metrics of nodes that do not answer are stale, so that only their absence is left to page for.
+// The metrics of unreachable nodes are stale, so only their absence can trigger an alert.
 func TestSomebodyIsPagedWhenNoNodeAnswers(t *testing.T) {
 	t.Parallel()
 	const nodeA, nodeB = `up{job="snakes",instance="a"}`, `up{job="snakes",instance="b"}`
@@ -154,8 +153,8 @@ func TestSomebodyIsPagedWhenNoNodeAnswers(t *testing.T) {
 	checkAlerts(t, map[string]string{nodeA: "0+0x1800", nodeB: "1+0x1800"}, true, a)
 }
 
-// TestRefusedRequestsPageOnlyWhileTheyGoOn: one after another, nodes are restarted among many
-// clients; one request of few is refused; and one in fifty fails for as long as it is looked at.
+// The series model a rolling restart under load, a single failure on an idle node, and a lasting
+// failure rate of 2%. Only the last must fire.
 func TestRefusedRequestsPageOnlyWhileTheyGoOn(t *testing.T) {
 	t.Parallel()
 	const requests = `snakes_quorum_requests_total{instance="%s",op="put",outcome="%s"}`
@@ -169,7 +168,7 @@ func TestRefusedRequestsPageOnlyWhileTheyGoOn(t *testing.T) {
 	}, true, firing{"SnakesQuorumMissed", "ill"})
 }
 
-// TestEachAlertIsTried: whoever adds an alert adds what makes it fire.
+// Every alert needs a test in this file that makes it fire.
 func TestEachAlertIsTried(t *testing.T) {
 	for alert := range alertExpressions(t) {
 		if !strings.Contains(readFile(t, "alerts_test.go"), `"`+alert+`"`) {
@@ -178,8 +177,8 @@ func TestEachAlertIsTried(t *testing.T) {
 	}
 }
 
-// checkAlerts uses promtool to check that the alerts in want fire if the series continue for a day,
-// and with exactly that no others do. A node answers unless series say otherwise.
+// checkAlerts uses promtool to check that the alerts in want fire if the series continue for a day.
+// If exactly is set, no other alert may fire. A node is up unless series overrides that.
 func checkAlerts(t *testing.T, series map[string]string, exactly bool, want ...firing) {
 	t.Helper()
 	cluster.NeedPrograms(t, "promtool")
@@ -212,7 +211,7 @@ func checkAlerts(t *testing.T, series map[string]string, exactly bool, want ...f
 	for _, id := range slices.Sorted(maps.Keys(series)) {
 		input = append(input, m{"series": id, "values": series[id]})
 	}
-	text, err := json.Marshal(m{ // which is YAML, too
+	text, err := json.Marshal(m{ // JSON is valid YAML
 		"rule_files": []string{rules}, "evaluation_interval": "1m",
 		"tests": []m{{"interval": "1m", "input_series": input, "promql_expr_test": asked}},
 	})
@@ -258,8 +257,8 @@ var sickMetrics = map[string]string{
 	`snakes_journal_sync_duration_seconds_bucket{instance="sick",le="+Inf"}`: "0+9x1500",
 }
 
-// startWork starts clients that write up to 40 values a second and delete two, at all nodes in
-// turn. They end when the caller calls end, or with the test.
+// startWork starts clients that write up to 40 values and delete two per second, through all nodes
+// in turn. They stop when end is called or the test finishes.
 func startWork(t *testing.T, nodes []*cluster.Node) (end func()) {
 	i := 0
 	end = sync.OnceFunc(cluster.Repeat(time.Second/40, func() {
@@ -277,8 +276,8 @@ func startWork(t *testing.T, nodes []*cluster.Node) (end func()) {
 	return end
 }
 
-// TestEachAlertFiresForItsCauseAlone: three nodes are well while clients write and delete, and no
-// alert would fire in a day of that; then their files are damaged, a disk fails, and one is killed.
+// Three healthy nodes serve writes and deletes, and no alert may fire in a day of that load. The
+// test then corrupts files, makes a disk fail and kills a node.
 func TestEachAlertFiresForItsCauseAlone(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "prometheus", "promtool")
@@ -291,7 +290,7 @@ func TestEachAlertFiresForItsCauseAlone(t *testing.T) {
 	well := recordMetrics(t, c.Nodes(), func() bool { return time.Now().After(until) })
 	end()
 	day := well.extrapolateAll()
-	// how quick and how full this disk is matters to no one
+	// Ignore the speed and the free space of the test machine's disk.
 	maps.DeleteFunc(day, func(id, _ string) bool {
 		return strings.HasPrefix(id, "snakes_journal_sync_") || strings.HasPrefix(id, "snakes_disk_left_") ||
 			strings.HasPrefix(id, "snakes_index_bytes") // it grows only until all keys exist
@@ -303,9 +302,9 @@ func TestEachAlertFiresForItsCauseAlone(t *testing.T) {
 	if alerts, err := p.query(fmt.Sprintf(`max_over_time(ALERTS{alertstate="firing"}[%v])`, *besideTime)); err != nil || len(alerts) > 0 {
 		t.Errorf("while all are well: got %v, %v, want no alert", alerts, err)
 	}
-	// what waits is then of one age
+	// Wait for the earlier tombstones to be collected, so that all later ones have the same age.
 	c.Await(time.Minute, "marks of deleted keys to go", func() error { return checkMetric(damaged, `snakes_tombstones 0`) })
-	// too large for a node to keep it in memory
+	// The value is too large for a node's cache.
 	large := strings.Repeat("v", 1<<20)
 	must(t, damaged.Put("damaged", large).Expect(201))
 	file := fileOf(t, damaged, "damaged")
@@ -343,7 +342,7 @@ func checkMetric(n *cluster.Node, metric string) error {
 	return nil
 }
 
-// fileOf returns the file of a key, once it exists and nothing waits to be written.
+// fileOf waits until the file of a key exists and no flush is pending, and returns its path.
 func fileOf(t *testing.T, n *cluster.Node, key string) (file string) {
 	t.Helper()
 	cluster.Await(t, time.Minute, "the file of "+key, func() error {

@@ -107,7 +107,7 @@ func startTool(t *testing.T, name string, args ...string) io.Reader {
 	output, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() }) // the error says that it was killed
+	t.Cleanup(func() { _ = cmd.Wait() }) // the error only reports the kill
 	return output
 }
 

@@ -50,7 +50,8 @@ type writing struct {
 	running      sync.WaitGroup
 }
 
-// acknowledged has the last acknowledged number of each key, 0 for a key that was deleted for good.
+// acknowledged maps each key to its last acknowledged number, or to 0 if it was permanently
+// deleted.
 type acknowledged map[string]int
 
 // startWriters starts clients that write through the nodes.
@@ -82,21 +83,21 @@ func (w *writing) note(key string, number int) {
 	w.acknowledged[key] = number
 }
 
-// currentAcks returns what was acknowledged so far.
+// currentAcks returns the writes that have been acknowledged so far.
 func (w *writing) currentAcks() acknowledged {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return maps.Clone(w.acknowledged)
 }
 
-// end ends the clients, and returns what was acknowledged.
+// end stops the clients and returns the acknowledged writes.
 func (w *writing) end() acknowledged {
 	w.stop()
 	w.running.Wait()
 	return w.currentAcks()
 }
 
-// checkAt returns an error unless n itself has all of that, or what was written later.
+// checkAt returns an error unless n stores each acknowledged write, or a later one, locally.
 func (a acknowledged) checkAt(n *cluster.Node) error {
 	for key, least := range a {
 		got := n.Get(key + "?r=1")
@@ -113,7 +114,7 @@ func (a acknowledged) checkAt(n *cluster.Node) error {
 	return nil
 }
 
-// wipeAll ends all nodes and starts them again with empty directories, at the same addresses.
+// wipeAll restarts all nodes with empty data directories, at the same addresses.
 func wipeAll(c *cluster.Cluster) {
 	for _, n := range c.Nodes() {
 		n.Kill()
@@ -135,8 +136,7 @@ func hasTombstones(want int, nodes ...*cluster.Node) error {
 	return errors.Join(errs...)
 }
 
-// Writes go on while a backup is made; then all disks are lost, and the backup brings back what was
-// there.
+// Writes continue during the backup. All disks are then wiped, and the backup restores the data.
 func TestBackupBringsBackAClusterThatLostEverything(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
@@ -184,9 +184,9 @@ func TestBackupBringsBackAClusterThatLostEverything(t *testing.T) {
 	}
 	c.Await(time.Minute, "the deletions", func() error { return hasTombstones(s.Deletions, c.Nodes()...) })
 
-	// Again, and by another node: there is nothing to do, and nothing changes.
+	// A second restore, through another node, changes nothing.
 	wantRestored(t, c.Node(0), fmt.Sprintf("restored 0 of %d records: %d already present, 0 superseded by newer writes", s.Keys+s.Deletions, s.Keys+s.Deletions), atRest)
-	// All have seen the same, without gaps for what was overwritten.
+	// All seen sets are equal, and have no gaps for overwritten writes.
 	c.Await(time.Minute, "equal seen sets", func() error {
 		first, err := c.Node(0).Digest()
 		if err != nil {

@@ -16,21 +16,20 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// patience is the longest that a plain request may take when a member is lost: 950 ms of silence
-// and the time for the answer. Time in which the machine itself stood still does not count.
+// patience is the latency limit for a plain request when a member is lost: the 950 ms timeout plus
+// the time to respond. Stalls of the test machine do not count.
 const patience = 1500 * time.Millisecond
 
-// users are clients that write and read, each its own key. All their requests must succeed, and in
-// time.
+// users are clients that each write and read their own key. All requests must succeed in time.
 type users struct {
-	// the longest that a request may take; time in which the machine stood still does not count
+	// patience is the latency limit, not counting stalls of the test machine.
 	patience time.Duration
 	machine  *machine
 	stops    []func()
 
 	mu      sync.Mutex // guards the fields below
-	during  string     // what the cluster goes through, for messages
-	done    int        // requests that were answered
+	during  string     // the current phase of the test, for messages
+	done    int        // completed requests
 	slowest time.Duration
 	slow    []lateRequest
 	errs    []error
@@ -91,7 +90,7 @@ func (u *users) putAndGet(c *client.Client, key, value string) (found client.Rec
 	return found
 }
 
-// setPhase names what happens to the cluster from now on, for messages.
+// setPhase names the current phase of the test, for messages.
 func (u *users) setPhase(change string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -145,7 +144,7 @@ func (u *users) finish(t testing.TB) {
 
 type span struct{ from, to time.Time }
 
-// overlap returns how much of s the stalls cover. The stalls follow each other.
+// overlap returns how much of s the stalls cover. The stalls must not overlap each other.
 func overlap(s span, stalls []span) time.Duration {
 	var sum time.Duration
 	for _, stall := range stalls {
@@ -161,12 +160,11 @@ func overlap(s span, stalls []span) time.Duration {
 	return sum
 }
 
-// machine measures all the time how long the smallest durable write takes. Nodes cannot be faster:
-// where others use the disk and the processors, too, a second of silence need not be the fault of a
-// node.
+// machine detects stalls of the test machine by continuously timing a one-byte synced write. If
+// other processes saturate the disk or the CPU, a slow request is not the fault of a node.
 type machine struct {
 	stop   func()
-	stalls []span // longer than a node notices; read only after stop
+	stalls []span // writes that took over 100 ms; read only after stop
 	err    error
 }
 

@@ -12,9 +12,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestTimesToLiveOutlastClocksThatAreSet, those of one node or of all: values and locks stay for as
-// long as they were given, and no longer. The clocks are two hours behind at the start, as on
-// machines without a battery.
+// Values and locks must last for exactly their TTL when the clocks of one or all nodes are set. The
+// clocks start two hours behind, as on machines without a battery.
 func TestTimesToLiveOutlastClocksThatAreSet(t *testing.T) {
 	program := clock.Build(t)
 	for _, wrong := range []int{1, 3} {
@@ -99,7 +98,8 @@ func TestStatusLeadsOutOfAWrongClock(t *testing.T) {
 		},
 		happens: func(t *testing.T, _ *cluster.Cluster) { wrong.Move(t, 7*time.Minute) },
 		first:   `(?s)^DEGRADED  n2: [^\n]*clock[^\n]*Reads and writes continue[^\n]*\n  On its machine, correct the clock:.* 7m0s `,
-		// Without systemd, the command is missing or finds no bus. It must not refuse its arguments.
+		// Without systemd, the command is missing or finds no bus. It must not reject its
+		// arguments.
 		offers: `^timedatectl status$`, leads: `System clock synchronized: |timedatectl: (command )?not found|Failed to (connect to|create) .*bus|Failed to query server`,
 		act: func(t *testing.T, _ *cluster.Cluster) { wrong.Move(t, 0) }, then: `^OK  All 3 members`,
 	}.simulate(t)

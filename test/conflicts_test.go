@@ -17,7 +17,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// fetchValues returns all values of a key, as one node has them.
+// fetchValues returns all values of a key according to one node.
 func fetchValues(n *cluster.Node, key string) (all client.Values, err error) {
 	answer := n.Do("GET", "/-/conflicts/"+key, "")
 	if err := answer.Expect(200); err != nil {
@@ -51,8 +51,8 @@ func checkValues(key string, nodes []*cluster.Node, values ...string) error {
 	return errors.Join(errs...)
 }
 
-// TestConflictingValuesCanBeReadMergedAndPicked has both sides of a network partition write the
-// same keys at level one. One key is deleted on one side.
+// Both sides of a network partition write the same keys at consistency level one. One key is
+// deleted on one side.
 func TestConflictingValuesCanBeReadMergedAndPicked(t *testing.T) {
 	t.Parallel()
 	const keys = 500
@@ -65,7 +65,7 @@ func TestConflictingValuesCanBeReadMergedAndPicked(t *testing.T) {
 	key := func(i int) string { return fmt.Sprintf("cart%d", i) }
 	for i := range keys {
 		here, there := lone, others[i%2]
-		if i%2 == 0 { // who writes later wins
+		if i%2 == 0 { // the later write wins
 			here, there = there, here
 		}
 		for _, n := range []*cluster.Node{here, there} {
@@ -111,7 +111,7 @@ func TestConflictingValuesCanBeReadMergedAndPicked(t *testing.T) {
 	must(t, haveAll(others))
 	all, err := fetchValues(others[0], key(0))
 	must(t, err)
-	must(t, others[1].Put(key(0), "plain").Expect(201)) // which settles nothing
+	must(t, others[1].Put(key(0), "plain").Expect(201)) // a plain write does not resolve the conflict
 	must(t, others[1].Do("PUT", "/"+key(0), "merged", "If-Match: "+all.ETag).Expect(412))
 	all, err = fetchValues(others[0], key(0))
 	must(t, err)
@@ -119,7 +119,7 @@ func TestConflictingValuesCanBeReadMergedAndPicked(t *testing.T) {
 	must(t, checkValues(key(0), others, "merged"))
 	must(t, others[0].Get(key(0)).Expect(200, "merged"))
 
-	// The same with the command. One key is merged, and the deleted one is left.
+	// Repeat this with the CLI. One key is merged, and the deleted key is left as it is.
 	snakes := func(args ...string) string {
 		out, err := others[0].Exec(cluster.Binary(t), append(args, "--server", others[0].Addr())...)
 		if err != nil {

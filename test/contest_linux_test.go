@@ -13,12 +13,12 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// contest is a set of snakes processes that want the same lock.
+// contest is a set of snakes processes that compete for one lock.
 type contest struct {
 	*testing.T
 	c       *cluster.Cluster
 	servers string
-	log     string // of what runs under the lock
+	log     string // a file that the commands write while they hold the lock
 }
 
 // start starts a process that runs line while it holds the lock. Without renewal the lock expires
@@ -43,7 +43,7 @@ func (c *contest) start(ttl time.Duration, line ...string) *exec.Cmd {
 	return cmd
 }
 
-// await waits until the lock has a holder with another token than before.
+// await waits until the lock has a holder whose token differs from before.
 func (c *contest) await(before int64) (token int64, pid int) {
 	c.Helper()
 	cluster.Await(c, time.Minute, "another holder", func() error {

@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// makeImage returns the data of a node that ran once, as a package starts it.
+// makeImage returns the data directory of a node that ran once, as after a package installation.
 func makeImage(t *testing.T) string {
 	t.Helper()
 	n := cluster.New(t, cluster.Options{Nodes: 1, ClusterName: "copies"}).Node(0)
@@ -34,14 +34,14 @@ func newCopies(t *testing.T, image string, n int) *cluster.Cluster {
 	return c
 }
 
-// The service ran once before the image was made. Which machine is told to join which depends on
-// the tool that starts them.
+// The service ran once before the image was made. Provisioning tools differ in which machines they
+// give as seeds.
 func TestMachinesOfOneImageBecomeOneCluster(t *testing.T) {
 	t.Parallel()
 	image := makeImage(t)
 	for name, test := range map[string]struct {
-		joins  [][]int // for each node those that it is to join
-		isLate bool    // the first node starts when the others are a cluster
+		joins  [][]int // the seeds of each node
+		isLate bool    // the first node starts after the others have formed a cluster
 	}{
 		"the second joins the first":           {joins: [][]int{nil, {0}}},
 		"each joins the other":                 {joins: [][]int{{1}, {0}}},
@@ -67,7 +67,7 @@ func TestMachinesOfOneImageBecomeOneCluster(t *testing.T) {
 				c.AwaitMembers(time.Minute)
 			}
 			launch(0)
-			c.AwaitMembers(3 * time.Minute) // if nodes joined two copies before these met, it takes up to one
+			c.AwaitMembers(3 * time.Minute) // takes up to a minute if nodes joined two clones before those met
 			for _, n := range c.Nodes() {
 				must(t, n.Get("common").Expect(200, "of all"))
 			}
@@ -75,7 +75,7 @@ func TestMachinesOfOneImageBecomeOneCluster(t *testing.T) {
 	}
 }
 
-// They may have been separate clusters for long.
+// The clones first run as separate clusters and accept writes.
 func TestWhatCopiesHaveWrittenSinceIsInTheirCluster(t *testing.T) {
 	t.Parallel()
 	c := newCopies(t, makeImage(t), 2)
@@ -99,7 +99,7 @@ func TestWhatCopiesHaveWrittenSinceIsInTheirCluster(t *testing.T) {
 	})
 }
 
-// Some machines join one copy, and some another, before one is told to join both.
+// Each of two clones forms a cluster with other machines, before one node gets both as seeds.
 func TestWhatCopiesWithOthersHaveWrittenIsInTheirCluster(t *testing.T) {
 	t.Parallel()
 	c := newCopies(t, makeImage(t), 5)
@@ -124,7 +124,7 @@ func TestWhatCopiesWithOthersHaveWrittenIsInTheirCluster(t *testing.T) {
 	})
 }
 
-// A node may be told to join a service or a router that leads back to itself.
+// A seed may be a service name or a router that leads back to the node itself.
 func TestANodeThatFindsItselfIsNoCopy(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 1, Network: cluster.Namespaces, Secret: true})

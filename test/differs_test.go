@@ -14,8 +14,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// addUnseen adds a record to a node that does not run, at a version whose dot all nodes have seen:
-// that of a value which was overwritten. Only a bug could do this.
+// addUnseen adds a record to a stopped node. It reuses the dot of an overwritten value, which all
+// nodes have seen. Only a bug could cause this.
 func addUnseen(t *testing.T, n *cluster.Node, key string) {
 	t.Helper()
 	store, err := disk.Open(disk.Config{Dir: n.Data})
@@ -36,8 +36,8 @@ func addUnseen(t *testing.T, n *cluster.Node, key string) {
 	must(t, store.Close())
 }
 
-// TestStatusNamesANodeThatDiffersAndWhatToDoHelps checks that a node with other records than the
-// others finds that out, that no node copies them, and that the advice makes the data equal.
+// A node whose records differ from the others' must detect that. No node may copy those records,
+// and following the advice of status must make the data equal.
 func TestStatusNamesANodeThatDiffersAndWhatToDoHelps(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 3})

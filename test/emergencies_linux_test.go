@@ -63,8 +63,8 @@ func emergencies() []emergency {
 	}
 }
 
-// TestStatusLeadsOutOfEmergencies: its first line is true, the first command that it offers is the right one, and works as
-// it is printed. Package disks has the same for disks that are full.
+// In each emergency, the first line of status must be true, and the first suggested command must be
+// the right one and work as printed. Package disks covers full disks.
 func TestStatusLeadsOutOfEmergencies(t *testing.T) {
 	for _, e := range emergencies() {
 		t.Run(e.name, e.simulate)

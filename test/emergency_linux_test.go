@@ -15,19 +15,22 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// emergency is what an operator sees who has nothing but 'snakes status', and does what it says first.
+// emergency is a scenario in which an operator has only 'snakes status', and follows its first
+// suggestion.
 type emergency struct {
 	name    string
 	options cluster.Options
 	start   func(t *testing.T, c *cluster.Cluster) // nil: all nodes
 	happens func(t *testing.T, c *cluster.Cluster)
-	asked   int // the node on whose machine the operator asks
-	// first matches the first line, offers the first command, and leads what that prints.
+	asked   int // the node on whose machine status runs
+	// These patterns match the first line of status, the first suggested command, and the output of
+	// that command.
 	first, offers, leads string
-	// act is what the operator does meanwhile, where the command waits for it or shows what is wrong.
+	// act is the operator's fix. It runs while the suggested command waits, or after the command
+	// has shown the problem.
 	act func(t *testing.T, c *cluster.Cluster)
-	// then matches the first line in the end; empty: the emergency is over only once the operator has done
-	// more than the test can.
+	// then matches the first line of status after the fix. It is empty if the test cannot perform
+	// the fix.
 	then string
 }
 
@@ -75,7 +78,8 @@ func (e emergency) run(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// awaitStatus returns what 'snakes status' prints on the machine of a node, once that matches pattern.
+// awaitStatus runs 'snakes status' on the machine of a node until the output matches pattern, and
+// returns the output.
 func awaitStatus(t *testing.T, c *cluster.Cluster, n *cluster.Node, pattern string) (text string) {
 	t.Helper()
 	c.Await(time.Minute, "status "+pattern, func() error {
@@ -91,7 +95,7 @@ func awaitStatus(t *testing.T, c *cluster.Cluster, n *cluster.Node, pattern stri
 	return text
 }
 
-// runOffered pastes a command line into a shell on the machine of a node, and returns what it prints.
+// runOffered runs a command line in a shell on the machine of a node, and returns its output.
 func runOffered(t *testing.T, n *cluster.Node, line string) string {
 	text, err := n.Exec("sh", "-c", `PATH=$PATH:$0; `+line, filepath.Dir(cluster.Binary(t)))
 	return fmt.Sprint(text, err)

@@ -13,8 +13,9 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// All data directories are emptied, the last one when the other nodes have fetched everything again
-// but are no members yet. Then no member is left, and the commands in snakes status lead out.
+// All data directories are wiped, the last one after the other nodes have copied the data but
+// before they are promoted. No member is left, and the commands that status suggests must recover
+// the cluster.
 func TestWhatStatusSaysLeadsOutWhenNoMemberIsLeft(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 3})
@@ -38,7 +39,7 @@ func TestWhatStatusSaysLeadsOutWhenNoMemberIsLeft(t *testing.T) {
 	first, last := c.Nodes()[:2], c.Node(2)
 	empty(first...)
 	c.Await(time.Minute, "the new nodes to have everything", func() error {
-		for _, n := range first { // which one of three members cannot make members
+		for _, n := range first { // one member out of three cannot promote them
 			if d, err := n.Digest(); err != nil || d.Keys != keys {
 				return fmt.Errorf("%s has %d keys, %v", n, d.Keys, err)
 			}
@@ -68,7 +69,7 @@ func TestWhatStatusSaysLeadsOutWhenNoMemberIsLeft(t *testing.T) {
 	}
 }
 
-// statusOf returns what snakes status says when it asks a node first.
+// statusOf returns the verdict of snakes status with n as the server.
 func statusOf(t *testing.T, n *cluster.Node) (v verdict.Verdict) {
 	t.Helper()
 	out, _, _ := execSnakes(t, n, "status", "-o", "json")

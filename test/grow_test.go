@@ -11,8 +11,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestClientsDoNotNoticeThatTheClusterGrowsAndShrinks has clients of the first node, which stays,
-// and clients of all nodes write and read while the others come and go.
+// Clients write and read while nodes join and leave. Some use only the first node, which stays, and
+// some use all nodes.
 func TestClientsDoNotNoticeThatTheClusterGrowsAndShrinks(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Nodes: 5})
 	first := c.Node(0)

@@ -14,8 +14,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestAKeyWhoseFileCannotBeWrittenStopsNoOther has a directory in the place of a key's file on
-// every node, as a copy that went wrong may leave one.
+// On every node, a directory is in the place of one key's file, as after a faulty copy.
 func TestAKeyWhoseFileCannotBeWrittenStopsNoOther(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)

@@ -18,8 +18,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// An import that ends in the middle says how many keys are there at least, and is repeated: then all
-// of them are there once, with their values.
+// An interrupted import reports a lower bound on the imported keys. After it is repeated, every key
+// exists once, with its value.
 func TestAnInterruptedImportIsRepeated(t *testing.T) {
 	t.Parallel()
 	const keys = 10_000
@@ -47,7 +47,7 @@ func TestAnInterruptedImportIsRepeated(t *testing.T) {
 		must(t, importing.Start())
 		c.Await(time.Minute, "the import to have begun", func() error { return other.Get(end.prefix + "00000").Expect(http.StatusOK) })
 		end.do(importing.Process)
-		_ = importing.Wait() // the exit code says all
+		_ = importing.Wait() // the exit code is checked instead
 		said := regexp.MustCompile(`^snakes: at least (\d+) of 10000 keys were imported; repeat the import for the rest: .*\n$`).FindStringSubmatch(words.String())
 		if code := importing.ProcessState.ExitCode(); code != end.code || said == nil {
 			t.Fatalf("%s: got exit code %d, want %d, and %q", end.prefix, code, end.code, words.String())

@@ -14,7 +14,7 @@ import (
 
 var startKeys = flag.Uint64("start-keys", 3_000, "how many keys there are when a node is killed or stopped; for figures, on a quiet machine: 1000000, with -v -timeout 1h")
 
-// putBurst puts that many keys on one node, as fast as it answers.
+// putBurst writes the given number of keys through one node as fast as possible.
 func putBurst(t *testing.T, keys uint64, n *cluster.Node) {
 	t.Helper()
 	l, err := load.Start(t.Context(), load.Config{
@@ -27,10 +27,11 @@ func putBurst(t *testing.T, keys uint64, n *cluster.Node) {
 	}
 }
 
-// What a node was doing when it was killed or stopped must not show in its next start.
+// The startup time must not depend on the work that a node had pending when it was killed or
+// stopped.
 func TestANodeIsReadySoonAfterItsEnd(t *testing.T) {
 	t.Parallel()
-	patience := 30*time.Second + time.Duration(*startKeys)*200*time.Microsecond // it has other tests beside it
+	patience := 30*time.Second + time.Duration(*startKeys)*200*time.Microsecond // other tests run concurrently
 	c := cluster.New(t, cluster.Options{Nodes: 3})
 	first, second, third := c.Node(0), c.Node(1), c.Node(2)
 	again := func(after string, n *cluster.Node) {
@@ -70,7 +71,7 @@ func TestANodeIsReadySoonAfterItsEnd(t *testing.T) {
 	t.Logf("caught up in %v", time.Since(began).Round(time.Millisecond))
 	again("catching up", second)
 
-	// a backup needs both, and the first may have yet to see that the second is back
+	// A backup needs both nodes, and the first may not have noticed yet that the second is back.
 	c.AwaitMembers(patience, first, second)
 	file := filepath.Join(t.TempDir(), "backup")
 	mustSnakes(t, first, "backup", file)

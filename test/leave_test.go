@@ -14,7 +14,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// leave makes the node leave the cluster and waits until it has ended.
+// leave makes the node leave the cluster and waits for it to exit.
 func leave(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	must(t, n.Do("POST", "/-/leave", "").Expect(202))
@@ -39,7 +39,7 @@ func TestNodeThatLeavesTakesNothingAwayAndIsNotMissed(t *testing.T) {
 		must(t, other.Put("all?w=all", "two").Expect(201))
 	}
 
-	// Started again it is a new member.
+	// After a restart, it joins as a new member.
 	n.Start()
 	c.AwaitMembers(time.Minute)
 	c.AwaitConverged(time.Minute)
@@ -72,7 +72,7 @@ func TestAMemberThatFailedForLongIsForgottenByItself(t *testing.T) {
 	must(t, n.Get("all").Expect(200, "three"))
 }
 
-// It is told while its process runs.
+// The member learns of its removal while its process is running.
 func TestForgottenMemberThatWasFrozenComesBackAsANewOne(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
@@ -94,8 +94,8 @@ func TestForgottenMemberThatWasFrozenComesBackAsANewOne(t *testing.T) {
 	must(t, frozen.Get("foo?r=1").Expect(404))
 }
 
-// Docker and Kubernetes start again whatever ends, and a node that is started joins. So one that
-// has left waits there, and is healthy.
+// Docker and Kubernetes restart a process that exits, and a restarted node would rejoin. A node
+// that has left therefore keeps running there, and reports healthy.
 func TestNodeThatHasLeftWaitsForWhoeverWouldStartItAgain(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 2, Args: []string{"--wait-after-leave"}})
@@ -118,8 +118,8 @@ func TestNodeThatHasLeftWaitsForWhoeverWouldStartItAgain(t *testing.T) {
 	c.AwaitMembers(time.Minute)
 }
 
-// A service is started again by each boot of its machine, and each upgrade. Its node comes back
-// only if an operator wants it to.
+// Every reboot and upgrade starts the service. A node that has left must rejoin only if an operator
+// asks for that.
 func TestNodeThatHasLeftStaysDownWhereItIsToldTo(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 2, Env: []string{"SNAKES_NO_REJOIN=true"}})
@@ -147,11 +147,11 @@ func TestNodeThatHasLeftStaysDownWhereItIsToldTo(t *testing.T) {
 	c.AwaitMembers(time.Minute)
 	leave(t, n)
 	n.Launch()
-	n.AwaitExit(time.Minute) // the command was for one time
+	n.AwaitExit(time.Minute) // the command allowed only one rejoin
 	must(t, seesKnown(1, stays))
 }
 
-// What only the node that leaves has goes to the others first, however long that takes.
+// A leaving node first hands over the writes that only it has, however long that takes.
 func TestNodeThatLeavesWaitsUntilOthersHaveEverything(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--sync-limit", "512KiB"}})
@@ -212,14 +212,14 @@ func runSnakes(t *testing.T, args ...string) (string, error) {
 	return string(out), err
 }
 
-// A node that is started anew knows nothing of what it was told.
+// A restarted node does not remember that it was asked to leave.
 func TestLeaveCommandEndsWhenTheNodeIsRestarted(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
 	n := c.Node(2)
 	ended := make(chan error, 1)
 	var out string
-	// a node that has noticed already that the others are gone refuses to leave
+	// Retry if the node has already noticed that the others are gone, and so refuses to leave.
 	for draining := false; !draining; {
 		for _, other := range others(c, n) {
 			other.Freeze() // so that it cannot leave
@@ -257,13 +257,13 @@ func TestLeaveCommandEndsWhenTheNodeIsRestarted(t *testing.T) {
 		}
 	case <-time.After(30 * time.Second):
 		t.Error("it still waits")
-		leave(t, n) // which ends the command
+		leave(t, n) // this time the command completes
 	}
 	must(t, seesKnown(3, others(c, n)...))
 }
 
-// checkReported returns an error unless the node has reported to each observer that it has
-// everything that they have.
+// checkReported returns an error unless the node has reported to each observer that it has all of
+// that observer's writes.
 func checkReported(n *cluster.Node, observers ...*cluster.Node) error {
 	var errs []error
 	for _, o := range observers {
@@ -278,7 +278,8 @@ func checkReported(n *cluster.Node, observers ...*cluster.Node) error {
 	return errors.Join(errs...)
 }
 
-// Two of three disks are lost at once, one for good: nobody can know what was on them.
+// Two of three disks are lost together, one of them permanently. No node can know which writes they
+// held.
 func TestRepairGoesOnWithoutWhatIsLost(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
@@ -297,7 +298,7 @@ func TestRepairGoesOnWithoutWhatIsLost(t *testing.T) {
 	n.Start()
 	c.Await(time.Minute, "not synced", func() error { return n.Do("GET", "/-/ready", "").Expect(503) })
 	c.Await(time.Minute, "set aside", func() error {
-		if !strings.Contains(n.Log(), "data set aside") { // told when it is done
+		if !strings.Contains(n.Log(), "data set aside") { // logged once the data is archived
 			return errors.New("the log does not say that data was set aside")
 		}
 		return nil
@@ -305,7 +306,7 @@ func TestRepairGoesOnWithoutWhatIsLost(t *testing.T) {
 	c.Await(time.Minute, "syncing", func() error { return stateOfItself(n, "syncing") })
 	c.Throughout(3*time.Second, "syncing", func() error { return errors.Join(stateOfItself(n, "syncing"), seesKnown(3, n)) })
 
-	_, err := n.Do("POST", "/-/leave", "").ExpectProblem(503, "not-ready") // nobody would agree
+	_, err := n.Do("POST", "/-/leave", "").ExpectProblem(503, "not-ready") // no majority could accept the change
 	must(t, err)
 	_, err = n.Do("POST", "/-/repair", "").ExpectProblem(400, "bad-parameter")
 	must(t, err)

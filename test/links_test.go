@@ -21,7 +21,7 @@ var (
 	heading      = regexp.MustCompile(`(?m)^#{1,6} +(.+?) *#*$`)
 )
 
-// Each relative link of the pages, with its #anchor, leads to something that exists.
+// Every relative link in the manual, including its #anchor, must resolve.
 func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	t.Parallel()
 	for _, page := range append(userPages(t), "../SECURITY.md", "../CHANGELOG.md", "../CONTRIBUTING.md") {

@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestALockHasOneHolderWhileNodesFail, and each of twenty who want it gets it.
+// Twenty clients compete for the lock, and each must eventually acquire it.
 func TestALockHasOneHolderWhileNodesFail(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces})
@@ -50,7 +50,7 @@ func TestALockHasOneHolderWhileNodesFail(t *testing.T) {
 				}
 				mu.Unlock()
 				if err := l.Unlock(context.Background()); err != nil {
-					t.Logf("client %d: %v", i, err) // it was cut off for long, and others have waited for that
+					t.Logf("client %d: %v", i, err) // the lock expired during a long partition
 				}
 			}
 		})
@@ -69,7 +69,7 @@ func isLost(l *client.Lock) bool {
 	}
 }
 
-// TestCommandsUnderALockRunOneByOne, while nodes die and one that holds it does, too.
+// Nodes fail during the test, and so does one process that holds the lock.
 func TestCommandsUnderALockRunOneByOne(t *testing.T) {
 	t.Parallel()
 	c := &contest{T: t, c: cluster.Start(t, 3), log: filepath.Join(t.TempDir(), "log")}
@@ -85,11 +85,11 @@ func TestCommandsUnderALockRunOneByOne(t *testing.T) {
 		t.Fatalf("process %d has the lock, want %d", pid, dies.Process.Pid)
 	}
 	var all []*exec.Cmd
-	// for a minute, as even a very busy machine lets each of them renew its lock by then
+	// A TTL of one minute lets each process renew its lock in time, even on a very busy machine.
 	for range 20 {
 		all = append(all, c.start(time.Minute, "--", "sh", "-c", `echo $SNAKES_LOCK_TOKEN >> `+c.log+`; sleep 0.05; echo $SNAKES_LOCK_TOKEN >> `+c.log))
 	}
-	time.Sleep(time.Second) // they wait by then
+	time.Sleep(time.Second) // lets them start waiting
 	killed := time.Now()
 	_ = dies.Process.Kill()
 	_ = dies.Wait()

@@ -41,7 +41,7 @@ func startLogging(t *testing.T) *logging {
 	}
 	go func() { n.ended <- n.Wait() }()
 	t.Cleanup(func() {
-		_ = n.Process.Kill() // it may have ended
+		_ = n.Process.Kill() // it may have exited
 		log.Close()
 	})
 	lines := bufio.NewScanner(log)
@@ -55,7 +55,7 @@ func startLogging(t *testing.T) *logging {
 	return nil
 }
 
-// request returns the answer to a request, empty if there is none in time.
+// request returns the response to a request, or "" after a timeout.
 func (n *logging) request(method, path, body string) string {
 	request, err := http.NewRequest(method, n.url+path, strings.NewReader(body))
 	if err != nil {
@@ -66,7 +66,7 @@ func (n *logging) request(method, path, body string) string {
 		return ""
 	}
 	defer answer.Body.Close()
-	text, _ := io.ReadAll(answer.Body) // what is missing will be missed
+	text, _ := io.ReadAll(answer.Body) // the caller notices a truncated body
 	return string(text)
 }
 

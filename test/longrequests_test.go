@@ -100,8 +100,8 @@ func deleteInOneCall(t *testing.T, c *cluster.Cluster, keys []string) {
 	}
 }
 
-// killFirstDuring kills the first node once the second one answers for key with status, and then
-// calls meanwhile, while call continues at other nodes. It fails the test if call returns an error.
+// killFirstDuring kills the first node once the second returns status for key. It then calls
+// meanwhile, while call fails over to other nodes. It fails the test if call returns an error.
 func killFirstDuring(t *testing.T, c *cluster.Cluster, call func() error, key string, status int, meanwhile func()) {
 	t.Helper()
 	done := make(chan error, 1)

@@ -12,17 +12,17 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// A process that got no processor for a second, as in a virtual machine that is moved, finds the
-// answers of the others when it goes on. They were not silent.
+// A process that was paused for a second, as during a VM migration, finds its peers' responses when
+// it resumes. It must not consider those peers unresponsive.
 func TestPausedNodeBlamesNobody(t *testing.T) {
 	c := cluster.Start(t, 3)
 	paused := c.Node(0)
-	users := newUsers(t, time.Minute) // a node that blames others refuses, and does so at once
-	const many = 40                   // so that some requests are under way
+	users := newUsers(t, time.Minute) // a node that blames its peers fails requests immediately
+	const many = 40                   // so that some requests are in flight
 	users.startPlain(slices.Repeat([]*cluster.Node{paused}, many)...)
 	for range 4 {
 		paused.Freeze()
-		// the fault itself: longer than a peer may be silent
+		// The pause is longer than the timeout for a peer.
 		time.Sleep(replication.DefaultSilence + 50*time.Millisecond)
 		paused.Thaw()
 		before := users.requests()

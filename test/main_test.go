@@ -20,7 +20,7 @@ import (
 func TestMain(m *testing.M) {
 	parallel := "10" // the tests wait nearly all the time; a flag on the command line overrides this
 	if cluster.RaceEnabled() {
-		parallel = "4" // nodes need more processor time then
+		parallel = "4" // nodes need more CPU time then
 	}
 	_ = flag.Set("test.parallel", parallel)
 	os.Exit(cluster.Main(m))

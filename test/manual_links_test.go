@@ -31,7 +31,6 @@ func headingsOf(t *testing.T, page string) (anchors []string) {
 	return anchors
 }
 
-// TestLinksLeadToPagesAndHeadings of this repository.
 func TestLinksLeadToPagesAndHeadings(t *testing.T) {
 	t.Parallel()
 	for _, page := range append(userPages(t), "../SECURITY.md", "../CONTRIBUTING.md", "../CHANGELOG.md") {

@@ -21,7 +21,6 @@ func userPages(t *testing.T) []string {
 // earlier matches texts about an earlier release, by its name or its commit.
 var earlier = regexp.MustCompile(`(?i)\bpreview \d|\bcommit [0-9a-f]{7}`)
 
-// What holds only beside an earlier release is looked for on one page.
 func TestOnlyThePageOnUpgradesIsAboutEarlierReleases(t *testing.T) {
 	t.Parallel()
 	for _, page := range append(userPages(t), "../SECURITY.md", "../CONTRIBUTING.md") {

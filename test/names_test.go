@@ -13,9 +13,9 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestKeysOfAllCharactersAreKeysLikeOthers: they are written while a node is killed that does not
-// take them from clients. It has them once it is back, with a disk of its own or a new one, and so
-// has a cluster into which their backup is restored.
+// The keys are written while a node that would reject them from clients is down. That node must
+// have them once it is back, with its old disk or a new one. So must a cluster that restores their
+// backup.
 func TestKeysOfAllCharactersAreKeysLikeOthers(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Options{Nodes: 3})
@@ -74,7 +74,7 @@ func TestKeysOfAllCharactersAreKeysLikeOthers(t *testing.T) {
 	plain.Wipe()
 	plain.Start("--join", first.Addr())
 	c.AwaitConverged(time.Minute)
-	awaitReady(t, plain, time.Minute) // for watches and backups, a while after it has all data
+	awaitReady(t, plain, time.Minute) // watches and backups need readiness, which comes later
 	has(plain)
 
 	file := filepath.Join(t.TempDir(), "all.backup")

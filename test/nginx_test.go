@@ -21,11 +21,11 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// nginxFile is the configuration for operators.
+// nginxFile is the shipped configuration.
 const nginxFile = "../deploy/nginx/snakes.conf"
 
-// startNginx starts nginx with the configuration for operators, in front of upstreams, and returns
-// its address. With the files of a certificate and its key it uses TLS.
+// startNginx starts nginx with the shipped configuration in front of upstreams, and returns its
+// address. If certificate has the paths of a certificate and its key, nginx uses TLS.
 func startNginx(t *testing.T, certificate []string, upstreams ...string) string {
 	t.Helper()
 	address, passwords, text := cluster.FreeAddress(t), filepath.Join(t.TempDir(), "htpasswd"), readFile(t, nginxFile)
@@ -37,7 +37,7 @@ func startNginx(t *testing.T, certificate []string, upstreams ...string) string 
 	}
 	if certificate == nil {
 		changes["    listen 80;"] = "listen " + address + ";"
-	} else { // as its comments tell
+	} else { // edit the file as its comments describe
 		changes["    listen 80;"] = ""
 		changes["# listen 443 ssl;"] = "listen " + address + " ssl;"
 		changes["# ssl_certificate     /etc/nginx/snakes.pem;"] = "ssl_certificate " + certificate[0] + ";"
@@ -53,12 +53,12 @@ func startNginx(t *testing.T, certificate []string, upstreams ...string) string 
 	return address
 }
 
-// runNginx starts nginx with text in its http block, and returns once it answers at address.
+// runNginx starts nginx with text in its http block, and returns once it responds at address.
 func runNginx(t *testing.T, address, text string) {
 	t.Helper()
 	user := ""
 	if os.Geteuid() == 0 {
-		user = "root" // whose directory it is
+		user = "root" // the owner of the directory
 	}
 	runNginxAs(t, user, address, text)
 }
@@ -84,8 +84,8 @@ func runNginxAs(t *testing.T, user, address, text string) {
 	cmd.Stdout, cmd.Stderr = output, output
 	must(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = cmd.Process.Signal(os.Interrupt) // it ends its workers then
-		_ = cmd.Wait()                       // how it ended is no matter of this test
+		_ = cmd.Process.Signal(os.Interrupt) // nginx then stops its workers
+		_ = cmd.Wait()                       // the exit status does not matter
 		_ = output.Close()                   // only read from now on
 		if t.Failed() {
 			logged, _ := os.ReadFile(log) // there may be none
@@ -164,7 +164,7 @@ func TestNginxLetsThroughKeysAndViewsAlone(t *testing.T) {
 		"GET /", "GET /-/", "GET /-/metrics", "GET /-/digest", "GET /-/keys", "GET /-/watch", "GET /-/events", "GET /-/inspect/foo", "GET /-/backup",
 		"POST /-/leave", "POST /-/restore", "POST /-/repair?accept-loss=1", "PUT /-/log-level", "DELETE /-/members/" + member.ID,
 		"DELETE /-/members/" + member.Name + "?force=1", "POST /-/peer/fetch", "POST /-/peer/write", "POST /-/members", "POST /-/ui/", "POST /-/ui/forget", "POST /-/ui/value/../leave", "POST /-/ui/keys", "POST /foo",
-		// In other words.
+		// Other spellings of the same paths.
 		"POST /foo/../-/leave", "POST //-/leave", "POST /-//leave", "POST /-/./leave", "POST /-/ui/../leave", "POST /-/ui/%2e%2e/leave", "POST /%2d/leave",
 		"POST /-/leave?/foo", "POST /-/leave#/../../foo", "POST /-/leave%00", "DELETE /-/members/../members/" + member.ID, "GET /foo/../-/metrics", "GET /-/ui/../metrics",
 		"PUT /-", "PUT /-/x", "DELETE /a/../-/members/x", "GET /a//b", "GET /a/./b", "GET /a/..", "GET /..", "DELETE /%2D/members/x", "GET /a%2Fb", "GET /%2E%2E/-/metrics", "GET /%2e%2e/-/metrics",
@@ -179,8 +179,7 @@ func TestNginxLetsThroughKeysAndViewsAlone(t *testing.T) {
 	c.AwaitMembers(time.Minute)
 }
 
-// TestNginxPassesKeysOnAsTheyWereSent: also to the node that it asks when another one does not
-// answer.
+// Keys must also arrive unchanged when nginx fails over to another node.
 func TestNginxPassesKeysOnAsTheyWereSent(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")
@@ -242,8 +241,8 @@ func TestNginxKeepsPasswordsAndSaysWhoAsks(t *testing.T) {
 	}
 }
 
-// Clients come by TLS and with a password, and do not notice that a node behind nginx is killed
-// while they write and read.
+// Clients use TLS and a password. They must not notice that a node behind nginx is killed while
+// they write and read.
 func TestNginxWithTLSLosesNoRequestWhenANodeDies(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")
@@ -300,8 +299,7 @@ func TestNginxWithTLSLosesNoRequestWhenANodeDies(t *testing.T) {
 	}
 }
 
-// Nodes are restarted one after the other, in good order, while clients write and read without a
-// pause.
+// A rolling restart takes place while clients write and read continuously.
 func TestNginxLosesNoRequestWhenNodesAreRestarted(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")
@@ -331,8 +329,8 @@ func TestNginxLosesNoRequestWhenNodesAreRestarted(t *testing.T) {
 	t.Logf("written and read: %d", answered)
 }
 
-// What needs a node that is down is refused by all, which must not keep nginx from asking them for
-// the rest.
+// All nodes reject a request that needs a node that is down. nginx must keep sending them other
+// requests.
 func TestNginxGoesOnAfterRefusalsThatAllNodesAgreeOn(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")
@@ -349,15 +347,15 @@ func TestNginxGoesOnAfterRefusalsThatAllNodesAgreeOn(t *testing.T) {
 	}
 }
 
-// A second time would find the condition broken by the first, and the client would get 412 for its
-// own write.
+// A retry would fail the condition because of the first attempt, and the client would get 412 for
+// its own write.
 func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")
 	var arrived atomic.Int32
 	hangsUp := func() string {
 		s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			_, _ = io.Copy(io.Discard, r.Body) // all of it is here before the connection breaks
+			_, _ = io.Copy(io.Discard, r.Body) // receive the whole request before breaking the connection
 			arrived.Add(1)
 			panic(http.ErrAbortHandler)
 		}))
@@ -373,7 +371,7 @@ func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
 	c := cluster.Start(t, 1)
 	for _, row := range []struct {
 		method, header, tag, body string
-		status                    int // of a node that does it
+		status                    int // the status of a successful request
 	}{
 		{"PUT", "If-None-Match", "*", "some value", 201},
 		{"PUT", "If-Match", "*", large, 201},
@@ -411,8 +409,7 @@ func TestNginxSendsWritesOnAConditionOnce(t *testing.T) {
 	}
 }
 
-// As people write it who have read nginx's manual and no other one: the node is asked by the name
-// of the upstream.
+// With a minimal nginx configuration, the Host header is the name of the upstream.
 func TestNginxOnTheNodesMachineNeedsNoSettings(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")
@@ -428,8 +425,8 @@ func TestNginxOnTheNodesMachineNeedsNoSettings(t *testing.T) {
 	}
 }
 
-// A proxy as people write it, with the defaults of nginx from 1.29.7 on, is not taken for a program
-// of the node's own machine.
+// A proxy with the defaults of nginx 1.29.7 and later must not be mistaken for a client on the
+// node's own machine.
 func TestAProxyThatAddsNoHeaderDoesNotChangeTheCluster(t *testing.T) {
 	t.Parallel()
 	cluster.NeedPrograms(t, "nginx")

@@ -21,7 +21,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// rulesFile and dashboardFile are what operators take.
+// rulesFile and dashboardFile are the shipped alerts and dashboard.
 const (
 	rulesFile     = "../deploy/prometheus/alerts.yml"
 	dashboardFile = "../deploy/prometheus/dashboard.json"
@@ -56,11 +56,11 @@ func allExpressions(t testing.TB) map[string]string {
 	return asked
 }
 
-// TestDashboardAndAlertsAskForMetricsThatThereAre also looks at labels and their values.
+// The test also checks labels and their values.
 func TestDashboardAndAlertsAskForMetricsThatThereAre(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
-	c, _, _ := startTLS(t, a, 2) // of which some metrics are
+	c, _, _ := startTLS(t, a, 2) // some metrics exist only with TLS
 	n, client := c.Node(0), a.client()
 	if status, text, err := overTLS(client, n, http.MethodPut, "/foo", "x"); err != nil || status != http.StatusCreated {
 		t.Fatalf("PUT: got %d %s, %v; want 201", status, text, err)
@@ -70,7 +70,7 @@ func TestDashboardAndAlertsAskForMetricsThatThereAre(t *testing.T) {
 	if len(asked) < 40 {
 		t.Fatalf("got %d expressions: they are not found", len(asked))
 	}
-	// A node tells how far a clock is off once an exchange with the other was quick enough to tell.
+	// A node reports a peer's clock skew only after an exchange that was fast enough to measure it.
 	c.Await(time.Minute, "metrics that are asked for", func() error {
 		_, text, err := overTLS(client, n, http.MethodGet, "/-/metrics", "")
 		untold := []error{err}
@@ -88,8 +88,8 @@ var (
 	askedLabel  = regexp.MustCompile(`(\w+)="([^"]*)"`)
 )
 
-// checkExpression returns an error if a metric in an expression, with its labels, is not in the
-// text of a node.
+// checkExpression returns an error if a metric in an expression, with its labels, is missing from
+// the scraped text.
 func checkExpression(text, expression string) error {
 	metrics := askedMetric.FindAllStringSubmatch(expression, -1)
 	if len(metrics) == 0 && !strings.Contains(expression, `up{job="snakes"}`) {
@@ -140,8 +140,8 @@ scrape_configs:
 	cmd.Stdout, cmd.Stderr = log, log
 	must(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it has nothing that anybody needs
-		_ = cmd.Wait()         // the error says that it was killed
+		_ = cmd.Process.Kill() // its data is not needed
+		_ = cmd.Wait()         // the error only reports the kill
 		if t.Failed() {
 			t.Logf("prometheus:\n%s", readFile(t, log.Name()))
 		}

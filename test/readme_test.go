@@ -100,7 +100,8 @@ func awaitReadmePorts(t *testing.T) {
 type pageNodes struct{ client *http.Client }
 
 // awaitReady waits until the nodes that a command starts are ready and all others know that,
-// because a reader takes longer to paste the next command. It returns at once for other commands.
+// because a reader takes longer to paste the next command. It returns immediately for other
+// commands.
 func (p pageNodes) awaitReady(ctx context.Context, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -133,7 +134,7 @@ func (p pageNodes) awaitReady(ctx context.Context, command string) error {
 func (p pageNodes) checkNewcomers(ctx context.Context, scheme string, port int) error {
 	body, err := p.get(ctx, scheme, port, "/-/members")
 	if err != nil {
-		return nil // nobody is there, or it wants a token
+		return nil // nothing is listening, or the node requires a token
 	}
 	var view struct {
 		Members []struct {
@@ -169,8 +170,8 @@ func (p pageNodes) get(ctx context.Context, scheme string, port int, path string
 	return body, errors.Join(err, answer.Body.Close())
 }
 
-// runInstalled returns a command line with the program that the test has built, instead of one that go
-// would build again.
+// runInstalled rewrites a command line to use the binary that the test has built, so that go does
+// not build it again.
 func runInstalled(command string) string {
 	return strings.ReplaceAll(command, "go run ./cmd/snakes", "snakes")
 }

@@ -18,15 +18,15 @@ import (
 
 var readyRounds = flag.Int("ready-rounds", 3, "how often nodes with data join a cluster and are lost when they say that they are ready")
 
-// A load balancer, a rolling restart and an operator take "ready" for a promise: this machine may
-// be lost like any other.
+// Load balancers, rolling restarts and operators rely on "ready" to mean that this machine may be
+// lost like any other.
 //
-// Rounds differ in their data, and in whether one node joins or two at once. For twenty of them:
+// The rounds differ in their data, and in whether one or two nodes join. To run twenty:
 //
 //	go test -tags e2e ./test -run TestANodeThatIsReadyHasNothingAlone -ready-rounds 20
 func TestANodeThatIsReadyHasNothingAlone(t *testing.T) {
 	t.Parallel()
-	// Their number is odd, so that each amount comes with one node and with two.
+	// The number of amounts is odd, so that each is tested with one node and with two.
 	amounts := []struct{ keys, size int }{{2000, 20}, {40, 64 << 10}, {1, 20}}
 	for round := range *readyRounds {
 		amount := amounts[round%len(amounts)]
@@ -60,7 +60,7 @@ func TestANodeThatIsReadyHasNothingAlone(t *testing.T) {
 	}
 }
 
-// loseWhenReady kills each node as soon as it says that it is ready, and removes its data.
+// loseWhenReady kills each node as soon as it reports ready, and removes its data.
 func loseWhenReady(t *testing.T, nodes []*cluster.Node) {
 	t.Helper()
 	cluster.Await(t, time.Minute, "all to be ready", func() error {
@@ -99,8 +99,8 @@ func TestAWipedNodeIsReadySoon(t *testing.T) {
 	wiped.Kill()
 	wiped.Wipe()
 	wiped.Start("--join", c.Node(0).Addr())
-	// It takes 2 s on an idle machine. Until gossip has noticed, and then until promises of the lost
-	// disk are over, would take 10 s on any.
+	// This takes 2 s on an idle machine. Waiting for gossip to detect the failure, and then for the
+	// promises of the lost disk to expire, would take at least 10 s.
 	if took := awaitReady(t, wiped, time.Minute); took > 8*time.Second {
 		t.Errorf("ready after %v, want 8s at most", took)
 	}

@@ -44,7 +44,7 @@ func replaceSecrets(t *testing.T, nodes []*cluster.Node, lines ...string) {
 	}
 }
 
-// reloadSecrets makes the node read its secret file again, and waits until it has.
+// reloadSecrets makes the node reload its secret file, and waits until it has.
 func reloadSecrets(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	const word = "secret file loaded"
@@ -58,11 +58,11 @@ func reloadSecrets(t *testing.T, n *cluster.Node) {
 	})
 }
 
-// One node is away during the second of the three steps, and comes back with the file of the first.
-// There are five, so that on a busy machine another one may be silent for a moment.
+// One node is down during the second of the three rotation steps, and returns with the file of the
+// first. The cluster has five nodes, so that another may be briefly unresponsive on a busy machine.
 func TestASecretIsReplacedUnderLoadAndWithANodeAway(t *testing.T) {
-	// At each step all nodes connect anew, and the race detector makes TLS handshakes seven times
-	// as slow. Beside other clusters on two processors, nodes would give up waiting for them.
+	// All nodes reconnect at each step, and the race detector makes TLS handshakes seven times
+	// slower. With other clusters on the same two CPUs, the handshakes would time out.
 	if !cluster.RaceEnabled() {
 		t.Parallel()
 	}
@@ -86,8 +86,8 @@ func TestASecretIsReplacedUnderLoadAndWithANodeAway(t *testing.T) {
 	replaceSecrets(t, []*cluster.Node{away}, newSecret, oldSecret)
 
 	replaceSecrets(t, c.Nodes(), newSecret)
-	// Gossip would give up members that it does not understand. Where the processors are busy, one may
-	// be suspect for a moment.
+	// Gossip would mark members as failed if it could not decrypt their messages. On a busy
+	// machine, a member may be suspect for a moment.
 	c.Throughout(5*time.Second, "nobody fails", func() error {
 		for _, n := range members {
 			if m, err := n.Members(); err != nil || strings.Contains(m.String(), "=failed") {
@@ -120,8 +120,8 @@ func TestASecretIsReplacedUnderLoadAndWithANodeAway(t *testing.T) {
 	}
 }
 
-// mountSecret puts files into dir as Kubernetes mounts a secret: by links into a directory that is
-// replaced at once.
+// mountSecret puts files into dir as Kubernetes mounts a secret: as links into a directory that is
+// replaced atomically.
 func mountSecret(t *testing.T, dir string, files map[string]string) {
 	t.Helper()
 	version, err := os.MkdirTemp(dir, "..version")
@@ -136,8 +136,8 @@ func mountSecret(t *testing.T, dir string, files map[string]string) {
 	must(t, os.Rename(filepath.Join(dir, "..next"), filepath.Join(dir, "..data")))
 }
 
-// Nobody sends the nodes a signal. Clients notice nothing while the secret is replaced, and a token
-// that was withdrawn is refused.
+// The nodes get no signal. Clients must not notice the rotation of the secret, and a revoked token
+// must be rejected.
 func TestMountedSecretsAndTokensAreReadAgainWhenTheyChange(t *testing.T) {
 	t.Parallel()
 	const admin, old, next = "admin token-of-the-operators\n", "write token-of-the-past\n", "write token-of-today-now\n"
@@ -177,8 +177,8 @@ func TestMountedSecretsAndTokensAreReadAgainWhenTheyChange(t *testing.T) {
 	}
 }
 
-// rotationCommands returns the commands that replace a secret, from its page, without
-// those that wait for the nodes.
+// rotationCommands returns the manual's commands for rotating a secret, except those that wait for
+// the nodes.
 func rotationCommands(t *testing.T) (commands []string) {
 	t.Helper()
 	page, err := os.ReadFile("../node/docs/secret.md")
@@ -196,7 +196,7 @@ func rotationCommands(t *testing.T) (commands []string) {
 	return commands
 }
 
-// Between two nodes that read the file at different times every write goes to both.
+// The two nodes reload the file at different times, and every write must reach both.
 func TestASecretIsReplacedByThePagesCommandsWhateverTheFileEndsWith(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]string{"a line end of Windows": "\r\n", "an empty line": "\n\n"} {

@@ -27,7 +27,7 @@ import (
 // them.
 var siegeTime = flag.Duration("siege", time.Second, "how long each measurement under siege takes; for figures, on a quiet machine: 15s, with -v")
 
-// processUsage returns what the process of a node has used so far.
+// processUsage returns the resource usage of a node's process.
 func processUsage(t testing.TB, n *cluster.Node) proc.Usage {
 	t.Helper()
 	u, err := proc.Of(n.PID())
@@ -49,8 +49,8 @@ func openFiles(t testing.TB, n *cluster.Node) int {
 	return len(entries)
 }
 
-// slowClients keep connections to a node open: each sends the beginning of a request, and then a
-// byte a second. One that is cut off connects again. They read nothing.
+// slowClients keep connections to a node open. Each sends the start of a request and then one byte
+// per second, reads nothing, and reconnects if it is disconnected.
 type slowClients struct {
 	stop    chan struct{}
 	running sync.WaitGroup
@@ -76,7 +76,7 @@ func startSlow(n *cluster.Node, count int, first func(i int) string) *slowClient
 func (s *slowClients) hold(n *cluster.Node, first string) {
 	conn, err := net.Dial("tcp", n.Addr())
 	if err != nil {
-		return // the node takes no more for now
+		return // the node accepts no more connections for now
 	}
 	defer conn.Close()
 	pace := time.NewTicker(time.Second)
@@ -133,7 +133,7 @@ func measureOrdinary(t testing.TB, n *cluster.Node, connections int, d time.Dura
 	return result
 }
 
-// TestThousandsOfSlowConnectionsLeaveOrdinaryClientsAlone also prints what they cost:
+// The test also prints the cost of the slow connections:
 //
 //	go test -tags system ./test -run ThousandsOfSlow -v -siege 15s
 func TestThousandsOfSlowConnectionsLeaveOrdinaryClientsAlone(t *testing.T) {
@@ -190,12 +190,11 @@ func TestThousandsOfSlowConnectionsLeaveOrdinaryClientsAlone(t *testing.T) {
 	}
 }
 
-// A node that may have few files open gives more than half of them to clients at most, so that it
-// can open its own. alone: who is cut off comes again, and that keeps a processor busy
+// A node with a low limit on open files keeps some of them for its own use, however many clients
+// connect. The test is not parallel, because its reconnecting clients keep a CPU busy.
 func TestConnectionsLeaveANodeItsFiles(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "snakes")
-	// The soft limit is for programs that cannot cope with more; the node may have as many as the hard
-	// one.
+	// The node raises its soft limit to the hard limit.
 	script := fmt.Sprintf("#!/bin/sh\nulimit -Sn 64 && ulimit -Hn 256 && exec %s \"$@\"\n", cluster.Binary(t))
 	must(t, os.WriteFile(program, []byte(script), 0o700))
 	c := cluster.New(t, cluster.Options{Nodes: 2, Binary: program})
@@ -214,10 +213,10 @@ func TestConnectionsLeaveANodeItsFiles(t *testing.T) {
 	})
 	for i := range 100 {
 		key := fmt.Sprintf("key%d", i)
-		// 503 while there is no room
+		// The node returns 503 while it is at its connection limit.
 		c.Await(time.Minute, "a write", func() error { return n.Put(key+"?w=2", "value").Expect(201) })
 		c.Await(time.Minute, "a read", func() error { return n.Get(key).Expect(200, "value") })
-		// On a busy machine its connection may wait so long that it makes way, once.
+		// On a busy machine, this connection may be idle long enough to be evicted once.
 		c.Await(time.Minute, "that it is healthy", func() error { return n.Do(http.MethodGet, "/-/healthy", "").Expect(200) })
 		if open := openFiles(t, n); open > 245 {
 			t.Errorf("%d of 256 files and connections are open", open)
@@ -236,7 +235,7 @@ func TestConnectionsLeaveANodeItsFiles(t *testing.T) {
 	}
 }
 
-// TestABodyWithoutProgressIsCutOff: a byte a second is no progress.
+// One byte per second does not count as progress.
 func TestABodyWithoutProgressIsCutOff(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
@@ -248,7 +247,7 @@ func TestABodyWithoutProgressIsCutOff(t *testing.T) {
 	must(t, conn.SetReadDeadline(time.Now().Add(60*time.Second)))
 	answered := make(chan string, 1)
 	go func() {
-		text, _ := io.ReadAll(conn) // it may end with a reset: what came before it counts
+		text, _ := io.ReadAll(conn) // a reset may follow the response
 		answered <- string(text)
 	}()
 	for {
@@ -259,13 +258,12 @@ func TestABodyWithoutProgressIsCutOff(t *testing.T) {
 			}
 			return
 		case <-time.After(time.Second):
-			_, _ = io.WriteString(conn, "x") // that it is cut off the answer tells
+			_, _ = io.WriteString(conn, "x") // the response shows whether the node gave up
 		}
 	}
 }
 
-// TestTwiceWhatANodeCarriesIsSurvived also prints how much of it is served, and how soon all is
-// well after it:
+// The test also prints the throughput under overload and the recovery time:
 //
 //	go test -tags system ./test -run TwiceWhat -v -siege 15s
 func TestTwiceWhatANodeCarriesIsSurvived(t *testing.T) {
@@ -283,9 +281,9 @@ func TestTwiceWhatANodeCarriesIsSurvived(t *testing.T) {
 		r := l.Stop()
 		return r, (processUsage(t, n).CPU - before) / time.Duration(max(1, r.Requests()))
 	}
-	// The clients share the machine, and may be kept for a second between connecting and asking. The
-	// node takes 2,500 such silent ones if it may have 20,000 files open; from then on the first ones
-	// make way.
+	// The clients share the machine, and may stall for a second between connecting and sending a
+	// request. With a limit of 20,000 open files, the node allows 2,500 such silent connections
+	// before it evicts the oldest.
 	const connections = 2000
 	for _, op := range []load.Op{load.Put, load.Get} {
 		peak, peakCost := drive(op, 128, 0, *siegeTime)
@@ -298,7 +296,8 @@ func TestTwiceWhatANodeCarriesIsSurvived(t *testing.T) {
 			if r.Failures() > 0 || r.Requests() == 0 {
 				return errors.New(r.Example)
 			}
-			// How long it takes to be fast again is told, not judged; that requests fail no more is.
+			// The time until latency recovers is only reported. The test requires only that
+			// requests stop failing.
 			if limit := max(4*calm.Quantile(0.99), 50*time.Millisecond); r.Quantile(0.99) > limit && time.Since(ended) < 20*time.Second {
 				return fmt.Errorf("p99 is %v", r.Quantile(0.99))
 			}

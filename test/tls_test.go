@@ -216,7 +216,7 @@ func TestCommandsTrustWhomTheyAreTold(t *testing.T) {
 	a := newAuthority(t)
 	c, certFile, _ := startTLS(t, a, 1)
 	run := func(env []string, args ...string) (int, string) {
-		// beside other tests a handshake can take seconds
+		// While other tests run, a handshake can take seconds.
 		cmd := exec.Command(cluster.Binary(t), append(args, "--timeout", "30s")...)
 		cmd.Env = append(os.Environ(), append(env, "SNAKES_SERVER=https://"+c.Node(0).Addr())...)
 		out, err := cmd.CombinedOutput()
@@ -233,7 +233,7 @@ func TestCommandsTrustWhomTheyAreTold(t *testing.T) {
 	}{
 		{nil, []string{"put", "foo", "some value", "--cacert", a.file}, 0, ""},
 		{[]string{"SNAKES_CACERT=" + a.file}, []string{"get", "foo"}, 0, "some value"},
-		// the certificate itself will do
+		// The server's own certificate also works as the CA.
 		{nil, []string{"get", "foo", "--cacert", certFile}, 0, "some value"},
 		{nil, []string{"bench", "--yes", "--duration", "100ms", "--keys", "10", "--workload", "get", "--cacert", a.file}, 0, ""},
 		{nil, []string{"get", "foo"}, 5, "certificate"},
@@ -255,8 +255,8 @@ func TestCommandsTrustWhomTheyAreTold(t *testing.T) {
 	}
 }
 
-// It asks the other members whether the node has left, as it asked the node: by TLS, with the same
-// certificates and token.
+// The command asks the other members whether the node has left. It must use TLS for them too, with
+// the same certificates and token.
 func TestLeaveAsksOtherMembersByTLS(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
@@ -269,7 +269,7 @@ func TestLeaveAsksOtherMembersByTLS(t *testing.T) {
 		return nil
 	})
 	plain := func(n *cluster.Node) int { return strings.Count(n.Log(), "plain HTTP on a TLS port") }
-	// by the start of this test
+	// Count the messages that were logged before the command runs.
 	before := map[*cluster.Node]int{c.Node(0): plain(c.Node(0)), c.Node(1): plain(c.Node(1))}
 	cmd := exec.Command(cluster.Binary(t), "leave", "--yes", "--server", "https://"+n.Addr(), "--cacert", a.file)
 	cmd.Env = append(os.Environ(), "SNAKES_TOKEN=only-for-tls")
@@ -312,8 +312,8 @@ func TestACertificateIsReplacedWithoutAStop(t *testing.T) {
 	a.awaitSerial(c, n, 102)
 }
 
-// One command is the health check of all containers, whatever their nodes ask of clients. A node
-// that is not ready must not be restarted for it.
+// All containers use the same health check command, whatever authentication their nodes require. It
+// must pass on a node that is not ready, so that the node is not restarted.
 func TestHealthCheckNeedsNeitherCertificateNorToken(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
@@ -339,7 +339,7 @@ func TestHealthCheckNeedsNeitherCertificateNorToken(t *testing.T) {
 	}
 }
 
-// TestACheckByRedisCommandsShowsItsToken over TLS, as it does by HTTP.
+// The check sends its token over TLS with the Redis protocol, as it does with HTTP.
 func TestACheckByRedisCommandsShowsItsToken(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)

@@ -12,8 +12,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestOpenTofuLocksItsState by the backend that the manual shows: while one apply runs, the other
-// clients are refused.
+// The test uses the backend configuration from the manual. While one apply runs, other clients are
+// rejected.
 func TestOpenTofuLocksItsState(t *testing.T) {
 	tofu, err := exec.LookPath("tofu")
 	if err != nil {

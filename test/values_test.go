@@ -10,8 +10,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// A node that starts while the others are down cannot know the time, and shows what it has to
-// whoever asks it alone.
+// A node that starts while the others are down cannot know the cluster time. It still serves its
+// values to reads with r=1.
 func TestANodeThatStartsAloneShowsValuesWithATimeToLive(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
@@ -21,11 +21,11 @@ func TestANodeThatStartsAloneShowsValuesWithATimeToLive(t *testing.T) {
 	for _, n := range c.Nodes() {
 		n.Kill()
 	}
-	time.Sleep(time.Second) // by then the brief one has ended, and nobody has written that
+	time.Sleep(time.Second) // the brief value expires, and no node writes its tombstone
 	alone := c.Node(0)
 	alone.Start()
 	c.Await(time.Minute, "a read of one node to work", func() error { return alone.Get("session?r=1").Expect(200) })
-	c.Await(time.Minute, "the brief one to be gone", func() error { return alone.Get("brief?r=1").Expect(404) }) // for a second only others know
+	c.Await(time.Minute, "the brief one to be gone", func() error { return alone.Get("brief?r=1").Expect(404) }) // it may be served for another second
 	if list := alone.Do("GET", "/-/keys?r=1", ""); list.Expect(200) != nil || !strings.Contains(list.Body, `"session"`) || strings.Contains(list.Body, `"brief"`) {
 		t.Errorf("got %s, want the session alone", list)
 	}

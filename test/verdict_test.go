@@ -14,8 +14,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// checkVerdict returns an error unless the answers of all running nodes lead to this verdict, with
-// so many sides of a split.
+// checkVerdict returns an error unless the reports of all running nodes lead to this verdict, with
+// the given number of partition sides.
 func checkVerdict(c *cluster.Cluster, want verdict.Word, sides int) error {
 	var views []client.View
 	for _, n := range c.Nodes() {
@@ -35,7 +35,8 @@ func checkVerdict(c *cluster.Cluster, want verdict.Word, sides int) error {
 	return nil
 }
 
-// What nodes say of each other tells a split from nodes that are gone, and where writes still pass.
+// The nodes' reports about each other distinguish a network partition from failed nodes, and show
+// where writes still succeed.
 func TestVerdictTellsASplitFromALoss(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Nodes: 3, Network: cluster.Namespaces})
 	c.Start()
@@ -43,7 +44,7 @@ func TestVerdictTellsASplitFromALoss(t *testing.T) {
 		t.Helper()
 		c.Await(time.Minute, fmt.Sprintf("%s with %d sides", want, sides), func() error { return checkVerdict(c, want, sides) })
 	}
-	await(verdict.Insecure, 0) // it is on a network without a secret, and well
+	await(verdict.Insecure, 0) // healthy, but on a network without a secret
 	c.Cut([]int{0}, []int{1, 2})
 	await(verdict.Split, 2)
 	c.Cut([]int{1}, []int{2})

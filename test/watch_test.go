@@ -13,8 +13,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// readInitialState returns the first events that a starting node sends to a watch from the
-// beginning, up to the one that says that the current state is complete.
+// readInitialState watches a starting node from the beginning, and returns the events up to the one
+// that marks the current state as complete.
 func readInitialState(t *testing.T, n *cluster.Node, prefix string) string {
 	t.Helper()
 	ctx, leave := context.WithTimeout(t.Context(), time.Minute)
@@ -28,7 +28,7 @@ func readInitialState(t *testing.T, n *cluster.Node, prefix string) string {
 		if ctx.Err() != nil {
 			t.Fatalf("%s tells nothing: %v", n, err)
 		}
-		if err != nil { // it has yet to listen
+		if err != nil { // it is not listening yet
 			continue
 		}
 		if answer.StatusCode != http.StatusOK {
@@ -50,8 +50,8 @@ func readInitialState(t *testing.T, n *cluster.Node, prefix string) string {
 // deletedKeys is how many keys are deleted while a node is away: "gone0", "gone1", ...
 const deletedKeys = 30
 
-// What was deleted while a node was away it does not tell as a value when it is back, be the others
-// there or back with it.
+// A returning node must not send values that were deleted while it was down, whether the other
+// nodes kept running or restart with it.
 func TestWatchAtANodeThatWasAwayBeginsWithWhatOthersHave(t *testing.T) {
 	t.Parallel()
 	for name, all := range map[string]bool{"others are there": false, "all start at once": true} {

@@ -20,13 +20,14 @@ import (
 // crowd is a set of watches at one node, each on its own connection, that read as fast as they can.
 type crowd struct {
 	running sync.WaitGroup
-	// began and ended are those that were told of anything, and of the key that ends them. events and
-	// bytes are what all were told.
+	// These count the watches that received the start event, received the last key, or lost their
+	// connection. events and bytes are totals over all watches.
 	began, ended, lost atomic.Int64
 	events, bytes      atomic.Int64
 }
 
-// startCrowd starts watches. Each ends at an event about the key last, or when its connection ends.
+// startCrowd starts watches. Each stops at an event for the key last, or when its connection
+// closes.
 func startCrowd(t testing.TB, n *cluster.Node, watches int, last string) *crowd {
 	t.Helper()
 	c := new(crowd)
@@ -61,13 +62,13 @@ func (c *crowd) follow(conn net.Conn, last []byte) {
 	}
 }
 
-// TestManyWatchesLeaveASmallNodeAlive: the kernel would kill a node that takes more than its
-// control group may have. It also prints what the watches take:
+// The kernel would kill a node that exceeds the memory limit of its control group. The test also
+// prints the resource usage of the watches:
 //
 //	go test -tags system ./test -run ManyWatches -v -siege 15s
 func TestManyWatchesLeaveASmallNodeAlive(t *testing.T) {
 	const watches = 1500
-	memory, limit := int64(512<<20), 192 // MiB, what the watches may take
+	memory, limit := int64(512<<20), 192 // limit is the memory for the watches, in MiB
 	if cluster.RaceEnabled() {
 		memory, limit = 4*memory, 4*limit
 	}

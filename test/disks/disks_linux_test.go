@@ -87,12 +87,12 @@ func (k *keys) put(n *cluster.Node) cluster.Response {
 	case answer.Status == 201:
 		k.values[key] = []string{value}
 	case !strings.Contains(answer.Body, `"written":false`):
-		k.values[key] = append(k.values[key], value) // it may be seen later
+		k.values[key] = append(k.values[key], value) // a failed write may still become visible
 	}
 	return answer
 }
 
-// fill writes until a write is refused.
+// fill writes until a write is rejected.
 func (k *keys) fill(t *testing.T) {
 	t.Helper()
 	for range 2000 {
@@ -117,8 +117,8 @@ func (k *keys) readable() error {
 	return errors.Join(errs...)
 }
 
-// refused checks that all nodes learn which disks refuse writes, and then refuse writes in the same
-// way before they store anything, with the advice. Existing values must stay readable.
+// refused checks that all nodes learn which disks reject writes, and then reject writes with the
+// same status and advice before they store anything. Existing values must stay readable.
 func (k *keys) refused(t *testing.T, status int, disks, advice string) {
 	t.Helper()
 	k.c.Await(time.Minute, "everything to say that writes do not pass", func() error {
@@ -155,7 +155,7 @@ func (k *keys) refused(t *testing.T, status int, disks, advice string) {
 // is nearly full.
 func nearlyFull(t *testing.T, n *cluster.Node) error {
 	ready, metrics := n.Do("GET", "/-/ready", ""), n.Do("GET", "/-/metrics", "").Body
-	status, _ := n.Exec(cluster.Binary(t), "status") // the exit code is about more
+	status, _ := n.Exec(cluster.Binary(t), "status") // the exit code also reflects other problems
 	left := regexp.MustCompile(`snakes_disk_left_ratio\{of="room"\} (\S+)`).FindStringSubmatch(metrics)
 	if left == nil {
 		return fmt.Errorf("no ratio in %.300s", metrics)
@@ -168,8 +168,8 @@ func nearlyFull(t *testing.T, n *cluster.Node) error {
 	return nil
 }
 
-// leadsToFullDisk returns an error unless status says first that reads go on, and then offers a command
-// that shows the full disk of a node.
+// leadsToFullDisk returns an error unless status first reports that reads still work, and then
+// suggests a command that shows the full disk of a node.
 func leadsToFullDisk(t *testing.T, c *cluster.Cluster) error {
 	t.Helper()
 	status, _ := c.Node(0).Exec(cluster.Binary(t), "status") // it exits with 4
@@ -193,7 +193,7 @@ func TestWritesThatTooFewDisksTakeAreRefusedAndHarmNoKey(t *testing.T) {
 	}
 	must(t, agree(t, c, true))
 
-	must(t, volumes[1].Fill(10<<20)) // of which 8 MiB and some are kept for deletes
+	must(t, volumes[1].Fill(10<<20)) // a little over 8 MiB of this is reserved for deletes
 	c.Await(time.Minute, "a disk to be named before it is full", func() error { return nearlyFull(t, c.Node(1)) })
 	must(t, k.put(c.Node(1)).Expect(201))
 	must(t, agree(t, c, true))
@@ -219,7 +219,7 @@ func TestWritesThatTooFewDisksTakeAreRefusedAndHarmNoKey(t *testing.T) {
 
 	must(t, volumes[1].Empty())
 	c.Await(time.Minute, "writes to pass on two", func() error { return k.put(c.Node(1)).Expect(201) })
-	must(t, volumes[1].Forbid()) // and nobody writes
+	must(t, volumes[1].Forbid()) // must be detected without a client write
 	k.refused(t, 503, "the disks of n1 and n2 failed", "restart the nodes")
 
 	for i := range 2 {

@@ -12,8 +12,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// named returns an error unless all reports about a node say that its disk does not answer, and the
-// other nodes no longer count on it.
+// named returns an error unless all reports about a node show that its disk is not responding, and
+// the other nodes no longer rely on it.
 func named(t *testing.T, c *cluster.Cluster, ill *cluster.Node) error {
 	var errs []error
 	if ready := ill.Do("GET", "/-/ready", ""); ready.Status != 503 || !strings.Contains(ready.Body, "[-] disk writable: the disk of "+ill.Name+" is not responding\n") {
@@ -23,7 +23,7 @@ func named(t *testing.T, c *cluster.Cluster, ill *cluster.Node) error {
 		errs = append(errs, errors.New("snakes_disk_hangs is not 1"))
 	}
 	for _, n := range c.Nodes() {
-		// its exit code is about more
+		// The exit code also reflects other problems.
 		if status, _ := n.Exec(cluster.Binary(t), "status"); !strings.Contains(status, "The disk of "+ill.Name+" is not responding") {
 			errs = append(errs, fmt.Errorf("status of %s: %s", n, status))
 		}
@@ -51,12 +51,12 @@ func TestDiskThatHangsIsNamedAndNobodyWaitsForIt(t *testing.T) {
 	}
 	must(t, write("3/3"))
 
-	t.Cleanup(func() { _ = volumes[2].Thaw() }) // it fails if that was done
+	t.Cleanup(func() { _ = volumes[2].Thaw() }) // fails if the volume is already thawed
 	must(t, volumes[2].Freeze())
 	c.Await(time.Minute, "all to name the disk that hangs", func() error {
 		return errors.Join(write("2/3"), named(t, c, ill))
 	})
-	// those that waited for it took it for gone
+	// Nodes that waited for it have marked it as suspect.
 	c.AwaitState(time.Minute, "alive", ill, c.Nodes()[:2]...)
 	first := make(map[*cluster.Node]cluster.Member)
 	c.Throughout(6*time.Second, "no member to wait for the disk, and its node to stay what it is", func() error {

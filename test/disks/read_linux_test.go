@@ -83,7 +83,7 @@ func served(c *cluster.Cluster) error {
 	return errors.Join(errs...)
 }
 
-// TestFilesThatBelongToAnotherUserForAWhileLeaveNoDamage, be they those of one node or of all.
+// The test covers the files of one node and those of all nodes.
 func TestFilesThatBelongToAnotherUserForAWhileLeaveNoDamage(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
@@ -109,16 +109,15 @@ func TestFilesThatBelongToAnotherUserForAWhileLeaveNoDamage(t *testing.T) {
 	}
 }
 
-// TestSystemCallsThatFailForAWhileLeaveNoDamage has the disk fail where a file is opened, asked for
-// its size, and read.
+// The test injects errors into opening a file, querying its size, and reading it.
 func TestSystemCallsThatFailForAWhileLeaveNoDamage(t *testing.T) {
 	cluster.NeedPrograms(t, "strace")
 	c := filed(t, 1)
 	n := c.Node(0)
 	for i, failure := range []string{"openat:error=EIO", "fstat:error=EIO", "read:error=EIO", "openat:error=ESTALE", "read:error=ESTALE"} {
-		key := fmt.Sprint("k", i) // which nobody has read yet
+		key := fmt.Sprint("k", i) // not read yet, so not cached
 		stop := inject(t, n.PID(), fileOf(t, n, key), failure)
-		if answer := n.Get(key); !strings.HasPrefix(failure, "fstat") { // whose answer is not needed
+		if answer := n.Get(key); !strings.HasPrefix(failure, "fstat") { // a read does not need the result of fstat
 			_, err := answer.ExpectProblem(503, "quorum")
 			must(t, err)
 		}
@@ -143,12 +142,11 @@ func inject(t *testing.T, pid int, file, failure string) (stop func()) {
 	}
 	return func() {
 		must(t, cmd.Process.Signal(syscall.SIGTERM))
-		_ = cmd.Wait() // it was told to end
+		_ = cmd.Wait() // the error only reports the signal
 	}
 }
 
-// TestAFileThatCouldNotBeRemovedIsRemovedAfterARestart, when its directory belongs to the node
-// again.
+// The file is removed once the node has access to its directory again.
 func TestAFileThatCouldNotBeRemovedIsRemovedAfterARestart(t *testing.T) {
 	c := filed(t, 1)
 	n := c.Node(0)
@@ -170,8 +168,8 @@ func TestAFileThatCouldNotBeRemovedIsRemovedAfterARestart(t *testing.T) {
 	must(t, n.Get("k0").Expect(404))
 }
 
-// TestANodeThatHasLostAPartOfItsJournalSaysSo until that is accepted, and has what is in files or
-// on other nodes.
+// The node reports the loss until an operator accepts it, and keeps serving the records that are in
+// files or on other nodes.
 func TestANodeThatHasLostAPartOfItsJournalSaysSo(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
@@ -198,7 +196,7 @@ func TestANodeThatHasLostAPartOfItsJournalSaysSo(t *testing.T) {
 			c.Await(time.Minute, "all values to be served", func() error { return served(c) })
 
 			const remark = "[!] writes may be missing: "
-			status, _ := n.Exec(cluster.Binary(t), "status") // the exit code is about more
+			status, _ := n.Exec(cluster.Binary(t), "status") // the exit code also reflects other problems
 			if ready := n.Get("-/ready"); ready.Status != 200 || !strings.Contains(ready.Body, remark) || !strings.Contains(status, " may be missing writes") {
 				t.Errorf("got %s and %s, want that writes may be missing", ready, status)
 			}

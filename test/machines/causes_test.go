@@ -12,11 +12,11 @@ import (
 	"github.com/protocol7/snakes/test/machines"
 )
 
-// cause is a problem of the third machine, which exists as long as the rules of its firewall.
+// cause is a network problem that firewall rules simulate on the third machine.
 type cause struct {
 	name  string
-	rules string // of nft, in the chains "in" and "out"
-	says  string // `snakes status` on the first machine
+	rules string // nft rules for the chains "in" and "out"
+	says  string // the output of `snakes status` on the first machine
 }
 
 // begin causes the problem.
@@ -48,8 +48,8 @@ func status(m *machines.Machines, i int) (string, error) {
 	return m.Node(i).Exec(m.Program(), "status")
 }
 
-// What keeps machines from each other is named while it lasts, at the machine that it keeps away
-// too, and no longer.
+// Status names the cause of a broken link while it lasts, on the isolated machine too, and stops
+// naming it afterwards.
 func TestStatusNamesWhatKeepsMachinesFromEachOther(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t)
@@ -70,16 +70,16 @@ func TestStatusNamesWhatKeepsMachinesFromEachOther(t *testing.T) {
 		return ready.Expect(503)
 	})
 
-	// It never counted, and is none of those that are to be waited for.
+	// The node was never promoted, so status does not advise waiting for it.
 	m.Node(2).Kill()
 	m.AwaitStatus(0, "n2, which has not become a member yet, failed at")
 	m.On(0, m.Program(), "forget", "n2", "--yes")
 	awaitOK(m, "the newcomer was forgotten")
 	m.On(2, "nft", "delete table inet c")
-	m.Node(2).Start("--join", m.Node(0).Host) // as a new node, by itself
+	m.Node(2).Start("--join", m.Node(0).Host) // it rejoins as a new node automatically
 	m.AwaitMembers(time.Minute)
 
-	// else the kernel leaves it to the interface to make packets of what is sent
+	// Otherwise the kernel leaves segmentation to the interface.
 	for i := range m.Nodes() {
 		m.On(i, "ip", "link", "set", "eth0", "gso_max_segs", "1")
 	}
@@ -95,8 +95,7 @@ func TestStatusNamesWhatKeepsMachinesFromEachOther(t *testing.T) {
 	}
 }
 
-// A firewall that refuses connections looks like a machine whose process has ended, to those that
-// it refuses.
+// To the nodes that a firewall refuses, the machine looks as if its process had exited.
 func TestAMemberIsKeptThatRefusesOneOfTheOthers(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t)
@@ -109,7 +108,7 @@ func TestAMemberIsKeptThatRefusesOneOfTheOthers(t *testing.T) {
 	m.AwaitStatus(0, c.says)
 	m.Throughout(3*time.Second, "n2 is not given up", func() error {
 		all, err := m.Node(0).Members()
-		// it becomes the former
+		// The state changes from alive to suspect.
 		if n2, _ := all.Find(m.Node(2)); err != nil || n2.State != "suspect" && n2.State != "alive" {
 			return fmt.Errorf("n0 sees %s (%w)", all, err)
 		}

@@ -10,11 +10,11 @@ import (
 	"github.com/protocol7/snakes/test/machines"
 )
 
-// Whatever the clocks of all machines do together, nodes go on.
+// Nodes must stay available when the clocks of all machines jump together.
 func TestNodesGoOnWhenClocksJump(t *testing.T) {
 	program := clock.Build(t)
-	// ahead moves the clocks while nobody runs, and then has the nodes lose sight of each other, so
-	// that they have to connect anew.
+	// ahead moves the clocks while no node is running, and then interrupts the links, so that the
+	// nodes must reconnect.
 	ahead := func(d time.Duration) func(*machines.Machines) {
 		return func(m *machines.Machines) {
 			for _, n := range m.Nodes() {

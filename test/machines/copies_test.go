@@ -8,8 +8,8 @@ import (
 	"github.com/protocol7/snakes/test/machines"
 )
 
-// Machines on one switch that were made from one image have one node id, and find each other all
-// the same. The image may be of a node that was told to look for others, and found none.
+// Machines on one switch that were cloned from one image share a node id, and must still find each
+// other. The image may come from a node that searched for others and found none.
 func TestCopiesOnOneNetworkFindEachOther(t *testing.T) {
 	t.Parallel()
 	for name, args := range map[string][]string{"of a cluster of one": nil, "of a node without a cluster": {"--join", "mdns"}} {

@@ -16,10 +16,10 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 
-// patience is the limit for what takes a few seconds.
+// patience is the timeout for steps that normally take a few seconds.
 const patience = time.Minute
 
-// Each story is a cause that comes and goes. Writes pass again by themselves.
+// Each case is a temporary fault. Writes must succeed again without intervention.
 func TestNodesGoOnWhenTheCauseHasGone(t *testing.T) {
 	t.Parallel()
 	for _, s := range []machines.Story{
@@ -94,7 +94,7 @@ func unplug(m *machines.Machines) {
 	}
 }
 
-// plug gives all machines addresses, which begin after one with that number.
+// plug gives the machines consecutive addresses, starting at address(after).
 func plug(m *machines.Machines, after int) {
 	for i := range m.Nodes() {
 		m.Plug(i, address(after+i))
@@ -142,8 +142,8 @@ func restart(m *machines.Machines) {
 	}
 }
 
-// A node that was told to join others joins nobody else, though members of another cluster with the
-// same secret and name look for one of theirs at its address.
+// A node with seeds joins only their cluster, even if another cluster with the same secret and name
+// looks for a member at its address.
 func TestWhoGetsTheAddressOfADeadMemberIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t)
@@ -155,7 +155,7 @@ func TestWhoGetsTheAddressOfADeadMemberIsLeftAlone(t *testing.T) {
 	heir.Name = "staging1"
 	m.Launch(2, "--join", address(200))
 	heir.AwaitResponse(patience)
-	m.Throughout(8*time.Second, "two clusters", func() error { // the others look every five seconds
+	m.Throughout(8*time.Second, "two clusters", func() error { // the others dial every five seconds
 		seen, err := heir.Members()
 		if err == nil && len(seen.Members) != 1 {
 			err = fmt.Errorf("%s sees %s", heir, seen)
@@ -171,8 +171,7 @@ func TestWhoGetsTheAddressOfADeadMemberIsLeftAlone(t *testing.T) {
 	})
 }
 
-// What was configured may exist only once the network is there: an address, an interface that has
-// none yet, or a name.
+// The configured address, interface or host name may become usable only once the network is up.
 func TestANodeWaitsForTheAddressThatItWasGiven(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t)
@@ -195,7 +194,8 @@ func TestANodeWaitsForTheAddressThatItWasGiven(t *testing.T) {
 	m.AwaitState(patience, "alive", m.Node(2), m.Node(0))
 }
 
-// Debian has a machine's own name in /etc/hosts, for 127.0.1.1. Others know it by its address.
+// Debian maps a machine's own name to 127.0.1.1 in /etc/hosts. Other machines resolve the name to
+// its real address.
 func TestAMachinesOwnNameMayMeanLoopback(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t)
@@ -218,6 +218,6 @@ func TestAMachinesOwnNameMayMeanLoopback(t *testing.T) {
 		return nil
 	}
 	m.Await(patience, "all alive", allAlive)
-	// for longer than gossip needs to give up who it does not reach
+	// This is longer than gossip needs to mark an unreachable node as failed.
 	m.Throughout(6*time.Second, "all alive", allAlive)
 }

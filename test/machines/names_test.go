@@ -42,7 +42,7 @@ func names(m *machines.Machines) (map[string]string, error) {
 	return common, nil
 }
 
-// Machines that were made from one image all have one host name, and nodes at their defaults one
+// Machines cloned from one image have the same host name, and by default their nodes use the same
 // port.
 func TestMachinesWithOneHostNameAreToldApart(t *testing.T) {
 	t.Parallel()

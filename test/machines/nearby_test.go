@@ -10,8 +10,8 @@ import (
 	"github.com/protocol7/snakes/test/machines"
 )
 
-// Machines on one switch need no address of each other. One that is alone waits for another one:
-// others may be there and not be heard.
+// Machines on one switch need no seeds. A machine that finds no other keeps waiting, because the
+// network may be dropping its queries.
 func TestNodesOnOneNetworkFindEachOther(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t)
@@ -28,8 +28,8 @@ func TestNodesOnOneNetworkFindEachOther(t *testing.T) {
 	m.AwaitWrites(patience)
 }
 
-// Firewalls let multicast DNS in by a rule for its group and port, and answers by connection
-// tracking, which knows none of a group.
+// Firewalls allow multicast DNS by a rule for its group and port. They allow unicast responses by
+// connection tracking, which does not match responses to a multicast query.
 func TestNodesFindEachOtherBehindFirewalls(t *testing.T) {
 	t.Parallel()
 	m := machines.New(t)

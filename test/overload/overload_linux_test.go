@@ -26,8 +26,8 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 
-// crowd is a set of clients that put values of one size. Each sends its next request at once,
-// whatever the answer was.
+// crowd is a set of clients that put values of one size. Each sends its next request immediately,
+// whatever the response was.
 type crowd struct{ clients, kib int }
 
 func crowds(t *testing.T, text string) (all []crowd) {
@@ -44,15 +44,15 @@ func crowds(t *testing.T, text string) (all []crowd) {
 	return all
 }
 
-// result counts the answers to a crowd.
+// result counts the responses to a crowd.
 type result struct {
 	crowd
 	load.Result
-	peakMiB int // of the node that took most
+	peakMiB int // the highest among the nodes
 }
 
-// TestCrowdsAreServedAndRefusedButKillNobody also prints what they got. That a node is killed fails
-// the test by itself, see cluster.Options.Memory.
+// The test also prints the results. It fails automatically if a node is killed; see
+// cluster.Options.Memory.
 func TestCrowdsAreServedAndRefusedButKillNobody(t *testing.T) {
 	if cluster.RaceEnabled() {
 		t.Skip("the race detector takes ten times the memory")
@@ -73,8 +73,7 @@ func TestCrowdsAreServedAndRefusedButKillNobody(t *testing.T) {
 	}
 }
 
-// refused is the name under which requests are counted that were refused before anything was
-// stored, as their answer must say.
+// refused is the category of requests whose response states that nothing was stored.
 const refused = "refused"
 
 func reason(status int, body []byte) string {
@@ -100,7 +99,7 @@ func (c crowd) ask(t *testing.T) result {
 	time.Sleep(*span / 4)
 	l.Cut()
 	r := result{crowd: c}
-	// again on a machine that had other things to do
+	// On a busy machine, repeat the measurement until a request has completed.
 	for began := time.Now(); r.Requests() == 0 && time.Since(began) < time.Minute; {
 		time.Sleep(*span)
 		r.Add(l.Cut())
@@ -137,7 +136,7 @@ func (r result) String() string {
 		r.Failed[refused], r.FailureQuantile(refused, 0.99).Round(10*time.Millisecond), r.peakMiB)
 }
 
-// table matches what stands between the two comments of the page.
+// table matches the generated table in the manual, with its delimiting comments.
 var table = regexp.MustCompile(`(?s)(<!-- table of test/overload -->\n).*(<!-- end -->)`)
 
 func writeTable(t *testing.T, page string, results []result) {
@@ -166,10 +165,9 @@ func writeTable(t *testing.T, page string, results []result) {
 
 var share = regexp.MustCompile(`(?m)^snakes_memory_share_bytes\{use="(\w+)"\} (\S+)$`)
 
-// TestBoundsFollowTheMemoryThatThereIs: the same program in a small container, in a larger one, and
-// with GOMEMLIMIT.
+// The test runs the same binary in a small container, in a larger one, and with GOMEMLIMIT.
 func TestBoundsFollowTheMemoryThatThereIs(t *testing.T) {
-	cache := make(map[string]float64) // by what limits the memory
+	cache := make(map[string]float64) // by kind of memory limit
 	for name, o := range map[string]cluster.Options{
 		"256 MiB": {Memory: 256 << 20}, "1 GiB": {Memory: 1 << 30}, "1 GiB, GOMEMLIMIT=256MiB": {Memory: 1 << 30, Env: []string{"GOMEMLIMIT=256MiB"}}, "none": {},
 	} {

@@ -119,7 +119,7 @@ func TestDeletingMakesRoomWhereAllDisksAreFull(t *testing.T) {
 // value needs a block on each of these disks.
 var value = strings.Repeat("v", 3000)
 
-// putUntilFull writes new keys until some are refused, and returns the others.
+// putUntilFull writes new keys until some are rejected, and returns the accepted ones.
 func putUntilFull(t *testing.T, c *cluster.Cluster) (keys []string) {
 	t.Helper()
 	const most, some = 20_000, 20

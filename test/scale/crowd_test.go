@@ -13,8 +13,8 @@ func TestThirtyMembersAgree(t *testing.T) {
 	if g.wrongly > 0 {
 		t.Errorf("%d living members were taken out", g.wrongly)
 	}
-	// One asks another in each second, and answers another. What each sent to all others would be
-	// sixty.
+	// Each member sends one probe and one acknowledgement per second. Probing all other members
+	// would take about sixty packets.
 	if got := float64(g.idle.packets) / float64(g.members) / g.watched.Seconds(); got > 3 {
 		t.Errorf("each member sends %.1f packets a second while nothing happens, want 2", got)
 	}

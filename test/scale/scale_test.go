@@ -21,7 +21,7 @@ var (
 	members = flag.Int("members", 500, "how many members a crowd of -full has that only learn; a fifth of them in one that come to count")
 	results = flag.String("results", "", "`file` that -full writes what it measured to")
 
-	// How -full asks another process of this program, see apart.
+	// With -full, these pass the plan to a child process and name its result file; see apart.
 	planned = flag.String("plan", "", "")
 	answer  = flag.String("answer", "", "")
 	binary  = flag.String("binary", "", "")
@@ -36,8 +36,8 @@ func TestMain(m *testing.M) {
 	os.Exit(cluster.Main(m))
 }
 
-// TestFifteenProcessesSeeEachOtherAndADeath shows with real processes, too, that what their logs
-// say, by which all else here is measured, is what they answer.
+// All other measurements here are taken from the nodes' logs. This test also checks that the logs
+// agree with the members endpoint.
 func TestFifteenProcessesSeeEachOtherAndADeath(t *testing.T) {
 	const n = 15
 	r, w := runPlan(t, "", plan{Nodes: n, Together: true, Deaths: 1})
@@ -63,7 +63,8 @@ func TestFifteenProcessesSeeEachOtherAndADeath(t *testing.T) {
 	}
 }
 
-// TestRoundApart is how TestProcesses has a round done in a process with a network of its own.
+// TestRoundApart is the child process in which TestProcesses runs a round in a separate network
+// namespace.
 func TestRoundApart(t *testing.T) {
 	if *planned == "" {
 		t.Skip("TestProcesses runs this")
@@ -79,8 +80,8 @@ func TestRoundApart(t *testing.T) {
 	}
 }
 
-// TestProcesses measures clusters of processes, see doc.go. Without -full it has one
-// small round for each, to see that it can.
+// TestProcesses measures clusters of processes; see doc.go. Without -full, it runs one small round
+// of each kind as a smoke test.
 func TestProcesses(t *testing.T) {
 	requireNetwork(t)
 	began := time.Now()
@@ -113,7 +114,7 @@ func TestProcesses(t *testing.T) {
 	r.publish(t)
 }
 
-// checkFigures fails the test where a round has figures that cannot be.
+// checkFigures fails the test if a round has impossible results.
 func checkFigures(t *testing.T, r round, p plan) {
 	t.Helper()
 	if r.Plan != p || len(r.Deaths) != p.Deaths || r.Seen <= 0 {
@@ -129,7 +130,8 @@ func checkFigures(t *testing.T, r round, p plan) {
 	}
 }
 
-// TestCrowds measures memberships in one process, see doc.go, and without -full small crowds.
+// TestCrowds measures many memberships in one process; see doc.go. Without -full, it uses few
+// members.
 func TestCrowds(t *testing.T) {
 	began := time.Now()
 	r := report{day: began.Format(time.DateOnly), command: "go test -tags system ./test/scale -run TestCrowds -full -results CROWDS.md"}
@@ -146,7 +148,7 @@ func TestCrowds(t *testing.T) {
 	r.publish(t)
 }
 
-// publish logs the report, and writes it where it is wanted.
+// publish logs the report, and writes it to the requested file.
 func (r *report) publish(t *testing.T) {
 	t.Helper()
 	t.Log(r.Markdown())

@@ -27,7 +27,7 @@ const (
 	axeSum     = "FHfa+lmNjQZfJz1q8wKqIDwC6DExcHt/pkjNQb09a3NPjCKg2rhu5qb2S4r76ASyFNNtuFooJpZe37OgudVGtQ=="
 )
 
-// errNoAxe says that npm cannot fetch the package.
+// errNoAxe means that npm cannot fetch the package.
 var errNoAxe = errors.New("npm fetches no " + axePackage)
 
 var fetchAxe = sync.OnceValues(func() (script string, err error) {

@@ -29,7 +29,7 @@ import (
 // patience is how long a page may take to show what it should. Measured times are logged.
 const patience = 60 * time.Second
 
-// closeBrowser ends the browser that startBrowser started.
+// closeBrowser closes the browser that startBrowser started.
 var closeBrowser = func() {}
 
 // startBrowser starts the one browser of this process. Its pages share no state.
@@ -92,7 +92,7 @@ type tab struct {
 
 	mu     sync.Mutex // guards the fields below
 	asked  []string   // URLs
-	faults []string   // what the browser complained of
+	faults []string   // errors that the browser logged
 }
 
 // open opens the page of a node, or another path of it, until the end of the test. The test then
@@ -134,7 +134,7 @@ func (b *tab) note(event any) {
 	case *network.EventRequestWillBeSent:
 		b.asked = append(b.asked, e.Request.URL)
 	case *log.EventEntryAdded:
-		// That a node is gone is a network error, which pages are there to survive.
+		// A node that is down causes network errors, which the page must tolerate.
 		if e.Entry.Level == log.EntryLevelError && e.Entry.Source != log.EntrySourceNetwork {
 			b.faults = append(b.faults, e.Entry.Text)
 		}
@@ -234,7 +234,7 @@ func (b *tab) awaitTitle(word string) {
 func (b *tab) examine(name string) {
 	b.t.Helper()
 	b.picture(name)
-	if b.look.noScript { // axe-core is one
+	if b.look.noScript { // axe-core needs scripts
 		b.do(scripts(true))
 		defer b.do(scripts(false))
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// TestWhatLostAConflictIsChosen on a desk and on a phone. Two nodes take a write to the same key at
-// once until neither has seen the other's.
+// The test runs on a desktop and on a phone. To create a conflict, it writes the same key through
+// two nodes concurrently, until neither has seen the other's write.
 func TestWhatLostAConflictIsChosen(t *testing.T) {
 	browser(t)
 	c := start(t, 3)
@@ -38,7 +38,7 @@ func TestWhatLostAConflictIsChosen(t *testing.T) {
 	}
 }
 
-// says returns an error unless the answer of a node to a GET of path contains text.
+// says returns an error unless the node's response to a GET of path contains text.
 func says(n *cluster.Node, path, text string) error {
 	answer := n.Do("GET", path, "")
 	if !strings.Contains(answer.Body, text) {

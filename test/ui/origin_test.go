@@ -49,7 +49,7 @@ func TestAPageOfAnotherSiteUsesKeysIfItIsAllowedTo(t *testing.T) {
 	dir := t.TempDir()
 	secret, tokens := filepath.Join(dir, "secret"), filepath.Join(dir, "tokens")
 	must(t, os.WriteFile(secret, []byte("a-secret-of-some-length-or-other\n"), 0o600))
-	// it may drain nodes, but not from there
+	// The token may drain nodes, but not from another origin.
 	must(t, os.WriteFile(tokens, []byte("admin token-of-the-application\n"), 0o600))
 	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--bind", "127.0.0.1", "--secret-file", secret, "--token-file", tokens}})
 	allows, alsoAllows, allowsNone := c.Node(0), c.Node(1), c.Node(2)
@@ -66,7 +66,7 @@ func TestAPageOfAnotherSiteUsesKeysIfItIsAllowedTo(t *testing.T) {
 
 	ctx, cancel := chromedp.NewContext(browser(t), chromedp.WithNewBrowserContext())
 	t.Cleanup(cancel)
-	must(t, chromedp.Do(ctx)) // a tab that an action opens ends with the time for that
+	must(t, chromedp.Do(ctx)) // a tab that an action opens would close at that action's timeout
 	page := &tab{t: t, ctx: ctx}
 	page.do(chromedp.Navigate(site.URL))
 	for _, row := range []struct {

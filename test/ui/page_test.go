@@ -25,8 +25,7 @@ var looks = []look{
 	{width: 320, dark: true, noScript: true},
 }
 
-// TestAnOpenPageNamesAMemberThatDied: and takes it back when it returns. How long it took is
-// logged.
+// The page must also show the member's return. The test logs the delays.
 func TestAnOpenPageNamesAMemberThatDied(t *testing.T) {
 	c := start(t, 3)
 	page := open(t, c.Node(0), "/-/ui/", look{width: 1400})
@@ -54,7 +53,8 @@ func TestAnOpenPageNamesAMemberThatDied(t *testing.T) {
 	page.await("#members tbody tr:nth-child(3)", "n2", "alive")
 }
 
-// TestThePageIsThereForEverybody: dark and light, small and wide, with and without a script.
+// The test covers dark and light mode, narrow and wide displays, and browsers with and without
+// scripts.
 func TestThePageIsThereForEverybody(t *testing.T) {
 	c := start(t, 3)
 	for i := range 300 {
@@ -105,7 +105,8 @@ func TestAMemberIsForgottenAfterAQuestion(t *testing.T) {
 		page.click("form button")
 		page.await("main", "n2 was forgotten. The cluster now has 2 members.")
 		page.examine("forgotten")
-		// The other member hears of it a moment later, and a page without a script stays as it was sent.
+		// The other member learns of the change a moment later, and a page without scripts does not
+		// update itself.
 		c.Await(time.Minute, "the page to say that all is well", func() error {
 			if page := c.Node(0).Do(http.MethodGet, "/-/ui/", "").Body; !strings.Contains(page, "<title>OK") && !strings.Contains(page, "<title>WARNING") {
 				return errors.New("it does not")
@@ -120,7 +121,7 @@ func TestAMemberIsForgottenAfterAQuestion(t *testing.T) {
 	}
 }
 
-// TestAFrozenMemberHoldsUpNoPage: it is silent, and everything else is there.
+// The frozen member is shown as unresponsive, and the rest of the page is complete.
 func TestAFrozenMemberHoldsUpNoPage(t *testing.T) {
 	c := start(t, 3)
 	must(t, c.Node(0).Put("foo", "value").Expect(201))
@@ -138,7 +139,7 @@ func TestAFrozenMemberHoldsUpNoPage(t *testing.T) {
 	page.awaitTitle("OK")
 }
 
-// TestAPageWithoutItsNodeSaysSo: and goes on when the node is back.
+// The page must also recover when the node is back.
 func TestAPageWithoutItsNodeSaysSo(t *testing.T) {
 	c := start(t, 2)
 	page := open(t, c.Node(0), "/-/ui/", look{width: 1400})
@@ -170,7 +171,7 @@ func TestAPageThatIsPausedStandsStill(t *testing.T) {
 	page.awaitTitle("DEGRADED")
 }
 
-// TestANodeIsDrainedFromItsPage: which goes on telling, and can call it off.
+// The page keeps updating while the node is drained, and can undrain it.
 func TestANodeIsDrainedFromItsPage(t *testing.T) {
 	c := start(t, 3)
 	watching := open(t, c.Node(0), "/-/ui/", look{width: 1400})
@@ -190,7 +191,7 @@ func TestANodeIsDrainedFromItsPage(t *testing.T) {
 	watching.awaitTitle("OK")
 }
 
-// TestABrowserIsAskedForAToken: and then shows it with all that the page asks for.
+// The browser must then send the token with all requests of the page.
 func TestABrowserIsAskedForAToken(t *testing.T) {
 	browser(t)
 	dir := t.TempDir()

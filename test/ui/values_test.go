@@ -29,8 +29,7 @@ func (b *tab) fill(selector, text string) {
 	b.do(chromedp.KeyEvent(text))
 }
 
-// TestABrowserKeepsATextAsItIs: what is saved as it was shown has not changed by a byte, whatever
-// forms do to ends of lines.
+// Saving an unedited value must not change a byte, although forms normalize line endings.
 func TestABrowserKeepsATextAsItIs(t *testing.T) {
 	c := start(t, 1)
 	n := c.Node(0)
@@ -49,7 +48,8 @@ func TestABrowserKeepsATextAsItIs(t *testing.T) {
 	}
 }
 
-// TestATextThatCameTooLateIsNotLost: the newer value is there, too, and one more click replaces it.
+// After a concurrent write, the page keeps the user's text and shows the newer value. One more
+// click replaces that value.
 func TestATextThatCameTooLateIsNotLost(t *testing.T) {
 	c := start(t, 2)
 	must(t, c.Node(0).Put("foo", "first").Expect(201))
@@ -71,7 +71,7 @@ func TestATextThatCameTooLateIsNotLost(t *testing.T) {
 	}
 }
 
-// TestImagesAreShownAndNothingRuns: a drawing with a script is a text like others.
+// An SVG image with a script is shown as text.
 func TestImagesAreShownAndNothingRuns(t *testing.T) {
 	c := start(t, 1)
 	n := c.Node(0)
@@ -98,7 +98,7 @@ func TestImagesAreShownAndNothingRuns(t *testing.T) {
 	}
 }
 
-// TestTheTableOfALookUpFits at every width, also with a member that does not answer.
+// The table must fit at every width, even with an unreachable member.
 func TestTheTableOfALookUpFits(t *testing.T) {
 	c := startAny(t, 3)
 	key := "user/" + strings.Repeat("x", 250)
@@ -109,7 +109,7 @@ func TestTheTableOfALookUpFits(t *testing.T) {
 	for _, width := range []int64{320, 375, 768, 960, 970, 1000, 1040, 1100, 1280, 1600} {
 		page.look.width = width
 		page.do(chromedp.EmulateViewport(width, 900))
-		if width == 1000 { // where there are two columns, just about
+		if width == 1000 { // just wide enough for two columns
 			page.examine("lookuplong")
 		}
 		const over = `Math.max(...[...document.querySelectorAll("#lookup, #lookup .scroll")].map((e) => e.scrollWidth - e.clientWidth))`
@@ -119,8 +119,7 @@ func TestTheTableOfALookUpFits(t *testing.T) {
 	}
 }
 
-// TestTheTableOfMembersFits at every width, also with a member whose name is as long as those that
-// Kubernetes gives.
+// The table must fit at every width, even with a member name as long as those of Kubernetes pods.
 func TestTheTableOfMembersFits(t *testing.T) {
 	browser(t)
 	c := cluster.New(t, cluster.Options{Nodes: 2})

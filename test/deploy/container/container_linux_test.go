@@ -23,7 +23,7 @@ import (
 
 const (
 	root    = "../../.."
-	source  = "/srv/source" // on the copy
+	source  = "/srv/source" // on the simulated machine
 	nonRoot = 65532
 )
 

@@ -40,15 +40,15 @@ func TestPackageIsInstalledRemovedAndPurged(t *testing.T) {
 	m.Run("zcat /usr/share/man/man1/snakes.1.gz | grep -q '^.TH'; zcat /usr/share/man/man1/snakes-status.1.gz | grep -q '^.TH'")
 	m.Run("bash -c 'source /usr/share/bash-completion/completions/snakes'")
 
-	// It is stopped when it is removed, and all that is anybody's own stays.
+	// Removing the package stops the service, and keeps the data and the configuration.
 	m.Run("dpkg -r snakes")
 	fails(t, m, "systemctl is-active snakes")
 	m.Run("test -e /var/lib/snakes/data/keys -a -e /etc/default/snakes -a ! -e /usr/bin/snakes")
 	m.Run("dpkg -i " + current)
 	equal(t, "the value after it was removed and installed again", m.Run("snakes get greeting"), "hello there")
 
-	// A node that has left does not come back with the next upgrade, which starts the service, but
-	// when the operator says so.
+	// A node that has left does not rejoin when an upgrade starts the service, but only when the
+	// operator asks for it.
 	m.Run("snakes -p 9001 -d /srv/second --join 127.0.0.1:9000 > /srv/second.log 2>&1 & snakes status --wait alive=2")
 	m.Run("snakes status --wait ready && snakes leave --yes && while systemctl is-active snakes; do sleep 0.1; done")
 	m.Run("dpkg -i " + current)
@@ -61,7 +61,7 @@ func TestPackageIsInstalledRemovedAndPurged(t *testing.T) {
 		m.Run("ls -d /var/lib/snakes /etc/default/snakes /etc/snakes /etc/systemd/system/multi-user.target.wants/snakes.service 2>/dev/null || true"), "")
 }
 
-// What the operator has said stays through an upgrade and back, and so does the data.
+// The operator's configuration and the data survive an upgrade and a downgrade.
 func TestPackageIsUpgradedFromTheReleaseBeforeAndBack(t *testing.T) {
 	t.Parallel()
 	needPackage(t)
@@ -100,18 +100,18 @@ func TestTheCommentsInTheConfigurationLeadToAClosedCluster(t *testing.T) {
 	m.Run(`bash -c 'exec 3<> /dev/tcp/127.0.0.1/9000; printf "FLUSHALL\r\n" >&3; head -n 1 <&3' | grep '^-NOAUTH'`)
 }
 
-// In a container, say, nobody starts services: the scripts do their work nevertheless.
+// The package scripts must also work where no service manager runs, such as in a container.
 func TestPackageIsInstalledWhereNoSystemdRuns(t *testing.T) {
 	t.Parallel()
 	m := boot(t)
-	m.Run("mv /run/systemd/system /run/systemd/hidden") // by which programs know that it runs, see sd_booted(3)
+	m.Run("mv /run/systemd/system /run/systemd/hidden") // programs detect systemd by this directory; see sd_booted(3)
 	m.Run("dpkg -i " + current)
 	m.Run("getent passwd snakes")
 	m.Run("test -L /etc/systemd/system/multi-user.target.wants/snakes.service") // for the next boot
 	m.Run("dpkg -i " + current)
 	m.Run("dpkg -r snakes")
 
-	// The data may be on a disk of its own.
+	// The data may be on a separate disk.
 	m.Run("mkdir -p /var/lib/snakes/data && mount -t tmpfs none /var/lib/snakes/data && mkdir /var/lib/snakes/data/keys && touch /var/lib/snakes/data/keys/greeting")
 	m.Run("dpkg -P snakes")
 	equal(t, "what is left of the data", m.Run("find /var/lib/snakes -mindepth 1"), "/var/lib/snakes/data")

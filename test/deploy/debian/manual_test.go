@@ -47,7 +47,8 @@ func addSudo(m *machine.Machine) {
 	m.Run(`printf '#!/bin/sh\nexec "$@"\n' > /usr/local/bin/sudo && chmod 755 /usr/local/bin/sudo`)
 }
 
-// fleet is three machines, 10.0.0.1 to 10.0.0.3, and a directory for the operator's own.
+// fleet is three machines, 10.0.0.1 to 10.0.0.3, and a directory that represents the operator's
+// machine.
 type fleet struct {
 	machines []*machine.Machine
 	homes    []string // the operator's home on each, where scp copies to
@@ -94,8 +95,9 @@ func (f *fleet) on(i int) readme.Options {
 	return readme.Options{Dir: f.homes[i], Work: f.homes[i], Shell: f.machines[i].Enter()}
 }
 
-// What the manual does on three machines: it makes a cluster that is closed to strangers, replaces
-// its secret, and restarts all nodes. Status leads to the start of a node that is stopped.
+// The test follows the manual on three machines: it creates a cluster with authentication, rotates
+// the secret and restarts all nodes. It also starts a stopped node with the command that status
+// suggests.
 func TestTheManualOnThreeMachines(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
@@ -193,7 +195,7 @@ func (f *fleet) processes() (ids []string) {
 	return ids
 }
 
-// The way with the unit alone, without the package.
+// This is the manual's procedure for installing the unit without the package.
 func TestDeploymentWithTheUnitAlone(t *testing.T) {
 	t.Parallel()
 	source, err := filepath.Abs(root)

@@ -33,7 +33,7 @@ var (
 	released = packages + "/snakes_" + previous + "-1_amd64.deb"
 )
 
-var dir string // of the packages; TestMain removes it
+var dir string // holds the packages; TestMain removes it
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "8") // machines wait most of the time; a flag on the command line overrides this
@@ -95,15 +95,15 @@ func needPackage(t *testing.T) {
 	cluster.Must(t, buildCurrent())
 }
 
-// boot returns a machine with the packages at hand.
+// boot returns a machine on which the package files are available.
 func boot(t *testing.T) *machine.Machine {
 	t.Helper()
 	needPackage(t)
 	return machine.Boot(t, map[string]string{packages: dir})
 }
 
-// install returns a machine on which the service of this release runs, with options as
-// /etc/default/snakes has them.
+// install returns a machine that runs the service of this release, with options as lines of
+// /etc/default/snakes.
 func install(t *testing.T, options ...string) *machine.Machine {
 	t.Helper()
 	m := boot(t)

@@ -15,7 +15,7 @@ func as(user, command string) string {
 	return "setpriv --reuid " + user + " --regid " + user + " --clear-groups " + command
 }
 
-// rebound is the answer to a browser that got the address of this machine for another site's name.
+// rebound prints the status of a request with another site's Host header, as after DNS rebinding.
 const rebound = "curl -s -o /dev/null -w '%{http_code}' -H 'Host: other.example:9000' http://127.0.0.1:9000/-/keys"
 
 // until returns a line that repeats a command until it succeeds, for half a minute.
@@ -43,8 +43,9 @@ func TestTheServiceKnowsWhoAsks(t *testing.T) {
 	m.Run("snakes drain && snakes undrain") // as root
 }
 
-// The node takes a refused adjtimex for a clock that is right, so the refusal shows nowhere. Here a
-// script makes the call in the same sandbox, whether the clock of this machine is synchronised or not.
+// The node treats a denied adjtimex call as a synchronised clock, so the denial would go unnoticed.
+// A script therefore makes the call in the same sandbox, which works whatever the state of this
+// machine's clock.
 func TestTheServiceMayAskWhetherTheClockIsSynchronised(t *testing.T) {
 	t.Parallel()
 	m := install(t)
@@ -54,22 +55,22 @@ func TestTheServiceMayAskWhetherTheClockIsSynchronised(t *testing.T) {
 	m.Run("systemctl restart snakes || { journalctl -u snakes -n 20; false; }")
 }
 
-// configure does what "systemctl edit snakes" does, with all settings of the service.
+// configure replaces the overridden settings of the service, like "systemctl edit snakes".
 func configure(m *machine.Machine, settings ...string) {
 	m.Run("mkdir -p /etc/systemd/system/snakes.service.d && printf '%s\\n' '[Service]' '" + strings.Join(settings, "' '") +
 		"' > /etc/systemd/system/snakes.service.d/override.conf && systemctl daemon-reload")
 }
 
-// What the sandbox forbids is named with the setting that does, and with what helps.
+// If the sandbox denies something, the error names the responsible setting and the fix.
 func TestTheSandboxIsNamedWithTheWayOut(t *testing.T) {
 	t.Parallel()
 	m := install(t)
 	for _, test := range []struct {
 		name, option string // a line of /etc/default/snakes
-		prepare      string // a line that the operator has run before
+		prepare      string // a command that the operator ran beforehand
 		want         []string
-		settings     []string // of the unit, that help
-		help         string   // or a line that does
+		settings     []string // unit settings that fix the problem
+		help         string   // or a command that fixes it
 	}{
 		{
 			"data on a disk of one's own", "SNAKES_DATA=/srv/disk/data", "install -d -o snakes /srv/disk/data",
@@ -116,7 +117,8 @@ func TestTheSandboxIsNamedWithTheWayOut(t *testing.T) {
 	}
 }
 
-// A secret or certificate may come after the service, from an encrypted disk or an agent.
+// A secret or certificate may appear after the service has started, from an encrypted disk or an
+// agent.
 func TestTheServiceWaitsForItsFiles(t *testing.T) {
 	t.Parallel()
 	m := install(t)
@@ -125,13 +127,13 @@ func TestTheServiceWaitsForItsFiles(t *testing.T) {
 	m.Run("install -o snakes -m 600 /dev/null /etc/snakes/secret.txt && " + until("journalctl -u snakes | grep 'contains no secret'")) // it is being written
 	m.Run("snakes secret > /etc/snakes/secret.txt && " + until("systemctl is-active snakes"))
 
-	// A file that root puts in its place is seen before the next start fails.
+	// If root replaces the file with an unreadable one, status warns before the next start fails.
 	const remark = "will fail to start if it is restarted: secret file: open secret.txt: permission denied"
 	m.Run("cd /etc/snakes && cp -p secret.txt kept && (umask 077; cat kept > next) && mv next secret.txt && " + until("snakes status | grep '"+remark+"'"))
 	m.Run("curl -s localhost:9000/-/ready | grep 'this node will fail to start after a restart' && curl -s localhost:9000/-/metrics | grep '^snakes_node_files_refused 1'")
 	m.Run("chown snakes: /etc/snakes/secret.txt && " + until("! snakes status | grep '"+remark+"'"))
 
-	// What makes no sense is not tried again.
+	// An invalid configuration is not retried.
 	m.Run("echo SNAKES_PORT=99999 >> /etc/default/snakes")
 	fails(t, m, "systemctl restart snakes")
 	equal(t, "the state of a unit with a wrong option", m.Run("systemctl show -P SubState snakes"), "failed")

@@ -1,8 +1,8 @@
 //go:build system
 
-// Package join has the test of joining by a DNS name that stands for more and more addresses, as a
-// headless service of Kubernetes does while its pods start, and by one whose server comes up last.
-// It runs on a copy of this machine, whose resolver asks the test.
+// Package join tests joining by a DNS name whose set of addresses grows, like a Kubernetes headless
+// service while its pods start, and by a name whose server starts last. The tests run on a copy of
+// this machine, whose resolver queries the test.
 package join
 
 import (
@@ -34,7 +34,7 @@ type names struct {
 	mu        sync.Mutex // guards the fields below
 	addresses []netip.Addr
 	asked     int
-	absent    bool // it answers nothing
+	absent    bool // the server does not respond
 }
 
 // add adds an address to the name.
@@ -44,7 +44,7 @@ func (n *names) add(address string) {
 	n.addresses = append(n.addresses, netip.MustParseAddr(address))
 }
 
-// answer ends the absence of the server.
+// answer makes the server respond again.
 func (n *names) answer() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -75,7 +75,7 @@ func (n *names) ServeDNS(w dns.ResponseWriter, question *dns.Msg) {
 			answer.Answer = append(answer.Answer, &dns.A{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: 5}, A: a.AsSlice()})
 		}
 	}
-	_ = w.WriteMsg(answer) // who gets none asks again
+	_ = w.WriteMsg(answer) // the resolver retries
 }
 
 const (
@@ -90,12 +90,12 @@ func serveNames(t *testing.T, n *names) {
 	cluster.Must(t, err)
 	n.serve(t, packets)
 	for path, text := range map[string]string{"/etc/resolv.conf": resolver, "/etc/nsswitch.conf": sources} {
-		_ = os.Remove(path) // it may be a link to where nothing is on the copy
+		_ = os.Remove(path) // it may be a dangling link on the copy
 		cluster.Must(t, os.WriteFile(path, []byte(text), 0o644))
 	}
 }
 
-// serve answers questions until the end of the test.
+// serve responds to queries until the test finishes.
 func (n *names) serve(t *testing.T, packets net.PacketConn) {
 	t.Helper()
 	server := &dns.Server{PacketConn: packets, Handler: n}
@@ -128,8 +128,8 @@ func enter(t *testing.T) bool {
 	return machine.Enter(t, map[string]string{"/srv/program": filepath.Dir(cluster.Binary(t))})
 }
 
-// The first pod is alone under the name for so long that it founds a cluster. The others come one
-// after the other, and all are one cluster.
+// The name resolves only to the first pod for long enough that it bootstraps a cluster. The other
+// pods then start one by one and join it.
 func TestNodesJoinByANameThatGrows(t *testing.T) {
 	if !enter(t) {
 		return
@@ -138,7 +138,7 @@ func TestNodesJoinByANameThatGrows(t *testing.T) {
 	serveNames(t, n)
 	c := pods(t)
 	first := c.Node(0)
-	first.Start() // before anybody knows its name
+	first.Start() // before the name resolves
 	n.add(first.Host)
 	c.AwaitMembers(patience, first)
 	if err := first.Put("greeting", "hello there").Expect(201); err != nil {
@@ -159,8 +159,8 @@ func TestNodesJoinByANameThatGrows(t *testing.T) {
 	}
 }
 
-// With podManagementPolicy Parallel all start at once, and the name grows under them: no two
-// clusters come of it.
+// With podManagementPolicy Parallel, all pods start together while the name gains addresses. They
+// must form only one cluster.
 func TestNodesThatStartAtOnceFoundOneCluster(t *testing.T) {
 	if !enter(t) {
 		return

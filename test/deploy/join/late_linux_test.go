@@ -12,8 +12,8 @@ import (
 	"github.com/protocol7/snakes/test/deploy/machine"
 )
 
-// After a power cut the name server may come up last. The unit is up meanwhile, says what it waits
-// for, and is not started again and again.
+// After a power cut, the DNS server may start last. Meanwhile the unit stays active, reports the
+// reason for the wait, and is not restarted.
 func TestAUnitWaitsForALateNameServer(t *testing.T) {
 	t.Parallel()
 	units, err := filepath.Abs("../../../deploy/systemd")

@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// What runs on a machine must change nothing on this one, whose tests go on.
+// Commands on a simulated machine must not affect the host, where other tests are running.
 func TestAMachineLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	var m *Machine
@@ -40,8 +40,8 @@ func TestAMachineLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// findGroup returns the directory of the control group of m. Machines of other tests have theirs
-// beside it, which are empty while they boot and end.
+// findGroup returns the directory of the control group of m. The groups of other tests' machines
+// are its siblings, and are empty while those machines boot or shut down.
 func findGroup(t *testing.T, m *Machine) string {
 	t.Helper()
 	groups, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(m.init), "cgroup"))

@@ -26,7 +26,8 @@ import (
 
 const patience = time.Minute
 
-// pod is a container of the set, run as a kubelet would, with the directories of its volumes here.
+// pod is a container of the StatefulSet, run as a kubelet would, with local directories as its
+// volumes.
 type pod struct {
 	t         *testing.T
 	container core.Container
@@ -137,12 +138,13 @@ func buildProgram(t *testing.T) string {
 	return program
 }
 
-// The kubelet knows nothing of tokens and certificates: what it runs has to work with each.
+// The kubelet passes no tokens or certificates, so the commands that it runs must work with any
+// authentication settings.
 func TestTheCommandsOfPodsWorkWithTokensAndTLS(t *testing.T) {
 	program := buildProgram(t)
 	for _, test := range []struct {
 		lines  []string
-		drains bool // the node takes the command before it stops
+		drains bool // the node accepts the drain command before it stops
 	}{{nil, true}, {[]string{"tokens"}, true}, {[]string{"tokens", "TLS"}, false}} {
 		t.Run(fmt.Sprint(test.lines), func(t *testing.T) {
 			t.Parallel()

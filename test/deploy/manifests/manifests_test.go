@@ -1,8 +1,8 @@
 //go:build system
 
-// Package manifests has the tests of deploy/kubernetes and deploy/container/compose.yaml: each is
-// decoded strictly, as the API server and docker compose do, and its parts fit each other. It is a
-// module of its own: what it needs is no part of snakes.
+// Package manifests tests deploy/kubernetes and deploy/container/compose.yaml. It decodes each file
+// strictly, as the API server and docker compose do, and checks that its parts are consistent. It
+// is a separate module, so that snakes does not inherit its dependencies.
 package manifests
 
 import (
@@ -146,8 +146,8 @@ func TestPodsJoinProbeAndKeepTheSecret(t *testing.T) {
 		t.Errorf("data: got %+v, want the volume where the image keeps them", got)
 	}
 	secret := pod.Volumes[0]
-	// The file is root's, open to the group, which the process is in: node/secret takes that and
-	// nothing more.
+	// The file is owned by root and readable by the process's group. Package secret rejects wider
+	// permissions.
 	if got := mounts[secret.Name]; got.MountPath != "/etc/snakes" || secret.Secret == nil || *secret.Secret.DefaultMode != 0o440 || *pod.SecurityContext.FSGroup != *pod.SecurityContext.RunAsGroup {
 		t.Errorf("secret: got %+v of %+v, want it where --secret-file looks, for the group alone", got, secret)
 	}

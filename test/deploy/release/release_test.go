@@ -54,7 +54,7 @@ func read(t *testing.T, path string) string {
 	return string(content)
 }
 
-// Two builds in two places, one with other settings in the environment, are the same bytes.
+// Two builds in different directories and with different environments must be identical.
 func TestReleaseIsTheSameBytesWhereverItIsBuilt(t *testing.T) {
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		cluster.SkipMissing(t, "releases are built on Linux, and this runs the program for amd64")

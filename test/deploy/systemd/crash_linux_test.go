@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// A unit that ends with exit code 2 stays down: that is for command lines that make no sense.
+// systemd does not restart the unit after exit code 2, which is reserved for invalid command lines.
 func TestACrashIsNoWrongCommandLine(t *testing.T) {
 	allowCoreFiles(t)
 	for name, crash := range map[string]func(t *testing.T, n *cluster.Node){
@@ -20,7 +20,7 @@ func TestACrashIsNoWrongCommandLine(t *testing.T) {
 		"out of memory": func(t *testing.T, n *cluster.Node) {
 			must(t, unix.Prlimit(n.PID(), unix.RLIMIT_AS, &unix.Rlimit{Cur: 1, Max: unix.RLIM_INFINITY}, nil))
 			for value := strings.Repeat("v", 1<<20); n.Running(); {
-				n.Put("foo", value) // it may be answered or not, until the memory that the node has is used up
+				n.Put("foo", value) // the result does not matter; the goal is to exhaust the node's memory
 			}
 		},
 	} {

@@ -61,7 +61,7 @@ func newManager(t *testing.T) *manager {
 	return m
 }
 
-// node declares a cluster of one node that notifies m, with more in its environment.
+// node declares a single-node cluster that notifies m, with additional environment variables.
 func (m *manager) node(args []string, environment ...string) *cluster.Node {
 	c := cluster.New(m.t, cluster.Options{Env: append(environment, "NOTIFY_SOCKET="+m.path)})
 	return c.AddNode(args...)
@@ -129,7 +129,8 @@ func TestNodeTellsItsLifeToTheManager(t *testing.T) {
 	}
 }
 
-// Units that wait for each other would never be up if a node alone were not.
+// A node that is alone must notify systemd that it is ready. Otherwise units that wait for each
+// other would never start.
 func TestNodeThatFindsNobodyIsReadyAndSaysThatItLooks(t *testing.T) {
 	t.Parallel()
 	m := newManager(t)
@@ -144,7 +145,7 @@ func TestNodeThatFindsNobodyIsReadyAndSaysThatItLooks(t *testing.T) {
 func TestStatusFollowsTheCluster(t *testing.T) {
 	t.Parallel()
 	m := newManager(t)
-	// both tell it, each of itself
+	// Both nodes send their status to the same socket.
 	c := cluster.New(t, cluster.Options{Nodes: 2, Env: []string{"NOTIFY_SOCKET=" + m.path}})
 	c.Start()
 	line := "Ready at " + c.Node(0).Addr() + "; "
@@ -153,7 +154,7 @@ func TestStatusFollowsTheCluster(t *testing.T) {
 	m.awaitStatus(both, "Not ready at "+c.Node(0).Addr()+": a plain PUT needs 2 of 2 members; 1 is alive")
 }
 
-// systemd ends a service by force that says that it stops, and does not.
+// systemd kills a service that sends STOPPING=1 and then keeps running.
 func TestNodeThatWaitsAfterItHasLeftRuns(t *testing.T) {
 	t.Parallel()
 	m := newManager(t)
@@ -162,7 +163,7 @@ func TestNodeThatWaitsAfterItHasLeftRuns(t *testing.T) {
 	n := c.Node(1)
 	must(t, n.Do(http.MethodPost, "/-/leave", "").Expect(http.StatusAccepted))
 	waits := m.awaitStatus(0, "Left the cluster; waiting to be stopped")
-	c.Node(0).Kill() // so that only the other one tells more
+	c.Node(0).Kill() // so that all further notifications are from n
 	waits = max(waits, len(m.words()))
 	for range 3 {
 		waits = m.awaitLine(waits, "WATCHDOG=1")
@@ -177,7 +178,7 @@ func TestNodeThatWaitsAfterItHasLeftRuns(t *testing.T) {
 	}
 }
 
-// systemd takes one for failed that ends before it was ready, and starts it again.
+// systemd treats a service that exits before it is ready as failed, and restarts it.
 func TestNodeThatStaysDownIsNoFailure(t *testing.T) {
 	t.Parallel()
 	m := newManager(t)

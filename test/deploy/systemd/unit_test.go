@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// mostExposed is the highest exposure, of 10, that systemd may find for the unit.
+// mostExposed is the highest acceptable exposure score of the unit, on systemd's scale of 0 to 10.
 const mostExposed = 2.0
 
 // unit writes the unit for operators into a directory, with the path of the program on this
@@ -89,8 +89,8 @@ func TestUnitHasNoMistakes(t *testing.T) {
 	}
 }
 
-// A name server that comes up after this machine must not use up the starts that a node has.
-// systemd.unit(5): 0 is no limit.
+// A DNS server that starts after this machine must not exhaust the unit's start limit. In
+// systemd.unit(5), 0 means no limit.
 func TestUnitIsStartedHoweverOftenItEnded(t *testing.T) {
 	text, err := os.ReadFile(unit(t))
 	must(t, err)
@@ -99,7 +99,7 @@ func TestUnitIsStartedHoweverOftenItEnded(t *testing.T) {
 	}
 }
 
-// What the unit promises systemd must be what the node does.
+// The unit's timeouts must match those of the node.
 func TestUnitWaitsLongerThanTheNodeTakes(t *testing.T) {
 	text, err := os.ReadFile(unit(t))
 	must(t, err)

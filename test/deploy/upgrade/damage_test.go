@@ -34,7 +34,7 @@ func repairBetweenReleases(t *testing.T, old string) {
 		}
 		must(n.Put(key+"?w=all", value).Expect(http.StatusCreated))
 		n.Stop()
-		must(os.RemoveAll(filepath.Join(n.Data, "journal"))) // from which the node would replace the file
+		must(os.RemoveAll(filepath.Join(n.Data, "journal"))) // otherwise the node would repair the file from it
 		files, err := filepath.Glob(filepath.Join(n.Data, "keys", "*", key))
 		if err != nil || len(files) != 1 {
 			t.Fatalf("files of %s: got %q, %v", key, files, err)
@@ -42,7 +42,7 @@ func repairBetweenReleases(t *testing.T, old string) {
 		must(os.WriteFile(files[0], []byte("nonsense"), 0o600))
 		n.Start()
 		c.AwaitMembers(patience)
-		// This reads the file, and has no node send the value, as a read of the key would have.
+		// Inspecting reads the file without triggering the read repair that a GET of the key would.
 		must(n.Do(http.MethodGet, "/-/inspect/"+key, "").Expect(http.StatusOK))
 		c.Await(patience, key+" to come back", func() error {
 			content, err := os.ReadFile(files[0])

@@ -74,13 +74,13 @@ func forReleasesSince(t *testing.T, version string, test func(t *testing.T, old 
 type story struct {
 	*cluster.Cluster
 	t    *testing.T
-	want map[string]string // what was put last under each key; empty: it was deleted
+	want map[string]string // the last value of each key; empty if it was deleted
 	step int
 }
 
 func newStory(t *testing.T, binary string, args ...string) *story {
 	return &story{cluster.New(t, cluster.Options{
-		// which the first release does not know
+		// The first preview ignores the variable, but would reject the flag.
 		Nodes: 3, Binary: binary, Args: args, Env: []string{"SNAKES_KEYS=any"},
 	}), t, make(map[string]string), 0}
 }
@@ -105,7 +105,8 @@ func (s *story) use(what string) {
 	s.check(what)
 }
 
-// check reads all keys from each node at each level, and waits until all nodes have the same.
+// check reads all keys from each node at each consistency level, and waits for the nodes to
+// converge.
 func (s *story) check(what string) {
 	s.t.Helper()
 	for _, n := range s.Running() {
@@ -140,9 +141,9 @@ func (s *story) check(what string) {
 	})
 }
 
-// useMore uses what the first release does not have, through each node: conditional writes, values
-// that expire, and keys of all characters. Nodes accept them a moment after they know that all
-// others do.
+// useMore uses the features that the first preview lacks, through each node: conditional writes,
+// TTLs, and keys with any characters. Nodes enable them shortly after they learn that all others
+// support them.
 func (s *story) useMore(what string) {
 	s.t.Helper()
 	s.step++
@@ -161,7 +162,8 @@ func (s *story) useMore(what string) {
 	s.check(what)
 }
 
-// keepEnds replaces a value that expires, and renews it, through n. Either keeps an end.
+// keepEnds replaces a value that has a TTL, and renews it, through n. The value must still have a
+// TTL after each step.
 func (s *story) keepEnds(n *cluster.Node, key, value string) {
 	s.t.Helper()
 	for query, body := range map[string]string{"?ttl=keep": value, "?value=keep&ttl=2h": ""} {
@@ -174,7 +176,7 @@ func (s *story) keepEnds(n *cluster.Node, key, value string) {
 	}
 }
 
-// change restarts one node with another program, on its data, after it has missed some writes.
+// change restarts one node on its data with another binary, after it has missed some writes.
 func (s *story) change(n *cluster.Node, binary, what string) {
 	s.t.Helper()
 	n.Stop()
