@@ -17,7 +17,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// setAside lets s archive its data and expects the result from the next Open. The state "roster" is
+// setAside archives the data of s, and expects the result from the next Open. The state "roster" is
 // kept, "peers" is not.
 func (w *witness) setAside(s *Store, a ArchiveOptions) error {
 	saved := s.SaveState("peers", fmt.Append(nil, len(w.archived)))
@@ -63,7 +63,7 @@ func (w *witness) checkEmpty(s *Store, a ArchiveOptions) error {
 	return nil
 }
 
-// check returns what is wrong with an archive.
+// check returns an error if an archive is inconsistent with g.
 func (g *generation) check(s *Store, r Archive) error {
 	found := map[string]version.Version{}
 	for record, err := range s.Records(r.Path) {
@@ -263,7 +263,7 @@ func TestRecordsOfArchivesAreVerified(t *testing.T) {
 	}
 }
 
-// TestAFinishedIntentDoesNotComeBack after a power cut, when it would archive what was saved since.
+// If a power cut restored the intent, it would archive the data that was saved since.
 func TestAFinishedIntentDoesNotComeBack(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)
@@ -309,8 +309,7 @@ func TestAnArchiveStaysSettled(t *testing.T) {
 	}
 }
 
-// TestTheClockDoesNotGoBackAfterSetAside, although the records that determined its floor are
-// archived.
+// This must hold although the records that determined the clock floor are archived.
 func TestTheClockDoesNotGoBackAfterSetAside(t *testing.T) {
 	for _, aside := range asides {
 		files, s := openNew(t)
@@ -353,7 +352,7 @@ func TestADamagedIntentKeepsTheStoreFromOpening(t *testing.T) {
 	}
 }
 
-// TestAFailedStoreWritesNothing, neither state nor the files for an archive, which may be many.
+// That includes state and the files for an archive, of which there may be many.
 func TestAFailedStoreWritesNothing(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 1))
@@ -365,8 +364,7 @@ func TestAFailedStoreWritesNothing(t *testing.T) {
 	}
 }
 
-// TestAnArchiveMadeOnAFullDiskIsComplete with space for files but none for the journal, so that no
-// checkpoint can sync the files.
+// There is space for files but none for the journal, so no checkpoint can sync the files.
 func TestAnArchiveMadeOnAFullDiskIsComplete(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openNew(t)
@@ -400,7 +398,7 @@ func fillJournals(t *testing.T, files *memFS) {
 	files.on = failsWith(syscall.ENOSPC, func(s step) bool { return strings.HasPrefix(s.name, journalDir+"/") && files.needsRoom(s) })
 }
 
-// TestSetAsideKeepsTheClockFloorOfPendingDrops, whether the disk is full or not.
+// The test runs with and without a full disk.
 func TestSetAsideKeepsTheClockFloorOfPendingDrops(t *testing.T) {
 	for _, full := range []bool{false, true} {
 		files, s := openNew(t)

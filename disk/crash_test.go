@@ -19,8 +19,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// witness remembers what stores on one directory were asked to do, acknowledged and returned, and
-// checks whether a store that was opened later is consistent with it.
+// witness records the requests to the stores on one directory and their results. It checks that a
+// store that is opened later is consistent with them.
 type witness struct {
 	applied  map[version.Dot]replication.Record // every record ever passed to Apply
 	minimum  map[string]version.Version         // acknowledged or returned for each key
@@ -36,11 +36,11 @@ type witness struct {
 	saved    bool  // there was a checkpoint, so that Open need not read all files
 	wrong    error // found before the check
 
-	archived  []generation // what was archived, the oldest first
-	archiving *generation  // what may have been archived, as the next Open shows
+	archived  []generation // the archives, oldest first
+	archiving *generation  // an archive whose outcome the next Open shows
 }
 
-// generation is what a witness knew about the records of a store that was archived.
+// generation is a witness's knowledge of the records of a store that was archived.
 type generation struct {
 	asked            map[version.Dot]replication.Record
 	atLeast, dropped map[string]version.Version
@@ -49,7 +49,7 @@ type generation struct {
 	done             bool // Archive has returned without an error
 }
 
-// phase is what a store is doing, as far as that determines which syncs are needed.
+// phase is the activity of a store, which determines the syncs that are needed.
 type phase int
 
 const (
@@ -133,7 +133,7 @@ func (w *witness) run(s *Store, rounds int) {
 	}
 }
 
-// promise lets s promise to accept no record of key below b.
+// promise makes s promise to accept no record of key below b.
 func (w *witness) promise(s *Store, key string, b version.Version) {
 	delete(w.applied, b.Dot)
 	if _, err := s.Promise(key, b); err == nil {
@@ -141,7 +141,7 @@ func (w *witness) promise(s *Store, key string, b version.Version) {
 	}
 }
 
-// drop lets s drop all its tombstones.
+// drop drops all tombstones of s.
 func (w *witness) drop(s *Store) {
 	for key, v := range s.Tombstones() {
 		w.dropped[key] = v
@@ -190,7 +190,7 @@ func (w *witness) observeAll(s *Store) {
 	}
 }
 
-// check returns what is wrong with s, the store after the last crash.
+// check returns an error if s, the store after the last crash, is inconsistent with the witness.
 func (w *witness) check(s *Store) error {
 	if w.wrong != nil {
 		return w.wrong
@@ -259,8 +259,8 @@ func (w *witness) checkKey(s *Store, key string) error {
 	return nil
 }
 
-// machine runs stores on a simulated disk, one after the other, while a witness watches. Before any
-// step of the disk it can be cloned, to find out what a crash at that moment leaves.
+// machine runs a sequence of stores on a simulated disk, observed by a witness. It can be cloned
+// before any disk step, to check the result of a crash at that moment.
 type machine struct {
 	*witness
 	files *memFS
@@ -318,9 +318,9 @@ func (m *machine) doStep(s step) error {
 	return nil
 }
 
-// isUnwritable reports whether name is a file, or the directory of one, that belongs to another
-// user: of a key that is overwritten, of a key that is deleted and dropped, and of a key in a
-// directory of its own.
+// isUnwritable reports whether name is a file or directory that belongs to another user. That
+// applies to a key that is overwritten, a key that is deleted and dropped, and a key that is alone
+// in its directory.
 func isUnwritable(name string) bool {
 	dir, _ := splitPath(keyPath("last"))
 	return name == keyPath("Dd") || name == keyPath("b") || name == dir
@@ -365,8 +365,8 @@ func (m *machine) live(aside *ArchiveOptions) (failed bool) {
 	return s.Close() != nil || s.Writable() != nil || failed
 }
 
-// checkCrash returns what would be wrong after a power cut at this moment, and after a kill and a
-// later power cut, with different results of these.
+// checkCrash checks the store after a power cut at this moment, and after a kill followed by a
+// later power cut. Each seed selects different surviving changes.
 func (m *machine) checkCrash(seeds uint64) error {
 	for seed := range seeds {
 		if err := m.clone().checkPowerCut(seed); err != nil {
@@ -383,7 +383,7 @@ func (m *machine) checkCrash(seeds uint64) error {
 	return nil
 }
 
-// checkKill runs a store after the one before was killed. It checks first, because the syncs of
+// checkKill runs a store after the previous one was killed. It checks first, because the syncs of
 // further writes would cover earlier ones.
 func (m *machine) checkKill(seed uint64) error {
 	s, err := m.open()
@@ -402,7 +402,7 @@ func (m *machine) checkKill(seed uint64) error {
 	return nil
 }
 
-// checkPowerCut cuts the power and returns what is wrong with the store afterwards.
+// checkPowerCut cuts the power and checks the store afterwards.
 func (m *machine) checkPowerCut(seed uint64) error {
 	m.use(m.files.cut(seed + uint64(m.steps)<<8))
 	s, err := m.open()
@@ -415,16 +415,16 @@ func (m *machine) checkPowerCut(seed uint64) error {
 	return s.Close()
 }
 
-// fault is what goes wrong in a run, apart from crashes.
+// fault describes the failures in a run, apart from crashes.
 type fault struct {
-	err        error           // what one step returns; nil: none fails
+	err        error           // the error of one step; nil if none fails
 	after      bool            // the error comes after the step has taken effect
 	unwritable bool            // see machine
 	aside      *ArchiveOptions // if not nil, the data is archived, and only crashes and errors since then count
 }
 
-// sweep tries crashes before each step of a run, or if there is an error, errors of each step, and
-// crashes afterwards. It returns the number of steps and the first thing that is wrong.
+// sweep simulates a crash before each step of a run. If f has an error, it instead fails each step
+// in turn, and crashes afterwards. It returns the number of steps and the first violation.
 func sweep(f fault, seeds uint64, lies func(step, phase) bool) (steps int, err error) {
 	m := newMachine(lies)
 	m.unwritable = f.unwritable
@@ -457,7 +457,7 @@ func sweep(f fault, seeds uint64, lies func(step, phase) bool) (steps int, err e
 			}
 			return f.err
 		}
-		// How often a file is tried that cannot be written depends on the time, so a run may be shorter.
+		// The number of retries for an unwritable file depends on timing, so a run may be shorter.
 		if !m.live(f.aside) && reached && !isFull(f.err) {
 			return steps, fmt.Errorf("nobody noticed that step %d failed with %w", failing, f.err)
 		}
@@ -476,8 +476,8 @@ func TestACrashAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
 	}
 }
 
-// TestAnUnsyncedEntryIsDurableOnceItIsRead: the entry is the last one in its segment, and the next
-// segment exists, with the length that the new process uses or with another.
+// The entry is the last one in its segment. The next segment exists, with either the length that
+// the new process uses or a different one.
 func TestAnUnsyncedEntryIsDurableOnceItIsRead(t *testing.T) {
 	for _, segment := range []int64{1 << 10, 2 << 10} {
 		for seed := range uint64(20) {
@@ -504,8 +504,8 @@ func TestAnUnsyncedEntryIsDurableOnceItIsRead(t *testing.T) {
 	}
 }
 
-// TestASegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo: the process that prepared the segment
-// died before it synced the name, and the next one has no reason to prepare another.
+// The process that prepared the segment died before it synced the name, and the next process has no
+// reason to prepare another.
 func TestASegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)
@@ -530,8 +530,8 @@ func TestASegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo(t *testing.T) {
 	}
 }
 
-// TestARecordThatIsOnlyInItsFileIsDurableOnceItIsRead: there is no snapshot and no journal, and the
-// process that wrote the file died before its first checkpoint.
+// There is no snapshot and no journal, and the process that wrote the file died before its first
+// checkpoint.
 func TestARecordThatIsOnlyInItsFileIsDurableOnceItIsRead(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)
@@ -551,7 +551,7 @@ func TestARecordThatIsOnlyInItsFileIsDurableOnceItIsRead(t *testing.T) {
 	}
 }
 
-// TestADirectoryThatIsMissingIsDurableOnceItIsWrittenTo: an old copy may lack some directories.
+// An old copy may lack some directories.
 func TestADirectoryThatIsMissingIsDurableOnceItIsWrittenTo(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)

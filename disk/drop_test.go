@@ -51,8 +51,8 @@ func TestDropIsDurableBeforeItsFileGoes(t *testing.T) {
 	gone(mustOpen(t, Config{fs: files}), "after a restart")
 }
 
-// TestNoClockStartsBelowADroppedTombstone: otherwise a new value would be older than the tombstone,
-// which other nodes may still have, and would be lost.
+// Otherwise a new value would be older than the tombstone, which other nodes may still have, and
+// would be lost.
 func TestNoClockStartsBelowADroppedTombstone(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 9)) // from another node
@@ -76,8 +76,7 @@ func TestNoClockStartsBelowADroppedTombstone(t *testing.T) {
 	wantFloor(mustOpen(t, Config{fs: files}), "from the save")
 }
 
-// TestADropIsLoggedOnlyAfterTheIndexHasForgotten: otherwise a snapshot that covers the entry could
-// have the tombstone, whose file may be removed.
+// Otherwise a snapshot that covers the entry could have the tombstone, whose file may be removed.
 func TestADropIsLoggedOnlyAfterTheIndexHasForgotten(t *testing.T) {
 	s := mustOpen(t, Config{fs: newMemFS()})
 	apply(t, s, tombstone("foo", 1))
@@ -101,8 +100,8 @@ func TestADropIsLoggedOnlyAfterTheIndexHasForgotten(t *testing.T) {
 	}
 }
 
-// TestManyDropsAreLoggedInBatches, so that writers do not wait for all of them. If there is no
-// space for one of the batches, none is logged twice.
+// Batching keeps writers from waiting for all drops. If there is no space for one of the batches,
+// no drop may be logged twice.
 func TestManyDropsAreLoggedInBatches(t *testing.T) {
 	const n = 2*maxBatch + 1
 	files, room := newMemFS(), true
@@ -160,7 +159,7 @@ func TestManyDropsAreLoggedInBatches(t *testing.T) {
 	}
 }
 
-// TestManyPendingDropsAreFlushed, because they take memory as dirty records do.
+// Pending drops use memory, as dirty records do.
 func TestManyPendingDropsAreFlushed(t *testing.T) {
 	s := mustOpen(t, Config{fs: newMemFS(), maxDirtyRecords: 10})
 	for n := range 11 {
@@ -182,8 +181,8 @@ func TestManyPendingDropsAreFlushed(t *testing.T) {
 	}
 }
 
-// TestNoSnapshotLosesPendingDrops: the index has forgotten the tombstones, and only the entries of
-// the drops have the clock floor.
+// The index no longer has the tombstones, so only the journal entries of the drops have the clock
+// floor.
 func TestNoSnapshotLosesPendingDrops(t *testing.T) {
 	const n = 40 // more than one segment has space for
 	files, s := openTiny(t)
@@ -238,7 +237,7 @@ func addTombstoneFile(t *testing.T, files *memFS, r replication.Record) *memNode
 	return file
 }
 
-// TestDropNeedsTheDotToBeSeen, because otherwise only the record has it.
+// Otherwise the record is the only evidence of its dot.
 func TestDropNeedsTheDotToBeSeen(t *testing.T) {
 	files := newMemFS()
 	must(t, mustOpen(t, Config{fs: files}).Close())

@@ -22,7 +22,7 @@ func Example() {
 	}
 	defer store.Close()
 
-	const origin = 42 // drawn at random by a real process
+	const origin = 42 // a real process generates it randomly
 	floor, err := store.RegisterOrigin(origin)
 	if err != nil {
 		log.Fatal(err)

@@ -44,7 +44,7 @@ func TestDataOfEachFormatOpens(t *testing.T) {
 		"format2-keys.zip": append(lasting, put("user/Ann@example.com", 3, "in a file"), put("J%C3%B6rg", 6, "in the journal, too")),
 	} {
 		dir := unpack(t, archive)
-		for n := range 2 { // from the journal, and from what a checkpoint made of it
+		for n := range 2 { // first from the journal, then after a checkpoint
 			s := mustOpen(t, Config{Dir: dir})
 			for _, r := range want {
 				if got, err := s.Get(r.Key); err != nil || !cmp.Equal(got, r) {
@@ -65,7 +65,7 @@ func TestDataOfEachFormatOpens(t *testing.T) {
 	}
 }
 
-// TestKeysOfAllCharactersAreFoundInTheirFiles without a snapshot, which would have the keys.
+// The test removes the snapshots, which would supply the keys.
 func TestKeysOfAllCharactersAreFoundInTheirFiles(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, Config{Dir: dir})
@@ -92,8 +92,7 @@ func TestKeysOfAllCharactersAreFoundInTheirFiles(t *testing.T) {
 	}
 }
 
-// TestADirectoryOfPreview1IsRefusedByItOnceItIsOpened, even after a power cut, and although the disk
-// was full.
+// The preview must reject the directory even after a power cut, and even if the disk was full.
 func TestADirectoryOfPreview1IsRefusedByItOnceItIsOpened(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)

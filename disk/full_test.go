@@ -35,7 +35,7 @@ func newRoomyMachine() *machine {
 	return m
 }
 
-// liveOnFullDisk runs three processes, one after the other, and returns what is wrong.
+// liveOnFullDisk runs three processes in sequence, and returns any violation.
 func (m *machine) liveOnFullDisk() error {
 	for range 3 {
 		s, err := m.open()
@@ -66,7 +66,8 @@ func (m *machine) liveOnFullDisk() error {
 	return nil
 }
 
-// checkFullDisk returns what is wrong after a kill, a power cut, and at last with room again.
+// checkFullDisk checks the store after a kill, after a power cut, and finally with free space
+// again.
 func (m *machine) checkFullDisk(seed uint64) error {
 	m.fullFrom = 0
 	for _, after := range []string{"kill", "power cut", "room"} {
@@ -102,8 +103,8 @@ func (m *machine) checkFullDisk(seed uint64) error {
 	return nil
 }
 
-// stepsThatNeedRoom returns the steps of processes on a disk that is never full at which it makes a
-// difference whether it is, and the number of all steps.
+// stepsThatNeedRoom runs the processes on a disk that is never full. It returns the steps that
+// would fail on a full disk, and the total number of steps.
 func stepsThatNeedRoom(t *testing.T) (need []int, all int) {
 	t.Helper()
 	m := newRoomyMachine()
@@ -183,8 +184,7 @@ func TestAFullJournalOnAFullDiskRefusesWritesAndIsKept(t *testing.T) {
 	}
 }
 
-// TestABallastWithoutSpaceAtItsSyncIsNone: file systems that allocate space only at the sync report
-// there that the disk is full.
+// File systems that allocate space only at the sync report a full disk there.
 func TestABallastWithoutSpaceAtItsSyncIsNone(t *testing.T) {
 	files := newMemFS()
 	files.on = failsWith(syscall.ENOSPC, isStep("sync", "tmp/*-reserve"))

@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestValuesLeaveHeadroom in bytes and in files, counting the files that are still to be written.
+// The headroom applies to bytes and to inodes, and counts the files that are still to be written.
 func TestValuesLeaveHeadroom(t *testing.T) {
 	const large = 1 << 40
 	for name, test := range map[string]struct {
@@ -42,7 +42,7 @@ func TestValuesLeaveHeadroom(t *testing.T) {
 	}
 }
 
-// TestAFullIndexRefusesValues, as a full disk does, before it has no space for a key.
+// The index rejects values like a full disk, before it runs out of space for keys.
 func TestAFullIndexRefusesValues(t *testing.T) {
 	var room atomic.Int64
 	s := mustOpen(t, Config{Dir: t.TempDir(), freeIndexBytes: room.Load})
@@ -69,8 +69,7 @@ func awaitWritable(t *testing.T, s *Store) {
 	}
 }
 
-// TestADeleteIsNotRefusedWithAValueOfItsKey that another client has sent and that is in the same
-// batch.
+// The value comes from another client, and is in the same batch as the delete.
 func TestADeleteIsNotRefusedWithAValueOfItsKey(t *testing.T) {
 	var room atomic.Int64
 	room.Store(headroomIndexBytes)
@@ -92,8 +91,8 @@ func TestADeleteIsNotRefusedWithAValueOfItsKey(t *testing.T) {
 	}
 }
 
-// TestAFullDiskRefusesAtOnceAndRecoversByItself: writers do not wait for a file system that
-// searches for space, and recovery needs no writes.
+// Writers must not wait for a file system that is searching for space, and recovery must not depend
+// on writes.
 func TestAFullDiskRefusesAtOnceAndRecoversByItself(t *testing.T) {
 	var free atomic.Uint64
 	s := mustOpen(t, Config{Dir: t.TempDir(), querySpace: func() (Space, error) { return Space{Free: free.Load(), Size: 1 << 40}, nil }})
@@ -104,7 +103,7 @@ func TestAFullDiskRefusesAtOnceAndRecoversByItself(t *testing.T) {
 		}
 	}
 	refused("first")
-	s.flushing.running.Lock() // as if writing a file took for ever
+	s.flushing.running.Lock() // as if writing a file blocked forever
 	refused("once it is known")
 	apply(t, s, tombstone("foo", 2))
 	s.flushing.running.Unlock()
@@ -153,7 +152,7 @@ func TestCheckpointsFreeTheSpaceOfRenewals(t *testing.T) {
 	}
 }
 
-// TestAFullDiskGetsAShortJournal, which frees the space of earlier writes there.
+// The short journal frees the space of earlier writes.
 func TestAFullDiskGetsAShortJournal(t *testing.T) {
 	room := Space{}
 	s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: 4 << 10, CheckpointBytes: 1 << 20, querySpace: func() (Space, error) { return room, nil }})
@@ -172,8 +171,7 @@ func TestAFullDiskGetsAShortJournal(t *testing.T) {
 	}
 }
 
-// TestACheckpointWithoutSpaceLeavesTheJournalToDeletes: relogging many tombstones would use up the
-// rest of the journal.
+// Relogging many tombstones would use up the rest of the journal.
 func TestACheckpointWithoutSpaceLeavesTheJournalToDeletes(t *testing.T) {
 	files, room := newMemFS(), Space{}
 	s := mustOpen(t, Config{fs: files, segmentBytes: 1 << 20, CheckpointBytes: 64 << 20, querySpace: func() (Space, error) { return room, nil }, noGoroutines: true})
@@ -199,7 +197,7 @@ func TestACheckpointWithoutSpaceLeavesTheJournalToDeletes(t *testing.T) {
 	apply(t, s, graves("new", 2*maxBatch)...)
 }
 
-// TestOverwritingTheJournalMayUseTheBallast on file systems that need space for it.
+// Some file systems need new space to overwrite a file.
 func TestOverwritingTheJournalMayUseTheBallast(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "bar"))
@@ -218,7 +216,7 @@ func TestOverwritingTheJournalMayUseTheBallast(t *testing.T) {
 	}
 }
 
-// TestASnapshotMayUseTheBallast, so that other programs that fill the disk do not stop checkpoints.
+// Otherwise other programs could stop checkpoints by filling the disk.
 func TestASnapshotMayUseTheBallast(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "bar"))
@@ -231,8 +229,7 @@ func TestASnapshotMayUseTheBallast(t *testing.T) {
 	}
 }
 
-// TestFilesAreSyncedBeforeValuesAreRefused, because some file systems know only then how much space
-// is left.
+// Some file systems report their free space accurately only after a sync.
 func TestFilesAreSyncedBeforeValuesAreRefused(t *testing.T) {
 	files, synced := newMemFS(), 0
 	room := Space{}
@@ -262,7 +259,6 @@ func TestFilesAreSyncedBeforeValuesAreRefused(t *testing.T) {
 	}
 }
 
-// TestTheFreeSpaceIsQueriedLessOftenWhileThereIsPlenty: ten times less often.
 func TestTheFreeSpaceIsQueriedLessOftenWhileThereIsPlenty(t *testing.T) {
 	for free, want := range map[uint64]int{ampleBytes: 10, ampleBytes - 1: 100} {
 		synctest.Test(t, func(t *testing.T) {

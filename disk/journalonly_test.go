@@ -89,8 +89,8 @@ func TestAJournalOnlyRecordGetsItsFileLater(t *testing.T) {
 	}
 }
 
-// TestADropIsNotReloggedDuringAWriteOfItsKey: after a restart, it would remove a record with an
-// older version, as a node whose clock is behind may write it.
+// After a restart, the relogged drop would remove a record with an older version, which a node with
+// a slow clock may write.
 func TestADropIsNotReloggedDuringAWriteOfItsKey(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 1))
@@ -105,7 +105,7 @@ func TestADropIsNotReloggedDuringAWriteOfItsKey(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	time.Sleep(50 * time.Millisecond) // for one that does not wait
+	time.Sleep(50 * time.Millisecond) // gives an operation that wrongly does not wait time to finish
 	if s.dirty.get("foo") != u {
 		t.Error("it was relogged during the write")
 	}
@@ -115,8 +115,7 @@ func TestADropIsNotReloggedDuringAWriteOfItsKey(t *testing.T) {
 	}
 }
 
-// TestARecordIsNotGivenUpWhileItsFileIsWritten: the checkpoint must sync that file before it
-// removes the segment.
+// The checkpoint must sync that file before it removes the segment.
 func TestARecordIsNotGivenUpWhileItsFileIsWritten(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "value"))
@@ -132,7 +131,7 @@ func TestARecordIsNotGivenUpWhileItsFileIsWritten(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	time.Sleep(50 * time.Millisecond)         // for one that does not wait
+	time.Sleep(50 * time.Millisecond)         // gives an operation that wrongly does not wait time to finish
 	s.dirty.remove("foo", s.dirty.get("foo")) // as a flush does at its end
 	s.flushing.running.Unlock()
 	relog.Wait()
@@ -150,8 +149,8 @@ func TestADiskErrorIsNotAFileError(t *testing.T) {
 	}
 }
 
-// TestAFailedReadOfTheJournalLosesNothing if the error is temporary. If it lasts, the record is
-// damaged, and checkpoints continue.
+// A temporary error loses nothing. After a lasting one, the record counts as damaged and
+// checkpoints continue.
 func TestAFailedReadOfTheJournalLosesNothing(t *testing.T) {
 	for name, test := range map[string]struct {
 		fails int

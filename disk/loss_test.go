@@ -9,8 +9,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestAnUnreadableSectorOfTheJournalIsSurvived: the store opens with everything that is in files or
-// in complete frames, and records that it may lack something until that is accepted.
+// The store opens with all records that are in files or in complete frames. It reports a possible
+// loss until that is accepted.
 func TestAnUnreadableSectorOfTheJournalIsSurvived(t *testing.T) {
 	for _, sector := range []int64{0, 1, 2, 10} { // the last one was never written to
 		synctest.Test(t, func(t *testing.T) {
@@ -59,8 +59,7 @@ func TestAnUnreadableSectorOfTheJournalIsSurvived(t *testing.T) {
 	}
 }
 
-// TestFilesReplaceOnlyOlderRecordsOfADamagedJournal: what was deleted does not come back, and what
-// was written again later is not removed.
+// Deleted keys must not come back, and keys that were rewritten later must not be removed.
 func TestFilesReplaceOnlyOlderRecordsOfADamagedJournal(t *testing.T) {
 	for _, isDropped := range []bool{false, true} {
 		files, s := openNew(t)
@@ -90,7 +89,7 @@ func TestFilesReplaceOnlyOlderRecordsOfADamagedJournal(t *testing.T) {
 	}
 }
 
-// TestUnreadablePromisesHoldForAllKeys, as damaged ones do.
+// They are treated like corrupt promises.
 func TestUnreadablePromisesHoldForAllKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openNew(t)

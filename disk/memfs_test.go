@@ -18,10 +18,10 @@ import (
 	"time"
 )
 
-// memFS is a file system in memory that simulates power cuts. What survives of a file is the
-// content at its last sync, and of a directory the names at its last sync. Of later changes
-// anything or nothing survives, in any mixture. Only a rename is atomic, also between directories:
-// both names change or none, and syncing one directory makes the other name durable, too.
+// memFS is an in-memory file system that simulates power cuts. A file keeps its content as of its
+// last sync, and a directory keeps its names as of its last sync. Any subset of the later changes
+// may survive. Only a rename is atomic, even between directories: both names change or neither
+// does, and syncing one directory makes the other name durable too.
 type memFS struct {
 	// on, if not nil, is called before each step that changes or syncs something. If it returns an
 	// error, the step is not done and returns that error. There are two exceptions: with errLie the
@@ -138,7 +138,7 @@ func isStep(op, pattern string) func(step) bool {
 	}
 }
 
-// killBefore ends the process that uses m before it does a step for which at returns true.
+// killBefore kills the process that uses m before a step for which at returns true.
 func (m *memFS) killBefore(at func(step) bool) {
 	m.on = func(s step) error {
 		if at(s) {
@@ -149,7 +149,7 @@ func (m *memFS) killBefore(at func(step) bool) {
 	}
 }
 
-// clone returns another file system with the same files, of which the same is durable.
+// clone returns an independent copy of the file system, with the same durable state.
 func (m *memFS) clone() *memFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -179,7 +179,7 @@ func (n *memNode) clone(clones map[*memNode]*memNode) *memNode {
 	return c
 }
 
-// kill ends the process that uses m and returns the same files for another process.
+// kill kills the process that uses m, and returns the same files for the next process.
 func (m *memFS) kill() *memFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -187,8 +187,8 @@ func (m *memFS) kill() *memFS {
 	return &memFS{root: m.root, on: m.on, bad: m.bad}
 }
 
-// cut ends the process and the power, and returns what is left. seed decides what survives of
-// everything that was not synced.
+// cut simulates a power cut and returns the surviving files. seed selects which unsynced changes
+// survive.
 func (m *memFS) cut(seed uint64) *memFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -197,7 +197,7 @@ func (m *memFS) cut(seed uint64) *memFS {
 	return &memFS{root: m.root.afterCut(c), on: m.on}
 }
 
-// powerCut has the decisions made so far about what survives.
+// powerCut holds the decisions so far about which changes survive.
 type powerCut struct {
 	random  *rand.Rand
 	left    map[*memNode]*memNode
@@ -550,7 +550,7 @@ func (f *memFile) Sync() error {
 	})
 }
 
-// SyncAll syncs all that is below a directory.
+// SyncAll syncs everything below a directory.
 func (f *memFile) SyncAll(bool) error {
 	return f.m.do("syncall", f.path(), func() error {
 		f.node.syncBelow()

@@ -68,8 +68,8 @@ func killedStore(t *testing.T) (*memFS, storeContent) {
 	return files.kill(), all
 }
 
-// TestTheJournalsCopyOutlivesItsSegment: a checkpoint that has finished flushing may remove the
-// segment from which a damaged file is to be replaced.
+// A checkpoint that has finished flushing may remove the segment from which a corrupt file is to be
+// replaced.
 func TestTheJournalsCopyOutlivesItsSegment(t *testing.T) {
 	files := newMemFS()
 	cfg := tiny(files)
@@ -121,7 +121,7 @@ func TestADamagedSnapshotCostsNothing(t *testing.T) {
 	}
 }
 
-// TestAnUnreadableSnapshotCostsNothing, even if both are unreadable.
+// This holds even if both snapshots are unreadable.
 func TestAnUnreadableSnapshotCostsNothing(t *testing.T) {
 	for unreadable, generation := range []uint64{3, 2, 0} {
 		files, want := killedStore(t)
@@ -140,8 +140,7 @@ func TestAnUnreadableSnapshotCostsNothing(t *testing.T) {
 	}
 }
 
-// TestWithoutSnapshotsFilesAndJournalHaveEverything, including the seen set, which is at the
-// beginning of each segment.
+// That includes the seen set, which is at the start of each segment.
 func TestWithoutSnapshotsFilesAndJournalHaveEverything(t *testing.T) {
 	files, want := killedStore(t)
 	removeSnapshots(files)
@@ -157,8 +156,8 @@ func TestWithoutSnapshotsFilesAndJournalHaveEverything(t *testing.T) {
 	}
 }
 
-// TestNoCheckpointKeepsItsSnapshot of the index open, whether it succeeds or not: every write would
-// save entries for it.
+// A checkpoint must close its index snapshot whether it succeeds or not. Otherwise every write
+// would save entries for it.
 func TestNoCheckpointKeepsItsSnapshot(t *testing.T) {
 	const keys = 4096
 	files, s := openNew(t)
@@ -209,7 +208,7 @@ func FuzzParseSnapshot(f *testing.F) {
 	})
 }
 
-// TestLostDotsAreNotClaimed: neither the dot of a lost record, nor dots that rely on it.
+// The seen set must include neither the dot of a lost record, nor dots that rely on that record.
 func TestLostDotsAreNotClaimed(t *testing.T) {
 	files := newMemFS()
 	var log bytes.Buffer

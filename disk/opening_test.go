@@ -11,8 +11,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// openWithProgress returns the progress that Open reports for a directory, and the error with which
-// it ends after end has returned one.
+// openWithProgress opens a directory, and returns the progress reports and the error of Open. An
+// error from end aborts Open.
 func openWithProgress(t *testing.T, dir string, end func(OpenProgress) error) (said []OpenProgress, err error) {
 	t.Helper()
 	s, err := Open(Config{Dir: dir, segmentBytes: 1 << 12, noGoroutines: true, Opening: func(o OpenProgress) error {
@@ -70,8 +70,7 @@ func TestOpenReportsItsProgressAndCanBeStopped(t *testing.T) {
 	}
 }
 
-// TestCloseLeavesTheFilesOfABurstToTheNextProcess: writing them would take longer than a supervisor
-// waits before it kills the process.
+// Writing the files would take longer than a supervisor waits before it kills the process.
 func TestCloseLeavesTheFilesOfABurstToTheNextProcess(t *testing.T) {
 	const keys = 3 * maxFilesAtClose
 	cfg := Config{Dir: t.TempDir(), maxDirtyRecords: 1} // so that flushing has begun
@@ -99,7 +98,7 @@ func TestCloseLeavesTheFilesOfABurstToTheNextProcess(t *testing.T) {
 	}
 }
 
-// TestOpenReturnsFreedMemoryToTheSystem, which Go's runtime would keep for minutes.
+// The Go runtime would otherwise keep that memory for minutes.
 func TestOpenReturnsFreedMemoryToTheSystem(t *testing.T) {
 	files := newMemFS()
 	s := mustOpen(t, Config{fs: files, segmentBytes: 1 << 20})

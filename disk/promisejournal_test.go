@@ -17,7 +17,8 @@ func nowWall() int {
 	return int(time.Now().UnixNano())
 }
 
-// promiseFrequently makes a promise every millisecond, each for a key of its own, and returns the ballots.
+// promiseFrequently makes a promise every millisecond, each for a different key, and returns the
+// ballots.
 func promiseFrequently(t *testing.T, s *Store, n int) (walls []int) {
 	t.Helper()
 	for i := range n {
@@ -27,7 +28,7 @@ func promiseFrequently(t *testing.T, s *Store, n int) (walls []int) {
 	return walls
 }
 
-// cutPower opens what a power cut leaves of files.
+// cutPower simulates a power cut, and opens a store on the surviving files.
 func cutPower(t *testing.T, files *memFS) *Store {
 	t.Helper()
 	return mustOpen(t, tiny(files.clone().cut(0)))

@@ -20,12 +20,12 @@ func mustPromise(t *testing.T, s *Store, key string, wall int) {
 	}
 }
 
-// isRefused reports whether a record of key at wall is refused because of a promise.
+// isRefused reports whether a promise rejects a record of key at wall.
 func isRefused(s *Store, key string, wall int) bool {
 	return errors.Is(s.Apply([]replication.Record{put(key, wall, "v")})[0].Err, replication.ErrFenced)
 }
 
-// TestAPromiseHoldsForItsTimeAndIsThenForgotten, together with the segments that have it.
+// The segments that contain the promise must be removed too.
 func TestAPromiseHoldsForItsTimeAndIsThenForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openTiny(t)
@@ -58,8 +58,7 @@ func TestAPromiseHoldsForItsTimeAndIsThenForgotten(t *testing.T) {
 	})
 }
 
-// TestDamagedPromisesHoldForAllKeys, because a node that may have promised something must not help
-// to break it.
+// A node that may have made a promise must not help to break it.
 func TestDamagedPromisesHoldForAllKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openTiny(t)
@@ -92,7 +91,7 @@ func TestDamagedPromisesHoldForAllKeys(t *testing.T) {
 	})
 }
 
-// TestTooManyPromisesBecomeOne, which refuses everything that each of them did.
+// The combined promise must reject every record that one of the originals rejected.
 func TestTooManyPromisesBecomeOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, tiny(newMemFS()))
@@ -138,8 +137,7 @@ func TestADamagedRecordIsRepairedDespiteAPromise(t *testing.T) {
 	}
 }
 
-// TestPromisesNeedNoDirectoryBeforeTheFirst: without promises, the layout is that of earlier
-// releases.
+// Without promises, the layout is that of earlier releases.
 func TestPromisesNeedNoDirectoryBeforeTheFirst(t *testing.T) {
 	files, s := openTiny(t)
 	apply(t, s, put("k", 1, "v"))
@@ -154,7 +152,7 @@ func TestPromisesNeedNoDirectoryBeforeTheFirst(t *testing.T) {
 	}
 }
 
-// TestAPromiseWithoutFileHandlesDoesNotFailTheStore, whichever step lacks one.
+// The test makes each step in turn run out of file handles.
 func TestAPromiseWithoutFileHandlesDoesNotFailTheStore(t *testing.T) {
 	for failing, failed := 1, true; failed; failing++ {
 		files, s := openTiny(t)

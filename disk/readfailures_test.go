@@ -60,8 +60,7 @@ func TestATemporaryReadErrorLeavesNoDamage(t *testing.T) {
 	}
 }
 
-// TestALastingReadErrorIsDamageUntilAReadSucceeds: other nodes send the record meanwhile, and it
-// becomes readable again without a request.
+// Other nodes can send the record meanwhile, and it becomes readable again without a request.
 func TestALastingReadErrorIsDamageUntilAReadSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := newMemFS()
@@ -108,7 +107,7 @@ func TestALastingReadErrorIsDamageUntilAReadSucceeds(t *testing.T) {
 	})
 }
 
-// TestFilesUnreadableAtOpenAreFoundLater, although not even their keys are known.
+// Not even the keys of these files are known at first.
 func TestFilesUnreadableAtOpenAreFoundLater(t *testing.T) {
 	for _, failure := range readErrors {
 		synctest.Test(t, func(t *testing.T) {
@@ -160,8 +159,7 @@ func TestAMarkOfDamageIsRemovedIfTheRecordIsIntact(t *testing.T) {
 	checkValue(t, s, "get", "marked", "in its file all the time")
 }
 
-// TestFilesOfAnotherUserDoNotFailTheStore, whether they are needed for state, a snapshot or the
-// next segment of the journal.
+// The test covers the files for state, for a snapshot and for the next journal segment.
 func TestFilesOfAnotherUserDoNotFailTheStore(t *testing.T) {
 	files, s := openNew(t)
 	refused := 0

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestReplayedValuesAreKnownBeforeTheyAreDirty, after a kill at any time: their content, how many
-// of them wait for files, and that they do not replace what is written later.
+// After a kill at any time, replayed values must be readable, must count as waiting for their
+// files, and must not replace later writes.
 func TestReplayedValuesAreKnownBeforeTheyAreDirty(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		files, n, now := newMemFS(), 0, map[string]string{}

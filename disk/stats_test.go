@@ -31,8 +31,7 @@ func TestStatsCountDirtyRecords(t *testing.T) {
 	}
 }
 
-// TestValuesThatAreOnlyInTheJournalCountAsUnfiled, because the metric is about files, not about
-// memory.
+// The metric counts values without a file, whether or not they are in memory.
 func TestValuesThatAreOnlyInTheJournalCountAsUnfiled(t *testing.T) {
 	s := mustOpen(t, tiny(newMemFS()))
 	apply(t, s, put("foo", 1, strings.Repeat("x", 300)))

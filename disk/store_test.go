@@ -75,7 +75,7 @@ func must(t rapid.TB, err error) {
 	}
 }
 
-// checkValue expects a value of s. when is for the message.
+// checkValue checks the value of key in s. when labels the failure message.
 func checkValue(t *testing.T, s *Store, when, key, want string) {
 	t.Helper()
 	if r, err := s.Get(key); err != nil || string(r.Value) != want {
@@ -91,7 +91,7 @@ func checkpointAll(t *testing.T, s *Store) {
 	}
 }
 
-// removeSnapshots removes what makes reading all files unnecessary.
+// removeSnapshots removes the snapshots, so that the next Open must read all files.
 func removeSnapshots(files *memFS) {
 	for _, name := range snapshotFileNames {
 		files.root.set(name, nil)
@@ -628,8 +628,7 @@ func TestGetDoesNotReturnARecordBeforeItIsDurable(t *testing.T) {
 	wg.Wait()
 }
 
-// TestAReaderRacingWithWritersGetsWholeRecords while a key is overwritten, and while it is deleted
-// and its tombstone dropped.
+// The key is overwritten, and also deleted and its tombstone dropped, during the reads.
 func TestAReaderRacingWithWritersGetsWholeRecords(t *testing.T) {
 	s := mustOpen(t, Config{Dir: t.TempDir()})
 	value := func(n int) string { return strings.Repeat(fmt.Sprint(n), 1000*(1+n%3)) }

@@ -37,9 +37,8 @@ func TestACrashOrErrorAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
 	}
 }
 
-// TestEachSyncIsNeeded leaves out the syncs one at a time. The sweep that finds nothing wrong with
-// all of them must find something then. Syncs of single steps that matter only in rarer cases have
-// their own tests; DESIGN.md lists all.
+// The test omits one kind of sync at a time. The crash sweep, which passes with all syncs, must
+// then fail. Syncs that matter only in rarer cases have separate tests; DESIGN.md lists them all.
 func TestEachSyncIsNeeded(t *testing.T) {
 	mutants := map[string]struct {
 		is    func(step) bool
@@ -100,7 +99,7 @@ func TestEachSyncIsNeeded(t *testing.T) {
 	}
 }
 
-// TestACrashOnAFullDiskLosesNothing at any step of runs on disks that are full from some steps on.
+// The disk becomes full at various steps, and the test crashes at every step of each such run.
 func TestACrashOnAFullDiskLosesNothing(t *testing.T) {
 	_, all := stepsThatNeedRoom(t)
 	for full := 30; full < all; full += 211 {

@@ -20,7 +20,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// syncModel computes what the indexes of a store must return, from a list of all records.
+// syncModel computes the expected results of a store's indexes from a list of all records.
 type syncModel struct {
 	files *memFS
 	store *Store
@@ -63,7 +63,7 @@ func (m *syncModel) apply(t *rapid.T) {
 	}
 }
 
-// damage changes a byte of the value or of the header and lets the store find out.
+// damage corrupts a byte of the value or of the header, and makes the store detect it.
 func (m *syncModel) damage(t *rapid.T) {
 	key := m.key(t)
 	meta, ok := m.sound[key]
@@ -190,13 +190,13 @@ func TestDigestAndLackingAgreeWithAScan(t *testing.T) {
 			headless: map[string]bool{}, unreadable: map[string]bool{},
 		}
 		m.open(t)
-		defer func() { _ = m.store.Close() }() // only what was returned before matters
+		defer func() { _ = m.store.Close() }() // only the earlier results matter
 		t.Repeat(map[string]func(*rapid.T){"apply": m.apply, "apply ": m.apply, "damage": m.damage, "drop": m.drop, "reopen": m.reopen, "": m.check})
 	})
 }
 
-// TestADotInTwoRecordsLosesNone, although no correct node uses a dot twice: see dotEntry.compare in
-// package index.
+// No correct node uses a dot twice, but the store must tolerate it; see dotEntry.compare in package
+// index.
 func TestADotInTwoRecordsLosesNone(t *testing.T) {
 	s := mustOpen(t, Config{fs: newMemFS()})
 	apply(t, s, put("a", 1, "v"), put("b", 1, "v"))
@@ -237,7 +237,7 @@ func TestUnitedDotsAreSeenOnceTheyAreDurable(t *testing.T) {
 		}
 	}
 	files.on = nil
-	// What was logged before the snapshot, and what is logged over it, is there after a kill.
+	// Entries from before and after the snapshot must both survive a kill.
 	apply(t, s, put("b", 5, "v"))
 	if got := mustOpen(t, Config{fs: files.kill()}).Seen().String(); got != "7:1,3-5" {
 		t.Errorf("seen after a kill: got %s, want 7:1,3-5", got)
@@ -280,8 +280,8 @@ func TestUniteAmongWritersForgetsNothing(t *testing.T) {
 	}
 }
 
-// TestTheFloorCoversAWriteWhoseDotCameBackFirst: another node may have a write of this node, and
-// report it, before it is durable here. That must not hide its timestamp from the clock floor.
+// Another node may report a write of this node before it is durable here. That must not hide its
+// timestamp from the clock floor.
 func TestTheFloorCoversAWriteWhoseDotCameBackFirst(t *testing.T) {
 	files, s := openNew(t)
 	if _, err := s.RegisterOrigin(7); err != nil {
@@ -351,8 +351,8 @@ func fill(x *index.Index, n int) {
 	}
 }
 
-// TestNothingMissesARecordThatIsNotInTheIndexYet, although it is durable. After a crash, it would
-// be neither in the snapshot nor in later segments. And a promise must return or refuse it.
+// The record is durable but not indexed yet. If a checkpoint missed it, it would be neither in the
+// snapshot nor in later segments after a crash. A promise must also either return or reject it.
 func TestNothingMissesARecordThatIsNotInTheIndexYet(t *testing.T) {
 	for name, isFound := range map[string]func(s *Store) (bool, error){
 		"snapshot": func(s *Store) (bool, error) {
@@ -375,7 +375,7 @@ func TestNothingMissesARecordThatIsNotInTheIndexYet(t *testing.T) {
 				t.Errorf("%s: got %v and not the record", name, err)
 			}
 		})
-		time.Sleep(50 * time.Millisecond) // for one that does not wait
+		time.Sleep(50 * time.Millisecond) // gives an operation that wrongly does not wait time to finish
 		s.dirty.mu.Unlock()
 		all.Wait()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestATombstoneNeedsNoFile, even without snapshots and after many segments were removed.
+// This holds even without snapshots, and after many segments were removed.
 func TestATombstoneNeedsNoFile(t *testing.T) {
 	const n = maxBatch + 1 // more than one batch
 	files := newMemFS()
@@ -49,7 +49,7 @@ func TestATombstoneNeedsNoFile(t *testing.T) {
 	}
 }
 
-// TestADroppedTombstoneIsNotRelogged, because that would bring it back.
+// Relogging would bring the tombstone back.
 func TestADroppedTombstoneIsNotRelogged(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 1), tombstone("bar", 2))
@@ -62,8 +62,8 @@ func TestADroppedTombstoneIsNotRelogged(t *testing.T) {
 	}
 }
 
-// TestFilesOfTombstonesAreRemoved that preview 1 has created, but not before something else has the
-// tombstones.
+// The format 1 preview created files for tombstones. They must not be removed before the tombstones
+// are durable elsewhere.
 func TestFilesOfTombstonesAreRemoved(t *testing.T) {
 	files := newMemFS()
 	must(t, mustOpen(t, Config{fs: files}).Close())
@@ -87,7 +87,7 @@ func TestFilesOfTombstonesAreRemoved(t *testing.T) {
 	}
 }
 
-// TestTombstonesCauseNoCheckpoints, although each checkpoint relogs them.
+// This must hold although each checkpoint relogs the tombstones.
 func TestTombstonesCauseNoCheckpoints(t *testing.T) {
 	s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: 200 << 10, CheckpointBytes: 400 << 10})
 	graves := tombstones(4 * maxBatch)
@@ -112,7 +112,7 @@ func (f slowFS) OpenFile(name string, flag int) (file, error) {
 	return f.memFS.OpenFile(name, flag)
 }
 
-// TestTombstonesAreArchivedConcurrently: one after the other, these would take half a minute.
+// Archiving these sequentially would take half a minute.
 func TestTombstonesAreArchivedConcurrently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 3*maxBatch + 1
@@ -150,8 +150,7 @@ func TestTombstonesAreArchivedConcurrently(t *testing.T) {
 	})
 }
 
-// TestSetAsideSyncsInBetween: one sync of everything at the end could take longer than a watchdog
-// waits.
+// A single sync at the end could outlast the watchdog timeout.
 func TestSetAsideSyncsInBetween(t *testing.T) {
 	const n = 5 * maxBatch
 	files := newMemFS()
@@ -176,8 +175,7 @@ func TestSetAsideSyncsInBetween(t *testing.T) {
 	}
 }
 
-// TestAFileThatCouldNotBeRemovedIsRemovedLaterOn, also by the next process, whose snapshot has the
-// tombstone.
+// The next process must remove the file too, although its snapshot already has the tombstone.
 func TestAFileThatCouldNotBeRemovedIsRemovedLaterOn(t *testing.T) {
 	for _, checkpoints := range []int{0, 1, 3} {
 		files, s := openNew(t)
@@ -201,7 +199,7 @@ func TestAFileThatCouldNotBeRemovedIsRemovedLaterOn(t *testing.T) {
 	}
 }
 
-// TestTheScrubRemovesFilesOfDeletedKeys that an earlier release has forgotten.
+// An earlier release may have left such files behind.
 func TestTheScrubRemovesFilesOfDeletedKeys(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "value"))

@@ -178,8 +178,8 @@ func checkEnds(t *rapid.T, x *Index, now map[string]Entry) {
 	}
 }
 
-// checkLacking compares with the model what a node lacks that has seen every third write and the
-// first ones.
+// checkLacking compares the keys that a node lacks with the model. That node has seen every third
+// write and the first ones.
 func checkLacking(t *rapid.T, x *Index, now map[string]Entry, first uint64) {
 	var theirs seen.Set
 	var want []string
@@ -271,9 +271,8 @@ func TestTheRoomOfKeysThatAreGoneIsForNewOnes(t *testing.T) {
 	}
 }
 
-// TestTheRoomOfKeysThatAreGoneIsForNewOnesBeforeThereIsAnOrder checks the same in the loading
-// phase: a journal may have more keys that were added and removed, one after the other, than there
-// is space for.
+// The same must hold in the loading phase. A journal may add and remove more keys over time than
+// the index has space for.
 func TestTheRoomOfKeysThatAreGoneIsForNewOnesBeforeThereIsAnOrder(t *testing.T) {
 	x := New(0, func(key string) string { return key })
 	x.Set(Entry{Key: "key0000", Meta: value(1)})

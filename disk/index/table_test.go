@@ -58,8 +58,7 @@ func TestTheTableFindsWhatAMapWould(t *testing.T) {
 	})
 }
 
-// TestATableGivesUpRoomThatItDoesNotNeed checks that parts shrink, and that at no size each
-// addition and removal moves the cells.
+// Parts must shrink, and at no size may every addition and removal move the cells.
 func TestATableGivesUpRoomThatItDoesNotNeed(t *testing.T) {
 	const n = 100_000
 	table := newTable(new(slabs))
@@ -98,8 +97,7 @@ func TestATableGivesUpRoomThatItDoesNotNeed(t *testing.T) {
 	}
 }
 
-// TestCellsBehindOneThatIsRemovedAreStillFound puts all cells into one part, where most of them are
-// not at home.
+// The test puts all cells into one part, where most of them are displaced from their home slot.
 func TestCellsBehindOneThatIsRemovedAreStillFound(t *testing.T) {
 	table := newTable(new(slabs))
 	first, _, _ := table.hashKey("0")

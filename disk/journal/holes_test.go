@@ -118,8 +118,8 @@ func TestAHeaderThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// TestAReadOfTheJournalIsTriedAgain checks that Open retries for a while before it gives up a part
-// of a segment, and that it fails if the disk returns nothing.
+// Open retries for a while before it skips a part of a segment, and fails if the whole disk is
+// unreadable.
 func TestAReadOfTheJournalIsTriedAgain(t *testing.T) {
 	cfg, files, entries, _ := sectors(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -148,7 +148,7 @@ func config(files Directory) Config {
 	return Config{Directory: files, SegmentBytes: testSegment, ReservedBytes: 48, IsTemporary: passing}
 }
 
-// replayed collects what Open replays.
+// replayed collects the entries and the damage that Open reports.
 type replayed struct {
 	entries []string
 	at      []Position
@@ -237,9 +237,9 @@ func TestEntriesComeBackInOrderAndByPosition(t *testing.T) {
 	}
 }
 
-// TestNothingWaitsForASlowRead checks that appending, preparing a segment and removing the segment
-// that is being read all continue during a slow read. What the read gets from a file that has
-// meanwhile become another segment is not taken for the entry.
+// Appending, preparing a segment and removing the segment that is being read must all continue
+// during a slow read. If the file has been reused for another segment meanwhile, its bytes must not
+// be returned as the entry.
 func TestNothingWaitsForASlowRead(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
@@ -629,8 +629,7 @@ func TestAFullDiskIsToldFromAFailureAndPasses(t *testing.T) {
 	mustAppend(t, j, "room again")
 }
 
-// TestThoseWhoWaitShareASync blocks the first sync until all other writers have joined the next
-// batch.
+// The test blocks the first sync until all other writers have joined the next batch.
 func TestThoseWhoWaitShareASync(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
@@ -749,8 +748,7 @@ func TestANewSegmentIsSyncedInShortParts(t *testing.T) {
 	}
 }
 
-// TestADiskThatIsFullAtAnyStepOfABlankSegmentHasNotFailed: some file systems allocate space only at
-// the sync, and some need new space even to overwrite.
+// Some file systems allocate space only at the sync, and some need new space even to overwrite.
 func TestADiskThatIsFullAtAnyStepOfABlankSegmentHasNotFailed(t *testing.T) {
 	for step := range 4 { // the zeros and the header are each written and synced
 		files := newFiles()

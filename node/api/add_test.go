@@ -10,7 +10,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestAddAnswersWithTheSum, and leaves alone what is no number.
+// A value that is not a number must stay unchanged.
 func TestAddAnswersWithTheSum(t *testing.T) {
 	const most, least = "9223372036854775807", "-9223372036854775808"
 	for _, row := range []struct {
@@ -67,7 +67,7 @@ func TestAddAnswersWithTheSum(t *testing.T) {
 	}
 }
 
-// TestAddSetsATimeToLiveOnce: otherwise a counter of requests in a minute would never begin again.
+// Otherwise a counter of requests per minute would never reset.
 func TestAddSetsATimeToLiveOnce(t *testing.T) {
 	config, coordinator := fakes()
 	var ends int64

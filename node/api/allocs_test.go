@@ -4,8 +4,8 @@ import (
 	"testing"
 )
 
-// TestAnAnswerAllocatesLittle counts what is between net/http and the coordinator: the router takes
-// three, the answer its id, ETag, time, acks, length and itself, the body its bytes.
+// The test counts the allocations between net/http and the coordinator: three in the router, one
+// for the body, and one each for the response and its id, ETag, time, acks and length.
 func TestAnAnswerAllocatesLittle(t *testing.T) {
 	for _, row := range []struct {
 		method, target string

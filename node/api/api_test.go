@@ -40,7 +40,7 @@ type fakeCoordinator struct {
 
 	put    func(key string, value []byte, contentType string, level replication.Level) (replication.Receipt, error)
 	delete func(key string, level replication.Level) (replication.Receipt, error)
-	// deletePrefix deletes all keys that begin alike.
+	// deletePrefix deletes all keys with a prefix.
 	deletePrefix func(d replication.PrefixDeletion) (replication.PrefixDeleted, error)
 	get          func(key string, level replication.Level) (replication.Record, replication.Receipt, error)
 	inspect      func(key string) (replication.Inspection, error)
@@ -54,9 +54,10 @@ type fakeCoordinator struct {
 	// sinceEpoch is the cluster time, and noTime the error if it is unknown.
 	sinceEpoch time.Duration
 	noTime     error
-	// largestLoser is how large the values are that lost a conflict.
+	// largestLoser is the size of the largest conflicting value.
 	largestLoser int64
-	// losers lost a conflict, and settled are those that clients have discarded.
+	// losers are the versions of the conflicting values, and settled are those that clients have
+	// discarded.
 	losers, settled []version.Version
 }
 
@@ -153,7 +154,7 @@ func (f *fakeCoordinator) ListFolders(
 	return f.listFolders(span, delimiter, level, here)
 }
 
-// Await, unless it is faked, has seen all writes.
+// Await succeeds for all writes, unless the test overrides it.
 func (f *fakeCoordinator) Await(_ context.Context, key string, _ replication.Level, writes []version.Version) error {
 	if f.await == nil {
 		return nil
@@ -368,7 +369,7 @@ var undescribed sync.Map
 
 func noteUndescribed(w *web.Response, r *http.Request, p wire.Problem) bool {
 	route := findRoute(r.Method, w.Pattern)
-	if _, inBatch := w.ResponseWriter.(*web.SubResponse); inBatch { // it can also fail for what the batch is
+	if _, inBatch := w.ResponseWriter.(*web.SubResponse); inBatch { // a batch has errors of its own
 		route = nil
 	}
 	isDescribed := func(q problem) bool { return q.Status == p.Status && strings.HasSuffix(p.Type, ":"+q.Code) }
@@ -389,7 +390,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// start serves config until the end of the test, and then looks for goroutines left over.
+// start serves config until the test finishes, and then checks for leaked goroutines.
 func start(t *testing.T, config testConfig) *webtest.Node {
 	t.Helper()
 	return startAPI(t, config, New(config.Config))

@@ -20,7 +20,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// alone is a cluster of one node, as that sees it.
+// alone is the membership of a single-node cluster.
 type alone struct{}
 
 func (m alone) View() *replication.View {
@@ -35,7 +35,7 @@ func (alone) Responded(string)                {}
 func (alone) Enroll(string) error             { return nil }
 func (alone) SetSynced(bool)                  {}
 
-// newCoordinator returns that of a cluster of one, which keeps its records in store.
+// newCoordinator returns the coordinator of a single-node cluster that keeps its records in store.
 func newCoordinator(t testing.TB, store replication.Store) *replication.Node {
 	t.Helper()
 	c, err := replication.New(replication.Config{
@@ -71,7 +71,7 @@ func stored(t *testing.T, records ...replication.Record) *storetest.Memory {
 	return store
 }
 
-// someRecords are so many values and one deletion.
+// someRecords returns n values and one tombstone.
 func someRecords(n int) (records []replication.Record) {
 	for i := range n {
 		records = append(records, replication.Record{
@@ -82,7 +82,7 @@ func someRecords(n int) (records []replication.Record) {
 }
 
 func TestBackupIsWholeAndRestoresElsewhere(t *testing.T) {
-	const n = 2500 // some batches
+	const n = 2500 // several batches
 	store := stored(t, someRecords(n)...)
 	source := keeping(t, store, nil)
 	got := source.Request("GET", "/-/backup", "")
@@ -153,11 +153,11 @@ func TestBackupThatCannotGoOnIsCut(t *testing.T) {
 	}
 }
 
-// A reader that takes nothing costs no memory, and is cut off.
+// A client that does not read must not use memory, and is disconnected.
 func TestReaderOfABackupThatTakesNothingIsCutOff(t *testing.T) {
 	var large []replication.Record
 	value := bytes.Repeat([]byte("x"), 1<<20)
-	for i := range 64 { // more than the kernel takes
+	for i := range 64 { // more than the kernel buffers
 		large = append(large, replication.Record{Key: fmt.Sprint("key", i), Version: someVersion(uint64(i + 1)), Value: value})
 	}
 	lines, log := webtest.Log(hclog.Debug)
@@ -179,7 +179,7 @@ func TestRestoreRefusesWhatIsNoWholeBackup(t *testing.T) {
 	flipped[len(flipped)/2] ^= 1
 	for name, row := range map[string]struct {
 		body, says string
-		some       bool // is written
+		some       bool // some records are written
 	}{
 		"nothing":        {"", "Nothing was written.", false},
 		"something else": {"key=value&other=value", "Nothing was written.", false},
@@ -196,7 +196,8 @@ func TestRestoreRefusesWhatIsNoWholeBackup(t *testing.T) {
 		if got := store.Len() > 0; got != row.some {
 			t.Errorf("%s: something is written: %t, want %t", name, got, row.some)
 		}
-		// What was not whole does not count as seen: another try gets everything.
+		// An incomplete restore must not mark its writes as seen, so that a retry restores
+		// everything.
 		if row.some && store.Seen().Equal(stored(t, someRecords(2500)...).Seen()) {
 			t.Errorf("%s: all counts as seen", name)
 		}

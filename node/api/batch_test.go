@@ -167,7 +167,7 @@ func TestOperationsOnOneKeyAreDoneInTheirOrder(t *testing.T) {
 		return replication.Receipt{Acks: 1, N: 1}, nil
 	}
 	n := start(t, config)
-	var lines strings.Builder // not in a list, as programs write them that add to a file
+	var lines strings.Builder // JSON lines instead of an array
 	for i := range 300 {
 		fmt.Fprintf(&lines, `{"put":"k%d","value":"%s"}`+"\n", i%7, strings.Repeat("x", i/7))
 	}
@@ -202,7 +202,7 @@ func TestEachOperationOfABatchNeedsItsRole(t *testing.T) {
 	}
 }
 
-// A client that has more servers asks the next one only if nothing at all was done.
+// A client fails over to another server only if nothing was executed.
 func TestABatchOfWhichNothingCanBeDoneIsRefusedWhole(t *testing.T) {
 	config, coordinator := fakes()
 	n := start(t, config)
@@ -269,7 +269,8 @@ func TestABatchTakesNoMoreMemoryThanThereIs(t *testing.T) {
 	}
 }
 
-// Who gets a value and then deletes it must not lose it: he gets by itself what was one too many.
+// A batch that gets and then deletes a value must not lose it if the get exceeds the limit. The
+// client can then get the value separately.
 func TestWhatFollowsOnAKeyIsNotDoneBeforeItsTurn(t *testing.T) {
 	config, coordinator := fakes()
 	config.Store.(*fakeStore).size = client.MaxBatchBytes / 4
@@ -302,7 +303,7 @@ func TestWhatFollowsOnAKeyIsNotDoneBeforeItsTurn(t *testing.T) {
 	}
 }
 
-// What is begun late would replace what others have written since the client gave up.
+// An operation that starts late could overwrite writes that were made after the client timed out.
 func TestNothingOfABatchIsBegunLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		config, coordinator := fakes()
@@ -338,7 +339,7 @@ type patient struct{ *httptest.ResponseRecorder }
 
 func (patient) SetWriteDeadline(time.Time) error { return nil }
 
-// FuzzBatch: whatever is sent is refused, or has a result for each operation.
+// Any input must either be rejected or yield one result per operation.
 func FuzzBatch(f *testing.F) {
 	for _, seed := range []string{
 		`[{"put":"foo","value":"bar","w":2,"ttl":"30m","type":"a/b","if-none-match":"*"},{"get":"foo","r":"1","seen":"1.0.1.1"},{"delete":"foo","if-match":"x"}]`,

@@ -47,8 +47,8 @@ func TestWhichTagsAHeaderNames(t *testing.T) {
 	}
 }
 
-// FuzzNames: whatever else stands in a header, it ends, and a tag that comes last is found unless
-// it is in quotes that were opened before.
+// For any header, parsing must terminate, and must find a tag at the end unless an earlier quote is
+// still open.
 func FuzzNames(f *testing.F) {
 	for _, seed := range []string{"", "*", `"x", W/"y"`, "W/W/,W", `"`, "a b"} {
 		f.Add(seed)
@@ -63,7 +63,7 @@ func FuzzNames(f *testing.F) {
 	})
 }
 
-// TestWhenAWriteMayTakePlace goes by RFC 9110 sections 13.1.1, 13.1.2 and 13.2.2.
+// The cases follow RFC 9110, sections 13.1.1, 13.1.2 and 13.2.2.
 func TestWhenAWriteMayTakePlace(t *testing.T) {
 	none, gone, there := replication.Meta{}, replication.Meta{Version: someVersion(6), Deleted: true}, replication.Meta{Version: someVersion(7)}
 	tag := formatETag(there.Version)
@@ -75,7 +75,7 @@ func TestWhenAWriteMayTakePlace(t *testing.T) {
 		{"*", "", false, true},
 		{tag, "", false, true},
 		{`"other", ` + tag, "", false, true},
-		{"W/" + tag, "", false, true}, // the RFC says no; but a proxy made it of this tag
+		{"W/" + tag, "", false, true}, // the RFC rejects this, but a proxy has weakened the tag
 		{compressedTag(tag, "-gzip"), "", false, true},
 		{"", compressedTag(tag, "-gzip"), true, false},
 		{`"other"`, "", false, false},
@@ -106,8 +106,8 @@ func TestWhenAWriteMayTakePlace(t *testing.T) {
 	}
 }
 
-// Whoever was late to settle a conflict is sent to all values: with the ETag of the current one
-// alone the conflict would stay.
+// A client that is too late to resolve a conflict is directed to all values. A write with only the
+// current value's ETag would leave the conflict in place.
 func TestSettlingAConflictThatHasChangedIsRefused(t *testing.T) {
 	config, coordinator := fakes()
 	n := start(t, config)
@@ -135,7 +135,7 @@ func TestAnyWriteWithTheETagForAllValuesSettlesAConflict(t *testing.T) {
 		{"PUT /foo?value=keep", formatETag(someVersion(7)), 201, false, ""},
 		{"PUT /foo?value=keep", formatAllValuesTag(someVersion(4), true, lost), 412, false, "values of this key have changed"},
 		{"PUT /foo?value=keep", formatAllValuesTag(someVersion(7), true, lost[:1]), 412, false, "conflicting values of this key have changed"},
-		{"PUT /foo", "W/" + all, 201, true, ""}, // as proxies that compress answers make it
+		{"PUT /foo", "W/" + all, 201, true, ""}, // as compressing proxies change it
 		{"PUT /foo", compressedTag(all, "-gzip"), 201, true, ""},
 	} {
 		config, coordinator := fakes()
@@ -148,8 +148,8 @@ func TestAnyWriteWithTheETagForAllValuesSettlesAConflict(t *testing.T) {
 	}
 }
 
-// TestAWriteTakesTheETagThatAProxyHasChanged, and one that no node has sent is named: to read the
-// value again would not help.
+// An ETag that no node has sent gets a specific error, because reading the value again would not
+// help.
 func TestAWriteTakesTheETagThatAProxyHasChanged(t *testing.T) {
 	config, coordinator := fakes()
 	coordinator.current = replication.Meta{Version: someVersion(8)}

@@ -57,7 +57,7 @@ func TestPagesOfSitesThatAreAllowedUseKeysAndNothingElse(t *testing.T) {
 		for _, route := range routes {
 			path := strings.NewReplacer("{key}", "foo", "{member}", idB).Replace(route.Path)
 			if strings.HasSuffix(path, "/events") || strings.HasSuffix(path, "/watch") {
-				path += "?follow=never" // which is refused, and does not go on for ever
+				path += "?follow=never" // rejected, so the request does not stream forever
 			}
 			for _, method := range route.Methods {
 				if method == http.MethodOptions || method == http.MethodHead {
@@ -80,7 +80,7 @@ func TestPagesOfSitesThatAreAllowedUseKeysAndNothingElse(t *testing.T) {
 	}
 }
 
-// A script that may not read an error takes it for one of the network.
+// A script that may not read an error response sees a network error instead.
 func TestPagesMayReadWhatIsRefusedBeforeItsRoute(t *testing.T) {
 	config, _ := fakes()
 	config.Origins, _ = ParseOrigins([]string{app})
@@ -103,7 +103,7 @@ func TestAnswersVaryWithTheOriginWhereSomeAreAllowed(t *testing.T) {
 	}
 }
 
-// A header that a route is said to answer with is of no use to a page that may not read it.
+// A documented response header is useless to a page unless CORS exposes it.
 func TestPagesMayReadAllHeadersOfAnswers(t *testing.T) {
 	always := []string{"Cache-Control", "Content-Language", "Content-Length", "Content-Type", "Expires", "Last-Modified", "Pragma"} // CORS-safelisted
 	readable := append(always, strings.Split(exposedHeaders, ", ")...)

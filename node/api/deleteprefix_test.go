@@ -78,8 +78,8 @@ func TestOnlyKeysPlainRestrictsThePrefixOfADeletion(t *testing.T) {
 	}
 }
 
-// TestEachDeletionOfManyKeysIsInTheLog, with all that it has deleted by then, also if the client
-// begins with a single key to get a marker.
+// The log line has the number of keys deleted so far, even if the client starts with a single key
+// to get a marker.
 func TestEachDeletionOfManyKeysIsInTheLog(t *testing.T) {
 	config, coordinator := fakes()
 	lines, log := webtest.Log(hclog.Info)

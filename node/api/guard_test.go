@@ -17,8 +17,7 @@ import (
 	"github.com/protocol7/snakes/node/web/webtest"
 )
 
-// statusOf sends a request, "METHOD /path", and returns the status of the answer and the code of a
-// problem.
+// statusOf sends a request, "METHOD /path", and returns the response status and any problem code.
 func statusOf(n *webtest.Node, what string, headers ...string) string {
 	n.T.Helper()
 	method, path, _ := strings.Cut(what, " ")
@@ -52,8 +51,7 @@ func TestOnlyThisMachineChangesTheClusterWithoutTokens(t *testing.T) {
 		if got := statusOf(&proxied, what); got != "403 forbidden" {
 			t.Errorf("%s through a proxy: got %s, want 403 forbidden", what, got)
 		}
-		// A proxy that adds no header, or a page of a site that was given the address of this
-		// machine.
+		// These come from a proxy that adds no header, or from DNS rebinding.
 		for _, host := range []string{"evil.example", "evil.example:9000", "192.0.2.1:9000"} {
 			if got := statusOf(n, what, "Host", host); got != "403 forbidden" {
 				t.Errorf("%s asked of %s: got %s, want 403 forbidden", what, host, got)
@@ -123,12 +121,12 @@ func TestTokensAllowWhatTheirRolesDo(t *testing.T) {
 		"GET /-/members": {read, write, admin},
 		"GET /-/digest":  {read, write, admin},
 		"GET /-/nothing": {read, write, admin},
-		"POST /-/batch":  {read, write, admin}, // for what is in it see TestEachOperationOfABatchNeedsItsRole
+		"POST /-/batch":  {read, write, admin}, // for its operations, see TestEachOperationOfABatchNeedsItsRole
 		"PUT /foo":       {write, admin},
 		"DELETE /foo":    {write, admin},
 		"PUT /":          {write, admin},
 		"PATCH /foo":     {write, admin},
-		"PUT /%2D/leave": {admin}, // a proxy may make it a path of the node
+		"PUT /%2D/leave": {admin}, // a proxy may decode it to /-/leave
 	}
 	for _, what := range changesOfTheCluster {
 		allowed[what] = []string{admin}
@@ -197,7 +195,7 @@ func TestANodeOnLoopbackIsAskedByItsOwnNamesAlone(t *testing.T) {
 			t.Errorf("Host %q: got %s, want %s", host, got, want)
 		}
 	}
-	for header, want := range map[string]int{"X-Real-Ip: 192.0.2.1": 200, "Via: 1.1 a-proxy-for-browsers": 421} { // the first is as nginx asks
+	for header, want := range map[string]int{"X-Real-Ip: 192.0.2.1": 200, "Via: 1.1 a-proxy-for-browsers": 421} { // nginx sends the first
 		if got := n.Raw("GET /-/members HTTP/1.0", header).StatusCode; got != want {
 			t.Errorf("HTTP/1.0 for another name, with %s: got %d, want %d", header, got, want)
 		}
@@ -214,7 +212,7 @@ func TestANodeOnLoopbackIsAskedByItsOwnNamesAlone(t *testing.T) {
 	}
 }
 
-// HAProxy takes a server for down unless it answers this with 2xx or 3xx.
+// HAProxy considers a server down unless it responds to this with 2xx or 3xx.
 func TestThePlainCheckOfHAProxySaysWhetherTheNodeIsReady(t *testing.T) {
 	config, _ := fakes()
 	drained := false

@@ -10,7 +10,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// writes has the coordinator note the keys that are written.
+// writes makes the coordinator record the keys that are written.
 func writes(c *fakeCoordinator) *[]string {
 	var keys []string
 	c.put = func(key string, _ []byte, _ string, _ replication.Level) (replication.Receipt, error) {
@@ -70,7 +70,7 @@ func TestAnEscapedPathOfTheNodeIsNoKeyAndNoPath(t *testing.T) {
 	}
 }
 
-// What JavaScript, Python, Go and curl make of one key, and what people type.
+// These are the encodings of one key by JavaScript, Python, Go and curl, and by hand.
 func TestAllSpellingsOfAKeyMeanTheOneThatIsStored(t *testing.T) {
 	config, coordinator := fakes()
 	config.AnyKeys = true
@@ -189,7 +189,7 @@ func TestExistingKeysAreWritableWhateverTheirCharacters(t *testing.T) {
 	}
 }
 
-// TestEveryNameIsAKeyOfItsOwn: what looks escaped in name= is not, wherever a request names a key.
+// A name= that looks URL-encoded is taken literally, in every request that names a key.
 func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 	config, coordinator := fakes()
 	config.AnyKeys = true
@@ -207,7 +207,7 @@ func TestEveryNameIsAKeyOfItsOwn(t *testing.T) {
 	} {
 		*keys = nil
 		query, text := url.QueryEscape(name), string(web.EncodeLine(name))
-		for _, target := range []string{"/-/value?name=" + query, "/-/value?key=&name=" + query} { // clients that were generated always send key
+		for _, target := range []string{"/-/value?name=" + query, "/-/value?key=&name=" + query} { // generated clients always send key
 			n.Request("PUT", target, "v")
 			n.Request("DELETE", target, "")
 		}

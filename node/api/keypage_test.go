@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// What is written by hand is read by encoding/json as what it was.
+// The output of the hand-written encoder must round-trip through encoding/json.
 func TestPagesAreJSON(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := KeyPage{Keys: []ListedKey{}, Next: rapid.StringMatching(`([A-Za-z0-9._~:@/-]|%[0-9A-F]{2}){0,20}`).Draw(t, "next")}

@@ -10,8 +10,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestKeyRequestsAnswerAsTheContractSays has the contract on keys, by answers. The lines after a
-// request are its headers. A PUT has a body of five bytes, unless it says how many.
+// The cases are the documented key requests, grouped by response. The lines after a request are its
+// headers. A PUT has a five-byte body unless it states a size.
 func TestKeyRequestsAnswerAsTheContractSays(t *testing.T) {
 	const form = "PUT /foo\nContent-Type: "
 	config, _ := fakes()
@@ -158,8 +158,8 @@ func TestPutHandsOverWhatWasSent(t *testing.T) {
 	}
 }
 
-// net/http adds the length only to short values. Without it, a client of HTTP/1.0 takes a value that
-// was cut off for the whole.
+// net/http sets Content-Length only for short values. Without it, an HTTP/1.0 client cannot detect
+// a truncated value.
 func TestValuesOfAnySizeHaveTheirLength(t *testing.T) {
 	config, coordinator := fakes()
 	var value []byte

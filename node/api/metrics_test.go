@@ -26,7 +26,6 @@ func TestMetricsAreTextAndTakeNoParameters(t *testing.T) {
 	}
 }
 
-// TestEachRouteIsCountedUnderItsOwnPath: paths are taken from the routes.
 func TestEachRouteIsCountedUnderItsOwnPath(t *testing.T) {
 	counted := metrics.New("")
 	n := webtest.Start(t, web.NewServer(web.NewMux(web.Config{

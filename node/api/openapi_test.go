@@ -40,8 +40,8 @@ func TestTheDocumentHasEachRequestUnderANameOfItsOwn(t *testing.T) {
 	}
 }
 
-// A parameter that is not described is refused, and one that is described and makes no sense is,
-// too, since a handler reads it.
+// An undocumented parameter is rejected. So is an invalid value of a documented one, which proves
+// that a handler reads it.
 func TestHandlersReadTheParametersThatAreDescribed(t *testing.T) {
 	config, coordinator := fakes()
 	coordinator.list = func(replication.Span, replication.Level) (replication.Listing, replication.Receipt, error) {
@@ -66,7 +66,7 @@ func TestHandlersReadTheParametersThatAreDescribed(t *testing.T) {
 			t.Errorf("%s with another parameter: got %s", r.Name, detail)
 		}
 		for _, p := range r.Query {
-			if p.Name == "ID" { // any text may be one
+			if p.Name == "ID" { // any text is a valid ID
 				continue
 			}
 			if detail := ask(r, p.Name); strings.Contains(detail, "Unknown parameter") {
@@ -76,7 +76,7 @@ func TestHandlersReadTheParametersThatAreDescribed(t *testing.T) {
 	}
 }
 
-// Programs that cannot have a slash in a path get the same answers.
+// Clients that cannot put a slash in a path get the same responses.
 func TestAKeyIsTheSameInThePathAndAsAParameter(t *testing.T) {
 	config, _ := fakes()
 	config.AnyKeys = true
@@ -127,8 +127,8 @@ func TestAKeyIsTheSameInThePathAndAsAParameter(t *testing.T) {
 	}
 }
 
-// TestBytesComeBeforeAnyType: a generator that takes the first content type of a body would send any
-// value as JSON. The clients of some are tested in test/programs.
+// A generator that uses the first content type of a body would otherwise send every value as JSON.
+// test/programs tests some generated clients.
 func TestBytesComeBeforeAnyType(t *testing.T) {
 	document := string(openAPIDocument())
 	if all, last := strings.Count(document, `"*/*"`), strings.Count(document, `},"*/*":{}}`); all == 0 || all != last {

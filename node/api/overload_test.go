@@ -13,8 +13,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// TestTooManyWritesAreRefusedAndOtherRequestsServed: writes hang, as on a disk that does; reads and
-// operators do not notice.
+// Writes hang, as on a hung disk. Reads and operator requests must be unaffected.
 func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
 	config, coordinator := fakes()
 	var inside, most atomic.Int64
@@ -138,7 +137,8 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 	}
 }
 
-// A request that waits for memory has its value already, and keeps others from getting theirs.
+// A request that waits for memory already holds its value, so it must keep further requests from
+// reading theirs.
 func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 	config, coordinator := fakes()
 	a := New(config.Config)
@@ -165,14 +165,14 @@ func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 			}
 		})
 	}
-	clients.Wait() // all waited for a second at most, side by side
+	clients.Wait() // each waits for at most a second, concurrently
 	if values.Load() < 3 {
 		t.Errorf("%d values were read, want one for each place at least", values.Load())
 	}
 }
 
-// TestConflictingValuesWaitForMemory, as any other value is: beside one more reader a small
-// one has, and a large one has not.
+// Conflicting values count against the memory limit like other values. While another reader holds
+// memory, a small one fits and a large one does not.
 func TestConflictingValuesWaitForMemory(t *testing.T) {
 	config, coordinator := fakes()
 	a := New(config.Config)

@@ -39,7 +39,8 @@ func TestTheReferenceIsReadWithAnyEndsOfLines(t *testing.T) {
 	}
 }
 
-// reference returns the page with its texts as they are, and the tables of requests and fields anew.
+// reference returns the manual page with its prose unchanged and its tables of requests and fields
+// regenerated.
 func reference(t *testing.T) []byte {
 	introduction, _, _ := strings.Cut(docs.API, "\n## ")
 	_, rest, _ := strings.Cut(docs.API, "\n## Errors\n")

@@ -32,8 +32,8 @@ func helpful() testConfig {
 	return config
 }
 
-// FuzzRequest sends anything that net/http takes for a request: none may make a handler panic, and
-// whatever is refused is refused with a problem.
+// FuzzRequest sends arbitrary requests that net/http accepts. No handler may panic, and every
+// rejection must be a problem response.
 func FuzzRequest(f *testing.F) {
 	for _, seed := range []string{
 		"GET /foo?r=2 HTTP/1.1\r\nHost: x\r\nIf-None-Match: \"a\", W/\"b\"\r\n\r\n",
@@ -56,7 +56,7 @@ func FuzzRequest(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	handler := newSite(helpful())
-	gone, cancel := context.WithCancel(f.Context()) // a client that stays for no stream
+	gone, cancel := context.WithCancel(f.Context()) // streams return immediately
 	cancel()
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(raw)))

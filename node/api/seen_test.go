@@ -66,8 +66,8 @@ func TestAReadSaysWhyItMissesAWrite(t *testing.T) {
 	}
 }
 
-// A client that has seen that a key was deleted can ask for nothing older than that, like the client
-// that deleted it.
+// A client that has seen a deletion can then demand nothing older, like the client that deleted the
+// key.
 func TestWhatIsNotThereHasTheETagOfItsDelete(t *testing.T) {
 	config, coordinator := fakes()
 	coordinator.get = func(string, replication.Level) (replication.Record, replication.Receipt, error) {

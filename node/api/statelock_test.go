@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/replication/storetest"
 )
 
-// TestAStateIsWrittenByTheClientThatHasLockedIt, with the requests that OpenTofu and Terraform send.
+// The test uses the requests that OpenTofu and Terraform send.
 func TestAStateIsWrittenByTheClientThatHasLockedIt(t *testing.T) {
 	config, _ := fakes()
 	store := new(storetest.Memory)
@@ -22,7 +22,7 @@ func TestAStateIsWrittenByTheClientThatHasLockedIt(t *testing.T) {
 	}{
 		{"GET /state", "", 404, "not-found"},
 		{"LOCK /state", ann, 200, ann},
-		{"LOCK /state", ann, 200, ann}, // sent again, since the answer was lost
+		{"LOCK /state", ann, 200, ann}, // a retry after a lost response
 		{"LOCK /state", bob, 423, ann},
 		{"PUT /state?ID=a-1", `{"version":4}`, 201, ""},
 		{"PUT /state?ID=b-2", "x", 423, ann},
@@ -52,8 +52,8 @@ func TestAStateIsWrittenByTheClientThatHasLockedIt(t *testing.T) {
 	}
 }
 
-// TestAStateThatArrivesAfterItsLockWasTakenIsRefused: an operator forces the lock of a client that
-// seems to be gone, and its PUT is under way.
+// An operator force-unlocks the state of a client that seems to be gone, while that client's PUT is
+// in flight.
 func TestAStateThatArrivesAfterItsLockWasTakenIsRefused(t *testing.T) {
 	config, _ := fakes()
 	config.Coordinator = newCoordinator(t, new(storetest.Memory))

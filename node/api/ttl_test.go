@@ -21,7 +21,7 @@ func TestATimeToLiveIsTakenOrRefusedClearly(t *testing.T) {
 		{"PUT /foo?ttl=1d&w=all", 201, "Fri, 02 Jan 1970 00:00:00 GMT", ""},
 		{"PUT /foo?w=2&ttl=90", 201, "Thu, 01 Jan 1970 00:01:30 GMT", ""},
 		{"PUT /foo?ttl=1800.0", 201, "Thu, 01 Jan 1970 00:30:00 GMT", ""}, // as Python's total_seconds() gives it
-		{"PUT /foo?ttl=1.9s", 201, "Thu, 01 Jan 1970 00:00:01 GMT", ""},   // no later than it ends
+		{"PUT /foo?ttl=1.9s", 201, "Thu, 01 Jan 1970 00:00:01 GMT", ""},   // rounded down
 		{"PUT /foo", 201, "", ""},
 		{"PUT /foo?ttl=", 400, "", `ttl must be from 1s to 3650d, such as 90s, 30m, 12h or 7d, or keep, not ""`},
 		{"PUT /foo?ttl=1h&value=keep", 400, "", "the request must not have a body"},
@@ -52,7 +52,7 @@ func TestATimeToLiveIsTakenOrRefusedClearly(t *testing.T) {
 	}
 }
 
-// TestAValueAndItsTimeToLiveAreReplacedApart: keep is said of the one that stays.
+// keep selects the one that stays unchanged.
 func TestAValueAndItsTimeToLiveAreReplacedApart(t *testing.T) {
 	for _, row := range []struct {
 		request, body, header string

@@ -21,10 +21,10 @@ type holding struct {
 	records *storetest.Memory
 }
 
-// Lookup implements localStore.
+// Lookup implements access.LocalStore.
 func (h holding) Lookup(key string) (replication.Meta, error) { return h.records.Lookup(key) }
 
-// Get implements localStore.
+// Get implements access.LocalStore.
 func (h holding) Get(key string) (replication.Record, error) { return h.records.Get(key) }
 
 // valued returns the record of a key at the n-th of all versions.
@@ -128,7 +128,7 @@ func TestListHasValuesUntilThePageIsFull(t *testing.T) {
 	if a := n.Request("GET", "/-/keys?values=1&after=large", ""); !strings.Contains(a.Text, `"type":"a/b"`) {
 		t.Errorf("there is no type: %.200s", a.Text)
 	}
-	var old client.Page // what programs have that know of no values
+	var old client.Page // the type of clients that predate values in listings
 	if a := n.Request("GET", "/-/keys", ""); json.Unmarshal([]byte(a.Text), &old) != nil || len(old.Keys) != 6 || strings.Contains(a.Text, `"value"`) {
 		t.Errorf("without values: got %.200s", a.Text)
 	}
@@ -156,7 +156,7 @@ func (unreadable) GetWithLocal(context.Context, string, replication.Level) (r re
 	return r, receipt, replication.ErrDamaged
 }
 
-// Another node may have something older than what this one has seen, but cannot read.
+// Another node's value may be older than the one that this node has seen but cannot read.
 func TestListWithSeenHasOnlyLocalValues(t *testing.T) {
 	config, coordinator := fakes()
 	coordinator.list = func(replication.Span, replication.Level) (replication.Listing, replication.Receipt, error) {

@@ -76,7 +76,7 @@ func TestWatchIsAStreamOfEventsThatGoesOnAtAnyNode(t *testing.T) {
 	r.Want("put " + eventData("us5", 5))
 }
 
-// TestWatchTakesAndTellsNames, which are never taken for escaped.
+// Names are never URL-decoded, even if they look encoded.
 func TestWatchTakesAndTellsNames(t *testing.T) {
 	replica := newReplica(t)
 	change(t, replica, 1, "a%20b", false)
@@ -121,7 +121,7 @@ func TestWatchAtRestSendsHeartbeatsAndMarkers(t *testing.T) {
 	config.Changes, config.Heartbeat = replica, 20*time.Millisecond
 	r := start(t, config).Open(within(t, time.Minute), "/-/watch?prefix=us", "")
 	first := r.Want(`start {"node":"node-a"}`)
-	change(t, replica, 1, "other", false) // of no key that is watched, but the marker goes on
+	change(t, replica, 1, "other", false) // not watched, but the marker advances
 	e, ok := r.Next()
 	if !ok || e.Name != "" || e.Data != "" || e.ID == "" || e.ID == first.ID || r.Beats == 0 {
 		t.Errorf("got event %q with id %q after %d heartbeats, want a marker alone", e, e.ID, r.Beats)
@@ -145,7 +145,7 @@ func TestStreamsEndWhenTheNodeStops(t *testing.T) {
 	}
 }
 
-// A reader that takes nothing is cut off, whatever the kernel buffers for it.
+// A client that does not read is disconnected, however much the kernel buffers.
 func TestReaderThatTakesNothingIsCutOff(t *testing.T) {
 	replica := newReplica(t)
 	lines, log := webtest.Log(hclog.Debug)

@@ -55,8 +55,8 @@ func newOldReplica(t *testing.T, processes int) *replication.Replica {
 	return newReplicaOf(t, store)
 }
 
-// A client goes from node to node, though ten thousand processes have written to the cluster and
-// more have since.
+// A client fails over between nodes, although ten thousand processes have written to the cluster
+// and more have written since.
 func TestWatchGoesOnAfterTenThousandStarts(t *testing.T) {
 	one, other := newOldReplica(t, 10_000), newOldReplica(t, 10_000)
 	config, _ := fakes()
@@ -71,7 +71,7 @@ func TestWatchGoesOnAfterTenThousandStarts(t *testing.T) {
 		t.Errorf("the marker has %d characters, want it far below the 8 KiB that proxies take", len(last.ID))
 	}
 
-	// At the other node fifty processes have written since, and the one that had.
+	// The other node has later writes from fifty new processes and from an existing one.
 	for origin := range uint64(50) {
 		v := version.Version{Timestamp: someVersion(2).Timestamp, Dot: version.Dot{Origin: 1000 + origin, Counter: 1}}
 		if out := other.Write([]replication.Record{{Key: "sometimes", Version: v}}); out[0].Err != nil {

@@ -40,8 +40,8 @@ type outcome struct {
 	client, server       tls.ConnectionState
 }
 
-// handshake has a client and a server shake hands and send each other a byte: in TLS 1.3 the client is done before the
-// server has seen its certificate.
+// handshake performs a TLS handshake and then sends one byte each way, because in TLS 1.3 the
+// client finishes before the server has checked its certificate.
 func handshake(t testing.TB, client, server *tls.Config) outcome {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -123,13 +123,13 @@ func TestOtherSecretsAndClustersAreKeptOutOnBothSides(t *testing.T) {
 	}
 }
 
-// trusting is c of an attacker, who does not care whom he talks to.
+// trusting returns c without verification of the other side, as an attacker would use it.
 func trusting(c *tls.Config) *tls.Config {
 	c.VerifyConnection = nil
 	return c
 }
 
-// What an attacker can show without the secret.
+// These are the certificates that an attacker can present without the secret.
 func TestForgedCertificatesAreRefused(t *testing.T) {
 	b := identity(t, parse(t, first), nodeB)
 	authority, err := newAuthority(parse(t, first).all()[0], "snakes")
@@ -205,7 +205,7 @@ func TestCertificatesExpireAndClocksMayDifferByHours(t *testing.T) {
 	}
 }
 
-// A machine that sleeps, and one whose clock is set right after the start, move the wall clock alone.
+// Suspending a machine, or setting its clock after startup, moves only the wall clock.
 func TestCertificatesFollowTheWallClock(t *testing.T) {
 	for _, jump := range []time.Duration{25 * time.Hour, -25 * time.Hour, 30 * 365 * 24 * time.Hour} {
 		var ahead time.Duration
@@ -236,7 +236,7 @@ func TestCertificatesAreRenewedInTime(t *testing.T) {
 			t.Fatalf("at %v: the certificate holds for %v only", now, left)
 		}
 	}
-	now = now.Add(-90 * 24 * time.Hour) // somebody sets the clocks right
+	now = now.Add(-90 * 24 * time.Hour) // the clocks are corrected
 	if o := handshake(t, a.Client(nodeB), server); o.clientErr != nil || o.serverErr != nil {
 		t.Fatalf("with clocks set back: %v", o)
 	}
@@ -250,7 +250,7 @@ func TestCertificatesAreRenewedInTime(t *testing.T) {
 	}
 }
 
-// Each of two nodes accepts what the other uses as long as their files are at most one step of a rotation apart.
+// Two nodes accept each other as long as their files are at most one rotation step apart.
 func TestRotationKeepsNodesOneStepApartTogether(t *testing.T) {
 	steps := []Set{parse(t, first), parse(t, first, second), parse(t, second, first), parse(t, second)}
 	a, b := identity(t, steps[0], nodeA), identity(t, steps[0], nodeB)
@@ -296,7 +296,7 @@ func TestPeerCountsOnlyWhileItsSecretIsAccepted(t *testing.T) {
 	}
 }
 
-// A ticket from before a rotation must not get in after it.
+// A session ticket from before a rotation must not be accepted after it.
 func TestSessionsAreNotResumed(t *testing.T) {
 	a, b := identity(t, parse(t, first), nodeA), identity(t, parse(t, first), nodeB)
 	server, client := b.Server(), a.Client(nodeB)

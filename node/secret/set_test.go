@@ -42,7 +42,7 @@ func TestParseTakesWhatPeopleWrite(t *testing.T) {
 		first + "\n" + second + "\n",
 		first + "\r\n" + second + "\r\n",
 		"\n\n  " + first + "\t\n\n" + second,
-		first + "\n" + second + "\n" + first + "\n", // the same line once more means nothing
+		first + "\n" + second + "\n" + first + "\n", // a duplicate line is ignored
 	} {
 		got, err := Parse([]byte(text))
 		if err != nil || !got.Equal(want) {
@@ -77,7 +77,7 @@ func TestParseRefusesWhatIsNoSecret(t *testing.T) {
 	}
 }
 
-// What may be meant is used as ever, and told.
+// Lines that may be intentional are still used, but cause a warning.
 func TestDoubtfulLinesAreTold(t *testing.T) {
 	for text, want := range map[string]string{
 		first:                                  "",
@@ -125,7 +125,7 @@ func TestRereadKeepsANodeInItsCluster(t *testing.T) {
 	}
 }
 
-// The commands that replace a secret go by lines, of which head and tail know one kind.
+// The rotation commands use head and tail, which support only one kind of line ending.
 func TestAddLeavesPlainLines(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
 	wide := "\xff\xfe" + strings.Join(strings.Split(first+"\r\n", ""), "\x00") + "\x00"
@@ -153,7 +153,7 @@ func TestAddLeavesPlainLines(t *testing.T) {
 	}
 }
 
-// Nodes have the old secret or the new one in their files at each step, whoever owns the file.
+// At each step, the file has the old or the new secret, regardless of its owner.
 func TestTheStepsOfAReplacementKeepTheFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
 	must := func(err error) {
@@ -192,7 +192,7 @@ func manySecrets(n int) string {
 	return b.String()
 }
 
-// Nothing that fmt can do with a value, and no error, shows what must stay secret.
+// No fmt verb and no error may reveal a secret.
 func TestSecretsArePrintedNowhere(t *testing.T) {
 	set := parse(t, first, second)
 	id := identity(t, set, nodeA)
@@ -254,7 +254,7 @@ func TestKeysDifferByPurposeClusterAndSecret(t *testing.T) {
 	if again := gossipKeys(t, parse(t, first), "snakes"); !bytes.Equal(again[0], keys[0]) {
 		t.Error("the same secret gave another key on another node")
 	}
-	// Releases that derive something else would not understand each other.
+	// Releases that derived different keys could not communicate.
 	const want = "ecddd332e6e97ff44ee7ddb4968c7e723baaf3f00f95ade9d3fcc436d2d72d02 " +
 		"3598618be34dfa114d09c608e53cbc515ca946757fb7b9f27c2fe1b6a4eddaa7"
 	if got := fmt.Sprintf("%x %x", keys[0], all[4]); got != want {
@@ -336,8 +336,8 @@ func TestCreateNeverOverwrites(t *testing.T) {
 	}
 }
 
-// FuzzParse reads anything as a secret file: what is refused is refused without telling a line, and what is taken makes
-// keys.
+// FuzzParse parses arbitrary secret files. An error must not reveal a line, and an accepted file
+// must yield keys.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte("0123456789abcdef0123456789abcdef\n\n  another secret that is long enough \r\n"))
 	f.Add([]byte("# comment\n"))

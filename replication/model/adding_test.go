@@ -12,13 +12,14 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// adding is a mix in which clients change one key only by functions: each adds its number to what there is.
+// adding is a mix in which clients change one key only by updates. Each appends its number to the
+// current value.
 var adding = mix{
 	of:      map[event]int{add: 60, get: 6, isolate: 1, cut: 1, crash: 1, skew: 2},
 	members: 3, keys: 1, pace: 25 * time.Millisecond, pauses: 16, pause: 8 * time.Second,
 }
 
-// additions are what clients were told of their numbers.
+// additions are the results that clients received for their updates.
 type additions struct {
 	mu  sync.Mutex // guards all
 	all []addition
@@ -26,11 +27,11 @@ type additions struct {
 
 type addition struct {
 	number, what string
-	answer       []byte              // the value with the number, nil if the client does not know
-	written      replication.Written // what it was told instead
+	answer       []byte              // the resulting value; nil if the update failed
+	written      replication.Written // whether a failed update may have been applied
 }
 
-// add adds the number of a client to the value of a key.
+// add appends the client's number to the value of a key.
 func (p *process) add(i int, s step, what string) error {
 	a := addition{number: fmt.Sprint(i), what: what}
 	level := s.level
@@ -64,7 +65,8 @@ func (p *process) add(i int, s step, what string) error {
 	return err
 }
 
-// unordered checks that each change took place as its client was told, and none twice.
+// unordered checks that the final value matches the result of each update, and that none was
+// applied twice.
 func (w *world) unordered() {
 	w.additions.mu.Lock()
 	defer w.additions.mu.Unlock()
@@ -72,7 +74,7 @@ func (w *world) unordered() {
 	if len(w.additions.all) == 0 || len(processes) == 0 {
 		return
 	}
-	current, _ := processes[0].volume.Memory.Get("k") // the same everywhere by now
+	current, _ := processes[0].volume.Memory.Get("k") // all nodes have converged by now
 	value, found := string(current.Value), make(map[string]int)
 	for number := range strings.FieldsSeq(value) {
 		found[number]++

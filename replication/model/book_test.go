@@ -13,31 +13,32 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// book is what was written and promised, and what was found broken. Guarded by world.mu.
+// book logs the writes, the guarantees given to clients, and the violations. Guarded by world.mu.
 type book struct {
 	broken []string
-	// records are all that was ever given to a disk, by dot; holders the disks on which each was
-	// durable, or something newer of its key.
+	// records are all records that were ever passed to a disk, by dot. holders are the disks on
+	// which each, or a newer record of its key, was durable.
 	records map[version.Dot]replication.Record
 	holders map[version.Dot]map[*disk]bool
 	// dropped is the highest version of a tombstone of each key that was collected somewhere.
 	dropped   map[string]version.Version
-	collected int // tombstones, everywhere
-	// promises are the answers to clients that bind what others are answered later.
+	collected int // the number of tombstones dropped on all nodes
+	// promises are the responses to clients that constrain later responses.
 	promises []promise
-	// attempts are the conditional writes of which somebody may see something.
+	// attempts are the conditional writes that may have taken effect.
 	attempts []attempt
 	// rosters that ever were in force anywhere, by hash.
 	rosters map[string]roster.Roster
 	// due is the earliest real time at which each value with a TTL may expire.
 	due map[string]time.Time
-	// forgotten are the nodes that somebody asked to forget.
+	// forgotten are the nodes that were asked to leave or to be forgotten.
 	forgotten map[string]bool
 	// vacated are the nodes whose seats a member has tried to vacate.
 	vacated map[string]bool
 }
 
-// promise is what an answer to a client says to others: that key is at version or above.
+// promise is the guarantee that a response implies: key is at version or a later one. It is
+// unrelated to Paxos promises.
 type promise struct {
 	key     string
 	version version.Version
@@ -45,7 +46,8 @@ type promise struct {
 	// overwritten is true for a plain write that a majority rejected, and that was acknowledged because a
 	// later write had replaced it. It is ordered right before that write, not at its own version.
 	overwritten bool
-	// quorum says that a majority of the members, so many, has it, so that every quorum sees it.
+	// quorum is true if a majority of the members has the version, so that every quorum sees it.
+	// majority is the size of that majority.
 	quorum   bool
 	majority int
 	what     string
@@ -60,14 +62,15 @@ func newBook() book {
 	}
 }
 
-// breaks notes that something is wrong.
+// breaks records a violation.
 func (w *world) breaks(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.broken = append(w.broken, fmt.Sprintf(format, args...))
 }
 
-// given notes records that a disk was given.
+// given records the writes that were passed to a disk, and checks that each dot identifies one
+// write.
 func (w *world) given(records []replication.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,7 +85,7 @@ func (w *world) given(records []replication.Record) {
 	}
 }
 
-// early checks that no value is ended before its time. The caller holds w.mu.
+// early checks that a tombstone does not expire a value before its time. The caller holds w.mu.
 func (w *world) early(tombstone replication.Record) {
 	if !w.timely || !tombstone.Deleted || tombstone.Version.Logical%2 == 0 {
 		return
@@ -102,14 +105,14 @@ func (w *world) expectExpiry(value []byte, ttl time.Duration) {
 	w.due[string(value)] = time.Now().Add(ttl - ttl/5000) // clocks are assumed to drift by up to 200 ppm
 }
 
-// inTime checks that a value that was shown had not ended for everybody when the read began.
+// inTime checks that a returned value had not expired on all clocks when the read started.
 func (w *world) inTime(r replication.Record, began time.Time, what string) {
 	if late := began.Sub(time.UnixMilli(r.Ends)); w.timely && r.Ends != 0 && late > 750*time.Millisecond {
 		w.breaks("end: %s returned %v, which had ended %v before", what, r.Version, late)
 	}
 }
 
-// holds notes that a record is durable on a disk, and whether it is the current one.
+// holds records that r is durable on a disk, and checks that it does not resurrect a deleted key.
 func (w *world) holds(d *disk, r replication.Record, current bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -122,7 +125,7 @@ func (w *world) holds(d *disk, r replication.Record, current bool) {
 	}
 }
 
-// collects notes that a tombstone was dropped.
+// collects records that a tombstone was dropped.
 func (w *world) collects(key string, v version.Version) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -132,7 +135,8 @@ func (w *world) collects(key string, v version.Version) {
 	}
 }
 
-// leaves notes that a node left for good, which had waited until others have what it has.
+// leaves records that a node has left after its handoff, and checks that other nodes have its
+// acknowledged writes.
 func (w *world) leaves(p *process) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -154,7 +158,7 @@ func (w *world) leaves(p *process) {
 	}
 }
 
-// inForce notes a roster in force.
+// inForce records a roster in force, and checks it against the earlier ones.
 func (w *world) inForce(r roster.Roster) {
 	if r.IsZero() {
 		return
@@ -194,7 +198,8 @@ func (w *world) replaced(d *disk) bool {
 	return false
 }
 
-// promised notes an answer to a client: key is at v or above, as w.holders says where.
+// promised records a response to a client, and checks that the version is durable on at least acks
+// disks.
 func (w *world) promised(p promise, acks int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -204,7 +209,7 @@ func (w *world) promised(p promise, acks int) {
 	for _, d := range w.disks {
 		held, err := d.memory.Lookup(p.key)
 		if err == nil && held.Version.Compare(p.version) > 0 && !slices.Contains(p.holders, d) {
-			p.holders = append(p.holders, d) // it refused v for something newer, which a fence had let in
+			p.holders = append(p.holders, d) // it has a newer version instead
 		}
 	}
 	if len(p.holders) < acks {
@@ -224,9 +229,9 @@ func (p promise) lost() int {
 	return lost
 }
 
-// binds reports whether a read that counts as a quorum and began at a time must see p: whether
-// fewer than a majority of its disks are lost, by other ways than that their nodes were
-// forgotten, and it was known of the lost ones then. Of an old copy nobody may know for long.
+// binds reports whether a quorum read that started at the given time must see p. Fewer than a
+// majority of p's disks may be lost, none of those may belong to a forgotten node, and each loss
+// must have been detected by then. An old copy can go undetected for a long time.
 func (w *world) binds(p promise, at time.Time) bool {
 	for _, d := range p.holders {
 		if d.lost && (w.forgotten[d.id] || !d.noticedBy(at)) {
@@ -236,8 +241,8 @@ func (w *world) binds(p promise, at time.Time) bool {
 	return p.quorum && p.lost() < p.majority
 }
 
-// noticedBy reports whether it was known at a time that a lost disk is lost, and that those are
-// that came after it.
+// noticedBy reports whether the loss of d, and of its lost successors, was detected by the given
+// time.
 func (d *disk) noticedBy(at time.Time) bool {
 	for ; d.next != nil; d = d.next {
 		if d.noticed.After(at) {
@@ -247,8 +252,8 @@ func (d *disk) noticedBy(at time.Time) bool {
 	return !d.copied
 }
 
-// seesAll checks what a read found that counts as a quorum and began after the first so many
-// promises were made.
+// seesAll checks the result of a quorum read. promises is the number of promises that existed when
+// the read started.
 func (w *world) seesAll(key string, found version.Version, began time.Time, promises int, what string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -275,7 +280,7 @@ func places(disks []*disk) string {
 	return strings.Join(names, " ")
 }
 
-// whole checks that a record read is one that was written.
+// whole checks that a record returned by a read was actually written.
 func (w *world) whole(r replication.Record, what string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -285,8 +290,8 @@ func (w *world) whole(r replication.Record, what string) {
 	}
 }
 
-// unfounded checks that whoever has seen a dot holds its record or a newer one, or a tombstone
-// has taken its place that was collected since.
+// unfounded checks that a node that has seen a dot has its record or a newer one, unless a later
+// tombstone has been collected.
 func (w *world) unfounded() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -305,7 +310,7 @@ func (w *world) unfounded() {
 	}
 }
 
-// verdict returns what was found broken, each thing once.
+// verdict returns the first few distinct violations.
 func (w *world) verdict() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -319,7 +324,8 @@ func (w *world) verdict() error {
 	return errors.Join(errs...)
 }
 
-// unsettled returns what is not yet as it must be when faults have ended and writes have stopped.
+// unsettled returns an error unless the cluster has converged, as it must once faults and writes
+// have stopped.
 func (w *world) unsettled() error {
 	var errs []error
 	all := w.all()
@@ -358,7 +364,7 @@ func (w *world) unsettled() error {
 	return errors.Join(errs...)
 }
 
-// uncollected returns which nodes have tombstones.
+// uncollected returns an error that lists the nodes that still have tombstones.
 func (w *world) uncollected() error {
 	if w.areClocksSet {
 		return nil // a tombstone stays until the clocks of all have passed it
@@ -372,8 +378,7 @@ func (w *world) uncollected() error {
 	return errors.Join(errs...)
 }
 
-// kept returns which promises a node does not keep in the end: writes that were acknowledged by
-// somebody who is a member still, with the disk that it had.
+// kept returns an error if p lacks an acknowledged write that at least one surviving disk had.
 func (w *world) kept(p *process) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

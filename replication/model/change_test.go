@@ -10,18 +10,19 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// attempt is a conditional write that was found to be allowed.
+// attempt is a conditional write whose condition was met.
 type attempt struct {
 	key   string
 	value string
-	// from is the record that it was to follow, and to its own version, zero if its outcome is not known.
+	// from is the version that the write replaces, and to is its own version, or zero if the
+	// outcome is unknown.
 	from, to version.Version
-	was      string // the state of from then
+	was      string // the key's state at from
 	began    time.Time
 	what     string
 }
 
-// change puts a value on a condition.
+// change performs a conditional write.
 func (p *process) change(i int, s step, what string) error {
 	w, ctx, began := p.w, context.Background(), time.Now()
 	holds := func(current replication.Meta) bool { return current.Version.IsZero() || current.Deleted }
@@ -50,10 +51,10 @@ func (p *process) change(i int, s step, what string) error {
 		defer w.mu.Unlock()
 		a.from, a.was, found = current.Version, w.state(current.Version), true
 		if current.Deleted {
-			a.was = "gone" // a value that has ended, perhaps, and whose tombstone this record takes the place of
+			a.was = "gone" // possibly an expired value, whose tombstone this write replaces
 		}
 		if current.Version.IsZero() {
-			a.from = w.dropped[s.key] // what there was before is gone for good
+			a.from = w.dropped[s.key] // the previous tombstone was collected
 		}
 		return true
 	})
@@ -83,14 +84,15 @@ func (p *process) change(i int, s step, what string) error {
 	if !now.IsZero() {
 		acks := receipt.Acks
 		if isRefused {
-			acks = 0 // a read may have told it, of a record that was collected since
+			acks = 0 // the version may come from a read of a record that has since been collected
 		}
 		w.promised(promise{key: s.key, version: now, quorum: true, majority: replication.Majority(receipt.N), what: what}, acks)
 	}
 	return err
 }
 
-// state returns what a key has with a version. What was written anew has another version and is the same. The caller holds w.mu.
+// state returns the value at version v, or "gone". A record that was rewritten has a new version
+// but the same state. The caller holds w.mu.
 func (w *world) state(v version.Version) string {
 	if r := w.records[v.Dot]; !v.IsZero() && !r.Deleted {
 		return string(r.Value)
@@ -98,13 +100,14 @@ func (w *world) state(v version.Version) string {
 	return "gone"
 }
 
-// unconditional checks that nobody was told of anything that came between a conditional write and what it was to follow.
+// unconditional checks that no client saw a state between a conditional write and the version that
+// it replaced.
 func (w *world) unconditional() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range w.attempts {
 		to := a.to
-		for _, p := range w.promises { // the first time that its value was seen
+		for _, p := range w.promises { // find the first version at which its value was seen
 			if p.key == a.key && w.state(p.version) == a.value && (to.IsZero() || p.version.Compare(to) < 0) {
 				to = p.version
 			}

@@ -15,14 +15,15 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// disk is what a machine keeps while no process runs, and the identity of the node with it.
+// disk is the durable state of a machine, including its node id.
 type disk struct {
 	id     string // of the node
 	name   string // of the machine
 	memory *storetest.Memory
-	// aside is what it held before that turned out to be an old copy, nil if it did not.
+	// aside is the archived data that turned out to be an old copy, or nil.
 	aside *storetest.Memory
-	// removed is what the machine held before its node was removed. It is nil unless seats are vacated.
+	// removed is the machine's data from before its node was removed. It is nil unless seats are
+	// vacated.
 	removed *storetest.Memory
 
 	mu    sync.Mutex // guards the fields below
@@ -30,17 +31,17 @@ type disk struct {
 	// highest is the highest version that each key ever had here.
 	highest map[string]version.Version
 	origins map[uint64]bool   // of the processes that ran here
-	floor   version.Timestamp // the highest that they stamped
+	floor   version.Timestamp // the highest timestamp that they issued
 
-	// drops are the tombstones dropped of late, which a crash may bring back.
+	// drops are the recently dropped tombstones, which a crash may bring back.
 	drops []drop
 
-	// Guarded by world.mu. lost: what it held does not count any more; noticed is since when
-	// somebody knows, zero if nobody does. whole: it has all that a member should have. copied: it
-	// is an older copy of the disk that was there before.
+	// world.mu guards the remaining fields. lost means that the data no longer counts, and noticed
+	// is when the loss became detectable, or zero. whole means that the disk has all data of a
+	// member. copied means that it is an old copy of the previous disk.
 	lost, whole, copied bool
 	noticed             time.Time
-	next                *disk // what took its place
+	next                *disk // the disk that replaced this one
 }
 
 // drop is a tombstone that was dropped.
@@ -56,7 +57,7 @@ func newDisk(id, name string) *disk {
 	}
 }
 
-// copy returns a disk that holds what d does now.
+// copy returns a copy of d.
 func (d *disk) copy() *disk {
 	c := newDisk(d.id, d.name)
 	for key := range d.memory.Scan("") {
@@ -71,7 +72,8 @@ func (d *disk) copy() *disk {
 	return c
 }
 
-// begin returns the highest timestamp that processes stamped here before this one.
+// begin registers a new process, and returns the highest timestamp that earlier ones issued on this
+// disk.
 func (d *disk) begin(origin uint64) version.Timestamp {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -79,15 +81,15 @@ func (d *disk) begin(origin uint64) version.Timestamp {
 	return d.floor
 }
 
-// rosters returns the rosters that may be in force for all that the disk tells.
+// rosters returns the rosters that may be in force according to the disk.
 func (d *disk) rosters() []roster.Roster {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return must(roster.Open(roster.Config{Self: d.id, Saved: d.state["roster"]})).Rosters()
 }
 
-// volume is a disk as one process uses it: a Store that forgets what is under way when the process
-// ends.
+// volume is the Store through which one process uses a disk. It discards the writes that are in
+// progress when the process exits.
 type volume struct {
 	*storetest.Memory
 	disk *disk
@@ -156,7 +158,8 @@ func (v *volume) PromiseAll(requests []replication.PromiseRequest) []replication
 	return outcomes
 }
 
-// durable notes a record that was applied, and whether it is the current one of its key now.
+// durable records that r is durable, and checks that the key's version did not go back. current
+// reports whether r became the key's current record.
 func (v *volume) durable(r replication.Record, current bool) {
 	d := v.disk
 	d.mu.Lock()
@@ -205,7 +208,7 @@ func (v *volume) Drop(key string, at version.Version) (bool, error) {
 	return dropped, err
 }
 
-// undrop brings back, after a crash, some of the tombstones that were dropped last.
+// undrop restores some of the most recently dropped tombstones after a crash.
 func (d *disk) undrop(some int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -227,7 +230,7 @@ func (v *volume) Unite(s *seen.Set) error {
 	return v.Memory.Unite(s)
 }
 
-// Lookup implements replication.Store. What it tells was noted as durable before.
+// Lookup implements replication.Store. The lock ensures that durable has recorded the result.
 func (v *volume) Lookup(key string) (replication.Meta, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -260,7 +263,7 @@ func (v *volume) mend() {
 	clear(v.unreadable)
 }
 
-// LoadState returns what SaveState was given last under name.
+// LoadState returns the value that was last saved under name.
 func (v *volume) LoadState(name string) ([]byte, error) {
 	v.disk.mu.Lock()
 	defer v.disk.mu.Unlock()
@@ -271,7 +274,7 @@ func (v *volume) LoadState(name string) ([]byte, error) {
 	return slices.Clone(b), nil
 }
 
-// RemoveState removes what is there under name.
+// RemoveState removes the value that was saved under name.
 func (v *volume) RemoveState(name string) error {
 	v.disk.mu.Lock()
 	defer v.disk.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// ballots are the versions that a process asked promises for.
+// ballots are the versions for which a process has requested promises.
 type ballots struct {
 	mu sync.Mutex // guards of
 	of map[version.Version]bool
@@ -38,8 +38,8 @@ func withoutRoot(v version.Version) version.Version {
 	return v
 }
 
-// isPlain reports whether r is a write of this process on no condition, isRepair whether it is of
-// another one.
+// isPlain reports whether r is an unconditional write of this process. isRepair reports whether r
+// is a write of another process.
 func (p *process) isPlain(r replication.Record) bool {
 	return r.Version.Origin == p.origin && !p.ballots.has(r.Version)
 }
@@ -48,7 +48,7 @@ func (p *process) isRepair(r replication.Record) bool { return r.Version.Origin 
 
 func (p *process) isProposal(r replication.Record) bool { return p.ballots.has(r.Version) }
 
-// isCopy reports whether r is what another record was, written anew.
+// isCopy reports whether r rewrites the value of another record with a new version.
 func (p *process) isCopy(r replication.Record) bool {
 	if !p.ballots.has(r.Version) {
 		return false
@@ -63,7 +63,7 @@ func (p *process) isCopy(r replication.Record) bool {
 	return false
 }
 
-// force has a disk take a record whatever the fences.
+// force stores a record regardless of promises.
 func (v *volume) force(r replication.Record) replication.Outcome {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -81,7 +81,7 @@ func (v *volume) force(r replication.Record) replication.Outcome {
 	return replication.Outcome{Current: current}
 }
 
-// unfenced gives some records to replicas whatever their fences.
+// unfenced makes peers store some records regardless of their promises.
 type unfenced struct {
 	replication.Peers
 	p    *process
@@ -121,7 +121,7 @@ func (s forcedStore) Apply(records []replication.Record) []replication.Outcome {
 	return outcomes
 }
 
-// newerFirst is a store that says of a record that it is superseded even if it is below a fence.
+// newerFirst is a store that reports a record as superseded even if a promise rejects it.
 type newerFirst struct {
 	replication.Store
 	p *process
@@ -139,7 +139,7 @@ func (s newerFirst) Apply(records []replication.Record) []replication.Outcome {
 	return outcomes
 }
 
-// unagreed takes what should be written anew for written.
+// unagreed acknowledges the rewrite of a record without sending it.
 type unagreed struct {
 	replication.Peers
 	p *process
@@ -156,7 +156,7 @@ func (u unagreed) BeginWrite(
 	return begun{func(error) {}}
 }
 
-// silent promises without a word of what the replicas have.
+// silent omits the replica's current record from the response to a promise.
 type silent struct{ replication.Peers }
 
 // BeginPromise implements replication.Peers.
@@ -164,8 +164,8 @@ func (s silent) BeginPromise(id string, f replication.PromiseRequest, answer fun
 	return s.Peers.BeginPromise(id, f, func(_ replication.Meta, err error) { answer(replication.Meta{}, err) })
 }
 
-// lawless changes how some records are given to replicas whose fences do not let them pass: they
-// take those all the same.
+// lawless returns a mutation in which replicas accept the records that some selects, even if a
+// promise forbids that.
 func lawless(some func(p *process, r replication.Record) bool) func(p *process, cfg *replication.Config) {
 	return func(p *process, cfg *replication.Config) {
 		cfg.Store, cfg.Peers = forcedStore{cfg.Store, p, some}, unfenced{cfg.Peers, p, some}

@@ -14,30 +14,34 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// merging is a mix in which clients write what they found, see merged, while the members and their disks stay the same.
+// merging is a mix of read-modify-write clients (see merged), without roster changes or lost disks.
 var merging = mix{
 	of:      map[event]int{put: 5, cut: 2, isolate: 1, crash: 1},
 	merges:  true,
 	members: 3, keys: 3, pace: 700 * time.Millisecond, pauses: 16, pause: 20 * time.Second,
 }
 
-// merged is what clients wrote who each put down what they found, and their own number behind it: so a value tells which others it took the place
-// of knowingly. Who writes at a majority found whatever a majority had before, as all of that is in one order; and a process knows what was
-// written by it, also what is still on its way to its disk.
+// merged tracks clients that each write the value that they read plus their own number. A value
+// thus lists the writes that it knowingly replaced.
+//
+// A quorum write includes every number that a majority had before, because such writes are totally
+// ordered. Every write also includes the earlier writes of its process, even those that are not
+// durable yet.
 type merged struct {
-	agreeing chan struct{} // has an element while somebody writes at a majority
+	agreeing chan struct{} // a semaphore that serializes quorum writes
 
 	mu     sync.Mutex // guards the fields below
 	agreed numbers
 	acked  numbers
 	begun  map[*process]numbers
-	// had are those that a majority had at some time, and raced those that were written while somebody wrote at a majority: of two that
-	// are both with a majority, the later one wins without a word.
+	// had are the numbers that a majority held at some time, and raced are those that were written
+	// during a quorum write. If two concurrent writes both reach a majority, the later one wins
+	// without leaving a conflicting value.
 	had, raced numbers
-	agrees     map[string]time.Time // until when somebody may write the key at a majority
+	agrees     map[string]time.Time // until when a quorum write of the key may be in flight
 }
 
-// numbers are some of clients, by key.
+// numbers holds a set of client numbers per key.
 type numbers map[string]map[string]bool
 
 func (n numbers) add(key string, more map[string]bool) {
@@ -47,7 +51,7 @@ func (n numbers) add(key string, more map[string]bool) {
 	maps.Copy(n[key], more)
 }
 
-// write writes to key by p, at level one or, every third time, at the default level.
+// write writes key through p, at consistency level one or, every third time, at the default level.
 func (m *merged) write(p *process, i int, key string) error {
 	level, number := replication.LevelOne, fmt.Sprint(i)
 	if i%3 == 0 {
@@ -55,10 +59,10 @@ func (m *merged) write(p *process, i int, key string) error {
 		defer func() { <-m.agreeing }()
 		level = replication.LevelDefault
 	}
-	// Each write gets an instant of its own. Otherwise two clients could build their values in one order and
-	// get their versions in the other.
+	// Each write gets a distinct instant. Otherwise two clients could build their values in one
+	// order and get their versions in the other.
 	time.Sleep(time.Duration(i+1) * time.Nanosecond)
-	// From here to the look of the coordinator no time passes.
+	// No fake time passes between this read and the coordinator's own.
 	current, _ := p.volume.Memory.Get(key)
 	found := numbersIn(current.Value)
 	found[number] = true
@@ -89,17 +93,17 @@ func (m *merged) write(p *process, i int, key string) error {
 	return nil
 }
 
-// look notes what a majority has now.
+// look records the numbers that a majority has now.
 func (m *merged) look(w *world, key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.had.add(key, w.withMajority(key))
 }
 
-// withMajority returns the numbers that a majority of nodes has in what it holds of key.
+// withMajority returns the numbers that are in the value of key on a majority of nodes.
 func (w *world) withMajority(key string) map[string]bool {
 	holders := make(map[string]int)
-	for _, d := range w.disks { // all of them from the start: none is replaced
+	for _, d := range w.disks { // this mix never replaces a disk
 		current, _ := d.memory.Get(key)
 		for number := range numbersIn(current.Value) {
 			holders[number]++
@@ -113,7 +117,7 @@ func (w *world) withMajority(key string) map[string]bool {
 	return found
 }
 
-// numbersIn returns those in a value.
+// numbersIn returns the numbers in a value.
 func numbersIn(value []byte) map[string]bool {
 	found := make(map[string]bool)
 	for number := range strings.FieldsSeq(string(value)) {
@@ -122,7 +126,8 @@ func numbersIn(value []byte) map[string]bool {
 	return found
 }
 
-// lost returns which numbers were acknowledged and can be found nowhere, neither in a key's value nor in what is kept beside it.
+// lost returns an error if an acknowledged number is neither in the key's value nor in a
+// conflicting value.
 func (m *merged) lost(w *world) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

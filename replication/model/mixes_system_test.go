@@ -6,13 +6,14 @@ import (
 	"testing"
 )
 
-// TestNoAcknowledgedValueIsLostUnseen, whatever the network and crashes do to writes at level one and others: each is there, or in something that was
-// made of it, or kept as what lost a conflict.
+// Despite network faults and crashes, every acknowledged write, even at consistency level one, must
+// survive: as the current value, in a value derived from it, or as a conflicting value.
 func TestNoAcknowledgedValueIsLostUnseen(t *testing.T) {
 	holds(t, merging)
 }
 
-// TestAChangeTakesPlaceOnce, whatever the network and crashes do, and in the order that the clients are told.
+// Despite network faults and crashes, each update is applied once, in the order that the responses
+// imply.
 func TestAChangeTakesPlaceOnce(t *testing.T) { holds(t, adding) }
 
 func TestTombstonesAreBoundedWhileMembersAreAway(t *testing.T) {

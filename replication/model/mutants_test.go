@@ -13,23 +13,23 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// mutant spoils the protocol on purpose. Nil fields spoil nothing.
+// mutant is a deliberate bug in the protocol. The zero mutant changes nothing.
 type mutant struct {
-	// config changes what a node's part in replication works with.
+	// config modifies the replication configuration of a node.
 	config func(p *process, cfg *replication.Config)
-	// hurried: a node leaves without waiting until others have what it has.
+	// hurried: a node leaves without handing over its data.
 	hurried bool
 	// impatient: members are added before those that were added last are synced as members.
 	impatient bool
-	// synced changes what a node says of itself.
+	// synced modifies whether a node announces that it is synced.
 	synced func(synced bool) bool
 	// change replaces the agreement on a change of the roster.
 	change func(l *roster.Ledger, want func(roster.Roster) (roster.Change, bool))
-	// repeats: clients take an unknown outcome of a change for a failure, and change the key again.
+	// repeats: clients treat an update with an unknown outcome as failed, and retry it.
 	repeats bool
 	// losesPromises: a crash loses the promises without leaving a horizon.
 	losesPromises bool
-	// joinsLate: an update joins another one that has already asked for its promises.
+	// joinsLate: an update joins another one that has already requested its promises.
 	joinsLate bool
 	// watchesExistence: a transaction on a missing key only checks that the key is still missing.
 	watchesExistence bool
@@ -37,14 +37,15 @@ type mutant struct {
 	vacancy func(roster.Change) roster.Change
 	// rewritesRemoved: a removed node writes the records that only it had, as for an old copy.
 	rewritesRemoved bool
-	// heard is told what a node heard of the roster and has merged.
+	// heard is called after a node has merged another node's roster.
 	heard func(p *process, k roster.Knowledge)
 
-	// mix is of what programs it shows soonest; nil means everything.
+	// mix is the mix that exposes the bug soonest; nil means everything.
 	mix *mix
 }
 
-// mutants are shortcuts that each look harmless. Those of the agreement on the roster are in membership/roster.
+// mutants are shortcuts that each look harmless. The mutants of the roster consensus are in
+// membership/roster.
 var mutants = map[string]mutant{
 	"tombstone collected at once": {mix: &fleeting, config: func(_ *process, cfg *replication.Config) {
 		cfg.TombstoneAge = 200 * time.Millisecond
@@ -90,7 +91,7 @@ var mutants = map[string]mutant{
 	"members added before the last one is synced": {mix: &growing, impatient: true},
 	"promotion without a majority": {mix: &growing, impatient: true, change: func(l *roster.Ledger, want func(roster.Roster) (roster.Change, bool)) {
 		if change, wanted := want(l.Roster()); wanted {
-			_ = l.Force(change) // it is wanted again otherwise
+			_ = l.Force(change) // after an error, the change is requested again
 		}
 	}},
 	"roster merge that brings a removed id back": {heard: func(p *process, k roster.Knowledge) {
@@ -102,7 +103,7 @@ var mutants = map[string]mutant{
 	}},
 }
 
-// changedView is a Members whose views are changed copies.
+// changedView is a Members that returns modified copies of the views.
 type changedView struct {
 	replication.Members
 	change func(v *replication.View)
@@ -115,7 +116,7 @@ func (m changedView) View() *replication.View {
 	return replication.NewView(v, nil)
 }
 
-// stamping is the store of a replica that gives the writes of others versions of its own.
+// stamping is a store that assigns its own timestamps to the writes of other nodes.
 type stamping struct {
 	replication.Store
 	p *process
@@ -132,13 +133,13 @@ func (s stamping) Apply(records []replication.Record) []replication.Outcome {
 		}
 		outcomes[i] = s.Store.Apply(records[i : i+1])[0]
 		if outcomes[i].Current.Version == records[i].Version {
-			outcomes[i].Current.Version = given // or the coordinator would take it for superseded
+			outcomes[i].Current.Version = given // otherwise the coordinator would consider it superseded
 		}
 	}
 	return outcomes
 }
 
-// hasty is a store that says that records are durable before they are.
+// hasty is a store that acknowledges records before they are durable.
 type hasty struct {
 	replication.Store
 	p *process
@@ -157,8 +158,8 @@ func (s hasty) Apply(records []replication.Record) []replication.Outcome {
 	return outcomes
 }
 
-// credulous looks up keys at nodes that say that they are not synced. Its pulls take their time,
-// so that nodes are blank for long.
+// credulous reads keys from nodes that are not synced. It also delays pulls, so that nodes stay
+// blank for longer.
 type credulous struct{ replication.Peers }
 
 // OpenPull implements replication.Peers.
@@ -188,7 +189,8 @@ func (c credulous) BeginLookupAll(id string, keys []string, answer func([]replic
 	})
 }
 
-// trusting hears from nobody what the node told before, so that the node takes its data for what it was.
+// trusting hides the node's earlier reports from it, so that it cannot detect an old copy of its
+// data.
 type trusting struct{ replication.Peers }
 
 // Exchange implements replication.Peers.
@@ -201,8 +203,8 @@ func (t trusting) Exchange(ctx context.Context, id string, mine replication.Stat
 	return theirs, err
 }
 
-// lateRepair gives replicas the writes of other processes, which are repairs, only after it said
-// so.
+// lateRepair acknowledges read repairs, which are the writes of other processes, before it sends
+// them.
 type lateRepair struct {
 	replication.Peers
 	p *process
@@ -228,7 +230,7 @@ func (l lateRepair) late(id string, records []replication.Record, until time.Tim
 	return l.Peers.BeginWrite(id, records, until, func([]replication.Outcome, error) { l.p.w.background.Done() }) // nobody waits for it
 }
 
-// lateEnds gives replicas the tombstones of values that have ended only after it said so.
+// lateEnds acknowledges the tombstones of expired values before it sends them.
 type lateEnds struct{ lateRepair }
 
 // BeginWrite implements replication.Peers.
@@ -241,7 +243,8 @@ func (l lateEnds) BeginWrite(
 	return l.Peers.BeginWrite(id, records, until, answer)
 }
 
-// early is a store that has values ended as soon as their time is up by the clock of the node.
+// early is a store that reports values as expired one second early, which removes the safety
+// margin.
 type early struct{ replication.Store }
 
 // ScanExpiring implements replication.Store.
@@ -249,7 +252,7 @@ func (e early) ScanExpiring(by int64) iter.Seq2[string, replication.Meta] {
 	return e.Store.ScanExpiring(by + time.Second.Milliseconds())
 }
 
-// timeless does not hear what time it is for others.
+// timeless ignores the clocks of other nodes.
 type timeless struct {
 	replication.Peers
 	p *process

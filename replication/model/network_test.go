@@ -16,14 +16,14 @@ var (
 	errRemoved = errors.New("node was removed")
 )
 
-// longest bounds the time that a message is on its way.
+// longest is the maximum delay of a message.
 const longest = 2 * time.Second
 
-// passage is what becomes of one request.
+// passage describes the delays and faults of one request.
 type passage struct {
 	there, back         time.Duration
 	lost, unanswered    bool
-	silently, duplicate bool // lost: the asker hears nothing; or else an error, at once
+	silently, duplicate bool // silently: a loss causes a timeout, not an immediate error
 	again               time.Duration
 }
 
@@ -51,7 +51,7 @@ func (w *world) passage(from, to string) passage {
 	return p
 }
 
-// fails is the end of a request that gets no answer.
+// fails returns the error of a request that gets no response.
 func (p passage) fails(ctx context.Context) error {
 	if p.silently {
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -62,8 +62,8 @@ func (p passage) fails(ctx context.Context) error {
 	return errRefused
 }
 
-// call has node to answer a request of from. What the answering node knows of the roster, from
-// knows when call returns, whether or not it is an error that was answered.
+// call sends a request from one process to node to. As in package peer, the sender merges the
+// responder's roster before call returns, even if the response is an error.
 func call[T any](ctx context.Context, from *process, to string, op func(to *process) (T, error)) (T, error) {
 	var none T
 	w := from.w
@@ -83,7 +83,7 @@ func call[T any](ctx context.Context, from *process, to string, op func(to *proc
 		w.background.Go(func() {
 			time.Sleep(way.again)
 			if p := w.running(to); p != nil {
-				_, _ = respond(p, from, op) // nobody waits for it
+				_, _ = respond(p, from, op) // the duplicate's response is discarded
 			}
 		})
 	}
@@ -108,7 +108,7 @@ func call[T any](ctx context.Context, from *process, to string, op func(to *proc
 	return answer, err
 }
 
-// respond has p carry out a request of another node.
+// respond executes the request of another node on p.
 func respond[T any](p, from *process, op func(to *process) (T, error)) (T, error) {
 	if p.ledger.Roster().HasRemoved(from.id) {
 		var none T
@@ -131,13 +131,14 @@ type peers struct{ from *process }
 
 var _ replication.Peers = peers{}
 
-// begun is a call in a goroutine of its own.
+// begun is a call that runs in a separate goroutine.
 type begun struct{ end context.CancelCauseFunc }
 
 // Cancel implements replication.Call.
 func (b begun) Cancel(why error) { b.end(why) }
 
-// begin calls call, whose error is why its context was ended, if it was.
+// begin runs call in a new goroutine. If the call is cancelled, its error is the cause of the
+// cancellation.
 func begin[A any](until time.Time, call func(ctx context.Context) (A, error), answer func(A, error)) begun {
 	ctx, end := context.WithCancelCause(context.Background())
 	go func() {
@@ -200,7 +201,7 @@ func (n peers) BeginPromise(id string, f replication.PromiseRequest, answer func
 	return n.begin(id, func(to *process) (replication.Meta, error) { return to.Replica.HandlePromise(f) }, answer)
 }
 
-// begin begins a request that is answered with what the node has of a key.
+// begin starts a request that returns the metadata of a key.
 func (n peers) begin(id string, op func(to *process) (replication.Meta, error), answer func(replication.Meta, error)) replication.Call {
 	return begin(time.Time{}, func(ctx context.Context) (replication.Meta, error) {
 		held, err := call(ctx, n.from, id, op)
@@ -230,7 +231,7 @@ const pageRecords = 2
 func (n peers) NextPage(ctx context.Context, id string, pull, from uint64) (replication.Page, error) {
 	return call(ctx, n.from, id, func(to *process) (replication.Page, error) {
 		page, err := to.Replica.NextPage(pull, from)
-		if len(page.Records) > pageRecords && !page.Incomplete { // else there is no telling which keys the records are of
+		if len(page.Records) > pageRecords && !page.Incomplete { // the cursor for an incomplete page is unknown
 			page.Records, page.Next = page.Records[:pageRecords], from+pageRecords
 		}
 		return page, err

@@ -14,8 +14,8 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// minAge is for how long a tombstone is kept that all have seen: longer than anything is on its
-// way that was sent before, while up to five nodes do not answer one after the other.
+// minAge is the tombstone age. It exceeds the time for which an earlier write can be in flight,
+// even if five nodes time out in sequence.
 const minAge = time.Minute
 
 // process is one run of a node on a machine.
@@ -25,7 +25,7 @@ type process struct {
 	id      string
 	origin  uint64
 	volume  *volume
-	isOld   bool // it runs 1.1.0, which takes a vacancy for a member that is down
+	isOld   bool // runs 1.1.0, which treats a vacancy as a member that is down
 	clock   *version.Clock
 	ballots ballots
 	rounds  lateRounds // only for a mutant
@@ -33,13 +33,13 @@ type process struct {
 
 	*replication.Node
 
-	life   context.Context // of what the process runs
+	life   context.Context // the context of the process's goroutines
 	cancel context.CancelFunc
 	loops  sync.WaitGroup
 	ended  atomic.Bool
 }
 
-// start starts a process on a machine that has none. What its disk holds decides what it is.
+// start starts a process on an idle machine. The machine's disk determines the node's identity.
 func (w *world) start(m *machine) *process {
 	d := m.disk
 	p := &process{w: w, machine: m, id: d.id, origin: w.origin(), volume: w.mount(d), isOld: w.runsOldRelease(m)}
@@ -58,7 +58,7 @@ func (w *world) start(m *machine) *process {
 	return p
 }
 
-// replicate makes this process's part in replication.
+// replicate creates the replication node of this process.
 func (p *process) replicate() {
 	cfg := replication.Config{
 		Store: p.volume, State: p.volume, Members: p.membership, Peers: peers{p}, Clock: p.clock, Origin: p.origin, Now: p.machine.now, Uptime: uptime, Boot: "1",
@@ -76,7 +76,7 @@ func (p *process) replicate() {
 	p.Node = must(replication.New(cfg))
 }
 
-// crash ends the process at once: what is not durable is lost, what it sent is on its way.
+// crash kills the process. State that is not durable is lost, but sent messages stay in flight.
 func (p *process) crash() {
 	p.ended.Store(true)
 	p.volume.end()
@@ -89,14 +89,14 @@ func (p *process) crash() {
 	p.end()
 }
 
-// stop ends the process in good order.
+// stop shuts the process down gracefully.
 func (p *process) stop() {
 	p.update(func() { p.told.stopped = true })
 	p.end()
 }
 
-// end ends what the process runs, without waiting for it: it takes fake time, and others wait for
-// locks that the caller may hold.
+// end stops the goroutines of the process in the background. Waiting for them takes fake time,
+// which cannot advance while other goroutines are blocked on locks that the caller may hold.
 func (p *process) end() {
 	p.w.drop(p)
 	p.w.background.Go(func() {
@@ -110,37 +110,36 @@ func (p *process) end() {
 
 func (p *process) hasEnded() bool { return p.ended.Load() }
 
-// membership is the part of package membership that lies between what a ledger knows and who is
-// live on one side, and replication.Members on the other, in short: who is there the world tells
-// instead of gossip.
+// membership is a simplified package membership. It implements replication.Members with a real
+// ledger, and gets liveness from the world's simulated gossip.
 type membership struct {
 	p      *process
 	ledger *roster.Ledger
 	view   atomic.Pointer[replication.View]
 	doomed atomic.Bool
-	// leaving: it ends for good once it has left.
+	// leaving is set while the node leaves the cluster. The process exits permanently afterwards.
 	leaving atomic.Bool
 
 	mu    sync.Mutex // guards the fields below
-	told  info       // of itself
+	told  info       // this node's own info
 	peers map[string]*contact
 }
 
-// info is what a node tells of itself.
+// info is the metadata that a node publishes about itself.
 type info struct {
 	name            string
 	cluster         string
-	counted         bool // it takes itself for a member
+	counted         bool // the node considers itself a member
 	synced, stopped bool
 }
 
-// contact is what is known of another node.
+// contact is this node's record of another node.
 type contact struct {
 	info
 	gossiping bool
 	heard     time.Time // by gossip
 	silent    bool
-	back      time.Time // when it last was heard again after not being heard
+	back      time.Time // when it last recovered
 }
 
 func newMembership(p *process) *membership {
@@ -159,14 +158,14 @@ func newMembership(p *process) *membership {
 	return m
 }
 
-// update changes what m knows and makes a new view.
+// update applies change and publishes a new view.
 func (m *membership) update(change func()) {
 	m.mu.Lock()
 	change()
 	known := m.ledger.Knowledge()
 	force := known.Roster
 	if force.Has(m.p.id) && !m.told.counted {
-		m.told.synced = false // what it had as a learner is not enough for a member
+		m.told.synced = false // a promoted learner must catch up again
 	}
 	m.told.cluster, m.told.counted = force.Cluster, force.Has(m.p.id)
 	view := replication.View{Self: m.p.id, Cluster: force.Cluster}
@@ -182,7 +181,7 @@ func (m *membership) update(change func()) {
 		}
 		member := replication.Member{ID: id, Name: m.p.w.named(id), Vacant: roster.IsVacancy(id) && !m.p.isOld} // names spread with gossip
 		if c := m.peers[id]; c != nil {
-			member.Synced = c.synced && (c.counted || !force.Has(id)) // said as what it is now
+			member.Synced = c.synced && (c.counted || !force.Has(id)) // being synced as a learner does not count for a member
 			member.Live = c.alive() && !c.silent && c.cluster == force.Cluster
 		}
 		view.Members = append(view.Members, member)
@@ -240,15 +239,15 @@ func (m *membership) SetSynced(synced bool) {
 	}
 }
 
-// refused: this node was removed from its cluster.
+// refused handles the news that this node was removed from its cluster.
 func (m *membership) refused() {
 	if !m.leaving.Load() && m.doomed.CompareAndSwap(false, true) {
 		m.p.w.background.Go(func() { m.p.w.removed(m.p) })
 	}
 }
 
-// settleRelics writes again, once this node is synced, what only an old copy of its data has that
-// was set aside.
+// settleRelics waits until this node is synced, and then rewrites the records that only its
+// archived old copy has.
 func (p *process) settleRelics(ctx context.Context) {
 	relic := p.volume.disk.aside
 	for relic != nil && sleep(ctx, 250*time.Millisecond) == nil {
@@ -265,7 +264,7 @@ func (p *process) settleRelics(ctx context.Context) {
 	}
 }
 
-// hear takes in what another node knows of the roster.
+// hear merges another node's knowledge of the roster.
 func (m *membership) hear(k roster.Knowledge) error {
 	if m.ledger.Roster().IsZero() {
 		return nil
@@ -277,13 +276,13 @@ func (m *membership) hear(k roster.Knowledge) error {
 	return err
 }
 
-// gossip takes in what a node tells of itself and knows.
+// gossip merges the info and the roster knowledge of another node.
 func (m *membership) gossip(id string, i info, k roster.Knowledge) {
 	if m.hear(k) != nil {
-		return // its process has ended
+		return // the process has exited
 	}
 	if k.Roster.Cluster == m.ledger.Roster().Cluster && !k.Roster.IsZero() {
-		_ = m.ledger.Enroll(k.Roster.Cluster, id) // removed nodes are not, and nobody gossips with them for long
+		_ = m.ledger.Enroll(k.Roster.Cluster, id) // fails for removed nodes, which soon stop gossiping
 	}
 	m.mu.Lock()
 	c, known := m.peers[id]
@@ -311,7 +310,7 @@ func (m *membership) gossip(id string, i info, k roster.Knowledge) {
 // noticeAfter is how long it takes gossip to notice that a node is gone.
 const noticeAfter = 4 * time.Second
 
-// miss notices who has not gossiped for too long.
+// miss detects the nodes that have not gossiped for noticeAfter.
 func (m *membership) miss() {
 	m.mu.Lock()
 	missed := false
@@ -328,14 +327,14 @@ func (m *membership) miss() {
 	}
 }
 
-// self returns what this node tells of itself.
+// self returns this node's info.
 func (m *membership) self() info {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.told
 }
 
-// about returns what is known of a node.
+// about returns this node's record of node id.
 func (m *membership) about(id string) contact {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -345,7 +344,7 @@ func (m *membership) about(id string) contact {
 	return contact{}
 }
 
-// wouldMiss reports whether a member that somebody wants to remove is alive.
+// wouldMiss reports whether a member that is to be removed is still alive.
 func (m *membership) wouldMiss(id string) bool {
 	if id == "" {
 		return false
@@ -354,8 +353,8 @@ func (m *membership) wouldMiss(id string) bool {
 	return id == m.p.id || c.alive()
 }
 
-// tend does what package membership does for the roster: it joins a cluster, lets learners count,
-// and completes changes that were left half done.
+// tend maintains the roster as package membership does. It joins a cluster, promotes learners and
+// completes interrupted changes.
 func (m *membership) tend(ctx context.Context) {
 	var since time.Time
 	for sleep(ctx, time.Second) == nil {
@@ -373,7 +372,7 @@ func (m *membership) tend(ctx context.Context) {
 	}
 }
 
-// turn returns how many members come before this one in tending the roster.
+// turn returns how many members rank before this one for roster maintenance.
 func (m *membership) turn() (before int, mine bool) {
 	force := m.ledger.Roster()
 	for _, member := range m.View().Members {
@@ -392,7 +391,7 @@ func (m *membership) work() bool {
 	return wanted || m.ledger.Pending()
 }
 
-// nextChange returns what is to be done for the roster next.
+// nextChange returns the next change that the roster needs.
 func (m *membership) nextChange(r roster.Roster) (roster.Change, bool) {
 	if change, found := m.nextPromotion(r); found {
 		return change, true
@@ -400,8 +399,8 @@ func (m *membership) nextChange(r roster.Roster) (roster.Change, bool) {
 	return m.nextGhost(r)
 }
 
-// nextGhost returns the change that removes a node that is gone while a member of its name, which
-// here is its address as well, is live.
+// nextGhost returns a change that removes a node that is gone while a live member has its name. In
+// the model, the name is also the address.
 func (m *membership) nextGhost(r roster.Roster) (roster.Change, bool) {
 	view := m.View()
 	for _, ghost := range view.Members {
@@ -417,15 +416,15 @@ func (m *membership) nextGhost(r roster.Roster) (roster.Change, bool) {
 	return roster.Change{}, false
 }
 
-// nextPromotion returns the change that lets the next learner count, in place of a member of the
-// same name that is gone.
+// nextPromotion returns the change that promotes the next learner, replacing any member of the same
+// name that is gone.
 func (m *membership) nextPromotion(r roster.Roster) (roster.Change, bool) {
 	if !m.hasTeachers(r) {
 		return roster.Change{}, false
 	}
 	for _, learner := range m.View().Members {
 		if !learner.Synced || !learner.Live || r.Has(learner.ID) || r.HasRemoved(learner.ID) || m.p.w.running(learner.ID) == nil {
-			continue // gossip may not have noticed that it is gone, but it is asked
+			continue // real nodes ping it, even if gossip considers it alive
 		}
 		change, hold := roster.Change{Add: learner.ID}, false
 		for _, id := range r.Members() {
@@ -446,8 +445,8 @@ func (m *membership) nextPromotion(r roster.Roster) (roster.Change, bool) {
 	return roster.Change{}, false
 }
 
-// hasTeachers reports whether a majority of the members is live and synced: so many a new member
-// has to pull from.
+// hasTeachers reports whether a majority of the members is live and synced. A new member must pull
+// from that many.
 func (m *membership) hasTeachers(r roster.Roster) bool {
 	synced := 0
 	for _, member := range m.View().Members {
@@ -458,7 +457,7 @@ func (m *membership) hasTeachers(r roster.Roster) bool {
 	return synced > len(r.Members())/2 || m.p.w.mutant.impatient
 }
 
-// change has the members agree on what want asks for, or gives up after some time.
+// change proposes the roster change that want returns, with a timeout.
 func (m *membership) change(ctx context.Context, want func(roster.Roster) (roster.Change, bool)) {
 	if spoil := m.p.w.mutant.change; spoil != nil {
 		spoil(m.ledger, want)
@@ -469,7 +468,7 @@ func (m *membership) change(ctx context.Context, want func(roster.Roster) (roste
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	_ = m.ledger.Change(ctx, peers{m.p}.agree, want) // it is tried again as long as it is wanted
+	_ = m.ledger.Change(ctx, peers{m.p}.agree, want) // the caller retries while the change is needed
 }
 
 // join makes this node a learner of the cluster of a node that it reaches.
@@ -477,22 +476,22 @@ func (m *membership) join(ctx context.Context) {
 	for _, id := range m.p.w.others(m.p.id) {
 		k, err := call(ctx, m.p, id, func(to *process) (roster.Knowledge, error) { return to.ledger.Knowledge(), nil })
 		if err == nil && k.Roster.Has(id) && m.ledger.Join(roster.Roster{}, k.Roster) == nil {
-			_ = m.hear(k) // the disk's; the next answer tells it again
+			_ = m.hear(k) // a disk error; the next response has the same state
 			return
 		}
 	}
 }
 
-// leave has this node leave for good: it takes no more writes, waits until the others have what it
-// has, and tells one of them that it is gone.
+// leave removes this node permanently. The node stops accepting writes, hands its data over, and
+// informs one remaining member of the removal.
 func (m *membership) leave(ctx context.Context) {
 	self := m.ledger.Roster()
-	// Who is not synced has something to catch up with first, which it could not any more.
+	// A node that is not synced must catch up first, which is impossible once it rejects writes.
 	if !self.Has(m.p.id) || len(self.Members()) == 1 || !m.self().synced || !m.leaving.CompareAndSwap(false, true) {
 		return
 	}
 	m.p.Replica.Freeze(replication.ErrClosed)
-	all := false // others have everything
+	all := false // the handoff has completed
 	for !m.ledger.Roster().HasRemoved(m.p.id) && ctx.Err() == nil {
 		step, cancel := context.WithTimeout(ctx, 10*time.Second)
 		if m.p.w.mutant.hurried || m.p.Monitor.AwaitHandoff(step) == nil {
@@ -502,7 +501,7 @@ func (m *membership) leave(ctx context.Context) {
 			})
 		}
 		cancel()
-		_ = sleep(ctx, time.Second) // it fails when ctx ends, as the loop does
+		_ = sleep(ctx, time.Second) // the loop checks ctx
 	}
 	for ctx.Err() == nil && !m.tell(ctx) {
 		_ = sleep(ctx, time.Second)
@@ -512,21 +511,21 @@ func (m *membership) leave(ctx context.Context) {
 	}
 }
 
-// tell tells what this node knows of the roster to the others, and whether any has heard it.
+// tell sends this node's roster to the members, and reports whether one of them has received it.
 func (m *membership) tell(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	k := m.ledger.Knowledge()
 	for _, id := range k.Roster.Members() {
 		_, err := call(ctx, m.p, id, func(to *process) (bool, error) { return true, to.hear(k) })
-		if err == nil || errors.Is(err, errRemoved) { // who refuses this node knows that it is removed
+		if err == nil || errors.Is(err, errRemoved) { // a rejection shows that the member knows of the removal
 			return true
 		}
 	}
 	return false
 }
 
-// forget removes a member that is gone for good.
+// forget removes a member that is permanently gone.
 func (m *membership) forget(ctx context.Context, id string) {
 	if m.wouldMiss(id) || !m.ledger.Roster().Has(m.p.id) {
 		return

@@ -11,23 +11,23 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-// pulling is a mix in which nodes have much to catch up with, and some of it cannot be read.
+// pulling is a mix in which nodes miss many writes, and some records are unreadable.
 var pulling = mix{
 	of:      map[event]int{put: 8, remove: 4, cut: 6, crash: 4, unreadable: 2},
 	members: 3, keys: 8, pace: 300 * time.Millisecond, pauses: 16, pause: 10 * time.Second,
 }
 
-// writing is a mix in which disks always have something under way when others pull.
+// writing is a mix in which disks have writes in progress whenever other nodes pull.
 var writing = mix{
 	of:      map[event]int{put: 20, cut: 4, crash: 1},
 	members: 3, keys: 12, pace: 60 * time.Millisecond, pauses: 40, pause: time.Second,
 }
 
-// pulls are the Peers of a node that catches up in another way. It has one pull at a time from each peer.
+// pulls wraps Peers to tamper with the responses to pulls. It supports one pull at a time per peer.
 type pulls struct {
 	replication.Peers
 	p *process
-	// opened changes what a pull says at its beginning, page what one of its pages says, each if it is not nil.
+	// opened modifies the response that opens a pull, and page modifies a page. Either may be nil.
 	opened func(id string, pull *replication.Pull)
 	page   func(id string, pull replication.Pull, from uint64, page *replication.Page)
 
@@ -35,7 +35,7 @@ type pulls struct {
 	by map[string]replication.Pull
 }
 
-// pullingAs returns the mutant of nodes that catch up in this way.
+// pullingAs returns a mutant whose nodes pull through the wrapper that way returns.
 func pullingAs(way func(p *process) *pulls) mutant {
 	return mutant{mix: &pulling, config: func(p *process, cfg *replication.Config) {
 		changed := way(p)
@@ -44,7 +44,7 @@ func pullingAs(way func(p *process) *pulls) mutant {
 	}}
 }
 
-// seenBy returns what a node has seen by now.
+// seenBy returns the current seen set of node id.
 func (p *process) seenBy(id string) *seen.Set {
 	if to := p.w.running(id); to != nil {
 		return to.volume.Seen()
@@ -76,7 +76,7 @@ func (s *pulls) NextPage(ctx context.Context, id string, pull, from uint64) (rep
 	return page, err
 }
 
-// resuming goes on with a new pull where the one before has ended.
+// resuming continues a new pull at the cursor of the previous one.
 type resuming struct {
 	replication.Peers
 	mu      sync.Mutex // guards cursors
@@ -92,7 +92,7 @@ func (r *resuming) NextPage(ctx context.Context, id string, pull, from uint64) (
 	r.mu.Unlock()
 	page, err := r.Peers.NextPage(ctx, id, pull, from)
 	if err != nil && from > 0 && !errors.Is(err, replication.ErrPullGone) {
-		return replication.Page{}, nil // the cursor is beyond the end: that was all
+		return replication.Page{}, nil // the cursor is past the end, so report the pull as complete
 	}
 	if err == nil {
 		r.mu.Lock()
@@ -102,7 +102,7 @@ func (r *resuming) NextPage(ctx context.Context, id string, pull, from uint64) (
 	return page, err
 }
 
-// undurable is a store that tells dots before they are durable.
+// undurable is a store that reports dots as seen before they are durable.
 type undurable struct {
 	replication.Store
 	mu   sync.Mutex // guards dots
@@ -149,7 +149,7 @@ func init() {
 		"united after the first page": pullingAs(func(p *process) *pulls {
 			return &pulls{page: func(_ string, pull replication.Pull, from uint64, _ *replication.Page) {
 				if from > 0 {
-					_ = p.volume.Unite(pull.Seen) // it fails where the process has ended
+					_ = p.volume.Unite(pull.Seen) // fails if the process has exited
 				}
 			}}
 		}),

@@ -2,7 +2,7 @@
 
 package model
 
-// The race detector makes programs ten times as slow, and has nothing to tell of mutants.
+// The race detector slows programs down tenfold, and does not help to detect mutants.
 const (
 	checks     = "150" // random programs that an ordinary test runs
 	runMutants = true

@@ -10,8 +10,8 @@ import (
 
 type changeFunc = func(replication.Record) (replication.Record, bool)
 
-// lateRounds lets an update join another one whose replicas have already been asked for their
-// promises. All updates must write.
+// lateRounds lets an update join another one whose promise requests have already been sent. All
+// updates must write.
 type lateRounds struct {
 	mu   sync.Mutex // guards open and its changes
 	open *lateRound // has not seen the current record yet
