@@ -1212,7 +1212,7 @@ func TestGossipIsNotSentToANodeAtAReusedAddress(t *testing.T) {
 	}
 }
 
-// TestOnlyALoadingSeedIsAwaitedForLong: such a node accepts connections and closes them.
+// A seed that is loading its data accepts connections and then closes them.
 func TestOnlyALoadingSeedIsAwaitedForLong(t *testing.T) {
 	address := netip.MustParseAddrPort("10.0.0.9:9000")
 	for said, want := range map[string]time.Duration{

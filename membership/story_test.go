@@ -693,7 +693,7 @@ func TestStatsAreInSeconds(t *testing.T) {
 	}
 }
 
-// TestMetricsOfMemberlistAreDividedByNode: memberlist has one sink for the whole process.
+// memberlist has one sink for the whole process.
 func TestMetricsOfMemberlistAreDividedByNode(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		a := newNetwork().start(t, named("a"))

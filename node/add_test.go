@@ -9,11 +9,11 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// TestEachAdditionIsCountedOnce, through whatever node, and is answered with a sum of its own.
+// Increments go through all nodes, and each must return a distinct sum.
 //
-// If this machine stands still for as long as a node has the lease on a key, another node may go on
-// before a sum is on a majority. Then that outcome is unknown, and the addition counts once or not at
-// all.
+// If this machine stalls for as long as a node's lease on the key, another node may take over
+// before a sum has reached a majority. That outcome is unknown, and the increment counts at most
+// once.
 func TestEachAdditionIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	const clients, additions = 12, 25
@@ -51,7 +51,7 @@ func TestEachAdditionIsCountedOnce(t *testing.T) {
 		t.Fatalf("%d outcomes are unknown", unknown)
 	}
 	slices.Sort(sums)
-	uncounted := int(sums[len(sums)-1]) - len(sums) // sums that no client was told
+	uncounted := int(sums[len(sums)-1]) - len(sums) // sums that no client received
 	if len(slices.Compact(slices.Clone(sums))) < len(sums) || uncounted < 0 || uncounted > unknown {
 		t.Fatalf("got the sums %v, and %d unknown outcomes", sums, unknown)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/verdict"
 )
 
-// A fetches so slowly that b is restarted before a has what only b had.
+// Node a pulls so slowly that b is restarted before a has the records that only b had.
 func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 	t.Parallel()
 	b := run(t, Config{Name: "b"})

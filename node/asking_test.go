@@ -14,7 +14,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// The nodes of these tests that are no whole ones.
+// These are the ids of the partial nodes in these tests.
 const (
 	idLone  = "0000000000000000000000000000000a"
 	idOther = "0000000000000000000000000000000b"

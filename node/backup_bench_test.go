@@ -14,13 +14,13 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// What a backup costs, and to restore it, from and to a node on disk over HTTP on loopback, beside tar of the same files. Both
-// kinds of files are synced at the end, and so is what was restored, each batch before it is acknowledged. A million keys
-// take some minutes and 8 GB of disk:
+// The benchmark measures backup and restore of a node on disk over loopback HTTP, and tar of the
+// same files for comparison. Both output files are synced at the end, and each restored batch is
+// synced before it is acknowledged. A million keys take a few minutes and 8 GB of disk space:
 //
 //	go test ./node -run '^$' -bench 'BackupAndRestore' -benchtime 1x -keys 1000000 -timeout 1h
 //
-// Each sub-benchmark needs those before it.
+// Each sub-benchmark depends on the previous ones.
 func BenchmarkBackupAndRestore(b *testing.B) {
 	keys, size := *benchKeys, *benchValue
 	dir := b.TempDir()
@@ -84,7 +84,7 @@ func benchKeeper(b *testing.B, dir string) *client.Client {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = store.Close() }) // what it holds is thrown away
+	b.Cleanup(func() { _ = store.Close() }) // the data is discarded
 	address := benchServe(b, benchAPI(b, store), new(atomic.Int64))
 	api, err := client.New(client.Config{Servers: []string{address}})
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-// BenchmarkHundred is how long a client takes to put a hundred keys, and to get them, in a batch and by requests of their own, one after the other.
-// The three nodes run in this process with their data on disk.
+// BenchmarkHundred measures putting and getting a hundred keys, in one batch and as sequential
+// requests. The three nodes run in this process with their data on disk.
 func BenchmarkHundred(b *testing.B) {
 	nodes := runCluster(b, Config{}, "a", "b", "c")
 	c, err := client.New(client.Config{Servers: []string{nodes[0].Address()}})

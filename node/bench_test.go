@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// BenchmarkThreeNodes is what a request of a client costs all three nodes together, which run in this process with their
-// data on disk. Its own client allocates nothing.
+// BenchmarkThreeNodes measures the total cost of a client request on three nodes, which run in this
+// process with their data on disk. The client allocates nothing.
 func BenchmarkThreeNodes(b *testing.B) {
 	nodes := runCluster(b, Config{}, "a", "b", "c")
 	const keys = 1000

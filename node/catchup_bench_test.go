@@ -40,13 +40,13 @@ var (
 	benchPrefix = flag.String("prefix", "key", "benchmarks of catch-up: what keys begin with, before nine digits: lower-case letters and slashes")
 )
 
-// BenchmarkCatchUp follows one node: it has nothing, then it has all, then it misses the last versions of some keys. What
-// it takes to notice that something is missing is not in it.
+// BenchmarkCatchUp measures one node when it is empty, when it is up to date, and when it lacks the
+// latest versions of some keys. The time to detect missing writes is not included.
 func BenchmarkCatchUp(b *testing.B) {
 	source := newBenchSource(b, *benchKeys, *benchValue)
 	asker := benchBlank(b, source, *benchKeys, *benchValue)
 	if asker == nil {
-		return // the sub-benchmarks asked for do without it
+		return // the sub-benchmark that creates the node was not selected
 	}
 	written := uint64(*benchKeys)
 	for _, missed := range []int{10, 1000, 100_000} {
@@ -59,7 +59,7 @@ func BenchmarkCatchUp(b *testing.B) {
 				b.StopTimer()
 				written = source.overwrite(b, missed, written)
 				asker.Syncer.ObservePeer(source.id, source.store.Seen())
-				time.Sleep(500 * time.Millisecond) // a write may be on its way for that long
+				time.Sleep(500 * time.Millisecond) // the grace period for writes in flight
 				before := source.bytes.Load()
 				b.StartTimer()
 				asker.Syncer.ObservePeer(source.id, source.store.Seen())
@@ -74,7 +74,7 @@ func BenchmarkCatchUp(b *testing.B) {
 	benchIdle(b, source, asker, *benchKeys)
 }
 
-// BenchmarkCatchUpFewKeys is what a node with 1,000 keys exchanges when nothing happens.
+// BenchmarkCatchUpFewKeys measures an exchange between idle nodes with 1,000 keys.
 func BenchmarkCatchUpFewKeys(b *testing.B) {
 	source := newBenchSource(b, 1000, *benchValue)
 	asker := newBenchNode(b, idLone, b.TempDir(), source)
@@ -83,13 +83,14 @@ func BenchmarkCatchUpFewKeys(b *testing.B) {
 	benchIdle(b, source, asker, 1000)
 }
 
-// BenchmarkCatchUpLargeValues is a node that has nothing, with values that are 64 times as large and fewer keys.
+// BenchmarkCatchUpLargeValues measures an empty node that pulls fewer values, each 64 times as
+// large.
 func BenchmarkCatchUpLargeValues(b *testing.B) {
 	keys, size := *benchKeys/16, *benchValue*64
 	benchBlank(b, newBenchSource(b, keys, size), keys, size)
 }
 
-// benchIdle is one exchange of two nodes that have the same.
+// benchIdle measures one exchange between two nodes with the same data.
 func benchIdle(b *testing.B, source, asker *benchNode, keys int) {
 	b.Run(fmt.Sprintf("Idle%dKeys", keys), func(b *testing.B) {
 		before, exchanges := source.bytes.Load(), 0
@@ -104,7 +105,8 @@ func benchIdle(b *testing.B, source, asker *benchNode, keys int) {
 	})
 }
 
-// benchBlank is a node that has nothing. It returns the last one that caught up, nil if none did.
+// benchBlank measures the catch-up of an empty node. It returns the last node that caught up, or
+// nil.
 func benchBlank(b *testing.B, source *benchNode, keys, size int) (asker *benchNode) {
 	outer := b
 	b.Run(fmt.Sprintf("Blank%dKeysOf%dBytes", keys, size), func(b *testing.B) {
@@ -126,7 +128,7 @@ func reportRate(b *testing.B, keys, size int) {
 	b.ReportMetric(rounds*float64(keys*size)/1e6/b.Elapsed().Seconds(), "MB/s")
 }
 
-// BenchmarkCatchUpCopy is what cp -r takes for the files that a blank node would fetch, for comparison.
+// BenchmarkCatchUpCopy measures cp -r of the files that an empty node would pull, for comparison.
 func BenchmarkCatchUpCopy(b *testing.B) {
 	for _, layout := range []struct{ keys, value int }{{*benchKeys, *benchValue}, {*benchKeys / 16, *benchValue * 64}} {
 		b.Run(fmt.Sprintf("%dKeysOf%dBytes", layout.keys, layout.value), func(b *testing.B) {
@@ -155,7 +157,7 @@ type benchNode struct {
 	bytes   atomic.Int64 // that its server has received and sent, on all connections
 }
 
-// newBenchSource returns a node that has so many keys.
+// newBenchSource returns a node with the given number of keys.
 func newBenchSource(b *testing.B, keys, size int) *benchNode {
 	b.Helper()
 	dir := b.TempDir()
@@ -171,7 +173,7 @@ func newBenchNode(b *testing.B, id, dir string, source *benchNode) *benchNode {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = store.Close() }) // what it holds is thrown away
+	b.Cleanup(func() { _ = store.Close() }) // the data is discarded
 	clock := version.NewClock(nil, version.Timestamp{})
 	n := &benchNode{id: id, store: store}
 	n.peers = newAsking(id, func() string { return n.address }, func(string) (string, bool) { return source.address, true }, nil, io.Discard)
@@ -202,11 +204,11 @@ func benchServe(b *testing.B, handler http.Handler, bytes *atomic.Int64) (addres
 			b.Error(err)
 		}
 	}()
-	b.Cleanup(func() { _ = server.Close() }) // clients have their answers
+	b.Cleanup(func() { _ = server.Close() }) // no request is in flight
 	return listener.Addr().String()
 }
 
-// run keeps n in step until the end of b.
+// run runs the node's catch-up until b finishes.
 func (n *benchNode) run(b *testing.B) {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -214,19 +216,19 @@ func (n *benchNode) run(b *testing.B) {
 	b.Cleanup(func() { stop(); running.Wait() })
 }
 
-// awaits returns when n has all that source has.
+// awaits returns when n has all writes of source.
 func (n *benchNode) awaits(b *testing.B, source *benchNode) {
 	b.Helper()
 	for n.store.SeenHash() != source.store.SeenHash() {
-		time.Sleep(50 * time.Microsecond) // between two looks
+		time.Sleep(50 * time.Microsecond) // the polling interval
 	}
 	if got, want := n.store.Digest(), source.store.Digest(); got != want {
 		b.Fatalf("digest %x, want %x", got, want)
 	}
 }
 
-// overwrite gives some of the source's keys, far apart, new values, after that many writes. It returns how many there
-// were then.
+// overwrite overwrites some widely spaced keys of the source. after is the number of writes so far,
+// and the result is the new number.
 func (n *benchNode) overwrite(b *testing.B, some int, after uint64) uint64 {
 	b.Helper()
 	records := make([]replication.Record, some)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The kernel decides whether the clock counts as synchronised, so the test takes its word.
+// The kernel decides whether the clock counts as synchronised, so the test accepts either state.
 func TestTheClockIsRemarkedOnOnlyWhileValuesExpire(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Name: "a"})

@@ -81,7 +81,7 @@ func send(t *testing.T, by *http.Client, r *http.Request) webtest.Reply {
 	return (&webtest.Node{T: t}).Read(response)
 }
 
-// Whoever cannot show a certificate of the cluster gets 403 and nothing else between nodes, whatever it sends.
+// Without a certificate of the cluster, every peer request gets only a 403.
 func TestStrangersGetNothingBetweenNodes(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{SecretFile: secretFile(t, oldSecret), Bind: loopback})
@@ -113,14 +113,15 @@ func TestStrangersGetNothingBetweenNodes(t *testing.T) {
 		}
 	}
 
-	// That the requests are right, and only their connection is wrong, the same one with the right one shows.
+	// The same request succeeds over an authenticated connection, which shows that it is otherwise
+	// valid.
 	trusted := &http.Client{Transport: &http.Transport{TLSClientConfig: b.identity.Client(a.id)}}
 	defer trusted.CloseIdleConnections()
 	r := forge(t, "POST", "https://"+a.Address(), "fetch", b.Node, a.Node)
 	if got := send(t, trusted, r); got.StatusCode != 200 || !strings.Contains(got.Text, "precious") {
 		t.Errorf("over the connection of a node: got %d %q, want the value", got.StatusCode, got.Text)
 	}
-	// A node speaks for itself alone.
+	// A node cannot send requests in the name of another.
 	r = forge(t, "POST", "https://"+a.Address(), "fetch", b.Node, a.Node)
 	r.Header.Set("Snakes-From", strings.Repeat("0", 32))
 	if got := send(t, trusted, r); got.StatusCode != 403 {
@@ -179,7 +180,7 @@ func plainPeers(t *testing.T, identity *secret.Identity, addresses map[string]st
 	return p
 }
 
-// A connection to one node never carries what is meant for another, even if both are said to be at one address.
+// A connection to one node never carries a request for another, even if both have the same address.
 func TestARequestReachesTheNodeThatItIsMeantFor(t *testing.T) {
 	const stranger = "dddddddddddddddddddddddddddddddd"
 	for _, host := range []string{loopback, "::1"} {
@@ -255,8 +256,8 @@ func protectedPair(t *testing.T) (a *running, file string, reload chan os.Signal
 	return a, file, reload, log
 }
 
-// A file with which this node could talk to nobody is refused, with the reason, and so is a slip of
-// the pen.
+// A reload is rejected, with the reason, if the file would isolate this node or has an editing
+// error.
 func TestASecretInUseIsNotDropped(t *testing.T) {
 	t.Parallel()
 	a, file, reload, log := protectedPair(t)
@@ -270,7 +271,7 @@ func TestASecretInUseIsNotDropped(t *testing.T) {
 		{newSecret + oldSecret, "line 1 contains a current secret followed by another secret", true},
 		{"short", "line 1 has 5 bytes", false},
 	} {
-		log.Take(t) // the same mistake is told again
+		log.Take(t) // the same error is logged again
 		writeSecrets(t, file, row.text)
 		reload <- os.Interrupt
 		await(t, "word of it", func() bool { return strings.Contains(log.String(), row.want) })
@@ -281,7 +282,7 @@ func TestASecretInUseIsNotDropped(t *testing.T) {
 			}
 			return strings.HasPrefix(text, "secret file "+filepath.Base(file)+": ") && strings.Contains(text, row.want)
 		})
-		a.peers.Renew() // so that it has to prove itself anew
+		a.peers.Renew() // forces a new handshake
 		await(t, "a write by both", func() bool { return a.ask(t, "PUT", "/foo?w=all", "x") == "201" })
 		if strings.Contains(log.String(), newSecret) {
 			t.Errorf("after %q: got log %s, want no secret", row.text, log.String())
@@ -296,7 +297,8 @@ func TestASecretInUseIsNotDropped(t *testing.T) {
 	}
 }
 
-// The secret of a running process is that of its start and of SIGHUP, not what is in the file when the node begins anew.
+// A process reads its secrets at startup and on SIGHUP, but not when the node restarts within the
+// process.
 func TestANodeThatBeginsAnewKeepsItsSecrets(t *testing.T) {
 	cfg := Config{SecretFile: secretFile(t, oldSecret), Data: t.TempDir(), Bind: loopback}
 	earlier := newNode(cfg)
@@ -376,7 +378,8 @@ func TestANodeOnLoopbackKnowsItsName(t *testing.T) {
 	}
 }
 
-// A supervisor starts a node again for a file that may yet come, and not for a wrong one.
+// A supervisor should restart a node whose file may still appear, but not one whose file is
+// invalid.
 func TestAFileThatMayComeIsNoWrongOption(t *testing.T) {
 	good, none, empty := secretFile(t, oldSecret), filepath.Join(t.TempDir(), "none"), secretFile(t)
 	for name, test := range map[string]struct {

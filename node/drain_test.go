@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
-// A node that is drained takes part in everything that it is needed for, and says that others are to be chosen.
+// A drained node keeps taking part in quorums, but directs clients to other nodes.
 func TestDrainedNodeIsNotReadyAndServes(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
@@ -77,7 +77,8 @@ func TestDrainedNodeIsNotReadyAndServes(t *testing.T) {
 	}
 }
 
-// What leaving needs is not called off by the way, and what was drained stays so when a node does not leave after all.
+// Undraining must not cancel the drain of a leaving node, and a drained node stays drained if its
+// leave fails.
 func TestDrainAndLeaveDoNotUndoEachOther(t *testing.T) {
 	a := run(t, Config{Name: "a"})
 	awaitStates(t, "1: alive", a)

@@ -16,7 +16,8 @@ import (
 
 var benchEnding = flag.Int("ending", 10_000, "benchmark of values that end: how many do, within ten seconds")
 
-// BenchmarkWhileValuesEnd tells how long requests for other keys take while many values end, beside what they take later: 99 of 100 of them.
+// BenchmarkWhileValuesEnd measures the p99 latency of requests for other keys while many values
+// expire, and afterwards for comparison.
 //
 //	go test ./node -run '^$' -bench WhileValuesEnd -benchtime 1x -ending 200000
 func BenchmarkWhileValuesEnd(b *testing.B) {
@@ -49,7 +50,7 @@ func BenchmarkWhileValuesEnd(b *testing.B) {
 	}
 }
 
-// applyRecords gives all nodes so many records, as if each had been written.
+// applyRecords stores the given number of records directly on all nodes.
 func applyRecords(b *testing.B, nodes []*running, records int, record func(i int) replication.Record) {
 	b.Helper()
 	now := time.Now().UnixNano()

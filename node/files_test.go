@@ -17,7 +17,7 @@ import (
 )
 
 func TestAFileIsTakenInOnceTwoLooksFindTheSame(t *testing.T) {
-	for _, row := range []struct{ name, looks, takenIn string }{ // a letter is what a look finds; the node began with a
+	for _, row := range []struct{ name, looks, takenIn string }{ // one letter per observed file state; the initial state is a
 		{"nothing changes", "aaaa", "...."},
 		{"it is replaced", "abbb", "..b."},
 		{"it is written slowly", "abcdd", "....d"},
@@ -44,7 +44,7 @@ func TestAFileIsTakenInOnceTwoLooksFindTheSame(t *testing.T) {
 	}
 }
 
-// chmod is what the message of a file that others can read tells to do: it changes neither the time
+// The error for a world-readable file suggests chmod, which changes neither the modification time
 // nor the content.
 func TestAFileThatOnlyItsOwnerMayReadFromNowOnHasChanged(t *testing.T) {
 	path := savedFile(t, "read token-of-the-readers\n")
@@ -76,7 +76,7 @@ func TestTheLogSaysOnceADayThatTheCertificateEndsSoon(t *testing.T) {
 		log := new(strings.Builder)
 		n := &Node{logger: hclog.New(&hclog.LoggerOptions{Output: log}), credentials: &credentials{certificate: lasting(t, 90*24*time.Hour)}}
 		var last time.Time
-		for day := range 62 { // it ends soon after 60 of them
+		for day := range 62 { // the certificate is close to expiry after 60 days
 			for range 24 {
 				last = n.remindOfExpiry(last)
 				time.Sleep(time.Hour)

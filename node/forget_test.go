@@ -11,8 +11,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Of five, a, d and e took a write while b and c were away. Then d and e are gone for good, and b and c, which are still catching up, would be
-// a majority without a.
+// Nodes a, d and e of five accept a write while b and c are down. Then d and e are permanently
+// lost, and b and c, which are still catching up, would form a majority without a.
 func TestWhoIsForgottenTakesNoAcknowledgedWriteAlong(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})

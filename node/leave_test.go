@@ -18,13 +18,13 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// ended returns which of the nodes have ended, all in good order.
+// ended returns the nodes that have exited, and checks that they did so without an error.
 func ended(t *testing.T, nodes ...*running) (of []*running) {
 	t.Helper()
 	for _, n := range nodes {
 		select {
 		case err := <-n.done:
-			n.done <- err // for who stops it
+			n.done <- err // stop receives it too
 			if err != nil {
 				t.Fatalf("%s: %v", n.Name(), err)
 			}
@@ -58,7 +58,8 @@ func TestOfAllThatLeaveAtOnceTheLastStaysAndServes(t *testing.T) {
 		t.Errorf("ready: got %q, want 200", got)
 	}
 
-	// Nothing of it is left when there are others again, and it may leave anew.
+	// The failed attempt leaves no state behind, so the node can leave once there are other
+	// members.
 	c := run(t, Config{Name: "c", Join: []string{stays.Address()}})
 	awaitStates(t, "2: alive alive", stays, c)
 	if got := stays.ask(t, "PUT", "/foo?w=all", "qux"); got != "201" {
@@ -87,7 +88,7 @@ func TestNobodyLeavesAClusterThatCouldNotServeWithoutIt(t *testing.T) {
 		t.Errorf("leave while another is down: got %v, want ErrTooFewStay", err)
 	}
 
-	b.isLeaving.Store(true) // as if it had been told to just before the other one ended
+	b.isLeaving.Store(true) // as if the request had arrived just before the other node stopped
 	b.leaveRequests <- struct{}{}
 	await(t, "end of leaving", func() bool { return !b.isLeaving.Load() })
 	awaitStates(t, "3: alive alive stopped", a, b)
@@ -108,7 +109,7 @@ func TestNobodyLeavesAClusterThatCouldNotServeWithoutIt(t *testing.T) {
 	awaitStates(t, "1: alive", a)
 }
 
-// runMute runs a node of which nodes hear nothing any more once it knows that the one in mute was
+// runMute runs a node that stops responding to peers once it knows that the node in mute was
 // removed.
 func runMute(t *testing.T, cfg Config, mute *atomic.Pointer[running]) *running {
 	t.Helper()
@@ -131,18 +132,18 @@ func runMute(t *testing.T, cfg Config, mute *atomic.Pointer[running]) *running {
 		}
 		maps.Copy(w.Header(), answer.Header())
 		w.WriteHeader(answer.Code)
-		_, _ = answer.Body.WriteTo(w) // who asked may be gone
+		_, _ = answer.Body.WriteTo(w) // the requester may be gone
 	})
 	return started(t, n)
 }
 
-// knows reports whether n takes another for a member or learner.
+// knows reports whether n lists other as a member or learner.
 func knows(n *Node, other *running) bool {
 	m, _ := n.membership.Snapshot().Member(other.id)
 	return m.Enrolled
 }
 
-// The others refuse it from then on, so that it never hears what they have.
+// The other nodes reject a removed node, so it would never learn that they have its writes.
 func TestWhoIsRemovedAlreadyWaitsForNobodyToHaveEverything(t *testing.T) {
 	t.Parallel()
 	var mute atomic.Pointer[running]

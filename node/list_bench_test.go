@@ -51,14 +51,17 @@ func benchAPI(b *testing.B, store *disk.Store) http.Handler {
 	}).Routes)
 }
 
-// BenchmarkListing lists a store on disk over HTTP on loopback, in a cluster of one: the first page of a hundred keys, one from
-// the middle, one of a thousand without and with values, one of a prefix that a thousand have, all that a watch of that prefix is told of their
-// state, and all pages of a thousand. Allocations are those of both sides; heap-MB is by how much the heap in use was
-// larger at the end of a listing than before. A million keys take some minutes to lay, and 8 GB of disk:
+// BenchmarkListing lists the keys of a single node on disk over loopback HTTP. It measures the
+// first page of 100 keys, a page from the middle, a page of 1,000 with and without values, a prefix
+// with 1,000 keys, the initial state of a watch on that prefix, and a full listing in pages of
+// 1,000.
+//
+// Allocations include client and server. heap-MB is the growth of the heap during a listing.
+// Creating a million keys takes a few minutes and 8 GB of disk space:
 //
 //	go test ./node -run '^$' -bench Listing -benchtime 20x -keys 1000000 -timeout 1h
 //
-// With -prefix a/b/ the keys have slashes, which must cost nothing.
+// With -prefix a/b/ the keys contain slashes, which must not cost extra.
 func BenchmarkListing(b *testing.B) {
 	dir := b.TempDir()
 	layRecords(b, dir, *benchKeys, *benchValue)

@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/test/clock"
 )
 
-// TestTheUptimeGoesOnWhileTheMachineSleeps, and when the clock is set, with few system calls.
+// The uptime must also be unaffected when the clock is set, and must need few system calls.
 func TestTheUptimeGoesOnWhileTheMachineSleeps(t *testing.T) {
 	begin, up, asked := time.Now(), time.Hour, 0
 	now := begin

@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/test/cluster"
 )
 
-// value returns that of a metric with its labels, and whether there is one.
+// value returns the value of a metric with its labels, and whether it exists.
 func (r *running) value(t *testing.T, metric string) (float64, bool) {
 	t.Helper()
 	for line := range strings.SplitSeq(strings.TrimPrefix(r.ask(t, http.MethodGet, "/-/metrics", ""), "200 "), "\n") {
@@ -26,7 +26,8 @@ func (r *running) value(t *testing.T, metric string) (float64, bool) {
 	return 0, false
 }
 
-// awaitMetrics waits until each metric has the value that it should, or, for "more than 0", one above it.
+// awaitMetrics waits until each metric has the wanted value. "more than 0" matches any positive
+// value.
 func (r *running) awaitMetrics(t *testing.T, when string, want map[string]string) {
 	t.Helper()
 	for metric, wanted := range want {

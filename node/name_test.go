@@ -2,7 +2,7 @@ package node
 
 import "testing"
 
-// A new machine takes the place of a lost one by its name, so that releases must not differ in how they shorten one.
+// A new machine replaces a lost one by name, so all releases must shorten names in the same way.
 func TestLongNamesAreShortenedInTheMiddle(t *testing.T) {
 	const name = "sessions-of-the-shop-in-the-north.release-2026-blue.with-a-name"
 	for given, want := range map[string]string{

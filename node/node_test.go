@@ -22,7 +22,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "8") // tests wait nearly all the time; the command line is read later, and wins
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait; a flag on the command line overrides this
 	os.Exit(m.Run())
 }
 
@@ -69,7 +69,7 @@ func (r *running) stop(t testing.TB) func() {
 			if err != nil {
 				t.Errorf("%s: %v", r.Name(), err)
 			}
-			r.done <- nil // for who stops it again
+			r.done <- nil // for a second call
 		case <-time.After(30 * time.Second):
 			t.Errorf("%s has not ended", r.Name())
 		}
@@ -195,7 +195,8 @@ func TestThreeNodesInOneProcessAreACluster(t *testing.T) {
 	}
 }
 
-// A node that needs no other serves at the default levels from the first request on, which may have come before it ran.
+// A single node serves at the default consistency levels from its first request, which may arrive
+// before it runs.
 func TestALoneNodeServesItsFirstRequest(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Data: t.TempDir()}
@@ -302,7 +303,7 @@ func TestAddressesThatFitEachOtherAreTaken(t *testing.T) {
 
 func TestAdvertisedNameMustResolveBeforeAnythingIsPromised(t *testing.T) {
 	var out strings.Builder
-	// No name ends with a dash and a dot, so that nobody is asked for it.
+	// The name is invalid, so no DNS query is sent.
 	_, err := Open(Config{Data: t.TempDir(), Advertise: "nobody-.", Output: &out})
 	if err == nil || !strings.Contains(err.Error(), "cannot resolve host nobody-.") || out.Len() > 0 {
 		t.Errorf("got %v and banner %q, want an error that names the host and no banner", err, out.String())
@@ -375,7 +376,7 @@ func TestANodeSaysWhomItWaitsFor(t *testing.T) {
 	}
 }
 
-// Names that were chosen stay, even if they are equal.
+// Explicitly configured names are kept, even if they are equal.
 func TestNodesSayThatTheyHaveOneName(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "debian-9000"})

@@ -46,7 +46,7 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 		status       int
 		says         string
 	}{
-		{"GET", "/-/healthy", 200, "healthy"}, // or whoever looks after the process would end it, and it would begin again
+		{"GET", "/-/healthy", 200, "healthy"}, // otherwise a supervisor would restart the process
 		{"GET", "/-/ready", 503, "[-] started: this node has read 45% of the journal"},
 		{"GET", "/-/members", 503, "error:not-ready"},
 		{"PUT", "/foo", 503, "has read 45% of the journal"},
@@ -64,7 +64,7 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 	}
 	defer gossip.Close()
 	_ = gossip.SetDeadline(time.Now().Add(10 * time.Second))
-	if _, err := gossip.Write([]byte{0xf4}); err != nil { // as memberlist begins
+	if _, err := gossip.Write([]byte{0xf4}); err != nil { // the first byte of a memberlist stream
 		t.Error(err)
 	}
 	if n, err := gossip.Read(make([]byte, 1)); n > 0 || !errors.Is(err, io.EOF) {
@@ -83,7 +83,8 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 	}
 }
 
-// TestANodeInNoClusterAsksForTheSameTokens: who may not send a request learns that here, too, and not first from the next node.
+// A node that has not joined rejects unauthorized requests itself, instead of leaving that to the
+// next node.
 func TestANodeInNoClusterAsksForTheSameTokens(t *testing.T) {
 	t.Parallel()
 	n := newNode(Config{TokenFile: "loaded below"})

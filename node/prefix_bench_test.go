@@ -14,8 +14,8 @@ import (
 
 var benchPrefixed = flag.Int("prefixed", 10_000, "benchmarks of keys that begin alike: how many there are")
 
-// BenchmarkDeletePrefix tells how long it takes to delete many keys by their prefix, and how long
-// requests for other keys take meanwhile and later: 99 of 100 of them.
+// BenchmarkDeletePrefix measures the deletion of many keys by prefix, and the p99 latency of
+// requests for other keys during and after it.
 //
 //	go test ./node -run '^$' -bench DeletePrefix -benchtime 1x -prefixed 200000
 func BenchmarkDeletePrefix(b *testing.B) {
@@ -27,7 +27,7 @@ func BenchmarkDeletePrefix(b *testing.B) {
 	})
 }
 
-// BenchmarkListFolders tells the same of lists of 100 folders that have all keys.
+// BenchmarkListFolders measures the same for listings of 100 folders that contain all keys.
 //
 //	go test ./node -run '^$' -bench ListFolders -benchtime 1x -prefixed 1000000
 func BenchmarkListFolders(b *testing.B) {

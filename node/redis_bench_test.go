@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// BenchmarkRedis is what a command costs a single node, sent by each of 64 clients alone or with
-// others.
+// BenchmarkRedis measures the cost of a command on a single node with 64 clients, with and without
+// pipelining.
 func BenchmarkRedis(b *testing.B) {
 	n := run(b, Config{})
 	for _, command := range []string{"set key%d abc", "strlen key%d", "incr count%d"} {

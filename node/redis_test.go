@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// redisClient is a connection on which commands are typed.
+// redisClient is a connection that sends inline commands.
 type redisClient struct {
 	t testing.TB
 	net.Conn
@@ -69,7 +69,7 @@ func TestOneStoreHasTwoProtocolsOnOnePort(t *testing.T) {
 	if got := a.ask(t, "GET", "/-/metrics", ""); !strings.Contains(got, `snakes_redis_commands_total{command="set",result="ok"} 2`) {
 		t.Error("the metrics do not count two SETs")
 	}
-	// A page that a browser shows can only send HTTP, whatever its body is.
+	// A web page can only send HTTP, and its body must not be executed as Redis commands.
 	if got := a.ask(t, "POST", "/x", "\r\nset stolen 1\r\n"); strings.HasPrefix(got, "2") || client.ask("get stolen") != "$-1" {
 		t.Errorf("a request was taken for commands: %s", got)
 	}

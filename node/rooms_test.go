@@ -59,8 +59,8 @@ func importsBelow(t *testing.T, dir string) map[string]string {
 	return imports
 }
 
-// The OpenAPI document has all routes of package api. So whatever else a node serves has to be for its
-// page or for other nodes.
+// The OpenAPI document covers the routes of package api. Any other route must therefore belong to
+// the web UI or the peer protocol.
 func TestOnlyPagesAndNodesAreServedOutsideTheAPI(t *testing.T) {
 	n := run(t, Config{})
 	for _, room := range []struct {

@@ -83,7 +83,7 @@ func TestFilesMeanTheSameHoweverTheyWereSaved(t *testing.T) {
 	}
 }
 
-// What cannot be used is refused with the cause. The tests of packages secret and token have more.
+// The tests of packages secret and token have more cases.
 func TestFilesThatMakeNoSenseAreRefusedWithTheCause(t *testing.T) {
 	const good = "9dZ0GJ4x6yF1nD1X7m0i3k5q8wRrTtYyUuIiOoPpAaSs"
 	cert, key := pemPair(t)

@@ -49,7 +49,8 @@ func serve(t *testing.T, cfg Config) (end func() error) {
 
 var await = webtest.Await
 
-// What a removed node alone has may be older than deletes that nobody remembers any more.
+// The records that only a removed node has may be older than deletes whose tombstones were
+// collected.
 func TestRemovedNodeJoinsAsANewOneAndBringsNothing(t *testing.T) {
 	t.Parallel()
 	a, b, c := runThree(t, Config{})
@@ -93,8 +94,8 @@ func TestRemovedNodeJoinsAsANewOneAndBringsNothing(t *testing.T) {
 	}
 }
 
-// Both clusters have keys of one backup, and each has deleted one of them since and forgotten that it did. What is gone in
-// one must not come back from the other, nor take away what is there.
+// Both clusters restored the same backup, and each has since deleted one key and collected its
+// tombstone. The join must neither resurrect a deleted key nor delete an existing one.
 func TestANodeWithDataOfAnotherClusterJoinsWithoutIt(t *testing.T) {
 	t.Parallel()
 	a, b := run(t, Config{Name: "a", TombstoneAge: time.Millisecond}), run(t, Config{Name: "b", TombstoneAge: time.Millisecond})
@@ -195,7 +196,7 @@ func TestANewNodeHasNothingSetAsideFromTheStart(t *testing.T) {
 	}
 }
 
-// Started as it was the first time, a node without its data would be ready with no key at all.
+// With its original flags, a first node that lost its data would otherwise be ready with no keys.
 func TestAFirstNodeThatLostItsDataIsNotReady(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
@@ -207,7 +208,7 @@ func TestAFirstNodeThatLostItsDataIsNotReady(t *testing.T) {
 	})
 }
 
-// TestANodeThatSetsItsDataAsideAnswersMeanwhile, or whoever looks after the process would end it, and the next one would begin again.
+// Otherwise a supervisor would restart the process, and archiving would start over.
 func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
 	t.Parallel()
 	n, err := Open(Config{Data: t.TempDir(), Bind: loopback})
@@ -217,7 +218,7 @@ func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
 	entered, release := make(chan struct{}), make(chan struct{})
 	n.store.RefuseConflicts(func(version.Version, version.Version) bool { close(entered); <-release; return false })
 	go n.store.Apply([]replication.Record{{Key: "foo", Version: numbered(1)}, {Key: "foo", Version: numbered(2)}})
-	<-entered // the store waits for what is under way
+	<-entered // the store waits for operations in progress
 	n.archive = &disk.ArchiveOptions{Reason: reasonRemoved}
 	closed := make(chan error, 1)
 	go func() { closed <- n.close() }()
@@ -302,9 +303,9 @@ func archiveOf(t *testing.T, reason string, records int) (*Node, disk.Archive) {
 	return n, archives[0]
 }
 
-// TestRecordsThatOnlyAnArchiveHasAreWrittenAgainIfTheNodeWentBack, and else kept as what lost a conflict.
+// In all other cases, such records are kept as conflicting values.
 func TestRecordsThatOnlyAnArchiveHasAreWrittenAgainIfTheNodeWentBack(t *testing.T) {
-	const records = maxArchiveRecords + 50 // more than are written at once
+	const records = maxArchiveRecords + 50 // more than one batch
 	for reason, want := range map[string]int{reasonRolledBack: records, reasonRemoved: 1} {
 		n, archive := archiveOf(t, reason, records)
 		if err := n.mergeArchive(t.Context(), archive); err != nil {

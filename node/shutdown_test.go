@@ -80,14 +80,14 @@ func TestShutdownLeavesBehindWhatHangs(t *testing.T) {
 	}
 }
 
-// TestDataIsSetAsideHoweverLongThatTakes, unless the disk hangs or the process is told to end.
+// Archiving is aborted only if the disk hangs or the process is asked to stop.
 func TestDataIsSetAsideHoweverLongThatTakes(t *testing.T) {
 	const timeout, needed = 10 * time.Second, 10 * time.Minute
 	for _, row := range []struct {
 		name      string
-		hangs     time.Duration // when the disk begins to, 0: never
-		told      time.Duration // when the process is told to end, 0: never
-		ends      time.Duration // at the latest
+		hangs     time.Duration // when the disk starts to hang; 0 means never
+		told      time.Duration // when the process is asked to stop; 0 means never
+		ends      time.Duration // the latest time at which it may finish
 		done, err bool
 	}{
 		{name: "many files", ends: needed, done: true},
@@ -157,7 +157,7 @@ func TestARequestThatNeverEndsDoesNotKeepTheNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = conn.Close() }) // it is cut off
+		t.Cleanup(func() { _ = conn.Close() }) // the node closes it first
 		if _, err := io.WriteString(conn, "PUT /foo HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
@@ -172,7 +172,7 @@ func TestARequestThatNeverEndsDoesNotKeepTheNode(t *testing.T) {
 	}
 }
 
-// TestWhatWasAcceptedIsAnswered: a request is on its way in and another one is being answered when the server is told to end.
+// When the shutdown starts, one request is still arriving and another is being handled.
 func TestWhatWasAcceptedIsAnswered(t *testing.T) {
 	entered, leave := make(chan struct{}), make(chan struct{})
 	s := web.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -211,7 +211,7 @@ func TestWhatWasAcceptedIsAnswered(t *testing.T) {
 	if _, err := io.Copy(io.Discard, idle); err != nil { // until it is closed, which comes first
 		t.Error(err)
 	}
-	_ = idle.Close() // by both, then
+	_ = idle.Close() // now closed on both sides
 	if _, err := io.WriteString(begun, "Host: x\r\n\r\n"); err != nil {
 		t.Error(err)
 	}
@@ -239,7 +239,7 @@ func TestMembersLearnOfAStopThatWaitsForNothing(t *testing.T) {
 	awaitStates(t, "2: alive stopped", a)
 }
 
-// TestClientsAreAnsweredWhileANodeStops: a request holds up the end, and clients come on new connections.
+// One request delays the shutdown while other clients open new connections.
 func TestClientsAreAnsweredWhileANodeStops(t *testing.T) {
 	n := run(t, Config{DrainTimeout: 4 * time.Second})
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -252,7 +252,7 @@ func TestClientsAreAnsweredWhileANodeStops(t *testing.T) {
 		body, err := io.ReadAll(resp.Body)
 		return resp.StatusCode, string(body), err
 	}
-	await(t, "ready", func() bool { // a node that has only just begun has no copy to read
+	await(t, "ready", func() bool { // a node that has just started cannot serve reads
 		status, _, _ := get("/-/ready")
 		return status == 200
 	})
@@ -276,7 +276,7 @@ func TestClientsAreAnsweredWhileANodeStops(t *testing.T) {
 	for {
 		status, body, err := get("/bar")
 		switch {
-		case status == 404 && stopping == 0: // it has not heard yet
+		case status == 404 && stopping == 0: // the shutdown has not started yet
 		case status == 503 && strings.Contains(body, "urn:snakes:error:not-ready"):
 			if stopping++; stopping == 20 {
 				if status, _, err := get("/-/healthy"); status != 200 {
@@ -292,7 +292,7 @@ func TestClientsAreAnsweredWhileANodeStops(t *testing.T) {
 				t.Errorf("%d clients were told that the node stops, want 20", stopping)
 			}
 			return
-		case err != nil && cut == 0: // the one on its way when the port closes
+		case err != nil && cut == 0: // the request in flight when the port closes
 			cut++
 		default:
 			t.Fatalf("got %d %q, %v; want 503 not-ready until the port is closed", status, body, err)

@@ -12,9 +12,9 @@ func TestWatchdogIsFedByProgressAlone(t *testing.T) {
 	const patience = 30 * time.Second
 	for _, row := range []struct {
 		name    string
-		syncs   uint64 // of clients' writes in a second
-		rounds  uint64 // of membership in a second
-		hangs   bool   // the disk, when it is probed
+		syncs   uint64 // per second, for client writes
+		rounds  uint64 // membership rounds per second
+		hangs   bool   // whether the disk probe hangs
 		refuses bool
 		fed     bool
 	}{
@@ -45,7 +45,7 @@ func TestWatchdogIsFedByProgressAlone(t *testing.T) {
 				last, longest, times := began, time.Duration(0), 0
 				progress{since(row.syncs), probe, since(row.rounds)}.feedWatchdog(ctx, patience, func() {
 					if ctx.Err() != nil {
-						return // what hung does so no more
+						return // the hang is over
 					}
 					longest, last = max(longest, time.Since(last)), time.Now()
 					times++

@@ -88,7 +88,7 @@ func TestAReadHasWhatItNamesWhateverBecameOfIt(t *testing.T) {
 			began := time.Now()
 			for _, id := range []string{"b", "c"} {
 				got, err := readSeen(t, cl[id], replication.LevelOne, receipt.Version)
-				if got == "mine" { // this is no older than what was named; what replaced it may be on its way
+				if got == "mine" { // not older than the required write; its successor may be in flight
 					time.Sleep(3 * time.Second)
 					got, err = readSeen(t, cl[id], replication.LevelOne, receipt.Version)
 				}

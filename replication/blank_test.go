@@ -325,7 +325,7 @@ func TestNothingIsOfferedToANodeThatIsNotEnrolled(t *testing.T) {
 		var enrolled []string
 		removed := errors.New("node was removed")
 		a.members.enroll = func(id string) error {
-			cl.put(t, "a", record("late", "v", at(1))) // what comes before the set is read is in it
+			cl.put(t, "a", record("late", "v", at(1))) // a write before the seen set is read must be in it
 			enrolled = append(enrolled, id)
 			if id == "z" {
 				return removed

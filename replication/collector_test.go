@@ -44,7 +44,7 @@ func collect(t *testing.T, cl cluster) *collecting {
 	n := made(t, cfg)
 	c.memory, c.Collector = n.SyncHistory, n.Collector
 	inBackground(t, c.Run)
-	time.Sleep(time.Second) // so that tests do nothing at the instant of a look
+	time.Sleep(time.Second) // so that tests do not act at the instant of a check
 	return c
 }
 
@@ -154,7 +154,7 @@ func TestTombstoneGoesOnceItWasPulledFromAllForTheLeastAge(t *testing.T) {
 		}
 		c.put(t, "a", record("live", "v", at(-9)))
 		for _, id := range []string{"b", "c"} {
-			c.memory.RecordSeen(id, 0, c.cluster[id].store.Seen()) // that it has seen all is not enough
+			c.memory.RecordSeen(id, 0, c.cluster[id].store.Seen()) // having seen the tombstone is not enough
 		}
 		time.Sleep(time.Hour)
 		c.wantHeld(t, "k", "gone", "a")
@@ -171,7 +171,7 @@ func TestTombstoneGoesOnceItWasPulledFromAllForTheLeastAge(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.wantHeld(t, "k", "nothing", "a")
 		c.wantHeld(t, "live", "v", "a")
-		c.wantHeld(t, "k", "gone", "bc") // each for itself
+		c.wantHeld(t, "k", "gone", "bc") // each node collects independently
 		c.wantStats(t, "0/1")
 		if !c.a.store.Seen().Has(grave.Version.Dot) {
 			t.Error("what was collected is not seen any more")
@@ -257,7 +257,7 @@ func TestNodeThatIsNotSyncedCollectsNothing(t *testing.T) {
 		c.wantHeld(t, "k", "gone", "a")
 		c.a.members.synced("a", true)
 		time.Sleep(8 * time.Minute)
-		c.a.members.synced("a", false) // for one look: what it knew before counts no more
+		c.a.members.synced("a", false) // one check while not synced discards the round
 		time.Sleep(time.Minute)
 		c.a.members.synced("a", true)
 		time.Sleep(10 * time.Minute)

@@ -555,8 +555,7 @@ func TestAConditionTakesAMajority(t *testing.T) {
 	})
 }
 
-// TestAConditionalWriteIsNotUnderWayForLong: a node that has forgotten its promises waits for so
-// long before it counts.
+// A node that has lost its promises waits for this long before it counts.
 func TestAConditionalWriteIsNotUnderWayForLong(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].peers.lost = func(ctx context.Context, what, id string) error {
@@ -572,7 +571,7 @@ func TestAConditionalWriteIsNotUnderWayForLong(t *testing.T) {
 	})
 }
 
-// TestAConditionalWriteThatFewTookIsFound by its own next round, or has an unknown outcome.
+// The write's own next round finds it, or its outcome is unknown.
 func TestAConditionalWriteThatFewTookIsFound(t *testing.T) {
 	for _, refusing := range []string{"bc", "abc"} {
 		t.Run(refusing, func(t *testing.T) { testFewTook(t, refusing) })
@@ -614,7 +613,7 @@ func testFewTook(t *testing.T, refusing string) {
 	})
 }
 
-// TestAConditionalWriteOverAnEarlyOneTakesOneRound, if the node that makes it has that.
+// This applies if the coordinator has the early write.
 func TestAConditionalWriteOverAnEarlyOneTakesOneRound(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, id := range []string{"a", "b"} {
@@ -637,7 +636,7 @@ func TestAConditionalWriteOverAnEarlyOneTakesOneRound(t *testing.T) {
 	})
 }
 
-// TestAConditionalWriteOverAnEarlyOneMakesNoConflict, though the node that makes it lacks that.
+// This holds even if the coordinator lacks the early write.
 func TestAConditionalWriteOverAnEarlyOneMakesNoConflict(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].peers.set("b", refuses)
@@ -650,7 +649,7 @@ func TestAConditionalWriteOverAnEarlyOneMakesNoConflict(t *testing.T) {
 	})
 }
 
-// Its promises have expired by then, and the coordinators that waited for it have gone on.
+// Its promises have expired by then, and the coordinators that waited for it have proceeded.
 func TestAConditionalWriteThatWasPausedWritesNothing(t *testing.T) {
 	for name, pause := range pauses {
 		t.Run(name, func(t *testing.T) {

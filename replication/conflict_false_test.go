@@ -18,7 +18,7 @@ func TestOneClientMakesNoConflict(t *testing.T) {
 func testOneClient(t *testing.T, disk time.Duration) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		for i, id := range []string{"a", "b", "c", "d", "e"} {
-			time.Sleep(time.Duration(i) * 130 * time.Millisecond) // so that they tell each other what they have seen at different times
+			time.Sleep(time.Duration(i) * 130 * time.Millisecond) // varies the timing relative to the exchanges
 			cl[id].syncer(t)
 		}
 		time.Sleep(10 * time.Second)

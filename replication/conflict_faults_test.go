@@ -19,7 +19,7 @@ import (
 type cramped struct {
 	replication.Store
 	reads, keeps error
-	kept         []int // how many losers came at a time
+	kept         []int // the number of conflicting values per batch
 }
 
 func (s *cramped) Get(key string) (replication.Record, error) {

@@ -17,7 +17,7 @@ import (
 	"github.com/protocol7/snakes/test/seed"
 )
 
-// putFor puts value by node id; it ends after ttl, by the clock of the bubble.
+// putFor puts a value through node id, with a TTL by the clock of the bubble.
 func (cl cluster) putFor(t testing.TB, id, key, value string, ttl time.Duration) replication.Receipt {
 	t.Helper()
 	receipt, err := cl[id].PutWithTTL(t.Context(), ttl, key, []byte(value), "", replication.LevelDefault, nil)
@@ -27,8 +27,8 @@ func (cl cluster) putFor(t testing.TB, id, key, value string, ttl time.Duration)
 	return receipt
 }
 
-// shows returns what a read by node id finds: the value, "gone", or "unknown" if too few could be
-// asked.
+// shows returns the result of a read through node id: the value, "gone", or "unknown" if too few
+// replicas responded.
 func (cl cluster) shows(t testing.TB, id, key string, level replication.Level) string {
 	t.Helper()
 	record, _, err := cl[id].Get(t.Context(), key, level)
@@ -56,9 +56,8 @@ func (cl cluster) lists(t testing.TB, id string, level replication.Level) int {
 	return len(page.Keys)
 }
 
-// TestAValueEndsEverywhereAtOnce, and only once, with clocks as far apart as they may be: after one
-// client was told that the value is gone, no later request finds it, at any node, at any level and
-// by any kind of read.
+// The clocks have the largest tolerated skew. Once any client has seen the value as expired, no
+// later read of any kind may find it, on any node and at any consistency level.
 func TestAValueEndsEverywhereAtOnce(t *testing.T) {
 	inBubble := bubble(t, endsAtOnce)
 	for seed := range seed.Series(300) {
@@ -80,7 +79,7 @@ func endsAtOnce(t *testing.T, seed uint64) error {
 	cl.putFor(t, string("abc"[dice.IntN(3)]), "k", "v", time.Second)
 
 	var mu sync.Mutex  // guards the two below
-	var gone time.Time // when the first client was told
+	var gone time.Time // when a client first saw it as expired
 	var wrong error
 	var clients sync.WaitGroup
 	for range 60 {
@@ -112,8 +111,7 @@ func endsAtOnce(t *testing.T, seed uint64) error {
 	return wrong
 }
 
-// TestANodeThatIsCutOffShowsNothingThatMayHaveEnded, and says that a value is gone once no other
-// node can return it any more.
+// The partitioned node reports the value as gone once no other node can return it.
 func TestANodeThatIsCutOffShowsNothingThatMayHaveEnded(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.measureClocks(t)
@@ -135,7 +133,7 @@ func TestANodeThatIsCutOffShowsNothingThatMayHaveEnded(t *testing.T) {
 	})
 }
 
-// TestAValueWhoseTombstoneNoMajorityTakesIsNotShown: by another clock it may be gone already.
+// By another node's clock, the value may already have expired.
 func TestAValueWhoseTombstoneNoMajorityTakesIsNotShown(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.putFor(t, "a", "k", "v", time.Second)
@@ -147,7 +145,7 @@ func TestAValueWhoseTombstoneNoMajorityTakesIsNotShown(t *testing.T) {
 	})
 }
 
-// TestAReadOfAnEndedValueMakesNoRecordUp: the tombstone of a value has a version of its own.
+// The tombstone of an expired value has its own version.
 func TestAReadOfAnEndedValueMakesNoRecordUp(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -170,8 +168,8 @@ func TestAReadOfAnEndedValueMakesNoRecordUp(t *testing.T) {
 	})
 }
 
-// TestANodeThatDoesNotKnowTheTimeShowsWhatItHas at level one, unless it has ended by
-// its clock or did while the node ran before.
+// At consistency level one, the node returns its values, unless they have expired by its clock or
+// expired during its previous run.
 func TestANodeThatDoesNotKnowTheTimeShowsWhatItHas(t *testing.T) {
 	for name, row := range map[string]struct {
 		ahead       time.Duration // its clock after the restart
@@ -193,7 +191,7 @@ func TestANodeThatDoesNotKnowTheTimeShowsWhatItHas(t *testing.T) {
 				cl.putFor(t, "a", "long", "v", 30*time.Minute)
 				a.members.live("bc", false)
 				cl.spoil("bc", refuses)
-				time.Sleep(10*time.Second + 600*time.Millisecond) // nothing has ended it yet
+				time.Sleep(10*time.Second + 600*time.Millisecond) // it has no tombstone yet
 				stop()
 				a.Close()
 				ahead.Store(int64(row.ahead))
@@ -246,8 +244,8 @@ func TestConditionsTakeEndedValuesForGone(t *testing.T) {
 	})
 }
 
-// TestEndingAValueLeavesWhatHasTakenItsPlace, also where that has not arrived, and whatever the
-// clock of the node that wrote it.
+// Expiry must not delete a newer value, even on nodes that it has not reached yet, and whatever the
+// clock of its writer shows.
 func TestEndingAValueLeavesWhatHasTakenItsPlace(t *testing.T) {
 	for _, behind := range []time.Duration{0, 250 * time.Millisecond, 10 * time.Second} {
 		inCluster(t, "abc", setup{skew: map[string]time.Duration{"b": -behind}}, func(t *testing.T, cl cluster) {
@@ -265,7 +263,7 @@ func TestEndingAValueLeavesWhatHasTakenItsPlace(t *testing.T) {
 	}
 }
 
-// TestWhatNobodyAsksForEnds within two seconds, by one tombstone, and watches are told.
+// The value must get exactly one tombstone within two seconds, and watches must receive it.
 func TestWhatNobodyAsksForEnds(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for i := range 300 {
@@ -298,7 +296,7 @@ func TestWhatNobodyAsksForEnds(t *testing.T) {
 	})
 }
 
-// TestOthersEndWhatANodeLeaves when it is its turn.
+// Other nodes expire the values that the responsible node leaves behind.
 func TestOthersEndWhatANodeLeaves(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for i := range 30 {
@@ -313,7 +311,7 @@ func TestOthersEndWhatANodeLeaves(t *testing.T) {
 	})
 }
 
-// TestAReadEndsAValueEverywhere, not only at the members that it needs.
+// The tombstone must reach all nodes, not only the read's quorum.
 func TestAReadEndsAValueEverywhere(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		cl.putFor(t, "a", "k", "v", time.Second)
@@ -324,7 +322,7 @@ func TestAReadEndsAValueEverywhere(t *testing.T) {
 	})
 }
 
-// TestACrowdOfReadersEndsAValueOnce at each node.
+// Each node writes the tombstone only once.
 func TestACrowdOfReadersEndsAValueOnce(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, n := range cl {
@@ -349,8 +347,7 @@ func TestACrowdOfReadersEndsAValueOnce(t *testing.T) {
 	})
 }
 
-// TestAnEndedValueDoesNotSeemToHaveWaitedSinceItWasWritten: its tombstone has the time of the
-// value.
+// The tombstone of an expired value has the timestamp of that value.
 func TestAnEndedValueDoesNotSeemToHaveWaitedSinceItWasWritten(t *testing.T) {
 	whileCollecting(t, "abc", func(t *testing.T, c *collecting) {
 		c.putFor(t, "a", "k", "v", 30*24*time.Hour)
@@ -368,13 +365,13 @@ func TestAnEndedValueDoesNotSeemToHaveWaitedSinceItWasWritten(t *testing.T) {
 	})
 }
 
-// TestAWrongClockEndsNothing that others have, whatever becomes of it and of them; and all ends in
-// time.
+// One wrong clock must not expire values early, even across restarts and partitions. All values
+// must still expire on time.
 func TestAWrongClockEndsNothing(t *testing.T) {
 	for name, row := range map[string]struct {
 		ahead, then time.Duration // the clock of a
-		restarts    bool          // a does
-		alone       bool          // a and b are, from then on
+		restarts    bool          // whether a restarts
+		alone       bool          // whether only a and b remain afterwards
 	}{
 		"it is set right from behind":       {ahead: -time.Hour},
 		"it is set right from ahead":        {ahead: time.Hour},
@@ -421,7 +418,7 @@ func TestAWrongClockEndsNothing(t *testing.T) {
 					stop = run("a")
 					synctest.Wait() // Run first reports that the node is not synced
 					for began := time.Now(); !cl["a"].Syncer.Synced() && time.Since(began) < time.Minute; {
-						time.Sleep(time.Millisecond) // it is asked for nothing until it knows that it has caught up
+						time.Sleep(time.Millisecond) // it gets no requests until it has caught up
 					}
 				}
 				ahead.Store(int64(row.then))
@@ -452,7 +449,7 @@ func TestAWrongClockEndsNothing(t *testing.T) {
 	}
 }
 
-// TestAValueLastsAfterAMachineHasSlept for as long as it was put for.
+// The value must last for its full TTL.
 func TestAValueLastsAfterAMachineHasSlept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slept := new(atomic.Int64)
@@ -490,8 +487,8 @@ func TestAValueLastsAfterAMachineHasSlept(t *testing.T) {
 	})
 }
 
-// TestAReplacedValueKeepsItsEnd, or stays if the one before did. Where there is none, or it has
-// ended, nothing is written.
+// The new value inherits the TTL, or the lack of one. If the key is missing or has expired, nothing
+// is written.
 func TestAReplacedValueKeepsItsEnd(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		defer cl.close()
@@ -527,7 +524,7 @@ func isCondition(err error) bool {
 	return ok
 }
 
-// TestNoReplacementBringsBackAnEarlierEnd: the end is taken from the very value that is replaced.
+// The expiry time must come from exactly the value that is replaced.
 func TestNoReplacementBringsBackAnEarlierEnd(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		defer cl.close()
@@ -556,10 +553,10 @@ func TestNoReplacementBringsBackAnEarlierEnd(t *testing.T) {
 	})
 }
 
-// TestAWatchInACrowdIsNotToldOfWhatHasEnded while it waited for its turn.
+// The value expires while the watch waits for its turn.
 func TestAWatchInACrowdIsNotToldOfWhatHasEnded(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		for range 5000 { // each is told a bit later than the one before
+		for range 5000 { // each is served slightly later than the previous one
 			defer watching(t, cl["a"], "", nil).Close()
 		}
 		w := watching(t, cl["a"], "", nil)

@@ -93,7 +93,7 @@ func TestMemoryIsSavedOnlyIfItChanged(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 		}
-		time.Sleep(time.Minute + time.Second/2) // so that nothing is told while it is saved
+		time.Sleep(time.Minute + time.Second/2) // so that no report arrives during the save
 		if got := disk.saved(); got != 0 {
 			t.Errorf("idle from the start: %d saves, want none", got)
 		}
@@ -116,7 +116,7 @@ func TestWhatANodeLearnedLastIsKept(t *testing.T) {
 		a, b := cl["a"], cl["b"]
 		b.put(t, 3, "k", "v")
 		_, stop := a.catchUp()
-		time.Sleep(5 * time.Second) // less than what lies between two saves
+		time.Sleep(5 * time.Second) // less than the interval between saves
 		stop()
 		wantSet(t, "told before the end", toldBy(openMemory(t, &a.state), "b"), b.store.Seen())
 	})
@@ -163,7 +163,7 @@ func TestMemoryIsWhatHappenedAndSurvivesCrashes(t *testing.T) {
 					Origin: rapid.Uint64Range(1, 3).Draw(t, "origin"), Counter: rapid.Uint64Range(1, 9).Draw(t, "counter"),
 				})
 				peer := now[id]
-				if life[id] > peer.life { // what it told before it gave up its data is void
+				if life[id] > peer.life { // reports from an earlier generation no longer count
 					peer = remembered{life: life[id]}
 				}
 				peer.told = union(peer.told, set)

@@ -117,7 +117,7 @@ func TestMonitorFollowsTheMembers(t *testing.T) {
 			t.Errorf("known: got %q, want b", got)
 		}
 		a.members.change(func(v *replication.View) { v.Members = slices.Delete(slices.Clone(all), 1, 2) })
-		time.Sleep(repair.Interval*5/4 + time.Millisecond) // the longest pause between two looks
+		time.Sleep(repair.Interval*5/4 + time.Millisecond) // the longest pause between two rounds
 		if got := known(); got != "c" {
 			t.Errorf("known after b left and c came: got %q, want c", got)
 		}

@@ -11,7 +11,7 @@ func TestStatsTellHowRequestsEnded(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		put := func(ctx context.Context, key string, level replication.Level) {
-			_, _ = a.Put(ctx, key, nil, "", level) // what it returns, others test
+			_, _ = a.Put(ctx, key, nil, "", level) // other tests check the result
 		}
 		put(t.Context(), "foo", replication.LevelAll)
 		put(t.Context(), "no key", replication.LevelAll)

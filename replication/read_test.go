@@ -275,7 +275,7 @@ func TestDamagedRecordIsUnknownAndMendedFromAnother(t *testing.T) {
 			time.Sleep(replacedWithin)
 			cl.wantHeld(t, "foo", "bar", "abc")
 			wantReceipt(t, wantRead(t, cl["a"], replication.LevelAll, "bar"), "3/3")
-			cl["a"].wantNoneBlamed(t) // damage is an answer
+			cl["a"].wantNoneBlamed(t) // a corrupt record is still a response
 		})
 	}
 }
@@ -520,7 +520,7 @@ func TestANodeThatIsNotSyncedCountsForNoReadThoughOthersTakeItForSynced(t *testi
 		a, c := cl["a"], cl["c"]
 		cl.put(t, "b", record("k", "new", at(2)))
 		cl.put(t, "c", record("k", "old", at(1)))
-		c.peers.set("a", freezes) // so that node c cannot compare its data with what others know
+		c.peers.set("a", freezes) // so that c cannot check its data against its peers
 		c.peers.set("b", freezes)
 		c.syncer(t)
 		synctest.Wait()

@@ -330,7 +330,7 @@ func TestRecordLargerThanAPageIsPulled(t *testing.T) {
 func TestNothingIsUnitedThatTheDiskDidNotTake(t *testing.T) {
 	for name, row := range map[string]struct {
 		fault    error
-		min, max int // pulls opened in the next minute: a full disk may have room again, a latched one never
+		min, max int // pulls in the next minute; a full disk may recover, a failed one cannot
 	}{
 		"full":      {replication.ErrDiskFull, 4, 12},
 		"read-only": {replication.ErrReadOnly, 1, 1},
@@ -412,7 +412,7 @@ func TestPeerThatHangsDoesNotKeepOthersFromBeingPulled(t *testing.T) {
 			a.put(t, 10, "k", "v")
 			time.Sleep(time.Second)
 			cl.spoil("c", nil)
-			// b answers exchanges, so that it stays live.
+			// b responds to exchanges, so that it stays live.
 			c.peers.lost = func(ctx context.Context, call, id string) error {
 				if call == what && id == "b" {
 					return freezes(ctx)
@@ -682,7 +682,7 @@ func TestWhatAPeerHadBeforeItGaveUpItsDataIsNotRemembered(t *testing.T) {
 		}
 		s.ObservePeer("a", seen.Of(at(1).Dot))
 		b.SyncHistory.RecordSeen("a", 2, new(seen.Set))
-		cl.put(t, "b", record("later", "v", at(1))) // which comes by itself, before it would be pulled
+		cl.put(t, "b", record("later", "v", at(1))) // arrives directly, before it would be pulled
 		time.Sleep(200 * time.Millisecond)
 		if got := b.pulled(t, "a"); got.Has(at(1).Dot) {
 			t.Errorf("without a pull: remembered is %v, want nothing of before", got)

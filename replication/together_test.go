@@ -62,7 +62,7 @@ func TestReadsOfOneCallBeginTogetherAndEndEachByItself(t *testing.T) {
 	})
 }
 
-// Each request finds out by itself that a replica is silent.
+// Each request detects a silent replica independently.
 func TestRequestsOfOneCallWaitForASilentReplicaSideBySide(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]

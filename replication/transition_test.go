@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// plainRequests are what clients do most, at the levels that they get without asking.
+// plainRequests are the most common requests, at their default consistency levels.
 var plainRequests = map[string]func(ctx context.Context, n *node) error{
 	"put": func(ctx context.Context, n *node) error {
 		_, err := n.Put(ctx, "put", nil, "", replication.LevelDefault)
@@ -29,8 +29,8 @@ var plainRequests = map[string]func(ctx context.Context, n *node) error{
 	},
 }
 
-// during has a sent all plain requests once begin has begun a change of the roster, which end ends
-// 300 ms later, and returns how long each took.
+// during starts a roster change with begin, sends all plain requests through a, and calls end 300
+// ms later. It returns the latency of each request.
 func during(t *testing.T, a *node, begin, end func()) map[string]time.Duration {
 	t.Helper()
 	a.put(t, 1, "get", "v")
@@ -65,7 +65,7 @@ func TestRequestsWaitForAMemberThatHasBegunToCount(t *testing.T) {
 		a, b := cl["a"], cl["b"]
 		a.members.rosters("a")
 		took := during(t, a, func() {
-			a.members.synced("b", false) // it has yet to fetch what a has written alone
+			a.members.synced("b", false) // it has not yet pulled the writes that only a has
 			b.Replica.Freeze(replication.ErrNotReady)
 			a.members.rosters("ab")
 		}, func() {
@@ -92,7 +92,7 @@ func TestWritesWaitForAMemberThatLeaves(t *testing.T) {
 	}
 }
 
-// Else clients would learn late that a member is missing, and their requests pile up.
+// Otherwise clients would learn late that a member is missing, and their requests would pile up.
 func TestNoRequestWaitsLongForAMember(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]

@@ -22,25 +22,26 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// watcher is a client that keeps what it was told, and nothing else.
+// watcher is a client whose only state is the changes that it has received.
 type watcher struct {
 	t rapid.TB
 	*replication.Watch
-	// state is what it was told last of each key that has a value; resets are the reasons given.
+	// state is the last received version of each key that has a value. resets are the reasons of
+	// the received resets.
 	state  map[string]version.Version
 	resets []string
 	told   []string // "key" or "-key" per change
-	// completes are how many changes it had been told each time that it was told to know all.
+	// completes holds the number of changes received so far at each Complete event.
 	completes []int
 	marker    *seen.Set
 }
 
-// exactly is a Marker that has what was told.
+// exactly is a Marker that holds the exact set of delivered writes.
 type exactly struct{ told *seen.Set }
 
 func (e exactly) Delivered(*seen.Set) *seen.Set { return e.told }
 
-// watching returns a client of node n that goes on from a marker, nil for from now on.
+// watching returns a client of node n that resumes from a marker, or starts from now if it is nil.
 func watching(t rapid.TB, n *node, prefix string, from *seen.Set) *watcher {
 	t.Helper()
 	w := &watcher{t: t, state: make(map[string]version.Version)}
@@ -48,13 +49,13 @@ func watching(t rapid.TB, n *node, prefix string, from *seen.Set) *watcher {
 	return w
 }
 
-// scopeOf returns the keys with a prefix, or if that ends with a dollar sign the one key before it.
+// scopeOf returns the scope of a prefix. A trailing dollar sign selects a single key instead.
 func scopeOf(prefix string) replication.Scope {
 	key, exact := strings.CutSuffix(prefix, "$")
 	return replication.Scope{Prefix: key, Exact: exact}
 }
 
-// move goes on at another node.
+// move resumes the watch on another node.
 func (w *watcher) move(n *node, prefix string, from *seen.Set) {
 	w.t.Helper()
 	var marker replication.Marker
@@ -73,15 +74,15 @@ func (w *watcher) move(n *node, prefix string, from *seen.Set) {
 	}
 }
 
-// rest takes in all that comes until nothing has come for a minute. What it was told of a key never
-// goes back, but by a reset.
+// rest receives batches until none has arrived for a minute. A key's version must never go back,
+// except after a reset.
 func (w *watcher) rest() {
 	w.t.Helper()
 	for w.next(time.Minute) {
 	}
 }
 
-// next takes in a batch and reports whether one came within the given time.
+// next receives a batch and reports whether one arrived within the given time.
 func (w *watcher) next(within time.Duration) bool {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), within)
@@ -120,7 +121,7 @@ func (w *watcher) next(within time.Duration) bool {
 	return true
 }
 
-// wantState checks that the client knows what the node's store has, of the keys with prefix.
+// wantState checks that the client's state matches the node's store for the keys with prefix.
 func (w *watcher) wantState(n *node, prefix string) {
 	w.t.Helper()
 	want := make(map[string]version.Version)
@@ -142,7 +143,7 @@ func (w *watcher) wantState(n *node, prefix string) {
 	}
 }
 
-// wantTold checks all that the client was told, and how often it was reset.
+// wantTold checks the changes that the client has received, and the number of resets.
 func (w *watcher) wantTold(resets int, want ...string) {
 	w.t.Helper()
 	if !slices.Equal(w.told, want) || len(w.resets) != resets {
@@ -160,7 +161,8 @@ func written(t testing.TB, n *node, records ...replication.Record) {
 	}
 }
 
-// A watch goes on from a marker, and its own one has all that its node has seen, whatever its keys are.
+// A watch resumes from a marker. Its own marker covers all writes that its node has seen, whichever
+// keys it watches.
 func TestWatchTellsWhatChangesOfItsKeys(t *testing.T) {
 	beginning, marked := new(seen.Set), seen.Of(at(-99).Dot)
 	for _, row := range []struct {
@@ -217,9 +219,9 @@ func TestWatchCoalescesWhatChangesQuickly(t *testing.T) {
 	})
 }
 
-// The whole promise: whatever is written and deleted, lost on its way, or collected, and wherever
-// the clients go on with the last markers they got, they end with what the nodes have. What they
-// are told in common is never older than what one of them was told alone.
+// Writes and deletes may be lost or collected, and clients resume on any node with their last
+// markers. They must always end up with the nodes' state. A shared step never delivers an older
+// state than a watch has already found in its own scan.
 func TestWatchThatMovesSeesEveryFinalState(t *testing.T) {
 	inBubble := bubble(t, func(t *testing.T, in *rapid.T) bool {
 		cl := newCluster(t, "abc", setup{})
@@ -230,7 +232,7 @@ func TestWatchThatMovesSeesEveryFinalState(t *testing.T) {
 		for _, prefix := range prefixes {
 			watches = append(watches, watching(in, cl[rapid.SampledFrom(ids).Draw(in, "begins at")], prefix, new(seen.Set)))
 		}
-		// Of each key the writes are in the order of their versions, on some nodes.
+		// The writes of each key are applied in version order, on a subset of the nodes.
 		n := 0
 		for range rapid.IntRange(1, 40).Draw(in, "steps") {
 			switch rapid.IntRange(0, 9).Draw(in, "step") {
@@ -252,7 +254,7 @@ func TestWatchThatMovesSeesEveryFinalState(t *testing.T) {
 			case 2, 3:
 				rapid.SampledFrom(watches).Draw(in, "watch").next(time.Millisecond * time.Duration(rapid.SampledFrom([]int{1, 20, 1000, 9000}).Draw(in, "wait")))
 			case 4:
-				// What all have seen may be collected anywhere.
+				// Any node may collect a tombstone that all nodes have seen.
 				cl.collect(t, rapid.SampledFrom(ids).Draw(in, "collects"))
 			case 5:
 				i := rapid.IntRange(0, len(watches)-1).Draw(in, "watch")
@@ -275,7 +277,7 @@ func TestWatchThatMovesSeesEveryFinalState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) { inBubble(t) })
 }
 
-// sync has one node pull from another, as Syncer does.
+// sync makes one node pull from another, as the Syncer does.
 func (cl cluster) sync(t testing.TB, from, to string) {
 	t.Helper()
 	if from == to {
@@ -302,7 +304,8 @@ func (cl cluster) sync(t testing.TB, from, to string) {
 	n.SyncHistory.RecordPull(from, 0, pull.Seen)
 }
 
-// collect has a node drop the tombstones that it has pulled from all others, as Collector does.
+// collect makes a node drop the tombstones that it has pulled from all others, as the Collector
+// does.
 func (cl cluster) collect(t testing.TB, id string) {
 	t.Helper()
 	n := cl[id]
@@ -329,7 +332,7 @@ func (cl cluster) collect(t testing.TB, id string) {
 	}
 }
 
-// collectAll has nodes a and b drop all tombstones, each once both have seen the same.
+// collectAll makes nodes a and b drop all tombstones, once both have the same seen set.
 func (cl cluster) collectAll(t testing.TB) {
 	t.Helper()
 	for _, id := range []string{"a", "b"} {
@@ -345,7 +348,7 @@ func TestWatchFromAMarkerOfBeforeACollectedDeleteBeginsAnew(t *testing.T) {
 		cl.put(t, "ab", record("foo", "v", at(-99)))
 		cl.put(t, "ab", record("bar", "v", at(-98)))
 		w := watching(t, a, "", nil)
-		w.state["foo"], w.state["bar"] = at(-99), at(-98) // as it was told before
+		w.state["foo"], w.state["bar"] = at(-99), at(-98) // the client's earlier state
 		old := w.marker
 		written(t, a, tombstone("foo", at(-9)))
 		cl.sync(t, "a", "b")
@@ -357,12 +360,12 @@ func TestWatchFromAMarkerOfBeforeACollectedDeleteBeginsAnew(t *testing.T) {
 			t.Fatal("the tombstone was not collected")
 		}
 
-		// In step, or moved with a recent marker: nothing is told again.
+		// Nothing is delivered again to a watch that keeps up or resumes from a recent marker.
 		w.rest()
 		w.move(a, "", recent)
 		w.rest()
 		w.wantTold(0, "-foo")
-		// Where the tombstone still is, an old marker is as good.
+		// An old marker also works on a node that still has the tombstone.
 		w.state["foo"] = at(-99)
 		w.move(b, "", old)
 		w.rest()
@@ -377,7 +380,7 @@ func TestWatchFromAMarkerOfBeforeACollectedDeleteBeginsAnew(t *testing.T) {
 		if len(w.resets) != 1 || !strings.Contains(w.resets[0], "too old") {
 			t.Errorf("where it was collected: resets %q, want one", w.resets)
 		}
-		// So it is on a node that has it from there, and after a restart.
+		// The same holds on a node that has pulled from that one, and after a restart.
 		cl.sync(t, "a", "b")
 		b.SyncHistory.RecordPull("a", 0, a.store.Seen())
 		cl.collect(t, "b")
@@ -413,8 +416,7 @@ func TestWatchOnANodeThatNeverHadTheTombstoneBeginsAnew(t *testing.T) {
 	})
 }
 
-// The older write of foo was lost on its way to a, the newer one on its way to b, where it arrives
-// later or never.
+// The older write of foo did not reach a. The newer one reaches b late or never.
 func TestWatchWaitsForWhatWasToldElsewhereUntilThatIsLost(t *testing.T) {
 	for _, arrives := range []bool{true, false} {
 		inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
@@ -527,7 +529,7 @@ func TestWatchAtRestDoesNothing(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { _, err := w.Next(ctx); done <- err }()
-		synctest.Wait() // it waits for the bell, and for no timer
+		synctest.Wait() // it waits for a notification, not a timer
 		started := time.Now()
 		time.Sleep(time.Hour)
 		written(t, a, record("foo", "v", at(-9)))
@@ -690,7 +692,7 @@ func TestWatchesShareTheirLooks(t *testing.T) {
 		}
 
 		began := make([]*watcher, 10)
-		for i := range began { // each was told something else
+		for i := range began { // each has a different position
 			written(t, a, record("hot", "v", at(i)))
 			began[i] = watching(t, a, "", nil)
 			watchers.Go(began[i].rest)
@@ -710,8 +712,8 @@ func TestWatchesShareTheirLooks(t *testing.T) {
 	})
 }
 
-// many returns records of keys that sort between "b" and "y", more than a watch tells at once, from
-// version at(from) on.
+// many returns more records than fit into one batch of a watch. Their keys sort between "b" and
+// "y", and their versions start at at(from).
 func many(from int) (records []replication.Record) {
 	for i := range 300 {
 		records = append(records, record(fmt.Sprintf("k%03d", i), "v", at(from+i)))
@@ -738,7 +740,7 @@ func TestWatchGoesOnWithNoStepThatIsAheadOfIt(t *testing.T) {
 	})
 }
 
-// hesitant tells of a key as it was a second before, once after its alarm was set.
+// hesitant is a store that, once armed, returns one lookup result a second late.
 type hesitant struct {
 	*storetest.Memory
 	alarm atomic.Bool
@@ -906,7 +908,7 @@ func TestWatchBeginsAtANodeThatWasAwayOnceItHasCaughtUp(t *testing.T) {
 				if err == nil {
 					w.Close()
 				}
-				// While it is not synced either, that is what it says.
+				// While the node is not synced, it reports that instead.
 				if behind = behind || errors.Is(err, replication.ErrBehind) || errors.Is(err, replication.ErrNotReady); behind && err == nil {
 					break
 				}

@@ -16,8 +16,8 @@ import (
 	"github.com/protocol7/snakes/membership/roster"
 )
 
-// world has some ledgers with their disks, and a network that a test partitions and that loses
-// messages and answers.
+// world is a set of ledgers with their disks, and a network that tests can partition and that loses
+// requests and responses.
 type world struct {
 	t       *testing.T
 	rand    *rand.Rand
@@ -171,7 +171,7 @@ func (w *world) restart(node string, k roster.Knowledge) {
 // rule is how a node determines whether it has a quorum, and how it merges. The zero rule is the
 // correct one; the others are wrong on purpose.
 type rule struct {
-	deaf     bool // ignores what the answers of others say about the roster
+	deaf     bool // ignores the rosters in responses
 	oneOnly  bool // counts only in the roster in force, not in those that may follow
 	liveList bool // counts a majority of the nodes that it can reach
 	revive   bool // restores removed nodes when it merges
@@ -187,7 +187,7 @@ func (w *world) passes(side int, rule rule) bool {
 		coordinator := w.copyOf(node)
 		for other, o := range w.ledgers {
 			if w.side[other] == side && !rule.deaf {
-				coordinator.Merge(o.Knowledge()) // as with every answer
+				coordinator.Merge(o.Knowledge()) // as with every response
 			}
 		}
 		if w.haveQuorum(coordinator, side, rule) {
@@ -358,7 +358,7 @@ func TestRandomSplitsCrashesAndRivalsKeepOneChain(t *testing.T) {
 	})
 }
 
-// What can go wrong in a world.
+// These are the faults of a world.
 var (
 	errBothPass    = errors.New("both sides of a split pass for a quorum")
 	errCameBack    = errors.New("who was removed came back")

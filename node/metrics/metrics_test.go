@@ -334,7 +334,7 @@ func linesWith(text, what string) string {
 	return found.String()
 }
 
-// TestEachMetricHasACause: a new metric needs a cause in the list.
+// A new metric needs a cause in the list.
 func TestEachMetricHasACause(t *testing.T) {
 	var all strings.Builder
 	for _, c := range causes {

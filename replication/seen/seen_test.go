@@ -44,7 +44,7 @@ func generate(t *rapid.T, label string) naive {
 	return generateOf(t, label, rapid.Uint64Range(1, 12))
 }
 
-// scattered are counters, ascending, on both sides of where the parts of a Set meet.
+// scattered are ascending counters on both sides of the boundaries between the parts of a Set.
 var scattered = func() (counters []uint64) {
 	for _, middle := range []uint64{4, 64, 128, 192, 1 << 12, 1 << 40, 1 << 63, math.MaxUint64 - 2} {
 		for c := middle - 3; c != middle+3; c++ {
@@ -165,7 +165,7 @@ func TestGapsAreWhatASetDoesNotHold(t *testing.T) {
 		}
 		s := n.set()
 		for origin := range uint64(4) {
-			next := uint64(1) // the first counter of which nothing was said yet
+			next := uint64(1) // the first counter that is not covered yet
 			for first, last := range s.Gaps(origin) {
 				if first < next || last < first {
 					t.Fatalf("gap %d-%d of %d in %v comes after %d", first, last, origin, s, next-1)
@@ -185,7 +185,7 @@ func TestGapsAreWhatASetDoesNotHold(t *testing.T) {
 				}
 				next = last + 1
 			}
-			// Behind the last gap is nothing, or the highest counter alone.
+			// Only the highest counter may follow the last gap.
 			if highest := n[version.Dot{Origin: origin, Counter: math.MaxUint64}]; highest && next != math.MaxUint64 || !highest && next != 0 {
 				t.Fatalf("the gaps of %d in %v end before %d", origin, s, next)
 			}
@@ -252,7 +252,7 @@ func TestFormsReadBackTheSame(t *testing.T) {
 	})
 }
 
-// Nodes of all releases tell each other both, and refuse a set that has another checksum than they were told.
+// Nodes of all releases exchange both, and reject a set that does not match its announced checksum.
 func TestFormAndChecksumStayWhatTheyAre(t *testing.T) {
 	for _, c := range []struct {
 		counters, form string
@@ -275,8 +275,8 @@ func TestFormAndChecksumStayWhatTheyAre(t *testing.T) {
 	}
 }
 
-// A node that fetches keys in their order sees the writes of an origin in any order, and is cloned and
-// compared all the while.
+// A node that pulls keys in order sees the writes of an origin in random order, and its set is
+// cloned and compared meanwhile.
 func TestTheCostOfADotGrowsWithTheLogarithmOfTheRanges(t *testing.T) {
 	perDot := func(n int) float64 {
 		order := rand.New(rand.NewPCG(1, 2)).Perm(n)
@@ -298,7 +298,7 @@ func TestTheCostOfADotGrowsWithTheLogarithmOfTheRanges(t *testing.T) {
 	}
 }
 
-// allocated returns how many bytes were ever allocated: whatever is copied goes into new ones.
+// allocated returns the total number of bytes allocated, which reveals any copying.
 func allocated() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -381,7 +381,7 @@ func BenchmarkAddInOrder(b *testing.B) {
 	}
 }
 
-// BenchmarkUnion merges two sets with as many holes each as numbers of ranges can make costly.
+// BenchmarkUnion merges two sets with many gaps.
 func BenchmarkUnion(b *testing.B) {
 	var odd, even []version.Dot
 	for c := range uint64(100_000) {
@@ -427,8 +427,8 @@ func TestUntilIsTheBeginningOfASet(t *testing.T) {
 	})
 }
 
-// BenchmarkAddWithHoles adds the writes of one origin in random order, as they come when a node
-// fetches what it missed key by key.
+// BenchmarkAddWithHoles adds the writes of one origin in random order, as during a pull in key
+// order.
 func BenchmarkAddWithHoles(b *testing.B) {
 	for _, n := range []int{10_000, 100_000, 1_000_000} {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {

@@ -80,8 +80,8 @@ func TestEtcdIsDrivenAsHTTPIs(t *testing.T) {
 	}
 }
 
-// TestRefusedEtcdWriteDoesNotFailTheNextOne has a server that answers before it has read the whole
-// write. HTTP/2 lets it reset the stream then.
+// The server responds before it has read the whole write. HTTP/2 then allows it to reset the
+// stream.
 func TestRefusedEtcdWriteDoesNotFailTheNextOne(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Trailer", "Grpc-Status")

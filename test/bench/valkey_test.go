@@ -71,7 +71,7 @@ func TestValkeyIsDrivenAsHTTPIs(t *testing.T) {
 	}
 }
 
-// TestSnakesIsDrivenByRedisCommands: a connection for local reads says so once.
+// A connection for local reads selects that mode once.
 func TestSnakesIsDrivenByRedisCommands(t *testing.T) {
 	for _, test := range []struct {
 		requests      []storeRequest

@@ -40,7 +40,7 @@ const (
 	checked = "npx --offline tsc --noEmit --strict --skipLibCheck --target esnext --module esnext --moduleResolution bundler --types node"
 )
 
-// TestGeneratedClientsStoreWhatTheyAreGiven: text, bytes and an empty value.
+// The values are text, binary data and an empty value.
 func TestGeneratedClientsStoreWhatTheyAreGiven(t *testing.T) {
 	c, address := aNode(t)
 	_, document := send(t, request(t, "http://"+address, "GET /-/openapi.json", "", ""))

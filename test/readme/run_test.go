@@ -161,7 +161,7 @@ func TestNothingOutlivesRun(t *testing.T) {
 	}
 }
 
-// running says whether a process runs; a zombie that nobody has fetched does not.
+// running reports whether a process is running. A zombie is not.
 func running(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -113,8 +113,8 @@ func readSkipped(t *testing.T, path string) (names []string) {
 func runUnit(t *testing.T, dir, skipped, unit string, port int) []byte {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	// --durable goes on after a test that fails. The tags are those of tests that need what only a
-	// server of Valkey has: DEBUG, CONFIG SET and replicas.
+	// --durable continues after a failed test. The tags mark the tests that need features that only
+	// Valkey has: DEBUG, CONFIG SET and replicas.
 	run := exec.CommandContext(ctx, "tclsh", "tests/test_helper.tcl", "--host", "127.0.0.1", "--port", strconv.Itoa(port),
 		"--single", "unit/"+unit, "--singledb", "--ignore-encoding", "--ignore-digest", "--durable", "--clients", "1",
 		"--tags", "-needs:debug -needs:repl -needs:config-maxmemory -slow", "--skipfile", skipped)

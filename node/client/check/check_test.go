@@ -22,8 +22,8 @@ func at(wall int64) version.Version {
 	return version.Version{Timestamp: version.Timestamp{Wall: wall}, Dot: version.Dot{Origin: 1, Counter: uint64(wall)}}
 }
 
-// TestOnlyABrokenPromiseCounts: what is refused while a majority is there, and the server that was
-// asked among it.
+// A rejection counts only if a majority is available and includes the server that received the
+// request.
 func TestOnlyABrokenPromiseCounts(t *testing.T) {
 	began := time.Now()
 	second := func(n int) time.Time { return began.Add(time.Duration(n) * time.Second) }
@@ -213,7 +213,7 @@ func TestMembersMustNotDifferForLong(t *testing.T) {
 	}
 }
 
-// TestAWatchMissesNothingWhileAMemberIsAway: its server may be the one that is cut off.
+// The watch's own server may be the one that is partitioned.
 func TestAWatchMissesNothingWhileAMemberIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		last := map[string]history.Operation{"foo": {Key: "foo", Outcome: history.Done, Version: at(3)}}

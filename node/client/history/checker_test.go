@@ -134,8 +134,7 @@ func after(o Operation, value uint64) Operation {
 	return o
 }
 
-// TestAValueThatWasReplacedWasThere, though the answer to its write is in doubt and no read found
-// it.
+// This holds even if the outcome of its write is unknown and no read found it.
 func TestAValueThatWasReplacedWasThere(t *testing.T) {
 	chain := []Operation{
 		op(Put, 1, 0, 0, 1, Unknown), after(op(Put, 2, 0, 2, 3, Unknown), 1), after(op(Put, 3, 0, 4, 5, Unknown), 2), op(Get, 3, 3, 6, 7, Done),
@@ -149,7 +148,7 @@ func TestAValueThatWasReplacedWasThere(t *testing.T) {
 	}
 }
 
-// TestALostUpdateIsFound: two writes that replaced the same value.
+// Two writes replaced the same value.
 func TestALostUpdateIsFound(t *testing.T) {
 	past := []Operation{op(Put, 1, 1, 0, 1, Done), after(op(Put, 2, 2, 2, 3, Done), 1), after(op(Put, 3, 3, 4, 5, Unknown), 1), op(Get, 2, 2, 6, 7, Done)}
 	if got := OrderOf(past, "d", time.Minute); len(got.Wrong)+len(got.Twice) > 0 {

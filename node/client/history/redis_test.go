@@ -46,7 +46,7 @@ func TestACountIsNeitherMissingNorTwice(t *testing.T) {
 	}
 }
 
-// TestALostSessionIsFound, though the Redis protocol tells no versions.
+// The checker must detect this although the Redis protocol returns no versions.
 func TestALostSessionIsFound(t *testing.T) {
 	past := in("s", op(Put, 1, 0, 0, 1, Done), op(Put, 2, 0, 2, 9, Done), op(Get, 2, 0, 3, 4, Done), op(Get, 1, 0, 5, 6, Done), op(Get, 2, 0, 7, 8, Done))
 	if got := OrderOf(past, "s", time.Minute); len(got.Wrong) != 1 || len(got.Twice) != 0 {
@@ -71,7 +71,7 @@ func TestALostSessionIsFound(t *testing.T) {
 	}
 }
 
-// answer has a server answer one command on each connection, and returns an endpoint for it.
+// answer starts a server that replies to one command per connection, and returns its endpoint.
 func answer(t *testing.T, reply string) Endpoint {
 	t.Helper()
 	server, err := net.Listen("tcp", "127.0.0.1:0")

@@ -38,7 +38,7 @@ func TestAgreedIsWhatAMajorityHoldsAndNothingNewerIs(t *testing.T) {
 			}
 			return true
 		}
-		want := -1 // the newest that passes for sure, if none that is newer may
+		want := -1 // the newest version that certainly passes, if no newer one may
 		for v := range versions {
 			if passes(v, -1) {
 				want = v
@@ -47,7 +47,7 @@ func TestAgreedIsWhatAMajorityHoldsAndNothingNewerIs(t *testing.T) {
 		if want >= 0 && passes(want+1, versions) {
 			want = -1
 		}
-		for _, roster := range q.Indexes { // who has something newer need not have had it
+		for _, roster := range q.Indexes { // a replica with a newer version need not have had this one
 			same := 0
 			for _, place := range roster {
 				if held[place] == want {

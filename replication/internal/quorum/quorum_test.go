@@ -139,12 +139,12 @@ func TestMemberThatIsAloneReadsWhatItHasAtLevelOneOnly(t *testing.T) {
 		want     VoteResult
 	}{
 		{LevelOne, "n..", nil, VotePending},
-		{LevelOne, "nn.", nil, VoteLost}, // the other one is about to tell
+		{LevelOne, "nn.", nil, VoteLost}, // the other node is about to report
 		{LevelQuorum, "n..", nil, VoteLost},
 		{LevelDefault, "n..", nil, VoteLost},
 		{LevelOne, "n--", []string{"bc"}, VotePending}, // a learner asks the others
 		{LevelOne, "n..", []string{"bc"}, VoteLost},
-		{LevelOne, "n-..", []string{"acd"}, VotePending}, // a learner is nobody to ask
+		{LevelOne, "n-..", []string{"acd"}, VotePending}, // learners are not queried
 	} {
 		q, _ := picture(row.level, true, row.replicas, row.rosters...)
 		of := func(place int) VoteState {
@@ -261,7 +261,7 @@ func TestNoTwoSidesOfASplitBothPass(t *testing.T) {
 		thereView := View{Self: "a", Rosters: [][]string{rapid.SampledFrom(q.View.Rosters).Draw(t, "roster there")}}
 		hereView := View{Self: "a", Rosters: q.View.Rosters}
 		for _, id := range strings.Split("abcdefghij", "") {
-			m, _ := q.View.Member(id) // who is not there is taken for one that is not live
+			m, _ := q.View.Member(id) // an unknown member counts as not live
 			m.ID = id
 			hereView.Members = append(hereView.Members, m)
 			thereView.Members = append(thereView.Members, Member{ID: id})
