@@ -42,6 +42,10 @@ type bug struct {
 // it, and cannot notice a lost write without reading it.
 const wideInterval = 12 * time.Second
 
+// comparingInterval is the interval between faults for a bug that only makes replicas differ.
+// 'snakes check' reports a difference after all members have been available for 15 s.
+const comparingInterval = 30 * time.Second
+
 // bugs are changes that look harmless, or like optimizations.
 var bugs = []bug{
 	{
@@ -139,7 +143,7 @@ var bugs = []bug{
 				`,
 		},
 		causes: []history.Anomaly{history.DivergedReplicas},
-		fault:  "kill -9 during catch-up", within: 120,
+		fault:  "kill -9 during catch-up", within: 40, interval: comparingInterval,
 	},
 	{
 		name: "promises do not reject older records",
@@ -148,8 +152,10 @@ var bugs = []bug{
 			old:  "< 0 && !(exists && newer == 0) {",
 			new:  "< 0 && r.Key == \"\" {",
 		},
-		causes: []history.Anomaly{history.NotLinearizable},
-		fault:  "delay and jitter", within: 160, plain: "c", load: 60,
+		// Two updates of the same value both succeed: conditional writes, increments or lock
+		// requests.
+		causes: []history.Anomaly{history.NotLinearizable, history.LostWrite, history.BrokenLock},
+		fault:  "delay and jitter", within: 160, plain: "cn", load: 100,
 	},
 	{
 		name: "increment retried after an unknown outcome",

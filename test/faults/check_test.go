@@ -146,8 +146,8 @@ func TestCheckFindsNothingWrong(t *testing.T) {
 	}
 }
 
-// The lock of 'snakes check' is renewed and released by scripts, which take another path if the nodes
-// allow non-atomic ones.
+// The lock of 'snakes check' is renewed and released by scripts, which take another path if the
+// nodes allow non-atomic ones.
 func TestCheckFindsNothingWrongWithNonAtomicScripts(t *testing.T) {
 	t.Parallel()
 	faults := []fault{faultNamed(t, "kill -9 of one"), faultNamed(t, "frozen node")}

@@ -100,7 +100,7 @@ func findEachBug(t *testing.T, search checker) {
 			f.plain = cmp.Or(b.plain, f.plain)
 			f.mixed = cmp.Or(b.mixed, f.mixed)
 			s := newTestbed(t, f, cluster.Options{Binary: b.patch.build(t)})
-			s.redis = history.Settings[b.plain].Redis || b.plain == "m"
+			s.redis = strings.ContainsAny(b.plain, "snm") // the settings with Redis commands
 			y := newTally(b.causes)
 			search(t, s, []fault{f}, b.within, y)
 			if len(y.found) == 0 {

@@ -29,8 +29,9 @@ func slowDown(t testing.TB, n *cluster.Node, latency time.Duration) {
 	})
 }
 
-// incrementFor runs 64 clients, spread over nodes, that increment one key for the given time. If useHTTP is
-// set, half of them use HTTP. It returns the increments per second. Every increment must succeed.
+// incrementFor runs 64 clients, spread over nodes, that increment one key for the given time. If
+// useHTTP is set, half of them use HTTP. It returns the increments per second. Every increment must
+// succeed.
 func incrementFor(t testing.TB, duration time.Duration, useHTTP bool, nodes ...*cluster.Node) float64 {
 	var done, failed atomic.Int64
 	var running sync.WaitGroup
@@ -76,9 +77,9 @@ func TestAContendedCounterOnSlowDisksHasNoErrors(t *testing.T) {
 	t.Logf("%.0f increments per second", incrementFor(t, 15*time.Second, true, c.Nodes()...))
 }
 
-// BenchmarkOneSlowDisk reports the throughput of a contended INCR while one node needs 200 ms per sync,
-// relative to the same cluster before. The clients use the other two nodes. Each node is the slow one once,
-// so one of the results has a slow arbiter.
+// BenchmarkOneSlowDisk reports the throughput of a contended INCR while one node needs 200 ms per
+// sync, relative to the same cluster before. The clients use the other two nodes. Each node is the
+// slow one once, so one of the results has a slow arbiter.
 func BenchmarkOneSlowDisk(b *testing.B) {
 	for slow := range members {
 		b.Run(fmt.Sprint("node ", slow), func(b *testing.B) {
