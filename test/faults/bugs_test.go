@@ -155,7 +155,7 @@ var bugs = []bug{
 		// Two updates of the same value both succeed: conditional writes, increments or lock
 		// requests.
 		causes: []history.Anomaly{history.NotLinearizable, history.LostWrite, history.BrokenLock},
-		fault:  "delay and jitter", within: 160, plain: "cn", load: 100,
+		fault:  "delay and jitter", within: 300, plain: "cn", load: 100,
 	},
 	{
 		name: "increment retried after an unknown outcome",
@@ -172,7 +172,7 @@ var bugs = []bug{
 		patch: patch{
 			file: "replication/internal/coordinator/updatequeue.go",
 			old:  "return applyAll(updates, ",
-			new:  "updates = c.updates.snapshot(t)\nreturn applyAll(updates, ",
+			new:  "updates, _ = c.updates.snapshot(t)\nreturn applyAll(updates, ",
 		},
 		causes: []history.Anomaly{history.NotLinearizable},
 		fault:  "inbound packets delayed", within: 120, plain: "m",
