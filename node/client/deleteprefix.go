@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -34,13 +36,20 @@ type PrefixDeleted struct {
 // nil, a majority of the members has stored the deletes. A concurrent write at level One can be
 // deleted after a recent conditional write of its key, or shortly after a member has crashed.
 //
-// If a server is lost, the deletion fails over to the next server. On error, DeletePrefix returns
-// the count so far and, if any node responded, the Marker. Reads in a [Client.Session] do not wait
-// for these deletes.
+// The deletion starts at a server that responds, as after [Client.Connect]. It fails over to the
+// next server if that one is lost or stays silent for 45 s. On error, DeletePrefix returns the
+// count so far and, if any node responded, the Marker. Reads in a [Client.Session] do not wait for
+// these deletes.
 func (c *Client) DeletePrefix(ctx context.Context, d PrefixDeletion) (PrefixDeleted, error) {
 	patient := c.clone()
 	patient.idleTimeout = deleteIdleTimeout
+	defer func() { c.firstServer.Store(patient.firstServer.Load()) }()
 	total := PrefixDeleted{Marker: d.Marker}
+	if len(c.servers.load()) > 1 {
+		if err := patient.Connect(ctx); err != nil {
+			return total, fmt.Errorf("delete by prefix: %w", err)
+		}
+	}
 	// The first request deletes only one key, so that the marker arrives quickly. If a response
 	// were lost before then, the retry would start a new deletion up to 20 s later, and would also
 	// delete keys written in between.
@@ -70,7 +79,7 @@ func (c *Client) deleteSome(
 	if limit > 0 {
 		query.Set("limit", strconv.Itoa(limit))
 	}
-	_, err = c.do(ctx, request{
+	q := request{
 		verb:   "delete by prefix",
 		method: http.MethodDelete,
 		path:   "/-/keys",
@@ -78,6 +87,12 @@ func (c *Client) deleteSome(
 		want:   http.StatusOK,
 		result: &step,
 		isBulk: true,
-	})
-	return step, err
+	}
+	// A step can be repeated, as after a lost connection. The retry skips the silent server.
+	for untried := len(c.servers.load()) - 1; ; untried-- {
+		_, err = c.do(ctx, q)
+		if !errors.Is(err, errIdle) || untried <= 0 {
+			return step, err
+		}
+	}
 }

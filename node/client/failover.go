@@ -161,10 +161,12 @@ func (f *failover) recordFailure(ctx context.Context, a attempt) (tryNext bool) 
 	}
 	f.causes = append(f.causes, fmt.Errorf("%s: %w", a.server.Redacted(), a.err))
 	f.maybeDone = f.maybeDone || a.isAmbiguous || isGateway
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // this server may be frozen
+	mayBeFrozen := errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), errIdle)
+	cannotFailOver := f.q.onlyOnce && a.isAmbiguous
+	if mayBeFrozen || cannotFailOver && ctx.Err() == nil { // the next call starts at another server
 		f.c.firstServer.Store(f.c.serverAfter(a.server))
 	}
-	if ctx.Err() != nil || len(f.untried) == 0 || f.q.onlyOnce && a.isAmbiguous {
+	if ctx.Err() != nil || len(f.untried) == 0 || cannotFailOver {
 		return false
 	}
 	if f.q.stream != nil {
