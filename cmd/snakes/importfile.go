@@ -204,11 +204,7 @@ func (i *importer) checkNode(ctx context.Context, c *client.Client) error {
 		if e.Key == "" {
 			continue
 		}
-		limited, cancel := i.withTimeout(ctx)
-		never := client.Condition{ETag: "none"} // no value has this ETag, so nothing is written
-		_, err := c.PutIf(limited, e.Key, client.Value{Data: e.Value}, never, client.Default)
-		cancel()
-		switch {
+		switch err := i.probe(ctx, c, e); {
 		case errors.Is(err, client.ErrTooLarge):
 			return fmt.Errorf("nothing was written: the value of %s has %d bytes; "+
 				"start the nodes with a larger --max-value: %w", e.Key, len(e.Value), err)
@@ -217,6 +213,20 @@ func (i *importer) checkNode(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return nil
+}
+
+// probe sends a write of e whose condition always fails. The client does not repeat a conditional
+// write that a server may have received. This one has no effect, so probe tries every server.
+func (i *importer) probe(ctx context.Context, c *client.Client, e keyfile.Entry) error {
+	never := client.Condition{ETag: "none"} // no value has this ETag
+	for untried := len(c.Servers()) - 1; ; untried-- {
+		limited, cancel := i.withTimeout(ctx)
+		_, err := c.PutIf(limited, e.Key, client.Value{Data: e.Value}, never, client.Default)
+		cancel()
+		if !errors.Is(err, client.ErrUnreachable) || untried <= 0 || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // unusedKeyLike returns a key that does not exist and starts like key, or "" if key is empty. Nodes

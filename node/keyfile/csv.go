@@ -10,6 +10,7 @@ import (
 type cell struct {
 	text     string
 	isQuoted bool
+	hadCRLF  bool // a line break in text was CRLF in the file
 }
 
 // rowScanner splits CSV into rows. Unlike encoding/csv, it reports which cells are quoted, allows
@@ -89,7 +90,9 @@ func (s *rowScanner) quotedCell(rest []byte) (cell, error) {
 			s.delimiter)
 	}
 	s.line += bytes.Count(rest[:end], []byte("\n"))
-	return cell{strings.ReplaceAll(strings.ReplaceAll(string(rest[:end]), `""`, `"`), "\r\n", "\n"), true}, nil
+	text := strings.ReplaceAll(string(rest[:end]), `""`, `"`)
+	normalized := strings.ReplaceAll(text, "\r\n", "\n")
+	return cell{text: normalized, isQuoted: true, hadCRLF: normalized != text}, nil
 }
 
 func (s *rowScanner) endsCell(c rune) bool { return c == rune(s.delimiter) || c == '\r' || c == '\n' }

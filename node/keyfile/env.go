@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -25,6 +26,7 @@ func (p *pass) readEnv() error {
 	var all []assignment
 	lastLine := make(map[string]int) // by name
 	rest := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(p.text))
+	endsWithCR := linesEndingWithCR(p.text)
 	for line := 1; rest != ""; {
 		name, value, after, err := nextVariable(rest)
 		if err != nil {
@@ -34,7 +36,12 @@ func (p *pass) readEnv() error {
 			all = append(all, assignment{name, value, line})
 			lastLine[name] = line
 		}
-		line += strings.Count(rest[:len(rest)-len(after)], "\n")
+		consumed := rest[:len(rest)-len(after)]
+		inQuotes := strings.Count(strings.TrimSuffix(consumed, "\n"), "\n") // line breaks
+		if inQuotes > 0 && (p.isCRFile || slices.Contains(endsWithCR[line-1:][:inQuotes], true)) {
+			p.notes.add(line, `%s; write \r in double quotes to keep a carriage return`, lineBreakNote)
+		}
+		line += strings.Count(consumed, "\n")
 		rest = after
 	}
 	for _, a := range all {
@@ -45,6 +52,16 @@ func (p *pass) readEnv() error {
 		}
 	}
 	return nil
+}
+
+// linesEndingWithCR reports for each line break of text whether it is CRLF or CR, as opposed to LF.
+func linesEndingWithCR(text []byte) (withCR []bool) {
+	for i, c := range text {
+		if c == '\r' || c == '\n' && (i == 0 || text[i-1] != '\r') {
+			withCR = append(withCR, c == '\r')
+		}
+	}
+	return withCR
 }
 
 // nextVariable reads one line, or more if the value is in quotes. The name is empty if the line has

@@ -6,6 +6,9 @@ import "fmt"
 // field.
 const maxNotes = 100
 
+// lineBreakNote describes the one change that both CSV and .env files make to a quoted value.
+const lineBreakNote = "a CRLF or CR line break inside quotes is imported as LF"
+
 // Note describes a part of a file that is left out or changed.
 type Note struct {
 	Line  int // of the first occurrence

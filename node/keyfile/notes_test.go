@@ -111,3 +111,23 @@ func TestUnmarkedSlashesOfEarlierExportsAreRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangedLineBreakInAValueIsReported(t *testing.T) {
+	for name, lines := range map[string][]string{
+		"a.csv":    {"key,value", "a,1", `b,"x`, `y"`, `c,"2"`},
+		"a.env":    {"# a comment", `a="\r\n"`, `b="x`, `y"`, `c="2"`},
+		"last.env": {"", "a=1", `b='x`, `y'`},
+	} {
+		for _, outside := range []string{"\n", "\r\n", "\r"} {
+			for _, inside := range []string{"\n", "\r\n", "\r"} {
+				text := strings.Join(lines[:3], outside) + inside + strings.Join(lines[3:], outside)
+				got := strings.Join(describe(t, name, text), "|")
+				isKept := strings.Contains(got, "b=x"+inside+"y")
+				isReported := strings.Contains(got, "line 3: a CRLF or CR line break inside quotes is imported as LF")
+				if isKept == isReported || strings.Contains(got, "times") {
+					t.Errorf("%s with %q: got %q, want either the original line break or one note", name, text, got)
+				}
+			}
+		}
+	}
+}

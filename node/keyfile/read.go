@@ -43,7 +43,9 @@ type Reader struct {
 	text   []byte
 	// isExplicit is set if the caller specified the format instead of having it detected.
 	isExplicit bool
-	last       *pass // the current or most recent call of Entries
+	// isCRFile is set if all lines of the file ended with CR, which text has as LF.
+	isCRFile bool
+	last     *pass // the current or most recent call of Entries
 }
 
 // NewReader returns a reader of text, which it keeps. If format is empty, it detects the format.
@@ -53,13 +55,14 @@ func NewReader(text []byte, format Format) (*Reader, error) {
 			"expected text, but the file is a workbook or is compressed; save it as CSV or decompress it")
 	}
 	text = textfile.ToUTF8(text)
-	if !bytes.ContainsRune(text, '\n') { // spreadsheets on older Macs end lines with "\r"
+	isCRFile := !bytes.ContainsRune(text, '\n')
+	if isCRFile { // spreadsheets on older Macs end lines with "\r"
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	}
 	if err := checkEncoding(text); err != nil {
 		return nil, err
 	}
-	r := &Reader{Format: format, text: text, isExplicit: format != "", last: new(pass)}
+	r := &Reader{Format: format, text: text, isExplicit: format != "", isCRFile: isCRFile, last: new(pass)}
 	if format == "" {
 		var err error
 		r.Format, err = detectFormat(text)
@@ -105,7 +108,7 @@ func FormatOf(name string) Format {
 // [*SyntaxError].
 func (r *Reader) Entries() iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		p := &pass{text: r.text, isExplicit: r.isExplicit, yield: yield}
+		p := &pass{text: r.text, isExplicit: r.isExplicit, isCRFile: r.isCRFile, yield: yield}
 		r.last = p
 		read := map[Format]func() error{
 			Lines:  p.readLines,
@@ -133,6 +136,7 @@ func (r *Reader) Notes() []Note { return r.last.notes.list }
 type pass struct {
 	text       []byte
 	isExplicit bool
+	isCRFile   bool
 	yield      func(Entry, error) bool
 	entryLine  int
 	notes      notes

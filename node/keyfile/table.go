@@ -176,5 +176,8 @@ func (p *pass) cellText(t *table, line int, c cell) string {
 	if text != c.text {
 		p.notes.add(line, "spaces around a cell are removed; put the cell in double quotes to keep them")
 	}
+	if c.hadCRLF || p.isCRFile && strings.Contains(text, "\n") {
+		p.notes.add(line, "%s; use the column base64 to keep carriage returns", lineBreakNote)
+	}
 	return unguard(text)
 }
