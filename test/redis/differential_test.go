@@ -75,12 +75,13 @@ func TestDifferential(t *testing.T) {
 }
 
 // startValkey starts an empty Valkey server on loopback and returns its address.
-func startValkey(t *testing.T) string {
+func startValkey(t *testing.T, flags ...string) string {
 	cluster.NeedPrograms(t, "valkey-server")
 	address := cluster.FreeAddress(t)
 	host, port, err := net.SplitHostPort(address)
 	cluster.Must(t, err)
-	server := exec.CommandContext(t.Context(), "valkey-server", "--bind", host, "--port", port, "--save", "", "--databases", "64")
+	flags = append(flags, "--bind", host, "--port", port, "--save", "", "--databases", "64")
+	server := exec.CommandContext(t.Context(), "valkey-server", flags...)
 	server.Dir = t.TempDir()
 	server.Env = append(os.Environ(), "LC_ALL=C") // Lua compares strings by the locale.
 	cluster.Must(t, server.Start())

@@ -259,3 +259,67 @@ func TestImportFailsOverWhenItsNodeIsKilled(t *testing.T) {
 		}
 	}
 }
+
+// awaitInfo waits until the reply to a request contains want.
+func awaitInfo(t *testing.T, c *connection, r request, want string) {
+	t.Helper()
+	cluster.Await(t, time.Minute, want, func() error {
+		if got := mustSend(c, r)[0].Text; !strings.Contains(got, want) {
+			return errors.New(got)
+		}
+		return nil
+	})
+}
+
+func TestImportFromAReplicaOrASentinel(t *testing.T) {
+	t.Parallel()
+	n := cluster.Start(t, 1).Node(0)
+	primary, replica := startValkey(t, "--repl-diskless-sync-delay", "0"), startValkey(t)
+	mustSend(connect(t, primary), request{"SET", "a", "1"})
+	c := connect(t, replica)
+	replicate := func(address string) {
+		host, port, _ := net.SplitHostPort(address) // the address is valid
+		mustSend(c, request{"REPLICAOF", host, port})
+	}
+	url := []string{"redis://" + replica}
+	unused := cluster.FreeAddress(t)
+	replicate(unused)
+	expectImport(t, n, url, 1, "it is a replica that has not synchronized with its primary at "+unused)
+	replicate(primary)
+	awaitInfo(t, c, request{"INFO"}, "master_link_status:up")
+	expectImport(t, n, url, 0, "imported 1 key")
+
+	file := filepath.Join(t.TempDir(), "sentinel.conf")
+	cluster.Must(t, os.WriteFile(file, []byte("sentinel monitor shop "+strings.Replace(primary, ":", " ", 1)+" 2\n"), 0o600))
+	sentinel := startValkey(t, file, "--sentinel")
+	for _, database := range []string{"", "/1"} {
+		expectImport(t, n, []string{"redis://" + sentinel + database}, 1, "it is a Sentinel", "shop at "+primary)
+	}
+
+	mustSend(connect(t, primary), request{"CONFIG", "SET", "requirepass", "changed"}, request{"CLIENT", "KILL", "TYPE", "replica"})
+	awaitInfo(t, c, request{"INFO"}, "master_link_status:down")
+	expectImport(t, n, url, 0, "lost its primary at "+primary, "imported 1 key")
+}
+
+func TestImportFromAReplicaInARedisCluster(t *testing.T) {
+	t.Parallel()
+	n := cluster.Start(t, 1).Node(0)
+	start := func() (address, busPort string) {
+		_, busPort, _ = net.SplitHostPort(cluster.FreeAddress(t)) // the address is valid
+		return startValkey(t, "--cluster-enabled", "yes", "--cluster-port", busPort, "--repl-diskless-sync-delay", "0"), busPort
+	}
+	primary, busPort := start()
+	replica, _ := start()
+	source, c := connect(t, primary), connect(t, replica)
+	id := mustSend(source, request{"CLUSTER", "MYID"}, request{"CLUSTER", "ADDSLOTSRANGE", "0", "16383"})[0].Text
+	host, port, _ := net.SplitHostPort(primary) // the address is valid
+	mustSend(c, request{"CLUSTER", "MEET", host, port, busPort})
+	awaitInfo(t, source, request{"CLUSTER", "INFO"}, "cluster_state:ok")
+	mustSend(source, request{"SET", "a", "1", "EX", "3600"}, request{"HSET", "b", "c", "2"})
+	awaitInfo(t, c, request{"CLUSTER", "NODES"}, id)
+	mustSend(c, request{"CLUSTER", "REPLICATE", id})
+	awaitInfo(t, c, request{"INFO"}, "master_link_status:up")
+	awaitInfo(t, c, request{"CLUSTER", "INFO"}, "cluster_state:ok")
+	expectImport(t, n, []string{"redis://" + replica}, 0, "one node of a Redis Cluster", "imported 2 keys")
+	expectSameKeys(t, source, connect(t, n.Addr()), "a", "b")
+}

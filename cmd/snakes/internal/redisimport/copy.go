@@ -62,14 +62,12 @@ type Copier struct {
 // closes the connection.
 func Open(ctx context.Context, config Config) (_ *Copier, err error) {
 	c := &Copier{config: config, tally: &tally{onSkip: config.OnSkip}}
-	c.source, err = connectSource(ctx, config.Source, config.Timeout)
+	c.source, err = dial(ctx, config.Source, config.Timeout)
 	if err != nil {
 		return nil, explainConnection(config.Source, err)
 	}
-	c.Keys, c.Notes, err = inspectSource(c.source, config.Source.Database)
-	if err != nil {
-		err = explainConnection(config.Source, err)
-	} else {
+	err = c.prepareSource()
+	if err == nil {
 		err = c.checkTarget(ctx)
 	}
 	if err != nil {

@@ -19,5 +19,6 @@
 // # Failures
 //
 // A write that fails because a node is unreachable or has no quorum is retried on the next node,
-// for up to [Config].Timeout. Losing the connection to the source ends the copy.
+// for up to [Config].Timeout. Losing the connection to the source ends the copy. A Sentinel and a
+// replica that has not synchronized are rejected, because they lack the data.
 package redisimport

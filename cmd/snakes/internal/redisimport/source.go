@@ -1,7 +1,6 @@
 package redisimport
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,24 +8,34 @@ import (
 	"io"
 	"net"
 	"strconv"
-	"strings"
 	"syscall"
-	"time"
 
 	"github.com/protocol7/snakes/node/client/redis"
 )
 
-// connectSource connects to the source and selects its database.
-func connectSource(ctx context.Context, e Endpoint, timeout time.Duration) (*conn, error) {
-	c, err := dial(ctx, e, timeout)
-	if err != nil || e.Database == 0 { // proxies and Redis Cluster may lack SELECT
-		return c, err
+// prepareSource checks that the source can be copied, selects its database and sets Keys and Notes.
+func (c *Copier) prepareSource() error {
+	e := c.config.Source
+	info, err := readInfo(c.source)
+	if err != nil {
+		return explainConnection(e, err)
 	}
-	if _, err := c.do("SELECT", strconv.Itoa(e.Database)); err != nil {
-		c.close()
-		return nil, err
+	if err := info.checkHasData(); err != nil {
+		return fmt.Errorf("cannot import from %s: %w", e, err)
 	}
-	return c, nil
+	if e.Database != 0 { // proxies and Redis Cluster may lack SELECT
+		if _, err := c.source.do("SELECT", strconv.Itoa(e.Database)); err != nil {
+			return explainConnection(e, err)
+		}
+	}
+	if info.isClustered() && info.isReplica() { // it would redirect every read to its primary
+		if _, err := c.source.do("READONLY"); err != nil {
+			return fmt.Errorf("cannot import from %s: it is a replica in a Redis Cluster, and READONLY failed: %v; "+
+				"allow that command, or import from its primary at %s", e, err, info.primary())
+		}
+	}
+	c.Keys, c.Notes = info.describe(e.Database)
+	return nil
 }
 
 // explainConnection adds the likely remedy to an error from the first commands on the source.
@@ -55,52 +64,4 @@ func explainConnection(e Endpoint, err error) error {
 	}
 	// The error is not wrapped, because the command would add advice that applies only to nodes.
 	return fmt.Errorf("connect to %s: %v%s", e, err, advice)
-}
-
-// inspectSource returns the number of keys in the database, or 0 if it is unknown, and notes on
-// data that a copy leaves out.
-func inspectSource(c *conn, database int) (keys int64, notes []string, err error) {
-	info, err := c.do("INFO")
-	rejection, isRejected := errors.AsType[redis.ServerError](err)
-	switch {
-	case isRejected && (rejection.Code() == "NOPERM" || rejection.Contains("unknown command")):
-		return 0, []string{
-			"the source does not allow INFO, so other databases, " +
-				"other cluster shards and TTLs on hash fields cannot be reported; they are not copied",
-		}, nil
-	case err != nil:
-		return 0, nil, err
-	}
-	for line := range strings.Lines(strings.Join(info, "")) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		switch number, err := strconv.Atoi(strings.TrimPrefix(name, "db")); {
-		case name == "cluster_enabled" && value == "1":
-			notes = append(notes, "the source is one node of a Redis Cluster, and only its keys are copied; "+
-				"repeat the import for each primary")
-		case err != nil:
-		case number != database:
-			notes = append(notes, fmt.Sprintf("database %d is not copied (keys: %d); "+
-				"to copy it, repeat the import with /%d in the URL", number, infoField(value, "keys"), number))
-		default:
-			keys = infoField(value, "keys")
-			// Redis and Valkey have different names for the number of hashes with field TTLs.
-			hashes := cmp.Or(infoField(value, "subexpiry"), infoField(value, "keys_with_volatile_items"))
-			if hashes > 0 {
-				notes = append(notes, fmt.Sprintf("%d of the hashes have TTLs on fields, "+
-					"which snakes does not support; the fields are copied and do not expire", hashes))
-			}
-		}
-	}
-	return keys, notes, nil
-}
-
-// infoField returns a number from a list such as "keys=2,expires=1", or 0 if it is missing.
-func infoField(list, name string) int64 {
-	for field := range strings.SplitSeq(list, ",") {
-		if text, found := strings.CutPrefix(field, name+"="); found {
-			n, _ := strconv.ParseInt(text, 10, 64) // an invalid number counts as missing
-			return n
-		}
-	}
-	return 0
 }

@@ -1,0 +1,136 @@
+package redisimport
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client/redis"
+)
+
+// serverInfo has the fields of a reply to INFO. It is nil if the server does not allow the command.
+type serverInfo map[string]string
+
+func readInfo(c *conn) (serverInfo, error) {
+	reply, err := c.do("INFO")
+	rejection, isRejected := errors.AsType[redis.ServerError](err)
+	switch {
+	case isRejected && (rejection.Code() == "NOPERM" || rejection.Contains("unknown command")):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	info := make(serverInfo)
+	for line := range strings.Lines(strings.Join(reply, "")) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		info[name] = value
+	}
+	return info, nil
+}
+
+func (i serverInfo) isClustered() bool { return i["cluster_enabled"] == "1" }
+
+func (i serverInfo) isReplica() bool { return i["role"] == "slave" || i["role"] == "replica" }
+
+func (i serverInfo) isDisconnected() bool { return i.isReplica() && i["master_link_status"] == "down" }
+
+// primary returns the address of a replica's primary.
+func (i serverInfo) primary() string { return net.JoinHostPort(i["master_host"], i["master_port"]) }
+
+// databases returns the statistics of each database that has keys, by number.
+func (i serverInfo) databases() map[int]string {
+	all := make(map[int]string)
+	for name, value := range i {
+		text, isDatabase := strings.CutPrefix(name, "db")
+		if number, err := strconv.Atoi(text); isDatabase && err == nil {
+			all[number] = value
+		}
+	}
+	return all
+}
+
+// checkHasData returns an error if the server does not have the data that the user expects, so that
+// a copy would be empty or unrelated.
+func (i serverInfo) checkHasData() error {
+	switch {
+	case cmp.Or(i["redis_mode"], i["server_mode"]) == "sentinel": // Valkey has renamed the field
+		return fmt.Errorf("it is a Sentinel, which stores no keys; %s", i.sentinelAdvice())
+	case !i.isDisconnected():
+		return nil
+	case i["master_sync_in_progress"] == "1":
+		return fmt.Errorf("it is a replica that is still copying the data of its primary at %s; "+
+			"wait until it has finished, or import from the primary", i.primary())
+	case i["master_link_down_since_seconds"] == "-1" || len(i.databases()) == 0:
+		return fmt.Errorf("it is a replica that has not synchronized with its primary at %s; import from the primary, "+
+			"or run REPLICAOF NO ONE on the replica to import the keys that it has", i.primary())
+	}
+	return nil
+}
+
+// sentinelAdvice names the primaries that a Sentinel monitors.
+func (i serverInfo) sentinelAdvice() string {
+	var primaries []string
+	for n := 0; i["master"+strconv.Itoa(n)] != ""; n++ {
+		fields := i["master"+strconv.Itoa(n)]
+		primaries = append(primaries, fmt.Sprintf("%s at %s", infoText(fields, "name"), infoText(fields, "address")))
+	}
+	if len(primaries) == 0 {
+		return "pass the URL of a Redis server"
+	}
+	return "pass the URL of the primary instead: " + strings.Join(primaries, ", or ")
+}
+
+// describe returns the number of keys in a database, or 0 if it is unknown, and notes on data that
+// a copy leaves out.
+func (i serverInfo) describe(database int) (keys int64, notes []string) {
+	if i == nil {
+		return 0, []string{
+			"the source does not allow INFO, so other databases, other cluster shards and TTLs on hash fields " +
+				"cannot be reported; they are not copied. If the source is a replica, check that it is synchronized",
+		}
+	}
+	if i.isDisconnected() {
+		notes = append(notes, fmt.Sprintf("the source is a replica that lost its primary at %s %s seconds ago; "+
+			"later writes are not copied", i.primary(), i["master_link_down_since_seconds"]))
+	}
+	if i.isClustered() {
+		notes = append(notes, "the source is one node of a Redis Cluster, and only its keys are copied; "+
+			"repeat the import for one node of each shard")
+	}
+	databases := i.databases()
+	for _, number := range slices.Sorted(maps.Keys(databases)) {
+		if number != database {
+			notes = append(notes, fmt.Sprintf("database %d is not copied (keys: %d); "+
+				"to copy it, repeat the import with /%d in the URL",
+				number, infoField(databases[number], "keys"), number))
+		}
+	}
+	own := databases[database]
+	// Redis and Valkey have different names for the number of hashes with field TTLs.
+	if hashes := cmp.Or(infoField(own, "subexpiry"), infoField(own, "keys_with_volatile_items")); hashes > 0 {
+		notes = append(notes, fmt.Sprintf("%d of the hashes have TTLs on fields, "+
+			"which snakes does not support; the fields are copied and do not expire", hashes))
+	}
+	return infoField(own, "keys"), notes
+}
+
+// infoText returns a value from a list such as "name=a,status=ok", or "" if it is missing.
+func infoText(list, name string) string {
+	for field := range strings.SplitSeq(list, ",") {
+		if text, found := strings.CutPrefix(field, name+"="); found {
+			return text
+		}
+	}
+	return ""
+}
+
+// infoField returns a number from a list such as "keys=2,expires=1", or 0 if it is missing.
+func infoField(list, name string) int64 {
+	n, _ := strconv.ParseInt(infoText(list, name), 10, 64) // an invalid number counts as missing
+	return n
+}
