@@ -63,6 +63,13 @@ func (s *Store) needsNoRemoval(key string) bool {
 // I/O, and its cost does not depend on the number of keys.
 func (s *Store) IndexMemory() index.Memory { return s.index.Memory() }
 
+// TombstoneMemory returns the number of tombstones whose keys start with prefix, and their part of
+// [Store.IndexMemory]. It does no I/O and takes one addition per 200 tombstones. After Open, it
+// returns zero until the keys are sorted.
+func (s *Store) TombstoneMemory(prefix string) (count, bytes int64) {
+	return s.index.TombstoneMemory(prefix)
+}
+
 // IndexGrowth reports whether a record of key, which must be valid, would add an entry to the
 // index, and whether that entry would need more memory than the index has allocated.
 func (s *Store) IndexGrowth(key string) (isNew, allocates bool) {

@@ -29,7 +29,11 @@ const (
 
 // Protocol is the revision of the protocol between nodes that this release implements. A node uses
 // the features of a revision only while all members report that revision or a later one.
-const Protocol = 1
+//
+//   - Revision 1 is that of release 1.2.0.
+//   - Revision 2 has the same messages. It announces that the node allows other nodes to purge
+//     tombstones early.
+const Protocol = 2
 
 // Member is what this node knows about one node.
 type Member struct {

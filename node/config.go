@@ -157,7 +157,8 @@ type Config struct {
 	ConflictAge time.Duration
 	// TombstoneAge is the time for which this node keeps a tombstone after every node is known to
 	// have it. Zero means DefaultTombstoneAge. A write that is delayed for longer than this may
-	// resurrect a deleted key.
+	// resurrect a deleted key. While memory is short and all nodes are healthy, the node keeps
+	// tombstones for a fifth of this time.
 	TombstoneAge time.Duration
 	// CheckpointBytes is the number of journal bytes between checkpoints, at least
 	// disk.MinCheckpointBytes. Zero means DefaultCheckpointBytes, which is lowered to an eighth of

@@ -132,5 +132,6 @@
 // # Files
 //
 // In dependency order: serve, node, opening, archives, http, leave, credentials, files, drain,
-// sentinel, disk, supervise, shutdown, banner, config, await, deduplog, memory.
+// sentinel, disk, supervise, shutdown, banner, config, await, deduplog, memory, indexguard,
+// tombstoneguard, earlypurge.
 package node

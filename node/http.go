@@ -61,6 +61,7 @@ func (n *Node) createServers(clock *version.Clock) {
 		Certificate:         n.certificateLifetime,
 		FileProblems:        n.fileProblems,
 		Index:               n.index.status,
+		Throttled:           n.tombstones.status,
 		ExpiryLag:           n.replication.ExpiryLag,
 		ClockUnsynchronised: n.reliesOnOwnClock,
 		ToWall:              n.replication.Replica.Time.ToWall,

@@ -89,7 +89,7 @@ func (g *indexGuard) setPressure(p memoryPressure) {
 	}
 }
 
-// admit implements replication.Config.Admit.
+// admit returns an error if the index has no memory for a record of key.
 func (g *indexGuard) admit(key string, deleted bool) error {
 	p := g.pressure.Load()
 	if p == nil {

@@ -66,6 +66,8 @@ type Node struct {
 
 	budget      memoryBudget
 	index       *indexGuard
+	tombstones  *tombstoneGuard
+	health      clusterHealth
 	peerBodies  *backpressure.Limiter // limits the memory for request and response bodies between nodes
 	connections *clientconn.Limiter
 
@@ -295,8 +297,10 @@ func copyError(data string, err error) error {
 func (n *Node) createReplication(clock *version.Clock) (err error) {
 	n.members = &members{Membership: n.membership, isSyncKnown: make(chan struct{})}
 	n.index = &indexGuard{limit: indexLimit(processMemory()), store: n.store, logger: n.logger}
+	n.tombstones = &tombstoneGuard{limit: n.index.limit, store: n.store, tokens: &n.tokens, logger: n.logger}
 	n.replication, err = replication.New(replication.Config{
-		Admit:           n.index.admit,
+		Admit:           n.admitWrite,
+		PurgeEarly:      n.purgeEarly,
 		TombstoneLimit:  n.index.tombstoneLimit,
 		Vacate:          n.membership.Vacate,
 		Store:           n.store,

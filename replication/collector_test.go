@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/storetest"
 	"github.com/protocol7/snakes/replication/version"
@@ -537,4 +538,62 @@ func TestTombstonesGoEverywhereOnceTheAwayMemberIsBack(t *testing.T) {
 		cl.wantHeld(t, "k000", "nothing", "abc")
 		cl.wantHeld(t, "k045", "v", "abc")
 	})
+}
+
+// purgingEarly is like whileCollecting, but node a purges early while isShort is set. All nodes have
+// the tombstone grave.
+func purgingEarly(t *testing.T, test func(t *testing.T, c *collecting, isShort *atomic.Bool)) {
+	t.Helper()
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		var isShort atomic.Bool
+		cl["a"].config.PurgeEarly = func(age time.Duration) bool {
+			if age != replication.MinTombstoneAge {
+				t.Errorf("asked about an age of %v, want %v", age, replication.MinTombstoneAge)
+			}
+			return isShort.Load()
+		}
+		c := collect(t, cl)
+		for id := range cl {
+			c.put(t, id, grave)
+		}
+		test(t, c, &isShort)
+	})
+}
+
+func TestAnEarlyPurgeWaitsForStabilityAndTheMinimumAge(t *testing.T) {
+	purgingEarly(t, func(t *testing.T, c *collecting, isShort *atomic.Bool) {
+		isShort.Store(true)
+		c.pull("b")
+		time.Sleep(time.Hour)
+		c.wantHeld(t, "k", "gone", "a")
+
+		time.Sleep(58 * time.Second) // so that the round begins just after the pull
+		c.pull("c")
+		time.Sleep(replication.MinTombstoneAge)
+		c.wantHeld(t, "k", "gone", "a")
+		time.Sleep(2 * time.Second)
+		c.wantHeld(t, "k", "nothing", "a")
+		if !c.memory.Collected().Has(grave.Version.Dot) {
+			t.Error("the purge was not recorded, so watches and old copies cannot detect it")
+		}
+	})
+}
+
+func TestTombstonesArePurgedEarlyOnlyWhileMemoryIsShort(t *testing.T) {
+	purgingEarly(t, func(t *testing.T, c *collecting, isShort *atomic.Bool) {
+		c.pull("b")
+		c.pull("c")
+		time.Sleep(6 * time.Minute)
+		c.wantHeld(t, "k", "gone", "a")
+		isShort.Store(true)
+		time.Sleep(time.Minute)
+		c.wantHeld(t, "k", "nothing", "a")
+	})
+}
+
+func TestTheMinimumTombstoneAgeOutlastsCallsAndPromises(t *testing.T) {
+	longestCall := kv.RequestTimeout + kv.DefaultStragglerTimeout + kv.TransferTime(64<<20)
+	if limit := max(2*longestCall, 2*kv.FenceTime); replication.MinTombstoneAge < limit {
+		t.Errorf("got %v, want at least %v", replication.MinTombstoneAge, limit)
+	}
 }

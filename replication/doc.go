@@ -46,7 +46,7 @@
 //     record.
 //   - tombstone: the record of a deletion. It is stable on a node that has pulled it from every
 //     other node that may hold a record. It is collected (dropped) once it has been stable for
-//     Config.TombstoneAge.
+//     Config.TombstoneAge, or for a fifth of that time if Config.PurgeEarly allows it.
 //   - synced, blank: a node is synced once it has all the data it should have, and from then on it
 //     counts for reads. A member saves a mark when it becomes synced. A member without the mark is
 //     blank, because its data was lost, was discarded or never existed, and it must catch up first.

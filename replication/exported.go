@@ -68,6 +68,8 @@ const (
 	DiskHangs = quorum.DiskHangs
 	// DefaultTombstoneAge is how long a tombstone is kept after every node is known to have it.
 	DefaultTombstoneAge = replica.DefaultTombstoneAge
+	// MinTombstoneAge replaces DefaultTombstoneAge while memory is short; see Config.PurgeEarly.
+	MinTombstoneAge = replica.MinTombstoneAge
 	// KeepTTL makes PutWithTTL keep the expiry time of the value that it replaces.
 	KeepTTL = coordinator.KeepTTL
 	// CopyPresent means that the member has a value.

@@ -37,3 +37,27 @@ func (x *Index) CanReuse(key string) bool {
 	defer x.mu.RUnlock()
 	return x.cells.freeLists[unitsFor(len(key))] != 0
 }
+
+// TombstoneMemory returns the number of tombstones whose keys start with prefix, and their part of
+// Memory.Used. It adds one subtotal per block of tombstones. It does not wait for the keys to be
+// sorted, and returns zero until they are.
+func (x *Index) TombstoneMemory(prefix string) (count, bytes int64) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	if x.unsorted != nil {
+		return 0, 0
+	}
+	end := prefix + "\xff" // keys are ASCII
+	for _, run := range x.tombstones.runsBetween(x.cells.sortsBefore(prefix), x.cells.sortsBefore(end)) {
+		count += run.Keys
+		bytes += run.Bytes
+	}
+	return count, bytes
+}
+
+// tombstoneMemoryOf returns what a tombstone adds to the subtotals of x.tombstones. In these, Bytes
+// is memory instead of disk space. The caller holds x.mu.
+func (x *Index) tombstoneMemoryOf(r cellRef) Usage {
+	cellBytes := int64(unitsFor(len(x.cells.key(r)))) * unit
+	return Usage{Keys: 1, Bytes: cellBytes + entryOverhead + tombstoneOverhead}
+}

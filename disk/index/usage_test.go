@@ -70,6 +70,18 @@ func checkUsage(t *rapid.T, x *Index, entries map[string]Entry, prefixes []strin
 	if got := x.Databases(); !maps.Equal(got, databases) {
 		t.Fatalf("databases: got %v, want %v", got, databases)
 	}
+	for _, prefix := range prefixes {
+		var wantCount, wantBytes int64
+		for key, e := range entries {
+			if e.Meta.Deleted && strings.HasPrefix(key, prefix) {
+				wantCount++
+				wantBytes += int64(unitsFor(len(key)))*unit + entryOverhead + tombstoneOverhead
+			}
+		}
+		if count, bytes := x.TombstoneMemory(prefix); count != wantCount || bytes != wantBytes {
+			t.Fatalf("%q: got %d tombstones in %d bytes, want %d in %d", prefix, count, bytes, wantCount, wantBytes)
+		}
+	}
 	sorted := slices.Sorted(maps.Keys(usage))
 	for _, prefix := range prefixes {
 		var want Usage

@@ -130,6 +130,9 @@ type Config struct {
 	Certificate func() *client.Lifetime
 	// FileProblems returns the errors of configuration files that could not be reloaded.
 	FileProblems func() []string
+	// Throttled returns the applications whose new keys are rejected because of their tombstones.
+	// It may be nil.
+	Throttled func() []client.Throttled
 	// RedisRejections returns the recently rejected Redis commands. It may be nil.
 	RedisRejections func() []client.RedisRejection
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may

@@ -119,7 +119,7 @@ func (a *API) Ready() error {
 
 func (a *API) getMetrics(w *web.Response, r *http.Request, _ arguments) error {
 	var text bytes.Buffer
-	if err := a.Metrics.Write(&text); err != nil {
+	if err := a.Metrics.WriteFor(&text, a.policy.Grant); err != nil {
 		return err
 	}
 	return w.Send(http.StatusOK, metrics.ContentType, text.Bytes())

@@ -29,7 +29,7 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 	if present {
 		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.View()))
 	}
-	view := a.View()
+	view := RestrictView(a.View(), a.policy.Grant)
 	view.Access = a.describeAccess(w.Grant)
 	if a.MayChangeCluster(r) { // only administrators need to know the path
 		view.Disk.Directory = a.Directory
@@ -71,6 +71,9 @@ func (a *API) View() client.Members {
 	body.ForeignNodes = s.Foreign
 	if a.Index != nil {
 		body.Index = a.Index()
+	}
+	if a.Throttled != nil {
+		body.Throttled = a.Throttled()
 	}
 	if a.ExpiryLag != nil {
 		body.ExpiryLag = a.ExpiryLag().Seconds()

@@ -2,7 +2,9 @@ package api
 
 import (
 	"maps"
+	"slices"
 
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/token"
@@ -43,6 +45,24 @@ func (a *API) checkScope(key string) error {
 	return a.policy.CheckRead(key)
 }
 
+// RestrictView returns a node's view without the applications that viewer may not see. It does not
+// modify the slices of view. Every field of client.Members that names a token must be
+// filtered here.
+func RestrictView(view client.Members, viewer token.Grant) client.Members {
+	if viewer.Prefix == "" {
+		return view
+	}
+	var throttled []client.Throttled
+	for _, t := range view.Throttled {
+		if slices.Contains(t.Tokens, viewer.Name) {
+			t.Tokens = []string{viewer.Name}
+			throttled = append(throttled, t)
+		}
+	}
+	view.Throttled = throttled
+	return view
+}
+
 // scopedChanges confines watches to the scope of a policy.
 type scopedChanges struct {
 	policy *access.Policy
@@ -70,11 +90,18 @@ type scopedEvents struct {
 	all    eventLog
 }
 
-// After removes foreign keys from the events, and also error texts, which may quote a key.
+// After removes foreign keys from the events, and also error texts, which may quote a key. For a
+// token with a scope, it also omits the events that name another token.
 func (e scopedEvents) After(number uint64) ([]events.Event, <-chan struct{}) {
 	kept, changed := e.all.After(number)
 	if e.policy.Grant.ReachesAll() {
 		return kept, changed
+	}
+	if viewer := e.policy.Grant; viewer.Prefix != "" {
+		kept = slices.DeleteFunc(kept, func(event events.Event) bool {
+			name := event.Fields["token"]
+			return name != "" && name != viewer.Name
+		})
 	}
 	for i := range kept {
 		kept[i].Fields = maps.Clone(kept[i].Fields)

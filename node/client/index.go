@@ -1,5 +1,7 @@
 package client
 
+import "strings"
+
 // Index is the memory that a node uses for its index of keys and tombstones, in bytes.
 type Index struct {
 	// Used is an estimate for the current keys and tombstones. New keys are rejected when it
@@ -12,4 +14,25 @@ type Index struct {
 	// Rejecting is set while the node rejects new keys, because it or another member has no memory
 	// for them.
 	Rejecting bool `json:"rejecting,omitempty"`
+}
+
+// Throttled is an application that may not create keys on a node, because the tombstones of its
+// deleted and expired keys take too much memory.
+type Throttled struct {
+	// Tokens has the names of the write tokens for the application's scope. A token without a name
+	// appears as its role. It is empty for keys that are outside the scopes of all write tokens.
+	Tokens []string `json:"tokens"`
+	// Tombstones is the number of tombstones in the scope.
+	Tombstones uint64 `json:"tombstones"`
+}
+
+// Label names the application for use in a sentence, as in "the application with the token shop".
+func (t Throttled) Label() string {
+	switch len(t.Tokens) {
+	case 0:
+		return "an application without a write token"
+	case 1:
+		return "the application with the token " + t.Tokens[0]
+	}
+	return "the application with the tokens " + strings.Join(t.Tokens, ", ")
 }

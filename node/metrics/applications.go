@@ -86,13 +86,12 @@ type Applications struct {
 	databases table[int, *trafficCounter]
 }
 
-// AddApplications sets the sources of [Metrics.Applications] and registers its metrics. grants
+// AddApplications sets the sources of [Metrics.Applications] and enables its metrics. grants
 // returns the current tokens, and is nil if the node has none. AddApplications must be called once,
 // before the first request.
 func (m *Metrics) AddApplications(store UsageStore, grants func() []token.Grant) {
 	m.Applications.store = store
 	m.Applications.grants = grants
-	m.registry.MustRegister(m.Applications)
 }
 
 // NameOf returns the name under which the holder of a grant appears in metrics and CLIENT LIST.
@@ -279,14 +278,20 @@ func keepLargest(databases map[int]disk.Usage) map[int]disk.Usage {
 	return databases
 }
 
+// applicationSource collects the metrics of the applications that one viewer may see.
+type applicationSource struct {
+	*Applications
+	viewer token.Grant
+}
+
 // Describe implements prometheus.Collector. It describes nothing, because the series change with
 // the tokens and databases.
-func (a *Applications) Describe(chan<- *prometheus.Desc) {}
+func (applicationSource) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (a *Applications) Collect(ch chan<- prometheus.Metric) {
+func (a applicationSource) Collect(ch chan<- prometheus.Metric) {
 	w := metricWriter(ch)
-	viewer := token.Grant{Role: token.Monitor}
+	viewer := a.viewer
 	w.writeCounter("keys_expired_total", "Expired values that were removed from this node.", a.Expired())
 	for _, r := range a.Tokens(viewer) {
 		for protocol, t := range map[Protocol]Traffic{ProtocolHTTP: r.HTTP, ProtocolRedis: r.Redis} {

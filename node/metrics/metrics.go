@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/common/expfmt"
+
+	"github.com/protocol7/snakes/node/token"
 )
 
 // ContentType is the content type of the text from Write.
@@ -57,8 +59,15 @@ func (m *Metrics) ObserveSync(took time.Duration) { m.syncs.Observe(took.Seconds
 
 // Write writes all metrics in the Prometheus text format. If gathering or encoding them fails, it
 // writes nothing.
-func (m *Metrics) Write(w io.Writer) error {
-	families, err := m.registry.Gather()
+func (m *Metrics) Write(w io.Writer) error { return m.WriteFor(w, token.Grant{Role: token.Monitor}) }
+
+// WriteFor is like Write, but omits other applications if viewer has a scope.
+func (m *Metrics) WriteFor(w io.Writer, viewer token.Grant) error {
+	applications := prometheus.NewRegistry()
+	if m.Applications.store != nil { // set by AddApplications
+		applications.MustRegister(applicationSource{m.Applications, viewer})
+	}
+	families, err := prometheus.Gatherers{m.registry, applications}.Gather()
 	if err != nil {
 		return fmt.Errorf("gather metrics: %w", err)
 	}

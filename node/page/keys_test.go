@@ -201,7 +201,7 @@ func TestATokenSeesOnlyItsScope(t *testing.T) {
 	// Open pages share frames.
 	p := node.page()
 	defer p.Close()
-	f, _ := p.currentFrame(t.Context(), 0)
+	f, _ := p.currentFrame(t.Context(), token.Grant{}, 0)
 	for text, want := range map[string]bool{"the-token-that-reads": true, "the-token-of-the-shop": false, "the-token-of-prometheus": false} {
 		if got := strings.Contains(p.partsFor(set.Lookup(text), f)["events"], "10/private"); got != want {
 			t.Errorf("%s: live updates show the key: %t, want %t", text, got, want)

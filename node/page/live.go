@@ -17,18 +17,23 @@ const (
 )
 
 // currentFrame returns a frame that is at most maxAge old. Only one request at a time renders a
-// frame, and the others reuse it. It returns false if ctx is done first.
-func (p *Page) currentFrame(ctx context.Context, maxAge time.Duration) (frame, bool) {
+// frame, and the others reuse it. All viewers without a scope share one frame. It returns false if
+// ctx is done first.
+func (p *Page) currentFrame(ctx context.Context, viewer token.Grant, maxAge time.Duration) (frame, bool) {
+	if viewer.Prefix == "" {
+		viewer = token.Grant{Role: token.Read}
+	}
 	select {
 	case p.frameLock <- struct{}{}:
 	case <-ctx.Done():
 		return frame{}, false
 	}
 	defer func() { <-p.frameLock }()
-	if time.Since(p.lastFrame.at) > maxAge {
-		s := p.loadState(ctx, token.Grant{Role: token.Read})
+	maps.DeleteFunc(p.lastFrames, func(_ token.Grant, f frame) bool { return time.Since(f.at) > updateInterval })
+	if time.Since(p.lastFrames[viewer].at) > maxAge {
+		s := p.loadState(ctx, viewer)
 		word := headline(s.Verdict)
-		p.lastFrame = frame{
+		p.lastFrames[viewer] = frame{
 			at:    s.Now,
 			title: windowTitle(s),
 			icon:  assetPath(iconName(word)),
@@ -36,7 +41,7 @@ func (p *Page) currentFrame(ctx context.Context, maxAge time.Duration) (frame, b
 			parts: renderParts(s),
 		}
 	}
-	return p.lastFrame, true
+	return p.lastFrames[viewer], true
 }
 
 // liveUpdate is a message to an open page. page.js reads it.
@@ -63,7 +68,7 @@ func (p *Page) streamUpdates(w *web.Response, r *http.Request) error {
 	s.AddField("retry", "1000") // milliseconds
 	var sent map[string]string
 	for maxAge := minUpdateInterval; maxAge > 0; maxAge = p.awaitUpdate(ctx) {
-		f, ok := p.currentFrame(ctx, maxAge)
+		f, ok := p.currentFrame(ctx, w.Grant, maxAge)
 		if !ok {
 			return nil
 		}
@@ -81,8 +86,8 @@ func (p *Page) streamUpdates(w *web.Response, r *http.Request) error {
 	return nil
 }
 
-// partsFor returns the parts of f as the holder of grant may see them. Frames are rendered for
-// users who may read all keys, and events can contain key names.
+// partsFor returns the parts of f as the holder of grant may see them. The shared frame is rendered
+// for users who may read all keys, and events can contain key names.
 func (p *Page) partsFor(grant token.Grant, f frame) map[string]string {
 	if grant.ReachesAll() {
 		return f.parts

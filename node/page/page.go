@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/node/web"
 )
 
@@ -18,14 +19,19 @@ type Page struct {
 	views   *viewCache
 	history history
 
-	frameLock chan struct{} // guards lastFrame; a channel, so that waiting can be cancelled
-	lastFrame frame
+	frameLock  chan struct{}         // guards lastFrames; a channel, so that waiting can be cancelled
+	lastFrames map[token.Grant]frame // by the grant that they were rendered for
 }
 
 // New returns the web UI for the node that a serves. fetchView fetches the view of the member with
 // the given ID.
 func New(a *api.API, fetchView func(ctx context.Context, id string) (client.Members, error)) *Page {
-	return &Page{api: a, views: newViewCache(fetchView), frameLock: make(chan struct{}, 1)}
+	return &Page{
+		api:        a,
+		views:      newViewCache(fetchView),
+		frameLock:  make(chan struct{}, 1),
+		lastFrames: make(map[token.Grant]frame),
+	}
 }
 
 // Close cancels the requests to other members and waits for them.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/errkind"
@@ -79,7 +80,7 @@ type lookup struct {
 // loadState returns the current state, restricted to what grant allows. It waits at most viewWait
 // for other members.
 func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
-	own := p.api.View()
+	own := api.RestrictView(p.api.View(), grant)
 	s := state{
 		Members: own,
 		Now:     time.Now(),
@@ -89,6 +90,9 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 	}
 	s.Events = p.latestEvents(grant, maxEvents)
 	views := p.fetchViews(ctx, own)
+	for i := range views {
+		views[i].Members = api.RestrictView(views[i].Members, grant)
+	}
 	for i, m := range own.Members {
 		status, found := p.api.Monitor.Peer(m.ID)
 		s.Rows = append(s.Rows, row{

@@ -38,9 +38,10 @@ const (
 
 // Codes for memory.
 const (
-	CodeMemoryLow    Code = "memory-low"
-	CodeMemoryFull   Code = "memory-full"
-	CodeExpiryBehind Code = "expiry-behind"
+	CodeMemoryLow         Code = "memory-low"
+	CodeMemoryFull        Code = "memory-full"
+	CodeTooManyTombstones Code = "too-many-tombstones"
+	CodeExpiryBehind      Code = "expiry-behind"
 )
 
 // Codes for disks.

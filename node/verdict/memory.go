@@ -27,8 +27,34 @@ func (c *cluster) memoryProblems() (problems []Problem) {
 			})
 		}
 	}
+	problems = append(problems, c.throttledProblems()...)
 	for _, n := range c.responding {
 		problems = append(problems, c.indexProblems(n)...)
+	}
+	return problems
+}
+
+// throttledProblems returns one warning for each application that has too many tombstones. All
+// nodes have about the same tombstones, so it names only the first node that reports it.
+func (c *cluster) throttledProblems() (problems []Problem) {
+	reported := make(map[string]bool)
+	for _, n := range c.responding {
+		for _, t := range n.view.Throttled {
+			if reported[t.Label()] {
+				continue
+			}
+			reported[t.Label()] = true
+			problems = append(problems, Problem{
+				Code: CodeTooManyTombstones,
+				Word: OK,
+				Node: n.name(),
+				What: fmt.Sprintf("%s rejects new keys of %s, whose deleted and expired keys have left %s. "+
+					"The remaining memory is reserved for other applications.",
+					c.label(n), t.Label(), Count(int(t.Tombstones), "tombstone", "tombstones")),
+				Do: "Make the application reuse key names or create fewer keys, or restart the nodes with more " +
+					"memory. The tombstones are purged within minutes, unless a member is down.",
+			})
+		}
 	}
 	return problems
 }
@@ -41,7 +67,7 @@ func (c *cluster) indexProblems(n *node) (problems []Problem) {
 	do := "Restart the node with more memory, or reduce the number of keys."
 	if n.view.Tombstones > n.self.Keys {
 		do = "Restart the node with more memory, or reduce the rate of deleted and expiring keys. " +
-			"Their tombstones are purged after about ten minutes, " +
+			"Their tombstones are purged after two to twelve minutes, " +
 			"or later while a member is down."
 	}
 	switch {

@@ -52,3 +52,19 @@ func TestAVacantSeatIsExplained(t *testing.T) {
 		t.Errorf("got %q", v.Problems[0].What)
 	}
 }
+
+func TestEachApplicationWithTooManyTombstonesIsNamedOnce(t *testing.T) {
+	all := views("a:+++|w", "b:+++|w", "c:+++|w")
+	shop := client.Throttled{Tokens: []string{"shop"}, Tombstones: 900}
+	all[0].Members.Throttled = []client.Throttled{shop}
+	all[1].Members.Throttled = []client.Throttled{shop, {Tokens: []string{"blog", "wiki"}, Tombstones: 800}}
+	v := Of(all, now)
+	if v.Word != OK || len(v.Problems) != 2 {
+		t.Fatalf("got %s with %+v, want two warnings", v.Word, v.Problems)
+	}
+	for i, want := range []string{"token shop, whose deleted and expired keys have left 900", "tokens blog, wiki"} {
+		if p := v.Problems[i]; p.Code != CodeTooManyTombstones || !strings.Contains(p.What, want) {
+			t.Errorf("got %+v, want %q", p, want)
+		}
+	}
+}

@@ -29,7 +29,8 @@ const (
 // It works in rounds. A round starts with the stable tombstones (see stability) that are not in an
 // earlier round. After this process has run for another Config.TombstoneAge, the round drops those
 // that are still stable. Rounds overlap, because waiting for an earlier round to finish would
-// double the memory that tombstones use.
+// double the memory that tombstones use. Config.PurgeEarly can shorten the wait, but never affects
+// which tombstones are stable.
 type Collector struct {
 	cfg config
 
@@ -127,11 +128,17 @@ func (c *Collector) advanceRounds(ctx context.Context, passed time.Duration) {
 	for _, round := range c.rounds {
 		round.age += passed
 	}
-	for len(c.rounds) > 0 && c.rounds[0].age >= c.cfg.TombstoneAge {
+	for len(c.rounds) > 0 && c.isDue(c.rounds[0]) {
 		c.dropTombstones(ctx, c.rounds[0])
 		c.rounds = slices.Delete(c.rounds, 0, 1)
 	}
 	c.beginRound()
+}
+
+// isDue reports whether a round is old enough to drop its tombstones.
+func (c *Collector) isDue(round *collection) bool {
+	early := c.cfg.TombstoneAge / replica.EarlyAgeDivisor
+	return round.age >= c.cfg.TombstoneAge || round.age >= early && c.cfg.PurgeEarly(early)
 }
 
 // beginRound starts a round, unless every stable tombstone is already in one. It first saves the

@@ -55,7 +55,8 @@
 //
 // A tombstone is stable once this node has pulled it from every other node, in either way. The
 // Collector drops it after it has been stable for Config.TombstoneAge, when no older write can be
-// in flight.
+// in flight. While memory is short and all nodes are healthy, a fifth of that age is enough; see
+// Config.PurgeEarly.
 //
 // # Invariants
 //

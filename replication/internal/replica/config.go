@@ -19,6 +19,11 @@ const (
 	// older write of the key that stayed in flight for longer would resurrect the key. Requests
 	// have much shorter deadlines, after which Peers stops sending them.
 	DefaultTombstoneAge = 10 * time.Minute
+	// EarlyAgeDivisor is the factor by which Config.PurgeEarly shortens Config.TombstoneAge.
+	EarlyAgeDivisor = 5
+	// MinTombstoneAge replaces DefaultTombstoneAge while tombstones are purged early. It outlasts
+	// every call to a replica, and every promise that was made before the tombstone was stable.
+	MinTombstoneAge = DefaultTombstoneAge / EarlyAgeDivisor
 	// AgeSteps is the number of times that repair.Collector wakes up per Config.TombstoneAge.
 	AgeSteps = 10
 	// DefaultConflictAge is how long a conflicting value is kept.
@@ -48,6 +53,11 @@ type Config struct {
 	// that was delayed for that long can resurrect a deleted key. With a higher value, tombstones
 	// use memory and disk space for longer.
 	TombstoneAge time.Duration
+	// PurgeEarly reports whether tombstones should be dropped at the given age, which is a fifth of
+	// TombstoneAge, because memory is short. It must return false unless every node, including this
+	// one, has been running and reachable for that long, and none of them relies on the full age.
+	// It must not block. nil means never.
+	PurgeEarly func(age time.Duration) bool
 	// TombstoneLimit returns the maximum number of tombstones that this node keeps for one absent
 	// node. If there are more, and the node has been absent for TombstoneAge, Vacate is called with
 	// its id. Vacate makes the members remove that id permanently, and replace it by a Vacant one
@@ -122,6 +132,9 @@ func (cfg Config) WithDefaults() Config {
 	cfg.LocalQueueBytes = cmp.Or(cfg.LocalQueueBytes, 64<<20)
 	if cfg.OnRollback == nil {
 		cfg.OnRollback = func(error) {}
+	}
+	if cfg.PurgeEarly == nil {
+		cfg.PurgeEarly = func(time.Duration) bool { return false }
 	}
 	if cfg.Admit == nil {
 		cfg.Admit = func(string, bool) error { return nil }

@@ -14,8 +14,8 @@ import (
 )
 
 // tombstoneHorizon is how long after WATCH a missing record proves that the key was not written in
-// between. Replicas keep a tombstone at least twice as long.
-const tombstoneHorizon = replication.DefaultTombstoneAge / 2
+// between. Replicas keep a tombstone at least twice as long, even if their memory is short.
+const tombstoneHorizon = replication.MinTombstoneAge / 2
 
 // ErrSkipped is the error of the commands in a transaction that follow a failed one.
 const ErrSkipped = errreply.Error("ERR not executed, because an earlier command of the transaction failed")

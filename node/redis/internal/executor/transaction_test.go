@@ -20,6 +20,7 @@ func TestWatchAndPurgedTombstones(t *testing.T) {
 		{"never written", Watch{since: recently}, replication.Record{}, true},
 		{"the tombstone was purged", Watch{version: first, since: recently}, replication.Record{}, true},
 		{"a later tombstone may have been purged", Watch{since: longAgo}, replication.Record{}, false},
+		{"it may have been purged early", Watch{since: recently.Add(-replication.MinTombstoneAge)}, replication.Record{}, false},
 		{"the same tombstone", Watch{version: first, since: longAgo}, replication.Record{Version: first, Deleted: true}, true},
 		{"another tombstone", Watch{version: first, since: recently}, replication.Record{Version: second, Deleted: true}, false},
 		{"deleted and purged", Watch{exists: true, version: first, since: recently}, replication.Record{}, false},

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/replication"
+)
+
+func TestEarlyPurgingNeedsAnUninterruptedHealthyPeriod(t *testing.T) {
+	const age = replication.MinTombstoneAge
+	healthy := membership.Member{Enrolled: true, Live: true, Protocol: membership.Protocol}
+	observeFor := func(n *Node, d time.Duration, other membership.Member) {
+		for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(diskStateInterval) {
+			n.health.observe([]membership.Member{healthy, other, {Name: "waits to join"}})
+		}
+	}
+	for name, interrupt := range map[string]func(n *Node){
+		"a member is down": func(n *Node) {
+			observeFor(n, time.Second, membership.Member{Enrolled: true, Protocol: membership.Protocol})
+		},
+		"a member runs 1.2.0": func(n *Node) { observeFor(n, time.Second, membership.Member{Enrolled: true, Live: true, Protocol: 1}) },
+		"this node is paused": func(*Node) { time.Sleep(10 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := &Node{tombstones: new(tombstoneGuard)}
+				want := func(allowed bool, when string) {
+					t.Helper()
+					if got := n.purgeEarly(age); got != allowed {
+						t.Errorf("%s: purges early = %t", when, got)
+					}
+				}
+				observeFor(n, age, membership.Member{Enrolled: true, Vacant: true})
+				want(false, "with enough memory")
+				n.tombstones.isShort.Store(true)
+				want(true, "with a vacant seat")
+				interrupt(n)
+				want(false, "during the interruption")
+				observeFor(n, age-time.Second, healthy)
+				want(false, "soon after the interruption")
+				observeFor(n, time.Second, healthy)
+				want(true, "long after the interruption")
+			})
+		})
+	}
+}
