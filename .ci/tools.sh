@@ -20,6 +20,7 @@ install_e2e_tools() {
   unpack_debian prometheus usr/bin/prometheus usr/bin/promtool || status=1
   unpack_debian prometheus-redis-exporter usr/bin/prometheus-redis-exporter || status=1
   install_conda tofu opentofu || status=1
+  install_conda weed seaweedfs=4.18 || status=1
   install_conda valkey-server valkey-server=9.1 || status=1
   return $status
 }

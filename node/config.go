@@ -164,6 +164,18 @@ type Config struct {
 	// disk.MinCheckpointBytes. Zero means DefaultCheckpointBytes, which is lowered to an eighth of
 	// the available memory. See disk.Config.
 	CheckpointBytes int64
+	// BackupTo enables scheduled backups. It is an existing directory or s3://BUCKET/PREFIX, with the
+	// optional URL parameters endpoint and region. S3 credentials come from the AWS environment
+	// variables or credential files. All nodes should have the same backup settings.
+	BackupTo string
+	// BackupInterval is the time between the cluster's scheduled backups, at least a second. Zero
+	// means DefaultBackupInterval.
+	BackupInterval time.Duration
+	// BackupKeep is the number of scheduled backups to retain. Zero means DefaultBackupKeep.
+	BackupKeep int
+	// BackupRecipients lists the age public keys to which scheduled backups are encrypted. Each
+	// element may be a comma-separated list. Empty means no encryption.
+	BackupRecipients []string
 	// DrainTimeout limits the duration of a graceful shutdown. Zero means DefaultDrainTimeout. Two
 	// seconds, or half of the timeout if that is less, are reserved for notifying the other
 	// members, and the rest is for requests in progress. A value below 0.6 s shortens only the wait
@@ -263,6 +275,7 @@ func (c Config) Validate() error {
 	addIf(c.DrainTimeout < 0, "drain timeout %v is negative", c.DrainTimeout)
 	addIf(len(c.Version) > 32, "version %q is longer than 32 bytes", c.Version)
 	problems = append(problems, c.addressProblems()...)
+	problems = append(problems, c.backupProblems()...)
 	if problems == nil {
 		return nil
 	}

@@ -35,6 +35,7 @@
 //     queries.
 //   - The LinkProber of package peer, with one goroutine per link being tested.
 //   - The Elector of package sentinel, which tracks how long this node has been healthy.
+//   - The Tracker of package backups, and its Scheduler if scheduled backups are configured.
 //   - notifyStatus and feedWatchdog, if there is a supervisor.
 //
 // All except the server exit when their context is done. More goroutines start while the node runs:
@@ -132,6 +133,6 @@
 // # Files
 //
 // In dependency order: serve, node, opening, archives, http, leave, credentials, files, drain,
-// sentinel, disk, supervise, shutdown, banner, config, await, deduplog, memory, indexguard,
+// sentinel, backups, disk, supervise, shutdown, banner, config, await, deduplog, memory, indexguard,
 // tombstoneguard, earlypurge.
 package node

@@ -25,7 +25,9 @@ import (
 func (n *Node) createServers(clock *version.Clock) {
 	log := n.cfg.Logger.Named("http")
 	n.streams = web.NewStreams()
+	n.backups = n.newBackupTracker()
 	n.api = api.New(api.Config{
+		Backups:             n.backups,
 		Quotas:              access.NewQuotas(n.store, n.logger.Named("http")),
 		Self:                n.id,
 		Name:                n.membership.Name,

@@ -21,6 +21,7 @@ import (
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/backups"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/sentinel"
 	"github.com/protocol7/snakes/node/metrics"
@@ -55,6 +56,7 @@ type Node struct {
 	members     *members
 	replication *replication.Node
 	elector     *sentinel.Elector
+	backups     *backups.Tracker
 
 	api            *api.API     // the HTTP API for clients
 	page           *page.Page   // the web UI
@@ -388,6 +390,8 @@ func (n *Node) Run(ctx context.Context) error {
 		running.Go(func() { n.logAdvice(background) })
 		running.Go(func() { n.links.Run(background) })
 		running.Go(func() { n.elector.Run(background) })
+		running.Go(func() { n.backups.Run(background) })
+		running.Go(func() { n.runBackups(background) })
 		if n.beacon != nil {
 			running.Go(func() { n.beacon.Answer(background) })
 		}

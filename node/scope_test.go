@@ -227,7 +227,7 @@ var routesWithoutInput = strings.Fields(`/ /-/ /-/openapi.json /-/healthy /-/rea
 // examplesFor returns the requests that exercise a route, or nil if the route is unknown.
 func examplesFor(method, path string, role token.Role) []string {
 	switch {
-	case role == token.Admin, slices.Contains(routesWithoutInput, path):
+	case role == token.Admin, path == "/-/backup", slices.Contains(routesWithoutInput, path):
 		return []string{path}
 	case method == http.MethodHead:
 		method = http.MethodGet
@@ -275,7 +275,7 @@ func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
 						target, body, _ := strings.Cut(request, " ")
 						answer := n.askAs(t, text, method, target, body)
 						check(method+" "+request, answer)
-						mustFail := role == token.Admin || namesKey && !strings.HasPrefix(path, "/-/ui")
+						mustFail := role == token.Admin || path == "/-/backup" || namesKey && !strings.HasPrefix(path, "/-/ui")
 						if mustFail && !strings.HasPrefix(answer, "403") {
 							t.Errorf("%s %s: got %.200s, want 403", method, request, answer)
 						}

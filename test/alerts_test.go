@@ -142,6 +142,21 @@ func TestASecondClusterPagesOnlyIfTheContactLasts(t *testing.T) {
 	}, true, firing{"SnakesTwoClusters", "lasting"})
 }
 
+func TestBackupAlertsUseTheNewestBackupOfAnyNode(t *testing.T) {
+	t.Parallel()
+	const ageA, ageB = `snakes_backup_age_seconds{instance="a"}`, `snakes_backup_age_seconds{instance="b"}`
+	const interval = `snakes_backup_interval_seconds{instance="a"}`
+	overdue := firing{"SnakesBackupOverdue", ""}
+	checkAlerts(t, map[string]string{interval: "3600+0x1800", ageA: "0+60x1800", ageB: "7000+0x1800"}, true)
+	checkAlerts(t, map[string]string{
+		interval: "3600+0x1800", ageA: "0+60x1800",
+		`snakes_backups_total{instance="a",kind="scheduled",result="failed"}`: "0+0x60 1+0x1740",
+	}, true, overdue, firing{"SnakesBackupFailed", "a"})
+	// Without a schedule, manual backups may be two days old.
+	checkAlerts(t, map[string]string{interval: "0+0x1800", ageA: "0+60x1800"}, true)
+	checkAlerts(t, map[string]string{interval: "0+0x1800", ageA: "86400+60x1800"}, true, overdue)
+}
+
 // The metrics of unreachable nodes are stale, so only their absence can trigger an alert.
 func TestSomebodyIsPagedWhenNoNodeAnswers(t *testing.T) {
 	t.Parallel()

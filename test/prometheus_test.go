@@ -65,6 +65,9 @@ func TestDashboardAndAlertsAskForMetricsThatThereAre(t *testing.T) {
 	if status, text, err := overTLS(client, n, http.MethodPut, "/foo", "x"); err != nil || status != http.StatusCreated {
 		t.Fatalf("PUT: got %d %s, %v; want 201", status, text, err)
 	}
+	if status, _, err := overTLS(client, n, http.MethodGet, "/-/backup", ""); err != nil || status != http.StatusOK {
+		t.Fatalf("backup: got %d, %v; want 200", status, err)
+	}
 	applications := scrapeAsMonitor(t, startApplications(t)) // these metrics need tokens and Redis clients
 	asked := allExpressions(t)
 	if len(asked) < 40 {
@@ -121,7 +124,6 @@ type prometheus struct{ url string }
 // startPrometheus starts a Prometheus server that scrapes the targets and evaluates the alerts.
 func startPrometheus(t *testing.T, every time.Duration, targets ...string) *prometheus {
 	t.Helper()
-	dir := t.TempDir()
 	rules, err := filepath.Abs(rulesFile)
 	must(t, err)
 	config := fmt.Sprintf(`global: {scrape_interval: %[1]v, scrape_timeout: %[1]v, evaluation_interval: %[1]v}
@@ -131,23 +133,35 @@ scrape_configs:
     metrics_path: /-/metrics
     static_configs: [{targets: ["%[3]s"]}]
 `, every, rules, strings.Join(targets, `", "`))
+	return startPrometheusIn(t, t.TempDir(), config)
+}
+
+// startPrometheusIn starts a Prometheus server with a configuration whose paths are relative to dir.
+func startPrometheusIn(t *testing.T, dir, config string) *prometheus {
+	t.Helper()
 	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
 	address := cluster.FreeAddress(t)
-	log, err := os.Create(filepath.Join(dir, "log"))
-	must(t, err)
 	cmd := exec.Command("prometheus", "--config.file="+filepath.Join(dir, "prometheus.yml"), "--web.listen-address="+address,
 		"--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--log.level=warn")
+	startServer(t, cmd, filepath.Join(dir, "log"))
+	return &prometheus{"http://" + address}
+}
+
+// startServer starts a program that is killed when the test ends. A failed test shows its log.
+func startServer(t *testing.T, cmd *exec.Cmd, logFile string) {
+	t.Helper()
+	log, err := os.Create(logFile)
+	must(t, err)
 	cmd.Stdout, cmd.Stderr = log, log
 	must(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill() // its data is not needed
 		_ = cmd.Wait()         // the error only reports the kill
 		if t.Failed() {
-			t.Logf("prometheus:\n%s", readFile(t, log.Name()))
+			t.Logf("%s:\n%s", cmd.Args[0], readFile(t, log.Name()))
 		}
 		_ = log.Close() // only read from now on
 	})
-	return &prometheus{"http://" + address}
 }
 
 // query returns the labels of each result of an expression.

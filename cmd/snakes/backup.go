@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/internal/backupstore"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 )
@@ -18,10 +18,15 @@ import (
 func (r *remoteCommands) newBackupCommand() *cobra.Command {
 	var scope backup.Scope
 	var level string
+	var publicKeys []string
 	cmd := &cobra.Command{
 		Use: "backup FILE|-", Short: "Back up all keys to a file",
 		Long: `Writes all keys, values and tombstones of the running cluster to FILE, or to standard output with
 "-". The backup includes every write that a majority acknowledged before the backup started.
+
+FILE can also be a directory, s3://BUCKET/OBJECT or s3://BUCKET/PREFIX/. In a directory or below a
+prefix, the backup gets a unique name. S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or an AWS
+credentials file, and AWS_ENDPOINT_URL for services other than Amazon's.
 
 --db and --prefix back up the keys of one application. If the cluster has lost its majority, -r 1
 backs up the node at --server alone, and marks the backup as possibly incomplete.
@@ -38,33 +43,36 @@ unless --yes is given.
 				return err
 			}
 			options := client.BackupOptions{Keys: client.KeySelection(scope), Local: isLocal}
-			var target backupTarget = outputTarget{r.stdout}
-			if args[0] == "-" && isTerminal(r.stdout) {
-				return usageErrorf(cmd,
-					"cannot write a backup to a terminal; specify a FILE or redirect standard output")
+			recipients, err := backupstore.ParseRecipients(publicKeys)
+			if err != nil {
+				return usageErrorf(cmd, "--recipient %v", err)
 			}
-			if args[0] != "-" {
-				if target, err = r.createFileTarget(cmd.Context(), args[0]); err != nil {
-					return err
-				}
+			target, err := r.createTarget(cmd, args[0], scope.IsAll() && !isLocal, len(recipients) > 0)
+			if err != nil {
+				return err
 			}
 			defer target.discard()
 			return r.withClient(cmd.Context(), func(c *client.Client) error {
-				return r.saveBackup(cmd.Context(), c, target, options, r.idleTimeout(cmd))
+				return r.saveBackup(cmd.Context(), c, target, recipients, options, r.idleTimeout(cmd))
 			})
 		},
 	}
 	addScopeFlags(cmd, &scope, "back up")
 	addSavedLevelFlag(cmd, &level)
+	cmd.Flags().StringArrayVar(&publicKeys, "recipient", nil,
+		"encrypt the backup to this age public `KEY`; repeatable or comma-separated")
 	return cmd
 }
 
 func (r *remoteCommands) newVerifyCommand() *cobra.Command {
+	var identityFile string
 	var scope backup.Scope
 	cmd := &cobra.Command{
 		Use: "verify FILE|-", Short: "Check that a backup file is complete and intact",
 		Long: `Reads a backup from FILE, or from standard input with "-", and prints a summary. Exits with 1 if the
 backup is truncated or corrupt. This command does not contact the cluster.
+
+FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX/ selects its newest backup.
 
 The number of keys in each Redis database and top-level prefix goes to standard error. --db and
 --prefix limit that table, and make the command fail if the backup has no such keys. The whole file
@@ -72,7 +80,7 @@ is verified in any case.`,
 		Example:     "  snakes verify monday.backup\n  snakes verify <(gunzip -c monday.backup.gz)",
 		Annotations: localWithFormats,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := r.openBackup(args[0])
+			in, err := r.openBackup(cmd.Context(), args[0], identityFile)
 			if err != nil {
 				return err
 			}
@@ -89,11 +97,13 @@ is verified in any case.`,
 		},
 	}
 	addScopeFlags(cmd, &scope, "count")
+	addIdentityFlag(cmd, &identityFile)
 	return cmd
 }
 
 func (r *remoteCommands) newRestoreCommand() *cobra.Command {
 	var options client.RestoreOptions
+	var identityFile string
 	var scope backup.Scope
 	cmd := &cobra.Command{
 		Use: "restore FILE|-", Short: "Restore keys from a backup",
@@ -108,16 +118,18 @@ backup, are not changed. --as-new asks for confirmation, unless --yes is given.
 Use --db or --prefix to restore one application and leave all other keys unchanged. --dry-run shows
 what would be written in each Redis database and top-level prefix.
 
-A regular FILE is fully verified before anything is written. Standard input and pipes are verified
-during the restore, so if they are corrupt, the records before the corruption have already been
-restored.
+FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX/ selects its newest backup.
+
+A regular file or S3 object is fully verified before anything is written. Standard input and pipes
+are verified during the restore, so if they are corrupt, the records before the corruption have
+already been restored.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: `  snakes restore monday.backup --dry-run
   snakes restore monday.backup
   snakes restore monday.backup --db 1 --as-new`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := r.openBackup(args[0])
+			in, err := r.openBackup(cmd.Context(), args[0], identityFile)
 			if err != nil {
 				return err
 			}
@@ -150,6 +162,7 @@ restored.
 		"count the records that would be restored, without writing them")
 	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "store the values as new writes, overwriting current values")
 	addScopeFlags(cmd, &scope, "restore")
+	addIdentityFlag(cmd, &identityFile)
 	return cmd
 }
 
@@ -192,6 +205,8 @@ func (r *remoteCommands) printRestored(restored client.Restored) error {
 
 // backupSummary describes a complete backup.
 type backupSummary struct {
+	// Location is the path or URL of a backup that was saved in a directory or in S3.
+	Location string `json:"location,omitempty"`
 	backup.Header
 	// Groups is set by verify and restore.
 	Groups []backupGroup `json:"groups,omitempty"`
@@ -219,7 +234,8 @@ func (r *remoteCommands) printSummary(s backupSummary) error {
 // saveBackup writes a backup to target and verifies it as it arrives. It fails if the transfer
 // stalls for idle.
 func (r *remoteCommands) saveBackup(
-	ctx context.Context, c *client.Client, target backupTarget, options client.BackupOptions, idle time.Duration,
+	ctx context.Context, c *client.Client, target backupTarget, recipients backupstore.Recipients,
+	options client.BackupOptions, idle time.Duration,
 ) error {
 	timer := newIdleTimer(ctx, idle)
 	defer timer.stop()
@@ -228,56 +244,37 @@ func (r *remoteCommands) saveBackup(
 		return suggestLocal(explainOldNode(timer.explain(err)))
 	}
 	defer body.Close()
+	encrypted, err := recipients.Encrypt(target)
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
 	reader := &transferReader{Reader: body, timer: timer, progress: newProgress(r.stderr, "backup")}
-	header, trailer, err := backup.Verify(io.TeeReader(reader, target))
+	header, trailer, err := backup.Verify(io.TeeReader(reader, encrypted))
 	reader.progress.clear()
+	if err == nil {
+		err = encrypted.Close()
+	}
 	switch {
 	case errors.Is(err, backup.ErrDamaged):
 		return fmt.Errorf("backup: nothing was saved: %w", timer.explain(err))
 	case err != nil:
 		return fmt.Errorf("backup: %w", timer.explain(err))
 	}
-	if err := target.commit(); err != nil {
+	summary := backupSummary{Header: header, Trailer: trailer}
+	if err := target.commit(ctx, &summary); err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
 	if err := r.warnOfMissing(receipt, nil); err != nil {
 		return err
 	}
-	summary := backupSummary{Header: header, Trailer: trailer}
+	if summary.Location != "" && !r.wantsJSON() {
+		fmt.Fprintln(r.stderr, "saved as", summary.Location)
+	}
 	if _, isOutput := target.(outputTarget); isOutput {
 		fmt.Fprintln(r.stderr, summary)
 		return nil
 	}
 	return r.printSummary(summary)
-}
-
-// backupFile is an open backup: a file, a pipe or standard input.
-type backupFile struct {
-	io.ReadCloser
-	name   string
-	size   int64     // 0: unknown
-	seeker io.Seeker // nil unless it is a regular file: Seek fails for a pipe
-}
-
-// openBackup opens the named file, or standard input if name is "-".
-func (r *remoteCommands) openBackup(name string) (*backupFile, error) {
-	if name == "-" {
-		return &backupFile{ReadCloser: io.NopCloser(r.stdin), name: "standard input"}, nil
-	}
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	f := &backupFile{ReadCloser: file, name: name}
-	info, err := file.Stat()
-	if err == nil && info.IsDir() {
-		return nil, errors.Join(fmt.Errorf("read %s: is a directory", name), file.Close())
-	}
-	if err == nil && info.Mode().IsRegular() {
-		f.size = info.Size()
-		f.seeker = file
-	}
-	return f, nil
 }
 
 var errCompressed = errors.New("the file is compressed; pass it as <(gunzip -c FILE)")

@@ -159,6 +159,25 @@ func (l *byteLimit) Set(text string) error {
 	return nil
 }
 
+// positiveCount is a flag that takes a number of at least 1. Zero means unset.
+type positiveCount int
+
+// String implements pflag.Value.
+func (c *positiveCount) String() string { return strconv.Itoa(int(*c)) }
+
+// Type implements pflag.Value.
+func (c *positiveCount) Type() string { return "NUMBER" }
+
+// Set implements pflag.Value.
+func (c *positiveCount) Set(text string) error {
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 {
+		return errors.New("must be a number of at least 1")
+	}
+	*c = positiveCount(n)
+	return nil
+}
+
 // decimal is a flag that takes a decimal number: 010 is 10, where pflag alone would read octal 8.
 type decimal struct{ pflag.Value }
 

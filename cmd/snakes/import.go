@@ -149,14 +149,20 @@ func (r *remoteCommands) importFile(ctx context.Context, path string, options im
 // readKeyFile returns the content of a file, or of standard input if path is "-", and its name for
 // messages.
 func (r *remoteCommands) readKeyFile(ctx context.Context, path string) (text []byte, name string, err error) {
-	file, err := r.openBackup(path)
-	if err != nil {
-		return nil, "", err
+	in := r.stdin
+	name = "standard input"
+	if path != "-" {
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, "", err
+		}
+		defer file.Close()
+		in = file
+		name = path
 	}
-	defer file.Close()
-	text, err = readInput(ctx, file, file.name, maxImport)
+	text, err = readInput(ctx, in, name, maxImport)
 	if errors.Is(err, client.ErrTooLarge) {
 		err = fmt.Errorf("%w; split it into smaller files", err)
 	}
-	return text, file.name, err
+	return text, name, err
 }

@@ -62,6 +62,7 @@ func (n *nodeCommand) newCommand() *cobra.Command {
 	}
 	n.addNetworkFlags()
 	n.addStorageFlags()
+	n.addBackupFlags()
 	n.addProcessFlags()
 	cmd.Flags().AddFlagSet(n.flags)
 	return cmd
@@ -122,6 +123,18 @@ func (n *nodeCommand) addStorageFlags() {
 	for _, name := range []string{"tombstone-age", "checkpoint-size"} {
 		_ = f.MarkHidden(name) // only tests need to change these flags
 	}
+}
+
+// addBackupFlags adds the flags for scheduled backups.
+func (n *nodeCommand) addBackupFlags() {
+	f := n.flags
+	f.StringVar(&n.cfg.BackupTo, "backup-to", "",
+		"`DESTINATION` of scheduled backups: a directory or s3://BUCKET/PREFIX")
+	f.Var((*timeToLive)(&n.cfg.BackupInterval), "backup-interval",
+		"time between the cluster's scheduled backups, such as 1h or 7d (default 24h)")
+	f.Var((*positiveCount)(&n.cfg.BackupKeep), "backup-keep", "number of scheduled backups to keep (default 7)")
+	f.StringArrayVar(&n.cfg.BackupRecipients, "backup-recipient", nil,
+		"age public `KEY` to which scheduled backups are encrypted; repeatable or comma-separated")
 }
 
 // addProcessFlags adds the flags for shutdown, removal and logging.

@@ -111,6 +111,8 @@ type statusReport struct {
 	verdict.Verdict
 	// Views holds the responses of all nodes, sorted by name.
 	Views []nodeView `json:"views"`
+	// LastBackup is the newest successful backup that any node reports, or nil.
+	LastBackup *client.BackupInfo `json:"last_backup,omitempty"`
 }
 
 // nodeView is one node's response to GET /-/members, or the error of that request.
@@ -122,7 +124,7 @@ type nodeView struct {
 }
 
 func newStatusReport(views []client.View, now time.Time) statusReport {
-	report := statusReport{Verdict: verdict.Of(views, now), Views: []nodeView{}}
+	report := statusReport{Verdict: verdict.Of(views, now), Views: []nodeView{}, LastBackup: verdict.LastBackup(views)}
 	for _, v := range views {
 		view := nodeView{ID: v.ID, Server: v.Server}
 		if v.Err != nil {
@@ -306,6 +308,7 @@ func formatStatus(report statusReport, now time.Time) string {
 		b.WriteString(", protected")
 	}
 	b.WriteString("\n")
+	b.WriteString(describeBackups(report.LastBackup, cluster.Backups.Interval))
 	writeMemberTable(&b, report.Views, now)
 	for _, p := range problems {
 		fmt.Fprintf(&b, "\n%s  %s\n", p.Label(), p.What)
@@ -461,4 +464,21 @@ func formatDisk(d client.Disk) string {
 		return fmt.Sprintf("%d%% of inodes free", percent)
 	}
 	return fmt.Sprintf("%.1fGiB(%d%%) free", float64(d.Free)/(1<<30), d.Free*100/d.Size)
+}
+
+// describeBackups returns the line about the last backup. It is empty if there is neither a backup
+// nor a schedule.
+func describeBackups(last *client.BackupInfo, interval float64) string {
+	schedule := ""
+	if interval > 0 {
+		schedule = "; scheduled every " + verdict.AgoSeconds(interval)
+	}
+	switch {
+	case last != nil:
+		return fmt.Sprintf("last backup: %s (%s ago) by %s, %s, %d bytes%s\n", last.Time.UTC().Format(time.RFC3339),
+			verdict.AgoSeconds(last.Age), printable(last.Node), pluralize(last.Keys, "key"), last.Size, schedule)
+	case interval > 0:
+		return "last backup: none yet" + schedule + "\n"
+	}
+	return ""
 }

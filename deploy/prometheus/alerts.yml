@@ -139,6 +139,19 @@ groups:
         annotations:
           summary: "The keys of token {{ $labels.token }} use {{ $value | humanizePercentage }} of its max-size on {{ $labels.instance }}."
           action: "At the limit, the application cannot add data. Delete keys, give them a TTL, or raise max-size in the token file."
+      # Manual backups count too. Without a schedule, one is expected every day once the first has been taken.
+      - alert: SnakesBackupOverdue
+        expr: min(snakes_backup_age_seconds) > 2 * (max(snakes_backup_interval_seconds > 0) or vector(86400))
+        labels: {severity: ticket}
+        annotations:
+          summary: "The last successful backup is {{ $value | humanizeDuration }} old."
+          action: "'snakes events --all' shows why backups fail. They need a majority of the members and a working destination."
+      - alert: SnakesBackupFailed
+        expr: sum by (instance) (increase(snakes_backups_total{result="failed"}[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "A backup failed on {{ $labels.instance }} in the last hour."
+          action: "The node's events and log show the reason. 'snakes status' shows whether a later backup succeeded."
       # Most tools renew a certificate within hours of reaching the last third of its lifetime.
       - alert: SnakesCertificateEnds
         expr: snakes_certificate_left_ratio < 0.3

@@ -56,6 +56,13 @@ type eventLog interface {
 	After(number uint64) (kept []events.Event, changed <-chan struct{})
 }
 
+// backupTracker records the results of backups. Package backups implements it.
+type backupTracker interface {
+	Status() client.BackupStatus
+	RecordSuccess(started time.Time, info client.BackupInfo, fields ...any)
+	RecordFailure(isScheduled bool, err error, fields ...any)
+}
+
 // changes provides the change feed for watches.
 type changes interface {
 	// Watch returns the changes after the marker from, or only new changes if from is nil.
@@ -109,8 +116,7 @@ type Config struct {
 	// so that IDs differ between processes.
 	Events eventLog
 	Origin uint64
-	// Log is the logger whose level clients can change. It receives a line for each aborted backup
-	// or watch.
+	// Log is the logger whose level clients can change. It receives a line for each aborted watch.
 	Log hclog.Logger
 	// EventLog is the logger whose lines become events. It receives a line for each restored backup
 	// and each bulk deletion.
@@ -118,6 +124,8 @@ type Config struct {
 
 	// Quotas measures the scopes of tokens. It is required if a token has a size limit.
 	Quotas *access.Quotas
+	// Backups records the backups of all keys that clients download. It may be nil.
+	Backups backupTracker
 	// LinkProblems returns the connectivity problems between this node and its peers.
 	LinkProblems func() []client.LinkProblem
 	// Drained reports whether clients should choose other nodes.

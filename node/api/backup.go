@@ -29,43 +29,110 @@ const (
 	restoreBytes   = replication.DefaultPageBytes
 )
 
-// getBackup streams the selected records. If it fails midway, it aborts the connection, so that the backup
-// has no trailer.
+// getBackup streams the selected records. If it fails midway, it aborts the connection, so that the
+// backup has no trailer.
 func (a *API) getBackup(w *web.Response, r *http.Request, args arguments) error {
+	if err := a.authorizeBackup(r); err != nil {
+		return err
+	}
 	scope, err := parseBackupScope(args)
 	if err != nil {
 		return err
 	}
-	began := time.Now().UTC()
+	started := time.Now()
+	header := a.newBackupHeader(started)
+	header.Scope = scope
 	from, isLocal, err := a.startBackup(w, r, args)
+	header.Incomplete = isLocal
 	if err != nil {
+		if r.Method != http.MethodHead && !errors.Is(err, errkind.ErrBadParameter) {
+			a.recordFailedBackup(w, header, err)
+		}
 		return err
 	}
 	if !scope.IsAll() {
 		from.Restrict(scope.Prefix, scope.Contains)
 	}
-	s := a.Cluster.Snapshot()
-	self, _ := s.Member(a.Self)
-	header := backup.Header{
-		Cluster: s.Cluster, ClusterID: s.ClusterID, Node: a.Name(), NodeID: a.Self, Release: self.Version, Time: began,
-		Scope: scope, Incomplete: isLocal,
-	}
-	filename := fmt.Sprintf("%s-%s.backup", s.Cluster, began.Format("20060102T150405Z"))
+	filename := fmt.Sprintf("%s-%s.backup", header.Cluster, header.Time.Format("20060102T150405Z"))
 	w.Header().Set("Content-Disposition", `attachment; filename="`+filename+`"`)
 	w.StartStreaming(backup.ContentType)
 	if r.Method == http.MethodHead {
 		return nil
 	}
 	out := w.Writer()
-	if err := a.writeBackup(r.Context(), out, header, from); err != nil {
-		if out.Err == nil {
-			a.Log.Error("backup aborted", "request_id", w.ID, "error", err)
-		}
+	counted := &countingWriter{Writer: out}
+	trailer, err := a.writeBackup(r.Context(), counted, header, from)
+	if err != nil {
+		a.recordFailedBackup(w, header, err)
 		w.Err = err
 		panic(http.ErrAbortHandler) // the client must not mistake the backup for a complete one
 	}
 	out.ClearDeadline()
+	if a.tracksBackup(header) {
+		info := client.BackupInfo{Time: header.Time, Node: header.Node, Keys: trailer.Keys, Size: counted.size}
+		a.Backups.RecordSuccess(started, info, requestlog.AppendTokenName(nil, w.Grant)...)
+	}
 	return nil
+}
+
+// authorizeBackup returns an error unless the client may take a backup. A token must be able to read
+// all keys. Without tokens, only local administrators may.
+func (a *API) authorizeBackup(r *http.Request) error {
+	if a.LookupToken == nil && !a.isLocalOperator(r) {
+		return a.refuseRemoteAdmin(r)
+	}
+	return a.policy.CheckRead("")
+}
+
+// tracksBackup reports whether a backup counts as a backup of the cluster. One that lacks keys must
+// not silence the alerts.
+func (a *API) tracksBackup(header backup.Header) bool {
+	return a.Backups != nil && header.Scope.IsAll() && !header.Incomplete
+}
+
+func (a *API) recordFailedBackup(w *web.Response, header backup.Header, err error) {
+	fields := requestlog.AppendTokenName([]any{"request_id", w.ID}, w.Grant)
+	if a.tracksBackup(header) {
+		a.Backups.RecordFailure(false, err, fields...)
+		return
+	}
+	a.Log.Error("backup aborted", append(fields, "error", err)...)
+}
+
+// countingWriter counts the bytes written.
+type countingWriter struct {
+	io.Writer
+	size int64
+}
+
+// Write implements io.Writer.
+func (c *countingWriter) Write(p []byte) (int, error) {
+	n, err := c.Writer.Write(p)
+	c.size += int64(n)
+	return n, err
+}
+
+// WriteBackup writes a backup of all keys to w, for the scheduler.
+func (a *API) WriteBackup(ctx context.Context, w io.Writer) error {
+	header := a.newBackupHeader(time.Now())
+	from, _, err := a.Coordinator.Backup(ctx)
+	if err == nil {
+		_, err = a.writeBackup(ctx, w, header, from)
+	}
+	return err
+}
+
+func (a *API) newBackupHeader(started time.Time) backup.Header {
+	s := a.Cluster.Snapshot()
+	self, _ := s.Member(a.Self)
+	return backup.Header{
+		Cluster:   s.Cluster,
+		ClusterID: s.ClusterID,
+		Node:      a.Name(),
+		NodeID:    a.Self,
+		Release:   self.Version,
+		Time:      started.UTC(),
+	}
 }
 
 // startBackup starts a backup at the requested consistency level. isLocal is set for level one.
@@ -85,11 +152,13 @@ func (a *API) startBackup(
 	return from, false, err
 }
 
-func (a *API) writeBackup(ctx context.Context, to io.Writer, header backup.Header, from *replication.Backup) error {
+func (a *API) writeBackup(
+	ctx context.Context, to io.Writer, header backup.Header, from *replication.Backup,
+) (backup.Trailer, error) {
 	buffered := bufio.NewWriterSize(to, writeBufferSize)
 	out, err := backup.NewWriter(buffered, header, from.Seen())
 	if err != nil {
-		return err
+		return backup.Trailer{}, err
 	}
 	for record, err := range from.Records(ctx) {
 		if err == nil {
@@ -97,13 +166,14 @@ func (a *API) writeBackup(ctx context.Context, to io.Writer, header backup.Heade
 			err = out.Write(record)
 		}
 		if err != nil {
-			return err
+			return backup.Trailer{}, err
 		}
 	}
-	if _, err := out.Close(from.Collected()); err != nil {
-		return err
+	trailer, err := out.Close(from.Collected())
+	if err == nil {
+		err = buffered.Flush()
 	}
-	return buffered.Flush()
+	return trailer, err
 }
 
 // restoreBackup restores the backup in the request body as it arrives. Each frame is verified

@@ -72,6 +72,12 @@ func (g *Guard) authorize(w *web.Response, r *http.Request) error {
 		w.Grant.Role = token.Admin
 		return nil
 	}
+	return g.refuseRemoteAdmin(r)
+}
+
+// refuseRemoteAdmin returns the error for an admin request to a node without tokens that is not from
+// a local administrator.
+func (g *Guard) refuseRemoteAdmin(r *http.Request) error {
 	if g.senderOf(r) == web.SenderHidden {
 		return errkind.Errorf(errkind.ErrForbidden, "This node cannot distinguish login users from service accounts, "+
 			"because it runs in a user namespace (systemd's PrivateUsers=, or a container). "+

@@ -131,6 +131,7 @@ func TestTokensAllowWhatTheirRolesDo(t *testing.T) {
 	for _, what := range changesOfTheCluster {
 		allowed[what] = []string{admin}
 	}
+	allowed["GET /-/backup"] = []string{read, write, admin}
 	for what, tokens := range allowed {
 		for _, shown := range []string{none, unknown, read, write, admin} {
 			want := "403"

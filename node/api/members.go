@@ -82,6 +82,9 @@ func (a *API) View() client.Members {
 	if !s.Admitted.IsZero() {
 		body.Admitted = new(s.Admitted.UTC().Truncate(time.Second))
 	}
+	if a.Backups != nil {
+		body.Backups = a.Backups.Status()
+	}
 	if a.RedisRejections != nil {
 		body.RedisRejections = a.RedisRejections()
 	}

@@ -573,9 +573,10 @@ var operatorRoutes = []Route{
 		Name:    "getBackup",
 		Path:    "/-/backup",
 		Methods: getMethods,
-		Role:    token.Admin,
+		Role:    token.Read,
 		Summary: "download a backup of all keys",
 		Description: "The backup contains values and tombstones. Writes continue while it runs. " +
+			"The token must not have a scope. Without tokens, only local administrators can take a backup. " +
 			"See [Backups](backups.md).",
 		Query: []Parameter{backupDatabase, backupPrefix, enumParameter("r",
 			"`1` backs up this node alone, which needs no majority but may miss writes", "1", "one", "quorum")},

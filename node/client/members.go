@@ -54,6 +54,8 @@ type Members struct {
 	// RedisRejections lists the Redis commands that the responding node has rejected in the last
 	// hour because they are unsupported or too large, newest first.
 	RedisRejections []RedisRejection `json:"redis_rejections,omitempty"`
+	// Backups describes the backups that the responding node knows of.
+	Backups BackupStatus `json:"backups,omitzero"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node
 	// is ready.
 	Unready []Unready `json:"unready"`

@@ -13,6 +13,7 @@ import (
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"ago":        formatAge,
+	"agoSeconds": verdict.AgoSeconds,
 	"asset":      assetPath,
 	"brief":      formatMillisBriefly,
 	"class":      className,

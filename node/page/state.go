@@ -30,6 +30,7 @@ type state struct {
 	Traffic        []sample
 	Options        string // flags for the suggested commands, such as --server
 	Actions        []action
+	LastBackup     *client.BackupInfo // the newest that any member reports, or nil
 }
 
 // Own returns the member entry of this node.
@@ -103,6 +104,7 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 		})
 	}
 	s.Verdict = verdict.Of(views, s.Now)
+	s.LastBackup = verdict.LastBackup(views)
 	if s.Verdict.StatesFirstProblem() {
 		s.Verdict.Problems[0].What = "" // the sentence repeats it
 	}

@@ -68,6 +68,12 @@ const (
 	CodeRedisRejected       Code = "redis-commands-rejected"
 )
 
+// Codes for backups.
+const (
+	CodeBackupFailed  Code = "backup-failed"
+	CodeBackupOverdue Code = "backup-overdue"
+)
+
 // diskCode returns the code for a disk that accepts no values. See [Disks.Add] for the states.
 func diskCode(state string) Code {
 	switch state {

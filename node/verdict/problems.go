@@ -39,6 +39,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.releaseProblems(),
 		c.intentProblems(),
 		c.rejectionProblems(),
+		c.backupProblems(),
 	)
 }
 

@@ -200,9 +200,9 @@ func (c *Coordinator) LargestConflictSize(key string) int64 {
 	return c.backend.LargestConflictSize(key)
 }
 
-// Backup starts a backup of all keys. It needs an unrestricted grant, which an admin always has.
+// Backup starts a backup of all keys. It needs a grant that may read all keys.
 func (c *Coordinator) Backup(ctx context.Context) (*replication.Backup, receipt, error) {
-	if !c.policy.isUnrestricted {
+	if !c.policy.Grant.ReachesAll() {
 		return nil, receipt{}, c.policy.Forbidden()
 	}
 	return c.backend.Backup(ctx)
@@ -210,7 +210,7 @@ func (c *Coordinator) Backup(ctx context.Context) (*replication.Backup, receipt,
 
 // BackupLocal is like Backup, but does not consult the other members.
 func (c *Coordinator) BackupLocal() (*replication.Backup, error) {
-	if !c.policy.isUnrestricted {
+	if !c.policy.Grant.ReachesAll() {
 		return nil, c.policy.Forbidden()
 	}
 	return c.backend.BackupLocal()

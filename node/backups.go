@@ -1,0 +1,86 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/protocol7/snakes/internal/backupstore"
+	"github.com/protocol7/snakes/node/internal/backups"
+	"github.com/protocol7/snakes/node/internal/sentinel"
+)
+
+// Defaults of scheduled backups.
+const (
+	DefaultBackupInterval = 24 * time.Hour
+	DefaultBackupKeep     = 7
+)
+
+// backupProblems validates the settings of scheduled backups.
+func (c Config) backupProblems() (problems []string) {
+	if c.BackupTo == "" && (c.BackupInterval != 0 || c.BackupKeep != 0 || len(c.BackupRecipients) > 0) {
+		problems = append(problems, "--backup-interval, --backup-keep and --backup-recipient require --backup-to")
+	}
+	if err := backupstore.Validate(c.BackupTo); err != nil {
+		problems = append(problems, fmt.Sprintf("--backup-to: %v", err))
+	}
+	if c.BackupInterval != 0 && c.BackupInterval < time.Second {
+		problems = append(problems, fmt.Sprintf("--backup-interval %v must be at least 1s", c.BackupInterval))
+	}
+	if c.BackupKeep < 0 {
+		problems = append(problems, fmt.Sprintf("--backup-keep %d must be at least 1", c.BackupKeep))
+	}
+	if _, err := backupstore.ParseRecipients(c.BackupRecipients); err != nil {
+		problems = append(problems, fmt.Sprintf("--backup-recipient %v", err))
+	}
+	return problems
+}
+
+// newBackupTracker returns the record of this node's backups, and registers its metrics.
+func (n *Node) newBackupTracker() *backups.Tracker {
+	cfg := backups.TrackerConfig{
+		Cluster: func() (name, id string) {
+			s := n.membership.Snapshot()
+			return s.Cluster, s.ClusterID
+		},
+		State: n.store,
+		Log:   n.logger.Named("backup"),
+	}
+	if n.cfg.BackupTo != "" {
+		cfg.Interval = cmp.Or(n.cfg.BackupInterval, DefaultBackupInterval)
+	}
+	tracker := backups.NewTracker(cfg)
+	n.metrics.AddBackups(tracker.Metrics)
+	return tracker
+}
+
+// runBackups takes scheduled backups until ctx is done. It returns immediately without a destination.
+func (n *Node) runBackups(ctx context.Context) {
+	if n.cfg.BackupTo == "" {
+		return
+	}
+	recipients, _ := backupstore.ParseRecipients(n.cfg.BackupRecipients) // checked by Config.Validate
+	scheduler := backups.Scheduler{
+		Tracker:     n.backups,
+		Destination: n.cfg.BackupTo,
+		Recipients:  recipients,
+		Keep:        cmp.Or(n.cfg.BackupKeep, DefaultBackupKeep),
+		// A node with a full disk is degraded, but can still take a backup.
+		IsEligible: func() bool { return n.sentinelHealth() != sentinel.Unavailable && n.hasMajority() },
+		Peers:      n.livePeers,
+		View:       n.peers.Members,
+		Write:      n.api.WriteBackup,
+	}
+	scheduler.Run(ctx)
+}
+
+// livePeers returns the ids of the other live members.
+func (n *Node) livePeers() (ids []string) {
+	for _, m := range n.membership.Snapshot().Members {
+		if m.Live && m.ID != n.id {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}

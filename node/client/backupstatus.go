@@ -1,0 +1,41 @@
+package client
+
+import "time"
+
+// BackupStatus describes the backups that a node knows of. It is zero for releases before 1.3.0.
+type BackupStatus struct {
+	// Interval is the node's --backup-interval in seconds, or 0 if it takes no scheduled backups.
+	Interval float64 `json:"interval_seconds,omitempty"`
+	// Running reports whether the node is taking a scheduled backup.
+	Running bool `json:"running,omitempty"`
+	// Last is the newest successful backup of all keys, whether scheduled or manual, and
+	// LastScheduled is the newest scheduled one. They are nil if the node knows of none. Another
+	// member may know of a newer backup.
+	Last          *BackupInfo `json:"last,omitempty"`
+	LastScheduled *BackupInfo `json:"last_scheduled,omitempty"`
+	// Failure is the node's last failed backup. It is nil if the node knows of a later success.
+	Failure *BackupFailure `json:"failure,omitempty"`
+}
+
+// BackupInfo describes a successful backup.
+type BackupInfo struct {
+	// Time is the start of the backup by the clock of Node, the node that took it. Age is the number
+	// of seconds since then, and does not depend on that clock.
+	Time time.Time `json:"time"`
+	Node string    `json:"node"`
+	Age  float64   `json:"age_seconds"`
+	// Keys is the number of keys in the backup, and Size is the size of its file in bytes.
+	Keys uint64 `json:"keys"`
+	Size int64  `json:"size"`
+	// Name is the file name of a scheduled backup. It is empty for a manual backup.
+	Name string `json:"name,omitempty"`
+}
+
+// BackupFailure describes a failed backup. The reason is in the node's events, because it may
+// contain paths and key names.
+type BackupFailure struct {
+	// Age is the number of seconds since the failure.
+	Age float64 `json:"age_seconds"`
+	// Scheduled is false for a manual backup.
+	Scheduled bool `json:"scheduled"`
+}

@@ -1,0 +1,50 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/protocol7/snakes/node/client"
+)
+
+// Backups is the state of a node's backups.
+type Backups struct {
+	client.BackupStatus
+	BackupCounts
+}
+
+// BackupCounts counts the backups that a node has taken since it started.
+type BackupCounts struct {
+	Scheduled, Manual struct{ Succeeded, Failed uint64 }
+}
+
+// AddBackups registers the metrics of backups, for which read is called on each scrape. It must be
+// called only once.
+func (m *Metrics) AddBackups(read func() Backups) { m.registry.MustRegister(backupSource(read)) }
+
+type backupSource func() Backups
+
+// Describe implements prometheus.Collector. Like Sources, it describes nothing.
+func (backupSource) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (read backupSource) Collect(ch chan<- prometheus.Metric) {
+	w := metricWriter(ch)
+	b := read()
+	count := func(kind, result string, n uint64) {
+		w.writeCounter("backups_total", "Backups that this node has taken, by kind and result.",
+			n, "kind", kind, "result", result)
+	}
+	count("scheduled", "ok", b.Scheduled.Succeeded)
+	count("scheduled", "failed", b.Scheduled.Failed)
+	count("manual", "ok", b.Manual.Succeeded)
+	count("manual", "failed", b.Manual.Failed)
+	w.writeGauge("backup_interval_seconds", "Interval of scheduled backups, or 0 if this node takes none.", b.Interval)
+	w.writeGauge("backup_running", "1 while this node is taking a scheduled backup.", fromBool(b.Running))
+	if b.Last == nil {
+		return
+	}
+	w.writeGauge("backup_last_success_timestamp_seconds",
+		"Start time of the newest successful backup that this node knows of.", float64(b.Last.Time.Unix()))
+	w.writeGauge("backup_age_seconds", "Time since the start of the newest successful backup.", b.Last.Age)
+	w.writeGauge("backup_size_bytes", "Size of the newest successful backup.", float64(b.Last.Size))
+}

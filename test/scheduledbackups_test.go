@@ -1,0 +1,313 @@
+//go:build e2e
+
+package test
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/protocol7/snakes/internal/backupstore"
+	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+const (
+	s3Bucket    = "backups"
+	s3AccessKey = "test-access-key"
+	s3SecretKey = "test-secret-key"
+)
+
+// s3Server is SeaweedFS on loopback, behind a proxy that can hold up an upload.
+type s3Server struct {
+	t    *testing.T
+	core *minio.Core
+	// env directs snakes to the proxy.
+	env []string
+	// If holdNext is set, the next upload of a second part blocks until its client is gone, and
+	// signals held.
+	holdNext atomic.Bool
+	held     chan struct{}
+}
+
+func startS3(t *testing.T) *s3Server {
+	t.Helper()
+	cluster.NeedPrograms(t, "weed")
+	dir := t.TempDir()
+	identities := fmt.Sprintf(`{"identities": [{"name": "test", "actions": ["Admin", "Read", "Write", "List"],
+		"credentials": [{"accessKey": %q, "secretKey": %q}]}]}`, s3AccessKey, s3SecretKey)
+	must(t, os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))
+	args := []string{
+		"-logtostderr", "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
+		"-master.peers=none", "-master.volumeSizeLimitMB=1024", "-volume.max=30", "-volume.minFreeSpace=100MiB",
+		"-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock",
+	}
+	var address string
+	for _, service := range []string{"master", "volume", "filer", "s3"} {
+		for _, flag := range []string{"port.grpc", "port"} {
+			address = cluster.FreeAddress(t)
+			_, port, _ := net.SplitHostPort(address)
+			args = append(args, fmt.Sprintf("-%s.%s=%s", service, flag, port))
+		}
+	}
+	cmd := exec.Command("weed", args...)
+	cmd.Dir = dir
+	cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir}
+	startServer(t, cmd, filepath.Join(dir, "log"))
+
+	s := &s3Server{t: t, held: make(chan struct{}, 1)}
+	var err error
+	s.core, err = minio.NewCore(address, &minio.Options{
+		Creds: credentials.NewStaticV4(s3AccessKey, s3SecretKey, ""), Region: "us-east-1", MaxRetries: 1,
+	})
+	must(t, err)
+	cluster.Await(t, 3*time.Minute, "the S3 server", func() error {
+		return s.core.MakeBucket(t.Context(), s3Bucket, minio.MakeBucketOptions{})
+	})
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		isUpload := r.URL.Query().Get("partNumber") == "2" && r.Header.Get("X-Amz-Copy-Source") == ""
+		if isUpload && s.holdNext.CompareAndSwap(true, false) {
+			_, _ = io.Copy(io.Discard, r.Body) // only then does net/http notice a disconnect
+			s.held <- struct{}{}
+			<-r.Context().Done()
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	s.env = []string{
+		"AWS_ENDPOINT_URL_S3=" + proxy.URL, "AWS_ACCESS_KEY_ID=" + s3AccessKey, "AWS_SECRET_ACCESS_KEY=" + s3SecretKey,
+		"AWS_SESSION_TOKEN=", "AWS_REGION=",
+	}
+	return s
+}
+
+// list returns the names of the objects and of the unfinished uploads below a prefix, sorted.
+func (s *s3Server) list(prefix string) (objects, uploads []string) {
+	s.t.Helper()
+	for object := range s.core.ListObjectsIter(s.t.Context(), s3Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
+		must(s.t, object.Err)
+		objects = append(objects, strings.TrimPrefix(object.Key, prefix))
+	}
+	found, err := s.core.ListMultipartUploads(s.t.Context(), s3Bucket, prefix, "", "", "", 1000)
+	must(s.t, err)
+	for _, upload := range found.Uploads {
+		uploads = append(uploads, upload.Key)
+	}
+	slices.Sort(objects)
+	return objects, uploads
+}
+
+// snakes runs a client command with access to the server. It returns all output.
+func (s *s3Server) snakes(n *cluster.Node, args ...string) (string, error) {
+	cmd := exec.CommandContext(s.t.Context(), cluster.Binary(s.t), append(args, "--server", "http://"+n.Addr())...)
+	cmd.Env = s.env
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("snakes %s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return string(out), err
+}
+
+// newAgeKey returns a public key, and the path of a file with its private key.
+func newAgeKey(t *testing.T) (recipient, identityFile string) {
+	identity, err := age.GenerateHybridIdentity()
+	must(t, err)
+	identityFile = filepath.Join(t.TempDir(), "key.txt")
+	must(t, os.WriteFile(identityFile, []byte(identity.String()+"\n"), 0o600))
+	return identity.Recipient().String(), identityFile
+}
+
+func TestScheduledBackupsToS3SurviveAKillAndRestoreOneDatabase(t *testing.T) {
+	t.Parallel()
+	s3 := startS3(t)
+	recipient, identity := newAgeKey(t)
+	const destination = "s3://" + s3Bucket + "/prod/"
+	foreign := backupstore.Name{Owner: backupstore.OwnerOf("other", "id"), Sequence: 1, Time: time.Now()}.String()
+	_, err := s3.core.PutObject(t.Context(), s3Bucket, "prod/"+foreign, strings.NewReader("x"), 1, "", "",
+		minio.PutObjectOptions{})
+	must(t, err)
+	c := cluster.New(t, cluster.Options{Nodes: 3, Env: s3.env, Args: []string{
+		"--keys", "any", "--backup-to", destination, "--backup-interval", "4s", "--backup-keep", "2",
+		"--backup-recipient", recipient,
+	}})
+	c.Start()
+	// The shop has database 1, with enough data for two parts. The blog has database 2.
+	const shopKeys = 10
+	blob := strings.Repeat(rand.Text(), 1_000_000/26)
+	for i := range shopKeys {
+		must(t, c.Node(0).Put(fmt.Sprint("1/blob", i), blob).Expect(http.StatusCreated))
+	}
+	must(t, c.Node(0).Put("2/counter", "0").Expect(http.StatusCreated))
+
+	s3.holdNext.Store(true)
+	select {
+	case <-s3.held:
+	case <-time.After(3 * time.Minute):
+		t.Fatal("no node uploads a backup")
+	}
+	var uploader *cluster.Node
+	c.Await(time.Minute, "exactly one node to take a backup", func() error {
+		running := slices.DeleteFunc(c.Nodes(), func(n *cluster.Node) bool {
+			return checkMetric(n, "snakes_backup_running 1") != nil
+		})
+		if len(running) != 1 {
+			return fmt.Errorf("got %v", running)
+		}
+		uploader = running[0]
+		return nil
+	})
+	before, unfinished := s3.list("prod/")
+	if len(unfinished) == 0 {
+		t.Fatal("the S3 server reports no unfinished upload")
+	}
+	uploader.Kill()
+	n := others(c, uploader)[0]
+
+	c.Await(3*time.Minute, "two new backups, and nothing older of this cluster", func() error {
+		objects, uploads := s3.list("prod/")
+		isOutdated := func(name string) bool {
+			return name != foreign && (slices.Contains(before, name) || !strings.HasSuffix(name, "-11keys.backup.age"))
+		}
+		if len(objects) != 3 || !slices.Contains(objects, foreign) || slices.ContainsFunc(objects, isOutdated) ||
+			slices.Contains(uploads, unfinished[0]) {
+			return fmt.Errorf("got objects %q and uploads %q", objects, uploads)
+		}
+		return nil
+	})
+	if out, _ := s3.snakes(n, "status"); !strings.Contains(out, " 11 keys, ") {
+		t.Errorf("status does not show the last backup:\n%s", out)
+	}
+	if page := n.Do(http.MethodGet, "/-/ui/", "").Body; !regexp.MustCompile(`Last backup</dt><dd><time`).MatchString(page) {
+		t.Error("the web UI does not show the last backup")
+	}
+
+	// The blog keeps counting, and notices if its counter ever goes backwards.
+	var count atomic.Int64
+	blog := dialRedis(t, n, "2")
+	stopBlog := cluster.Repeat(20*time.Millisecond, func() {
+		reply, err := blog.Do("incr", "counter")
+		if want := count.Add(1); err != nil || string(reply) != strconv.FormatInt(want, 10) {
+			t.Errorf("INCR: got %q, %v, want %d", reply, err, want)
+		}
+	})
+	defer stopBlog()
+	_, err = dialRedis(t, n, "1").Do("flushdb")
+	must(t, err)
+	must(t, n.Get("1/blob0").Expect(http.StatusNotFound))
+
+	// Retention keeps the last backup from before the flush, although two later ones exist.
+	var good string
+	c.Await(3*time.Minute, "two backups after the flush", func() error {
+		objects, _ := s3.list("prod/")
+		objects = slices.DeleteFunc(objects, func(name string) bool { return name == foreign })
+		isAfterFlush := func(name string) bool { return strings.HasSuffix(name, "-1keys.backup.age") }
+		first := slices.IndexFunc(objects, isAfterFlush)
+		if first < 1 || len(objects) != first+2 || !isAfterFlush(objects[first+1]) ||
+			!strings.HasSuffix(objects[0], "-11keys.backup.age") {
+			return fmt.Errorf("got %q", objects)
+		}
+		good = destination + objects[0]
+		return nil
+	})
+	if out, err := s3.snakes(n, "restore", good, "--db", "1"); err == nil || !strings.Contains(out, "--identity") {
+		t.Errorf("restore without the private key: got %q, %v", out, err)
+	}
+	_, err = s3.snakes(n, "restore", good, "--identity", identity, "--db", "1", "--as-new", "--yes")
+	must(t, err)
+	for i := range shopKeys {
+		must(t, n.Get(fmt.Sprint("1/blob", i)).Expect(http.StatusOK, blob))
+	}
+	restored := count.Load()
+	c.Await(time.Minute, "the blog to continue", func() error {
+		if count.Load() < restored+3 {
+			return errors.New("it has not written since the restore")
+		}
+		return nil
+	})
+
+	// The backup command writes to S3 too, and restore finds the newest backup below a prefix.
+	_, err = s3.snakes(n, "backup", "s3://"+s3Bucket+"/manual/")
+	must(t, err)
+	if out, err := s3.snakes(n, "restore", "s3://"+s3Bucket+"/manual/", "--dry-run"); err != nil ||
+		!strings.Contains(out, "-11keys.backup\n") {
+		t.Errorf("restore of a prefix: got %q, %v", out, err)
+	}
+}
+
+// dialRedis returns a Redis connection to n that has selected a database.
+func dialRedis(t *testing.T, n *cluster.Node, database string) *redis.Conn {
+	t.Helper()
+	raw, err := net.Dial("tcp", n.Addr())
+	must(t, err)
+	t.Cleanup(func() { _ = raw.Close() })
+	conn := redis.NewConn(raw)
+	_, err = conn.Do("select", database)
+	must(t, err)
+	return conn
+}
+
+// Prometheus runs with the manual's scrape configuration for TLS and tokens.
+func TestAlertsFireInPrometheusWhenBackupsStop(t *testing.T) {
+	t.Parallel()
+	cluster.NeedPrograms(t, "prometheus")
+	dir := t.TempDir()
+	file := func(name, content string) string {
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+		return filepath.Join(dir, name)
+	}
+	a := newAuthority(t)
+	a.sign(1, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
+	file("ca.pem", readFile(t, a.file))
+	file("prometheus.token", monitorToken+"\n")
+	file("alerts.yml", readFile(t, rulesFile))
+	destination := filepath.Join(dir, "backups")
+	must(t, os.Mkdir(destination, 0o700))
+	n := cluster.New(t, cluster.Options{Nodes: 1}).Node(0)
+	giveSecret(t, n, oldSecret)
+	n.Start("--tls-cert", filepath.Join(dir, "cert.pem"), "--tls-key", filepath.Join(dir, "key.pem"),
+		"--token-file", file("tokens.txt", "monitor "+monitorToken+"\n"),
+		"--backup-to", destination, "--backup-interval", "2s")
+
+	_, example, _ := strings.Cut(readFile(t, "../node/docs/monitoring.md"), "```yaml\n")
+	example, _, _ = strings.Cut(example, "```")
+	example = regexp.MustCompile(`targets: \[.*\]\}`).ReplaceAllString(example, `targets: ["`+n.Addr()+`"]}`)
+	p := startPrometheusIn(t, dir, "global: {scrape_interval: 1s, evaluation_interval: 1s}\n"+example)
+	await := func(expression string) {
+		t.Helper()
+		cluster.Await(t, 2*time.Minute, expression, func() error {
+			if found, err := p.query(expression); err != nil || len(found) == 0 {
+				return fmt.Errorf("no result: %w", err)
+			}
+			return nil
+		})
+	}
+	const isQuiet = `snakes_backup_size_bytes > 0 unless on() ALERTS{alertname="SnakesBackupOverdue"}`
+	await(isQuiet + ` unless on() ALERTS{alertname="SnakesBackupFailed"}`)
+	must(t, os.Rename(destination, destination+".unmounted"))
+	await(`ALERTS{alertname="SnakesBackupOverdue",alertstate="firing"}`)
+	await(`ALERTS{alertname="SnakesBackupFailed",alertstate="firing"}`)
+	must(t, os.Rename(destination+".unmounted", destination))
+	await(isQuiet)
+}
