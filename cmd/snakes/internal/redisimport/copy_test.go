@@ -165,15 +165,16 @@ func TestASourceWithoutTheDataIsRejected(t *testing.T) {
 	const replica = "role:slave master_host:primary master_port:1 "
 	const down = replica + "master_link_status:down "
 	for info, want := range map[string]string{
-		down + "master_link_down_since_seconds:-1":                                  "error: has not synchronized with its primary at primary:1",
-		down + "master_link_down_since_seconds:-1 db0:keys=1":                       "error: has not synchronized",
-		down + "master_link_down_since_seconds:1700000000":                          "error: has not synchronized",
-		down + "master_sync_in_progress:1 db0:keys=1":                               "error: still copying",
-		down + "master_link_down_since_seconds:30 db0:keys=1":                       "note: lost its primary at primary:1 30 seconds ago",
-		replica + "master_link_status:up":                                           "note: ",
-		replica + "master_link_status:up cluster_enabled:1":                         "error: READONLY failed",
-		"redis_mode:sentinel master0:name=a,address=b:1 master1:name=c,address=d:2": "error: a at b:1, or c at d:2",
-		"server_mode:sentinel":                                                      "error: it is a Sentinel",
+		down + "master_link_down_since_seconds:-1":                                     "error: has not synchronized with its primary at primary:1",
+		down + "master_link_down_since_seconds:-1 db0:keys=1":                          "error: has not synchronized",
+		down + "master_link_down_since_seconds:1700000000":                             "error: has not synchronized",
+		down + "master_sync_in_progress:1 master_link_down_since_seconds:-1":           "error: has not synchronized",
+		down + "master_sync_in_progress:1 master_link_down_since_seconds:2 db0:keys=1": "note: lost its primary",
+		down + "master_link_down_since_seconds:30 db0:keys=1":                          "note: lost its primary at primary:1 30 seconds ago",
+		replica + "master_link_status:up":                                              "note: ",
+		replica + "master_link_status:up cluster_enabled:1":                            "error: READONLY failed",
+		"redis_mode:sentinel master0:name=a,address=b:1 master1:name=c,address=d:2":    "error: a at b:1, or c at d:2",
+		"server_mode:sentinel":                                                         "error: it is a Sentinel",
 	} {
 		source := startServer(t, func(args []string) string {
 			if args[0] == "INFO" {

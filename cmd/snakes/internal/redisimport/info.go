@@ -57,16 +57,13 @@ func (i serverInfo) databases() map[int]string {
 // checkHasData returns an error if the server does not have the data that the user expects, so that
 // a copy would be empty or unrelated.
 func (i serverInfo) checkHasData() error {
-	switch {
-	case cmp.Or(i["redis_mode"], i["server_mode"]) == "sentinel": // Valkey has renamed the field
+	if cmp.Or(i["redis_mode"], i["server_mode"]) == "sentinel" { // Valkey has renamed the field
 		return fmt.Errorf("it is a Sentinel, which stores no keys; %s", i.sentinelAdvice())
-	case !i.isDisconnected():
-		return nil
-	case i["master_sync_in_progress"] == "1":
-		return fmt.Errorf("it is a replica that is still copying the data of its primary at %s; "+
-			"wait until it has finished, or import from the primary", i.primary())
-	case i["master_link_down_since_seconds"] == "-1" || len(i.databases()) == 0:
-		return fmt.Errorf("it is a replica that has not synchronized with its primary at %s; import from the primary, "+
+	}
+	// master_sync_in_progress is of no use, because Valkey also sets it while it fails to connect.
+	if i.isDisconnected() && (i["master_link_down_since_seconds"] == "-1" || len(i.databases()) == 0) {
+		return fmt.Errorf("it is a replica that has not synchronized with its primary at %s; "+
+			"wait until it has, import from the primary, "+
 			"or run REPLICAOF NO ONE on the replica to import the keys that it has", i.primary())
 	}
 	return nil
