@@ -322,7 +322,10 @@ func formatStatus(report statusReport, now time.Time) string {
 
 // writeAdvice writes what to do about a problem.
 func writeAdvice(w io.Writer, p verdict.Problem) {
-	fmt.Fprintf(w, "  %s\n  $ %s\n", p.Do, p.Command)
+	fmt.Fprintf(w, "  %s\n", p.Do)
+	if p.Command != "" {
+		fmt.Fprintf(w, "  $ %s\n", p.Command)
+	}
 	if last := p.LastResort; last != nil {
 		fmt.Fprintf(w, "  %s\n  $ %s\n", last.Do, last.Command)
 	}
