@@ -60,6 +60,9 @@ func TestExportThenImportReproducesTheKeys(t *testing.T) {
 				ContentType: rapid.SampledFrom([]string{"", "image/png", "application/json; redis=zset"}).Draw(t, "type"),
 				TTL:         rapid.SampledFrom([]time.Duration{0, time.Hour, 3000 * 24 * time.Hour}).Draw(t, "ttl"),
 			}})
+			if v := &puts[len(puts)-1].Value; strings.HasSuffix(v.ContentType, "zset") {
+				v.Data = fmt.Appendf(nil, `{"%x":1}`, v.Data) // a node rejects invalid collections
+			}
 		}
 		if _, err := source.Batch(t.Context(), puts); err != nil {
 			t.Fatal(err)

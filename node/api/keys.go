@@ -12,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -41,6 +42,9 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	if !renews {
 		value, err = w.Body(r, a.MaxValue, a.requestMemory)
 		if err != nil {
+			return err
+		}
+		if err := checkCollection(contentType, value); err != nil {
 			return err
 		}
 	}
@@ -232,6 +236,20 @@ func checkContentHeaders(h http.Header) error {
 					web.Truncate(coding))
 			}
 		}
+	}
+	return nil
+}
+
+// checkCollection rejects a value whose content type names a Redis type, unless Redis commands can
+// read it as that type.
+func checkCollection(contentType string, value []byte) error {
+	t := collection.TypeOf(contentType)
+	if t == collection.String {
+		return nil
+	}
+	if err := collection.Validate(t, value); err != nil {
+		return errkind.Errorf(errkind.ErrBadHeader, "The value does not match its Content-Type: %v. "+
+			"Nothing was written. Correct the value, or remove the redis parameter to store it as a string.", err)
 	}
 	return nil
 }

@@ -22,14 +22,9 @@ import (
 // Decode does not use encoding/json, because it runs for every command and must not allocate per
 // member.
 func Decode(t Type, data []byte) ([]Member, error) {
-	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
-		return nil, fmt.Errorf("invalid JSON for a Redis %s: the text is UTF-16, but must be UTF-8", t)
-	}
-	bomLength := len(data) - len(bytes.TrimPrefix(data, []byte("\ufeff")))
-	p := parser{data: data, at: bomLength}
-	members := p.collection(t)
-	if p.problem != "" {
-		return nil, fmt.Errorf("invalid JSON for a Redis %s at byte %d: %s", t, p.at+1, p.problem)
+	members := make([]Member, 0, MaxMembers(data))
+	if err := parse(t, data, &members); err != nil {
+		return nil, err
 	}
 	if t != List {
 		members = Deduplicate(members)
@@ -38,6 +33,23 @@ func Decode(t Type, data []byte) ([]Member, error) {
 		slices.SortFunc(members, Compare)
 	}
 	return members, nil
+}
+
+// Validate returns the error that Decode would return. It needs no memory for the members.
+func Validate(t Type, data []byte) error { return parse(t, data, nil) }
+
+// parse appends the members in data to members, unless that is nil.
+func parse(t Type, data []byte, members *[]Member) error {
+	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
+		return fmt.Errorf("invalid JSON for a Redis %s: the text is UTF-16, but must be UTF-8", t)
+	}
+	bomLength := len(data) - len(bytes.TrimPrefix(data, []byte("\ufeff")))
+	p := parser{data: data, at: bomLength}
+	p.collection(t, members)
+	if p.problem != "" {
+		return fmt.Errorf("invalid JSON for a Redis %s at byte %d: %s", t, p.at+1, p.problem)
+	}
+	return nil
 }
 
 // MaxMembers returns an upper bound for the number of members that Decode allocates for data.
@@ -137,12 +149,13 @@ func (p *parser) expect(c byte) {
 	}
 }
 
-func (p *parser) collection(t Type) []Member {
+func (p *parser) collection(t Type, members *[]Member) {
 	opening, closing := t.brackets()
 	p.expect(opening)
-	members := make([]Member, 0, MaxMembers(p.data))
 	for more := p.peek() != closing; more; more = p.accept(',') {
-		members = append(members, p.member(t))
+		if m := p.member(t); members != nil {
+			*members = append(*members, m)
+		}
 	}
 	if !p.accept(closing) {
 		p.fail(fmt.Sprintf("expected ',' or %q", closing))
@@ -151,7 +164,6 @@ func (p *parser) collection(t Type) []Member {
 	if p.at < len(p.data) {
 		p.fail("unexpected text after the end")
 	}
-	return members
 }
 
 func (p *parser) member(t Type) (m Member) {
