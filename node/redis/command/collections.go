@@ -164,8 +164,9 @@ func (c *members) at(positions []int) []member {
 	return list
 }
 
-// Matching can take as many steps as the product of the two lengths, and cannot be interrupted. A pattern that
-// is longer than maxShortPattern is therefore accepted only within maxMatchSteps.
+// Matching can take as many steps as the product of the two lengths. A scan fails after maxMatchSteps
+// plus two steps for each byte of the names, which is enough for any simple pattern. A pattern that is
+// longer than maxShortPattern is rejected in advance if it could need more than maxMatchSteps.
 const (
 	maxShortPattern = 256
 	maxMatchSteps   = 1 << 26
@@ -188,7 +189,11 @@ func scanMembers(c *members, args [][]byte) resp.Reply {
 	}
 	list := c.list
 	if o.pattern != nil {
-		list = slices.DeleteFunc(slices.Clone(list), func(m member) bool { return !glob.Match(o.pattern, m.Name) })
+		var ok bool
+		if list, ok = matching(list, o.pattern); !ok {
+			return resp.Errorf("%s the pattern is too expensive for a %s of this size; use a simpler one",
+				CodeTooLarge, c.kind)
+		}
 	}
 	var page resp.Reply
 	switch {
@@ -205,6 +210,23 @@ func scanMembers(c *members, args [][]byte) resp.Reply {
 		}
 	}
 	return resp.List(bulk("0"), page)
+}
+
+// matching returns the members whose names match a pattern, or false if that takes too many steps.
+func matching(list []member, source []byte) (matches []member, ok bool) {
+	longest := 0
+	budget := int64(maxMatchSteps)
+	for i := range list {
+		longest = max(longest, len(list[i].Name))
+		budget += 2 * int64(len(list[i].Name))
+	}
+	pattern := glob.Compile(source, longest)
+	for i := range list {
+		if pattern.MatchWithin(list[i].Name, &budget) {
+			matches = append(matches, list[i])
+		}
+	}
+	return matches, budget >= 0
 }
 
 // The default limits of Redis's compact encodings.

@@ -85,3 +85,71 @@ func TestNoPatternTakesLong(t *testing.T) {
 		t.Errorf("it took %v", took)
 	}
 }
+
+// matchByte reports whether c matches the first element of pattern, and returns that element's length.
+func matchByte(pattern []byte, c byte) (width int, ok bool) {
+	switch {
+	case len(pattern) == 0:
+		return 0, false
+	case pattern[0] == '?':
+		return 1, true
+	case pattern[0] == '[':
+		return matchSet(pattern, c)
+	case pattern[0] == '\\' && len(pattern) > 1:
+		return 2, pattern[1] == c
+	}
+	return 1, pattern[0] == c
+}
+
+// matchSet is matchByte for a pattern that starts with a bracket. An unterminated set extends to the
+// end of the pattern.
+func matchSet(pattern []byte, c byte) (width int, ok bool) {
+	i := 1
+	isNegated := i < len(pattern) && pattern[i] == '^'
+	if isNegated {
+		i++
+	}
+	for i < len(pattern) && pattern[i] != ']' {
+		switch {
+		case pattern[i] == '\\' && i+1 < len(pattern):
+			ok = ok || pattern[i+1] == c
+			i += 2
+		case i+2 < len(pattern) && pattern[i+1] == '-':
+			low := min(pattern[i], pattern[i+2])
+			high := max(pattern[i], pattern[i+2])
+			ok = ok || low <= c && c <= high
+			i += 3
+		default:
+			ok = ok || pattern[i] == c
+			i++
+		}
+	}
+	return min(i+1, len(pattern)), ok != isNegated
+}
+
+func TestTheCostOfMatchingDoesNotGrowWithThePattern(t *testing.T) {
+	text := []byte(strings.Repeat("a", 200))
+	for _, part := range []string{"*", "?", "a", "*a", "[a]", `\a`} {
+		for _, source := range []string{"*" + strings.Repeat(part, 100_000) + "x", "*[" + strings.Repeat(part, 100_000) + "]x"} {
+			pattern := Compile([]byte(source), len(text))
+			budget := int64(len(text) * len(text))
+			if pattern.MatchWithin(text, &budget) || budget < 0 || len(pattern.elements) > 2*len(text)+2 {
+				t.Errorf("%.12s...: %d steps left, %d elements", source, budget, len(pattern.elements))
+			}
+		}
+	}
+}
+
+func TestRangesMatchExactlyTheirBytes(t *testing.T) {
+	for low := 0; low < 256; low += 3 {
+		for high := low; high < 256; high++ {
+			var set byteSet
+			set.addRange(byte(low), byte(high))
+			for c := range 256 {
+				if set.has(byte(c)) != (low <= c && c <= high) {
+					t.Fatalf("%d to %d: wrong result for %d", low, high, c)
+				}
+			}
+		}
+	}
+}

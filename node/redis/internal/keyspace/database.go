@@ -93,14 +93,15 @@ func (d *Database) Scan(cursor uint64, pattern []byte, count int) (next uint64, 
 	if cursor != 0 {
 		span.After = d.resolveCursor(cursor, span.Prefix)
 	}
-	names, span.After, err = d.list(span, pattern)
+	compiled := compile(pattern)
+	names, span.After, err = d.list(span, compiled)
 	if pattern != nil && span.After != "" && len(names) < count && count < replication.MaxSpan {
 		span.Limit = replication.MaxSpan - count
 		if len(names) > 0 {
 			span.Limit = min(span.Limit, (count-len(names))*count/len(names))
 		}
 		var more [][]byte
-		more, span.After, err = d.list(span, pattern)
+		more, span.After, err = d.list(span, compiled)
 		names = append(names, more...)
 	}
 	if err != nil {
@@ -116,8 +117,9 @@ func (d *Database) Scan(cursor uint64, pattern []byte, count int) (next uint64, 
 func (d *Database) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 	return func(yield func([][]byte, error) bool) {
 		span := replication.Span{Prefix: d.keyPrefix(pattern), Limit: replication.MaxSpan}
+		compiled := compile(pattern)
 		for {
-			names, last, err := d.list(span, pattern)
+			names, last, err := d.list(span, compiled)
 			if span.After = last; !yield(names, err) || last == "" {
 				return
 			}
@@ -125,9 +127,17 @@ func (d *Database) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 	}
 }
 
+// compile returns nil for a nil pattern. No name is longer than the key that stores it.
+func compile(pattern []byte) *glob.Pattern {
+	if pattern == nil {
+		return nil
+	}
+	return glob.Compile(pattern, replication.MaxKeyBytes)
+}
+
 // list returns the matching names in span, and the key to continue after. That key is empty at the end
 // and after an error.
-func (d *Database) list(span replication.Span, pattern []byte) (names [][]byte, last string, err error) {
+func (d *Database) list(span replication.Span, pattern *glob.Pattern) (names [][]byte, last string, err error) {
 	listing, _, err := d.Coordinator.List(context.Background(), span, d.Level)
 	if errors.Is(err, errkind.ErrForbidden) {
 		return nil, "", nil // a pattern outside the scope of the token matches nothing
@@ -158,8 +168,8 @@ func (d *Database) keyPrefix(pattern []byte) string {
 }
 
 // match returns the name of a key in the database, and whether it matches pattern.
-func (d *Database) match(key string, pattern []byte) (name []byte, ok bool) {
+func (d *Database) match(key string, pattern *glob.Pattern) (name []byte, ok bool) {
 	text, ok := strings.CutPrefix(client.DecodeName(key), d.prefix)
 	name = []byte(text)
-	return name, ok && (pattern == nil || glob.Match(pattern, name))
+	return name, ok && (pattern == nil || pattern.Match(name))
 }
