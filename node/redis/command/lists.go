@@ -21,7 +21,7 @@ func (c *members) insert(at int, elements ...member) resp.Reply {
 	if problem, ok := c.grow(collection.Size(c.kind, elements...)); !ok {
 		return problem
 	}
-	c.list = slices.Insert(c.list, at, elements...)
+	c.insertAt(at, elements...)
 	c.commit()
 	return number(len(c.list))
 }
@@ -264,7 +264,8 @@ func rotate(c *members, args [][]byte) resp.Reply {
 	case from == left && to == right:
 		c.list = append(c.list[1:], element)
 	case from == right && to == left:
-		c.list = slices.Insert(c.list[:last], 0, element)
+		c.list = c.list[:last]
+		c.insertAt(0, element)
 	}
 	c.commit()
 	return resp.Value(element.Name)

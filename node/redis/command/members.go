@@ -25,6 +25,8 @@ type members struct {
 	entry *Entry // of the running command
 	kind  collection.Type
 	list  []member
+	// backing is the array that held list when it last needed space at its front, or nil.
+	backing []member
 
 	size     int64              // of the JSON; 0 until it is needed
 	scores   map[string]float64 // by name; nil until there have been enough lookups
@@ -187,7 +189,8 @@ func (c *members) put(batch ...member) (resp.Reply, bool) {
 	slices.SortFunc(batch, collection.Compare)
 	slices.Sort(replaced)
 	if c.kind == collection.SortedSet {
-		c.list = merge(deleteAt(c.list, replaced), batch)
+		c.deleteAt(replaced)
+		c.merge(batch)
 	} else { // the replaced members keep their positions, and sort before the new ones
 		for i, at := range replaced {
 			c.list[at] = batch[i]
@@ -199,29 +202,22 @@ func (c *members) put(batch ...member) (resp.Reply, bool) {
 	return resp.Reply{}, true
 }
 
-// merge inserts sorted members into a sorted list, moving each member of the list at most once.
-func merge(list, added []member) []member {
-	end := len(list)
-	list = append(list, added...)
+// merge inserts sorted members into a sorted set, moving each existing member at most once.
+func (c *members) merge(added []member) {
+	if len(added) == 1 {
+		at, _ := slices.BinarySearchFunc(c.list, added[0], collection.Compare)
+		c.insertAt(at, added[0])
+		return
+	}
+	end := len(c.list)
+	list := append(c.list, added...)
 	for i, m := range slices.Backward(added) {
 		at, _ := slices.BinarySearchFunc(list[:end], m, collection.Compare)
 		copy(list[at+i+1:], list[at:end])
 		list[at+i] = m
 		end = at
 	}
-	return list
-}
-
-// deleteAt deletes the members at the given positions, which are distinct and ascending.
-func deleteAt(list []member, positions []int) []member {
-	for i, at := range positions {
-		next := len(list)
-		if i+1 < len(positions) {
-			next = positions[i+1]
-		}
-		copy(list[at-i:], list[at+1:next])
-	}
-	return list[:len(list)-len(positions)]
+	c.list = list
 }
 
 // removeAt removes the members at the given positions, which may repeat, and returns their number.
@@ -234,7 +230,7 @@ func (c *members) removeAt(positions []int) int {
 	for _, at := range positions {
 		c.forget(c.list[at : at+1])
 	}
-	c.list = deleteAt(c.list, positions)
+	c.deleteAt(positions)
 	c.commit()
 	return len(positions)
 }
@@ -245,11 +241,7 @@ func (c *members) removeRange(from, to int) {
 		return
 	}
 	c.forget(c.list[from:to])
-	if from == 0 {
-		c.list = c.list[to:]
-	} else {
-		c.list = slices.Delete(c.list, from, to)
-	}
+	c.deleteRange(from, to)
 	c.commit()
 }
 
