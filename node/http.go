@@ -4,12 +4,14 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/page"
 	"github.com/protocol7/snakes/node/peer"
@@ -75,6 +77,8 @@ func (n *Node) createServers(clock *version.Clock) {
 	var grants func() []token.Grant
 	if n.cfg.TokenFile != "" {
 		grants = func() []token.Grant { return n.tokens.Load().Grants() }
+		n.applications = backpressure.NewApplications(runtime.GOMAXPROCS(0))
+		n.applications.DisablePacing = n.cfg.NoPacing
 	}
 	n.metrics.AddApplications(n.store, grants)
 	n.elector = n.newElector()
@@ -97,16 +101,17 @@ func (n *Node) createServers(clock *version.Clock) {
 	}
 	n.peerServer = peer.NewServer(config)
 	n.mux = web.NewMux(web.Config{
-		Name:        n.membership.Name,
-		AllowOrigin: n.api.AllowOrigin,
-		Guard:       n.checkRequest,
-		NotFound:    n.api.NotFound,
-		RenderError: n.page.Show,
-		Drained:     n.isDrained.Load,
-		OnShutdown:  n.streams.OnDisconnect,
-		Metrics:     n.metrics,
-		OverloadLog: n.logger.Named("http"),
-		Log:         log,
+		Name:         n.membership.Name,
+		AllowOrigin:  n.api.AllowOrigin,
+		Guard:        n.checkRequest,
+		Applications: n.applications,
+		NotFound:     n.api.NotFound,
+		RenderError:  n.page.Show,
+		Drained:      n.isDrained.Load,
+		OnShutdown:   n.streams.OnDisconnect,
+		Metrics:      n.metrics,
+		OverloadLog:  n.logger.Named("http"),
+		Log:          log,
 	}, n.api.Routes, n.peerServer.Routes, n.page.Routes)
 	n.server = web.NewServer(n.mux, log)
 	n.stoppingServer = web.NewServer(oncePerConnection(n.serveWhileStopping), log)
@@ -134,6 +139,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		PlainKeys:    n.cfg.PlainKeys,
 		NonAtomic:    n.cfg.NonAtomic,
 		Limits:       n.api.Limits(),
+		Applications: n.applications,
 		OnOverload:   func() { n.mux.CountOverload() }, // n.mux is created later
 		Sentinel: redis.SentinelConfig{
 			MasterName: n.cfg.Cluster,

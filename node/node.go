@@ -73,6 +73,8 @@ type Node struct {
 	peerBodies  *backpressure.Limiter // limits the memory for request and response bodies between nodes
 	connections *clientconn.Limiter
 
+	applications *backpressure.Applications // nil without tokens
+
 	*credentials
 	identity *secret.Identity // for TLS with other nodes; nil if there is no secret
 

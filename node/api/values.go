@@ -111,12 +111,13 @@ func (s *watchStream) addValueEvent(ctx context.Context, c replication.KeyVersio
 	if local.Size > backpressure.SmallBody {
 		memory = valueCopies * local.Size
 	}
-	if c.Deleted || local.Size > maxValueBytes || memory > 0 && s.api.responseMemory.Acquire(ctx, memory) != nil {
+	share := s.api.responseMemory.For(s.application)
+	if c.Deleted || local.Size > maxValueBytes || memory > 0 && share.Acquire(ctx, memory) != nil {
 		addChange(&s.EventText, c, id) // omit the value, which the client can read separately
 		return nil
 	}
 	if memory > 0 {
-		defer s.api.responseMemory.Release(memory)
+		defer share.Release(memory)
 	}
 	record, err := s.watch.Record(c.Key)
 	switch {

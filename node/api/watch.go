@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -50,12 +51,13 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 		return nil
 	}
 	s := &watchStream{
-		Stream:     stream,
-		api:        a,
-		watch:      watch,
-		withValues: args.hasAny("values"),
-		marker:     r.Header.Get(headerLastEvent),
-		requestID:  w.ID,
+		Stream:      stream,
+		api:         a,
+		application: w.Application,
+		watch:       watch,
+		withValues:  args.hasAny("values"),
+		marker:      r.Header.Get(headerLastEvent),
+		requestID:   w.ID,
 	}
 	if from == nil {
 		s.AddEvent("start", s.updateMarker(), client.Event{Node: a.Name()})
@@ -117,11 +119,12 @@ func newEvent(key string, v version.Version) event {
 // watchStream sends the changes of a watch to a client.
 type watchStream struct {
 	*web.Stream
-	api        *API
-	watch      *replication.Watch
-	withValues bool
-	marker     string // the most recently sent marker
-	requestID  string // for the log
+	api         *API
+	application *backpressure.Application
+	watch       *replication.Watch
+	withValues  bool
+	marker      string // the most recently sent marker
+	requestID   string // for the log
 }
 
 // addNext waits for changes and adds their events, or adds a heartbeat if none arrive in time. It

@@ -34,7 +34,7 @@ func (p *presence) noteCommand(cmd *command.Command) {
 func (p *presence) noteTransaction(t *transaction) {
 	var queued int64
 	if t.isOpen() {
-		queued = int64(len(t.queue.commands)) + 1
+		queued = t.queue.length + 1
 	}
 	if p.queued.Load() != queued {
 		p.queued.Store(queued)

@@ -134,16 +134,16 @@ func TestDecodedMembersCountAgainstTheMemoryLimit(t *testing.T) {
 	n := c.start(t, nil)
 	client := n.dial()
 	c.write(t, "l", "application/json; redis=list", "["+strings.Repeat(`"",`, 20_000)+`""]`)
-	limit := n.limit(n.decoding)
+	limit := n.decoding
 	taken := limit.Size() - 500<<10 // the rest is enough for the JSON, but not for its members
-	if err := limit.Admit(taken); err != nil {
+	if err := limit.Acquire(t.Context(), taken); err != nil {
 		t.Fatal(err)
 	}
 	client.want("type l", "list")
 	client.want("lpop l", "-TRYAGAIN...")
 	limit.Release(taken)
 	client.want("llen l", "20001")
-	if err := limit.Admit(limit.Size()); err != nil {
+	if err := limit.Acquire(t.Context(), limit.Size()); err != nil {
 		t.Errorf("not fully released: %v", err)
 	}
 }

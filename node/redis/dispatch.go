@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
@@ -13,6 +14,9 @@ import (
 
 // manyKeys is the number of keys above which a command reserves memory for its per-key replies.
 const manyKeys = 512
+
+// maxKeptCalls limits the capacity of session.calls that an idle connection keeps.
+const maxKeptCalls = 1024
 
 // call is a command whose reply is pending.
 type call struct {
@@ -55,6 +59,7 @@ func (s *session) ServeBatch() (hasMore bool) {
 		if err != nil {
 			s.rejectInput(err)
 		} else if args != nil {
+			s.executor.Charge(backpressure.RedisCommandWork)
 			s.handle(args)
 		} else {
 			break
@@ -63,6 +68,8 @@ func (s *session) ServeBatch() (hasMore bool) {
 	}
 	s.completeCalls(false)
 	s.publish()
+	s.executor.PaceReplies()
+	s.conn.SetLargeBatches(s.executor.WantsLargeBatches())
 	return hasMore
 }
 
@@ -191,11 +198,15 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 	case cmd.Handle != nil:
 		s.handleTimed(c)
 		s.executor.ReadLevel = s.readLevel() // only barriers change it
-		if !cmd.Immediate {                  // EXEC has charged its replies, and the others are tiny
+		switch {
+		case cmd.Immediate: // EXEC has charged its replies, and the others are tiny
+		case cmd.Flags&command.Write != 0:
 			c.reply = s.executor.ChargeReply(c.reply)
+		default:
+			c.reply = s.executor.ReserveKeyless(c.reply)
 		}
 	default:
-		c.reply = s.executor.ChargeReply(cmd.Keyless(args, s.executor.Clock.Wall()))
+		c.reply = s.executor.ReserveKeyless(cmd.Keyless(args, s.executor.Clock.Wall()))
 	}
 	return c
 }
@@ -318,6 +329,9 @@ func (s *session) completeCalls(isFollowed bool) {
 	s.flushTally()
 	clear(s.calls)
 	s.calls = s.calls[:0]
+	if cap(s.calls) > maxKeptCalls {
+		s.calls = nil
+	}
 }
 
 // deliver queues a reply unless CLIENT REPLY suppresses it. The zero Reply is never sent.

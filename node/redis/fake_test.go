@@ -308,8 +308,8 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 		n.Close()
 		n.running.Wait()
 		for name, l := range map[string]*backpressure.Limiter{"reads": config.Limits.Reads, "writes": config.Limits.Writes, "requests": config.Limits.Requests, "responses": config.Limits.Responses} {
-			if err := l.Acquire(context.Background(), 64<<20); err != nil {
-				t.Errorf("%s: not fully released: %v", name, err)
+			if used := l.Used(); used != 0 {
+				t.Errorf("%s: %d has not been released", name, used)
 			}
 		}
 	})

@@ -34,7 +34,9 @@ func (s *session) updateGrant() {
 // useGrant makes all further commands run with the given grant. No stage of the executor may be open.
 func (s *session) useGrant(grant token.Grant) {
 	s.client.Grant, s.view = grant, s.server.views.For(grant)
-	s.executor.Config = &s.view.execution
+	s.executor.Configure(&s.view.execution)
+	s.requests.Limit = &s.view.requests
+	s.readAhead.Limit = &s.view.readAhead
 	s.conn.SetAuthenticated(grant.Role != token.None)
 }
 
@@ -56,7 +58,9 @@ func (s *session) Authenticate(password []byte) error {
 	if grant.Role == token.None {
 		return errWrongPass
 	}
-	s.token = string(password)
+	if s.server.config.LookupToken != nil { // otherwise any password is valid, however long
+		s.token = string(password)
+	}
 	s.useGrant(grant)
 	if grant.Prefix != "" {
 		s.client.Database = grant.Database()

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"context"
 	"time"
 
 	"github.com/protocol7/snakes/node/redis/command"
@@ -26,12 +25,17 @@ const (
 type scripts struct{ *session }
 
 // Script implements command.Scripts.
-func (s scripts) Script(args [][]byte) resp.Reply { return s.server.scripts.Script(args) }
+func (s scripts) Script(args [][]byte) resp.Reply {
+	return s.server.scripts.Script(s.view.scriptContext, args)
+}
 
 // Plan implements command.Scripts. It finds the key of the script before the executor sees the command,
 // so that the script is ordered like any other command on that key.
 func (s scripts) Plan(args [][]byte) command.Plan {
-	call, problem := s.server.scripts.Parse(args)
+	if err := s.executor.Pace(); err != nil {
+		return command.Plan{Reply: errreply.ForRead(err)}
+	}
+	call, problem := s.server.scripts.Parse(s.view.scriptContext, args)
 	if call == nil {
 		return command.Plan{Reply: problem}
 	}
@@ -43,20 +47,21 @@ func (s scripts) Plan(args [][]byte) command.Plan {
 	default:
 		call.Rejection = ""
 	}
-	reply, isDone := call.Bind(context.Background(), s.executor.MaxValue, s.executor.Clock.Wall())
+	reply, isDone := call.Bind(s.view.scriptContext, s.executor.MaxValue, s.executor.Clock.Wall())
 	switch {
 	case isDone:
-		return command.Plan{Reply: s.executor.ChargeReply(reply)}
+		return command.Plan{Reply: s.executor.ReserveKeyless(reply)}
 	case call.Rejection != "":
-		return atomicPlan(call)
+		return s.atomicPlan(call)
 	}
 	// The script may turn out to use any key, so later commands have to wait for it.
 	return command.Plan{ReadOnly: call.ReadOnly, Sequence: func(r command.Runner) resp.Reply { return s.run(r, call) }}
 }
 
-func atomicPlan(call *script.Call) command.Plan {
+func (s scripts) atomicPlan(call *script.Call) command.Plan {
+	ctx := s.view.scriptContext
 	run := func(entry *command.Entry, _ [][]byte, now time.Time) resp.Reply {
-		return call.Run(context.Background(), entry, now)
+		return call.Run(ctx, entry, now)
 	}
 	return command.ScriptPlan(run, call.ReadOnly, call.Key)
 }
@@ -66,7 +71,7 @@ func (s scripts) run(r command.Runner, call *script.Call) resp.Reply {
 	writesBefore := s.writeCount()
 	if !call.IsSuspended() {
 		// The reply is zero if the script was suspended and its changes so far have been stored.
-		if reply := r.Run(atomicPlan(call)); reply.Kind != 0 {
+		if reply := r.Run(s.atomicPlan(call)); reply.Kind != 0 {
 			return reply
 		}
 	}
@@ -88,7 +93,7 @@ func (s scripts) run(r command.Runner, call *script.Call) resp.Reply {
 		// ignored a failure of the cluster would report success for a part of its work.
 		return reply, r.IsUncertain() || reply.IsFailure || errreply.IsRetryable(reply)
 	}
-	reply := call.RunNonAtomic(context.Background(), s.executor.MaxValue, execute)
+	reply := call.RunNonAtomic(s.view.scriptContext, s.executor.MaxValue, execute)
 	if s.writeCount() != writesBefore {
 		reply = errreply.NotRetryable(reply, "the script's earlier writes remain, and its last call failed")
 	}

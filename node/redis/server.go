@@ -71,8 +71,10 @@ type Config struct {
 	// Limits are shared with HTTP requests. OnOverload is called whenever they reject a command.
 	Limits     backpressure.Limits
 	OnOverload func()
-	Metrics    *metrics.Commands
-	Log        hclog.Logger
+	// Applications is shared with HTTP requests too. It is nil if clients need no token.
+	Applications *backpressure.Applications
+	Metrics      *metrics.Commands
+	Log          hclog.Logger
 	// EventLog receives a line for each FLUSHDB, FLUSHALL and CLIENT KILL.
 	EventLog hclog.Logger
 }
@@ -85,6 +87,7 @@ type Server struct {
 	config     Config
 	views      access.Views[*view]
 	decoding   *backpressure.Limiter // the memory for decoded collections
+	readAhead  *backpressure.Limiter // the memory for pipelines whose clients are not reading yet
 	scripts    *script.Engine
 	rejections rejectionLog
 	watcher    masterWatcher
@@ -108,6 +111,7 @@ func New(config Config) *Server {
 		Metrics:    config.Metrics,
 		config:     config,
 		decoding:   backpressure.NewLimiter(config.Limits.Responses.Size() / 2),
+		readAhead:  backpressure.NewLimiter(config.Limits.Requests.Size()),
 		scripts:    script.New(script.Config{Log: config.Log}),
 		rejections: rejectionLog{log: config.Log},
 		watcher:    masterWatcher{config: &config.Sentinel, subscribers: make(map[*session]*subscriber)},
@@ -125,6 +129,9 @@ func New(config Config) *Server {
 type view struct {
 	keyspace  keyspace.Keyspace
 	execution executor.Config
+
+	requests, readAhead admission.Limit
+	scriptContext       context.Context // carries the application; it is never cancelled
 }
 
 // newView returns the view for the connections with a policy.
@@ -132,20 +139,26 @@ func (s *Server) newView(policy *access.Policy) *view {
 	c := &s.config
 	coordinator := access.NewCoordinator(policy, c.Coordinator)
 	store := access.NewStore(policy, c.Store)
+	app := c.Applications.For(policy.Grant)
+	limit := func(l *backpressure.Limiter) admission.Limit {
+		return admission.Limit{Share: l.For(app), OnOverload: c.OnOverload}
+	}
 	return &view{
-		keyspace: keyspace.Keyspace{Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead},
+		requests: limit(c.Limits.Requests), readAhead: limit(s.readAhead),
+		scriptContext: backpressure.WithApplication(context.Background(), app),
+		keyspace:      keyspace.Keyspace{Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead},
 		execution: executor.Config{
 			Coordinator: coordinator, Store: store, MaxValue: c.MaxValue,
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall, FromWall: c.FromWall},
-			Reads: s.limit(c.Limits.Reads), Writes: s.limit(c.Limits.Writes), Responses: s.limit(c.Limits.Responses),
-			IsMemberDown: c.IsMemberDown, Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: s.limit(s.decoding),
+			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
+			IsMemberDown: c.IsMemberDown, Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: limit(s.decoding),
+			Application: app,
 		},
 	}
 }
 
-func (s *Server) limit(l *backpressure.Limiter) admission.Limit {
-	return admission.Limit{Limiter: l, OnOverload: s.config.OnOverload}
-}
+// ReservedBytes returns the memory that connections hold from the limiters that only this server uses.
+func (s *Server) ReservedBytes() int64 { return s.decoding.Used() + s.readAhead.Used() }
 
 // grantOf returns the grant of a token. Without tokens, every client may write.
 func (s *Server) grantOf(text string) token.Grant {

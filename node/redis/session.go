@@ -8,6 +8,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/admission"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
@@ -34,6 +35,8 @@ type session struct {
 	token     string
 	view      *view // of client.Grant
 
+	requests, readAhead admission.Account
+
 	presence presence
 	tally    tally
 	isDebug  bool // the log level as of the start of the batch
@@ -56,19 +59,19 @@ type session struct {
 }
 
 func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
-	requests := server.limit(server.config.Limits.Requests)
 	limits := resp.Limits{Value: max(server.config.MaxValue, keyspace.MaxName), Command: server.maxCommand()}
 	grant := server.grantOf("")
 	view := server.views.For(grant)
 	s := &session{
-		server: server, conn: transport.New(raw, limits, requests), executor: executor.New(&view.execution, raw),
+		server: server, executor: executor.New(&view.execution, raw),
 		client: command.Client{
 			ID: id, Addr: raw.RemoteAddr().String(), LocalAddr: raw.LocalAddr().String(), Connected: time.Now(),
 			Settings: defaultSettings,
 		},
 		selected: view.keyspace.Database(0, replication.LevelQuorum),
 	}
-	s.transaction = transaction{session: s, memory: requests.NewReservation()}
+	s.conn = transport.New(raw, limits, &s.requests, &s.readAhead)
+	s.transaction = transaction{session: s, memory: s.requests.NewReservation()}
 	s.sentinel = sentinelSession{session: s}
 	s.env = command.Env{
 		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scripts{s},
@@ -135,7 +138,7 @@ func (s *session) Reset() {
 func (s *session) Quit() { s.conn.CloseAfterReplies() }
 
 // Database implements command.Session.
-func (s *session) Database() command.Database { return s.database() }
+func (s *session) Database() command.Database { return listing{s.database(), s} }
 
 // ReserveReply implements command.Session.
 func (s *session) ReserveReply(n int64) error { return s.executor.ReserveReply(n) }
@@ -144,6 +147,8 @@ func (s *session) ReserveReply(n int64) error { return s.executor.ReserveReply(n
 func (s *session) AwaitCopies(need int, timeout time.Duration) int {
 	ctx, cancel := context.WithTimeout(s.draining, timeout)
 	defer cancel()
+	ctx, stop := s.untilClientLeaves(ctx)
+	defer stop()
 	if copies := s.executor.AwaitCopies(ctx, need); copies > 0 {
 		return copies
 	}

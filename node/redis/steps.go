@@ -34,6 +34,7 @@ func (s *session) addStep(kind executor.Kind, name []byte, step executor.Step) {
 // stepOf returns the step for a command, with the hints from which the executor estimates its memory.
 func stepOf(cmd *command.Command, apply command.ApplyFunc, args [][]byte, reply *resp.Reply) executor.Step {
 	step := executor.Step{Apply: apply, Args: args, Reply: reply, Decodes: cmd.Decodes(), IsLookup: cmd.Flags&command.Fast != 0}
+	step.HasShortReply = cmd.HasShortReply()
 	if cmd.Grows != nil {
 		step.Grows = cmd.Grows(args)
 	}

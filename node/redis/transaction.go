@@ -15,6 +15,10 @@ import (
 const (
 	// argOverhead is the memory that a queued argument needs in addition to its bytes.
 	argOverhead = 32
+	// commandOverhead is the memory that EXEC needs for each command, apart from its arguments and reply.
+	commandOverhead = 256
+	// minCommandCount limits the commands of a transaction, unless the node has memory for more.
+	minCommandCount = 100_000
 	// severalKeys is a value of transaction.unguarded that is not a valid key.
 	severalKeys = "/"
 )
@@ -33,7 +37,8 @@ type transaction struct {
 
 // queue holds the commands between MULTI and EXEC.
 type queue struct {
-	commands []queuedCommand
+	commands []queuedCommand // nil once the transaction is poisoned
+	length   int64
 	bytes    int64
 	poisoned bool // a command was rejected, so EXEC aborts
 }
@@ -47,10 +52,12 @@ func (q queuedCommand) isBarrier() bool { return q.Barrier }
 
 func (t *transaction) isOpen() bool { return t.queue != nil }
 
-// poison makes an open transaction abort.
+// poison makes an open transaction abort, and frees its commands.
 func (t *transaction) poison() {
 	if t.isOpen() {
 		t.queue.poisoned = true
+		t.queue.commands = nil
+		t.memory.ShrinkTo(0)
 	}
 }
 
@@ -64,22 +71,35 @@ func (t *transaction) reset() {
 
 // enqueue keeps a command for EXEC.
 func (t *transaction) enqueue(cmd *command.Command, args [][]byte) error {
-	kept := make([][]byte, len(args))
-	for i, arg := range args {
-		if kept[i] = arg; len(arg) <= resp.SmallWord {
-			kept[i] = bytes.Clone(arg) // it points into the read buffer
-		}
-		t.queue.bytes += int64(len(arg)) + argOverhead
+	q := t.queue
+	server := t.session.server
+	q.length++
+	for _, arg := range args {
+		q.bytes += int64(len(arg)) + argOverhead
 	}
-	if limit := t.session.server.maxCommand(); t.queue.bytes > limit {
-		return errreply.Error(fmt.Sprintf("%s the commands of a transaction must not exceed %d bytes in total", command.CodeTooLarge, limit))
+	if limit := server.maxCommand(); q.bytes > limit {
+		return errreply.Error(fmt.Sprintf("%s the commands of a transaction must not exceed %d bytes in total",
+			command.CodeTooLarge, limit))
 	}
-	if t.queue.bytes > resp.SmallWord+t.memory.Held() {
-		if err := t.memory.Extend(t.queue.bytes); err != nil { // more than needed, to reserve rarely
+	if limit := max(minCommandCount, server.config.Limits.Requests.Size()/commandOverhead); q.length > limit {
+		return errreply.Error(fmt.Sprintf("%s on this node, a transaction must not exceed %d commands",
+			command.CodeTooLarge, limit))
+	}
+	if q.poisoned {
+		return nil
+	}
+	if missing := q.bytes + q.length*commandOverhead - t.memory.Held(); missing > resp.SmallWord {
+		if err := t.memory.Grow(missing); err != nil {
 			return err
 		}
 	}
-	t.queue.commands = append(t.queue.commands, queuedCommand{cmd, kept})
+	kept := slices.Clone(args)
+	for i, arg := range args {
+		if len(arg) <= resp.SmallWord {
+			kept[i] = bytes.Clone(arg) // it points into the read buffer
+		}
+	}
+	q.commands = append(q.commands, queuedCommand{cmd, kept})
 	return nil
 }
 

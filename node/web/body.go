@@ -85,14 +85,14 @@ func (w *Response) Body(r *http.Request, limit int64, l *backpressure.Limiter) (
 // reservation is memory acquired from a limiter. The zero value holds none.
 type reservation struct {
 	bytes int64
-	from  *backpressure.Limiter
+	from  backpressure.Share
 }
 
 // release returns the memory. Further calls do nothing.
 func (m *reservation) release() {
-	if m.from != nil {
+	if m.bytes > 0 {
 		m.from.Release(m.bytes)
-		m.from = nil
+		m.bytes = 0
 	}
 }
 
@@ -100,13 +100,13 @@ func (m *reservation) release() {
 // most [backpressure.SmallBody]. It also does nothing if the request already has a reservation,
 // because the memory of the request body is free by the time the response needs it.
 func (w *Response) ReserveMemory(ctx context.Context, l *backpressure.Limiter, n int64) error {
-	if n <= backpressure.SmallBody || w.memory.from != nil {
+	if n <= backpressure.SmallBody || w.memory.bytes > 0 {
 		return nil
 	}
 	if err := w.acquire(ctx, l, n); err != nil {
 		return err
 	}
-	w.memory = reservation{n, l}
+	w.memory = reservation{n, l.For(w.Application)}
 	w.MaxWait = max(w.MaxWait, 2*backpressure.MaxWait) // a later rejection would waste the upload
 	return nil
 }
@@ -198,14 +198,33 @@ func (w *Response) clearReadDeadline() {
 
 // acquire is like l.Acquire, but respects w.MaxWait.
 func (w *Response) acquire(ctx context.Context, l *backpressure.Limiter, n int64) error {
-	return l.AcquireWithin(ctx, n, cmp.Or(w.MaxWait, backpressure.MaxWait))
+	return l.For(w.Application).AcquireWithin(ctx, n, cmp.Or(w.MaxWait, backpressure.MaxWait))
 }
 
-// WithLimit calls do once l has admitted a request whose value has the given size.
+// WithLimit calls do once l has admitted a request whose value has the given size. If the
+// client's application is paced, it first waits for its turn.
 func (w *Response) WithLimit(ctx context.Context, l *backpressure.Limiter, value int64, do func() error) error {
+	if err := w.Application.Pace(ctx, cmp.Or(w.MaxWait, backpressure.MaxWait)); err != nil {
+		return err
+	}
 	if err := w.acquire(ctx, l, value); err != nil {
 		return err
 	}
-	defer l.Release(value)
+	defer l.For(w.Application).Release(value)
 	return do()
+}
+
+// chargeWork charges a finished request to its application. The bytes are capped, because all
+// those of a long stream count at the moment at which it closes.
+func (w *Response) chargeWork(r *http.Request) {
+	if w.Application == nil {
+		return
+	}
+	const maxChargedBytes = 4 << 20
+	size := min(max(r.ContentLength, 0)+w.bytes, maxChargedBytes)
+	work := backpressure.HTTPRequestWork + time.Duration(size)*backpressure.ByteWork
+	if mayWrite(r) {
+		work += backpressure.KeyWriteWork
+	}
+	w.Application.Charge(work)
 }

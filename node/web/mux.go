@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/internal/wire"
@@ -29,6 +30,8 @@ type Config struct {
 	// Guard returns an error if a request must not reach its handler. By default, all requests
 	// pass.
 	Guard func(w *Response, r *http.Request) error
+	// Applications paces the holders of the tokens that Guard finds.
+	Applications *backpressure.Applications
 	// NotFound returns the error for a request without a route. allow lists the methods that the
 	// path supports, and is empty for an unknown path. The default returns a generic message.
 	NotFound func(r *http.Request, allow string) error
@@ -139,6 +142,7 @@ func (m *Mux) serveRequest(w *Response, r *http.Request) error {
 			return err
 		}
 	}
+	w.Application = m.Applications.For(w.Grant)
 	if mayWrite(r) {
 		r = r.WithContext(r.Context()) // net/http still uses the original, which must not be modified
 	}
@@ -152,6 +156,7 @@ func (m *Mux) serveRequest(w *Response, r *http.Request) error {
 func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 	defer m.logRequest(w, r, started)
 	w.memory.release()
+	w.chargeWork(r)
 	switch p := recover(); {
 	case p == nil:
 	case p == http.ErrAbortHandler:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/token"
@@ -31,6 +32,8 @@ type Response struct {
 	// Grant is what the client may do. The guard sets it, and subrequests inherit it. It is zero if
 	// the request has no valid token, and has the write role if the node has no tokens.
 	Grant token.Grant
+	// Application is the holder of Grant, or nil if the node has no tokens.
+	Application *backpressure.Application
 	// Quiet suppresses the warning for a slow response or a status above 500.
 	Quiet bool
 	// Err is the error that the response reports, for the log.

@@ -36,6 +36,7 @@ func (w *Response) ServeSubRequest(r *http.Request, body []byte, h Handler) (s *
 	}()
 	w.mux.Respond(s, r, func(answer *Response, r *http.Request) error {
 		answer.Grant = w.Grant
+		answer.Application = w.Application
 		s.Err = startStep(r)
 		if s.Err == nil {
 			s.Err = h(answer, r)

@@ -1,15 +1,28 @@
 // Package backpressure limits the work and the memory that requests use concurrently, in any
-// protocol.
+// protocol, and divides them fairly between applications.
 //
 // A request acquires its cost from a [Limiter] before it starts, and releases it when it has
 // finished. If the limiter is full, the request waits in a queue, which slows down its client.
 // After [MaxWait] it fails with errkind.ErrOverloaded. [Limits] holds the four limiters that all
 // clients of a node share.
 //
+// # Fairness
+//
+// An [Application] is the clients that share a token name. Two mechanisms protect a quiet
+// application from a busy one:
+//
+//   - A limiter has a queue for each application, and a small allowance above its limit for
+//     applications that hold little. See [Share].
+//   - CPU time and disk bandwidth have no limiter, so a busy application is paced while a quiet one
+//     is active. See [Applications].
+//
+// A node without tokens has only the nil Application, for which both mechanisms do nothing.
+//
 // # Invariants
 //
-//   - Waiting requests are admitted in order of arrival, so small requests cannot starve a large
-//     one.
-//   - An idle limiter admits any request, even one that exceeds the limit.
+//   - The new requests of one application are admitted in order of arrival, so its small requests
+//     cannot starve a large one.
+//   - An idle limiter admits any request, even one that exceeds the limit, and a request never
+//     waits for memory that it holds itself.
 //   - A request that is rejected holds nothing.
 package backpressure

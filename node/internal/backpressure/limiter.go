@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/protocol7/snakes/node/internal/errkind"
 )
 
 // MaxWait is how long a request waits for a Limiter. It is long enough to absorb a burst. Under
@@ -17,8 +15,8 @@ const MaxWait = time.Second
 // SmallBody is the size of the largest request or response that needs no memory from a Limiter.
 const SmallBody = 16 << 10
 
-// Limiter is a weighted semaphore with a FIFO queue and an adaptive limit. It is safe for
-// concurrent use.
+// Limiter is a weighted semaphore with a FIFO queue for each application and an adaptive limit. It
+// is safe for concurrent use.
 type Limiter struct {
 	maxLimit int64
 	minCost  int64 // the minimum cost of a request
@@ -30,20 +28,21 @@ type Limiter struct {
 
 	mu        sync.Mutex // guards the fields below
 	used      int64
-	waiters   list.List // of *waiter
-	hasWaited bool      // a request has waited since Observe last raised the limit
-	reducedAt time.Time // when Observe last lowered the limit
-}
-
-// waiter is a request that waits for a Limiter.
-type waiter struct {
-	cost     int64
-	admitted chan struct{} // closed when the request is admitted
+	held      map[*Application]int64      // the part of used that each application holds, if any
+	queues    map[*Application]*list.List // of *waiter; none is empty
+	extending list.List                   // of *waiter, see Share.Extend
+	arrivals  uint64                      // counts the waiters
+	hasWaited bool                        // a request has waited since Observe last raised the limit
+	reducedAt time.Time                   // when Observe last lowered the limit
 }
 
 // NewLimiter returns a Limiter of the given size, which is usually a number of bytes.
 func NewLimiter(size int64) *Limiter {
-	l := &Limiter{maxLimit: size}
+	l := &Limiter{
+		maxLimit: size,
+		held:     make(map[*Application]int64),
+		queues:   make(map[*Application]*list.List),
+	}
 	l.limit.Store(size)
 	return l
 }
@@ -82,99 +81,17 @@ func (l *Limiter) WithSlowStart() *Limiter {
 	return l
 }
 
-// Acquire waits until a request of cost n is admitted. It returns [errkind.ErrOverloaded] after
-// MaxWait, or the error of ctx. After a success, the caller must release the same n.
-func (l *Limiter) Acquire(ctx context.Context, n int64) error {
-	return l.AcquireWithin(ctx, n, MaxWait)
-}
+// Acquire is [Share.Acquire] for a request that belongs to no application.
+func (l *Limiter) Acquire(ctx context.Context, n int64) error { return l.For(nil).Acquire(ctx, n) }
 
-// Extend is like Acquire, for a partly read request that already holds memory and needs more. If n
-// fits, it bypasses the queue and the limit derived from Downstream, because the request could
-// otherwise wait for itself.
-func (l *Limiter) Extend(ctx context.Context, n int64) error {
-	l.mu.Lock()
-	fits := l.used+max(n, l.minCost) <= l.limit.Load()
-	if fits {
-		l.used += max(n, l.minCost)
-	}
-	l.mu.Unlock()
-	if fits {
-		return nil
-	}
-	return l.Acquire(ctx, n)
-}
+// Release returns the cost n of a request that Acquire has admitted.
+func (l *Limiter) Release(n int64) { l.For(nil).Release(n) }
 
-// tryAcquire admits n if that needs no waiting. It never overtakes a waiting request.
-func (l *Limiter) tryAcquire(n int64) bool {
-	n = max(n, l.minCost)
+// Used returns the total cost of the admitted requests.
+func (l *Limiter) Used() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.waiters.Len() > 0 || !l.hasRoom(n) {
-		return false
-	}
-	l.used += n
-	return true
-}
-
-// hasRoom reports whether n fits within the limit. The caller holds l.mu.
-func (l *Limiter) hasRoom(n int64) bool {
-	limit := l.limit.Load()
-	if l.Downstream != nil {
-		limit = min(limit, max(2*l.Downstream.limit.Load(), l.maxLimit/slowStartDivisor))
-	}
-	return l.used == 0 || l.used+n <= limit
-}
-
-// AcquireWithin is like Acquire, but waits for the given time.
-func (l *Limiter) AcquireWithin(ctx context.Context, n int64, wait time.Duration) error {
-	if l.tryAcquire(n) {
-		return nil
-	}
-	w := &waiter{max(n, l.minCost), make(chan struct{})}
-	l.mu.Lock()
-	l.hasWaited = true
-	element := l.waiters.PushBack(w)
-	l.admitWaiters()
-	l.mu.Unlock()
-	err := errkind.ErrOverloaded
-	select {
-	case <-w.admitted:
-		return nil
-	case <-ctx.Done():
-		err = ctx.Err()
-	case <-time.After(wait):
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	select {
-	case <-w.admitted: // between the timeout and the lock
-		return nil
-	default:
-	}
-	l.waiters.Remove(element)
-	l.admitWaiters() // the next waiters may be small enough
-	return err
-}
-
-// admitWaiters admits waiters from the front of the queue while they fit. The caller holds l.mu.
-func (l *Limiter) admitWaiters() {
-	for first := l.waiters.Front(); first != nil; first = l.waiters.Front() {
-		w := first.Value.(*waiter)
-		if !l.hasRoom(w.cost) {
-			return
-		}
-		l.used += w.cost
-		close(w.admitted)
-		l.waiters.Remove(first)
-	}
-}
-
-// Release returns the cost n of an admitted request.
-func (l *Limiter) Release(n int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.used -= max(n, l.minCost)
-	l.admitWaiters()
+	return l.used
 }
 
 const (
@@ -208,7 +125,7 @@ func (l *Limiter) Observe(n int64, began time.Time) {
 			n = max(1, n/growthDivisor)
 		}
 		l.limit.Store(min(limit+n, l.maxLimit))
-		l.hasWaited = l.waiters.Len() > 0
+		l.hasWaited = len(l.queues) > 0
 		l.admitWaiters()
 	}
 }

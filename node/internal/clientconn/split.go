@@ -38,6 +38,15 @@ func (c *Conn) Idle() time.Duration {
 	return time.Duration(max(0, sinceStart(time.Now())-c.tracked.waitingSince.Load()))
 }
 
+// HasHungUp reports whether the client has closed its side of the connection. It is always false on
+// systems other than Linux. Any goroutine may call it.
+func (c *Conn) HasHungUp() bool {
+	if c.tracked == nil {
+		return hasHungUp(c.Conn)
+	}
+	return c.tracked.limiter.HasHungUp(c.tracked.Conn)
+}
+
 // IsAboveLimit reports whether the connection was accepted above the limit. The server must then
 // reply with an error and close it.
 func (c *Conn) IsAboveLimit() bool { return c.tracked.IsAboveLimit() }

@@ -49,8 +49,9 @@ func hello(env *Env, args [][]byte) resp.Reply {
 			}
 			options = options[3:]
 		case isOption(options[0], "setname") && len(options) > 1:
-			if name = string(options[1]); !isClientName(name) {
-				return errBadName
+			name = string(options[1])
+			if problem, ok := checkClientName(name); !ok {
+				return problem
 			}
 			options = options[2:]
 		default:
@@ -138,6 +139,21 @@ func pong(args [][]byte, _ time.Time) resp.Reply {
 
 func echo(args [][]byte, _ time.Time) resp.Reply { return resp.Value(args[1]) }
 
+// maxClientName limits each of the names that a connection keeps for as long as it is open.
+const maxClientName = 1 << 10
+
+func errLongName(subject string) resp.Reply {
+	return resp.Errorf("%s %.40s must not exceed %d bytes", CodeTooLarge, subject, maxClientName)
+}
+
+// checkClientName returns an error reply and false if name is not valid for CLIENT SETNAME.
+func checkClientName(name string) (resp.Reply, bool) {
+	if len(name) > maxClientName {
+		return errLongName("a client name"), false
+	}
+	return errBadName, isClientName(name)
+}
+
 // isClientName reports whether name consists of printable ASCII characters other than space.
 func isClientName(name string) bool {
 	return !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c > '~' })
@@ -150,8 +166,8 @@ func client(env *Env, args [][]byte) resp.Reply {
 	rest := args[2:]
 	switch {
 	case subcommand == "setname" && len(rest) == 1:
-		if !isClientName(string(rest[0])) {
-			return errBadName
+		if problem, ok := checkClientName(string(rest[0])); !ok {
+			return problem
 		}
 		c.Name = string(rest[0])
 	case subcommand == "setinfo" && len(rest) == 2:
@@ -182,6 +198,9 @@ func client(env *Env, args [][]byte) resp.Reply {
 }
 
 func (c *Client) setInfo(attribute, value string) resp.Reply {
+	if len(value) > maxClientName {
+		return errLongName(attribute)
+	}
 	if !isClientName(value) {
 		return resp.Errorf("ERR %.40s cannot contain spaces, newlines or special characters.", attribute)
 	}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"strings"
+	"sync"
 
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -37,6 +38,9 @@ func Describe(args [][]byte) resp.Reply {
 	}
 	subcommand := strings.ToLower(string(args[1]))
 	names := args[2:]
+	if len(names) > maxDescribed && (subcommand == "info" || subcommand == "docs") {
+		return resp.Errorf("%s at most %d commands can be described at a time", CodeTooLarge, maxDescribed)
+	}
 	switch subcommand {
 	case "info":
 		return describeAll(names)
@@ -75,9 +79,23 @@ func named(names [][]byte) []*Command {
 	return commands
 }
 
+// maxDescribed limits the names in COMMAND INFO and COMMAND DOCS. It is several times the number of
+// commands. Each name takes a few bytes to send, and a kilobyte to describe.
+const maxDescribed = 1024
+
+// describeRegistry returns the reply to COMMAND, which all calls share because it is large.
+var describeRegistry = sync.OnceValue(func() resp.Reply { return describeEach(named(nil)) })
+
 func describeAll(names [][]byte) resp.Reply {
+	if len(names) == 0 {
+		return describeRegistry()
+	}
+	return describeEach(named(names))
+}
+
+func describeEach(commands []*Command) resp.Reply {
 	var items []resp.Reply
-	for _, c := range named(names) {
+	for _, c := range commands {
 		item := resp.Reply{Kind: resp.NullArray}
 		if c != nil {
 			item = c.describe()

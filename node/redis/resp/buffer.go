@@ -9,6 +9,8 @@ const (
 	bufferStep   = 4
 	mediumBuffer = minBuffer * bufferStep
 	maxBuffer    = mediumBuffer * bufferStep // equal to SmallWord, above which arguments must not point into a buffer
+	// batchBuffer replaces maxBuffer while Reader.LargeBatches is set. It is not pooled.
+	batchBuffer = maxBuffer * bufferStep
 )
 
 // Pools of the buffers that no connection uses. They hold pointers to arrays, because a slice would need
@@ -54,10 +56,14 @@ type bufferSizing struct {
 func (s *bufferSizing) size() int { return max(s.wanted, minBuffer) }
 
 // observe records that a read has filled a buffer up to length.
-func (s *bufferSizing) observe(length, capacity int) {
+func (s *bufferSizing) observe(length, capacity int, wantsLargeBatches bool) {
+	largest := maxBuffer
+	if wantsLargeBatches {
+		largest = batchBuffer
+	}
 	switch {
 	case length == capacity:
-		s.wanted = min(s.size()*bufferStep, maxBuffer)
+		s.wanted = min(s.size()*bufferStep, largest)
 	case length < s.size()/(2*bufferStep) && !s.wasFull:
 		s.wanted = s.size() / bufferStep
 	}

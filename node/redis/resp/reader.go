@@ -65,6 +65,8 @@ var ErrTooLong = errors.New("too long")
 type Reader struct {
 	// Stranger restricts the client to short commands. Set it until the client has authenticated.
 	Stranger bool
+	// LargeBatches makes Fill read more of a long pipeline at a time.
+	LargeBatches bool
 	// Reserve acquires n more bytes for the current command, or returns an error to reject it. The
 	// caller releases the bytes when the command has finished or was rejected. Reserve may be nil.
 	Reserve func(n int64) error
@@ -118,7 +120,7 @@ func (r *Reader) Fill() error {
 	n, err := r.src.Read(r.buffer[len(r.buffer):cap(r.buffer)])
 	r.buffer = r.buffer[:len(r.buffer)+n]
 	if n > 0 {
-		r.sizing.observe(len(r.buffer), cap(r.buffer))
+		r.sizing.observe(len(r.buffer), cap(r.buffer), r.LargeBatches)
 	} else if len(r.buffer) == 0 { // the connection is idle
 		releaseBuffer(r.buffer)
 		r.buffer = nil

@@ -39,7 +39,7 @@ type Call struct {
 
 // Parse returns the call for a command, or nil and an error reply. args is the whole command, whose
 // arity the caller has checked.
-func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
+func (e *Engine) Parse(ctx context.Context, args [][]byte) (*Call, resp.Reply) {
 	name := strings.ToLower(string(args[0]))
 	keys, reply := command.CountedKeys(args)
 	if reply.Kind == resp.Error {
@@ -47,9 +47,9 @@ func (e *Engine) Parse(args [][]byte) (*Call, resp.Reply) {
 	}
 	c := &Call{Rejection: command.ErrCrossSlot, engine: e, keys: keys, args: args[3+len(keys):], seed: rand.Uint64()}
 	if !strings.HasPrefix(name, "evalsha") {
-		c.script, c.program, reply = e.register(args[1], &e.evaluated)
+		c.script, c.program, reply = e.register(ctx, args[1], &e.evaluated)
 	} else if c.script = e.find(strings.ToLower(string(args[1]))); c.script != nil {
-		c.program, reply = e.compile(c.script)
+		c.program, reply = e.compile(ctx, c.script)
 	} else {
 		reply = errNoScript
 	}

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"context"
 	"strings"
 
 	"github.com/protocol7/snakes/node/redis/command"
@@ -13,28 +14,28 @@ var errNoScript = resp.Errorf("NOSCRIPT No matching script. Please use EVAL.")
 // a maxArgs of -1 means no limit.
 var subcommands = map[string]struct {
 	minArgs, maxArgs int
-	run              func(e *Engine, args [][]byte) resp.Reply
+	run              func(e *Engine, ctx context.Context, args [][]byte) resp.Reply
 }{
 	"load":   {1, 1, (*Engine).load},
 	"exists": {1, -1, (*Engine).exists},
 	"flush":  {0, 1, (*Engine).flush},
 	"show":   {1, 1, (*Engine).show},
-	"kill": {0, 0, func(*Engine, [][]byte) resp.Reply {
+	"kill": {0, 0, func(*Engine, context.Context, [][]byte) resp.Reply {
 		return resp.Errorf("NOTBUSY No scripts in execution right now.")
 	}},
-	"debug": {1, 1, func(_ *Engine, args [][]byte) resp.Reply {
+	"debug": {1, 1, func(_ *Engine, _ context.Context, args [][]byte) resp.Reply {
 		if strings.EqualFold(string(args[0]), "no") {
 			return resp.OK
 		}
 		return resp.Errorf("ERR snakes does not support script debugging").Lacking(resp.OtherCommand)
 	}},
-	"help": {0, 0, func(*Engine, [][]byte) resp.Reply {
+	"help": {0, 0, func(*Engine, context.Context, [][]byte) resp.Reply {
 		return command.Help("SCRIPT", "EXISTS <sha1> [<sha1> ...]", "FLUSH [ASYNC|SYNC]", "LOAD <script>", "SHOW <sha1>")
 	}},
 }
 
 // Script executes the SCRIPT command. args is the whole command.
-func (e *Engine) Script(args [][]byte) resp.Reply {
+func (e *Engine) Script(ctx context.Context, args [][]byte) resp.Reply {
 	name := strings.ToLower(string(args[1]))
 	rest := args[2:]
 	sub, found := subcommands[name]
@@ -44,18 +45,18 @@ func (e *Engine) Script(args [][]byte) resp.Reply {
 	if len(rest) < sub.minArgs || sub.maxArgs >= 0 && len(rest) > sub.maxArgs {
 		return command.WrongArity("script|" + name)
 	}
-	return sub.run(e, rest)
+	return sub.run(e, ctx, rest)
 }
 
-func (e *Engine) load(args [][]byte) resp.Reply {
-	s, program, reply := e.register(args[0], &e.loaded)
+func (e *Engine) load(ctx context.Context, args [][]byte) resp.Reply {
+	s, program, reply := e.register(ctx, args[0], &e.loaded)
 	if program == nil {
 		return reply
 	}
 	return resp.Value([]byte(s.hash))
 }
 
-func (e *Engine) exists(hashes [][]byte) resp.Reply {
+func (e *Engine) exists(_ context.Context, hashes [][]byte) resp.Reply {
 	reply := resp.List()
 	for _, hash := range hashes {
 		reply.Items = append(reply.Items, resp.OneIf(e.find(strings.ToLower(string(hash))) != nil))
@@ -63,7 +64,7 @@ func (e *Engine) exists(hashes [][]byte) resp.Reply {
 	return reply
 }
 
-func (e *Engine) flush(args [][]byte) resp.Reply {
+func (e *Engine) flush(_ context.Context, args [][]byte) resp.Reply {
 	if len(args) > 0 && !strings.EqualFold(string(args[0]), "sync") && !strings.EqualFold(string(args[0]), "async") {
 		return resp.Errorf("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	}
@@ -73,7 +74,7 @@ func (e *Engine) flush(args [][]byte) resp.Reply {
 	return resp.OK
 }
 
-func (e *Engine) show(args [][]byte) resp.Reply {
+func (e *Engine) show(_ context.Context, args [][]byte) resp.Reply {
 	if s := e.find(strings.ToLower(string(args[0]))); s != nil {
 		return resp.Value([]byte(s.source))
 	}

@@ -21,6 +21,8 @@
 // budget of a run includes the commands that it calls and the conversion of its result. Time that a
 // script spends waiting for a CPU does not count, so a busy machine delays scripts but does not abort
 // them. At most one script per CPU is active at a time, which bounds their total memory. The others
-// wait in a queue. A script that waits for one of its commands is not active. Such scripts have a common
+// wait in a queue, except that two more may run for applications that have no active script.
+//
+// A script that waits for one of its commands is not active. Such scripts have a common
 // limit on their memory, and each has limits on its calls and its duration.
 package script

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/redis/internal/cputime"
 	"github.com/protocol7/snakes/node/redis/lua"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -45,9 +46,9 @@ const (
 type Engine struct {
 	config  Config
 	globals *lua.Table
-	// active holds one element for each script that is being compiled or run.
-	active chan struct{}
-	// waitingBytes is the memory of the scripts that have released their element to wait for a command.
+	// active has one slot for each script that is being compiled or run.
+	active *backpressure.Limiter
+	// waitingBytes is the memory of the scripts that have released their slot to wait for a command.
 	waitingBytes      atomic.Int64
 	loaded, evaluated cache[*script]
 	compiled          cache[*lua.Program]
@@ -63,7 +64,7 @@ func New(config Config) *Engine {
 	return &Engine{
 		config:    config,
 		globals:   newGlobals(),
-		active:    make(chan struct{}, runtime.GOMAXPROCS(0)),
+		active:    backpressure.NewRequestLimiter(int64(runtime.GOMAXPROCS(0)), 0),
 		loaded:    cache[*script]{maxBytes: maxLoadedBytes},
 		evaluated: cache[*script]{maxBytes: maxEvaluatedBytes},
 		compiled:  cache[*lua.Program]{maxBytes: maxCompiledBytes},
@@ -81,7 +82,9 @@ func (e *Engine) find(hash string) *script {
 
 // register compiles source and adds it to sources. It returns a nil program and an error reply if the
 // script is invalid.
-func (e *Engine) register(source []byte, sources *cache[*script]) (*script, *lua.Program, resp.Reply) {
+func (e *Engine) register(
+	ctx context.Context, source []byte, sources *cache[*script],
+) (*script, *lua.Program, resp.Reply) {
 	if len(source) > maxSource {
 		reply := resp.Errorf("ERR the script is %d bytes long, and the limit is %d", len(source), maxSource)
 		return nil, nil, reply.Lacking(resp.LargeScripts)
@@ -94,7 +97,7 @@ func (e *Engine) register(source []byte, sources *cache[*script]) (*script, *lua
 			return nil, nil, reply
 		}
 	}
-	program, reply := e.compile(s)
+	program, reply := e.compile(ctx, s)
 	if program != nil {
 		sources.put(hash, s, len(s.source))
 	}
@@ -102,12 +105,12 @@ func (e *Engine) register(source []byte, sources *cache[*script]) (*script, *lua
 }
 
 // compile returns the compiled code of a script, or nil and an error reply.
-func (e *Engine) compile(s *script) (*lua.Program, resp.Reply) {
+func (e *Engine) compile(ctx context.Context, s *script) (*lua.Program, resp.Reply) {
 	program := e.compiled.get(s.hash)
 	if program != nil {
 		return program, resp.Reply{}
 	}
-	err := e.withMachine(context.Background(), func(m *lua.Machine, _ *turn) (err error) {
+	err := e.withMachine(ctx, func(m *lua.Machine, _ *turn) (err error) {
 		program, err = m.Compile(s.body)
 		return err
 	})

@@ -328,13 +328,13 @@ func (w slowWriter) Write(p []byte) (int, error) {
 func TestScriptsQueueWhileAllCPUsAreInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := New(Config{})
-		for range cap(e.active) {
-			e.active <- struct{}{}
+		for range e.active.Size() {
+			_ = e.active.Acquire(t.Context(), 1)
 		}
 		if got := valkeytest.Show(run(t, e, &command.Entry{}, "return 1")); !strings.Contains(got, "busy with other scripts") {
 			t.Errorf("without a turn: got %s, want an error", got)
 		}
-		time.AfterFunc(10*defaultTime, func() { <-e.active })
+		time.AfterFunc(10*defaultTime, func() { e.active.Release(1) })
 		if got := valkeytest.Show(run(t, e, &command.Entry{}, "return 1")); got != "(integer) 1" {
 			t.Errorf("with a turn after a second: got %s, want 1", got)
 		}

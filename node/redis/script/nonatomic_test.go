@@ -1,6 +1,7 @@
 package script
 
 import (
+	"context"
 	"strings"
 	"sync"
 	"testing"
@@ -15,7 +16,7 @@ import (
 
 // runNonAtomic runs a script that needs several keys. Its first key is missing.
 func runNonAtomic(t *testing.T, e *Engine, source string, execute Execute) string {
-	call, reply := e.Parse([][]byte{[]byte("eval"), []byte(source), []byte("0")})
+	call, reply := e.Parse(context.Background(), [][]byte{[]byte("eval"), []byte(source), []byte("0")})
 	if call == nil {
 		return valkeytest.Show(reply)
 	}
@@ -35,10 +36,10 @@ func replyOK(*command.Command, [][]byte) (resp.Reply, bool) { return resp.OK, fa
 func TestWaitingScriptHoldsNoCPUSlot(t *testing.T) {
 	e := New(Config{})
 	got := runNonAtomic(t, e, "return redis.call('del', 'a', 'b')", func(*command.Command, [][]byte) (resp.Reply, bool) {
-		return resp.Number(int64(len(e.active))), false
+		return resp.Number(e.active.Used()), false
 	})
-	if got != "(integer) 0" || len(e.active) != 0 {
-		t.Errorf("got %s slots in use during the command and %d afterwards, want none", got, len(e.active))
+	if got != "(integer) 0" || e.active.Used() != 0 {
+		t.Errorf("got %s slots in use during the command and %d afterwards, want none", got, e.active.Used())
 	}
 }
 
@@ -65,8 +66,8 @@ func TestNonAtomicScriptsEndAtTheirLimits(t *testing.T) {
 			if !strings.Contains(got, row.want) || !strings.HasSuffix(got, notRolledBack) || calls != row.calls {
 				t.Errorf("%s: got %s after %d calls, want %s after %d", row.source, got, calls, row.want, row.calls)
 			}
-			if len(e.active) != 0 || e.waitingBytes.Load() != 0 {
-				t.Errorf("%s: holds %d slots and %d bytes", row.source, len(e.active), e.waitingBytes.Load())
+			if e.active.Used() != 0 || e.waitingBytes.Load() != 0 {
+				t.Errorf("%s: holds %d slots and %d bytes", row.source, e.active.Used(), e.waitingBytes.Load())
 			}
 		})
 	}

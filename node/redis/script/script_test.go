@@ -21,7 +21,7 @@ func run(t testing.TB, e *Engine, entry *command.Entry, source string, args ...s
 	for _, arg := range args {
 		line = append(line, []byte(arg))
 	}
-	call, reply := e.Parse(line)
+	call, reply := e.Parse(context.Background(), line)
 	if call == nil {
 		return reply
 	}
@@ -72,7 +72,7 @@ func TestFailedScriptChangesNothing(t *testing.T) {
 func TestKeyMayDependOnTimeAndChance(t *testing.T) {
 	var log strings.Builder
 	e := New(Config{Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
-	call, _ := e.Parse(valkeytest.Split(t, `eval "redis.log(redis.LOG_WARNING, 'before')
+	call, _ := e.Parse(context.Background(), valkeytest.Split(t, `eval "redis.log(redis.LOG_WARNING, 'before')
 		local key = redis.call('time')[1] .. ':' .. math.random(1e9)
 		redis.call('set', key, 1, 'ex', 60)
 		redis.log(redis.LOG_WARNING, 'after')
@@ -159,7 +159,7 @@ func TestLoadedScriptsOutliveTheirCompiledCode(t *testing.T) {
 	var hashes [][]byte
 	for i := range 200 {
 		source := fmt.Sprintf("local n = 0 %s return %d", strings.Repeat("n = n + 1 ", 200), i)
-		hashes = append(hashes, e.Script([][]byte{[]byte("script"), []byte("load"), []byte(source)}).Text)
+		hashes = append(hashes, e.Script(context.Background(), [][]byte{[]byte("script"), []byte("load"), []byte(source)}).Text)
 	}
 	if e.compiled.bytes > maxCompiledBytes || e.compiled.get(string(hashes[0])) != nil {
 		t.Fatalf("no compiled code was evicted; the cache holds %d bytes", e.compiled.bytes)

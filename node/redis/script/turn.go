@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/redis/internal/cputime"
 	"github.com/protocol7/snakes/node/redis/lua"
 )
@@ -15,15 +16,17 @@ var errBusy = errors.New("the node is busy with other scripts")
 // it holds a slot. Only the goroutine of the script may use it.
 type turn struct {
 	engine    *Engine
-	cancelled <-chan struct{}
+	ctx       context.Context // of the script, which a turn does not outlive
+	app       *backpressure.Application
 	isHeld    bool
 	stopwatch cputime.Stopwatch
 	used      time.Duration // before the slot was last acquired
 }
 
-// withMachine waits for a CPU slot and then calls f with a new machine.
+// withMachine waits for a CPU slot and then calls f with a new machine. The slot and the CPU time are
+// charged to the application that ctx carries.
 func (e *Engine) withMachine(ctx context.Context, f func(*lua.Machine, *turn) error) error {
-	t := &turn{engine: e, cancelled: ctx.Done()}
+	t := &turn{engine: e, ctx: ctx, app: backpressure.ApplicationOf(ctx)}
 	if !t.acquire() {
 		return errBusy
 	}
@@ -34,16 +37,8 @@ func (e *Engine) withMachine(ctx context.Context, f func(*lua.Machine, *turn) er
 
 // acquire waits for a slot, for at most maxQueueWait.
 func (t *turn) acquire() bool {
-	select {
-	case t.engine.active <- struct{}{}:
-	default:
-		select {
-		case t.engine.active <- struct{}{}:
-		case <-time.After(maxQueueWait):
-			return false
-		case <-t.cancelled:
-			return false
-		}
+	if t.engine.active.For(t.app).AcquireWithin(t.ctx, 1, maxQueueWait) != nil {
+		return false
 	}
 	t.isHeld = true
 	t.stopwatch = cputime.Start()
@@ -59,8 +54,11 @@ func (t *turn) release() {
 func (t *turn) free() {
 	if t.isHeld {
 		t.isHeld = false
+		if t.app != nil {
+			t.app.Charge(backpressure.TimedWork(t.stopwatch.Elapsed()))
+		}
 		t.stopwatch.Stop()
-		<-t.engine.active
+		t.engine.active.For(t.app).Release(1)
 	}
 }
 

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"context"
 	"regexp"
 	"testing"
 	"time"
@@ -34,9 +35,9 @@ func execute(t *testing.T, engine *Engine, keys map[string]*command.Entry, args 
 		return reply
 	}
 	if c.Name == "script" {
-		return engine.Script(args)
+		return engine.Script(context.Background(), args)
 	}
-	call, reply := engine.Parse(args)
+	call, reply := engine.Parse(context.Background(), args)
 	if call == nil {
 		return reply
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/protocol7/snakes/node/internal/backpressure"
 )
 
-// Limit is a limiter that all clients of a node share. It is safe for concurrent use.
+// Limit is one application's share of a limiter. It is safe for concurrent use.
 type Limit struct {
-	*backpressure.Limiter
+	backpressure.Share
 	// OnOverload is called whenever Admit fails.
 	OnOverload func()
 }
@@ -22,53 +22,56 @@ func (l Limit) Admit(n int64) error {
 	return err
 }
 
-// Reservation is the memory that one connection holds from a Limit. It is not safe for concurrent use.
-type Reservation struct {
-	limit Limit
-	held  int64
+// Account is all the memory that one connection holds from a limiter. Because it knows the total,
+// the connection never waits for itself. It is not safe for concurrent use.
+type Account struct {
+	// Limit may be replaced at any time. The new one applies once the account has been empty.
+	Limit *Limit
+
+	charged *Limit
+	held    int64
 }
 
 // NewReservation returns an empty Reservation.
-func (l Limit) NewReservation() Reservation { return Reservation{limit: l} }
+func (a *Account) NewReservation() Reservation { return Reservation{account: a} }
+
+// Reservation is the part of an Account that has one purpose.
+type Reservation struct {
+	account *Account
+	held    int64
+}
 
 // Held returns the number of reserved bytes.
 func (r *Reservation) Held() int64 { return r.held }
 
 // Grow reserves n more bytes.
 func (r *Reservation) Grow(n int64) error {
-	if r.held > 0 {
-		return r.Extend(n)
-	}
-	err := r.limit.Admit(n)
-	if err == nil {
-		r.held += n
+	err := r.GrowOptionally(context.Background(), n)
+	if err != nil {
+		r.account.charged.OnOverload()
 	}
 	return err
 }
 
-// Extend is Grow for a connection that holds memory of the same Limit, here or in another Reservation.
-func (r *Reservation) Extend(n int64) error {
-	if err := r.limit.Extend(context.Background(), n); err != nil {
-		r.limit.OnOverload()
+// GrowOptionally is Grow for optional memory. A failure does not count as an overload.
+func (r *Reservation) GrowOptionally(ctx context.Context, n int64) error {
+	a := r.account
+	if a.held == 0 {
+		a.charged = a.Limit
+	}
+	if err := a.charged.Extend(ctx, a.held, n); err != nil {
 		return err
 	}
+	a.held += n
 	r.held += n
 	return nil
-}
-
-// TryGrow is Grow for optional memory. A failure does not count as an overload.
-func (r *Reservation) TryGrow(n int64) bool {
-	if r.limit.Acquire(context.Background(), n) != nil {
-		return false
-	}
-	r.held += n
-	return true
 }
 
 // ShrinkTo releases all but n bytes.
 func (r *Reservation) ShrinkTo(n int64) {
 	if r.held > n {
-		r.limit.Release(r.held - n)
+		r.account.charged.Release(r.held - n)
+		r.account.held -= r.held - n
 		r.held = n
 	}
 }

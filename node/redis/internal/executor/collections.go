@@ -40,6 +40,8 @@ func (e *Executor) releaseDecoding(held int64) {
 // large collection would be split into batches of one command, which would each decode it.
 func (e *Executor) estimateReply(t *task, step Step, size int64) int64 {
 	switch {
+	case step.HasShortReply:
+		return 0
 	case !step.Decodes || !t.decodes:
 		return size
 	case e.commandKind != Read: // all updates together return each member at most once

@@ -21,5 +21,6 @@
 //
 // In a transaction, no stage runs after one has failed, because its writes could become visible
 // without the earlier ones. Outside a transaction, a task that is rejected for lack of space or for the
-// size of a reply runs again one step at a time, so that only the offending commands fail.
+// size of a reply runs again one step at a time, so that only the offending commands fail. A task
+// that takes too long runs again in halves.
 package executor

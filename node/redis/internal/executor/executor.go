@@ -22,6 +22,8 @@ const (
 	// scriptCost.
 	maxTaskCost = 64 << 20
 	scriptCost  = 4 << 20
+	// largeValue is the size from which a value takes longer to process than a whole batch of commands.
+	largeValue = 64 << 10
 )
 
 // Coordinator reads and writes keys across the cluster. See [access.Coordinator].
@@ -52,7 +54,9 @@ type Config struct {
 	Reads, Writes, Responses admission.Limit
 	// Decoding limits the memory for decoded collections.
 	Decoding admission.Limit
-	Metrics  *metrics.Commands
+	// Application is charged for the work of the commands. It is nil if the node has no tokens.
+	Application *backpressure.Application
+	Metrics     *metrics.Commands
 	// OnPanic is called when a command panics. The command fails, and the connection stays open.
 	OnPanic func(value any, stack []byte)
 }
@@ -83,6 +87,8 @@ type Step struct {
 	// Decodes is set if the step works on the members of a collection, and IsLookup if it only reads some
 	// of them by name.
 	Decodes, IsLookup bool
+	// HasShortReply is set if the reply is small whatever the size of the value.
+	HasShortReply bool
 
 	trace *Trace
 	found bool // the key existed when the step was last applied
@@ -99,6 +105,12 @@ type Executor struct {
 	client replication.Client
 	// batch is the context of the first write in the current batch of commands, or nil.
 	batch context.Context
+	// work has not been charged to the application yet, and hasPaced is set if the batch has waited for
+	// its turn.
+	work     time.Duration
+	hasPaced bool
+	// sharesLargeValue is set if several commands of the batch have shared the work on a large value.
+	sharesLargeValue bool
 
 	stage          stage
 	commandKind    Kind         // of the command whose steps are being added
@@ -113,9 +125,17 @@ type Executor struct {
 // New returns the executor for a new connection.
 func New(config *Config, client replication.Client) *Executor {
 	e := &Executor{Config: config, ReadLevel: replication.LevelQuorum, client: client}
-	e.replies.memory = config.Responses.NewReservation()
+	e.replies.account.Limit = &config.Responses
+	e.replies.memory = e.replies.account.NewReservation()
 	e.replies.limit = max(minReplyLimit, 2*config.MaxValue)
 	return e
+}
+
+// Configure makes further commands use config. No stage may be open.
+func (e *Executor) Configure(config *Config) {
+	e.flushWork()
+	e.Config = config
+	e.replies.account.Limit = &config.Responses
 }
 
 // BeginWrite returns the context for a stage or a command that may write, or an error if the client has
@@ -154,8 +174,10 @@ func (e *Executor) Add(key string, step Step) {
 	cost := size
 	if step.IsScript {
 		cost += scriptCost
+	} else if step.Decodes && step.IsLookup && t != nil && t.decodes {
+		cost /= lookupShare // it shares the decoded members, and touches few of them
 	}
-	isStageFull := t == nil && len(e.stage.tasks) == maxStageKeys
+	isStageFull := t == nil && e.isStageFull()
 	isTaskFull := t != nil && t.cost+cost > maxTaskCost && e.transaction == nil
 	if isStageFull || isTaskFull {
 		e.Run()
@@ -165,6 +187,7 @@ func (e *Executor) Add(key string, step Step) {
 	if t == nil {
 		t = e.stage.addTask(key)
 		t.startsBlind = e.commandKind == BlindWrite
+		e.stage.valueBytes += size
 	}
 	step.trace = e.Trace
 	t.steps = append(t.steps, step)
@@ -172,9 +195,13 @@ func (e *Executor) Add(key string, step Step) {
 	if e.commandKind != BlindWrite {
 		e.stage.readBytes += e.estimateReply(t, step, size)
 	}
+	if size >= largeValue && len(t.steps) > 1 {
+		e.sharesLargeValue = true
+	}
 	t.size = max(t.size, size)
 	t.cost += cost
 	t.decodes = t.decodes || step.Decodes || step.IsScript
+	t.hasScript = t.hasScript || step.IsScript
 }
 
 // estimateSize returns the size of the largest value that a step may handle. t holds the earlier steps

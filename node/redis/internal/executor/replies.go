@@ -3,6 +3,7 @@ package executor
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -16,13 +17,18 @@ const (
 	maxBatchBytes = 1 << 20
 	// minReplyLimit limits the replies of one command or transaction, unless values may be larger.
 	minReplyLimit = 64 << 20
+	// smallReply is larger than the reply to any command that changes the state of a connection.
+	smallReply = 4 << 10
 )
 
 // replyBudget accounts for the replies that have not been sent yet.
 type replyBudget struct {
-	limit  int64
-	used   atomic.Int64 // the tasks of a stage charge it concurrently
-	memory admission.Reservation
+	limit   int64
+	used    atomic.Int64 // the tasks of a stage charge it concurrently
+	account admission.Account
+	memory  admission.Reservation
+	// shortage is the error with which ReserveKeyless has failed in this batch, or nil.
+	shortage error
 }
 
 // charge accounts for a reply of the given size, unless that exceeds the limit.
@@ -68,6 +74,30 @@ func (e *Executor) ChargeReply(reply resp.Reply) resp.Reply {
 	return reply
 }
 
+// ReserveKeyless is ChargeReply for a command that has not written. It also reserves the memory, and replaces
+// a large reply by an error if there is none. A small reply is kept, because its command may have changed the
+// state of the connection.
+func (e *Executor) ReserveKeyless(reply resp.Reply) resp.Reply {
+	b := &e.replies
+	size := replySize(reply)
+	if size > smallReply {
+		e.Charge(time.Duration(size) * backpressure.ByteWork)
+		_ = e.awaitTurn() // the command has already been executed
+	}
+	if err := b.charge(size); err != nil {
+		return errreply.ForRead(err)
+	}
+	// After a shortage, each further reply would wait as well.
+	if b.shortage == nil && b.used.Load() > max(backpressure.SmallBody, b.memory.Held()) {
+		b.shortage = b.reserve(backpressure.SmallBody) // more than needed, to reserve rarely
+	}
+	if b.shortage != nil && size > smallReply {
+		b.used.Add(-size)
+		return errreply.ForRead(b.shortage)
+	}
+	return reply
+}
+
 // ReserveReply reserves n more bytes for a reply that is built in parts.
 func (e *Executor) ReserveReply(n int64) error {
 	if e.replies.memory.Held()+n > e.replies.limit {
@@ -89,10 +119,18 @@ func (e *Executor) IsBatchFull() bool {
 	return e.stage.readBytes+e.replies.used.Load() > maxBatchBytes
 }
 
+// WantsLargeBatches reports whether the pipeline would be faster in larger batches, because each batch reads
+// or rewrites a large value.
+func (e *Executor) WantsLargeBatches() bool { return e.sharesLargeValue }
+
 // EndBatch releases the memory of the replies, which have been sent.
 func (e *Executor) EndBatch() {
 	e.replies.memory.ShrinkTo(0)
-	e.replies.used.Store(0)
+	e.Charge(time.Duration(e.replies.used.Swap(0)) * backpressure.ByteWork)
+	e.flushWork()
+	e.hasPaced = false
+	e.sharesLargeValue = false
+	e.replies.shortage = nil
 	e.lastWrite.isInBatch = false
 	e.batch = nil
 	e.Trace = nil // it would keep its command in memory

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/replication"
 )
@@ -32,11 +34,16 @@ func (e *Executor) Run() {
 		readBytes = min(readBytes, e.replies.limit-e.replies.used.Load())
 	}
 	started := time.Now()
-	if err := e.replies.reserve(readBytes); err != nil {
+	err := e.Pace()
+	if err == nil {
+		err = e.replies.reserve(readBytes)
+	}
+	if err != nil {
 		failAll(tasks, err)
 	} else {
 		e.admitAndRun(tasks)
 		for _, t := range tasks {
+			e.Charge(t.work())
 			e.separateIfRejected(t)
 		}
 		e.coverReplies(tasks)
@@ -98,24 +105,37 @@ func (e *Executor) admitAndRun(tasks []*task) {
 	limit.Observe(cost, started.Add(keyWait))
 }
 
-// separateIfRejected runs the steps of t one at a time if they were rejected together for lack of space or
-// for the size of a reply. Only the commands that caused the rejection then fail, and not those that
-// are pipelined with them.
+// separateIfRejected runs the steps of t in smaller groups if they were rejected together. For lack of space
+// or for the size of a reply, they run one at a time, so that only the commands that caused the rejection
+// fail, and not those that are pipelined with them. If they took too long, they run in halves.
 func (e *Executor) separateIfRejected(t *task) {
 	if t.err == nil || len(t.steps) == 1 || e.transaction != nil || t.mayHaveWritten() {
 		return
 	}
-	if errkind.Of(t.err).Class != errkind.NoSpace && !errors.Is(t.err, e.replies.errTooLarge()) {
+	groupSize := 1
+	switch {
+	case t.err == errTooSlow:
+		groupSize = (len(t.steps) + 1) / 2
+	case errkind.Of(t.err).Class != errkind.NoSpace && !errors.Is(t.err, e.replies.errTooLarge()):
 		return
 	}
-	for i := range t.steps {
-		single := &task{key: t.key, steps: t.steps[i : i+1], writes: t.writes, size: t.size, decodes: t.decodes}
-		e.admitAndRun([]*task{single})
-		if single.written {
+	for steps := range slices.Chunk(t.steps, groupSize) {
+		group := &task{
+			key: t.key, steps: steps, writes: t.writes, size: t.size, decodes: t.decodes, hasScript: t.hasScript,
+		}
+		if err := e.Pace(); err != nil {
+			group.fail(err)
+			continue
+		}
+		e.admitAndRun([]*task{group})
+		e.Charge(group.work())
+		e.separateIfRejected(group)
+		if group.written {
 			t.written = true
-			t.receipt = single.receipt
-		} else if single.mayHaveWritten() {
-			t.err = single.err
+			t.receipt = group.receipt
+		}
+		if group.writes && group.err != nil && errreply.MayHaveTakenEffect(group.err) {
+			t.err = group.err
 		}
 	}
 }

@@ -32,7 +32,7 @@ type Handler interface {
 	Protocol() int
 }
 
-// Conn is a Redis connection. Only Push, Idle, Drain and Abort are safe for concurrent use.
+// Conn is a Redis connection. Only Push, Idle, HasHungUp, Drain and Abort are safe for concurrent use.
 type Conn struct {
 	raw     *clientconn.Conn
 	socket  *clientconn.Socket // set while serveSocket runs
@@ -54,10 +54,12 @@ type Conn struct {
 	drainedBy time.Time // zero until the serving goroutine has noticed the drain
 }
 
-// New returns a Conn that reserves the memory for commands from requests.
-func New(raw *clientconn.Conn, limits resp.Limits, requests admission.Limit) *Conn {
+// New returns a Conn that reserves the memory for commands from requests, and the memory for reading
+// ahead from ahead. The two must have different limiters, because input that has been read ahead can
+// stay for long.
+func New(raw *clientconn.Conn, limits resp.Limits, requests, ahead *admission.Account) *Conn {
 	c := &Conn{raw: raw, requests: requests.NewReservation()}
-	c.readAhead.memory = requests.NewReservation()
+	c.readAhead.memory = ahead.NewReservation()
 	c.in = resp.NewReader(readerFunc(c.read), limits)
 	c.in.Reserve = c.requests.Grow
 	return c
@@ -192,6 +194,9 @@ func (c *Conn) wake() {
 
 // Idle returns how long the connection has been waiting for the client.
 func (c *Conn) Idle() time.Duration { return c.raw.Idle() }
+
+// HasHungUp reports whether the client has closed its side of the connection.
+func (c *Conn) HasHungUp() bool { return c.raw.HasHungUp() }
 
 // CloseAfterReplies closes the connection once the replies of the current batch have been sent.
 func (c *Conn) CloseAfterReplies() { c.closing = true }

@@ -58,7 +58,11 @@ func connect(t *testing.T, hideSocket bool) (*Conn, net.Conn) {
 	if hideSocket {
 		accepted = wrapped{accepted}
 	}
-	return New(&clientconn.Conn{Conn: accepted}, resp.Limits{Value: 1 << 20, Command: 1 << 20}, admission.Limit{Limiter: backpressure.NewLimiter(64 << 20)}), client
+	newAccount := func() *admission.Account {
+		return &admission.Account{Limit: &admission.Limit{Share: backpressure.NewLimiter(64 << 20).For(nil)}}
+	}
+	limits := resp.Limits{Value: 1 << 20, Command: 1 << 20}
+	return New(&clientconn.Conn{Conn: accepted}, limits, newAccount(), newAccount()), client
 }
 
 func message(n int) resp.Reply {

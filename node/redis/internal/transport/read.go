@@ -1,9 +1,10 @@
 package transport
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/clientconn"
@@ -31,6 +32,9 @@ func (c *Conn) Next() ([][]byte, error) {
 // SetAuthenticated says whether the client has authenticated. Until then it may send only short
 // commands.
 func (c *Conn) SetAuthenticated(is bool) { c.in.Stranger = !is }
+
+// SetLargeBatches says whether a long pipeline should be divided into fewer and larger batches.
+func (c *Conn) SetLargeBatches(are bool) { c.in.LargeBatches = are }
 
 // Reserve reserves n bytes of request memory until the end of the batch.
 func (c *Conn) Reserve(n int64) error { return c.requests.Grow(n) }
@@ -87,12 +91,15 @@ func (r *readAhead) read(p []byte) int {
 	return n
 }
 
-// fill reads from raw until it runs out of memory, or is woken up with stop set.
-func (r *readAhead) fill(raw *clientconn.Conn, stop *atomic.Bool) {
+// fill reads from raw until it runs out of memory, or is woken up after ctx is done.
+func (r *readAhead) fill(ctx context.Context, raw *clientconn.Conn) {
+	r.data = bytes.Clone(r.data) // frees the part that has been consumed
+	defer func() { r.memory.ShrinkTo(int64(len(r.data))) }()
+	r.memory.ShrinkTo(int64(len(r.data)))
 	buffer := make([]byte, readAheadStep)
-	for r.memory.Held() < maxReadAhead && r.memory.TryGrow(readAheadStep) {
+	for r.memory.Held() < maxReadAhead && r.memory.GrowOptionally(ctx, readAheadStep) == nil {
 		for left := readAheadStep; left > 0; {
-			if stop.Load() {
+			if ctx.Err() != nil {
 				return
 			}
 			n, err := raw.Read(buffer[:left])

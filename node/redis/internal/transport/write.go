@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,15 +60,16 @@ func (c *Conn) send() error {
 		return nil
 	}
 	var reading sync.WaitGroup
-	var stop atomic.Bool
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
 	reading.Add(1)
 	stalled := time.AfterFunc(stallTime, func() {
 		defer reading.Done()
-		c.readAhead.fill(c.raw, &stop)
+		c.readAhead.fill(ctx, c.raw)
 	})
 	_, err := c.raw.Write(c.out)
 	if !stalled.Stop() {
-		stop.Store(true)
+		stop()
 		c.wake()
 		reading.Wait()
 		c.restoreDeadline()
