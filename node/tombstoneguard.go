@@ -18,9 +18,11 @@ import (
 
 const (
 	// tombstoneWeight limits the tombstones of a scope to this multiple of the free index memory.
-	// One scope can then take 4/5 of what live keys leave, two can take 8/9 together, and so on, so
-	// that some memory always remains for scopes with few tombstones.
+	// One scope can then take 4/5 of what live keys leave.
 	tombstoneWeight = 4
+	// protectedFraction is the last part of the index, which only scopes with negligible tombstones
+	// may use. Otherwise several scopes in turn could each take 4/5 of the rest, and leave nothing.
+	protectedFraction = 16
 	// negligibleFraction is the fraction of the index limit up to which a scope is never blamed for
 	// its tombstones.
 	negligibleFraction = 100
@@ -85,10 +87,10 @@ func (g *tombstoneGuard) update() {
 	before := g.loadScopes()
 	for i := range scopes {
 		s := &scopes[i]
-		if len(scopes) == 1 || s.bytes <= max(tombstoneWeight*allocatable, g.limit/negligibleFraction) {
+		if len(scopes) == 1 || s.bytes <= g.allowance(allocatable) {
 			continue
 		}
-		s.rejectsAll = s.bytes > tombstoneWeight*free
+		s.rejectsAll = s.bytes > g.allowance(free)
 		s.rejection = errkind.Errorf(replication.ErrMemoryFull,
 			"New keys of %s are rejected, because its deleted and expired keys have left %d tombstones "+
 				"and the remaining memory is reserved for other applications. Existing keys still work. "+
@@ -101,6 +103,15 @@ func (g *tombstoneGuard) update() {
 		}
 	}
 	g.scopes.Store(&scopes)
+}
+
+// allowance returns the memory that the tombstones of one scope may take while the index has the
+// given number of free bytes.
+func (g *tombstoneGuard) allowance(free int64) int64 {
+	if free < g.limit/protectedFraction {
+		return g.limit / negligibleFraction
+	}
+	return tombstoneWeight * free
 }
 
 // measureScopes returns the tombstones of each scope, sorted by prefix. The first has the empty

@@ -74,6 +74,7 @@ func TestWhichKeysTheTombstoneGuardRejects(t *testing.T) {
 		{"the scope of a reader", fakeTombstones{byFolder: folders{"a/read/": 900}}, true, "a/fits a/new"},
 		{"outside all scopes", fakeTombstones{byFolder: folders{"c/": 900}}, true, "new"},
 		{"two scopes", fakeTombstones{byFolder: folders{"a/": 450, "b/": 450}}, true, "a/fits a/new b/new"},
+		{"the protected rest", fakeTombstones{byFolder: folders{"a/": 800, "b/": 140, "c/": 10}}, true, "a/fits a/new b/new"},
 		{"full of live keys", fakeTombstones{live: 995, byFolder: folders{"a/": 5}}, true, ""},
 		{"fragmented", fakeTombstones{reusable: 800, byFolder: folders{"a/": 400}}, true, "a/new"},
 	} {
@@ -103,12 +104,12 @@ func TestWhichKeysTheTombstoneGuardRejects(t *testing.T) {
 // short.
 func TestFloodsOfTombstonesNeverFillTheIndex(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		const limit = 100_000
+		const limit = 200_000
 		floods := []string{"a/", "a/in/", "b/", "c/"}[:rapid.IntRange(1, 4).Draw(t, "floods")]
 		store := &fakeTombstones{live: rapid.Int64Range(0, limit/2).Draw(t, "live"), byFolder: map[string]int64{}}
 		store.byFolder["a/"] = (limit-store.live)/2 + 1
 		g := newTombstoneGuard(t, limit, store, "a/", "a/in/", "b/", "quiet/")
-		burst := rapid.IntRange(1, 5000).Draw(t, "burst")
+		burst := rapid.IntRange(1, limit).Draw(t, "burst")
 		for isGrowing := true; isGrowing; {
 			isGrowing = false
 			for _, folder := range floods {
