@@ -7,7 +7,7 @@ declare -A areas=(
   [storage]='disk/ replication/internal/kv/ replication/seen/ replication/version/ test/volume/'
   [cluster]='disk/ membership/ replication/ node/*.go node/peer/ node/backup/ node/client/check/
     node/client/history/ test/*.go test/clock/ test/machines/ test/release/ go.mod'
-  [server]='cmd/snakes/ internal/ node/*.go node/api/ node/web/ node/internal/ node/docs/api.md test/programs/ go.mod'
+  [server]='cmd/snakes/ node/backupstore/ node/*.go node/api/ node/web/ node/internal/ node/docs/api.md test/programs/ go.mod'
   [redis]='node/redis/ node/internal/ node/docs/failover.md test/redis/ test/release/'
   [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/release/ go.mod
     node/docs/deployment.md node/docs/operations.md node/docs/secret.md'

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/protocol7/snakes/internal/backupstore"
+	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/internal/backups"
 	"github.com/protocol7/snakes/node/internal/sentinel"
 )

@@ -27,7 +27,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/protocol7/snakes/internal/backupstore"
+	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/test/cluster"
 )

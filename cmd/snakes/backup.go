@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/protocol7/snakes/internal/backupstore"
+	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 )

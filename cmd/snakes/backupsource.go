@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/protocol7/snakes/internal/backupstore"
+	"github.com/protocol7/snakes/node/backupstore"
 )
 
 func addIdentityFlag(cmd *cobra.Command, path *string) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/protocol7/snakes/internal/backupstore"
+	"github.com/protocol7/snakes/node/backupstore"
 )
 
 // backupTarget is where a backup is written.

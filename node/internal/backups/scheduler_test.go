@@ -18,7 +18,7 @@ import (
 	"filippo.io/age"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/internal/backupstore"
+	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/sleep"
