@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
 )
 

@@ -34,7 +34,8 @@ func (s *session) account(c *call, reply resp.Reply) {
 	}
 	isError := reply.Kind == resp.Error
 	one := metrics.Traffic{Requests: 1}
-	if s.server.Metrics.Count(c.name, isError); isError {
+	s.server.Metrics.Count(c.name, isError)
+	if isError {
 		one.Errors = 1
 	}
 	if isError || reply.Lacks != 0 {
@@ -112,11 +113,13 @@ func (s *session) flushDatabaseTally() {
 // addToSlowLog adds a call to the slow log. It skips a call that ran in another scope, before an AUTH in
 // the same transaction, because the entry would reveal its arguments to the present scope.
 func (s *session) addToSlowLog(c *call) {
-	if s.tally.slowEntries++; s.tally.slowEntries > maxSlowPerBatch || c.view != s.view {
+	s.tally.slowEntries++
+	if s.tally.slowEntries > maxSlowPerBatch || c.view != s.view {
 		return
 	}
 	s.server.slowLog.Add(slowlog.Entry{
-		Finished: time.Now(), Took: c.trace.Took, Args: c.args, Addr: s.client.Addr, ClientName: s.client.Name, Grant: s.client.Grant,
+		Finished: time.Now(), Took: c.trace.Took, Args: c.args,
+		Addr: s.client.Addr, ClientName: s.client.Name, Grant: s.client.Grant,
 	})
 }
 

@@ -68,7 +68,8 @@ func (s *Server) Connections(viewer token.Grant) (connections []command.Connecti
 func (s *Server) Clients(viewer token.Grant) (clients []clientconn.RedisClient) {
 	for _, c := range s.Connections(viewer) {
 		clients = append(clients, clientconn.RedisClient{
-			ID: c.ID, Addr: c.Addr, Connected: c.Connected, User: c.User, Name: c.Name, Library: c.Library, LibraryVersion: c.LibraryVersion,
+			ID: c.ID, Addr: c.Addr, Connected: c.Connected, User: c.User, Name: c.Name,
+			Library: c.Library, LibraryVersion: c.LibraryVersion,
 			Database: c.Database, Idle: c.Idle, LastCommand: c.LastCommand,
 		})
 	}
@@ -112,7 +113,8 @@ func (a activity) Kill(ids []int64) (killed int) {
 		if !isWanted || victim.presence.isKilled.Swap(true) {
 			continue
 		}
-		if killed++; victim == self {
+		killed++
+		if victim == self {
 			self.Quit()
 			continue
 		}
@@ -138,7 +140,12 @@ func (a activity) Keyspace() map[int]disk.Usage {
 func (a activity) Stats() command.Stats {
 	s := a.session.server
 	traffic := s.Metrics.Applications.Total(metrics.ProtocolRedis)
-	stats := command.Stats{Commands: traffic.Requests, Errors: traffic.Errors, Blocked: s.blocked.Load(), Expired: s.Metrics.Applications.Expired()}
+	stats := command.Stats{
+		Commands: traffic.Requests,
+		Errors:   traffic.Errors,
+		Blocked:  s.blocked.Load(),
+		Expired:  s.Metrics.Applications.Expired(),
+	}
 	stats.Hits, stats.Misses = s.Metrics.Lookups()
 	s.mu.Lock()
 	defer s.mu.Unlock()

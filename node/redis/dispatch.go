@@ -168,7 +168,8 @@ func (s *session) handle(args [][]byte) {
 
 // replyFromCache is the fast path for reads after READONLY. It reports whether it has replied.
 func (s *session) replyFromCache(cmd *command.Command, args [][]byte) bool {
-	if !s.client.LocalReads || len(s.calls) > 0 || cmd.Apply == nil || cmd.Flags&command.ReadOnly == 0 || len(args) <= cmd.KeyArgs.First {
+	readsKey := cmd.Apply != nil && cmd.Flags&command.ReadOnly != 0 && len(args) > cmd.KeyArgs.First
+	if !s.client.LocalReads || len(s.calls) > 0 || !readsKey {
 		return false
 	}
 	key, err := s.database().Key(args[cmd.KeyArgs.First])

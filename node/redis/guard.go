@@ -9,7 +9,8 @@ import (
 
 const (
 	errNoAuth    = errreply.Error("NOAUTH Authentication required: send an access token as the password.")
-	errWrongPass = errreply.Error("WRONGPASS invalid username-password pair: the password must be an access token, and the username is ignored.")
+	errWrongPass = errreply.Error("WRONGPASS invalid username-password pair: " +
+		"the password must be an access token, and the username is ignored.")
 )
 
 // updateGrant looks up the connection's token again, because the token file can change at any time.
@@ -33,7 +34,8 @@ func (s *session) updateGrant() {
 
 // useGrant makes all further commands run with the given grant. No stage of the executor may be open.
 func (s *session) useGrant(grant token.Grant) {
-	s.client.Grant, s.view = grant, s.server.views.For(grant)
+	s.client.Grant = grant
+	s.view = s.server.views.For(grant)
 	s.executor.Configure(&s.view.execution)
 	s.requests.Limit = &s.view.requests
 	s.readAhead.Limit = &s.view.readAhead
@@ -48,7 +50,8 @@ func (s *session) authorize(need token.Role) error {
 	case role == token.None:
 		return errNoAuth
 	default:
-		return errreply.Error(fmt.Sprintf("NOPERM this command requires a %s token, and the connection has a %s token", need, role))
+		const format = "NOPERM this command requires a %s token, and the connection has a %s token"
+		return errreply.Error(fmt.Sprintf(format, need, role))
 	}
 }
 

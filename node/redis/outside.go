@@ -22,7 +22,8 @@ func ServeOutside(c *clientconn.Conn, err error, lookupToken func(text string) t
 		in := resp.NewReader(c, resp.Limits{Value: resp.SmallWord, Command: resp.SmallWord})
 		in.Stranger = true
 		args := readCommand(in)
-		if password, isAuth := command.AuthPassword(args); isAuth && lookupToken != nil && lookupToken(string(password)).Role != token.None {
+		password, isAuth := command.AuthPassword(args)
+		if isAuth && lookupToken != nil && lookupToken(string(password)).Role != token.None {
 			_, _ = c.Write(resp.Append(nil, resp.OK, 2)) // fails if the client has disconnected
 			args = readCommand(in)
 		}

@@ -53,7 +53,8 @@ func (s *sentinelSession) Master() (command.Peer, bool) {
 	defer s.session.isBusy.Store(true)
 	master, err := s.session.server.config.Sentinel.Master()
 	if err != nil {
-		s.session.server.config.Log.Debug("closing a Sentinel connection", "client", s.session.client.Addr, "error", err)
+		log := s.session.server.config.Log
+		log.Debug("closing a Sentinel connection", "client", s.session.client.Addr, "error", err)
 		time.Sleep(hangUpDelay)
 		s.session.conn.CloseAfterReplies()
 	}
@@ -116,7 +117,8 @@ func (s *Server) AwaitReplies(ctx context.Context) {
 	defer cancel()
 	// A connection can appear idle just before it starts its last batch, so one check is not enough.
 	for idleChecks := 0; idleChecks < 2; {
-		if idleChecks++; s.isAnyEndingConnectionBusy() {
+		idleChecks++
+		if s.isAnyEndingConnectionBusy() {
 			idleChecks = 0
 		}
 		if sleep.For(ctx, replyGrace) != nil {

@@ -146,7 +146,9 @@ func (s *Server) newView(policy *access.Policy) *view {
 	return &view{
 		requests: limit(c.Limits.Requests), readAhead: limit(s.readAhead),
 		scriptContext: backpressure.WithApplication(context.Background(), app),
-		keyspace:      keyspace.Keyspace{Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead},
+		keyspace: keyspace.Keyspace{
+			Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead,
+		},
 		execution: executor.Config{
 			Coordinator: coordinator, Store: store, MaxValue: c.MaxValue,
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall, FromWall: c.FromWall},
@@ -271,7 +273,13 @@ type nodeView struct{ server *Server }
 // Settings implements command.Node.
 func (n nodeView) Settings() command.NodeSettings {
 	c := &n.server.config
-	return command.NodeSettings{Version: c.Version, Port: c.Port, Started: n.server.started, MaxValue: c.MaxValue, HasTokens: c.LookupToken != nil}
+	return command.NodeSettings{
+		Version:   c.Version,
+		Port:      c.Port,
+		Started:   n.server.started,
+		MaxValue:  c.MaxValue,
+		HasTokens: c.LookupToken != nil,
+	}
 }
 
 // Status implements command.Node.

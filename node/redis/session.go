@@ -109,7 +109,8 @@ func (s *session) release() {
 
 // database returns the selected database at the connection's consistency level.
 func (s *session) database() *keyspace.Database {
-	if s.selected.Number != s.client.Database || s.selected.Level != s.readLevel() || s.selected.Keyspace != &s.view.keyspace {
+	isCurrent := s.selected.Number == s.client.Database && s.selected.Level == s.readLevel()
+	if !isCurrent || s.selected.Keyspace != &s.view.keyspace {
 		s.selected = s.view.keyspace.Database(s.client.Database, s.readLevel())
 	}
 	return s.selected
@@ -170,7 +171,8 @@ func (s *session) Flush(all bool) error {
 	}
 	deleted, err := flush(ctx)
 	if deleted > 0 {
-		requestlog.LogDeletion(s.server.config.EventLog, deleted, all && s.client.Grant.ReachesAll(), s.client.Grant, s.client.Addr)
+		grant := s.client.Grant
+		requestlog.LogDeletion(s.server.config.EventLog, deleted, all && grant.ReachesAll(), grant, s.client.Addr)
 	}
 	if err != nil && deleted == 0 && !errreply.MayHaveTakenEffect(err) {
 		return err

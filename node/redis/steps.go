@@ -11,7 +11,8 @@ import (
 func (s *session) ReadEach(names [][]byte, apply command.ApplyFunc) []resp.Reply {
 	replies := make([]resp.Reply, len(names))
 	for i, name := range names {
-		if s.addStep(executor.Read, name, executor.Step{Apply: apply, Reply: &replies[i]}); s.executor.IsBatchFull() {
+		s.addStep(executor.Read, name, executor.Step{Apply: apply, Reply: &replies[i]})
+		if s.executor.IsBatchFull() {
 			s.executor.Run()
 		}
 	}
@@ -33,7 +34,13 @@ func (s *session) addStep(kind executor.Kind, name []byte, step executor.Step) {
 
 // stepOf returns the step for a command, with the hints from which the executor estimates its memory.
 func stepOf(cmd *command.Command, apply command.ApplyFunc, args [][]byte, reply *resp.Reply) executor.Step {
-	step := executor.Step{Apply: apply, Args: args, Reply: reply, Decodes: cmd.Decodes(), IsLookup: cmd.Flags&command.Fast != 0}
+	step := executor.Step{
+		Apply:    apply,
+		Args:     args,
+		Reply:    reply,
+		Decodes:  cmd.Decodes(),
+		IsLookup: cmd.Flags&command.Fast != 0,
+	}
 	step.HasShortReply = cmd.HasShortReply()
 	if cmd.Grows != nil {
 		step.Grows = cmd.Grows(args)

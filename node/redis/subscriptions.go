@@ -17,7 +17,8 @@ const (
 	watchInterval = 250 * time.Millisecond
 	// maxSubscriptions limits the channels and patterns of a connection, and maxChannel their length.
 	// Redis Sentinel has about 40 events.
-	maxSubscriptions, maxChannel = 128, 128
+	maxSubscriptions = 128
+	maxChannel       = 128
 )
 
 // subscription is a channel or a pattern.
@@ -165,7 +166,8 @@ func (s *sentinelSession) IsSubscribed() bool { return s.subscriber != nil }
 func (s *sentinelSession) Subscribe(kind command.SubscriptionKind, names [][]byte) resp.Reply {
 	isTooLong := func(name []byte) bool { return len(name) > maxChannel }
 	if len(s.subscriber.list())+len(names) > maxSubscriptions || slices.ContainsFunc(names, isTooLong) {
-		return resp.Errorf("%s a connection is limited to %d subscriptions of %d bytes each", command.CodeTooLarge, maxSubscriptions, maxChannel)
+		return resp.Errorf("%s a connection is limited to %d subscriptions of %d bytes each",
+			command.CodeTooLarge, maxSubscriptions, maxChannel)
 	}
 	if s.subscriber == nil {
 		master, ok := s.Master()

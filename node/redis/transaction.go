@@ -137,7 +137,8 @@ func (t *transaction) Exec() resp.Reply {
 	case t.unguarded != "":
 		return resp.Errorf("EXECABORT Transaction discarded because WATCH was rejected.")
 	case t.watch != nil && barrier >= 0:
-		return resp.Errorf("%s after WATCH, a transaction may only contain commands on the watched key, which excludes %s",
+		return resp.Errorf(
+			"%s after WATCH, a transaction may only contain commands on the watched key, which excludes %s",
 			command.CodeCrossSlot, commands[barrier].Name)
 	}
 	writesBefore := t.session.writeCount()

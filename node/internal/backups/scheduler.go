@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/sleep"
 )

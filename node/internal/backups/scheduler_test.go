@@ -18,8 +18,8 @@ import (
 	"filippo.io/age"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/sleep"
 	"github.com/protocol7/snakes/replication"

@@ -30,7 +30,8 @@ var subcommands = map[string]struct {
 		return resp.Errorf("ERR snakes does not support script debugging").Lacking(resp.OtherCommand)
 	}},
 	"help": {0, 0, func(*Engine, context.Context, [][]byte) resp.Reply {
-		return command.Help("SCRIPT", "EXISTS <sha1> [<sha1> ...]", "FLUSH [ASYNC|SYNC]", "LOAD <script>", "SHOW <sha1>")
+		return command.Help("SCRIPT",
+			"EXISTS <sha1> [<sha1> ...]", "FLUSH [ASYNC|SYNC]", "LOAD <script>", "SHOW <sha1>")
 	}},
 }
 

@@ -30,7 +30,8 @@ func Replay(t *testing.T, path string, minCommands int, reset func(), execute fu
 		commands++
 		got := Show(execute(Split(t, command)))
 		want := strings.Join(reply, "\n")
-		if start, isPrefix := strings.CutSuffix(want, "..."); got != want && !(isPrefix && strings.HasPrefix(got, start)) {
+		start, isPrefix := strings.CutSuffix(want, "...")
+		if got != want && !(isPrefix && strings.HasPrefix(got, start)) {
 			t.Errorf("%s: got %s, want %s", command, got, want)
 		}
 		command = ""

@@ -58,7 +58,8 @@ func (e *Executor) estimateReply(t *task, step Step, size int64) int64 {
 func (e *Executor) coverReplies(tasks []*task) {
 	b := &e.replies
 	used := b.used.Load()
-	if used <= max(backpressure.SmallBody, b.memory.Held()) || !slices.ContainsFunc(tasks, func(t *task) bool { return t.decodes }) {
+	decodes := func(t *task) bool { return t.decodes }
+	if used <= max(backpressure.SmallBody, b.memory.Held()) || !slices.ContainsFunc(tasks, decodes) {
 		return
 	}
 	b.memory.ShrinkTo(0) // the limit admits more than its size only to a connection that holds nothing

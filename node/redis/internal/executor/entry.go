@@ -60,7 +60,8 @@ func (c *Config) recordOf(entry, before *command.Entry, current replication.Reco
 	}
 	next := replication.Record{Value: entry.Value, ContentType: entry.ContentType, Ends: current.Ends}
 	if !entry.ExpiresAt.Equal(before.ExpiresAt) {
-		if next.Ends = 0; !entry.ExpiresAt.IsZero() {
+		next.Ends = 0
+		if !entry.ExpiresAt.IsZero() {
 			next.Ends = c.Clock.FromWall(min(entry.ExpiresAt.UnixMilli(), maxExpiry))
 		}
 	}
@@ -70,7 +71,8 @@ func (c *Config) recordOf(entry, before *command.Entry, current replication.Reco
 	if len(next.Value) <= resp.SmallWord {
 		next.Value = bytes.Clone(next.Value) // it may point into the connection's read buffer
 	}
-	if next.ContentType = wire.PlainText; !utf8.Valid(next.Value) {
+	next.ContentType = wire.PlainText
+	if !utf8.Valid(next.Value) {
 		next.ContentType = "application/octet-stream"
 	}
 	return next

@@ -240,7 +240,9 @@ func (e *Executor) ApplyWithoutKey(apply command.ApplyFunc, args [][]byte) resp.
 // ReadCached executes a read immediately if the connection reads locally and this node has the value in
 // memory. It is three times as fast as a task. buffered is the size of the unsent replies. The caller
 // ensures that no earlier command is pending.
-func (e *Executor) ReadCached(key string, apply command.ApplyFunc, args [][]byte, buffered int) (reply resp.Reply, ok bool) {
+func (e *Executor) ReadCached(
+	key string, apply command.ApplyFunc, args [][]byte, buffered int,
+) (reply resp.Reply, ok bool) {
 	if e.ReadLevel != replication.LevelOne {
 		return reply, false
 	}

@@ -193,7 +193,9 @@ func (r *rename) undoCopy(ctx context.Context, outcome error) error {
 
 // updateDestination applies change to the destination. freed is the disk space that does not count against
 // the size limit of the token. The version in the receipt identifies the record that change has returned.
-func (r *rename) updateDestination(ctx context.Context, freed int64, change access.Change) (replication.Receipt, error) {
+func (r *rename) updateDestination(
+	ctx context.Context, freed int64, change access.Change,
+) (replication.Receipt, error) {
 	return r.coordinator.Update(ctx, access.Update{Key: r.task.key, Change: change, Alone: true, Freed: freed})
 }
 

@@ -200,7 +200,9 @@ func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
 	defer e.failOnPanic(blind...)
 	for i, result := range e.Coordinator.WriteAll(ctx, records, replication.LevelDefault) {
 		t := blind[i]
-		if t.receipt, t.written = result.Receipt, result.Err == nil; !t.written {
+		t.receipt = result.Receipt
+		t.written = result.Err == nil
+		if !t.written {
 			t.fail(result.Err)
 		}
 	}
@@ -250,7 +252,8 @@ func (e *Executor) update(ctx context.Context, t *task) {
 
 // applyTo returns the record that t makes of the current one, and whether to write it.
 func (e *Executor) applyTo(t *task, current replication.Record) (next replication.Record, write bool, err error) {
-	if t.guardFailed = t.guard != nil && !t.guard.isUnchanged(current); t.guardFailed {
+	t.guardFailed = t.guard != nil && !t.guard.isUnchanged(current)
+	if t.guardFailed {
 		return current, false, nil
 	}
 	now, isTimeKnown := e.Clock.read() // the update may have waited seconds for its key

@@ -35,7 +35,8 @@ func (t *Trace) addLookup(found bool) {
 func (t *task) fillTraces(stage uint64, took time.Duration) {
 	for i := range t.steps {
 		s := &t.steps[i]
-		if s.trace.addStage(stage, took); t.err == nil && !t.guardFailed {
+		s.trace.addStage(stage, took)
+		if t.err == nil && !t.guardFailed {
 			s.trace.addLookup(s.found)
 		}
 	}

@@ -32,7 +32,8 @@ func (e *Executor) AwaitCopies(ctx context.Context, need int) int {
 	w := &e.lastWrite
 	w.isInBatch = false
 	for w.copies > 0 && w.copies < need {
-		if w.copies = max(w.copies, e.countCopies(w)); w.copies >= need || ctx.Err() != nil {
+		w.copies = max(w.copies, e.countCopies(w))
+		if w.copies >= need || ctx.Err() != nil {
 			break
 		}
 		select {
@@ -50,7 +51,8 @@ func (e *Executor) countCopies(w *lastWrite) (copies int) {
 		return 0 // the caller keeps the count that it already has
 	}
 	for _, c := range inspection.Copies {
-		if (c.State == replication.CopyPresent || c.State == replication.CopyDeleted) && c.Version.Compare(w.version) >= 0 {
+		hasRecord := c.State == replication.CopyPresent || c.State == replication.CopyDeleted
+		if hasRecord && c.Version.Compare(w.version) >= 0 {
 			copies++
 		}
 	}

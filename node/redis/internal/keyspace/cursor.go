@@ -133,7 +133,8 @@ func (k *Keyspace) searchCursor(cursor uint64, prefix string) string {
 				return ""
 			}
 			for _, e := range stretch.Entries {
-				if s.searched = e.Key; cursorOf(e.Key) == cursor {
+				s.searched = e.Key
+				if cursorOf(e.Key) == cursor {
 					return e.Key
 				}
 			}

@@ -15,8 +15,12 @@ import (
 
 // Coordinator lists and deletes keys across the cluster.
 type Coordinator interface {
-	List(ctx context.Context, span replication.Span, level replication.Level) (replication.Listing, replication.Receipt, error)
-	Flush(ctx context.Context, prefix string, skip func(key string) bool, level replication.Level) (deleted int, err error)
+	List(
+		ctx context.Context, span replication.Span, level replication.Level,
+	) (replication.Listing, replication.Receipt, error)
+	Flush(
+		ctx context.Context, prefix string, skip func(key string) bool, level replication.Level,
+	) (deleted int, err error)
 }
 
 // Store holds the records of this node.
@@ -120,7 +124,8 @@ func (d *Database) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 		compiled := compile(pattern)
 		for {
 			names, last, err := d.list(span, compiled)
-			if span.After = last; !yield(names, err) || last == "" {
+			span.After = last
+			if !yield(names, err) || last == "" {
 				return
 			}
 		}

@@ -24,7 +24,8 @@ const (
 	hashMarker = "~sha256:"
 )
 
-const errNotPlain = errreply.Error("ERR keys must consist of 1 to 255 letters and digits, because this node runs with --keys plain")
+const errNotPlain = errreply.Error("ERR keys must consist of 1 to 255 letters and digits, " +
+	"because this node runs with --keys plain")
 
 // prefixOf returns the prefix of the keys in a database.
 func prefixOf(database int) string {

@@ -127,7 +127,8 @@ func mayContainToken(args [][]byte) bool {
 	isPasswordSetting := func(arg []byte) bool {
 		return is(arg, "requirepass", "masterauth", "primaryauth", "auth-pass", "sentinel-pass")
 	}
-	return is(args[0], "auth", "hello") || is(args[0], "config", "sentinel") && slices.ContainsFunc(args, isPasswordSetting)
+	return is(args[0], "auth", "hello") ||
+		is(args[0], "config", "sentinel") && slices.ContainsFunc(args, isPasswordSetting)
 }
 
 // redact returns the name of a command and a placeholder for its arguments.

@@ -116,7 +116,8 @@ func (c *Conn) serveSocket() {
 			if len(c.out) > 0 {
 				c.out = c.out[:copy(c.out, c.out[socket.Write(c.out):])]
 			}
-			if len(c.out) > 0 || c.hasMore || c.closing || c.holdsMemory() || c.draining.Load() || c.pushes.isPending() {
+			hasWork := len(c.out) > 0 || c.hasMore || c.pushes.isPending()
+			if hasWork || c.closing || c.holdsMemory() || c.draining.Load() {
 				return true
 			}
 			c.releaseReplies()

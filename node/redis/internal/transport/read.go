@@ -84,7 +84,8 @@ type readAhead struct {
 
 func (r *readAhead) read(p []byte) int {
 	n := copy(p, r.data)
-	if r.data = r.data[n:]; len(r.data) == 0 {
+	r.data = r.data[n:]
+	if len(r.data) == 0 {
 		r.data = nil
 		r.memory.ShrinkTo(0)
 	}

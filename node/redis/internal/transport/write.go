@@ -101,7 +101,8 @@ type pushQueue struct {
 func (q *pushQueue) add(message resp.Reply) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.overflowed = q.overflowed || len(q.messages) == maxPushes; q.overflowed {
+	q.overflowed = q.overflowed || len(q.messages) == maxPushes
+	if q.overflowed {
 		return false
 	}
 	q.messages = append(q.messages, message)
@@ -118,7 +119,8 @@ func (q *pushQueue) take() (messages []resp.Reply) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	messages, q.messages = q.messages, nil
+	messages = q.messages
+	q.messages = nil
 	q.pending.Store(false)
 	return messages
 }
