@@ -96,6 +96,28 @@ func (n *Node) loadTokens() error {
 	return err
 }
 
+// tokenEntries returns the loaded tokens, or nil if the node has no token file.
+func (n *Node) tokenEntries() []token.Entry {
+	if tokens := n.tokens.Load(); tokens != nil {
+		return tokens.Entries()
+	}
+	return nil
+}
+
+// tokenDigests returns a fingerprint of the loaded tokens for each cluster secret, or nil if the node
+// has no token file.
+func (n *Node) tokenDigests() (digests []string) {
+	tokens := n.tokens.Load()
+	if tokens == nil {
+		return nil
+	}
+	keys, _ := n.secrets.Load().TokenKeys(n.cfg.Cluster) // the same derivation has succeeded for gossip
+	for _, key := range keys {
+		digests = append(digests, tokens.Digest(key))
+	}
+	return digests
+}
+
 // useSecrets replaces the secrets of this node. Requests in progress are not interrupted.
 func (n *Node) useSecrets(secrets secret.Set) error {
 	keys, err := secrets.GossipKeys(n.cfg.Cluster)

@@ -64,6 +64,8 @@ func (n *Node) createServers(clock *version.Clock) {
 		LeaveError:          n.stayReason,
 		Certificate:         n.certificateLifetime,
 		FileProblems:        n.fileProblems,
+		Tokens:              n.tokenEntries,
+		TokenDigests:        n.tokenDigests,
 		Index:               n.index.status,
 		Throttled:           n.tombstones.status,
 		ExpiryLag:           n.replication.ExpiryLag,

@@ -51,8 +51,8 @@ func addSavedLevelFlag(cmd *cobra.Command, level *string) {
 
 // suggestLocal adds advice to the error of a backup or export that lacks a majority.
 func suggestLocal(err error) error {
-	if errors.Is(err, client.ErrQuorum) {
-		return fmt.Errorf("%w\nTo save the data of this node alone, which may be incomplete, pass -r 1", err)
+	if errors.Is(err, client.ErrQuorum) || errors.Is(err, client.ErrNotReady) {
+		return fmt.Errorf("%w\nIf the other members are lost, pass -r 1 to save the data of this node alone", err)
 	}
 	return err
 }

@@ -18,6 +18,7 @@
 //	snakes status [--wait ready|alive=N]                check the health of all nodes and suggest fixes
 //	snakes healthy                                      exit with 0 if a node is serving, ready or not
 //	snakes conflicts [KEY [--pick ETAG]]                list conflicting values, or choose one
+//	snakes top                                          show the busiest keys
 //	snakes inspect KEY                                  show each member's record of a key
 //	snakes backup FILE|-                                back up all keys and verify the backup
 //	snakes verify FILE|-                                check that a backup is complete

@@ -118,6 +118,9 @@ func (x *exporter) exportKeys(ctx context.Context, c *client.Client, prefix stri
 	defer timer.stop()
 	span := client.Span{Prefix: prefix, Limit: client.MaxPage, Values: true}
 	for page, err := range c.Pages(timer.ctx, span, x.level) {
+		if err != nil && x.level != client.One {
+			err = suggestLocal(err)
+		}
 		if err != nil {
 			return timer.explain(err)
 		}

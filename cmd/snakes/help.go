@@ -15,7 +15,7 @@ var commandGroups = []struct{ title, names string }{
 	{"Keys", "get put delete keys add watch lock"},
 	{"Cluster", "status members events drain undrain leave forget recover"},
 	{"Backup, import and export", "backup verify restore import export"},
-	{"Diagnostics", "healthy inspect conflicts check bench"},
+	{"Diagnostics", "healthy top inspect conflicts check bench"},
 	{"Other", "demo secret token completion man version"},
 }
 

@@ -89,7 +89,7 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 		remote.newKeysCommand(), remote.newWatchCommand(), remote.newLockCommand(),
 		remote.newConflictsCommand(), remote.newInspectCommand(),
 		remote.newStatusCommand(), remote.newHealthyCommand(), remote.newMembersCommand(), remote.newEventsCommand(),
-		remote.newBenchCommand(), remote.newCheckCommand(),
+		remote.newTopCommand(), remote.newBenchCommand(), remote.newCheckCommand(),
 		remote.newBackupCommand(), remote.newVerifyCommand(), remote.newRestoreCommand(),
 		remote.newImportCommand(), remote.newExportCommand(),
 		remote.newDrainCommand(), remote.newUndrainCommand(), remote.newLeaveCommand(), remote.newForgetCommand(),

@@ -181,13 +181,13 @@ func TestNumbersAreDecimal(t *testing.T) {
 	}
 }
 
-// The first token in the file is sent, regardless of preceding lines and the file's encoding.
+// The most privileged token in the file is sent, regardless of preceding lines and the file's encoding.
 func TestTheTokenOfAFileIsShown(t *testing.T) {
 	const token = "#Wc5yDpYxSbcX8eA9rXcw3q1GZbYV0kq" // which looks like a comment
 	url := fake(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Authorization")) })
 	path := filepath.Join(t.TempDir(), "token")
 	for name, text := range map[string]string{
-		"a token": token, "a line of a node's file": "read " + token + "\nadmin other-token-of-some-length\n",
+		"a token": token, "a line of a node's file": "read other-token-of-some-length\nadmin " + token + "\n",
 		"a comment above it": "# for the dashboard\n" + token + "\n", "a byte-order mark": "\uFEFF" + token + "\r\n",
 		"UTF-16": "\xff\xfe" + strings.Join(strings.Split(token, ""), "\x00") + "\x00\r\x00\n\x00",
 	} {

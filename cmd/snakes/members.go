@@ -93,6 +93,9 @@ func (r *remoteCommands) fetchTableAndState(
 	members.Index.Used = 0
 	members.Index.Reusable = 0
 	members.ExpiryLag = 0
+	members.Access = nil
+	members.Tokens = nil
+	members.QuotasReached = nil
 	for i := range members.Members {
 		m := &members.Members[i]
 		m.RTT = 0

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -11,13 +12,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/protocol7/snakes/node/textfile"
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/token"
 )
 
 // tokenFlags maps each flag of 'snakes token' to the action that it applies to.
 var tokenFlags = [][2]string{
-	{"role", "add"}, {"db", "add"}, {"prefix", "add"}, {"max-size", "add"}, {"multi-key", "add"}, {"line", "remove"},
+	{"role", "add"},
+	{"db", "add"},
+	{"prefix", "add"},
+	{"max-size", "add"},
+	{"multi-key", "add"},
+	{"bulk-delete", "add"},
+	{"line", "remove"},
 }
 
 // tokenCommand edits a token file.
@@ -30,7 +37,7 @@ type tokenCommand struct {
 func (r *remoteCommands) newTokenCommand() *cobra.Command {
 	t := &tokenCommand{remoteCommands: r}
 	cmd := &cobra.Command{
-		Use: "token add|list|remove [NAME]", Short: "Add, list or remove access tokens",
+		Use: "token add|list|remove|usage [NAME]", Short: "Manage access tokens, and show which are in use",
 		Long: `Edits the token file of the nodes. The file is given by --token-file or SNAKES_TOKEN_FILE, or else
 is the one that /etc/default/snakes names. It keeps its owner, mode and comments. After a change,
 copy it to all nodes, which reload it without a restart.
@@ -38,22 +45,22 @@ copy it to all nodes, which reload it without a restart.
   add NAME     generates a token for the application NAME, appends it to the file and prints it
   list         shows the name, role, scope and size limit of each token, but not the token itself
   remove NAME  revokes a token
+  usage [NAME] asks the running members when each token was last used; only this action uses --server
 
 --db and --prefix restrict a token to a Redis database or to the keys with a prefix. --max-size
-limits the disk space that those keys may use. A monitor token can read metrics and status, but no
-keys.
+limits the disk space that those keys may use. --bulk-delete deny forbids FLUSHDB, FLUSHALL and
+deleting by prefix. A monitor token can read metrics and status, but no keys.
 
-To rotate a token, add another one with the same name, switch the application to it, and remove the
-old one with --line.`,
+To rotate a token, add another one with the same name, and switch the application to it. Once usage
+shows that the old one is idle, remove it with --line.`,
 		Example: `  snakes token add shop --db 1 --max-size 2GiB --token-file tokens.txt
   snakes token add web --role read --prefix config/web/ --token-file tokens.txt
   snakes token add prometheus --role monitor --token-file tokens.txt
   snakes token list --token-file tokens.txt
   snakes token remove shop --token-file tokens.txt`,
-		Annotations: map[string]string{local: "token-file"},
-		ValidArgs:   []string{"add", "list", "remove"},
-		Args:        t.checkArguments,
-		RunE:        t.run,
+		ValidArgs: []string{"add", "list", "remove", "usage"},
+		Args:      t.checkArguments,
+		RunE:      t.run,
 	}
 	cmd.Flags().StringVar(&t.role, "role", "write", "the `ROLE` of the new token: monitor, read, write or admin")
 	cmd.Flags().String("db", "", "restrict the new token to the Redis database with this `NUMBER`, from 1 to 9999")
@@ -61,13 +68,15 @@ old one with --line.`,
 	cmd.Flags().String("max-size", "",
 		"reject writes that add data once the token's keys use this `SIZE` on disk, such as 2GiB")
 	cmd.Flags().Var(new(newMultiKeyFlag()), "multi-key", multiKeyUsage)
+	cmd.Flags().Var(&choice{"allow", []string{"allow", "deny"}}, "bulk-delete",
+		"whether the new token may run FLUSHDB and FLUSHALL, and delete by prefix")
 	cmd.Flags().IntVar(&t.line, "line", 0, "remove the token on the line with this `NUMBER`, as shown by list")
 	return cmd
 }
 
 func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || !slices.Contains(cmd.ValidArgs, args[0]) {
-		return usageErrorf(cmd, "the first argument must be add, list or remove")
+		return usageErrorf(cmd, "the first argument must be add, list, remove or usage")
 	}
 	action := args[0]
 	names := len(args) - 1
@@ -77,6 +86,8 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 		}
 	}
 	switch {
+	case action == "usage" && names > 1:
+		return usageErrorf(cmd, "usage takes at most one argument, the NAME of a token")
 	case action == "list" && names > 0:
 		return usageErrorf(cmd, "list takes no arguments; pass the file with --token-file")
 	case action == "add" && names != 1:
@@ -89,9 +100,17 @@ func (t *tokenCommand) checkArguments(cmd *cobra.Command, args []string) error {
 }
 
 func (t *tokenCommand) run(cmd *cobra.Command, args []string) error {
+	name := strings.Join(args[1:], "")
+	if args[0] == "usage" {
+		return t.sendRequest(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+			return t.printTokenUsage(ctx, c, name)
+		})
+	}
+	if err := rejectClientFlags(cmd, "token-file"); err != nil {
+		return err
+	}
 	path := cmp.Or(t.tokenFile, t.setting("SNAKES_TOKEN_FILE"),
 		readOptions(filepath.Join("/", packageOptions))["SNAKES_TOKEN_FILE"])
-	name := strings.Join(args[1:], "")
 	switch {
 	case path == "":
 		return usageErrorf(cmd, "no token file is configured; pass --token-file FILE")
@@ -109,7 +128,7 @@ func (t *tokenCommand) add(cmd *cobra.Command, path, name string) error {
 		return usageErrorf(cmd, "--role must be monitor, read, write or admin, not %q", t.role)
 	}
 	attributes := map[string]string{"name": name}
-	for _, attribute := range []string{"db", "prefix", "max-size", "multi-key"} {
+	for _, attribute := range []string{"db", "prefix", "max-size", "multi-key", "bulk-delete"} {
 		if flag := cmd.Flag(attribute); flag.Changed {
 			attributes[attribute] = flag.Value.String()
 		}
@@ -170,16 +189,16 @@ func (t *tokenCommand) list(path string) error {
 	for _, e := range entries {
 		limit := "-"
 		if e.MaxSize != 0 {
-			limit = textfile.FormatSize(e.MaxSize)
+			limit = e.MaxSizeText()
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", e.Line, cmp.Or(e.Name, "-"), e.Role, describeScope(e.Grant), limit)
 	}
 	return table.Flush()
 }
 
-// describeScope describes the keys that a token can access, and whether it may use several at a time.
+// describeScope describes the keys that a token can access, and its other restrictions except the size limit.
 func describeScope(g token.Grant) string {
-	words := token.Grant{Prefix: g.Prefix, NonAtomic: g.NonAtomic}.Attributes()
+	words := token.Grant{Prefix: g.Prefix, NonAtomic: g.NonAtomic, DenyBulkDelete: g.DenyBulkDelete}.Attributes()
 	switch {
 	case g.Role < token.Read:
 		return "no keys"

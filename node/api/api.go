@@ -141,6 +141,9 @@ type Config struct {
 	// Throttled returns the applications whose new keys are rejected because of their tombstones.
 	// It may be nil.
 	Throttled func() []client.Throttled
+	// Tokens returns the loaded tokens, and TokenDigests their fingerprints. Either may be nil.
+	Tokens       func() []token.Entry
+	TokenDigests func() []string
 	// RedisRejections returns the recently rejected Redis commands. It may be nil.
 	RedisRejections func() []client.RedisRejection
 	// RedisConnections returns the Redis connections that a viewer may see, ordered by ID. It may

@@ -30,7 +30,7 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.View()))
 	}
 	view := RestrictView(a.View(), a.policy.Grant)
-	view.Access = a.describeAccess(w.Grant)
+	a.addTokens(&view, w.Grant)
 	if a.MayChangeCluster(r) { // only administrators need to know the path
 		view.Disk.Directory = a.Directory
 	}
@@ -69,6 +69,9 @@ func (a *API) View() client.Members {
 	}
 	body.BootstrapWaiting = s.Waiting != ""
 	body.ForeignNodes = s.Foreign
+	if a.TokenDigests != nil {
+		body.TokenDigests = a.TokenDigests()
+	}
 	if a.Index != nil {
 		body.Index = a.Index()
 	}

@@ -430,6 +430,16 @@ var manyKeysRoutes = []Route{
 		Errors:    []string{"not-ready"},
 		serve:     (*API).inspectKey,
 	},
+	{
+		Name:        "getHotKeys",
+		Path:        "/-/hot-keys",
+		Methods:     getMethods,
+		Role:        token.Read,
+		Summary:     "list the busiest keys on this node",
+		Description: "See [Finding the cause of load](monitoring.md#finding-the-cause-of-load).",
+		Responses:   okResponse("up to 100 keys, with the busiest first", jsonOf(client.HotKeys{})),
+		serve:       (*API).getHotKeys,
+	},
 }
 
 var clusterRoutes = []Route{

@@ -1,5 +1,7 @@
 package client
 
+import "time"
+
 // Access describes the permissions of the token that a request was sent with.
 type Access struct {
 	// Role is monitor, read, write or admin. It is write if the node requires no tokens.
@@ -23,3 +25,17 @@ type Quota struct {
 
 // IsReached reports whether the node rejects writes that add data.
 func (q Quota) IsReached() bool { return q.Bytes >= q.MaxBytes }
+
+// TokenUsage describes how the clients of one node use a token.
+type TokenUsage struct {
+	// Line is the line of the token in the node's token file. Name may be empty.
+	Line int    `json:"line"`
+	Name string `json:"name,omitempty"`
+	Role string `json:"role"`
+	// LastUsed is zero if no client has sent the token since the node started.
+	LastUsed time.Time `json:"last_used,omitzero"`
+	// Connections is the number of open Redis connections, watches and other streams.
+	Connections int64 `json:"connections"`
+	// IsCaller is set for the token of the request that returned this value.
+	IsCaller bool `json:"is_caller,omitempty"`
+}

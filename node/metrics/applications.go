@@ -165,6 +165,8 @@ type TokenReport struct {
 	Usage *disk.Usage
 	// MaxSize is the lowest size limit, or 0 if there is none or the tokens have different scopes.
 	MaxSize int64
+	// MaxSizeText is MaxSize in the unit in which it was configured.
+	MaxSizeText string
 }
 
 // Tokens returns a report for each current token name and each name that has sent requests, sorted
@@ -192,6 +194,11 @@ func (a *Applications) Tokens(viewer token.Grant) (reports []TokenReport) {
 			r.Redis = c.load()
 		}
 		r.Usage, r.MaxSize = a.usageOf(byName[name])
+		for _, g := range byName[name] {
+			if g.MaxSize != 0 && g.MaxSize == r.MaxSize {
+				r.MaxSizeText = g.MaxSizeText()
+			}
+		}
 		reports = append(reports, r)
 	}
 	return reports

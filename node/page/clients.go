@@ -5,12 +5,16 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/api"
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/web"
 )
 
 // maxConnections is the maximum number of Redis connections that are listed.
 const maxConnections = 200
+
+// maxHotKeys is the maximum number of busy keys that are listed.
+const maxHotKeys = 10
 
 // clientList is the Clients section, which shows each application's usage of this node.
 type clientList struct {
@@ -19,6 +23,7 @@ type clientList struct {
 	HasTokens   bool
 	Tokens      []metrics.TokenReport
 	Databases   []databaseRow
+	HotKeys     []client.HotKey
 	Connected   int64                 // all Redis connections that the user may see
 	Connections []api.RedisConnection // the oldest maxConnections of them
 	ByToken     map[string]int        // the number of connections by token name
@@ -44,6 +49,7 @@ func (p *Page) showClients(w *web.Response, r *http.Request) error {
 		dialog: p.newDialog(w, sectionClients, "Clients"), Now: time.Now(), HasTokens: p.api.LookupToken != nil,
 		Tokens: applications.Tokens(w.Grant), ByToken: make(map[string]int),
 	}
+	list.HotKeys = p.api.For(w.Grant).HotKeys(maxHotKeys)
 	for _, report := range applications.Databases(w.Grant) {
 		row := databaseRow{DatabaseReport: report}
 		if list.Banner.MayRead && !row.IsOther() {

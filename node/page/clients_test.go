@@ -45,7 +45,7 @@ func TestTheClientsPageShowsEachApplication(t *testing.T) {
 	n := node.start(t)
 
 	page := n.Request("GET", "/-/ui/clients", "", password("the-token-of-prometheus")...).Text
-	expectText(t, page, ">shop</th>", ">blog</th>", ">201<", ">54,321<", "<em>17</em>", ">1,234<", "<em>full:</em> 5.2 MB <small>of 4.2 MB",
+	expectText(t, page, ">shop</th>", ">blog</th>", ">201<", ">54,321<", "<em>17</em>", ">1,234<", "<em>full:</em> 5 MiB <small>of 4 MiB",
 		">Database 1</th>", ">43,210<", "<em>16</em>", ">1,200<", "&lt;b&gt;worker", "redis-py", ">3 min<", "Only the oldest 200")
 	if got := strings.Count(page, "192.0.2.1:4000"); got != maxConnections {
 		t.Errorf("got %d connections, want %d", got, maxConnections)

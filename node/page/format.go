@@ -9,6 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
+
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 type integer interface{ int | int64 | uint64 }
@@ -42,6 +45,13 @@ func formatSize[N integer](bytes N) string {
 		return fmt.Sprintf("%.1f %s", value, units[0])
 	}
 	return fmt.Sprintf("%.0f %s", value, units[0])
+}
+
+// formatSizeLike formats bytes in the unit of a configured size.
+func formatSizeLike(bytes int64, like string) string {
+	text := textfile.FormatSizeLike(bytes, like)
+	number := strings.TrimRightFunc(text, unicode.IsLetter)
+	return number + " " + text[len(number):]
 }
 
 // formatRate formats a rate per second, with one decimal if it is below 10.

@@ -33,6 +33,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"shortNames": shortNames,
 	"signed":     formatSignedMillis,
 	"size":       func(n any) string { return formatSize(toInt64(n)) },
+	"sizeLike":   formatSizeLike,
 	"stamp":      func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"title":      windowTitle,
 	"ttl":        formatTTL,

@@ -34,6 +34,10 @@ func (s *session) updateGrant() {
 
 // useGrant makes all further commands run with the given grant. No stage of the executor may be open.
 func (s *session) useGrant(grant token.Grant) {
+	if s.releaseGrant != nil {
+		s.releaseGrant()
+	}
+	s.releaseGrant = grant.Hold()
 	s.client.Grant = grant
 	s.view = s.server.views.For(grant)
 	s.executor.Configure(&s.view.execution)

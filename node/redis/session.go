@@ -37,6 +37,8 @@ type session struct {
 
 	requests, readAhead admission.Account
 
+	releaseGrant func() // ends the token.Grant.Hold of client.Grant
+
 	presence presence
 	tally    tally
 	isDebug  bool // the log level as of the start of the batch
@@ -102,6 +104,7 @@ func (s *session) drain() {
 // release frees what the session holds after its connection has closed.
 func (s *session) release() {
 	s.cancel()
+	s.releaseGrant()
 	s.server.watcher.remove(s)
 	s.transaction.reset()
 	s.executor.EndBatch()

@@ -19,6 +19,7 @@
 // derivation, so clusters that share a secret still have different keys:
 //
 //	secret ──extract──┬─expand "gossip"─> 32 bytes, for AES-256-GCM
+//	                  ├─expand "tokens"─> 32 bytes, for the fingerprint of the token file
 //	                  └─expand "nodes" ─> the seed of an Ed25519 key, the cluster's certificate authority
 //
 // Each node issues its own certificates with the authority's key, so no certificates have to be

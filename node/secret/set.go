@@ -179,10 +179,15 @@ func (s Set) findJoined(text []byte, next Set) int {
 
 // GossipKeys returns the gossip encryption keys for a cluster, in the order of the secrets. Each
 // key has KeyBytes bytes. The caller owns the result.
-func (s Set) GossipKeys(cluster string) ([][]byte, error) {
+func (s Set) GossipKeys(cluster string) ([][]byte, error) { return s.deriveKeys("gossip", cluster) }
+
+// TokenKeys is like [Set.GossipKeys], for the keys of the fingerprints of token files.
+func (s Set) TokenKeys(cluster string) ([][]byte, error) { return s.deriveKeys("tokens", cluster) }
+
+func (s Set) deriveKeys(purpose, cluster string) ([][]byte, error) {
 	var keys [][]byte
 	for _, secret := range s.all() {
-		key, err := secret.deriveKey("gossip", cluster)
+		key, err := secret.deriveKey(purpose, cluster)
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@
 //
 //   - Only hashes of tokens are kept in memory. No error and no fmt output contains any part of a
 //     token.
-//   - The time that a lookup takes does not depend on the stored tokens.
+//   - The time that an unsuccessful lookup takes does not depend on the stored tokens.
 //
 // # Invalid files
 //

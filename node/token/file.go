@@ -34,10 +34,13 @@ func (g Grant) Attributes() (words []string) {
 		words = append(words, "prefix="+prefix)
 	}
 	if g.MaxSize != 0 {
-		words = append(words, "max-size="+textfile.FormatSize(g.MaxSize))
+		words = append(words, "max-size="+g.MaxSizeText())
 	}
 	if g.NonAtomic {
 		words = append(words, "multi-key=non-atomic")
+	}
+	if g.DenyBulkDelete {
+		words = append(words, "bulk-delete=deny")
 	}
 	return words
 }
@@ -48,10 +51,11 @@ func List(path string) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return set.entries(), nil
+	return set.Entries(), nil
 }
 
-func (s *Set) entries() []Entry {
+// Entries returns the tokens in the order of the file.
+func (s *Set) Entries() []Entry {
 	entries := make([]Entry, len(s.tokens))
 	for i, t := range s.tokens {
 		entries[i] = Entry{t.line, t.grant}
@@ -80,7 +84,7 @@ func Remove(path string, choose func([]Entry) (line int, err error)) error {
 		if err != nil {
 			return nil, err
 		}
-		line, err := choose(set.entries())
+		line, err := choose(set.Entries())
 		switch {
 		case err != nil:
 			return nil, err

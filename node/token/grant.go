@@ -5,6 +5,8 @@ import (
 	"context"
 	"strconv"
 	"strings"
+
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 // Role is a client's permission level. Each role includes the permissions of the lower ones.
@@ -44,8 +46,11 @@ type Grant struct {
 	// NonAtomic lets Redis scripts, COPY and the commands that end in STORE use several keys, without
 	// atomicity.
 	NonAtomic bool
+	// DenyBulkDelete forbids FLUSHDB, FLUSHALL and deleting by prefix.
+	DenyBulkDelete bool
 
-	validity *validity // nil if the grant is not from a Set
+	maxSizeText string    // MaxSize in its configured unit; empty if that is the unit of textfile.FormatSize
+	validity    *validity // nil if the grant is not from a Set
 }
 
 // validity signals revocation. Its context is cancelled when the token is removed, or when its role
@@ -53,7 +58,11 @@ type Grant struct {
 type validity struct {
 	ctx    context.Context
 	revoke context.CancelFunc
+	usage  *usage
 }
+
+// MaxSizeText returns MaxSize in the unit in which it was configured.
+func (g Grant) MaxSizeText() string { return cmp.Or(g.maxSizeText, textfile.FormatSize(g.MaxSize)) }
 
 // Label returns the name of the token, or its role if it has no name.
 func (g Grant) Label() string { return cmp.Or(g.Name, g.Role.String()) }

@@ -14,12 +14,12 @@ import (
 )
 
 // attributeNames are the attributes that may follow a token.
-var attributeNames = []string{"name", "db", "prefix", "max-size", "multi-key"}
+var attributeNames = []string{"name", "db", "prefix", "max-size", "multi-key", "bulk-delete"}
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 var errLayout = errors.New("must be a role (monitor, read, write or admin) followed by a token, " +
-	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX, max-size=SIZE and multi-key=non-atomic")
+	"and optionally by name=NAME, db=NUMBER, prefix=PREFIX, max-size=SIZE, multi-key=non-atomic and bulk-delete=deny")
 
 // ParseRole returns the role with the given name, ignoring case. It returns None for other names.
 func ParseRole(name string) Role {
@@ -76,8 +76,8 @@ func cutAttribute(word string) (name, value string, ok bool) {
 }
 
 // NewGrant returns the grant of a token with the given role and attributes, whose keys are "name",
-// "db", "prefix", "max-size" and
-// "multi-key". The error names the invalid attribute but not its value.
+// "db", "prefix", "max-size", "multi-key" and "bulk-delete". The error names the invalid attribute
+// but not its value.
 func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 	g := Grant{Role: role}
 	name, hasName := attributes["name"]
@@ -96,10 +96,19 @@ func NewGrant(role Role, attributes map[string]string) (Grant, error) {
 		if err != nil {
 			return Grant{}, fmt.Errorf("max-size %w", err)
 		}
+		if text := textfile.FormatSizeLike(g.MaxSize, size); text != textfile.FormatSize(g.MaxSize) {
+			g.maxSizeText = text
+		}
 	}
 	multiKey, hasMultiKey := attributes["multi-key"]
 	g.NonAtomic = multiKey == "non-atomic"
+	bulkDelete, hasBulkDelete := attributes["bulk-delete"]
+	g.DenyBulkDelete = bulkDelete == "deny"
 	switch {
+	case hasBulkDelete && !g.DenyBulkDelete && bulkDelete != "allow":
+		return Grant{}, errors.New("bulk-delete must be deny or allow")
+	case hasBulkDelete && role != Write:
+		return Grant{}, fmt.Errorf("bulk-delete applies only to the write role, not to %s", role)
 	case hasMultiKey && !g.NonAtomic && multiKey != "reject":
 		return Grant{}, errors.New("multi-key must be non-atomic or reject")
 	case g.NonAtomic && role < Read:

@@ -65,7 +65,7 @@ func Parse(text []byte) (*Set, error) {
 		if set.find(hash) != nil {
 			return nil, fmt.Errorf("line %d has a duplicate token", number)
 		}
-		grant.validity = new(validity)
+		grant.validity = &validity{usage: new(usage)}
 		grant.validity.ctx, grant.validity.revoke = context.WithCancel(context.Background())
 		set.tokens = append(set.tokens, hashedToken{hash, grant, number})
 	}
@@ -78,8 +78,10 @@ func Parse(text []byte) (*Set, error) {
 	return set, nil
 }
 
-// ReadOne returns the first token in a client's token file; see [Extract]. A line that starts with
-// # is a comment, unless it is a single word that is a valid token.
+// ReadOne returns the token that a client sends from the file at path; see [Extract]. That is the
+// first token, unless it is on a line of a node's token file. The result is then the most privileged
+// token on such a line, and the first of them if several are equal. A line that starts with # is a
+// comment, unless it is a single word that is a valid token.
 func ReadOne(path string) (string, error) {
 	text, err := secret.ReadFile(path)
 	if err != nil {
@@ -94,9 +96,40 @@ func ReadOne(path string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("%s: line %d has a token %w", path, number, err)
 		}
+		if _, _, err := parseLine(string(line)); err == nil {
+			return mostPrivileged(text), nil
+		}
 		return token, nil
 	}
 	return "", fmt.Errorf("%s contains no token", path)
+}
+
+// mostPrivileged returns the token with the highest privileges on the valid lines of a token file.
+func mostPrivileged(text []byte) (best string) {
+	var highest Grant
+	for _, line := range textfile.Lines(text) {
+		if token, grant, err := parseLine(string(line)); err == nil && comparePrivileges(grant, highest) > 0 {
+			best = token
+			highest = grant
+		}
+	}
+	return best
+}
+
+// comparePrivileges is positive if a is more privileged than b. Reading all keys ranks above writing
+// some of them, because a command with a scope can succeed with a partial result.
+func comparePrivileges(a, b Grant) int {
+	rank := func(g Grant) []int {
+		return []int{oneIf(g.ReachesAll()), int(g.Role), oneIf(g.MaxSize == 0), oneIf(!g.DenyBulkDelete)}
+	}
+	return slices.Compare(rank(a), rank(b))
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
 }
 
 // Extract returns the token in a line that a user has supplied. The line is either copied from a
@@ -117,7 +150,7 @@ func Extract(line string) string {
 func hashToken(token string) [sha256.Size]byte { return sha256.Sum256([]byte(textfile.Unquote(token))) }
 
 // Lookup returns the grant of a token, or the zero Grant if the token is not in s. It compares the
-// token with all tokens in constant time.
+// token with all tokens in constant time, and records the use; see [Grant.Usage].
 func (s *Set) Lookup(text string) Grant {
 	hash := hashToken(text)
 	found := -1
@@ -127,6 +160,7 @@ func (s *Set) Lookup(text string) Grant {
 	if found < 0 {
 		return Grant{}
 	}
+	s.tokens[found].grant.validity.usage.touch()
 	return s.tokens[found].grant
 }
 
@@ -156,7 +190,11 @@ func (s *Set) Replace(old *Set) {
 		return
 	}
 	for _, t := range old.tokens {
-		if next := s.find(t.hash); next != nil && next.Role == t.grant.Role && next.Prefix == t.grant.Prefix {
+		next := s.find(t.hash)
+		if next != nil {
+			next.validity.usage = t.grant.validity.usage
+		}
+		if next != nil && next.Role == t.grant.Role && next.Prefix == t.grant.Prefix {
 			next.validity = t.grant.validity
 		} else {
 			t.grant.validity.revoke()

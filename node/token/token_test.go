@@ -51,10 +51,13 @@ func TestCaseAndQuotesMeanNothing(t *testing.T) {
 	}
 }
 
-func TestAClientShowsTheFirstTokenOfItsFile(t *testing.T) {
+func TestAClientSendsTheMostPrivilegedTokenOfItsFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	for text, want := range map[string]string{
-		reader: reader, "read " + reader + "\nadmin " + admin: reader, "\n# for the dashboard\r\n" + reader + "\r\n": reader, "\uFEFF" + reader: reader,
+		reader: reader, "read " + reader + "\nadmin " + admin: admin,
+		"write " + admin + " db=1\n# admin commented-out-token\nread " + reader: reader, reader + "\nadmin " + admin: reader,
+		"admin " + admin + "\nadmin " + reader: admin, "write " + reader + " bulk-delete=deny\nwrite " + admin: admin,
+		"\n# for the dashboard\r\n" + reader + "\r\n": reader, "\uFEFF" + reader: reader,
 		"The token:\n" + reader: "line 1", "# nothing": "no token", "": "no token", "zwölf-boxkämpfer-jagen": "printable",
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

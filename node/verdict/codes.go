@@ -63,6 +63,8 @@ const (
 	CodeCertificateExpiring Code = "certificate-expiring"
 	CodeCertificateExpired  Code = "certificate-expired"
 	CodeCredentialsInvalid  Code = "credentials-invalid"
+	CodeTokenFilesDiffer    Code = "token-files-differ"
+	CodeQuotaReached        Code = "quota-reached"
 	CodeClockSkew           Code = "clock-skew"
 	CodeClockUnsynchronized Code = "clock-unsynchronized"
 	CodeRedisRejected       Code = "redis-commands-rejected"

@@ -284,6 +284,15 @@ func (c *cluster) splitProblem(sides [][]*node, names [][]string) Problem {
 			joinSides(names)),
 	}
 	p.Do, p.Command = c.testLink(sides[0][0], sides[1][0])
+	for _, f := range c.findFaults() {
+		// With these causes the nodes can connect, so the network is not at fault.
+		if f.cause == client.CauseSecret || f.cause == client.CauseClock || f.cause == client.CauseRelease {
+			diagnosis := c.diagnose(f)
+			p.Do = diagnosis.reason + " " + diagnosis.do.Do
+			p.Command = diagnosis.do.Command
+			break
+		}
+	}
 	return p
 }
 

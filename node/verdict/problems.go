@@ -36,6 +36,8 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.settingProblems(),
 		c.certificateProblems(),
 		c.fileProblems(),
+		c.tokenFileProblems(),
+		c.quotaProblems(),
 		c.releaseProblems(),
 		c.intentProblems(),
 		c.rejectionProblems(),
@@ -82,6 +84,12 @@ func (c *cluster) silentProblems(n *node) []Problem {
 	switch {
 	case m.State == "joining" || n.link != nil || n.isUnreachable || isDown(m.State):
 		return nil // it is not a member yet, or another problem explains it
+	case n.rejectsToken():
+		p.Code = CodeTokenFilesDiffer
+		p.What = fmt.Sprintf("%s rejects a token that other nodes accept, so it has a different token file.",
+			c.label(n))
+		p.Do = copyTokenFile
+		p.Command = snakesCommand("token usage", c.bestNode().url())
 	case m.State == "suspect":
 		p.Code = CodeMemberSuspect
 		p.What = fmt.Sprintf("%s has not responded to the other nodes since %s. It is not yet marked as failed.",

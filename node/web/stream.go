@@ -79,16 +79,18 @@ type Stream struct {
 }
 
 // Stream starts an event stream. ctx is canceled when the client disconnects, its token is revoked
-// or the node closes the stream. The caller must call done when it has finished.
+// or the node closes the stream. The caller must call done once, when it has finished.
 func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done func()) {
 	w.conn.LimitSendBuffer()
 	w.StartStreaming("text/event-stream")
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := w.mux.OnShutdown(cancel)
 	stopRevoke := w.Grant.OnRevoke(cancel)
+	release := w.Grant.Hold()
 	done = func() {
 		stop()
 		stopRevoke()
+		release()
 		cancel()
 	}
 	return &Stream{out: w.Writer()}, ctx, done

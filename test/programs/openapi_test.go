@@ -57,6 +57,7 @@ func TestTheOpenAPIDocumentIsValidAndTrue(t *testing.T) {
 		{"GET /-/members", "", "", 200},
 		{"GET /-/members?format=text", "", "", 200},
 		{"DELETE /-/members/nobody", "", "", 404},
+		{"GET /-/hot-keys", "", "", 200},
 		{"GET /-/digest", "", "", 200},
 		{"GET /", "", "", 200},
 		{"OPTIONS /", "", "", 200},

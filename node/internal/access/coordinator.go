@@ -35,12 +35,16 @@ func (c *Coordinator) GetCached(key string) (r record, known bool) {
 	if c.policy.CheckRead(key) != nil {
 		return record{}, false
 	}
-	return c.backend.GetCached(key)
+	r, known = c.backend.GetCached(key)
+	if known { // otherwise the read that follows is counted
+		c.policy.hotKeys.count(key, false)
+	}
+	return r, known
 }
 
 // Get reads a key. The receipt is also valid with replication.ErrNotFound.
 func (c *Coordinator) Get(ctx context.Context, key string, l level) (record, receipt, error) {
-	if err := c.policy.CheckRead(key); err != nil {
+	if err := c.policy.admitRead(key); err != nil {
 		return record{}, receipt{}, err
 	}
 	return c.backend.Get(ctx, key, l)
@@ -48,7 +52,7 @@ func (c *Coordinator) Get(ctx context.Context, key string, l level) (record, rec
 
 // GetWithLocal is like Get, but this node must be one of the replicas that respond.
 func (c *Coordinator) GetWithLocal(ctx context.Context, key string, l level) (record, receipt, error) {
-	if err := c.policy.CheckRead(key); err != nil {
+	if err := c.policy.admitRead(key); err != nil {
 		return record{}, receipt{}, err
 	}
 	return c.backend.GetWithLocal(ctx, key, l)
@@ -56,10 +60,7 @@ func (c *Coordinator) GetWithLocal(ctx context.Context, key string, l level) (re
 
 // GetAll reads several keys, and returns one result for each. Only the keys outside the scope fail.
 func (c *Coordinator) GetAll(ctx context.Context, keys []string, l level) []replication.Result {
-	if c.policy.isUnrestricted {
-		return c.backend.GetAll(ctx, keys, l)
-	}
-	return runPermitted(keys, c.policy.CheckRead, func(keys []string) []replication.Result {
+	return runPermitted(keys, c.policy.admitRead, func(keys []string) []replication.Result {
 		return c.backend.GetAll(ctx, keys, l)
 	})
 }

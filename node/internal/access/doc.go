@@ -24,6 +24,11 @@
 //     includes deletes and TTL changes.
 //   - A rejected write has no effect.
 //
+// # Busiest keys
+//
+// Because every operation passes through this package, it also samples the keys that are read and
+// written; see [HotKeys]. Operations outside the scope are not counted.
+//
 // # Size limits
 //
 // Every member stores every key, so a node compares the limit with the usage of the scope in its

@@ -12,13 +12,14 @@ import (
 type Policy struct {
 	Grant token.Grant
 
-	isUnrestricted bool   // if set, all checks pass, because the guards have checked the role
-	meter          *meter // nil without a size limit
+	isUnrestricted bool     // if set, all checks pass, because the guards have checked the role
+	meter          *meter   // nil without a size limit
+	hotKeys        *HotKeys // may be nil
 }
 
-// IsUnrestricted reports whether a grant has neither a scope nor a size limit, so that its role is
-// all there is to check.
-func IsUnrestricted(g token.Grant) bool { return g.ReachesAll() && g.MaxSize == 0 }
+// IsUnrestricted reports whether a grant has no scope, size limit or ban on bulk deletes, so that its
+// role is all there is to check.
+func IsUnrestricted(g token.Grant) bool { return g.ReachesAll() && g.MaxSize == 0 && !g.DenyBulkDelete }
 
 // CheckRead returns an error that wraps [errkind.ErrForbidden] unless the token may read key.
 func (p *Policy) CheckRead(key string) error {
@@ -49,6 +50,10 @@ func (p *Policy) Narrow(prefix string) (string, error) {
 
 // narrowWrite is like Narrow, for an operation that deletes the keys.
 func (p *Policy) narrowWrite(prefix string) (string, error) {
+	if p.Grant.DenyBulkDelete {
+		return "", errkind.Errorf(errkind.ErrForbidden,
+			"%s cannot flush a database or delete by prefix, because it has bulk-delete=deny.", p.subject())
+	}
 	prefix, _ = p.Narrow(prefix) // CheckWrite repeats the check
 	return prefix, p.CheckWrite(prefix)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/internal/errkind"
-	"github.com/protocol7/snakes/node/textfile"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
 )
@@ -23,6 +22,9 @@ const (
 
 // Quotas tracks the disk usage of the scopes with a size limit. It is safe for concurrent use.
 type Quotas struct {
+	// HotKeys counts the operations of all policies that are created from now on.
+	HotKeys *HotKeys
+
 	store LocalStore
 	log   hclog.Logger
 
@@ -32,20 +34,25 @@ type Quotas struct {
 
 // NewQuotas returns the Quotas of a node. log receives a warning when a limit rejects writes.
 func NewQuotas(store LocalStore, log hclog.Logger) *Quotas {
-	return &Quotas{store: store, log: log, meters: make(map[string]*meter)}
+	return &Quotas{HotKeys: new(HotKeys), store: store, log: log, meters: make(map[string]*meter)}
 }
 
 // Policy returns the policy for a grant. q may be nil if the grant has no size limit.
 func (q *Quotas) Policy(grant token.Grant) *Policy {
+	p := &Policy{Grant: grant, isUnrestricted: IsUnrestricted(grant)}
+	if q != nil {
+		p.hotKeys = q.HotKeys
+	}
 	if grant.MaxSize == 0 {
-		return &Policy{Grant: grant, isUnrestricted: IsUnrestricted(grant)}
+		return p
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.meters[grant.Prefix] == nil {
 		q.meters[grant.Prefix] = &meter{store: q.store, log: q.log, prefix: grant.Prefix}
 	}
-	return &Policy{Grant: grant, meter: q.meters[grant.Prefix]}
+	p.meter = q.meters[grant.Prefix]
+	return p
 }
 
 // meter tracks the usage of one scope, for all tokens and protocols.
@@ -110,7 +117,7 @@ func (r reservation) release() {
 // admit checks a write that deletes key, or replaces its value by one of the given size. The error
 // wraps [errkind.ErrForbidden] or [errkind.ErrQuota].
 func (p *Policy) admit(key string, size int, isDelete bool) (reservation, error) {
-	if err := p.CheckWrite(key); err != nil || isDelete || p.meter == nil {
+	if err := p.admitWrite(key); err != nil || isDelete || p.meter == nil {
 		return reservation{}, err
 	}
 	old, err := p.meter.store.Lookup(key)
@@ -139,7 +146,7 @@ func (p *Policy) reserve(growth int64) (reservation, error) {
 	if ok {
 		return reservation{p.meter, growth}, nil
 	}
-	limit := textfile.FormatSize(p.Grant.MaxSize)
+	limit := p.Grant.MaxSizeText()
 	if shouldWarn {
 		p.meter.log.Warn("rejecting writes that exceed the size limit of a token",
 			"token", p.Grant.Label(), "max_size", limit)

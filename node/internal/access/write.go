@@ -58,6 +58,9 @@ func (c *Coordinator) Write(ctx context.Context, w Write) (receipt, error) {
 // fail.
 func (c *Coordinator) WriteAll(ctx context.Context, records []record, l level) []replication.Result {
 	if c.policy.isUnrestricted {
+		for i := range records {
+			c.policy.hotKeys.count(records[i].Key, true)
+		}
 		return c.backend.WriteAll(ctx, records, l)
 	}
 	var reserved reservation
@@ -88,7 +91,7 @@ type Update struct {
 // Update changes one key. It fails with [errkind.ErrQuota] if the new record exceeds the size
 // limit, and with a *replication.ConditionError if u.Change leaves the key unchanged.
 func (c *Coordinator) Update(ctx context.Context, u Update) (receipt, error) {
-	if err := c.policy.CheckWrite(u.Key); err != nil {
+	if err := c.policy.admitWrite(u.Key); err != nil {
 		return receipt{}, err
 	}
 	if c.policy.meter != nil {

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/verdict"
+)
+
+// tokenUsageRow is the use of one token on one node.
+type tokenUsageRow struct {
+	Node string `json:"node"`
+	client.TokenUsage
+}
+
+// printTokenUsage prints how the tokens with the given name, or all tokens, are used on each member.
+// It fails if a member is missing from the result, because a token may still be in use there.
+func (r *remoteCommands) printTokenUsage(ctx context.Context, c *client.Client, name string) error {
+	views, err := c.Survey(ctx)
+	if err != nil {
+		return err
+	}
+	rows := []tokenUsageRow{}
+	var missing []error
+	for _, v := range views {
+		if err := checkTokenUsage(v); err != nil {
+			missing = append(missing, fmt.Errorf("%s is not included: %v", v.Server, err))
+		}
+		for _, usage := range v.Members.Tokens {
+			if name == "" || usage.Name == name {
+				rows = append(rows, tokenUsageRow{v.Members.Self, usage})
+			}
+		}
+	}
+	if len(rows) == 0 { // the name is not repeated, because it may be a token
+		return cmp.Or(errors.Join(missing...), errors.New("no token has that name; omit it to see all tokens"))
+	}
+	slices.SortFunc(rows, func(a, b tokenUsageRow) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Line, b.Line), strings.Compare(a.Node, b.Node))
+	})
+	return cmp.Or(r.printResult(rows, formatTokenUsage(rows, time.Now())), errors.Join(missing...))
+}
+
+// checkTokenUsage returns the reason why a view has no tokens, or nil.
+func checkTokenUsage(v client.View) error {
+	switch {
+	case v.Err != nil:
+		return v.Err
+	case v.Members.Access == nil:
+		return errors.New("the node is older than 1.3.0")
+	case len(v.Members.TokenDigests) == 0:
+		return errors.New("the node has no token file")
+	case len(v.Members.Tokens) == 0:
+		return errors.New("a token with a scope cannot see the other tokens; use a monitor or admin token")
+	}
+	return nil
+}
+
+func formatTokenUsage(rows []tokenUsageRow, now time.Time) string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NAME\tLINE\tROLE\tNODE\tCONNECTIONS\tLAST USED")
+	for _, row := range rows {
+		lastUsed := verdict.Ago(now.Sub(row.LastUsed)) + " ago"
+		switch {
+		case row.IsCaller:
+			lastUsed = "by this command"
+		case row.LastUsed.IsZero():
+			lastUsed = "not since the node started"
+		}
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%d\t%s\n", printable(cmp.Or(row.Name, "-")), row.Line,
+			printable(row.Role), printable(row.Node), row.Connections, lastUsed)
+	}
+	_ = table.Flush() // writing to a strings.Builder does not fail
+	return text.String()
+}

@@ -1,0 +1,35 @@
+package token
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// digestBytes is enough to tell the token files of a cluster apart.
+const digestBytes = 8
+
+// Digest returns a fingerprint of the tokens and their grants. It does not depend on the order of
+// the lines, comments or the spelling of attributes. Without key, the fingerprint cannot be used to
+// test a guess of the tokens.
+//
+// The result has the form KEYID:DIGEST. Only fingerprints with the same KEYID can be compared.
+func (s *Set) Digest(key []byte) string {
+	lines := make([]string, len(s.tokens))
+	for i, t := range s.tokens {
+		grant := t.grant
+		grant.maxSizeText = ""
+		lines[i] = fmt.Sprintf("%x %s %s\n", t.hash, grant.Role, strings.Join(grant.Attributes(), " "))
+	}
+	slices.Sort(lines)
+	return keyedHash(key, "key id") + ":" + keyedHash(key, strings.Join(lines, ""))
+}
+
+func keyedHash(key []byte, text string) string {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(text))
+	return hex.EncodeToString(mac.Sum(nil)[:digestBytes])
+}

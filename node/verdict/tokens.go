@@ -1,0 +1,89 @@
+package verdict
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/textfile"
+)
+
+const copyTokenFile = "Copy the current token file to all nodes, which reload it automatically. " +
+	"To see the tokens that each node has loaded:"
+
+// tokenFileProblems reports nodes that have loaded different tokens.
+func (c *cluster) tokenFileProblems() []Problem {
+	var groups [][]*node
+	for _, n := range c.responding {
+		if len(n.view.TokenDigests) == 0 {
+			continue
+		}
+		i := slices.IndexFunc(groups, func(group []*node) bool { return !slices.ContainsFunc(group, n.hasOtherTokens) })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], n)
+	}
+	if len(groups) < 2 {
+		return nil
+	}
+	var names [][]string
+	for _, group := range groups {
+		names = append(names, namesOf(group))
+	}
+	return []Problem{{
+		Code: CodeTokenFilesDiffer,
+		Word: Degraded,
+		What: fmt.Sprintf("These groups of nodes have different token files, "+
+			"so some may accept a revoked token or reject a new one: %s.", joinSides(names)),
+		Do:      copyTokenFile,
+		Command: snakesCommand("token usage", c.bestNode().url()),
+	}}
+}
+
+// hasOtherTokens reports whether two responding nodes are known to have different tokens. A node has
+// a digest for each of its cluster secrets, so nodes without a common secret cannot be compared.
+func (n *node) hasOtherTokens(other *node) bool {
+	for _, own := range n.view.TokenDigests {
+		keyID, _, _ := strings.Cut(own, ":")
+		for _, digest := range other.view.TokenDigests {
+			if strings.HasPrefix(digest, keyID+":") && digest != own {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// rejectsToken reports whether n has rejected the token with which other nodes were queried.
+func (n *node) rejectsToken() bool {
+	rejection, ok := errors.AsType[*client.Error](n.err)
+	return ok && rejection.Status == http.StatusUnauthorized
+}
+
+// quotaProblems reports each application that is at its size limit on any node.
+func (c *cluster) quotaProblems() (problems []Problem) {
+	var reported []client.Quota // without their usage, which differs between nodes
+	for _, n := range c.responding {
+		for _, q := range n.view.QuotasReached {
+			limit := client.Quota{Name: q.Name, MaxBytes: q.MaxBytes}
+			if slices.Contains(reported, limit) {
+				continue
+			}
+			reported = append(reported, limit)
+			problems = append(problems, Problem{
+				Code: CodeQuotaReached,
+				Word: OK,
+				What: fmt.Sprintf("The application %s cannot add data: its keys use %s, and its limit is max-size=%s.",
+					q.Name, textfile.FormatSizeLike(q.Bytes, q.MaxSize), q.MaxSize),
+				Do:      "Delete some of its keys, or raise max-size in the token file. To see the busiest keys:",
+				Command: snakesCommand("top", n.url()),
+			})
+		}
+	}
+	return problems
+}
