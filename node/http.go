@@ -28,6 +28,7 @@ func (n *Node) createServers(clock *version.Clock) {
 	log := n.cfg.Logger.Named("http")
 	n.streams = web.NewStreams()
 	n.backups = n.newBackupTracker()
+	n.createPubSub()
 	n.api = api.New(api.Config{
 		Backups:             n.backups,
 		Quotas:              access.NewQuotas(n.store, n.logger.Named("http")),
@@ -53,6 +54,7 @@ func (n *Node) createServers(clock *version.Clock) {
 		Collector:           n.replication.Collector,
 		Operations:          n,
 		Changes:             n.replication.Replica,
+		PubSub:              n.hub,
 		Metrics:             n.metrics,
 		Events:              n.events,
 		Origin:              n.origin,
@@ -93,6 +95,7 @@ func (n *Node) createServers(clock *version.Clock) {
 		Exchange:   n.replication.Monitor.HandleExchange,
 		Clock:      clock,
 		Sentinel:   n.handleSentinelMessage,
+		PubSub:     n.hub,
 		View:       n.api.View,
 		BodyMemory: n.peerBodies,
 		Links:      n.links,
@@ -143,6 +146,8 @@ func (n *Node) newRedisServer() *redis.Server {
 		Limits:       n.api.Limits(),
 		Applications: n.applications,
 		OnOverload:   func() { n.mux.CountOverload() }, // n.mux is created later
+		PubSub:       n.hub,
+		KeyEvents:    n.keyEvents,
 		Sentinel: redis.SentinelConfig{
 			MasterName: n.cfg.Cluster,
 			Self:       n.id,

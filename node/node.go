@@ -23,6 +23,8 @@ import (
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/backups"
 	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/keyevents"
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/internal/sentinel"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/page"
@@ -57,6 +59,8 @@ type Node struct {
 	replication *replication.Node
 	elector     *sentinel.Elector
 	backups     *backups.Tracker
+	hub         *pubsub.Hub
+	keyEvents   *keyevents.Notifier
 
 	api            *api.API     // the HTTP API for clients
 	page           *page.Page   // the web UI
@@ -329,6 +333,7 @@ func (n *Node) createReplication(clock *version.Clock) (err error) {
 	}
 	n.createServers(clock)
 	n.metrics.AddIndex(n.readIndex)
+	n.metrics.AddPubSub(n.hub.Stats)
 	n.metrics.AddSources(metrics.Sources{
 		ID:           n.id,
 		Cluster:      n.cfg.Cluster,
@@ -356,6 +361,7 @@ func (n *Node) readLoad() metrics.Load {
 			"cache":   n.cfg.CacheBytes,
 			"bodies":  n.budget.bodyBytes,
 			"waiting": n.budget.writeBytes,
+			"pubsub":  n.pubSubBytes(),
 		},
 	}
 }
@@ -460,6 +466,9 @@ func (n *Node) close() error {
 	var errs []error
 	if n.page != nil {
 		n.page.Close()
+	}
+	if n.hub != nil {
+		n.hub.Close()
 	}
 	if n.peers != nil {
 		n.peers.Close()

@@ -117,6 +117,10 @@ var commandExamples = map[string][]string{
 	"sentinel":   {"sentinel masters", "sentinel sentinels $PREFIX"},
 	"subscribe":  {"subscribe __keyevent@2__:set"},
 	"psubscribe": {"psubscribe *"},
+	"ssubscribe": {"ssubscribe $PREFIX"},
+	"publish":    {"publish $PREFIX x"},
+	"spublish":   {"spublish $PREFIX x"},
+	"pubsub":     {"pubsub channels", "pubsub numpat"},
 
 	"client":  {"client list", "client info"},
 	"slowlog": {"slowlog get -1"},
@@ -128,7 +132,7 @@ var commandExamples = map[string][]string{
 }
 
 // commandsWithoutInput take no arguments, so they are sent as they are.
-var commandsWithoutInput = strings.Fields("discard unwatch ping quit readwrite time role unsubscribe punsubscribe")
+var commandsWithoutInput = strings.Fields("discard unwatch ping quit readwrite time role unsubscribe punsubscribe sunsubscribe")
 
 // keyExamples derives examples from the positions of a command's keys. Each has a foreign key in one
 // position and a key of the scope in the others.

@@ -268,6 +268,10 @@ type (
 
 	// Replica is the storage side of a node. It serves the local coordinator and other nodes.
 	Replica = replica.Replica
+	// Observer receives each Transition of a Replica.
+	Observer = replica.Observer
+	// Transition is a change of one key on this node.
+	Transition = replica.Transition
 	// ClusterTime is the clock that expiry uses. Setting the wall clocks does not affect it.
 	ClusterTime = replica.ClusterTime
 	// SyncHistory is the replication state that a node persists in addition to its records.

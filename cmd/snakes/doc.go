@@ -11,6 +11,8 @@
 //	snakes watch [PREFIX] [--from MARKER]               print a line for each change
 //	snakes watch --key KEY -- COMMAND                   run a command with the value whenever it changes
 //	snakes lock NAME [-- COMMAND]                       run a command while holding a lock
+//	snakes publish CHANNEL [MESSAGE|-]                  send a message to the subscribers of a channel
+//	snakes subscribe [--pattern] CHANNEL                print a line for each message
 //	snakes import FILE|URL|-                            import keys from a file, or from Redis
 //	snakes export [PREFIX]                              export keys and values as text
 //	snakes events [-f]                                  print a node's recent events

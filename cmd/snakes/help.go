@@ -13,6 +13,7 @@ import (
 // Unlisted commands are appended to the last group.
 var commandGroups = []struct{ title, names string }{
 	{"Keys", "get put delete keys add watch lock"},
+	{"Pub/sub", "publish subscribe"},
 	{"Cluster", "status members events drain undrain leave forget recover"},
 	{"Backup, import and export", "backup verify restore import export"},
 	{"Diagnostics", "healthy top inspect conflicts check bench"},

@@ -87,6 +87,7 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 	root.AddCommand(
 		remote.newGetCommand(), remote.newPutCommand(), remote.newAddCommand(), remote.newDeleteCommand(),
 		remote.newKeysCommand(), remote.newWatchCommand(), remote.newLockCommand(),
+		remote.newPublishCommand(), remote.newSubscribeCommand(),
 		remote.newConflictsCommand(), remote.newInspectCommand(),
 		remote.newStatusCommand(), remote.newHealthyCommand(), remote.newMembersCommand(), remote.newEventsCommand(),
 		remote.newTopCommand(), remote.newBenchCommand(), remote.newCheckCommand(),

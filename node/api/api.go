@@ -13,6 +13,7 @@ import (
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/marker"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
@@ -110,6 +111,7 @@ type Config struct {
 	}
 	Operations operations
 	Changes    changes
+	PubSub     *pubsub.Hub
 	// Metrics are served at GET /-/metrics.
 	Metrics *metrics.Metrics
 	// Events holds this node's events. Origin identifies the process, and is part of each event ID

@@ -65,6 +65,9 @@ func TestHandlersReadTheParametersThatAreDescribed(t *testing.T) {
 		if detail := ask(r, "whatever"); !strings.Contains(detail, "Unknown parameter") {
 			t.Errorf("%s with another parameter: got %s", r.Name, detail)
 		}
+		if r.Section == "Pub/sub" { // that text is a valid channel; package node tests these parameters
+			continue
+		}
 		for _, p := range r.Query {
 			if p.Name == "ID" { // any text is a valid ID
 				continue

@@ -28,6 +28,7 @@ var routes []Route
 
 func init() {
 	addRoutes("Keys", keyRoutes, withKeyParameter(keyRoutes), stateRoutes, manyKeysRoutes)
+	addRoutes("Pub/sub", pubSubRoutes)
 	addRoutes("The cluster", clusterRoutes)
 	addRoutes("The node", nodeRoutes)
 	addRoutes("Operating", operatorRoutes)

@@ -52,6 +52,8 @@ type eventStream struct {
 	// onOutage, if not nil, is called with the reason when no server has responded for outageDelay.
 	// It is called once after each loss and reports whether to continue.
 	onOutage func(reason error) (more bool)
+	// onLoss, if not nil, is called whenever an open stream is lost, and reports whether to continue.
+	onLoss func(reason error) (more bool)
 	// failoverDelay is how long to retry the lost server before failing over.
 	failoverDelay time.Duration
 	// isFinite is set if the stream is complete when a server closes it.
@@ -81,6 +83,8 @@ func (s *eventStream) run(ctx context.Context) error {
 			return ctx.Err()
 		case isPermanent(err) && (hasResponded || !hasBegun || isFromNode(err)):
 			return err
+		case hasResponded && s.onLoss != nil && !s.onLoss(err):
+			return nil
 		case hasResponded:
 			hasBegun = true
 			isReported = false

@@ -403,6 +403,8 @@ func (p *Client) slotFor(id, op string) *pipelineSlot {
 		return &l.writeSlot
 	case op == opLookup.op, op == opPromise.op:
 		return &l.lookupSlot
+	case op == opPublish.op:
+		return &l.publishSlot
 	}
 	return nil
 }

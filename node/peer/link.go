@@ -23,7 +23,8 @@ type link struct {
 	promises     batcher[replication.PromiseRequest, replication.Outcome]
 
 	// Lookups and promises use a separate pipeline, so that they do not queue behind large values.
-	writeSlot, lookupSlot pipelineSlot
+	// So do published messages.
+	writeSlot, lookupSlot, publishSlot pipelineSlot
 
 	headerCache headerCache // guarded by Client.mu
 }

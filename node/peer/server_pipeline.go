@@ -298,9 +298,8 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 		return web.Status(err), encodeError(err, nil), err
 	}
 	h, known := p.handlers[q.op]
-	// Only these three ops may use a pipeline. The responses of the others need a memory
-	// reservation.
-	known = known && (q.op == opWrite.op || q.op == opLookup.op || q.op == opPromise.op)
+	// Only these ops may use a pipeline. The responses of the others need a memory reservation.
+	known = known && (q.op == opWrite.op || q.op == opLookup.op || q.op == opPromise.op || q.op == opPublish.op)
 	err = q.err
 	if err == nil && !known {
 		err = errkind.Errorf(errkind.ErrBadMessage, "unknown operation %.16q", q.op)

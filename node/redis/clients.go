@@ -7,6 +7,7 @@ import (
 
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -48,7 +49,9 @@ func (s *session) describe() command.Connection {
 	if last := s.presence.lastCommand.Load(); last != nil {
 		c.LastCommand = last.Name
 	}
-	c.Channels, c.Patterns = s.server.watcher.count(s)
+	c.Channels = s.subscriptions.count(pubsub.Channel)
+	c.Patterns = s.subscriptions.count(pubsub.Pattern)
+	c.Shards = s.subscriptions.count(pubsub.Shard)
 	return c
 }
 

@@ -51,6 +51,7 @@ func (s *session) ServeBatch() (hasMore bool) {
 	s.updateGrant()
 	s.isDebug = s.server.config.Log.IsDebug()
 	s.batchStart = s.writeCount()
+	s.outbox.uncertainBefore = s.executor.UncertainCount()
 	for !hasMore {
 		if s.presence.isKilled.Load() {
 			s.conn.CloseAfterReplies()
@@ -196,6 +197,8 @@ func (s *session) start(cmd *command.Command, args [][]byte) *call {
 		s.startOnKey(c, cmd, args)
 	case cmd.Plan != nil:
 		s.startPlan(c, cmd, args)
+	case cmd.Publish != nil:
+		s.startPublish(c)
 	case cmd.Handle != nil:
 		s.handleTimed(c)
 		s.executor.ReadLevel = s.readLevel() // only barriers change it
@@ -230,6 +233,7 @@ func (s *session) startOnKey(c *call, cmd *command.Command, args [][]byte) {
 // startPlan passes the steps of a multi-key command or a script to the executor.
 func (s *session) startPlan(c *call, cmd *command.Command, args [][]byte) {
 	plan := cmd.Plan(&s.env, args)
+	s.expectMessages(c, &plan)
 	switch {
 	case plan.Rename != nil && !s.transaction.isOpen():
 		s.rename(c, &plan)
@@ -311,7 +315,7 @@ func kindOf(cmd *command.Command, args [][]byte) executor.Kind {
 // completeCalls runs the pending commands and queues their replies. isFollowed is set if another command
 // of the batch comes after them.
 func (s *session) completeCalls(isFollowed bool) {
-	s.executor.Run()
+	s.sendOutbox()
 	// go-redis resends a whole pipeline if its first reply is retryable (pipelineReadCmds in redis.go).
 	// That is safe only if no command of the pipeline has written or is still to come.
 	isRetrySafe := !isFollowed && s.writeCount() == s.batchStart

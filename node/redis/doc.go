@@ -28,6 +28,10 @@
 // Every node also acts as a Redis Sentinel. Package node/internal/sentinel elects the master. While a
 // node has subscribers, one goroutine checks the master and publishes its changes.
 //
+// Package node/internal/pubsub delivers published messages. pubsub.go connects a session to it. PUBLISH
+// waits in the session's outbox (publish.go) until earlier writes, the transaction or the script have been
+// committed.
+//
 // # Invariants
 //
 //   - A connection's commands take effect in order. The only exceptions are the keys of one multi-key

@@ -22,6 +22,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/keyevents"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -281,6 +282,8 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 		},
 		OnOverload: func() {}, Metrics: m.NewCommands([]string{"get", "set"}), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
 	}
+	config.PubSub = newLoneHub(t)
+	config.KeyEvents = keyevents.New(keyevents.Config{Hub: config.PubSub, Store: config.Store, Coordinator: c})
 	if change != nil {
 		change(&config)
 	}

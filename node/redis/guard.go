@@ -34,6 +34,7 @@ func (s *session) updateGrant() {
 
 // useGrant makes all further commands run with the given grant. No stage of the executor may be open.
 func (s *session) useGrant(grant token.Grant) {
+	s.subscriptions.checkGrant(grant)
 	if s.releaseGrant != nil {
 		s.releaseGrant()
 	}

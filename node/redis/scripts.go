@@ -47,6 +47,14 @@ func (s scripts) Plan(args [][]byte) command.Plan {
 	default:
 		call.Rejection = ""
 	}
+	call.Publish = s.checkScriptMessages()
+	plan := s.bind(call)
+	plan.Messages = committedMessages(call)
+	return plan
+}
+
+// bind runs a script up to its first key, and returns the plan for the rest.
+func (s scripts) bind(call *script.Call) command.Plan {
 	reply, isDone := call.Bind(s.view.scriptContext, s.executor.MaxValue, s.executor.Clock.Wall())
 	switch {
 	case isDone:

@@ -38,8 +38,9 @@ type SentinelConfig struct {
 // sentinelSession is the Sentinel state of a session. It implements command.Sentinel.
 type sentinelSession struct {
 	session *session
-	// subscriber is nil while the connection has no subscriptions.
+	// subscriber is nil while the connection has no subscriptions to Sentinel events.
 	subscriber *subscriber
+	hasAsked   bool // the client has sent SENTINEL
 }
 
 // MasterName implements command.Sentinel.
@@ -48,6 +49,11 @@ func (s *sentinelSession) MasterName() string { return s.session.server.config.S
 // Master implements command.Sentinel. There is no reply that makes every library try the next
 // Sentinel, but all of them do so after a disconnect.
 func (s *sentinelSession) Master() (command.Peer, bool) {
+	s.hasAsked = true
+	return s.findMaster()
+}
+
+func (s *sentinelSession) findMaster() (command.Peer, bool) {
 	// The lookup waits for AwaitReplies, which must not wait for this connection in turn.
 	s.session.isBusy.Store(false)
 	defer s.session.isBusy.Store(true)
@@ -78,9 +84,9 @@ func (s *session) checkContext(cmd *command.Command) error {
 	switch {
 	case cmd.Flags&command.NoMulti != 0 && s.transaction.isOpen():
 		return errreply.Error("ERR Command not allowed inside a transaction")
-	case s.sentinel.IsSubscribed() && s.client.Protocol == 2 && !cmd.AllowedWhileSubscribed():
+	case s.subscriptions.IsSubscribed() && s.client.Protocol == 2 && !cmd.AllowedWhileSubscribed():
 		return errreply.Error("ERR Can't execute '" + cmd.Name +
-			"': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -232,21 +231,6 @@ func TestSubscribedModeOfRESP2(t *testing.T) {
 	if subscribers := n.watcher.next(); len(subscribers) != 0 {
 		t.Errorf("%d subscribers remain", len(subscribers))
 	}
-}
-
-func TestOtherSubscriptionsAreRejected(t *testing.T) {
-	n, _ := startSentinel(t, newCluster(), nil)
-	n.dial().want(
-		"subscribe news", "-ERR unknown command 'subscribe'...",
-		"subscribe +sdown news", "-ERR unknown command 'subscribe'...",
-		"subscribe *", "-ERR unknown command 'subscribe'...",
-		"psubscribe __keyevent@0__:*", "-ERR unknown command 'psubscribe'...",
-		"publish +sdown x", "-UNSUPPORTED...",
-		"subscribe +"+strings.Repeat("x", maxChannel), "-TOOLARGE...",
-		"subscribe"+strings.Join(slices.Repeat([]string{" +x"}, maxSubscriptions+1), ""), "-TOOLARGE...",
-		"multi", "OK", "subscribe +sdown", "-ERR Command not allowed inside a transaction", "exec", "-EXECABORT...",
-		"ping", "PONG",
-	)
 }
 
 func TestAwaitRepliesWaitsForCommandsInProgress(t *testing.T) {

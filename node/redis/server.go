@@ -12,6 +12,8 @@ import (
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/internal/keyevents"
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/internal/requestlog"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -55,6 +57,10 @@ type Config struct {
 	Members func() int
 	// Sentinel directs clients to one of the members.
 	Sentinel SentinelConfig
+	// PubSub delivers published messages.
+	PubSub *pubsub.Hub
+	// KeyEvents produces keyspace notifications. Without it, CONFIG must not be used.
+	KeyEvents *keyevents.Notifier
 
 	// TLS makes the server refuse unencrypted connections.
 	TLS bool
@@ -143,7 +149,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 	limit := func(l *backpressure.Limiter) admission.Limit {
 		return admission.Limit{Share: l.For(app), OnOverload: c.OnOverload}
 	}
-	return &view{
+	v := &view{
 		requests: limit(c.Limits.Requests), readAhead: limit(s.readAhead),
 		scriptContext: backpressure.WithApplication(context.Background(), app),
 		keyspace: keyspace.Keyspace{
@@ -157,6 +163,10 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Application: app,
 		},
 	}
+	if c.KeyEvents != nil {
+		v.execution.OnRename = c.KeyEvents.AnnounceRename
+	}
+	return v
 }
 
 // ReservedBytes returns the memory that connections hold from the limiters that only this server uses.
@@ -217,12 +227,12 @@ func (s *Server) logPanic(value any, stack []byte) {
 
 // EndConnections closes each open connection once it has answered the commands in progress. Clients
 // send further commands on a new connection, which may reach another node. Connections that have
-// subscribed to Sentinel events stay open.
+// subscribed only to Sentinel events stay open.
 func (s *Server) EndConnections() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for session := range s.sessions {
-		if channels, patterns := s.watcher.count(session); channels+patterns == 0 {
+		if !session.subscriptions.isOnlySentinel() {
 			session.drain()
 		}
 	}

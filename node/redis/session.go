@@ -43,6 +43,9 @@ type session struct {
 	tally    tally
 	isDebug  bool // the log level as of the start of the batch
 
+	subscriptions subscriptions
+	outbox        outbox
+
 	sentinel sentinelSession
 	isLate   bool // opened while the node shuts down
 	// isBusy is set from the start of a batch until its replies have been sent. Any goroutine may read it.
@@ -75,9 +78,12 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	s.conn = transport.New(raw, limits, &s.requests, &s.readAhead)
 	s.transaction = transaction{session: s, memory: s.requests.NewReservation()}
 	s.sentinel = sentinelSession{session: s}
+	s.subscriptions.session = s
+	s.conn.Feed = s.subscriptions.feed
 	s.env = command.Env{
 		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scripts{s},
 		Sentinel: &s.sentinel,
+		PubSub:   &s.subscriptions,
 		Activity: activity{s},
 	}
 	s.draining, s.cancel = context.WithCancel(context.Background())
@@ -106,6 +112,7 @@ func (s *session) release() {
 	s.cancel()
 	s.releaseGrant()
 	s.server.watcher.remove(s)
+	s.subscriptions.closeMessages()
 	s.transaction.reset()
 	s.executor.EndBatch()
 }
@@ -126,12 +133,12 @@ func (s *session) readLevel() replication.Level {
 	return replication.LevelQuorum
 }
 
-// writeCount increases whenever a command of this connection may have written.
-func (s *session) writeCount() uint64 { return s.executor.WriteCount() + s.flushes }
+// writeCount increases whenever a command of this connection may have written or published.
+func (s *session) writeCount() uint64 { return s.executor.WriteCount() + s.flushes + s.outbox.sent }
 
 // Reset implements command.Session.
 func (s *session) Reset() {
-	s.sentinel.reset()
+	s.subscriptions.reset()
 	s.client.Settings = defaultSettings
 	s.token = ""
 	s.transaction.reset()

@@ -1,13 +1,16 @@
 package redis
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/glob"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -15,19 +18,18 @@ import (
 const (
 	// watchInterval is how often a node with subscribers checks the master.
 	watchInterval = 250 * time.Millisecond
-	// maxSubscriptions limits the channels and patterns of a connection, and maxChannel their length.
-	// Redis Sentinel has about 40 events.
+	// maxSubscriptions limits the subscriptions of a connection to Sentinel events, of which Redis has
+	// about 40.
 	maxSubscriptions = 128
-	maxChannel       = 128
 )
 
 // subscription is a channel or a pattern.
 type subscription struct {
-	kind command.SubscriptionKind
+	kind pubsub.Kind
 	name string
 }
 
-// subscriber is a connection with at least one subscription.
+// subscriber is a connection with at least one subscription to Sentinel events.
 type subscriber struct {
 	session *session
 
@@ -78,9 +80,9 @@ func (s *subscriber) publish(channel string, fields ...string) {
 	payload := strings.Join(fields, " ")
 	for _, sub := range s.subscriptions {
 		switch {
-		case sub.kind == command.Channels && sub.name == channel:
+		case sub.kind == pubsub.Channel && sub.name == channel:
 			s.session.conn.Push(push(bulk("message"), bulk(channel), bulk(payload)))
-		case sub.kind == command.Patterns && glob.Match([]byte(sub.name), []byte(channel)):
+		case sub.kind == pubsub.Pattern && glob.Match([]byte(sub.name), []byte(channel)):
 			s.session.conn.Push(push(bulk("pmessage"), bulk(sub.name), bulk(channel), bulk(payload)))
 		}
 	}
@@ -116,21 +118,6 @@ func (w *masterWatcher) remove(s *session) {
 	delete(w.subscribers, s)
 }
 
-// count returns how many channels and patterns a session has subscribed to.
-func (w *masterWatcher) count(s *session) (channels, patterns int) {
-	w.mu.Lock()
-	subscriber := w.subscribers[s]
-	w.mu.Unlock()
-	for _, sub := range subscriber.list() {
-		if sub.kind == command.Channels {
-			channels++
-		} else {
-			patterns++
-		}
-	}
-	return channels, patterns
-}
-
 // next returns the subscribers. If there are none, run must exit.
 func (w *masterWatcher) next() []*subscriber {
 	w.mu.Lock()
@@ -159,78 +146,28 @@ func (w *masterWatcher) run() {
 	}
 }
 
-// IsSubscribed implements command.Sentinel.
-func (s *sentinelSession) IsSubscribed() bool { return s.subscriber != nil }
-
-// Subscribe implements command.Sentinel.
-func (s *sentinelSession) Subscribe(kind command.SubscriptionKind, names [][]byte) resp.Reply {
-	isTooLong := func(name []byte) bool { return len(name) > maxChannel }
-	if len(s.subscriber.list())+len(names) > maxSubscriptions || slices.ContainsFunc(names, isTooLong) {
-		return resp.Errorf("%s a connection is limited to %d subscriptions of %d bytes each",
-			command.CodeTooLarge, maxSubscriptions, maxChannel)
+// add subscribes to Sentinel events. After errNoMaster the connection closes.
+func (s *sentinelSession) add(sub subscription) error {
+	if current := s.subscriber.list(); len(current) == maxSubscriptions && !slices.Contains(current, sub) {
+		return errreply.Error(fmt.Sprintf("%s a connection is limited to %d subscriptions that match Sentinel events",
+			command.CodeTooLarge, maxSubscriptions))
 	}
 	if s.subscriber == nil {
-		master, ok := s.Master()
+		master, ok := s.findMaster()
 		if !ok {
-			return resp.Reply{}
+			return errNoMaster
 		}
 		s.subscriber = &subscriber{session: s.session, master: master}
 		defer s.session.server.watcher.add(s.subscriber)
 	}
-	return s.confirmEach(names, func(name []byte) resp.Reply {
-		count := s.subscriber.update(subscription{kind, string(name)}, true)
-		return push(bulk(string(kind)+"subscribe"), resp.Value(name), resp.Number(int64(count)))
-	})
+	s.subscriber.update(sub, true)
+	return nil
 }
 
-// Unsubscribe implements command.Sentinel.
-func (s *sentinelSession) Unsubscribe(kind command.SubscriptionKind, names [][]byte) resp.Reply {
-	verb := bulk(string(kind) + "unsubscribe")
-	current := s.subscriber.list()
-	if len(names) > maxSubscriptions {
-		return resp.Errorf("%s a connection is limited to %d subscriptions", command.CodeTooLarge, maxSubscriptions)
-	}
-	if len(names) == 0 {
-		for _, sub := range current {
-			if sub.kind == kind {
-				names = append(names, []byte(sub.name))
-			}
-		}
-	}
-	if len(names) == 0 {
-		return push(verb, resp.Reply{Kind: resp.Null}, resp.Number(int64(len(current))))
-	}
-	return s.confirmEach(names, func(name []byte) resp.Reply {
-		return push(verb, resp.Value(name), resp.Number(int64(s.remove(subscription{kind, string(name)}))))
-	})
-}
-
-// confirmEach calls change for each name. It sends all replies but the last, which it returns. The
-// command is a barrier, so no earlier reply is pending.
-func (s *sentinelSession) confirmEach(names [][]byte, change func(name []byte) resp.Reply) resp.Reply {
-	last := len(names) - 1
-	for _, name := range names[:last] {
-		s.session.conn.Reply(change(name))
-	}
-	return change(names[last])
-}
-
-// remove cancels a subscription and returns how many remain.
-func (s *sentinelSession) remove(sub subscription) (remaining int) {
-	if s.subscriber == nil {
-		return 0
-	}
-	if remaining = s.subscriber.update(sub, false); remaining == 0 {
+// remove cancels a subscription to Sentinel events, if it exists.
+func (s *sentinelSession) remove(sub subscription) {
+	if s.subscriber != nil && s.subscriber.update(sub, false) == 0 {
 		s.session.server.watcher.remove(s.session)
 		s.subscriber = nil
-	}
-	s.session.conn.FlushPushes() // a RESP2 client would mistake a later message for a reply
-	return remaining
-}
-
-// reset cancels all subscriptions.
-func (s *sentinelSession) reset() {
-	for _, sub := range s.subscriber.list() {
-		s.remove(sub)
 	}
 }

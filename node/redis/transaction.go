@@ -181,7 +181,9 @@ func (t *transaction) run(commands []queuedCommand) ([]*call, executor.Outcome) 
 			calls[i] = t.session.start(q.Command, q.args)
 		}
 	}
-	return calls, e.EndTransaction()
+	outcome := e.EndTransaction()
+	t.session.finishOutbox(outcome)
+	return calls, outcome
 }
 
 // Watch implements command.Transaction.

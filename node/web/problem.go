@@ -47,6 +47,7 @@ func newProblem(err error, method string) wire.Problem {
 	// Only the quorum, overload and memory errors of writes have the field "written".
 	isWrite := method == http.MethodPut || method == http.MethodDelete
 	hasWritten := isWrite && (errors.Is(err, errkind.ErrOverloaded) || errors.Is(err, replication.ErrMemoryFull))
+	hasWritten = hasWritten || errors.Is(err, errkind.ErrUnconfirmed)
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		p.QuorumFacts = &wire.QuorumFacts{Need: e.Need, Alive: e.Alive, Known: e.Known, Acks: e.Acks}
 		hasWritten = hasWritten || e.Written != ""

@@ -47,6 +47,10 @@ func (v Version) AsRoot(newest Timestamp) Version {
 	return v
 }
 
+// IsPlainWrite reports whether v comes from [Version.AsRoot]. It is false for the plain writes
+// whose version stores a causal context instead.
+func (v Version) IsPlainWrite() bool { return v.isRooted() && v.Wall%2 == 0 }
+
 // AsBallot returns v as a ballot whose record can store its root. The floor of the result is above
 // v.
 func (v Version) AsBallot() Version {

@@ -30,7 +30,7 @@ func TestTheOpenAPIDocumentIsValidAndTrue(t *testing.T) {
 	}
 	options := openapi3filter.Options{IncludeResponseStatus: true, AuthenticationFunc: openapi3filter.NoopAuthenticationFunc}
 	_, backup := send(t, request(t, url, "GET /-/backup", "", ""))
-	asked := map[string]bool{"watchKeys": true}
+	asked := map[string]bool{"watchKeys": true, "subscribe": true}
 	for _, row := range []struct {
 		what, contentType, body string
 		status                  int
@@ -54,6 +54,8 @@ func TestTheOpenAPIDocumentIsValidAndTrue(t *testing.T) {
 		{"DELETE /-/value?key=ann", "", "", 204},
 		{"DELETE /-/keys?prefix=an", "", "", 200},
 		{"HEAD /-/watch", "", "", 200}, // the answer to a GET has no end
+		{"POST /-/publish?channel=news", "text/plain", "hello", 200},
+		{"HEAD /-/subscribe?channel=news", "", "", 200},
 		{"GET /-/members", "", "", 200},
 		{"GET /-/members?format=text", "", "", 200},
 		{"DELETE /-/members/nobody", "", "", 404},

@@ -86,6 +86,8 @@ type Result struct {
 	Counts
 	// Prefix is the prefix of all keys of the run.
 	Prefix string `json:"prefix"`
+	// Messages is the number of published messages that subscribers have received.
+	Messages uint64 `json:"messages"`
 	// Slowest is the highest latency of a successful request.
 	Slowest time.Duration `json:"-"`
 	// Violations lists the violations, with lost writes first.
@@ -110,6 +112,7 @@ type run struct {
 	locks     *lockers
 	mutex     *lockers // the lock of the Redis clients
 	copies    *copies
+	messages  *messageChecker
 	Result
 }
 
@@ -136,6 +139,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	r.members.awaitFirstView(ctx)
 	working, stop := context.WithCancel(ctx)
 	r.ledger.startWriters(working)
+	r.messages.start(working, r.single, r.Config.Prefix, r.Load)
 	startLockers(working, r.locks, r.each, r.locks.holdLock)
 	if cfg.Redis {
 		startLockers(working, r.mutex, r.endpoints, r.mutex.holdRedisLock)
@@ -151,6 +155,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	r.ledger.work.Wait()
 	r.locks.work.Wait()
 	r.mutex.work.Wait()
+	r.messages.work.Wait()
 	r.awaitCopies(context.WithoutCancel(ctx))
 	r.members.awaitVerdict()
 	err = r.compareLedger(context.WithoutCancel(ctx))
@@ -179,6 +184,9 @@ func (r *run) collectViolations() error {
 	r.Violations = slices.Concat(r.withoutIgnored(lost), r.Violations)
 	r.report(r.locks.takeViolations()...)
 	r.report(r.mutex.takeViolations()...)
+	wrong, received := r.messages.takeViolations(time.Now())
+	r.Messages = received
+	r.report(wrong...)
 	r.report(r.members.judgeFailures(time.Now())...)
 	return err
 }
@@ -257,6 +265,7 @@ func newRun(cfg Config) (*run, error) {
 		ledgerEndpoints = append(ledgerEndpoints, history.Endpoint{URL: url, HTTP: newHTTP(cfg), Token: cfg.Token})
 	}
 	r.members = newObserver(r.single)
+	r.messages = newMessages()
 	r.ledger = newLedger(cfg, ledgerEndpoints, r.members)
 	r.locks = &lockers{name: cfg.Prefix + "lock", maxHold: maxHold * DefaultLoad / time.Duration(cfg.Load)}
 	r.mutex = &lockers{name: cfg.Prefix + "mutex", maxHold: r.locks.maxHold}

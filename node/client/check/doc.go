@@ -8,6 +8,9 @@
 // across all rounds. One kind competes for a lock. The other writes a ledger, whose keys show
 // whether old acknowledged writes still exist.
 //
+// Each server also has a publisher of numbered messages and a subscriber. While a subscriber stays
+// connected, it must receive the messages of each publisher once, in order and without gaps.
+//
 // With Config.Redis, clients also use the Redis protocol. They store sessions, increment counters,
 // and send GETDEL, SET NX, pipelines and WATCH transactions to the mixed keys. They also take a
 // lock with SET NX, which they renew and release with scripts.

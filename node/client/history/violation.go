@@ -35,6 +35,10 @@ const (
 	ServedByMinority Anomaly = "served by a minority"
 	// BrokenLock is a lock that had two holders, was lost early, or reused a fencing token.
 	BrokenLock Anomaly = "broken lock"
+	// RepeatedMessage is a published message that a subscriber received twice or out of order.
+	RepeatedMessage Anomaly = "repeated message"
+	// LostMessage is a published message that a subscriber missed without being disconnected.
+	LostMessage Anomaly = "lost message"
 	// ChangedRoster is a node that counts the wrong number of members.
 	ChangedRoster Anomaly = "changed roster"
 )

@@ -46,6 +46,14 @@ var (
 	ErrMaybeAlive = errors.New("member may be alive")
 )
 
+// These errors are for pub/sub, which needs a majority but has no consistency levels.
+var (
+	// ErrNoQuorum means that the node rejected a request because it cannot reach a majority.
+	ErrNoQuorum = errors.New("no majority is reachable")
+	// ErrUnconfirmed means that a message was sent, and no majority acknowledged it.
+	ErrUnconfirmed = errors.New("no majority has acknowledged the message")
+)
+
 // ErrOverloaded means that the node rejected a request without starting it. A peer treats it like a
 // request that was never sent: it had no effect, and the node is not considered failed.
 var ErrOverloaded = fmt.Errorf("overloaded: %w", replication.ErrNotSent)
@@ -150,6 +158,8 @@ var kinds = []Kind{
 	newKind(membership.ErrDuplicateID, "twin", Conflict, "conflict", "Node id is taken",
 		"Another live process has the same node id."),
 
+	newKind(ErrNoQuorum, "no-quorum", Unavailable, "not-ready", "No majority of members", ""),
+	newKind(ErrUnconfirmed, "unconfirmed", Unavailable, "quorum", "Message not acknowledged", ""),
 	newKind(ErrBadParameter, "bad-parameter", Invalid, "bad-parameter", "Bad parameter", ""),
 	newKind(ErrBadBackup, "bad-backup", Invalid, "bad-backup", "Invalid backup", ""),
 	newKind(ErrBadHeader, "bad-header", Invalid, "bad-header", "Bad header", ""),

@@ -23,11 +23,11 @@ type Connection struct {
 	LastCommand string
 	// Queued is the number of commands after MULTI, or -1 outside a transaction.
 	Queued int
-	// Channels and Patterns are the numbers of subscriptions.
-	Channels, Patterns int
+	// Channels, Patterns and Shards are the numbers of subscriptions.
+	Channels, Patterns, Shards int
 }
 
-func (c *Connection) isSubscriber() bool { return c.Channels+c.Patterns > 0 }
+func (c *Connection) isSubscriber() bool { return c.Channels+c.Patterns+c.Shards > 0 }
 
 func (c *Connection) flags() (flags string) {
 	if c.isSubscriber() {
@@ -50,12 +50,12 @@ func formatConnections(connections ...Connection) resp.Reply {
 	var text []byte
 	for _, c := range connections {
 		text = fmt.Appendf(text, "id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d "+
-			"sub=%d psub=%d ssub=0 multi=%d "+
+			"sub=%d psub=%d ssub=%d multi=%d "+
 			"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r "+
 			"cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
 			c.ID, c.Addr, c.LocalAddr, c.Name,
 			time.Since(c.Connected)/time.Second, c.Idle/time.Second, c.flags(), c.Database,
-			c.Channels, c.Patterns, c.Queued,
+			c.Channels, c.Patterns, c.Shards, c.Queued,
 			cmp.Or(c.LastCommand, "NULL"), c.User, c.Protocol, c.Library, c.LibraryVersion)
 	}
 	return resp.Reply{Kind: resp.Verbatim, Text: text}

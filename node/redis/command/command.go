@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -40,6 +41,8 @@ type Command struct {
 	Keyless func(args [][]byte, now time.Time) resp.Reply
 	// Handle executes a command on the connection, the node or a database.
 	Handle func(env *Env, args [][]byte) resp.Reply
+	// Publish returns the message that the command sends, without its scope.
+	Publish func(args [][]byte) pubsub.Message
 
 	// Blind reports whether the command, unless it fails, overwrites the value regardless of what it
 	// was. Such a write needs no read. Nil means never.

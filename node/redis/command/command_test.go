@@ -199,7 +199,7 @@ func TestRegistryRowsAreConsistent(t *testing.T) {
 	}
 	for _, c := range registry {
 		handlers := 0
-		for _, isSet := range []bool{c.Apply != nil, c.Plan != nil, c.Handle != nil || c.Keyless != nil} {
+		for _, isSet := range []bool{c.Apply != nil, c.Plan != nil, c.Handle != nil || c.Keyless != nil, c.Publish != nil} {
 			if isSet {
 				handlers++
 			}
@@ -212,7 +212,7 @@ func TestRegistryRowsAreConsistent(t *testing.T) {
 			"is listed as unsupported":              isUnsupported,
 			"does not have exactly one handler":     handlers != 1,
 			"has Apply but not exactly one key":     c.Apply != nil && (c.KeyArgs.First == 0 || c.KeyArgs.Last != c.KeyArgs.First),
-			"has the wrong role for its flags":      mayWrite != (c.Role >= token.Write),
+			"has the wrong role for its flags":      (mayWrite || c.Publish != nil) != (c.Role >= token.Write),
 			"needs no token":                        c.Role == token.None && c.Flags&NoAuth == 0 && c.Name != "ping",
 			"is a blind write but does not write":   c.Blind != nil && !mayWrite,
 			"is a barrier or immediate key command": (c.Barrier || c.Immediate) && c.Handle == nil,

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/keyevents"
+	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/glob"
 	"github.com/protocol7/snakes/node/redis/internal/slowlog"
 	"github.com/protocol7/snakes/node/redis/resp"
@@ -21,16 +23,20 @@ const advertisedDatabases = 100
 const (
 	slowThresholdSetting = "slowlog-log-slower-than"
 	slowLengthSetting    = "slowlog-max-len"
+	keyEventsSetting     = "notify-keyspace-events"
 )
 
-var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG SET for %s and %s; "+
-	"snakes is configured with command-line flags", slowThresholdSetting, slowLengthSetting).Lacking(resp.Configuration)
+var errFixedConfig = resp.Errorf("ERR only CONFIG GET is supported, and CONFIG SET for %s, %s and %s; "+
+	"snakes is configured with command-line flags",
+	keyEventsSetting, slowThresholdSetting, slowLengthSetting).Lacking(resp.Configuration)
 
 // config executes CONFIG GET and CONFIG SET.
 func config(env *Env, args [][]byte) resp.Reply {
 	switch {
 	case isOption(args[1], "get") && len(args) > 2:
 		return getConfig(env, args[2:])
+	case isOption(args[1], "set") && len(args) == 4 && isOption(args[2], keyEventsSetting):
+		return setKeyEvents(env, args[3])
 	case isOption(args[1], "set") && len(args) > 2 && len(args)%2 == 0:
 		return setConfig(env, args[2:])
 	}
@@ -47,7 +53,7 @@ func getConfig(env *Env, patterns [][]byte) resp.Reply {
 		{"databases", strconv.Itoa(max(advertisedDatabases, env.Client.Database+1))},
 		{"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"},
-		{"notify-keyspace-events", ""},
+		{keyEventsSetting, env.Session.KeyEvents().String()},
 		{"proto-max-bulk-len", strconv.FormatInt(env.Node.Settings().MaxValue, 10)},
 		{"save", ""},
 		{slowThresholdSetting, strconv.FormatInt(log.Threshold().Microseconds(), 10)},
@@ -78,6 +84,8 @@ func setConfig(env *Env, pairs [][]byte) resp.Reply {
 		case isOption(pair[0], slowLengthSetting):
 			highest = slowlog.MaxLength
 			changes = append(changes, func() { log.SetLength(int(n)) })
+		case isOption(pair[0], keyEventsSetting):
+			return resp.Errorf("ERR CONFIG SET failed - %s is replicated, and must be set on its own", keyEventsSetting)
 		default:
 			return errFixedConfig
 		}
@@ -92,6 +100,19 @@ func setConfig(env *Env, pairs [][]byte) resp.Reply {
 	}
 	for _, change := range changes {
 		change()
+	}
+	return resp.OK
+}
+
+// setKeyEvents executes CONFIG SET notify-keyspace-events flags.
+func setKeyEvents(env *Env, text []byte) resp.Reply {
+	flags, ok := keyevents.ParseFlags(string(text))
+	if !ok {
+		return resp.Errorf("ERR CONFIG SET failed (possibly related to argument '%s') - "+
+			"Invalid event class character. Use 'Ag$lshzxeKEtmdn'.", keyEventsSetting)
+	}
+	if err := env.Session.EnableKeyEvents(flags); err != nil {
+		return errreply.ForRead(err) // a retry is safe, because the change is idempotent
 	}
 	return resp.OK
 }

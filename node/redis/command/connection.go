@@ -116,7 +116,7 @@ func reset(env *Env, _ [][]byte) resp.Reply {
 // ping executes PING [message]. Load balancers send it as the first command of a connection to check
 // health, so in that position it fails whenever /-/ready does.
 func ping(env *Env, args [][]byte) resp.Reply {
-	if len(args) <= 2 && env.Client.Protocol == 2 && env.Sentinel.IsSubscribed() {
+	if len(args) <= 2 && env.Client.Protocol == 2 && env.PubSub.IsSubscribed() {
 		return subscribedPong(args)
 	}
 	if len(args) == 1 && !env.Client.HasRunCommand {

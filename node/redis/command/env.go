@@ -4,6 +4,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/keyevents"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -16,6 +17,7 @@ type Env struct {
 	Node        Node
 	Scripts     Scripts
 	Sentinel    Sentinel
+	PubSub      PubSub
 	Activity    Activity
 }
 
@@ -64,6 +66,10 @@ type Session interface {
 	ReadEach(names [][]byte, apply ApplyFunc) []resp.Reply
 	// ReserveReply reserves n more bytes of memory for the reply that is being built.
 	ReserveReply(n int64) error
+	// KeyEvents returns notify-keyspace-events for the connection's scope, and EnableKeyEvents changes
+	// it. See keyevents.Notifier.
+	KeyEvents() keyevents.Flags
+	EnableKeyEvents(keyevents.Flags) error
 	// AwaitCopies waits until need nodes have the connection's last write or the timeout expires, and
 	// returns how many nodes have it.
 	AwaitCopies(need int, timeout time.Duration) int

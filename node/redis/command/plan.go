@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
@@ -22,6 +23,9 @@ type Plan struct {
 	// reply is Reply.
 	Sequence     func(Runner) resp.Reply
 	IsForScripts bool
+
+	// Messages, unless nil, returns the messages to publish once the command has the given reply.
+	Messages func(reply resp.Reply) []pubsub.Message
 
 	// Apply executes one step.
 	Apply ApplyFunc

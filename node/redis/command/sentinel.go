@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/protocol7/snakes/node/redis/internal/glob"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/node/token"
 )
@@ -26,12 +25,6 @@ type Sentinel interface {
 	Master() (Peer, bool)
 	// Sentinels returns the other members that support SENTINEL, and the size of a majority.
 	Sentinels() (others []Peer, quorum int)
-	// Subscribe adds channels or patterns, and Unsubscribe removes them. Both send one reply per name
-	// and return the last one. Without names, Unsubscribe removes all of the kind.
-	Subscribe(kind SubscriptionKind, names [][]byte) resp.Reply
-	Unsubscribe(kind SubscriptionKind, names [][]byte) resp.Reply
-	// IsSubscribed reports whether the connection has any subscription.
-	IsSubscribed() bool
 }
 
 // Peer is a member of the cluster.
@@ -50,16 +43,6 @@ func (p Peer) HostPort() (host, port string) {
 // runID returns the node id, padded to the 40 digits of a Redis run id.
 func (p Peer) runID() string { return p.ID + "00000000" }
 
-// SubscriptionKind distinguishes channels from patterns. Its value is the prefix of the words
-// "subscribe", "unsubscribe" and "message" in replies.
-type SubscriptionKind string
-
-// The kinds of subscription.
-const (
-	Channels SubscriptionKind = ""
-	Patterns SubscriptionKind = "p"
-)
-
 var sentinelCommands = []Command{
 	{
 		Name: "sentinel", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
@@ -71,38 +54,12 @@ var sentinelCommands = []Command{
 		Handle: role,
 		Since:  "2.8.12", Group: "server", Summary: "Reports that this node accepts writes",
 	},
-	{
-		Name: "subscribe", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: subscribe, Barrier: true,
-		Since: "2.0.0", Group: "pubsub", Summary: "Subscribes to Sentinel events",
-	},
-	{
-		Name: "psubscribe", Arity: -2, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: subscribePatterns, Barrier: true,
-		Since: "2.0.0", Group: "pubsub", Summary: "Subscribes to the Sentinel events that match patterns",
-	},
-	{
-		Name: "unsubscribe", Arity: -1, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: unsubscribe(Channels), Barrier: true,
-		Since: "2.0.0", Group: "pubsub", Summary: "Cancels SUBSCRIBE",
-	},
-	{
-		Name: "punsubscribe", Arity: -1, Flags: NoScript | NoMulti, Role: token.Monitor,
-		Handle: unsubscribe(Patterns), Barrier: true,
-		Since: "2.0.0", Group: "pubsub", Summary: "Cancels PSUBSCRIBE",
-	},
-}
-
-// AllowedWhileSubscribed reports whether a RESP2 connection with subscriptions may send the command.
-// Such a client cannot distinguish other replies from messages.
-func (c *Command) AllowedWhileSubscribed() bool {
-	return c.Group == "pubsub" || c.Name == "ping" || c.Name == "quit" || c.Name == "reset"
 }
 
 // AllowedWhileStopping reports whether a node that is shutting down executes the command on a new
 // connection. These are the commands that a client needs to find another node.
 func (c *Command) AllowedWhileStopping() bool {
-	return c.Group == "pubsub" || slices.Contains([]string{"sentinel", "auth", "hello", "client", "quit"}, c.Name)
+	return c.isSubscription() || slices.Contains([]string{"sentinel", "auth", "hello", "client", "quit"}, c.Name)
 }
 
 // IsSentinel reports whether args, which may be empty, is a SENTINEL command.
@@ -183,45 +140,3 @@ func describePeer(p Peer, name, flags string, more ...string) resp.Reply {
 
 // role executes ROLE. Every node accepts writes, so each one is a master without replicas.
 func role(*Env, [][]byte) resp.Reply { return resp.List(bulk("master"), resp.Number(0), resp.List()) }
-
-// errNoPubSub starts like the error for an unknown command, which clients expect when they probe for
-// pub/sub.
-func errNoPubSub(name []byte) resp.Reply {
-	return resp.Errorf("ERR unknown command '%s' for this channel: snakes does not support pub/sub, "+
-		"except for Sentinel events such as %s", name, ChannelSwitch).Lacking(resp.PubSub)
-}
-
-// isEventChannel reports whether name has the form of a Sentinel event.
-func isEventChannel(name []byte) bool { return len(name) > 0 && (name[0] == '+' || name[0] == '-') }
-
-// subscribe executes SUBSCRIBE channel [channel ...].
-func subscribe(env *Env, args [][]byte) resp.Reply {
-	if slices.ContainsFunc(args[1:], func(name []byte) bool { return !isEventChannel(name) }) {
-		return errNoPubSub(args[0])
-	}
-	return env.Sentinel.Subscribe(Channels, args[1:])
-}
-
-// subscribePatterns executes PSUBSCRIBE pattern [pattern ...]. One pattern for Sentinel events is
-// enough, because node-redis also sends "switch-master", which matches no event.
-func subscribePatterns(env *Env, args [][]byte) resp.Reply {
-	matchesEvent := func(pattern []byte) bool {
-		return isEventChannel(pattern) ||
-			glob.Match(pattern, []byte(ChannelSwitch)) ||
-			glob.Match(pattern, []byte(ChannelDown))
-	}
-	if !slices.ContainsFunc(args[1:], matchesEvent) {
-		return errNoPubSub(args[0])
-	}
-	return env.Sentinel.Subscribe(Patterns, args[1:])
-}
-
-// unsubscribe returns the handler of UNSUBSCRIBE [channel ...] or PUNSUBSCRIBE [pattern ...].
-func unsubscribe(kind SubscriptionKind) func(*Env, [][]byte) resp.Reply {
-	return func(env *Env, args [][]byte) resp.Reply { return env.Sentinel.Unsubscribe(kind, args[1:]) }
-}
-
-// subscribedPong is the reply to PING on a RESP2 connection with subscriptions.
-func subscribedPong(args [][]byte) resp.Reply {
-	return resp.List(bulk("pong"), resp.Value(slices.Concat(args[1:]...)))
-}

@@ -64,7 +64,6 @@ var unsupported = byCommand(map[resp.Feature]string{
 	resp.Geospatial: `geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
 		georadiusbymember_ro geosearch geosearchstore`,
 	resp.HyperLogLogs:  "pfadd pfcount pfmerge",
-	resp.PubSub:        "publish spublish",
 	resp.Functions:     "fcall fcall_ro",
 	resp.Serialization: "dump migrate restore",
 	resp.OtherCommand:  "bitop delex digest lcs move msetex sort sort_ro swapdb",
@@ -77,7 +76,6 @@ var unsupported = byCommand(map[resp.Feature]string{
 // The commands that clients and monitoring tools routinely send to detect features or topology are left
 // out, so that they are not reported: ACL, ASKING, CLUSTER, COMMANDLOG, LASTSAVE, MODULE and REPLCONF.
 var absent = byCommand(map[resp.Feature]string{
-	resp.PubSub:  "pubsub ssubscribe sunsubscribe",
 	resp.Modules: "bf. cf. cl. cms. ft. graph. json. tdigest. topk. ts.",
 	resp.OtherCommand: `bgrewriteaof bgsave debug failover hgetdel lolwut monitor psync replicaof save shutdown
 		slaveof sync vadd vrem vsim`,

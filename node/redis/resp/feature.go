@@ -16,7 +16,6 @@ const (
 	Streams
 	Geospatial
 	HyperLogLogs
-	PubSub
 	Functions
 	Serialization
 	Modules
@@ -37,7 +36,6 @@ var featureNames = [...]string{
 	Streams:         "streams",
 	Geospatial:      "geospatial indexes",
 	HyperLogLogs:    "HyperLogLogs",
-	PubSub:          "pub/sub",
 	Functions:       "functions",
 	Serialization:   "the serialization format",
 	Modules:         "modules",

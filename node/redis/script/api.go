@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
 	"github.com/protocol7/snakes/node/redis/lua"
@@ -31,6 +32,9 @@ type session struct {
 	// calls is recorded if the script may be suspended. nonAtomic is set once it has been resumed.
 	calls     []recordedCall
 	nonAtomic *nonAtomicRun
+	// messages are those that the run has published, and messageBytes is their size.
+	messages     []pubsub.Message
+	messageBytes int64
 	// resp3 is set by redis.setresp(3).
 	resp3 bool
 	// lacks is the first missing feature that the script has tried to use.
@@ -154,6 +158,9 @@ func (s *session) apply(m *lua.Machine, args [][]byte) resp.Reply {
 	}
 	if reply, ok := c.CheckInScript(args); !ok {
 		return reply
+	}
+	if c.Publish != nil {
+		return s.publish(c.Publish(args))
 	}
 	if s.nonAtomic != nil {
 		return s.nonAtomic.call(m, s.turn, c, args)

@@ -39,6 +39,7 @@ func (c *Call) Bind(ctx context.Context, maxValue int64, now time.Time) (reply r
 // If the script is suspended, Run keeps the changes that it has made so far and returns the zero Reply.
 func (c *Call) Run(ctx context.Context, entry *command.Entry, now time.Time) resp.Reply {
 	c.suspended = nil
+	c.Messages = nil
 	s := &session{Call: c, entry: entry.Clone(), now: now, clock: now, linesToSkip: c.linesLogged}
 	reply, err := s.run(ctx)
 	if err == errOtherKey {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/pubsub"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/lua"
@@ -22,6 +23,12 @@ type Call struct {
 	// Rejection is the error for a command that needs several keys. The caller may replace it before
 	// Bind. If it is empty, such a command suspends the script instead; see [Call.IsSuspended].
 	Rejection errreply.Error
+	// Publish replies to PUBLISH and SPUBLISH. The caller must set it before Bind.
+	Publish PublishFunc
+	// Reply and Messages are the results of the latest run that has finished. The caller publishes the
+	// messages once the writes of that run have been committed.
+	Reply    resp.Reply
+	Messages []pubsub.Message
 
 	engine  *Engine
 	script  *script
@@ -99,7 +106,9 @@ func (s *session) finalReply(reply resp.Reply, err error) resp.Reply {
 		reply = s.engine.abortReply(s.script, err, nothingWritten)
 	}
 	s.noteMissing(reply.Lacks)
-	return reply.Lacking(s.lacks)
+	s.keepMessages(err)
+	s.Reply = reply.Lacking(s.lacks)
+	return s.Reply
 }
 
 // stringArray converts the arguments of a script. They are not charged to the script, because the

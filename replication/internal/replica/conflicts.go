@@ -38,6 +38,9 @@ type conflictBatch struct {
 // conflicting value is stored. For pulled records, source is the seen set of the source node.
 // Otherwise it is nil.
 func (r *Replica) applyKeeping(records []kv.Record, source *seen.Set, apply applyFunc) []kv.Outcome {
+	if r.transitions != nil && r.transitions.observer.IsActive() {
+		return r.applyObserved(records, source, apply)
+	}
 	outcomes := apply(records)
 	r.resolveConflicts(records, outcomes, source, apply)
 	return outcomes

@@ -40,8 +40,9 @@ type Replica struct {
 	SyncState *SyncState
 	pulls     openPulls
 
-	Changed  wait.Notifier // broadcasts after records were applied
-	watchHub *watchHub
+	Changed     wait.Notifier // broadcasts after records were applied
+	watchHub    *watchHub
+	transitions *transitions // nil without an Observer
 
 	leases leases // the key leases of coordinators that run updates
 

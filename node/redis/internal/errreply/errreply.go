@@ -37,6 +37,8 @@ func For(err error, isWrite bool) resp.Reply {
 		code = "NOPERM"
 	case errors.Is(err, errkind.ErrQuota), errors.Is(err, replication.ErrMemoryFull):
 		code = "OOM"
+	case errors.Is(err, errkind.ErrTooLarge):
+		code = "TOOLARGE"
 	case !errkind.IsRetryable(err, isWrite):
 		code = "ERR"
 	case errors.Is(err, errkind.ErrStarting), errors.Is(err, replication.ErrClosed):

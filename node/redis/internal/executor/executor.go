@@ -12,6 +12,7 @@ import (
 	"github.com/protocol7/snakes/node/redis/internal/admission"
 	"github.com/protocol7/snakes/node/redis/resp"
 	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
 )
 
 const (
@@ -59,6 +60,8 @@ type Config struct {
 	Metrics     *metrics.Commands
 	// OnPanic is called when a command panics. The command fails, and the connection stays open.
 	OnPanic func(value any, stack []byte)
+	// OnRename, unless nil, is called with the version of a value before a rename deletes it.
+	OnRename func(version.Version)
 }
 
 // Kind is how a command accesses its keys.

@@ -28,7 +28,7 @@ func (e *Executor) Rename(source, destination string, ifAbsent bool, reply *resp
 	t := e.stage.addTask(destination)
 	t.steps = append(t.steps, Step{Reply: reply, trace: e.Trace})
 	t.writes = true
-	t.rename = &rename{coordinator: e.Coordinator, task: t, source: source, ifAbsent: ifAbsent}
+	t.rename = &rename{coordinator: e.Coordinator, announce: e.OnRename, task: t, source: source, ifAbsent: ifAbsent}
 	for _, key := range []string{source, destination} {
 		local, _ := e.Store.Lookup(key) // without a record the size is 0
 		t.size += local.Size
@@ -51,6 +51,7 @@ func (e *Executor) Rename(source, destination string, ifAbsent bool, reply *resp
 // the deadline of the command.
 type rename struct {
 	coordinator Coordinator
+	announce    func(version.Version) // Config.OnRename
 	task        *task
 	source      string
 	ifAbsent    bool
@@ -93,6 +94,9 @@ func (r *rename) move(ctx context.Context) error {
 			return r.undoCopy(ctx, err)
 		default:
 			return r.interrupted("the source key is unchanged, and the destination may have been written", err)
+		}
+		if r.announce != nil {
+			r.announce(value.Version)
 		}
 		deleted, err := r.deleteSource(ctx, value.Version, attempt == maxCopies)
 		switch {

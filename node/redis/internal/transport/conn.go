@@ -34,6 +34,9 @@ type Handler interface {
 
 // Conn is a Redis connection. Only Push, Idle, HasHungUp, Drain and Abort are safe for concurrent use.
 type Conn struct {
+	// Feed, unless nil, queues further messages whenever the pushed messages are queued. See WakeFeed.
+	Feed func()
+
 	raw     *clientconn.Conn
 	socket  *clientconn.Socket // set while serveSocket runs
 	handler Handler

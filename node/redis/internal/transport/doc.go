@@ -3,7 +3,7 @@
 //
 // One goroutine runs [Conn.Serve]. Whenever data has arrived, it lets the [Handler] process all
 // complete commands as one batch, and then sends their replies in one write. Other goroutines may call
-// [Conn.Push], [Conn.Drain] and [Conn.Abort].
+// [Conn.Push], [Conn.WakeFeed], [Conn.Drain] and [Conn.Abort].
 //
 // # Wake-ups
 //

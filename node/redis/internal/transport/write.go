@@ -25,11 +25,15 @@ var replyBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Reply queues the reply to the next command.
 func (c *Conn) Reply(reply resp.Reply) {
+	c.takeBuffer()
+	c.out = resp.Append(c.out, reply, c.handler.Protocol())
+}
+
+func (c *Conn) takeBuffer() {
 	if c.pooled == nil {
 		c.pooled = replyBuffers.Get().(*[]byte)
 		c.out = *c.pooled
 	}
-	c.out = resp.Append(c.out, reply, c.handler.Protocol())
 }
 
 // Buffered returns the size of the queued replies in bytes.
@@ -50,6 +54,9 @@ func (c *Conn) Push(message resp.Reply) {
 func (c *Conn) FlushPushes() {
 	for _, message := range c.pushes.take() {
 		c.Reply(message)
+	}
+	if c.Feed != nil {
+		c.Feed()
 	}
 }
 
@@ -90,7 +97,7 @@ func (c *Conn) releaseReplies() {
 
 // pushQueue holds pushed messages until the serving goroutine sends them.
 type pushQueue struct {
-	pending atomic.Bool // messages is not empty; written with mu held
+	pending atomic.Bool // messages is not empty, or WakeFeed was called
 
 	mu         sync.Mutex // guards the fields below
 	messages   []resp.Reply

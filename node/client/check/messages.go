@@ -1,0 +1,178 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/client/history"
+)
+
+const (
+	// messageLimit is how long a subscriber may stay connected without a message that it is owed.
+	// Nodes promise four seconds, but a client notices a frozen server only after 20 s.
+	messageLimit = 30 * time.Second
+	// messagesKept is how long a message is remembered.
+	messagesKept = 4 * messageLimit
+	// publishInterval is the pause between two messages of a publisher at DefaultLoad.
+	publishInterval = 50 * time.Millisecond
+)
+
+// messageID identifies a message, and is its payload.
+type messageID struct{ server, number int }
+
+// publication is a message that has been sent.
+type publication struct {
+	started   time.Time
+	succeeded time.Time // zero while the outcome is unknown
+}
+
+// subscription is the time between a subscriber's confirmation and its disconnect.
+type subscription struct {
+	confirmed time.Time
+	received  map[messageID]bool
+	highest   map[int]int // the highest number received from each server
+}
+
+// messageChecker checks the promise of pub/sub with one publisher and one subscriber per server.
+type messageChecker struct {
+	work sync.WaitGroup
+
+	mu            sync.Mutex // guards the fields below
+	published     map[messageID]*publication
+	subscriptions map[int]*subscription // by server, while its subscriber is connected
+	verified      uint64                // the number of messages that subscribers have received
+	wrong         []history.Violation
+}
+
+func newMessages() *messageChecker {
+	return &messageChecker{published: map[messageID]*publication{}, subscriptions: map[int]*subscription{}}
+}
+
+// start runs the clients until ctx is done. They keep retrying if a server does not support pub/sub,
+// because it may be upgraded.
+func (m *messageChecker) start(ctx context.Context, servers []*client.Client, channel string, load int) {
+	for i, c := range servers {
+		m.work.Go(func() { m.publishAll(ctx, c, i, channel, publishInterval*DefaultLoad/time.Duration(load)) })
+		m.work.Go(func() {
+			for ; ctx.Err() == nil; pause(ctx, maxRetryPause) {
+				for e := range c.Subscribe(ctx, client.Subscription{Channel: channel, Patience: -1}) {
+					m.recordEvent(i, e, time.Now()) // after an error e is zero, which ends the subscription
+				}
+			}
+		})
+	}
+}
+
+func (m *messageChecker) publishAll(ctx context.Context, c *client.Client, server int, channel string, gap time.Duration) {
+	for number := 1; ctx.Err() == nil; number++ {
+		p := m.recordStart(messageID{server, number}, time.Now())
+		limited, cancel := context.WithTimeout(ctx, history.ClientTimeout)
+		_, err := c.Publish(limited, channel, fmt.Append(nil, server, number))
+		cancel()
+		if err != nil {
+			pause(ctx, retryPause)
+			continue
+		}
+		m.mu.Lock()
+		p.succeeded = time.Now()
+		m.mu.Unlock()
+		pause(ctx, gap)
+	}
+}
+
+func (m *messageChecker) recordStart(id messageID, now time.Time) *publication {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.published[id] = &publication{started: now}
+	return m.published[id]
+}
+
+// isOwed reports whether p, which may be nil, is covered by the promise to s.
+func (s *subscription) isOwed(p *publication) bool {
+	return p != nil && !p.succeeded.IsZero() && p.started.After(s.confirmed)
+}
+
+// recordEvent checks an event of the subscriber on a server.
+func (m *messageChecker) recordEvent(server int, e client.Message, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.subscriptions[server]
+	switch {
+	case e.Type == client.Subscribed:
+		m.subscriptions[server] = &subscription{confirmed: now, received: map[messageID]bool{}, highest: map[int]int{}}
+	case e.Type != client.Received:
+		delete(m.subscriptions, server)
+	case s != nil:
+		m.checkMessage(server, s, e.Data)
+	}
+}
+
+// checkMessage checks a received message. A message with an unknown outcome may arrive out of order,
+// because its request may still have been waiting when the next one was sent. m.mu must be held.
+func (m *messageChecker) checkMessage(server int, s *subscription, data []byte) {
+	var id messageID
+	if _, err := fmt.Sscan(string(data), &id.server, &id.number); err != nil {
+		m.report(server, history.InvalidResponse, "received the invalid message %.40q", data)
+		return
+	}
+	highest := s.highest[id.server]
+	p := m.published[id]
+	switch {
+	case s.received[id]:
+		m.report(server, history.RepeatedMessage, "received message %d of server %d twice", id.number, id.server)
+		return
+	case id.number < highest && p != nil && !p.succeeded.IsZero():
+		m.report(server, history.RepeatedMessage, "received message %d of server %d after message %d",
+			id.number, id.server, highest)
+		return
+	}
+	// A publisher has the result of each message before it sends the next.
+	for number := id.number - 1; number > highest; number-- {
+		skipped := m.published[messageID{id.server, number}]
+		if skipped == nil || skipped.started.Before(s.confirmed) {
+			break
+		}
+		if s.isOwed(skipped) {
+			m.report(server, history.LostMessage, "received message %d of server %d without message %d",
+				id.number, id.server, number)
+			return
+		}
+	}
+	s.received[id] = true
+	s.highest[id.server] = max(highest, id.number)
+	m.verified++
+}
+
+// report records a violation, and ignores the rest of the subscription. m.mu must be held.
+func (m *messageChecker) report(server int, anomaly history.Anomaly, format string, args ...any) {
+	delete(m.subscriptions, server)
+	m.wrong = append(m.wrong, history.Violationf(anomaly, "the subscriber on server %d was not disconnected, and %s",
+		server, fmt.Sprintf(format, args...)))
+}
+
+// takeViolations returns the violations since the last call, including overdue messages, and the
+// number of messages that have been received in total.
+func (m *messageChecker) takeViolations(now time.Time) (wrong []history.Violation, verified uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for server, s := range m.subscriptions {
+		for id, p := range m.published {
+			if s.isOwed(p) && !s.received[id] && now.Sub(p.succeeded) > messageLimit {
+				m.report(server, history.LostMessage, "has not received message %d of server %d within %v",
+					id.number, id.server, messageLimit)
+				break
+			}
+		}
+	}
+	maps.DeleteFunc(m.published, func(_ messageID, p *publication) bool { return now.Sub(p.started) > messagesKept })
+	for _, s := range m.subscriptions {
+		maps.DeleteFunc(s.received, func(id messageID, _ bool) bool { return m.published[id] == nil })
+	}
+	wrong = m.wrong
+	m.wrong = nil
+	return wrong, m.verified
+}

@@ -1,0 +1,20 @@
+// Package keyevents produces the keyspace notifications of Redis.
+//
+// Every node stores every key, so a node derives the events from the records that its own replica
+// applies, and delivers them only to its own subscribers. That covers writes through any node and
+// either protocol, and a write that outlives the node that coordinated it. Writes pay for this only
+// on a node that has subscribers, and only while notifications are enabled.
+//
+// The setting notify-keyspace-events is stored under an internal key, so it reaches all nodes and
+// survives restarts. It has an entry for each application, which is a token's scope and name.
+//
+// # Invariants
+//
+//   - A subscriber receives only the events of keys in its scope, of the classes that the
+//     applications with that scope have enabled.
+//   - An application can remove only its own flags, and only all at once. Applications that share a
+//     token, or have none, therefore add to each other's flags instead of replacing them.
+//   - A value causes at most one of del, expired and rename_from on each node.
+//   - A record does not state its command. RENAME therefore announces the version that it is about
+//     to delete through package pubsub, which disconnects the subscribers of a node that misses it.
+package keyevents

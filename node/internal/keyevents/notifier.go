@@ -1,0 +1,182 @@
+package keyevents
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/collection"
+	"github.com/protocol7/snakes/node/internal/pubsub"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+const (
+	// renameChannel is the channel of the internal message that announces a rename. Its payload is
+	// the version of the source.
+	renameChannel = "rename"
+	// renameTime is how long a node remembers an announcement at least. It exceeds the deadline of a
+	// write.
+	renameTime = 10 * time.Second
+)
+
+// Config configures a Notifier. All fields are required.
+type Config struct {
+	Hub   *pubsub.Hub
+	Store interface {
+		Lookup(key string) (replication.Meta, error)
+		Get(key string) (replication.Record, error)
+	}
+	Coordinator interface {
+		Update(
+			ctx context.Context, key string, level replication.Level,
+			change func(replication.Record) (replication.Record, bool),
+		) (replication.Receipt, error)
+	}
+}
+
+// Notifier turns the changes on this node into keyspace notifications. It implements
+// replication.Observer, and is safe for concurrent use.
+type Notifier struct {
+	cfg     Config
+	setting atomic.Pointer[setting]
+
+	mu sync.Mutex // guards the fields below
+	// renamed holds the announced versions since rotatedAt, and renamedBefore the previous ones.
+	renamed, renamedBefore map[version.Version]bool
+	rotatedAt              time.Time
+}
+
+// New returns a Notifier. The caller must pass the hub's internal messages to HandleInternal.
+func New(cfg Config) *Notifier {
+	n := &Notifier{cfg: cfg}
+	n.setting.Store(new(setting))
+	return n
+}
+
+// AnnounceRename informs all nodes that the value with version v is about to be deleted by a rename.
+// It does nothing while no application has enabled notifications.
+func (n *Notifier) AnnounceRename(v version.Version) {
+	if len(n.current()) == 0 {
+		return
+	}
+	payload, _ := v.AppendBinary(nil) // the error is always nil
+	// A rename must not depend on pub/sub. After an error, subscribers may receive del for the source.
+	_, _ = n.cfg.Hub.Publish(pubsub.Message{Kind: pubsub.Internal, Channel: renameChannel, Payload: payload})
+}
+
+// HandleInternal implements pubsub.Config.OnInternal.
+func (n *Notifier) HandleInternal(m pubsub.Message) {
+	v, err := version.Decode(m.Payload)
+	if m.Channel != renameChannel || err != nil {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if time.Since(n.rotatedAt) > renameTime {
+		n.renamedBefore = n.renamed
+		n.renamed = make(map[version.Version]bool)
+		n.rotatedAt = time.Now()
+	}
+	n.renamed[v] = true
+}
+
+func (n *Notifier) isRenamed(v version.Version) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return time.Since(n.rotatedAt) < 2*renameTime && (n.renamed[v] || n.renamedBefore[v])
+}
+
+// IsActive implements replication.Observer.
+func (n *Notifier) IsActive() bool { return n.cfg.Hub.HasSubscribers() && len(n.current()) > 0 }
+
+// event is a notification, and the letter of its class.
+type event struct {
+	name  string
+	class byte
+}
+
+// writeEvents holds the event for a new value of each type. A record does not state its command.
+var writeEvents = [...]event{
+	collection.String:    {"set", '$'},
+	collection.Hash:      {"hset", 'h'},
+	collection.Set:       {"sadd", 's'},
+	collection.SortedSet: {"zadd", 'z'},
+	collection.List:      {"rpush", 'l'},
+}
+
+// eventsOf returns the events of a transition, in the order of Redis.
+func (n *Notifier) eventsOf(t *replication.Transition) (events []event) {
+	existed := !t.Before.Version.IsZero() && !t.Before.Deleted
+	ends := t.Before.Ends
+	if t.HadExpired {
+		if !t.After.Deleted && t.After.Ends == ends {
+			return nil // consensus has stored the same value again, and its tombstone follows
+		}
+		// Other nodes may have renewed the TTL just before it ran out on this one.
+		if !t.IsOnlyTTL {
+			events = append(events, event{"expired", 'x'})
+			existed = false
+			ends = 0
+		}
+	}
+	switch {
+	case t.After.Deleted && !existed:
+		return events
+	case t.After.Deleted && n.isRenamed(t.Before.Version):
+		return append(events, event{"rename_from", 'g'})
+	case t.After.Deleted:
+		return append(events, event{"del", 'g'})
+	case t.IsOnlyTTL && t.After.Ends == 0:
+		return append(events, event{"persist", 'g'})
+	case !existed:
+		events = append(events, event{"new", 'n'})
+	}
+	if !t.IsOnlyTTL {
+		events = append(events, writeEvents[collection.TypeOf(t.After.ContentType)])
+	}
+	if t.After.Ends != 0 && t.After.Ends != ends {
+		events = append(events, event{"expire", 'g'})
+	}
+	return events
+}
+
+// Observe implements replication.Observer.
+func (n *Notifier) Observe(t replication.Transition) {
+	key := t.After.Key
+	if replication.IsInternalKey(key) {
+		return
+	}
+	events := n.eventsOf(&t)
+	if len(events) == 0 {
+		return
+	}
+	number := token.Grant{Prefix: key}.Database()
+	database := strconv.Itoa(number)
+	name := client.DecodeName(key)
+	if number != 0 {
+		name = strings.TrimPrefix(name, database+"/")
+	}
+	for scope, flags := range n.current() {
+		if !strings.HasPrefix(key, scope) {
+			continue
+		}
+		for _, e := range events {
+			if flags.has(e.class) && flags.has('K') {
+				n.deliver(scope, "__keyspace@"+database+"__:"+name, e.name)
+			}
+			if flags.has(e.class) && flags.has('E') {
+				n.deliver(scope, "__keyevent@"+database+"__:"+e.name, name)
+			}
+		}
+	}
+}
+
+func (n *Notifier) deliver(scope, channel, payload string) {
+	n.cfg.Hub.DeliverLocal(pubsub.Message{Scope: scope, Channel: channel, Payload: []byte(payload)})
+}

@@ -1,0 +1,88 @@
+package keyevents
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// settingKey is the key of the setting. Its value is a JSON object that maps each scope to an
+// object, which maps each token name to its flags.
+const settingKey = replication.InternalPrefix + "config/notify-keyspace-events"
+
+type storedSetting map[string]map[string]string
+
+// decodeSetting returns the setting in a record. A missing or invalid one is empty.
+func decodeSetting(r replication.Record) storedSetting {
+	var stored storedSetting
+	if json.Unmarshal(r.Value, &stored) != nil || stored == nil {
+		return make(storedSetting)
+	}
+	return stored
+}
+
+// setting is one version of the setting. It is immutable.
+type setting struct {
+	version version.Version
+	scopes  map[string]Flags // the union of the flags of each scope
+}
+
+// current returns the flags of each scope, according to the record on this node.
+func (n *Notifier) current() map[string]Flags {
+	cached := n.setting.Load()
+	meta, err := n.cfg.Store.Lookup(settingKey)
+	if errors.Is(err, replication.ErrNotFound) || meta.Deleted {
+		return nil
+	}
+	if meta.Version == cached.version {
+		return cached.scopes
+	}
+	record, err := n.cfg.Store.Get(settingKey)
+	if err != nil {
+		return cached.scopes // until the record has been repaired
+	}
+	next := &setting{version: record.Version, scopes: make(map[string]Flags)}
+	for scope, names := range decodeSetting(record) {
+		for _, text := range names {
+			flags, _ := ParseFlags(text) // Enable has validated it
+			next.scopes[scope] |= flags
+		}
+	}
+	n.setting.Store(next)
+	return next.scopes
+}
+
+// Flags returns the flags that apply to the subscribers of a scope.
+func (n *Notifier) Flags(scope string) Flags { return n.current()[scope] }
+
+// Enable adds flags to those of the grant's application, on all nodes. Without any flag, it removes
+// the flags of that application. ctx must carry the deadline of the client's request.
+func (n *Notifier) Enable(ctx context.Context, grant token.Grant, flags Flags) error {
+	change := func(current replication.Record) (replication.Record, bool) {
+		stored := decodeSetting(current)
+		names := make(map[string]string)
+		maps.Copy(names, stored[grant.Prefix])
+		before, _ := ParseFlags(names[grant.Name])
+		names[grant.Name] = (before | flags).String()
+		stored[grant.Prefix] = names
+		if flags == 0 {
+			delete(names, grant.Name)
+		}
+		if len(names) == 0 {
+			delete(stored, grant.Prefix)
+		}
+		value, _ := json.Marshal(stored) // cannot fail: only strings
+		isChanged := before|flags != before || flags == 0 && before != 0
+		return replication.Record{Value: value, ContentType: "application/json"}, isChanged
+	}
+	_, err := n.cfg.Coordinator.Update(ctx, settingKey, replication.LevelDefault, change)
+	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,218 @@
+package pubsub
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+)
+
+// Limits on names, in bytes.
+const (
+	MaxChannel = 2048
+	MaxPattern = 512
+)
+
+// Kind is the kind of a message or a subscription.
+type Kind uint8
+
+const (
+	// Channel is a plain channel.
+	Channel Kind = iota
+	// Shard is a sharded channel. It is separate from the plain channel with the same name, and no
+	// pattern matches it.
+	Shard
+	// Pattern is a subscription to all plain channels that match. No message has this kind.
+	Pattern
+	// Internal is a message for Config.OnInternal. No subscription has this kind.
+	Internal
+)
+
+// Message is a published message.
+type Message struct {
+	Kind           Kind
+	Scope, Channel string
+	Payload        []byte
+}
+
+// messageOverhead approximates the memory of a message apart from its texts.
+const messageOverhead = 128
+
+// Size returns the approximate memory usage of m.
+func (m *Message) Size() int64 {
+	return int64(len(m.Scope) + len(m.Channel) + len(m.Payload) + messageOverhead)
+}
+
+// View is the cluster as this node sees it. It must not be modified.
+type View struct {
+	// Rosters holds the node ids of the roster in force and of its proposed successors. It is empty
+	// while this node is joining.
+	Rosters [][]string
+	// Peers are the ids of the other live nodes that support pub/sub, including learners.
+	Peers []string
+	// Legacy is the name of a live node that does not support pub/sub, or "".
+	Legacy string
+}
+
+// isQuorum reports whether self and others together are a majority in every roster.
+func (v *View) isQuorum(self string, others []string) bool {
+	for _, roster := range v.Rosters {
+		count := 0
+		for _, id := range roster {
+			if id == self || slices.Contains(others, id) {
+				count++
+			}
+		}
+		if 2*count <= len(roster) {
+			return false
+		}
+	}
+	return len(v.Rosters) > 0
+}
+
+// SendFunc sends a request to another node and returns the response. The request may arrive twice.
+type SendFunc func(ctx context.Context, id string, request []byte) ([]byte, error)
+
+// Config configures a Hub. All fields except OnInternal are required.
+type Config struct {
+	// Self is the id of this node, and Origin a random number that identifies this process.
+	Self   string
+	Origin uint64
+	// View returns the current view. After a response it must include the roster of the responder.
+	View func() *View
+	// SendBatch reaches [Hub.HandleBatch] on another node, and SendQuery [Hub.HandleQuery].
+	SendBatch, SendQuery SendFunc
+	// Compile returns a function that reports whether a channel matches a glob pattern.
+	Compile func(pattern string) func(channel string) bool
+	// MaxPayload is the maximum size of a payload in bytes.
+	MaxPayload int64
+	// Memory is a limit in bytes that applies separately to subscriptions, to undelivered messages
+	// and to publications in progress.
+	Memory int64
+	// OnInternal receives the messages of kind Internal. It must not block, call the Hub or keep
+	// the payload.
+	OnInternal func(Message)
+	Log        hclog.Logger
+}
+
+// Hub is one node's part of pub/sub. It is safe for concurrent use.
+type Hub struct {
+	cfg     Config
+	started time.Time
+	ctx     context.Context // cancelled by Close
+	cancel  context.CancelFunc
+	running sync.WaitGroup // the goroutines of links and of the lease
+
+	backlogBytes    atomic.Int64 // the memory of undelivered messages
+	subscriberCount atomic.Int64 // len(subscribers)
+
+	mu              sync.Mutex // guards the fields below and everything that they refer to
+	number          uint64     // of this origin's last message
+	publishingBytes int64      // the size of the publications in progress
+	links           map[string]*link
+	streams         map[uint64]*stream // by origin
+	lease           *lease             // nil while the node runs no surveys
+	subscribers     map[*Subscriber]struct{}
+	scopes          map[string]*scope
+	stats           Stats
+}
+
+// Stats describes the activity of a Hub.
+type Stats struct {
+	Subscribers, Subscriptions int64
+	// SubscriptionBytes and BacklogBytes are the memory of subscriptions and undelivered messages.
+	SubscriptionBytes, BacklogBytes int64
+	// Published and Failed count the publications that this node has sent, by their result.
+	Published, Failed uint64
+	// Delivered counts the messages that were queued for subscribers on this node.
+	Delivered uint64
+	// Disconnects counts the subscribers that the Hub has closed.
+	Disconnects map[Reason]uint64
+}
+
+// New returns a Hub without subscribers. The caller must call Close.
+func New(cfg Config) *Hub {
+	h := &Hub{
+		cfg:         cfg,
+		started:     time.Now(),
+		links:       make(map[string]*link),
+		streams:     make(map[uint64]*stream),
+		subscribers: make(map[*Subscriber]struct{}),
+		scopes:      make(map[string]*scope),
+		stats:       Stats{Disconnects: map[Reason]uint64{Missed: 0, Unverified: 0, RosterChanged: 0, Slow: 0}},
+	}
+	h.ctx, h.cancel = context.WithCancel(context.Background())
+	return h
+}
+
+// Close closes all subscribers, fails the publications in progress and waits for the goroutines of
+// the Hub.
+func (h *Hub) Close() {
+	h.mu.Lock()
+	h.cancel()
+	h.endLease(Closed)
+	h.mu.Unlock()
+	h.running.Wait()
+}
+
+// Stats returns the current statistics.
+func (h *Hub) Stats() Stats {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	stats := h.stats
+	stats.Subscribers = h.subscriberCount.Load()
+	stats.BacklogBytes = h.backlogBytes.Load()
+	stats.Disconnects = maps.Clone(stats.Disconnects)
+	return stats
+}
+
+// HasSubscribers reports whether this node has any subscriber. It takes no lock.
+func (h *Hub) HasSubscribers() bool { return h.subscriberCount.Load() > 0 }
+
+var errNoQuorum = errkind.Errorf(errkind.ErrNoQuorum,
+	"This node cannot reach a majority of the members, which pub/sub requires. Retry, or use another member.")
+
+// checkAvailable returns why this node cannot publish or accept subscriptions, or nil.
+func (h *Hub) checkAvailable(view *View) error {
+	switch {
+	case h.ctx.Err() != nil:
+		return replication.ErrClosed
+	case len(view.Rosters) == 0:
+		return errkind.Errorf(replication.ErrNotReady,
+			"This node has not joined its cluster yet. Retry, or use another member.")
+	case view.Legacy != "":
+		return errkind.Errorf(errkind.ErrUnsupported,
+			"Pub/sub requires release 1.3.0 or later on all members. Upgrade %s.", view.Legacy)
+	case !view.isQuorum(h.cfg.Self, view.Peers):
+		return errNoQuorum
+	}
+	return nil
+}
+
+// CheckName returns an error if name is too long for a channel or pattern of the given kind.
+func CheckName(kind Kind, name string) error {
+	noun := "channel name"
+	limit := MaxChannel
+	if kind == Pattern {
+		noun = "pattern"
+		limit = MaxPattern
+	}
+	if len(name) > limit {
+		return errkind.Errorf(errkind.ErrTooLarge, "The %s has %d bytes, and the limit is %d.", noun, len(name), limit)
+	}
+	return nil
+}
+
+// elapsedSince returns the time since t by whichever clock has advanced more. The monotonic clock
+// stands still while a machine is suspended.
+func elapsedSince(t time.Time) time.Duration {
+	now := time.Now()
+	return max(now.Sub(t), now.Round(0).Sub(t.Round(0)))
+}

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"sync/atomic"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/keyevents"
+	"github.com/protocol7/snakes/node/internal/pubsub"
+	"github.com/protocol7/snakes/node/redis"
+)
+
+// pubSubProtocol is the first membership.Protocol with pub/sub.
+const pubSubProtocol = 2
+
+// createPubSub creates this node's parts of pub/sub and of keyspace notifications.
+func (n *Node) createPubSub() {
+	views := &pubSubViews{membership: n.membership}
+	n.hub = pubsub.New(pubsub.Config{
+		Self:       n.id,
+		Origin:     n.origin,
+		View:       views.current,
+		SendBatch:  n.peers.SendPublished,
+		SendQuery:  n.peers.QueryPubSub,
+		Compile:    redis.CompilePattern,
+		MaxPayload: n.cfg.MaxValue,
+		Memory:     n.pubSubBytes(),
+		Log:        n.logger.Named("pubsub"),
+		// n.keyEvents is created below, so this callback must be a closure.
+		OnInternal: func(m pubsub.Message) { n.keyEvents.HandleInternal(m) },
+	})
+	n.keyEvents = keyevents.New(keyevents.Config{Hub: n.hub, Store: n.store, Coordinator: n.replication})
+	n.replication.Replica.SetObserver(n.keyEvents)
+}
+
+// pubSubBytes returns pubsub.Config.Memory, which must hold a few messages of the maximum size.
+func (n *Node) pubSubBytes() int64 { return max(n.budget.bodyBytes, 4*n.cfg.MaxValue) }
+
+// pubSubViews derives a pubsub.View from each membership snapshot, and caches the latest one.
+type pubSubViews struct {
+	membership *membership.Membership
+	latest     atomic.Pointer[pubSubView]
+}
+
+type pubSubView struct {
+	pubsub.View
+	source *membership.Snapshot
+}
+
+// current implements pubsub.Config.View.
+func (v *pubSubViews) current() *pubsub.View {
+	s := v.membership.Snapshot()
+	view := v.latest.Load()
+	if view == nil || view.source != s {
+		view = &pubSubView{View: newPubSubView(s), source: s}
+		v.latest.Store(view)
+	}
+	return &view.View
+}
+
+func newPubSubView(s *membership.Snapshot) pubsub.View {
+	view := pubsub.View{Rosters: s.Rosters}
+	for _, m := range s.Members {
+		switch {
+		case !m.Live || m.ID == s.Self:
+		case m.Protocol >= pubSubProtocol:
+			view.Peers = append(view.Peers, m.ID)
+		case m.Address != "": // otherwise its gossip metadata has not arrived yet
+			view.Legacy = m.Name
+		}
+	}
+	return view
+}

@@ -1,0 +1,33 @@
+package script
+
+import (
+	"github.com/protocol7/snakes/node/internal/pubsub"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+// PublishFunc returns the reply to a PUBLISH in a script, without sending the message. total is the
+// size of all messages of the run, including m. Every run must get the same reply for a message.
+type PublishFunc func(m pubsub.Message, total int64) resp.Reply
+
+// publish records a message, which the caller sends once the script has been committed.
+func (s *session) publish(m pubsub.Message) resp.Reply {
+	if s.ReadOnly {
+		return resp.Errorf("ERR Write commands are not allowed from read-only scripts.")
+	}
+	reply := s.Publish(m, s.messageBytes+m.Size())
+	if reply.Kind != resp.Error {
+		s.messages = append(s.messages, m)
+		s.messageBytes += m.Size()
+	}
+	return reply
+}
+
+// keepMessages sets Call.Messages after a run. Messages share the fate of the writes: an atomic run
+// that fails has none, whereas a non-atomic run keeps those that precede its error. A run that was
+// stopped has none either, because they could overtake a write with an unknown outcome.
+func (s *session) keepMessages(err error) {
+	s.Messages = nil
+	if s.hasSucceeded || s.nonAtomic != nil && err != errStopped {
+		s.Messages = s.messages
+	}
+}
