@@ -13,8 +13,8 @@ import (
 // Unlisted commands are appended to the last group.
 var commandGroups = []struct{ title, names string }{
 	{"Keys", "get put delete keys add watch lock"},
-	{"Pub/sub", "publish subscribe"},
 	{"Cluster", "status members events drain undrain leave forget recover"},
+	{"Pub/sub", "publish subscribe"},
 	{"Backup, import and export", "backup verify restore import export"},
 	{"Diagnostics", "healthy top inspect conflicts check bench"},
 	{"Other", "demo secret token completion man version"},

@@ -67,7 +67,9 @@ func (m *messageChecker) start(ctx context.Context, servers []*client.Client, ch
 	}
 }
 
-func (m *messageChecker) publishAll(ctx context.Context, c *client.Client, server int, channel string, gap time.Duration) {
+func (m *messageChecker) publishAll(
+	ctx context.Context, c *client.Client, server int, channel string, gap time.Duration,
+) {
 	for number := 1; ctx.Err() == nil; number++ {
 		p := m.recordStart(messageID{server, number}, time.Now())
 		limited, cancel := context.WithTimeout(ctx, history.ClientTimeout)

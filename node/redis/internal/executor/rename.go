@@ -28,7 +28,8 @@ func (e *Executor) Rename(source, destination string, ifAbsent bool, reply *resp
 	t := e.stage.addTask(destination)
 	t.steps = append(t.steps, Step{Reply: reply, trace: e.Trace})
 	t.writes = true
-	t.rename = &rename{coordinator: e.Coordinator, announce: e.OnRename, task: t, source: source, ifAbsent: ifAbsent}
+	t.rename = &rename{coordinator: e.Coordinator, task: t, source: source, ifAbsent: ifAbsent}
+	t.rename.announce = e.OnRename
 	for _, key := range []string{source, destination} {
 		local, _ := e.Store.Lookup(key) // without a record the size is 0
 		t.size += local.Size
