@@ -76,7 +76,7 @@ system_wait='
   test/faults:CheckFindsNothingWrong    all
   test/faults                           cluster
   test/deploy/debian                    packaging
-  test/room                             storage
+  test/fulldisk                         storage
   test/disks                            storage
   test/deploy/upgrade                   cluster redis
   test/redis                            redis

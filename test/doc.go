@@ -30,7 +30,7 @@
 //	valkey-server                     differential tests (redis)
 //	tclsh, the source of Valkey       Valkey's own test suite (redis)
 //	root, e2fsprogs, strace, bindfs   power cuts and failing disks (power, disks, faults)
-//	xfsprogs, btrfs-progs             full disks on other file systems (room)
+//	xfsprogs, btrfs-progs             full disks on other file systems (fulldisk)
 //	root, systemd, dbus               the unit, on temporary copies of the machine (deploy)
 //	lintian, buildah                  the Debian package and the container image (deploy)
 //	the full git history              clusters with earlier releases (deploy/upgrade)

@@ -117,7 +117,7 @@ func (b *Beacon) makeReply(packet []byte, from *net.UDPAddr) []byte {
 	return reply
 }
 
-// isKnown reports whether a query's known answers include this node (RFC 6762, section 7.1).
+// isKnown reports whether a query already lists this node's record (RFC 6762, section 7.1).
 func (b *Beacon) isKnown(records []dns.RR) bool {
 	return slices.ContainsFunc(records, func(r dns.RR) bool {
 		pointer, ok := r.(*dns.PTR)

@@ -1,6 +1,6 @@
 //go:build system
 
-package room
+package fulldisk
 
 import (
 	"errors"
