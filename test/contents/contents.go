@@ -112,7 +112,7 @@ func Values(nodes []history.Endpoint, has map[string]history.Found, prefix strin
 			a := n.Request(http.MethodGet, "/"+key+"?r=1", "", nil)
 			number, err := history.NumberOf(key, a.Body)
 			if err = errors.Join(a.Err, err); err != nil || a.Status != http.StatusOK || a.Version != has[key].Version {
-				errs = append(errs, fmt.Errorf("%s returned %d for %s at %v, want %v: %w",
+				errs = append(errs, fmt.Errorf("%s returned %d for %s at %v, want %v; error: %v",
 					n.URL, a.Status, key, a.Version, has[key].Version, err))
 				continue
 			}

@@ -10,15 +10,16 @@ import (
 
 func TestOnlyAnAwaitedNoOpStaysQueuedAfterAnOvertakenRound(t *testing.T) {
 	now := time.Now()
+	deadline := kv.DeadlineOf(t.Context()) // the zero Deadline has passed
 	for name, c := range map[string]struct {
 		update *update
 		queued bool
 	}{
-		"no-op":             {&update{state: stays, began: now}, true},
-		"write":             {&update{state: writes, began: now}, false},
-		"not admitted":      {&update{state: stays, began: now, err: errors.New("quota exceeded")}, false},
-		"abandoned":         {&update{state: stays, began: now, abandoned: true}, false},
-		"past its deadline": {&update{state: stays, began: now.Add(-kv.DefaultTimeout)}, false},
+		"no-op":             {&update{state: stays, began: now, deadline: deadline}, true},
+		"write":             {&update{state: writes, began: now, deadline: deadline}, false},
+		"not admitted":      {&update{state: stays, began: now, deadline: deadline, err: errors.New("quota exceeded")}, false},
+		"abandoned":         {&update{state: stays, began: now, deadline: deadline, abandoned: true}, false},
+		"past its deadline": {&update{state: stays, began: now}, false},
 	} {
 		var q updateQueue
 		c.update.done = make(chan struct{})
