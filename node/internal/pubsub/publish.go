@@ -139,7 +139,11 @@ func (p *Publication) isDoneAfter(age time.Duration) bool {
 		return true
 	default:
 	}
-	timer := time.NewTimer(age - time.Since(p.started))
+	left := age - time.Since(p.started)
+	if left <= 0 {
+		return false
+	}
+	timer := time.NewTimer(left)
 	defer timer.Stop()
 	select {
 	case <-p.done:
