@@ -76,6 +76,7 @@ func (m *Memory) Revert(r kv.Record) {
 	defer m.mu.Unlock()
 	m.init()
 	r.Value = bytes.Clone(r.Value)
+	r.Base = nil
 	m.records[r.Key] = r
 	delete(m.damaged, r.Key)
 }
@@ -128,6 +129,7 @@ func (m *Memory) applyRecord(r kv.Record, promised version.Version) kv.Outcome {
 	}
 	m.init()
 	r.Value = bytes.Clone(r.Value)
+	r.Base = nil
 	m.records[r.Key] = r
 	delete(m.damaged, r.Key)
 	return kv.Outcome{Current: r.Meta()}
@@ -232,6 +234,7 @@ func (m *Memory) Get(key string) (kv.Record, error) {
 	defer m.mu.Unlock()
 	r, err := m.getRecord(key)
 	r.Value = bytes.Clone(r.Value)
+	r.Base = nil
 	return r, err
 }
 

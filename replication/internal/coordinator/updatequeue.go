@@ -231,6 +231,7 @@ func applyAll(
 	next = withoutValue(updates[0].key, current)
 	hasValue := current.Deleted || current.Version.IsZero()
 	isOwned := false
+	var base kv.Record // the current record, if an update has read it
 	began := time.Now()
 	for i, u := range updates {
 		if i > 0 && time.Since(began) >= maxApply {
@@ -241,6 +242,7 @@ func applyAll(
 			if next, err = fetch(); err != nil {
 				return next, false, err
 			}
+			base = next
 			hasValue = true
 		}
 		u.followsOther = changed
@@ -256,7 +258,7 @@ func applyAll(
 			isOwned = u.ownsVersion
 		}
 	}
-	return next, changed, nil
+	return next.WithBase(base), changed, nil
 }
 
 // settle completes the updates that took part in a round, except for no-ops in a round that failed

@@ -7,7 +7,8 @@
 //
 // Invariants:
 //
-//   - A record always travels whole, with its version.
+//   - A record that is passed to or from a [Store] or [Peers] is always whole, with its version.
+//     They may omit the value of a renewal internally; see [Record.WithBase].
 //   - An unreadable record is unknown, never absent: [ErrDamaged] is distinct from [ErrNotFound].
 //   - An error that wraps [ErrNotSent] implies nothing about the health of the other node.
 package kv

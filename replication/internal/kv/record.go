@@ -20,6 +20,10 @@ type Record struct {
 	// Ends is the expiry time in Unix milliseconds. It is 0 for tombstones and for values without a
 	// TTL.
 	Ends int64
+	// Base, if not nil, is the record whose value this one keeps; see WithBase. It is a hint that
+	// lets Peers and Store refer to that value instead of copying it. It is not stored, and Value is
+	// always complete.
+	Base *Record
 }
 
 // Meta is the metadata of a record.
