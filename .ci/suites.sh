@@ -10,7 +10,7 @@ declare -A areas=(
   [server]='cmd/snakes/ node/backupstore/ node/*.go node/api/ node/web/ node/internal/ node/docs/api.md test/programs/ go.mod'
   [redis]='node/redis/ node/internal/ node/docs/failover.md test/redis/ test/release/'
   [packaging]='deploy/ cmd/snakes/ node/*.go test/deploy/ test/release/ go.mod
-    node/docs/deployment.md node/docs/operations.md node/docs/secret.md'
+    node/docs/deployment.md node/docs/operations.md node/docs/security.md'
   [binaries]='deploy/release/ go.mod'
 )
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode"
@@ -24,13 +25,30 @@ var (
 // Every relative link in the manual, including its #anchor, must resolve.
 func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	t.Parallel()
-	for _, page := range append(userPages(t), "../SECURITY.md", "../CHANGELOG.md", "../CONTRIBUTING.md") {
+	designs, err := filepath.Glob("../*/*.md")
+	must(t, err)
+	others := []string{"../SECURITY.md", "../CHANGELOG.md", "../CONTRIBUTING.md"}
+	for _, page := range slices.Concat(userPages(t), others, designs) {
 		text, err := os.ReadFile(page)
 		must(t, err)
 		for _, link := range linksOf(string(text)) {
 			if err := checkLink(page, link); err != nil {
 				t.Errorf("%s: (%s): %v", page, link, err)
 			}
+		}
+	}
+}
+
+// Since release 1.1.0, `snakes status` ends with the path of the troubleshooting page. Binaries in
+// the field cannot follow a move, so the page must keep its path and explain each bad verdict. No
+// release prints any other link, because the OpenAPI document strips those of the API reference.
+func TestThePageThatReleasesLinkToExplainsTheirVerdicts(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../node/docs/emergencies.md")
+	must(t, err)
+	for _, verdict := range []string{"DEGRADED", "SPLIT", "NO WRITES"} {
+		if !strings.Contains(string(text), "`"+verdict+"`") {
+			t.Errorf("emergencies.md does not explain the verdict %s", verdict)
 		}
 	}
 }

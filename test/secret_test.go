@@ -177,17 +177,17 @@ func TestMountedSecretsAndTokensAreReadAgainWhenTheyChange(t *testing.T) {
 	}
 }
 
-// rotationCommands returns the manual's commands for rotating a secret, except those that wait for
-// the nodes.
+// rotationCommands returns the manual's commands for rotating a secret, without the steps that copy
+// the file to other machines.
 func rotationCommands(t *testing.T) (commands []string) {
 	t.Helper()
-	page, err := os.ReadFile("../node/docs/secret.md")
+	page, err := os.ReadFile("../node/docs/security.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "three steps")
 	section, _, _ = strings.Cut(section, "\n#")
 	for line := range strings.Lines(section) {
-		if command, found := strings.CutPrefix(line, "$ "); found && strings.Contains(command, "secret.txt") {
-			commands = append(commands, command)
+		if command, found := strings.CutPrefix(line, "$ "); found && strings.HasPrefix(command, "snakes secret ") {
+			commands = append(commands, strings.TrimSuffix(command, " && copy\n"))
 		}
 	}
 	if len(commands) != 3 {

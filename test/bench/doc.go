@@ -49,9 +49,10 @@
 //
 // # Interpreting the results
 //
-// RESULTS.md records a run without flags. Three-second rounds vary by 10 to 30% on a small virtual
-// machine, and by more between machines, so compare systems only within one run. The load generator
-// and all servers share the same cores, so the figures are not suitable for capacity planning.
+// The figures of the current release are in node/docs/benchmarks.md. Three-second rounds vary by 10
+// to 30% on a small virtual machine, and by more between machines, so compare systems only within
+// one run. The load generator and all servers share the same cores, so the figures are not suitable
+// for capacity planning.
 //
 // The load is a closed loop over keep-alive connections, which understates the tail latency of a
 // server that stalls (see package load). Failed requests do not count towards throughput. For

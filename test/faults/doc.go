@@ -14,8 +14,8 @@
 //	go test -tags system ./test/faults -run TestFaults -duration 10m -timeout 10h -v | grep -o '| .* |'
 //	go test -tags system ./test/faults -run TestTheCommandFindsNothingWrong -duration 1h -timeout 2h -v
 //
-// The last two commands print the rows of RESULTS.md, and run 'snakes check' for an hour against a
-// cluster in which a node fails every 30 s.
+// The last two commands print a row of results per fault, and run 'snakes check' for an hour
+// against a cluster in which a node fails every 30 s.
 //
 // Most faults start at a random moment. Two kill a process during a rare event, the promotion of a
 // member and the collection of tombstones, at a random moment after the nodes have announced it.
@@ -25,7 +25,19 @@
 //
 // The seed is printed. Round i of -seed S equals the first round of -seed S+i, apart from timing.
 // The history of a round with violations or failed requests is saved with one operation per line,
-// see -histories. RESULTS.md has the counts per fault.
+// see -histories.
+//
+// # Results
+//
+// Besides the counts of rounds, operations and violations, the row of a fault has these columns:
+//
+//   - failed: plain requests that failed on nodes which the fault did not affect.
+//   - error window: the longest time without a successful plain read or write on such a node, as
+//     mean and maximum. It is 0 if the fault affects all nodes. Requests wait for a frozen or
+//     partitioned node for 950 ms, but do not fail. With slow syncs, a read first waits to repair
+//     the slow node and a write then waits for it again, which can more than double the window.
+//   - time to recover: the time from the end of the fault until all nodes are ready and have the
+//     same data, as mean and maximum.
 //
 // # Terms
 //
@@ -67,7 +79,7 @@
 //   - While a fault hits at most one node, the others serve every default-level request before its
 //     client times out.
 //   - At the default level or quorum, the operations of each key are linearizable. Only in a
-//     cluster with a member of release 1.1.0 may a plain write take effect twice; RESULTS.md counts
+//     cluster with a member of release 1.1.0 may a plain write take effect twice; the results count
 //     such keys as "twice". Keys for which Porcupine times out are counted as undecided.
 //
 // TestCollectionsUnderFaults has a separate workload, whose properties history.CheckCollections

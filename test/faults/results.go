@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// result is a row of RESULTS.md: the sum of all rounds of one fault in a run.
+// result is a row of the printed results: the sum of all rounds of one fault in a run.
 type result struct {
 	commit, fault          string
 	seed                   uint64 // of the first round

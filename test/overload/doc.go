@@ -3,8 +3,8 @@
 // succeed and how quickly the others are rejected.
 //
 // The nodes are real processes, each in a cgroup with a low memory limit. By default the test sends
-// one kind of load for three seconds. To regenerate the table in RESULTS.md, run every
-// kind for twenty seconds on an idle machine:
+// one kind of load for three seconds. To print a table of results, run every kind for twenty
+// seconds on an idle machine:
 //
-//	go test -tags system ./test/overload -run Crowds -crowds all -time 20s -write RESULTS.md -v
+//	go test -tags system ./test/overload -run Crowds -crowds all -time 20s -v
 package overload

@@ -21,7 +21,6 @@ var (
 	which  = flag.String("crowds", "200x1024", "crowds of clients and how many KiB their values have, such as 200x1024,20x1, or all")
 	span   = flag.Duration("time", 3*time.Second, "how long each crowd is measured, after a quarter of that to warm up")
 	memory = flag.Int64("memory", 1024, "MiB of memory of each node")
-	write  = flag.String("write", "", "the page to put the table into")
 )
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
@@ -68,9 +67,7 @@ func TestCrowdsAreServedAndRefusedButKillNobody(t *testing.T) {
 			results = append(results, r)
 		})
 	}
-	if *write != "" {
-		writeTable(t, *write, results)
-	}
+	logTable(t, results)
 }
 
 // refused is the category of requests whose response states that nothing was stored.
@@ -136,14 +133,8 @@ func (r result) String() string {
 		r.Failed[refused], r.FailureQuantile(refused, 0.99).Round(10*time.Millisecond), r.peakMiB)
 }
 
-// table matches the generated table in the manual, with its delimiting comments.
-var table = regexp.MustCompile(`(?s)(<!-- table of test/overload -->\n).*(<!-- end -->)`)
-
-func writeTable(t *testing.T, page string, results []result) {
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+// logTable prints the results as a Markdown table, followed by a description of the machine.
+func logTable(t *testing.T, results []result) {
 	where, err := machine.This(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -153,14 +144,7 @@ func writeTable(t *testing.T, page string, results []result) {
 	for _, r := range results {
 		fmt.Fprintln(&b, r)
 	}
-	fmt.Fprintf(&b, "\n%v\n", where)
-	changed := table.ReplaceAllString(string(text), "${1}"+strings.ReplaceAll(b.String(), "$", "$$")+"${2}")
-	if !table.Match(text) {
-		t.Fatalf("%s has no place for the table", page)
-	}
-	if err := os.WriteFile(page, []byte(changed), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	t.Logf("\n%s\n%v", &b, where)
 }
 
 var share = regexp.MustCompile(`(?m)^snakes_memory_share_bytes\{use="(\w+)"\} (\S+)$`)

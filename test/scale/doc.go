@@ -47,25 +47,22 @@
 //
 // # Interpreting the results
 //
-// RESULTS.md has the results for processes:
+// For processes:
 //
-//   - All nodes take out a killed node within a second. Connections to a dead process are refused,
+//   - Nodes take out a killed node before gossip does. Connections to a dead process are refused,
 //     and the first node that notices alerts the others, which then check for themselves. A machine
 //     that stops responding is detected in the same way, or by gossip.
 //   - An idle node uses about the same CPU time in clusters of three, ten and fifty nodes. It sends
 //     more packets in larger clusters, because the kernel sends keepalives on connections that are
 //     used only every twenty seconds.
-//   - Fifty nodes that start simultaneously on two cores need 2 s to see each other, which is four
-//     times the goal. They share one disk, and each new node writes 8 MB within two seconds, almost
-//     all of it to preallocate its journal. That totals 400 MB, or two seconds on a disk that
-//     writes 184 MB/s. The CPUs are busy too, since each start takes 0.12 s of a core. Before all
-//     nodes count, a majority must agree on each one in turn and store the decision, and here one
-//     machine does the work of fifty.
+//   - Fifty nodes that start simultaneously are limited by the machine. They share one disk, and
+//     each new node writes 8 MB, almost all of it to preallocate its journal. Before all nodes
+//     count, a majority must agree on each one in turn and store the decision, and here one machine
+//     does the work of fifty.
 //
-// CROWDS.md has the results for crowds, where computation takes no simulated time. The bottleneck
-// there is gossip, which spreads updates at a limited rate. Five hundred members take ten minutes
-// of CPU time, mostly in memberlist, which encodes, compresses and decodes every message between
-// every pair of members.
+// For crowds, computation takes no simulated time. The bottleneck there is gossip, which spreads
+// updates at a limited rate. The CPU time is spent mostly in memberlist, which encodes, compresses
+// and decodes every message between every pair of members.
 //
 // # Requirements
 //

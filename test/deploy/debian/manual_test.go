@@ -85,7 +85,7 @@ func newFleet(t *testing.T) *fleet {
 	checkout := filepath.Join(own, "checkout")
 	cluster.Must(t, os.Mkdir(checkout, 0o755))
 	f.checkout = readme.Options{Dir: own, Work: checkout, Path: programs, Rewrite: func(command string) string {
-		return strings.Replace(command, "go run ./deploy/debian -version 1.2.0", "mkdir dist && cp "+filepath.Join(dir, filepath.Base(current))+" dist/snakes_1.2.0-1_amd64.deb && echo made", 1)
+		return strings.Replace(command, "go run ./deploy/debian -version 1.3.0", "mkdir dist && cp "+filepath.Join(dir, filepath.Base(current))+" dist/snakes_1.3.0-1_amd64.deb && echo made", 1)
 	}}
 	return f
 }
@@ -122,7 +122,7 @@ func TestTheManualOnThreeMachines(t *testing.T) {
 	f.checkApplicationToken(t, "cache.token", "2/a", "1/a")
 
 	before := f.secret(t)
-	readPage(t, "secret.md").run("checkout", f.checkout)
+	readPage(t, "security.md").run("checkout", f.checkout)
 	if after := f.secret(t); after == before || strings.Count(after, "\n") != 1 {
 		t.Errorf("the secret is not another one alone: %d lines", strings.Count(after, "\n"))
 	}
