@@ -20,9 +20,9 @@
 //   - A final name never refers to an incomplete backup, wherever the writer is killed.
 //   - [Prune] removes only the scheduled backups and partial uploads of one cluster.
 //   - Retention orders backups by sequence number, and uses no clock.
-//   - A backup is removed only if enough later backups have been published, one of which has at least
-//     a tenth as many keys. Later publications cannot make that false, so it is safe to act on an old
-//     listing, for example after a pause.
+//   - For every backup that was ever published, the store has that backup or a later one with more
+//     than half as many keys, however gradually keys are lost. Later publications cannot make a
+//     removal violate that, so it is safe to act on an old listing, for example after a pause.
 //
 // # Credentials
 //

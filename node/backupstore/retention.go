@@ -6,14 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/bits"
 	"slices"
 	"strings"
 )
-
-// shrinkFactor protects backups from before a loss of data. A backup is kept as long as it has more
-// than this many times the keys of every later backup. An exact test for empty backups would not be
-// enough, because applications write new keys immediately after a flush.
-const shrinkFactor = 10
 
 // scheduled returns the scheduled backups of owner among files, newest first.
 func scheduled(files []string, owner Owner) (names []Name) {
@@ -42,16 +38,21 @@ func NextSequence(ctx context.Context, store Store, owner Owner) (uint64, error)
 
 // selectExpired divides the backups that follow the first keep into expired and protected ones.
 // names must be sorted newest first.
+//
+// A backup is protected if it has more keys than every later one, and one of these rules applies:
+//
+//   - It has more than twice the keys of the newest backup. This keeps the last complete backup from
+//     before a flush, even if other backups ran during the flush or new keys were written after it.
+//   - No later backup reaches the same power of two. A slow loss escapes the first rule, because
+//     each backup resembles its successors. Fixed thresholds keep such small steps from adding up.
 func selectExpired(names []Name, keep int) (expired, protected []Name) {
 	var mostKeys uint64 // among the later backups
-	// A backup that ran during the loss has only some of the keys, so its predecessor is kept too.
-	isBeforeLoss := false
 	for i, name := range names {
-		hasLostKeys := isBeforeLoss && name.Keys > mostKeys
-		isBeforeLoss = i > 0 && name.Keys > shrinkFactor*mostKeys
+		isBeforeLoss := name.Keys > mostKeys && name.Keys > 2*names[0].Keys
+		isLastOfItsSize := bits.Len64(name.Keys) > bits.Len64(mostKeys)
 		switch {
 		case i < max(keep, 1):
-		case isBeforeLoss, hasLostKeys:
+		case isBeforeLoss, isLastOfItsSize:
 			protected = append(protected, name)
 		default:
 			expired = append(expired, name)
@@ -62,8 +63,8 @@ func selectExpired(names []Name, keep int) (expired, protected []Name) {
 }
 
 // Prune applies retention after the scheduled backup published was taken. It keeps the newest keep
-// backups of the same owner, and the older ones that it returns, which are from before a loss of
-// most keys. It also removes the partial uploads that published has superseded.
+// backups of the same owner, and the older ones that it returns, which may be from before a loss of
+// keys. It also removes the partial uploads that published has superseded.
 func Prune(ctx context.Context, store Store, published Name, keep int) (protected []Name, err error) {
 	files, err := store.List(ctx, string(published.Owner))
 	if err != nil {

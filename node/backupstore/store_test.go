@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -90,11 +91,66 @@ func TestBackupFromBeforeAFlushIsKept(t *testing.T) {
 	wantFiles(t, store, files[1], files[5], files[7])
 }
 
-func TestBackupDuringAFlushDoesNotReplaceTheCompleteOne(t *testing.T) {
-	names := []Name{{Keys: 0}, {Keys: 500}, {Keys: 1000}, {Keys: 1001}}
-	if expired, protected := selectExpired(names, 2); !slices.Equal(protected, names[2:3]) || len(expired) != 1 {
-		t.Errorf("got expired %v and protected %v", expired, protected)
+// keysAfterRetention publishes backups with the given numbers of keys in turn, and returns the
+// numbers of those that remain, oldest first.
+func keysAfterRetention(keep int, published ...uint64) (remaining []uint64) {
+	var stored []Name // newest first
+	for i, keys := range published {
+		stored = slices.Insert(stored, 0, Name{Sequence: uint64(i + 1), Keys: keys})
+		expired, _ := selectExpired(stored, keep)
+		stored = slices.DeleteFunc(stored, func(n Name) bool { return slices.Contains(expired, n) })
 	}
+	for _, name := range slices.Backward(stored) {
+		remaining = append(remaining, name.Keys)
+	}
+	return remaining
+}
+
+func TestRetentionOfTwoBackups(t *testing.T) {
+	for name, c := range map[string]struct{ published, want []uint64 }{
+		"growth":                  {[]uint64{0, 10, 100, 1000}, []uint64{100, 1000}},
+		"fluctuation":             {[]uint64{1000, 700, 900, 600, 800}, []uint64{600, 800}},
+		"a backup during a flush": {[]uint64{11, 11, 10, 1, 1, 1}, []uint64{11, 10, 1, 1}},
+		"a loss in steps":         {[]uint64{1000, 200, 40, 8, 8, 8}, []uint64{1000, 200, 40, 8, 8}},
+		"a slow loss":             {[]uint64{70, 65, 60, 55, 50, 45, 40}, []uint64{65, 45, 40}},
+		"a restore":               {[]uint64{1000, 900, 0, 0, 0, 1000, 990}, []uint64{1000, 990}},
+	} {
+		if got := keysAfterRetention(2, c.published...); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// The loss may overlap with all kept backups but one.
+func TestTheLastBackupBeforeALossIsKept(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		keep := rapid.IntRange(1, 7).Draw(t, "keep")
+		good := rapid.Uint64Range(1, 5000).Draw(t, "good")
+		published := slices.Concat(
+			rapid.SliceOf(rapid.Uint64Max(10_000)).Draw(t, "before"),
+			[]uint64{good},
+			rapid.SliceOfN(rapid.Uint64Max(good-1), 0, keep-1).Draw(t, "during"),
+			rapid.SliceOf(rapid.Uint64Max((good-1)/2)).Draw(t, "after"),
+		)
+		if got := keysAfterRetention(keep, published...); !slices.Contains(got, good) {
+			t.Fatalf("got %v", got)
+		}
+	})
+}
+
+func TestAGradualLossLeavesFewButLargeBackups(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		keep := rapid.IntRange(1, 7).Draw(t, "keep")
+		published := []uint64{rapid.Uint64Range(1, 1<<20).Draw(t, "keys")}
+		for _, percent := range rapid.SliceOfN(rapid.Uint64Range(60, 105), 30, 200).Draw(t, "changes") {
+			published = append(published, published[len(published)-1]*percent/100)
+		}
+		most := slices.Max(published)
+		got := keysAfterRetention(keep, published...)
+		if slices.Max(got) <= most/2 || len(got) > keep*(bits.Len64(most)+1) {
+			t.Fatalf("got %v after a backup with %d keys", got, most)
+		}
+	})
 }
 
 // A paused node acts on a listing from any earlier point in time.
@@ -103,7 +159,7 @@ func TestRetentionIsSafeWithOutdatedListings(t *testing.T) {
 		keep := rapid.IntRange(1, 3).Draw(t, "keep")
 		var all, stored []Name // newest first
 		var pending [][]Name
-		for i, keys := range rapid.SliceOf(rapid.SampledFrom([]uint64{0, 0, 1, 9, 50, 1000})).Draw(t, "keys") {
+		for i, keys := range rapid.SliceOf(rapid.SampledFrom([]uint64{0, 0, 1, 9, 20, 30, 50, 1000})).Draw(t, "keys") {
 			name := Name{Sequence: uint64(i + 1), Keys: keys}
 			all = slices.Insert(all, 0, name)
 			stored = slices.Insert(stored, 0, name)
@@ -114,9 +170,11 @@ func TestRetentionIsSafeWithOutdatedListings(t *testing.T) {
 			if n := min(keep, len(all)); len(stored) < n || !slices.Equal(stored[:n], all[:n]) {
 				t.Fatalf("one of the newest %d backups was removed: %v", keep, stored)
 			}
-			last := slices.IndexFunc(all, func(n Name) bool { return n.Keys > 0 })
-			if last >= 0 && !slices.Contains(stored, all[last]) {
-				t.Fatalf("the last backup with keys was removed: %v", stored)
+			for _, old := range all {
+				replaces := func(n Name) bool { return n.Sequence >= old.Sequence && 2*n.Keys > old.Keys }
+				if old.Keys > 0 && !slices.ContainsFunc(stored, replaces) {
+					t.Fatalf("no backup replaces %v: %v", old, stored)
+				}
 			}
 		}
 	})

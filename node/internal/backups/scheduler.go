@@ -209,7 +209,7 @@ func (s *Scheduler) prune(ctx context.Context, store backupstore.Store, publishe
 		log.Warn("cannot remove old backups", "error", err)
 	}
 	for _, name := range protected {
-		log.Info("keeping an old backup because most of its keys have been deleted; remove it if it is not needed",
+		log.Info("keeping an old backup because it has more keys than all later ones; remove it if it is not needed",
 			"name", name.String())
 	}
 }
