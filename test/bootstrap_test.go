@@ -25,7 +25,7 @@ func TestReplacementsWaitForUnreachableMembers(t *testing.T) {
 	t.Parallel()
 	c := startSized(t, 3)
 	old := c.Nodes()
-	must(t, old[0].Put("session", "ann").Expect(201))
+	must(t, old[0].Retry("PUT", "/session", "ann").Expect(201))
 	fresh := []*cluster.Node{c.AddNode(), c.AddNode(), c.AddNode()}
 	var seeds []string
 	for _, n := range c.Nodes() {

@@ -38,7 +38,11 @@ const (
 	s3SecretKey = "test-secret-key"
 )
 
-// s3Server is SeaweedFS on loopback, behind a proxy that can hold up an upload.
+// incompleteBackup matches the names of backups that have only some of the keys of the test's shop.
+var incompleteBackup = regexp.MustCompile(`-([2-9]|10)keys\.backup`)
+
+// s3Server is SeaweedFS on loopback, behind a proxy that can hold up an upload. The proxy rejects
+// incomplete backups, so that the stored files do not depend on whether backups overlap with a flush.
 type s3Server struct {
 	t    *testing.T
 	core *minio.Core
@@ -86,6 +90,10 @@ func startS3(t *testing.T) *s3Server {
 	})
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if incompleteBackup.MatchString(r.URL.Path) {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
 		isUpload := r.URL.Query().Get("partNumber") == "2" && r.Header.Get("X-Amz-Copy-Source") == ""
 		if isUpload && s.holdNext.CompareAndSwap(true, false) {
 			_, _ = io.Copy(io.Discard, r.Body) // only then does net/http notice a disconnect
@@ -130,6 +138,18 @@ func (s *s3Server) snakes(n *cluster.Node, args ...string) (string, error) {
 	return string(out), err
 }
 
+// awaitOutput repeats a client command until it succeeds and its output contains want.
+func (s *s3Server) awaitOutput(n *cluster.Node, want string, args ...string) {
+	s.t.Helper()
+	cluster.Await(s.t, 3*time.Minute, "snakes "+args[0], func() error {
+		out, err := s.snakes(n, args...)
+		if err == nil && !strings.Contains(out, want) {
+			err = fmt.Errorf("got %q, want %q in it", out, want)
+		}
+		return err
+	})
+}
+
 // newAgeKey returns a public key, and the path of a file with its private key.
 func newAgeKey(t *testing.T) (recipient, identityFile string) {
 	identity, err := age.GenerateHybridIdentity()
@@ -157,9 +177,9 @@ func TestScheduledBackupsToS3SurviveAKillAndRestoreOneDatabase(t *testing.T) {
 	const shopKeys = 10
 	blob := strings.Repeat(rand.Text(), 1_000_000/26)
 	for i := range shopKeys {
-		must(t, c.Node(0).Put(fmt.Sprint("1/blob", i), blob).Expect(http.StatusCreated))
+		must(t, c.Node(0).Retry(http.MethodPut, fmt.Sprint("/1/blob", i), blob).Expect(http.StatusCreated))
 	}
-	must(t, c.Node(0).Put("2/counter", "0").Expect(http.StatusCreated))
+	must(t, c.Node(0).Retry(http.MethodPut, "/2/counter", "0").Expect(http.StatusCreated))
 
 	s3.holdNext.Store(true)
 	select {
@@ -168,20 +188,18 @@ func TestScheduledBackupsToS3SurviveAKillAndRestoreOneDatabase(t *testing.T) {
 		t.Fatal("no node uploads a backup")
 	}
 	var uploader *cluster.Node
-	c.Await(time.Minute, "exactly one node to take a backup", func() error {
+	var before, unfinished []string
+	c.Await(3*time.Minute, "exactly one node to take a backup", func() error {
 		running := slices.DeleteFunc(c.Nodes(), func(n *cluster.Node) bool {
 			return checkMetric(n, "snakes_backup_running 1") != nil
 		})
-		if len(running) != 1 {
-			return fmt.Errorf("got %v", running)
+		before, unfinished = s3.list("prod/")
+		if len(running) != 1 || len(unfinished) == 0 {
+			return fmt.Errorf("got the nodes %v and the uploads %q", running, unfinished)
 		}
 		uploader = running[0]
 		return nil
 	})
-	before, unfinished := s3.list("prod/")
-	if len(unfinished) == 0 {
-		t.Fatal("the S3 server reports no unfinished upload")
-	}
 	uploader.Kill()
 	n := others(c, uploader)[0]
 
@@ -196,26 +214,22 @@ func TestScheduledBackupsToS3SurviveAKillAndRestoreOneDatabase(t *testing.T) {
 		}
 		return nil
 	})
-	if out, _ := s3.snakes(n, "status"); !strings.Contains(out, " 11 keys, ") {
-		t.Errorf("status does not show the last backup:\n%s", out)
-	}
-	if page := n.Do(http.MethodGet, "/-/ui/", "").Body; !regexp.MustCompile(`Last backup</dt><dd><time`).MatchString(page) {
-		t.Error("the web UI does not show the last backup")
-	}
-
-	// The blog keeps counting, and notices if its counter ever goes backwards.
-	var count atomic.Int64
-	blog := dialRedis(t, n, "2")
-	stopBlog := cluster.Repeat(20*time.Millisecond, func() {
-		reply, err := blog.Do("incr", "counter")
-		if want := count.Add(1); err != nil || string(reply) != strconv.FormatInt(want, 10) {
-			t.Errorf("INCR: got %q, %v, want %d", reply, err, want)
+	c.Await(time.Minute, "status and the web UI to show the last backup", func() error {
+		status, _ := s3.snakes(n, "status") // the failed member sets the exit code
+		page := n.Do(http.MethodGet, "/-/ui/", "").Body
+		if !strings.Contains(status, " 11 keys, ") || !strings.Contains(page, "Last backup</dt><dd><time") {
+			return fmt.Errorf("got the status %s and the page %s", status, page)
 		}
+		return nil
 	})
+
+	increments, stopBlog := keepCounting(t, n, "2")
 	defer stopBlog()
-	_, err = dialRedis(t, n, "1").Do("flushdb")
-	must(t, err)
-	must(t, n.Get("1/blob0").Expect(http.StatusNotFound))
+	c.Await(3*time.Minute, "FLUSHDB", func() error {
+		_, err := doInDatabase(n, "1", "flushdb")
+		return err
+	})
+	must(t, n.Retry(http.MethodGet, "/1/blob0", "").Expect(http.StatusNotFound))
 
 	// Retention keeps the last backup from before the flush, although two later ones exist.
 	var good string
@@ -234,38 +248,55 @@ func TestScheduledBackupsToS3SurviveAKillAndRestoreOneDatabase(t *testing.T) {
 	if out, err := s3.snakes(n, "restore", good, "--db", "1"); err == nil || !strings.Contains(out, "--identity") {
 		t.Errorf("restore without the private key: got %q, %v", out, err)
 	}
-	_, err = s3.snakes(n, "restore", good, "--identity", identity, "--db", "1", "--as-new", "--yes")
-	must(t, err)
+	s3.awaitOutput(n, "restored", "restore", good, "--identity", identity, "--db", "1", "--as-new", "--yes")
 	for i := range shopKeys {
-		must(t, n.Get(fmt.Sprint("1/blob", i)).Expect(http.StatusOK, blob))
+		must(t, n.Retry(http.MethodGet, fmt.Sprint("/1/blob", i), "").Expect(http.StatusOK, blob))
 	}
-	restored := count.Load()
-	c.Await(time.Minute, "the blog to continue", func() error {
-		if count.Load() < restored+3 {
+	restored := increments.Load()
+	c.Await(3*time.Minute, "the blog to continue", func() error {
+		if increments.Load() < restored+3 {
 			return errors.New("it has not written since the restore")
 		}
 		return nil
 	})
 
 	// The backup command writes to S3 too, and restore finds the newest backup below a prefix.
-	_, err = s3.snakes(n, "backup", "s3://"+s3Bucket+"/manual/")
-	must(t, err)
-	if out, err := s3.snakes(n, "restore", "s3://"+s3Bucket+"/manual/", "--dry-run"); err != nil ||
-		!strings.Contains(out, "-11keys.backup\n") {
-		t.Errorf("restore of a prefix: got %q, %v", out, err)
-	}
+	s3.awaitOutput(n, "saved as", "backup", "s3://"+s3Bucket+"/manual/")
+	s3.awaitOutput(n, "-11keys.backup\n", "restore", "s3://"+s3Bucket+"/manual/", "--dry-run")
 }
 
-// dialRedis returns a Redis connection to n that has selected a database.
-func dialRedis(t *testing.T, n *cluster.Node, database string) *redis.Conn {
-	t.Helper()
+// keepCounting increments a counter until stop is called, and counts the successful increments. It
+// fails the test if the counter loses one. An increment that fails may or may not take effect.
+func keepCounting(t *testing.T, n *cluster.Node, database string) (succeeded *atomic.Int64, stop func()) {
+	succeeded = new(atomic.Int64)
+	var last, failed int64
+	return succeeded, cluster.Repeat(20*time.Millisecond, func() {
+		reply, err := doInDatabase(n, database, "incr", "counter")
+		if err != nil {
+			failed++
+			return
+		}
+		got, _ := strconv.ParseInt(string(reply), 10, 64) // 0 fails below
+		if most := succeeded.Add(1) + failed; got <= last || got > most {
+			t.Errorf("INCR: got %q, want %d to %d", reply, last+1, most)
+		}
+		last = got
+	})
+}
+
+// doInDatabase sends a Redis command over a new connection, because a node closes connections while
+// it is not ready.
+func doInDatabase(n *cluster.Node, database string, args ...string) ([]byte, error) {
 	raw, err := net.Dial("tcp", n.Addr())
-	must(t, err)
-	t.Cleanup(func() { _ = raw.Close() })
+	if err != nil {
+		return nil, err
+	}
+	defer raw.Close()
 	conn := redis.NewConn(raw)
-	_, err = conn.Do("select", database)
-	must(t, err)
-	return conn
+	if _, err := conn.Do("select", database); err != nil {
+		return nil, err
+	}
+	return conn.Do(args...)
 }
 
 // Prometheus runs with the manual's scrape configuration for TLS and tokens.

@@ -18,6 +18,9 @@ import (
 // requestDeadline is the timeout of a request. It exceeds every timeout of a node.
 const requestDeadline = 15 * time.Second
 
+// retryDeadline is how long Retry repeats a request.
+const retryDeadline = 2 * time.Minute
+
 // Response is a node's HTTP response, or the error that prevented it.
 type Response struct {
 	Status int // 0 if there was no response
@@ -99,6 +102,18 @@ func (n *Node) Do(method, pathAndQuery, body string, headers ...string) Response
 		req.Header.Set(name, strings.TrimSpace(value))
 	}
 	return n.Send(req)
+}
+
+// Retry is like Do, but repeats the request while the status is 503, as it is while a disk or the
+// CPU stalls for seconds. The request must be idempotent. After two minutes, Retry returns the last
+// response.
+func (n *Node) Retry(method, pathAndQuery, body string, headers ...string) Response {
+	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		r := n.Do(method, pathAndQuery, body, headers...)
+		if r.Status != http.StatusServiceUnavailable || time.Since(start) > retryDeadline {
+			return r
+		}
+	}
 }
 
 // Send sends a request that the caller has built for this node's address. It is safe for concurrent

@@ -24,7 +24,7 @@ func TestAFullClusterServesRenewalsAndDeletesByPrefix(t *testing.T) {
 	}
 	c.Start()
 	smallest, session := c.Node(0), strings.Repeat("s", 30_000)
-	must(t, smallest.Put("session?ttl=1h", session).Expect(201))
+	must(t, smallest.Retry("PUT", "/session?ttl=1h", session).Expect(201))
 	putUntilFull(t, c)
 	fillers := 0
 	c.Await(time.Minute, "the space that checkpoints free to be used up", func() error {
@@ -43,7 +43,7 @@ func TestAFullClusterServesRenewalsAndDeletesByPrefix(t *testing.T) {
 	// Together the renewals write more than the reserve holds, so checkpoints must free it again.
 	for i := range 400 {
 		// A renewal is rejected while a slow checkpoint is still freeing the journal.
-		c.Await(20*time.Second, "a renewal", func() error { return c.Node(i%3).Put("session?ttl=1h&value=keep", "").Expect(201) })
+		c.Await(time.Minute, "a renewal", func() error { return c.Node(i%3).Put("session?ttl=1h&value=keep", "").Expect(201) })
 	}
 
 	if output, err := smallest.Exec(cluster.Binary(t), "delete", "--prefix", "k", "--yes"); err != nil {
@@ -51,7 +51,7 @@ func TestAFullClusterServesRenewalsAndDeletesByPrefix(t *testing.T) {
 	}
 	for _, n := range c.Nodes() {
 		c.Await(time.Minute, "writes to resume", func() error { return n.Put("more?w=all", value).Expect(201) })
-		must(t, n.Get("k0").Expect(404))
-		must(t, n.Get("session").Expect(200, session))
+		must(t, n.Retry("GET", "/k0", "").Expect(404))
+		must(t, n.Retry("GET", "/session", "").Expect(200, session))
 	}
 }

@@ -40,6 +40,8 @@ var disks = map[string]disk{
 
 func (d disk) new(t *testing.T) *volume.Volume {
 	t.Helper()
+	// Each of the thousands of syncs would otherwise wait for the busy disk of the test machine.
+	d.kind.InMemory = true
 	v := volume.New(t, d.kind, d.size)
 	if d.files == 0 {
 		must(t, v.Fill(d.bytes))
@@ -64,56 +66,56 @@ func TestDeletingMakesRoomWhereAllDisksAreFull(t *testing.T) {
 	for name, d := range disks {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--tombstone-age", "2s", "--checkpoint-size", "4MiB"}})
-			var volumes []*volume.Volume
-			for _, n := range c.Nodes() {
-				v := d.new(t)
-				t.Cleanup(func() {
-					if n.Running() {
-						n.Kill()
-					}
-				})
-				n.Data = filepath.Join(v.Dir, "data")
-				volumes = append(volumes, v)
-			}
-			c.Start()
-			keys := putUntilFull(t, c)
-			t.Logf("full with %d keys", len(keys))
-			reads := func() error {
-				for i, key := range keys[len(keys)-10:] {
-					if err := c.Node(i%3).Get(key).Expect(200, value); err != nil {
-						return err
-					}
-				}
-				return nil
-			}
-			// A node syncs its file system before it reports a full disk. If that takes over a second, the
-			// others suspect it meanwhile, and a value that another full disk lacks has no majority.
-			c.AwaitMembers(time.Minute)
-			must(t, reads())
-			for i, v := range volumes {
-				c.Await(time.Minute, "the ballast, which a start on a full btrfs needs", func() error {
-					_, err := os.Stat(filepath.Join(c.Node(i).Data, "reserve"))
-					return err
-				})
-				must(t, d.fill(v))
-			}
-			c.Node(1).Kill()
-			c.Node(1).Start()
-			c.AwaitMembers(time.Minute)
-			// A value that one full disk lacks needs the node that was killed, and others may hear a moment
-			// later that it is back.
-			c.Await(time.Minute, "reads with all disks full", reads)
-
-			gone := len(keys) * 4 / 10
-			must(t, each(gone, func(i int) error { return c.Node(i % 3).Delete(keys[i]).Expect(204) }))
-			for _, n := range c.Nodes() {
-				c.Await(time.Minute, "writes to pass again by themselves", func() error { return n.Put("more", value).Expect(201) })
-			}
-			must(t, each(gone/10, func(i int) error { return c.Node(i%3).Put(fmt.Sprint("new", i), value).Expect(201) }))
-			must(t, reads())
+			testDeletingFreesSpace(t, d)
 		})
 	}
+}
+
+// A node syncs its file system before it reports a full disk. If that takes over a second, the others
+// suspect it meanwhile, and requests that need it fail with 503. All requests are therefore retried
+// after that status, but not after 507.
+func testDeletingFreesSpace(t *testing.T, d disk) {
+	c := cluster.New(t, cluster.Options{Nodes: 3, Args: []string{"--tombstone-age", "2s", "--checkpoint-size", "4MiB"}})
+	var volumes []*volume.Volume
+	for _, n := range c.Nodes() {
+		v := d.new(t)
+		t.Cleanup(n.KillIfRunning)
+		n.Data = filepath.Join(v.Dir, "data")
+		volumes = append(volumes, v)
+	}
+	c.Start()
+	keys := putUntilFull(t, c)
+	t.Logf("full with %d keys", len(keys))
+	expectReads := func() {
+		t.Helper()
+		for i, key := range keys[len(keys)-10:] {
+			must(t, c.Node(i%3).Retry("GET", "/"+key, "").Expect(200, value))
+		}
+	}
+	expectReads()
+
+	const restarted = 1
+	for _, i := range []int{0, 2, restarted} {
+		c.Await(time.Minute, "the ballast, which a start on a full btrfs needs", func() error {
+			_, err := os.Stat(filepath.Join(c.Node(i).Data, "reserve"))
+			return err
+		})
+		if i == restarted {
+			c.Node(i).Kill() // before it has a reason to remove the ballast
+		}
+		must(t, d.fill(volumes[i]))
+	}
+	c.Node(restarted).Start()
+	c.AwaitMembers(2 * time.Minute)
+	expectReads()
+
+	gone := len(keys) * 4 / 10
+	must(t, each(gone, func(i int) error { return c.Node(i%3).Retry("DELETE", "/"+keys[i], "").Expect(204) }))
+	// A disk can be full once more while it fetches the values that it lacks and purges tombstones.
+	c.Await(2*time.Minute, "writes through all nodes to resume", func() error {
+		return each(gone/10, func(i int) error { return c.Node(i%3).Put(fmt.Sprint("new", i), value).Expect(201) })
+	})
+	expectReads()
 }
 
 // value needs a block on each of these disks.
@@ -130,8 +132,8 @@ func putUntilFull(t *testing.T, c *cluster.Cluster) (keys []string) {
 			return nil
 		}
 		key := fmt.Sprint("k", i)
-		answer := c.Node(i%3).Put(key, value)
-		if answer.Status == 507 || answer.Status == 503 {
+		answer := c.Node(i%3).Retry("PUT", "/"+key, value)
+		if answer.Status == 507 {
 			refused.Add(1)
 			return nil
 		}

@@ -65,7 +65,7 @@ func writeSamples(t *testing.T, n *cluster.Node) {
 func wantSamplesOverHTTP(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for key, s := range samples {
-		response := n.Get(key)
+		response := n.Retry(http.MethodGet, "/"+key, "")
 		cluster.Must(t, response.Expect(http.StatusOK, s.json))
 		if got, want := response.Header.Get("Content-Type"), "application/json; redis="+key; got != want {
 			t.Errorf("%s at %s: got the content type %q, want %q", key, n, got, want)

@@ -40,6 +40,9 @@ type Kind struct {
 	Format []string
 	// Mount has mount options, separated by commas.
 	Mount string
+	// InMemory stores the file system in a tmpfs, so that its syncs do not depend on the speed of
+	// the machine's disk.
+	InMemory bool
 }
 
 // kinds has the commands that create and check each type of file system. mkfs must leave nothing
@@ -79,7 +82,11 @@ type Outage struct{ Began, Off time.Time }
 // Processes that use the file system must exit first, so register their cleanup after calling New.
 func New(t testing.TB, kind Kind, size int64) *Volume {
 	t.Helper()
-	v, err := createVolume(t.TempDir(), kind, size)
+	dir := t.TempDir()
+	if kind.InMemory {
+		mountTmpfs(t, dir)
+	}
+	v, err := createVolume(dir, kind, size)
 	if err != nil {
 		cluster.SkipMissing(t, "this test needs a separate file system and lacks %v", err)
 	}
@@ -89,6 +96,20 @@ func New(t testing.TB, kind Kind, size int64) *Volume {
 		}
 	})
 	return v
+}
+
+// mountTmpfs mounts a tmpfs at dir until the end of the test.
+func mountTmpfs(t testing.TB, dir string) {
+	t.Helper()
+	err := errNotPrivate
+	if err == nil {
+		err = unix.Mount("tmpfs", dir, "tmpfs", 0, "")
+	}
+	if err != nil {
+		cluster.SkipMissing(t, "this test cannot mount a tmpfs: %v", err)
+	}
+	// The kernel may still be releasing the loop device.
+	t.Cleanup(func() { cluster.Must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 }
 
 // createVolume creates and mounts a file system in dir, an empty directory. Its error names the
