@@ -121,7 +121,7 @@ run_suite() {
   local log
   log=$(mktemp -p "$work")
   local command=(go -C "$3" test -tags "$1" -timeout 30m -run "^($4)\$")
-  step "$3 ($2)" run_reproducibly "${command[@]}" . >"$log" 2>&1
+  step "$3 ($2)" record run_reproducibly "${command[@]}" . >"$log" 2>&1
   flock "$work" cat "$log"
 }
 
@@ -132,7 +132,7 @@ run_tier() {
   local lane
   selected_suites "$1" >"$work/suites" || echo "selection of $1 suites" >>"$work/failed"
   step "compile -tags $1" compile_suites "$work/suites"
-  export -f run_suite run_reproducibly step
+  export -f run_suite run_reproducibly record step
   for lane in "${lanes[@]}"; do
     sync # otherwise the nodes' syncs would compete with the writeback of builds and installed tools
     sed -n "/^$1 $lane /p" "$work/suites" |
