@@ -46,6 +46,8 @@ func reference(t *testing.T) []byte {
 	_, rest, _ := strings.Cut(docs.API, "\n## Errors\n")
 	errorsAndHeaders, _, _ := strings.Cut(rest, "\n### ")
 	b := bytes.NewBufferString(introduction)
+	shared := sharedParameters()
+	writeSharedParameters(b, shared)
 	section := ""
 	for i := range routes {
 		r := &routes[i]
@@ -54,7 +56,7 @@ func reference(t *testing.T) []byte {
 			fmt.Fprintf(b, "\n## %s\n\n| request | description | parameters and headers | responses | errors |\n|---|---|---|---|---|\n", section)
 		}
 		if r.Path != valuePath {
-			writeRoute(b, r)
+			writeRoute(b, r, shared)
 		}
 	}
 	b.WriteString("\n## Errors\n" + errorsAndHeaders)
@@ -62,7 +64,41 @@ func reference(t *testing.T) []byte {
 	return b.Bytes()
 }
 
-func writeRoute(b *bytes.Buffer, r *Route) {
+// sharedParameters returns the parameters and headers that the reference describes only once,
+// because several of its requests give them the same description. Each name occurs once.
+func sharedParameters() (shared []Parameter) {
+	uses := make(map[string]int)
+	for _, r := range routes {
+		if r.Path == valuePath {
+			continue
+		}
+		for _, p := range slices.Concat(r.Query, r.Header) {
+			uses[describeParameter(p)]++
+			nameTaken := slices.ContainsFunc(shared, func(s Parameter) bool { return s.Name == p.Name })
+			if uses[describeParameter(p)] == 2 && !nameTaken {
+				shared = append(shared, p)
+			}
+		}
+	}
+	return shared
+}
+
+func describeParameter(p Parameter) string {
+	text := "`" + p.Name + "`: " + p.Description
+	if p.Required {
+		text += " (required)"
+	}
+	return text
+}
+
+func writeSharedParameters(b *bytes.Buffer, shared []Parameter) {
+	b.WriteString("\n## Common parameters\n\nWhere a request below only names a parameter, it has this meaning:\n\n")
+	for _, p := range shared {
+		fmt.Fprintf(b, "- %s\n", describeParameter(p))
+	}
+}
+
+func writeRoute(b *bytes.Buffer, r *Route, shared []Parameter) {
 	request := "`" + r.Methods[0] + " " + strings.NewReplacer("{key}", "KEY", "{member}", "NAME-OR-ID").Replace(r.Path) + "`"
 	if r.Path == web.KeyPath {
 		request += "<br>or `" + r.Methods[0] + " " + valuePath + "?key=KEY`"
@@ -76,9 +112,9 @@ func writeRoute(b *bytes.Buffer, r *Route) {
 	}
 	var given, answers, errors []string
 	for _, p := range slices.Concat(r.Query, r.Header) {
-		text := "`" + p.Name + "`: " + p.Description
-		if p.Required {
-			text += " (required)"
+		text := describeParameter(p)
+		if slices.ContainsFunc(shared, func(s Parameter) bool { return describeParameter(s) == text }) {
+			text = "`" + p.Name + "`"
 		}
 		given = append(given, text)
 	}
