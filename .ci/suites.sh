@@ -60,6 +60,7 @@ e2e_alone='
 system_cpu='
   test/faults:CheckFindsEachPlantedBug  all
   test/faults:Planted                   all
+  test/power:OutlivesItsBase            all
   test/power                            storage
   test/deploy/release                   binaries
   test/clock                            cluster

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/protocol7/snakes/disk/index"
 	"github.com/protocol7/snakes/disk/journal"
@@ -128,10 +129,13 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 // pendingWrite is a record that is to be appended to the journal.
 type pendingWrite struct {
 	record *replication.Record // nil if there is nothing to write
-	stored replication.Meta    // the durable record of the key; zero if there is none
-	entry  []byte
-	err    error // if set, the record is not written
+	stored index.Entry         // the durable record of the key; zero if there is none
+	reused []byte              // the stored value, if the record is logged as a renewal of it
+	err    error               // if set, the record is not written
 }
+
+// loggedBytes returns how many bytes of the value the journal entry contains.
+func (w *pendingWrite) loggedBytes() int { return len(w.record.Value) - len(w.reused) }
 
 // applyPlan holds the state of one applyBatch call.
 type applyPlan struct {
@@ -178,7 +182,7 @@ func (s *Store) planWrites(p *applyPlan) {
 			current.Meta = w.record.Meta()
 		} else {
 			current, exists = s.index.Find(r.Key)
-			w.stored = current.Meta
+			w.stored = current
 		}
 		newer := r.Version.Compare(current.Meta.Version)
 		bothDeletes := r.Deleted && current.Meta.Deleted // then no value can be lost
@@ -236,9 +240,9 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 		size := 2*int64(len(w.record.Value)) + fileOverhead // in the journal and in its file
 		switch {
 		case w.record.Deleted:
-		case !w.record.Meta().AddsData(w.stored) && size <= left:
+		case !w.record.Meta().AddsData(w.stored.Meta) && size <= left:
 			left -= size
-			s.hasRenewals.Store(true)
+			s.usedHeadroom.Store(true)
 		default:
 			w.err = err
 		}
@@ -249,12 +253,13 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 func (s *Store) logWrites(p *applyPlan) {
 	s.applying.RLock()
 	defer s.applying.RUnlock()
+	s.planRenewals(p.toWrite)
 	order := slices.DeleteFunc(p.toWrite, func(w *pendingWrite) bool { return w.err != nil })
 	for last := false; !last; {
 		n := 0
 		size := 0
-		for n < len(order) && (n == 0 || size+len(order[n].record.Value) <= maxAppend) {
-			size += 1 + len(order[n].record.Value)
+		for n < len(order) && (n == 0 || size+order[n].loggedBytes() <= maxAppend) {
+			size += 1 + order[n].loggedBytes()
 			n++
 		}
 		part := order[:n]
@@ -299,45 +304,90 @@ func (s *Store) supersededVersions(p *applyPlan) (dots []version.Version, indexe
 // logBatch makes writes and dots durable and then publishes them. The caller holds s.applying for
 // reading.
 func (s *Store) logBatch(writes []*pendingWrite, dots []version.Version) error {
-	payloads := make([][]byte, 0, stackCapacity+1)
-	versions := make([]version.Version, 0, stackCapacity+1)
-	for _, w := range writes {
-		w.entry = encodeRecord(*w.record)
-		payloads = append(payloads, w.entry)
-		versions = append(versions, w.record.Version)
-	}
-	if len(dots) > 0 {
-		payloads = append(payloads, encodeDots(dots))
-		versions = append(versions, dots...)
-	}
-	if len(payloads) == 0 {
+	if len(writes) == 0 && len(dots) == 0 {
 		return s.volume.failure()
 	}
-	at, err := s.journal.Append(make([]journal.Position, 0, stackCapacity+1), payloads...)
+	b := batchBuffers.Get().(*batchBuffer)
+	defer b.release()
+	for _, w := range writes {
+		b.addWrite(w)
+	}
+	if len(dots) > 0 {
+		b.entries = append(b.entries, journal.Entry{Head: encodeDots(dots)})
+		b.versions = append(b.versions, dots...)
+	}
+	var err error
+	b.positions, err = s.journal.AppendEntries(b.positions, b.entries)
 	if err != nil {
 		return s.handleJournalError(err)
 	}
 	s.uncheckpointed.Store(true)
 	s.operations.Add(int64(len(writes)))
 	for i, w := range writes {
-		s.publishRecord(w.record, at[i], w.entry[1:])
+		s.publishWrite(w, b.positions[i])
 	}
 	// The dots come last, because Lacking must know the records of all seen dots.
-	s.history.addVersions(versions)
+	s.history.addVersions(b.versions)
 	if len(writes) > 0 {
 		s.wakeFlusher()
 	}
 	return nil
 }
 
-// publishRecord makes a record that is durable in the journal the current one of its key. It uses
-// only the length of r's value. If content is nil, only the journal has the value.
-func (s *Store) publishRecord(r *replication.Record, at journal.Position, content []byte) {
-	if r.Deleted {
-		content = nil
+// batchBuffer holds the temporary slices of logBatch.
+type batchBuffer struct {
+	heads     []byte // the entries without their values
+	entries   []journal.Entry
+	versions  []version.Version
+	positions []journal.Position
+}
+
+var batchBuffers = sync.Pool{New: func() any { return new(batchBuffer) }}
+
+// addWrite adds the entry and the version of w.
+func (b *batchBuffer) addWrite(w *pendingWrite) {
+	start := len(b.heads)
+	var value []byte
+	if w.reused != nil {
+		b.heads = appendRenewal(b.heads, w.record, w.stored.At)
+	} else {
+		b.heads = appendHeader(append(b.heads, recordEntry), w.record)
+		value = w.record.Value
 	}
-	s.dirty.put(r.Key, &dirtyRecord{Meta: r.Meta(), at: at, contentType: r.ContentType, content: content})
-	s.index.Set(index.Entry{Key: r.Key, Meta: r.Meta(), At: at})
+	b.entries = append(b.entries, journal.Entry{Head: b.heads[start:], Tail: value})
+	b.versions = append(b.versions, w.record.Version)
+}
+
+// release returns b to the pool.
+func (b *batchBuffer) release() {
+	clear(b.entries) // they refer to the caller's values
+	*b = batchBuffer{b.heads[:0], b.entries[:0], b.versions[:0], b.positions[:0]}
+	batchBuffers.Put(b)
+}
+
+// publishWrite publishes w, whose entry is durable at the given position.
+func (s *Store) publishWrite(w *pendingWrite, at journal.Position) {
+	r := w.record
+	u := &dirtyRecord{Meta: r.Meta(), at: at, contentType: r.ContentType}
+	switch {
+	case w.reused != nil:
+		u.at = w.stored.At
+		u.value = w.reused
+	case !r.Deleted && u.Size <= s.dirty.contentLimit:
+		u.value = copyValue(r.Value)
+	}
+	s.publishRecord(r.Key, u)
+	if w.reused != nil && u.value == nil { // the dirty set is full, and the next renewal needs the value
+		renewed := u.toRecord(r.Key)
+		renewed.Value = w.reused
+		s.cache.share(renewed)
+	}
+}
+
+// publishRecord makes u, which is durable in the journal, the current record of key.
+func (s *Store) publishRecord(key string, u *dirtyRecord) {
+	s.dirty.put(key, u)
+	s.index.Set(index.Entry{Key: key, Meta: u.Meta, At: u.at})
 }
 
 // handleJournalError is volume.handleError for errors of the journal.

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"unique"
@@ -50,8 +51,10 @@ type cached struct {
 	referenced atomic.Bool // since the hand last passed
 }
 
-func (c *cached) memoryBytes() int64 {
-	return int64(len(c.record.Value)+len(c.record.ContentType)) + cachedOverhead
+func (c *cached) memoryBytes() int64 { return cachedBytes(&c.record) }
+
+func cachedBytes(r *replication.Record) int64 {
+	return int64(len(r.Value)+len(r.ContentType)) + cachedOverhead
 }
 
 // get returns the record of key if it matches want.
@@ -76,13 +79,28 @@ func (c *cache) get(key string, want replication.Meta) (replication.Record, bool
 
 // put adds r, unless it is too large. It copies r's value, which may be a slice of a larger buffer.
 func (c *cache) put(r replication.Record) {
-	e := &cached{record: r}
-	if e.memoryBytes() > min(maxCached, c.limit/cacheShare) {
+	if c.admits(&r) {
+		r.Value = copyValue(r.Value)
+		c.share(r)
+	}
+}
+
+// admits reports whether r is small enough to be cached.
+func (c *cache) admits(r *replication.Record) bool {
+	return cachedBytes(r) <= min(maxCached, c.limit/cacheShare)
+}
+
+// copyValue returns a copy of value that is not nil and has no spare capacity.
+func copyValue(value []byte) []byte { return slices.Clip(append([]byte{}, value...)) }
+
+// share is put for a value that the store owns. It does not copy the value.
+func (c *cache) share(r replication.Record) {
+	if !c.admits(&r) {
 		return
 	}
+	e := &cached{record: r}
 	e.record.Key = ""
 	e.record.ContentType = unique.Make(r.ContentType).Value() // there are few different ones
-	e.record.Value = append(make([]byte, 0, len(r.Value)), r.Value...)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.slotOf == nil {

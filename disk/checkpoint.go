@@ -250,7 +250,12 @@ func (s *Store) waitForCheckpoint() error {
 //
 // So at any time there is a snapshot, or files that can be read instead, and every segment with
 // the entries that they lack. checkpoint is run by s.checkpoints.
-func (s *Store) checkpoint() error {
+func (s *Store) checkpoint() error { return s.runCheckpoint(false) }
+
+// runCheckpoint makes a checkpoint. With removeAll, it leaves no old segment: it relogs the records
+// that it has no time to flush, and writes both snapshots. That requires exclusive access to the
+// store.
+func (s *Store) runCheckpoint(removeAll bool) error {
 	if time.Now().Before(s.postponedUntil) {
 		return errPostponed
 	}
@@ -273,6 +278,9 @@ func (s *Store) checkpoint() error {
 	}
 	beforeDeadline := func() bool { return s.flushDeadline.IsZero() || time.Now().Before(s.flushDeadline) }
 	err = s.flushInChunks(s.dirty.keysUpTo(ended), ended, checkpointPauseFactor, beforeDeadline)
+	if err == nil && removeAll {
+		err = s.relogUnflushed(ended)
+	}
 	if err == nil {
 		err = s.relogJournalOnly(ended)
 	}
@@ -284,6 +292,11 @@ func (s *Store) checkpoint() error {
 	}
 	if err := s.syncFiles(false); err != nil {
 		return err
+	}
+	if removeAll {
+		if err := s.writeSnapshot(snapshot); err != nil {
+			return err
+		}
 	}
 	previous := s.snapshotSegment.Load()
 	if err := s.writeSnapshot(snapshot); err != nil {
@@ -313,6 +326,7 @@ func (s *Store) rotateJournal() (snapshot snapshotContent, err error) {
 		return snapshot, s.handleJournalError(err)
 	}
 	s.uncheckpointed.Store(false)
+	s.basesAfter = journal.Position{Segment: snapshot.segment + 1}
 	snapshot.records, snapshot.unreadable = s.index.Snapshot()
 	return snapshot, nil
 }
@@ -402,14 +416,24 @@ const maxFilesAtClose = 1 << 14
 const maxFlushTimeAtClose = 5 * time.Second
 
 // checkpointAtClose makes a final checkpoint, so that the next Open is quick. It skips the
-// checkpoint if nothing changed, the store has failed, too many records are dirty or the disk is
-// full. The journal is sufficient in those cases. The caller has exclusive access to the store.
+// checkpoint if the store has failed or the disk is full. Unless the journal has renewals, it also
+// skips it if nothing changed or too many records are dirty. The journal is sufficient in those
+// cases. The caller has exclusive access to the store.
 func (s *Store) checkpointAtClose() error {
-	waiting := s.flushBacklog()
-	if s.volume.failure() != nil || !s.uncheckpointed.Load() && waiting == 0 || waiting > maxFilesAtClose {
+	if s.volume.failure() != nil {
 		return nil
 	}
-	s.flushDeadline = time.Now().Add(maxFlushTimeAtClose)
+	waiting := s.flushBacklog()
+	s.flushDeadline = time.Now()
+	if waiting <= maxFilesAtClose {
+		s.flushDeadline = s.flushDeadline.Add(maxFlushTimeAtClose)
+	}
+	if s.renewalMark.isSet {
+		return s.removeRenewals()
+	}
+	if !s.uncheckpointed.Load() && waiting == 0 || waiting > maxFilesAtClose {
+		return nil
+	}
 	err := s.checkpoint()
 	if errors.Is(err, replication.ErrDiskFull) || errors.Is(err, errPostponed) {
 		return nil

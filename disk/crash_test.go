@@ -33,6 +33,7 @@ type witness struct {
 	floor    version.Timestamp
 	clock    int
 	phase    phase
+	renews   bool  // run also writes renewals
 	saved    bool  // there was a checkpoint, so that Open need not read all files
 	wrong    error // found before the check
 
@@ -109,6 +110,17 @@ func (w *witness) run(s *Store, rounds int) {
 		w.observeAll(s)
 	}
 	for i := range rounds {
+		if w.renews { // first, while the dirty set has space for the value
+			session := next("session", "renewed")
+			apply(session)
+			for range 2 {
+				r := next("session", "renewed")
+				r.Ends = int64(w.clock)
+				r.Base = &session
+				w.applied[r.Version.Dot] = r
+				apply(r)
+			}
+		}
 		superseded := next("a", "superseded")
 		apply(next("a", fmt.Sprint("single ", i)))
 		apply(superseded)
@@ -329,6 +341,11 @@ func isUnwritable(name string) bool {
 func (m *machine) open() (*Store, error) {
 	m.phase = opening
 	defer func() { m.phase = running }()
+	if m.renews {
+		if err := checkFormat(m.files); err != nil {
+			return nil, err
+		}
+	}
 	var log bytes.Buffer
 	cfg := tiny(m.files)
 	cfg.segmentBytes = m.segmentBytes
@@ -420,6 +437,7 @@ type fault struct {
 	err        error           // the error of one step; nil if none fails
 	after      bool            // the error comes after the step has taken effect
 	unwritable bool            // see machine
+	renews     bool            // see witness
 	aside      *ArchiveOptions // if not nil, the data is archived, and only crashes and errors since then count
 }
 
@@ -428,6 +446,7 @@ type fault struct {
 func sweep(f fault, seeds uint64, lies func(step, phase) bool) (steps int, err error) {
 	m := newMachine(lies)
 	m.unwritable = f.unwritable
+	m.renews = f.renews
 	first := 0
 	m.before = func(n int) error {
 		if f.aside != nil && steps == 0 && m.phase != leaving {
@@ -447,6 +466,7 @@ func sweep(f fault, seeds uint64, lies func(step, phase) bool) (steps int, err e
 	for failing := first; failing < first+steps; failing++ {
 		m, reached := newMachine(lies), false
 		m.unwritable = f.unwritable
+		m.renews = f.renews
 		m.before = func(n int) error {
 			reached = reached || n == failing
 			switch {
@@ -472,6 +492,13 @@ func sweep(f fault, seeds uint64, lies func(step, phase) bool) (steps int, err e
 func TestACrashAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
 	t.Parallel()
 	if steps, err := sweep(fault{}, 5, nil); err != nil || steps < 100 {
+		t.Errorf("got %v after %d steps, want a run of 100 at least", err, steps)
+	}
+}
+
+func TestACrashAtAnyStepLosesNoRenewal(t *testing.T) {
+	t.Parallel()
+	if steps, err := sweep(fault{renews: true}, 2, nil); err != nil || steps < 100 {
 		t.Errorf("got %v after %d steps, want a run of 100 at least", err, steps)
 	}
 }

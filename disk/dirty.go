@@ -52,26 +52,31 @@ const defaultMaxDirtyRecords = 1 << 18
 type dirtyRecord struct {
 	replication.Meta // a tombstone has no file; see relogTombstones
 
-	dropped     bool // the record was dropped; Meta has only its version
-	keepContent bool // keep content whatever the limit, because the journal may lose it earlier
-	at          journal.Position
-	content     []byte // nil if only the journal has it
-	// contentType is that of the record. It is valid only with content.
+	dropped   bool // the record was dropped; Meta has only its version
+	keepValue bool // keep the value whatever the limit, because the journal may lose it earlier
+	// at is the position of the record's entry, or of its base if it is a renewal.
+	at    journal.Position
+	value []byte // nil if only the journal has it
+	// contentType is that of the record. It is valid only with value.
 	contentType string
 	failure     *flushFailure // if set, the record is journal-only
+}
+
+// contentBytes returns the approximate length of the record's file if its value is in memory, and
+// otherwise 0.
+func (u *dirtyRecord) contentBytes() int64 {
+	if u.value == nil {
+		return 0
+	}
+	return typicalHeaderBytes + u.Size
 }
 
 // removesFile reports whether the file of the key must be removed.
 func (u *dirtyRecord) removesFile() bool { return u.Deleted || u.dropped }
 
-// toRecord returns the record, which must be a value with content. key is its key. The value is the
-// end of the content, after a header of any length.
+// toRecord returns the record, whose value must be in memory. key is its key.
 func (u *dirtyRecord) toRecord(key string) replication.Record {
-	end := len(u.content)
-	return replication.Record{
-		Key: key, Version: u.Version, ContentType: u.contentType, Ends: u.Ends,
-		Value: u.content[end-int(u.Size) : end : end],
-	}
+	return replication.Record{Key: key, Version: u.Version, ContentType: u.contentType, Ends: u.Ends, Value: u.value}
 }
 
 func (d *dirtySet) put(key string, u *dirtyRecord) {
@@ -81,7 +86,7 @@ func (d *dirtySet) put(key string, u *dirtyRecord) {
 	d.added++
 }
 
-// replace makes u the record of key. It discards u's content if the memory limit is reached. If u
+// replace makes u the record of key. It discards u's value if the memory limit is reached. If u
 // is nil, it removes the record of key. d.mu is held.
 func (d *dirtySet) replace(key string, u *dirtyRecord) {
 	if old := d.records[key]; old != nil {
@@ -91,8 +96,8 @@ func (d *dirtySet) replace(key string, u *dirtyRecord) {
 		delete(d.records, key)
 		return
 	}
-	if !u.keepContent && d.contentBytes+int64(len(u.content)) > d.contentLimit {
-		u.content = nil
+	if !u.keepValue && d.contentBytes+u.contentBytes() > d.contentLimit {
+		u.value = nil
 	}
 	if d.records == nil {
 		d.records = make(map[string]*dirtyRecord, d.replayed.records)
@@ -103,7 +108,7 @@ func (d *dirtySet) replace(key string, u *dirtyRecord) {
 
 // count adds u to the totals, or subtracts it if n is -1.
 func (d *dirtySet) count(u *dirtyRecord, n int) {
-	d.contentBytes += int64(n * len(u.content))
+	d.contentBytes += int64(n) * u.contentBytes()
 	d.valueBytes += int64(n) * u.Size
 	if u.failure == nil {
 		return
@@ -212,12 +217,12 @@ func (d *dirtySet) flushableCount() int {
 
 // readContent returns the file content of u, the dirty record of key.
 func (s *Store) readContent(key string, u *dirtyRecord) ([]byte, error) {
-	if u.content != nil {
-		return u.content, nil
+	if u.value != nil {
+		return appendRecord(nil, u.toRecord(key)), nil
 	}
-	payload, err := s.journal.ReadAt(u.at)
+	content, err := s.readJournal(key, u.Meta, u.at)
 	if err == nil {
-		return payload[1:], nil
+		return content, nil
 	}
 	// The previous process may have written the file and exited before a checkpoint.
 	if content, failed := s.volume.fs.ReadFile(keyPath(key)); failed == nil {
@@ -289,8 +294,8 @@ func (s *Store) flushKey(key string, removals bool, upTo uint64) error {
 func (s *Store) cacheFlushed(key string, u *dirtyRecord, content []byte) {
 	switch {
 	case u.removesFile():
-	case u.content != nil:
-		s.cache.put(u.toRecord(key))
+	case u.value != nil:
+		s.cache.share(u.toRecord(key))
 	default:
 		if r, err := parseRecord(content); err == nil {
 			s.cache.put(r)

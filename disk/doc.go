@@ -37,6 +37,8 @@
 //     longer needed.
 //   - snapshot: a file with the index and the seen set as of the end of a segment. Two snapshot
 //     files are written alternately.
+//   - renewal: a record that keeps the value of its predecessor, usually to change the TTL. Its
+//     journal entry refers to its base, an earlier entry that has the value.
 //   - tombstone: the record of a deleted key. It has no file and exists only in the journal and the
 //     snapshots.
 //   - seen set: the dots of all writes that this node has seen, whether or not it still has their
@@ -65,7 +67,8 @@
 //
 // # Layout
 //
-//	format              one line, "snakes data format 2"; Open upgrades 1 and rejects anything else
+//	format              one line, "snakes data format 2", or 3 while the journal may contain renewals;
+//	                    Open upgrades 1 and rejects anything else
 //	lock                locked by the process that has the directory open; contains its pid
 //	node                the node id, 32 hexadecimal digits
 //	keys/2c/foo         a record other than a tombstone: one header line, then the raw value
@@ -99,6 +102,9 @@
 //   - Segments are removed oldest first. A segment is removed only when all of its contents are
 //     synced elsewhere (tombstones in later segments) and covered by a synced snapshot. The
 //     previous snapshot stays usable, together with the segments that it needs.
+//   - No checkpoint starts between a renewal and its base, so neither replay nor the removal of
+//     segments separates them.
+//   - The format is durably 3 while any segment contains a renewal. Close restores format 2.
 //   - Archiving is atomic across crashes: Open completes an interrupted archive before it writes
 //     anything new. Nothing else changes the contents of aside.
 //
@@ -148,7 +154,8 @@
 // not dots without records, because those may depend on the lost entries. The seen set may
 // therefore be smaller than the one this node reported to its peers, as if an old copy had been
 // restored. Package replication compares the two, and the node then archives its data and restarts.
-// Corruption of the very last frame is indistinguishable from an unfinished write.
+// Corruption of the very last frame is indistinguishable from an unfinished write. If the base of a
+// renewal is lost, so is the renewal.
 //
 // If a journal sector is still unreadable after ten seconds, the frames that overlap it are lost,
 // and its segment receives no more writes. An unreadable sector in a segment's header loses all
@@ -211,8 +218,8 @@
 //
 // In dependency order, with few references to earlier files: oldnames, overview, usage, archives,
 // stats, archive, state, check, open, replay, checkpoint, tombstones, journalonly, drop, apply,
-// headroom, format, promises, promisejournal, journalfs, loss, scrub, snapshot, ballast, read,
-// readfailures, dirty, store, entries, path, volume, space, cache, coalescer, opening, fs, history,
-// record. Below them are the packages journal and index, which share only the type
+// renewal, headroom, format, promises, promisejournal, journalfs, loss, scrub, snapshot, ballast,
+// read, readfailures, dirty, store, entries, path, volume, space, cache, coalescer, opening, fs,
+// history, record. Below them are the packages journal and index, which share only the type
 // journal.Position.
 package disk

@@ -1,8 +1,11 @@
 package disk
 
 import (
+	"cmp"
+	"encoding/binary"
 	"fmt"
 
+	"github.com/protocol7/snakes/disk/journal"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -18,12 +21,42 @@ const (
 	historyEntry = 'h'
 	// dropEntry is followed by a version and a key. Records of the key up to that version are gone.
 	dropEntry = 'x'
+	// renewalEntry is a record without its value and content type, which are those of an earlier
+	// recordEntry. It is followed by that entry's segment (8) and offset (8), and by the record's
+	// size (8), expiry time (8), version and key. The dot of the record is seen. It requires
+	// renewalFormat.
+	renewalEntry = 'n'
 )
 
 // encodeRecord returns the entry of r. Without its first byte, it is the content of r's file.
-func encodeRecord(r replication.Record) []byte {
-	b := make([]byte, 0, 1+typicalHeaderBytes+len(r.Key)+len(r.ContentType)+len(r.Value))
-	return appendRecord(append(b, recordEntry), r)
+func encodeRecord(r replication.Record) []byte { return appendRecord([]byte{recordEntry}, r) }
+
+// appendRenewal appends the entry of r, which has the same value as the entry at base.
+func appendRenewal(b []byte, r *replication.Record, base journal.Position) []byte {
+	b = append(b, renewalEntry)
+	for _, n := range [...]uint64{base.Segment, uint64(base.Offset), uint64(len(r.Value)), uint64(r.Ends)} {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	b, _ = r.Version.AppendBinary(b) // never returns an error
+	return append(b, r.Key...)
+}
+
+// decodeRenewal returns the change that a renewal makes, with the position of its base.
+func decodeRenewal(b []byte) (c change, err error) {
+	const numbers = 4 * 8
+	if len(b) < numbers+version.Size {
+		return change{}, fmt.Errorf("%w: truncated renewal", ErrBadContent)
+	}
+	c.at.Segment = binary.BigEndian.Uint64(b)
+	c.at.Offset = int64(binary.BigEndian.Uint64(b[8:]))
+	c.meta.Size = int64(binary.BigEndian.Uint64(b[16:]))
+	c.meta.Ends = int64(binary.BigEndian.Uint64(b[24:]))
+	c.meta.Version, err = version.Decode(b[numbers:])
+	c.key = string(b[numbers+version.Size:])
+	if err := cmp.Or(err, replication.ValidKey(c.key), c.meta.Valid()); err != nil {
+		return change{}, fmt.Errorf("%w: renewal: %w", ErrBadContent, err)
+	}
+	return c, nil
 }
 
 func encodeDots(versions []version.Version) []byte {

@@ -23,6 +23,8 @@ func FuzzReplayOfEntries(f *testing.F) {
 		f.Add(payload, encodeDrop("foo", r.Version), false)
 		f.Add(payload, encodeRecord(put("foo", 2, "older")), true)
 	}
+	renewal := renewalOf(r, 4)
+	f.Add(encodeRecord(r), appendRenewal(nil, &renewal, journal.Position{Segment: 1}), false)
 	f.Fuzz(func(t *testing.T, first, second []byte, lost bool) {
 		s := &Store{index: index.New(0, keyPath), history: newHistory(), logger: hclog.NewNullLogger()}
 		s.dirty.contentLimit = defaultDirtyContentBytes

@@ -13,6 +13,8 @@ const (
 	// instead of treating unknown records as corrupt.
 	Format        = "snakes data format 1"
 	currentFormat = "snakes data format 2"
+	// renewalFormat is currentFormat with a journal that may contain renewals; see renewalMark.
+	renewalFormat = "snakes data format 3"
 )
 
 // FormatError is returned by Open if this release does not support the format of the data
@@ -24,9 +26,9 @@ type FormatError struct {
 
 // Error implements error.
 func (e *FormatError) Error() string {
-	return fmt.Sprintf("data directory %s has format %.80q, but this release reads only %q and %q; "+
+	return fmt.Sprintf("data directory %s has format %.80q, but this release reads only %q to %q; "+
 		"use the release that wrote it",
-		e.Dir, e.Found, Format, currentFormat)
+		e.Dir, e.Found, Format, renewalFormat)
 }
 
 // readFormat returns the format of a data directory, or "" if the directory is empty or new. It
@@ -46,7 +48,7 @@ func readFormat(files fileSystem, dir string) (string, error) {
 				return "", err
 			}
 			line, _, _ := strings.Cut(string(found), "\n")
-			if line != Format && line != currentFormat {
+			if line != Format && line != currentFormat && line != renewalFormat {
 				return "", &FormatError{Dir: dir, Found: line}
 			}
 			return line, nil
@@ -60,27 +62,33 @@ func readFormat(files fileSystem, dir string) (string, error) {
 	return "", nil
 }
 
-// writeFormat sets the format of the directory to currentFormat. found is the result of readFormat.
+// writeFormat sets the format of a new or older directory to currentFormat. found is the result of
+// readFormat.
 func (v *volume) writeFormat(found string) error {
-	content := []byte(currentFormat + "\n")
 	switch found {
-	case Format: // in place, which takes no space on most file systems; only one byte differs
-		f, err := v.fs.OpenFile(formatFile, readWrite)
-		if err == nil {
-			_, err = f.WriteAt(content, 0)
-			err = syncAndClose(f, formatFile, err)
-		}
-		return v.handleError(err)
+	case Format:
+		return v.overwriteFormat(currentFormat)
 	case "":
 		if err := v.fs.Remove(newFormat); err != nil {
 			return err
 		}
-		if err := v.createFile(newFormat, content); err != nil {
+		if err := v.createFile(newFormat, []byte(currentFormat+"\n")); err != nil {
 			return v.handleError(err)
 		}
 		return v.handleError(v.fs.Rename(newFormat, formatFile))
 	}
 	return nil
+}
+
+// overwriteFormat durably changes the format file in place, which takes no space on most file
+// systems. The change is atomic, because all formats differ in only one byte.
+func (v *volume) overwriteFormat(format string) error {
+	f, err := v.fs.OpenFile(formatFile, readWrite)
+	if err == nil {
+		_, err = f.WriteAt([]byte(format+"\n"), 0)
+		err = syncAndClose(f, formatFile, err)
+	}
+	return v.handleError(err)
 }
 
 // Format returns the highest record format that the store supports, which is the same for all

@@ -202,7 +202,7 @@ func (s *Store) reclaimSpace() error {
 // checkpoint. The first checkpoint takes a segment and frees none, so it must run while there is
 // space for the segment that the second one needs.
 func (s *Store) needsFirstCheckpoint() bool {
-	return s.hasRenewals.Load() && s.snapshotSegment.Load() == 0 &&
+	return s.usedHeadroom.Load() && s.snapshotSegment.Load() == 0 &&
 		s.freeSpace.current(maxSpaceAge).Free >= uint64(s.segmentBytes)
 }
 

@@ -123,29 +123,66 @@ func (s *Store) relogRecord(key string, upto uint64) error {
 	if u == nil || u.failure == nil || u.at.Segment > upto {
 		return nil
 	}
-	var entries [][]byte
+	entries, err := s.relogEntries(key, u)
+	switch {
+	case isBusy(err):
+		return err
+	case err != nil && !isCorruption(err) && time.Since(u.failure.since) < damageAfter:
+		return errPostponed
+	case err != nil:
+		return s.abandonRecord(key, u, err)
+	}
+	return s.logEntries(entries, func(at []journal.Position) { s.dirty.setPosition(key, u, at[len(at)-1]) })
+}
+
+// relogEntries returns entries from which replay restores u, the dirty record of key. The position
+// of the last one becomes that of u. A renewal is returned whole.
+func (s *Store) relogEntries(key string, u *dirtyRecord) ([][]byte, error) {
 	switch {
 	case u.dropped:
-		entries = [][]byte{encodeDrop(key, u.Version)}
+		return [][]byte{encodeDrop(key, u.Version)}, nil
 	case u.Deleted:
 		// Without the drop, replay would take the tombstone for the one in the snapshot, and would
 		// not remove the file.
 		tombstone := replication.Record{Key: key, Version: u.Version, Deleted: true}
-		entries = [][]byte{encodeDrop(key, u.Version), encodeRecord(tombstone)}
-	default:
-		content, err := s.readContent(key, u)
-		if isBusy(err) {
+		return [][]byte{encodeDrop(key, u.Version), encodeRecord(tombstone)}, nil
+	}
+	content, err := s.readContent(key, u)
+	if err != nil {
+		return nil, err
+	}
+	return [][]byte{append([]byte{recordEntry}, content...)}, nil
+}
+
+// relogUnflushed appends the dirty records of the given segment and earlier ones to the journal
+// again, which is much faster than writing their files. It leaves unreadable records to
+// relogJournalOnly. The caller has exclusive access to the store.
+func (s *Store) relogUnflushed(upto uint64) error {
+	for keys := s.dirty.keysUpTo(upto); len(keys) > 0; {
+		var batch [][]byte
+		lastEntry := make(map[string]int)
+		for size := 0; len(keys) > 0 && size < maxAppend; keys = keys[1:] {
+			key := keys[0]
+			u := s.dirty.get(key)
+			entries, err := s.relogEntries(key, u)
+			if err != nil {
+				s.keepInJournal(key, u, int(u.Size), err)
+				continue
+			}
+			batch = append(batch, entries...)
+			lastEntry[key] = len(batch) - 1
+			size += typicalHeaderBytes + int(u.Size)
+		}
+		err := s.logEntries(batch, func(at []journal.Position) {
+			for key, i := range lastEntry {
+				s.dirty.setPosition(key, s.dirty.get(key), at[i])
+			}
+		})
+		if err != nil {
 			return err
 		}
-		if err != nil && !isCorruption(err) && time.Since(u.failure.since) < damageAfter {
-			return errPostponed
-		}
-		if err != nil {
-			return s.abandonRecord(key, u, err)
-		}
-		entries = [][]byte{append([]byte{recordEntry}, content...)}
 	}
-	return s.logEntries(entries, func(at []journal.Position) { s.dirty.setPosition(key, u, at[len(at)-1]) })
+	return nil
 }
 
 // abandonRecord marks the record u as damaged, unless its file was written meanwhile. The key is

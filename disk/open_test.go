@@ -288,7 +288,7 @@ func TestAFlushStopsWhenWritersAreBack(t *testing.T) {
 				time.Sleep(time.Millisecond) // of fake time
 				if back {
 					r := put(fmt.Sprint("k", n), n+1, "v")
-					s.publishRecord(&r, journal.Position{Segment: 1}, contentOf(r))
+					s.publishWrite(&pendingWrite{record: &r}, journal.Position{Segment: 1})
 					n++
 				}
 			}

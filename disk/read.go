@@ -53,7 +53,7 @@ func (s *Store) findInMemory(key string, want replication.Meta, c *cache) (r rep
 	if want.Deleted { // a tombstone has nothing else
 		return replication.Record{Key: key, Version: want.Version, Deleted: true}, true
 	}
-	if u := s.dirty.get(key); u != nil && u.Version == want.Version && u.content != nil {
+	if u := s.dirty.get(key); u != nil && u.Version == want.Version && u.value != nil {
 		return u.toRecord(key), true
 	}
 	return c.get(key, want)
@@ -156,21 +156,21 @@ func (s *Store) readFromJournal(e index.Entry) (replication.Record, bool) {
 	if e.At == (journal.Position{}) {
 		return replication.Record{}, false
 	}
-	payload, err := s.journal.ReadAt(e.At)
-	if err != nil || len(payload) == 0 {
-		return replication.Record{}, false
-	}
-	r, err := parseExpected(payload[1:], e.Key, e.Meta)
+	content, err := s.readJournal(e.Key, e.Meta, e.At)
 	if err != nil {
 		return replication.Record{}, false
 	}
-	// Keep the content in memory, because a running checkpoint may be about to remove the segment.
+	r, err := parseExpected(content, e.Key, e.Meta)
+	if err != nil {
+		return replication.Record{}, false
+	}
+	// Keep the value in memory, because a running checkpoint may be about to remove the segment.
 	s.dirty.put(e.Key, &dirtyRecord{
 		Meta:        e.Meta,
 		at:          e.At,
 		contentType: r.ContentType,
-		content:     payload[1:],
-		keepContent: true,
+		value:       r.Value,
+		keepValue:   true,
 	})
 	s.wakeFlusher()
 	return r, true

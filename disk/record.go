@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -59,8 +60,13 @@ const typicalHeaderBytes = 150
 
 // appendRecord appends the content of r's file to b.
 func appendRecord(b []byte, r replication.Record) []byte {
-	h := header{r.Key, r.Meta(), r.ContentType, crc32.Checksum(r.Value, castagnoli)}
-	return append(h.appendTo(b), r.Value...)
+	b = slices.Grow(b, typicalHeaderBytes+len(r.Key)+len(r.ContentType)+len(r.Value))
+	return append(appendHeader(b, &r), r.Value...)
+}
+
+// appendHeader appends the header line of r's file and a newline to b.
+func appendHeader(b []byte, r *replication.Record) []byte {
+	return header{r.Key, r.Meta(), r.ContentType, crc32.Checksum(r.Value, castagnoli)}.appendTo(b)
 }
 
 // appendTo appends the header line and a newline to b.

@@ -27,8 +27,10 @@ type replayer struct {
 	// lost is set when entries are missing. From then on, the replayer ignores dots without a
 	// record and merged seen sets, because they may rely on a lost record. The node then fetches
 	// those records from its peers. Records are still accepted, because they rely on no other
-	// entry.
+	// entry, and so are renewals whose base is intact.
 	lost         bool
+	gaps         journalGaps
+	hasRenewals  bool
 	seenVersions []version.Version // to be added to the history
 	batch        []change
 	queue        chan []change
@@ -38,10 +40,9 @@ type replayer struct {
 
 // change is the effect of a journal entry on one key.
 type change struct {
-	at journal.Position
-	// record has a value of the right length; its bytes are overwritten by later reads. If dropped
-	// is set, only key and version are valid.
-	record  replication.Record
+	key     string
+	meta    replication.Meta // has only the version if dropped is set
+	at      journal.Position // of the entry, or of its base if it is a renewal
 	dropped bool
 }
 
@@ -71,7 +72,10 @@ func (r *replayer) replayEntry(at journal.Position, payload []byte, damage error
 	if damage == nil {
 		damage = r.decodeEntry(at, payload)
 	}
-	if damage != nil {
+	if damage == nil {
+		r.gaps.addEntry(at)
+	} else {
+		r.gaps.addDamage()
 		r.lost = true
 		r.store.logger.Error("journal is corrupt; writes may be lost", "error", damage)
 		if err := r.store.recordLoss(damage); err != nil {
@@ -99,9 +103,10 @@ func (r *replayer) decodeEntry(at journal.Position, payload []byte) error {
 		if err != nil {
 			return err
 		}
-		record.ContentType = "" // not needed
 		r.seenVersions = append(r.seenVersions, record.Version)
-		r.queueChange(change{at: at, record: record})
+		r.queueChange(change{key: record.Key, meta: record.Meta(), at: at})
+	case renewalEntry:
+		return r.replayRenewal(data)
 	case dotsEntry:
 		versions, err := decodeDots(data)
 		if err != nil {
@@ -127,9 +132,31 @@ func (r *replayer) decodeEntry(at journal.Position, payload []byte) error {
 			return err
 		}
 		h.addDrop(v)
-		r.queueChange(change{at: at, record: replication.Record{Key: key, Version: v}, dropped: true})
+		r.queueChange(change{key: key, meta: replication.Meta{Version: v}, at: at, dropped: true})
 	default:
 		return fmt.Errorf("%w: unknown entry kind %q", ErrBadContent, kind)
+	}
+	return nil
+}
+
+// replayRenewal processes a renewal entry. A renewal without its base is lost too, and its dot is
+// not marked as seen.
+func (r *replayer) replayRenewal(data []byte) error {
+	c, err := decodeRenewal(data)
+	if err != nil {
+		return err
+	}
+	r.hasRenewals = true
+	switch {
+	case r.gaps.wasReplayed(c.at):
+		r.seenVersions = append(r.seenVersions, c.meta.Version)
+		r.queueChange(c)
+	// Without a snapshot, replay may start among segments that a checkpoint was removing. The files
+	// have their records.
+	case r.lost || r.store.scannedFiles:
+		r.store.history.raiseFloorTo([]version.Version{c.meta.Version})
+	default:
+		return fmt.Errorf("%w: the value of a renewal in segment %d is missing", ErrBadContent, r.gaps.last.Segment)
 	}
 	return nil
 }
@@ -166,11 +193,11 @@ func (r *replayer) finish() {
 // keys that are already dirty. loadReplayed adds the other values later. The caller has exclusive
 // access to the store.
 func (s *Store) applyChange(c *change) {
-	key := c.record.Key
-	v := c.record.Version
+	key := c.key
+	v := c.meta.Version
 	current, exists := s.index.Find(key)
 	newer := v.Compare(current.Meta.Version)
-	if c.record.Deleted && exists && newer == 0 && !current.Damaged && !s.scannedFiles {
+	if c.meta.Deleted && exists && newer == 0 && !current.Damaged && !s.scannedFiles {
 		return // the tombstone was relogged; see relogTombstones
 	}
 	if exists && newer < 0 { // if equal, its file may be half written
@@ -181,22 +208,22 @@ func (s *Store) applyChange(c *change) {
 	if !known {
 		s.dirty.removeReplayed(current)
 	}
-	isClean := !known && (c.dropped || c.record.Deleted) && s.needsNoRemoval(key)
+	isClean := !known && (c.dropped || c.meta.Deleted) && s.needsNoRemoval(key)
 	switch {
 	case isClean && c.dropped:
 		s.index.Remove(key)
 	case isClean:
-		s.index.Set(index.Entry{Key: key, Meta: c.record.Meta(), At: c.at})
+		s.index.Set(index.Entry{Key: key, Meta: c.meta, At: c.at})
 	case c.dropped:
 		s.index.Remove(key)
 		s.dirty.put(key, &dirtyRecord{Meta: replication.Meta{Version: v}, dropped: true, at: c.at})
-	case known || c.record.Deleted:
-		c.record.Key = strings.Clone(key) // key is a part of a larger string
-		s.publishRecord(&c.record, c.at, nil)
+	case known || c.meta.Deleted:
+		// The key is a part of a larger string.
+		s.publishRecord(strings.Clone(key), &dirtyRecord{Meta: c.meta, at: c.at})
 	default:
-		s.index.Set(index.Entry{Key: key, Meta: c.record.Meta(), At: c.at})
+		s.index.Set(index.Entry{Key: key, Meta: c.meta, At: c.at})
 		replayed.records++
-		replayed.valueBytes += c.record.Meta().Size
+		replayed.valueBytes += c.meta.Size
 	}
 }
 

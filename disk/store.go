@@ -91,8 +91,12 @@ type Store struct {
 	// the old segments and published, or in the new segment.
 	applying       sync.RWMutex
 	uncheckpointed atomic.Bool // something was appended since the last rotateJournal
-	// hasRenewals is set once a value that adds no data has used the headroom.
-	hasRenewals atomic.Bool
+	// basesAfter is the position after which entries may be the base of a renewal. It is guarded by
+	// applying.
+	basesAfter  journal.Position
+	renewalMark renewalMark
+	// usedHeadroom is set once a value that adds no data has used the headroom.
+	usedHeadroom atomic.Bool
 
 	space          atomic.Pointer[Space]     // as of the last CheckDisk; nil before
 	freeIndexBytes func() int64              // space left in the index
@@ -217,7 +221,8 @@ func (s *Store) RegisterOrigin(origin uint64) (floor version.Timestamp, err erro
 // Close waits for operations in progress, takes a final checkpoint to speed up the next Open, and
 // releases the directory. If more than a few thousand records are dirty, as after a burst of
 // writes, Close leaves writing their files to the next Open. All acknowledged writes are durable
-// even if Close fails.
+// even if Close fails. Unless the disk is full or faulty, Close leaves a directory that release
+// 1.2.0 can open.
 //
 // After Close, operations that need files return an error that wraps os.ErrClosed. Further calls to
 // Close do nothing.

@@ -3,6 +3,7 @@
 package disk
 
 import (
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -15,6 +16,10 @@ func TestACrashOrErrorAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
 		"error":                      {fault{err: syscall.EIO}, 2},
 		"late error":                 {fault{err: syscall.EIO, after: true}, 2},
 		"full disk":                  {fault{err: syscall.ENOSPC}, 2},
+		"renewals, error":            {fault{renews: true, err: syscall.EIO}, 1},
+		"renewals, full disk":        {fault{renews: true, err: syscall.ENOSPC}, 1},
+		"renewals, odd files, crash": {fault{renews: true, unwritable: true}, 1},
+		"renewals, archived, crash":  {fault{renews: true, aside: asides[0]}, 1},
 		"odd files, crash":           {fault{unwritable: true}, 1},
 		"odd files, error":           {fault{unwritable: true, err: syscall.EIO}, 1},
 		"odd files, full disk":       {fault{unwritable: true, err: syscall.ENOSPC}, 1},
@@ -96,6 +101,32 @@ func TestEachSyncIsNeeded(t *testing.T) {
 				t.Log(err)
 			}
 		})
+	}
+}
+
+// Without these syncs, release 1.2.0 could open a journal with renewals after a power cut.
+func TestEachSyncOfTheFormatIsNeeded(t *testing.T) {
+	for name, isOmitted := range map[string]func(step) bool{
+		"mark":                isStep("sync", formatFile),
+		"removal of segments": isSyncAfterRemoval(),
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := sweep(fault{renews: true}, 12, func(s step, _ phase) bool { return isOmitted(s) })
+			if err == nil || !strings.Contains(err.Error(), "format 2 and a renewal") {
+				t.Errorf("got %v, want a renewal that release 1.2.0 would read", err)
+			}
+		})
+	}
+}
+
+// isSyncAfterRemoval returns a function that matches a sync of the journal's directory that directly
+// follows the removal of a segment.
+func isSyncAfterRemoval() func(step) bool {
+	var previous step
+	return func(s step) bool {
+		wasRemoval := isStep("remove", "journal/0*")(previous) || isStep("rename", "journal/spare-*")(previous)
+		previous = s
+		return wasRemoval && isStep("syncdir", journalDir)(s)
 	}
 }
 

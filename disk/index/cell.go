@@ -17,8 +17,8 @@ type Entry struct {
 	Meta replication.Meta
 	// Damaged is set if the record is known to be incomplete or altered on the disk.
 	Damaged bool
-	// At is the position of the record in the journal; its segment may have been removed since. The
-	// zero value means that the journal does not have the record.
+	// At is the position of the journal entry that has the record's value; its segment may have been
+	// removed since. The zero value means that the journal does not have the record.
 	At journal.Position
 }
 

@@ -73,10 +73,14 @@ func checksum(seed uint32, offset int64, data []byte) uint32 {
 }
 
 // appendEntry appends an entry to a body.
-func appendEntry(body, payload []byte) []byte {
-	body = binary.BigEndian.AppendUint32(body, uint32(len(payload)))
-	body = binary.BigEndian.AppendUint32(body, entryChecksum(body[len(body)-4:], payload))
-	return append(body, payload...)
+func appendEntry(body []byte, e Entry) []byte {
+	start := len(body)
+	body = binary.BigEndian.AppendUint32(body, uint32(len(e.Head)+len(e.Tail)))
+	body = append(body, 0, 0, 0, 0) // the checksum
+	body = append(append(body, e.Head...), e.Tail...)
+	entry := body[start:]
+	binary.BigEndian.PutUint32(entry[4:], entryChecksum(entry[:4], entry[entryHeadSize:]))
+	return body
 }
 
 func entryChecksum(length, payload []byte) uint32 {

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -91,6 +92,16 @@ type Position struct {
 	Offset  int64
 }
 
+// Compare returns -1 if p is before q in the journal, 1 if it is after q, and otherwise 0.
+func (p Position) Compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.Segment, q.Segment), cmp.Compare(p.Offset, q.Offset))
+}
+
+// Entry is a payload in two parts, which the journal concatenates. It saves the caller a copy.
+type Entry struct{ Head, Tail []byte }
+
+func (e Entry) size() int { return entryHeadSize + len(e.Head) + len(e.Tail) }
+
 // Journal is a log of entries in numbered segments. It is safe for concurrent use.
 type Journal struct {
 	dir           Directory
@@ -143,10 +154,19 @@ type batch struct {
 // was appended. Any other error means that the journal has failed, now or earlier, and that these
 // entries may or may not be found by the next Open.
 func (j *Journal) Append(at []Position, payloads ...[]byte) ([]Position, error) {
-	if len(payloads) == 0 {
+	entries := make([]Entry, len(payloads))
+	for i, payload := range payloads {
+		entries[i].Head = payload
+	}
+	return j.AppendEntries(at, entries)
+}
+
+// AppendEntries is Append for payloads in two parts.
+func (j *Journal) AppendEntries(at []Position, entries []Entry) ([]Position, error) {
+	if len(entries) == 0 {
 		return at, nil
 	}
-	b, offset := j.joinBatch(payloads)
+	b, offset := j.joinBatch(entries)
 	select {
 	case <-b.done:
 	case j.leader <- struct{}{}:
@@ -161,18 +181,18 @@ func (j *Journal) Append(at []Position, payloads ...[]byte) ([]Position, error) 
 	if b.err != nil {
 		return at, b.err
 	}
-	for _, p := range payloads {
+	for _, e := range entries {
 		at = append(at, Position{Segment: b.segment, Offset: b.offset + offset})
-		offset += int64(entryHeadSize + len(p))
+		offset += int64(e.size())
 	}
 	return at, nil
 }
 
 // joinBatch adds entries to a batch that is not written yet and returns their offset in its buffer.
-func (j *Journal) joinBatch(payloads [][]byte) (*batch, int64) {
+func (j *Journal) joinBatch(entries []Entry) (*batch, int64) {
 	need := 0
-	for _, p := range payloads {
-		need += entryHeadSize + len(p)
+	for _, e := range entries {
+		need += e.size()
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -185,8 +205,8 @@ func (j *Journal) joinBatch(payloads [][]byte) (*batch, int64) {
 	}
 	offset := len(b.buffer)
 	b.buffer = slices.Grow(b.buffer, need+alignment) // once, and with space for the padding of sealFrame
-	for _, p := range payloads {
-		b.buffer = appendEntry(b.buffer, p)
+	for _, e := range entries {
+		b.buffer = appendEntry(b.buffer, e)
 	}
 	return b, int64(offset)
 }
@@ -230,7 +250,7 @@ func (j *Journal) AppendReserved(payload []byte) error {
 	j.mu.Lock()
 	b := j.newBatch()
 	j.mu.Unlock()
-	b.buffer = appendEntry(b.buffer, payload)
+	b.buffer = appendEntry(b.buffer, Entry{Head: payload})
 	j.leader <- struct{}{}
 	defer func() { <-j.leader }()
 	return j.writeBatch(b, true)

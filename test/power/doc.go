@@ -28,6 +28,9 @@
 //   - No request that is sent while the power is off is acknowledged.
 //   - Every promise for a conditional write still holds after the cut. This is checked on the store
 //     alone.
+//   - A session keeps its value and its last acknowledged TTL renewal, although the journal entry of
+//     a renewal has no value. A planted bug, which lets a checkpoint remove that value, must be
+//     detected.
 //   - The node becomes ready, keeps its id, logs no error, and has a digest that matches the data
 //     it serves.
 //

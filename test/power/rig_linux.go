@@ -37,13 +37,14 @@ const (
 
 // rig is a node whose data is on a file system that can lose power.
 type rig struct {
-	volume   *volume.Volume
-	mirror   *mirror // nil if the node uses the volume directly
-	watch    *watch
-	node     *cluster.Node
-	history  *history.History // the operations since the node's data was last verified
-	skipSync func(step) bool  // selects the syncs to skip; may be nil
-	nodeID   string           // empty until the node has been ready once
+	volume    *volume.Volume
+	mirror    *mirror // nil if the node uses the volume directly
+	watch     *watch
+	node      *cluster.Node
+	history   *history.History // the operations since the node's data was last verified
+	skipSync  func(step) bool  // selects the syncs to skip; may be nil
+	checkData func() error     // verifies the data of a node that has become ready
+	nodeID    string           // empty until the node has been ready once
 
 	writes  int // acknowledged in all rounds
 	cuts    int
@@ -61,8 +62,15 @@ type mount struct {
 // The rig is removed at the end of the test.
 func newRig(t testing.TB, d mount, data string) *rig {
 	t.Helper()
+	return newRigWith(t, d, data, cluster.Binary(t))
+}
+
+// newRigWith is newRig for a node that runs the given binary.
+func newRigWith(t testing.TB, d mount, data, binary string) *rig {
+	t.Helper()
 	v := volume.New(t, volume.Kind{Type: "ext4", Mount: d.options}, volumeBytes)
 	r := &rig{volume: v, history: history.New(), syncs: map[string]int{}}
+	r.checkData = r.checkHistory
 	root := v.Dir
 	if d.mirrored {
 		r.mirror = newMirror(t, v.Dir)
@@ -85,7 +93,7 @@ func newRig(t testing.TB, d mount, data string) *rig {
 	}
 	c := cluster.New(t, cluster.Options{
 		Nodes: 1, Binary: self,
-		Env: []string{programVariable + "=" + cluster.Binary(t), socketVariable + "=" + r.watch.socketPath()},
+		Env: []string{programVariable + "=" + binary, socketVariable + "=" + r.watch.socketPath()},
 	})
 	r.node = c.Node(0)
 	r.node.Data = data
@@ -401,8 +409,7 @@ func (r *rig) startNode(p plan, cuts []moment) error {
 	return err
 }
 
-// checkNode waits until the node is ready, and verifies its id and its data. That data then
-// replaces the history, as the starting point of the next round.
+// checkNode waits until the node is ready, and verifies its id and its data.
 func (r *rig) checkNode() error {
 	isReady := func() bool { return r.node.Do(http.MethodGet, "/-/ready", "").Status == http.StatusOK }
 	for began := time.Now(); !isReady(); time.Sleep(2 * time.Millisecond) {
@@ -418,6 +425,12 @@ func (r *rig) checkNode() error {
 	if err := r.checkIdentity(); err != nil {
 		return err
 	}
+	return r.checkData()
+}
+
+// checkHistory compares the node's data with the history. That data then replaces the history, as
+// the starting point of the next round.
+func (r *rig) checkHistory() error {
 	node := []history.Endpoint{contents.EndpointOf(r.node)}
 	defer node[0].HTTP.CloseIdleConnections()
 	has, err := contents.Scan(node)
