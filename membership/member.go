@@ -31,8 +31,8 @@ const (
 // the features of a revision only while all members report that revision or a later one.
 //
 //   - Revision 1 is that of release 1.2.0.
-//   - Revision 2 adds the requests of pub/sub. It also announces that the node allows other nodes
-//     to purge tombstones early.
+//   - Revision 2 adds the requests of pub/sub and renewals without the value. It also announces
+//     that the node allows other nodes to purge tombstones early.
 const Protocol = 2
 
 // Member is what this node knows about one node.

@@ -187,6 +187,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 	// is safe because nothing is sent before Run.
 	n.peers.Hello = n.membership.Hello
 	n.peers.Addresses = n.membership.Address
+	n.peers.Protocol = func(id string) int {
+		member, _ := n.membership.Snapshot().Member(id)
+		return int(member.Protocol)
+	}
 	n.peers.Roster = n.membership
 	n.peers.OnLinkProblem = n.links.RecordReverseCause
 	return n.createReplication(clock)

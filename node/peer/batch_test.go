@@ -254,7 +254,11 @@ func TestAnAnswerThatMakesNoSenseIsAnErrorForTheWholeBatch(t *testing.T) {
 		p := asker(t, serveRaw(t, fmt.Sprintf("%sContent-Length: %d\r\n\r\n%s", head, len(body), body)))
 		link := p.asking.newLink(idB)
 		ctx := within(t, 10*time.Second)
-		writes, err := link.writes.send(ctx, [][]replication.Record{{recordOf(1)}, {recordOf(2)}, {recordOf(3)}})
+		writes, err := link.writes.send(ctx, []writeCall{
+			{records: []replication.Record{recordOf(1)}},
+			{records: []replication.Record{recordOf(2)}},
+			{records: []replication.Record{recordOf(3)}},
+		})
 		if writes != nil || !errors.Is(err, errkind.ErrBadMessage) {
 			t.Errorf("%s: writes got %v, %v, want errBadMessage", name, writes, err)
 		}

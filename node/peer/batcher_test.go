@@ -417,7 +417,7 @@ func TestANodeIsSilentWhileItAnswersNothing(t *testing.T) {
 		l.lookups.send = func(ctx context.Context, batch []string) ([]replication.Outcome, error) {
 			return make([]replication.Outcome, len(batch)), <-answers
 		}
-		l.writes.send = func(ctx context.Context, batch [][]replication.Record) ([][]replication.Outcome, error) {
+		l.writes.send = func(ctx context.Context, batch []writeCall) ([][]replication.Outcome, error) {
 			return make([][]replication.Outcome, len(batch)), <-answers
 		}
 		begin := func() {

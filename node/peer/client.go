@@ -31,13 +31,16 @@ const defaultCallTimeout = 30 * time.Second
 
 var errNoAddress = errors.New("address is unknown")
 
-// ClientConfig configures a Client. Identity, Logger, OnRequest and OnLinkProblem may be nil. All
-// other fields are required.
+// ClientConfig configures a Client. Protocol, Identity, Logger, OnRequest and OnLinkProblem may be
+// nil. All other fields are required.
 type ClientConfig struct {
 	// Hello returns the current identity of this node.
 	Hello func() membership.Hello
 	// Addresses returns the HOST:PORT of a node, or false if it is not known.
 	Addresses func(id string) (address string, known bool)
+	// Protocol returns the membership.Protocol that a node has announced, or 0. If it is nil, the
+	// Client sends only whole records.
+	Protocol func(id string) int
 	// Roster receives the roster state and the errors in responses.
 	Roster RosterUser
 	// Clock observes the timestamps in responses.
@@ -121,7 +124,7 @@ func (p *Client) BeginWrite(
 	id string, records []replication.Record, deadline time.Time, callback func([]replication.Outcome, error),
 ) replication.Call {
 	return begin(p, id, callback, func(l *link) replication.Call {
-		return l.writes.start(records, deadline, callback)
+		return l.writes.start(writeCall{records, deadline}, deadline, callback)
 	})
 }
 
@@ -399,7 +402,7 @@ func (p *Client) slotFor(id, op string) *pipelineSlot {
 	switch {
 	case l == nil:
 		return nil
-	case op == opWrite.op:
+	case op == opWrite.op, op == opRenew.op:
 		return &l.writeSlot
 	case op == opLookup.op, op == opPromise.op:
 		return &l.lookupSlot

@@ -226,10 +226,12 @@ func FuzzMessages(f *testing.F) {
 	f.Add(byte(10), encode(codePage, replication.Page{Next: 1, Incomplete: true, Records: []replication.Record{record}}))
 	f.Add(byte(11), encode(codePull, replication.Pull{ID: 1, Keys: 2, Seen: set}))
 	f.Add(byte(12), encode(codePromises, []replication.PromiseRequest{{Key: "foo", Version: someVersion(1), Queues: true}}))
+	f.Add(byte(13), encode(codeCompactRecords, []compactRecord{compact(record), compact(renewalOf(session(1), 2))}))
 	f.Add(byte(0), []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01})
 	readers := []func([]byte) ([]byte, error){
 		rewrite(codeRecords), rewrite(codeMeta), rewrite(codeOutcomes), rewrite(codeStatus), rewrite(codeHeld), rewrite(codeBucketNumbers),
 		rewrite(codeSpan), rewrite(codeStretch), rewrite(codeKeys), rewrite(codeReported), rewrite(codePage), rewrite(codePull), rewrite(codePromises),
+		rewrite(codeCompactRecords),
 	}
 	f.Fuzz(func(t *testing.T, reader byte, b []byte) {
 		read := readers[int(reader)%len(readers)]

@@ -12,7 +12,7 @@
 // # Terms
 //
 //   - peer: another node. Peers are addressed by node ID, because network addresses are reused.
-//   - op: the name of a request type, such as "write" or "lookup". messages.go lists all ops.
+//   - op: the name of a request type, such as "write" or "lookup". messages.go lists most ops.
 //   - lookup, fetch: a lookup returns only the metadata of a record, such as its version. A fetch
 //     returns the whole record.
 //   - promise: the prepare phase of a conditional write (CASPaxos). Its op is named "fence".
@@ -42,6 +42,10 @@
 //     differs from the peer's, the peer appends its roster state to the response.
 //  5. The Client decodes the response, advances its clock, merges the roster state, and passes
 //     each call's outcomes to its callback.
+//
+// A batch with a renewal, which keeps the value of an earlier version, omits that value if the peer
+// supports it. The peer completes the record from its own store. If it lacks that version, the
+// Client sends the whole record in a second request (renewal.go).
 //
 // Lookups and promises take the same path, on a second pipeline. Fetches are queued too, but each
 // is sent as a separate POST. All other requests, such as those of catch-up and membership, are

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/replication"
@@ -16,7 +17,7 @@ const fetchWidth = 64
 
 // link holds the Client's state for one peer.
 type link struct {
-	writes       batcher[[]replication.Record, []replication.Outcome]
+	writes       batcher[writeCall, []replication.Outcome]
 	lookups      batcher[string, replication.Outcome]
 	multiLookups batcher[[]string, []replication.Outcome] // each call looks up several keys
 	fetches      batcher[string, replication.Record]
@@ -29,13 +30,22 @@ type link struct {
 	headerCache headerCache // guarded by Client.mu
 }
 
+// writeCall is the request of one BeginWrite.
+type writeCall struct {
+	records  []replication.Record
+	deadline time.Time // zero if there is none
+}
+
+// size counts renewals with their values, because they may have to be sent whole.
+func (c writeCall) size() int { return recordsSize(c.records) }
+
 func (p *Client) newLink(id string) *link {
 	batched := defaultLimits(p.MaxQueuedBytes)
 	single := batched
 	single.calls = 1
 	single.width = fetchWidth
 
-	write := func(ctx context.Context, batch [][]replication.Record) ([][]replication.Outcome, error) {
+	write := func(ctx context.Context, batch []writeCall) ([][]replication.Outcome, error) {
 		return p.sendWrites(ctx, id, batch)
 	}
 	lookup := func(ctx context.Context, keys []string) ([]replication.Outcome, error) {
@@ -46,7 +56,7 @@ func (p *Client) newLink(id string) *link {
 		if err != nil {
 			return nil, err
 		}
-		return splitOutcomes(outcomes, batch), nil
+		return splitOutcomes(outcomes, batch, func(keys []string) int { return len(keys) }), nil
 	}
 	promise := func(ctx context.Context, promises []replication.PromiseRequest) ([]replication.Outcome, error) {
 		return invokeForOutcomes(ctx, p, opPromise, id, promises, len(promises))
@@ -59,7 +69,7 @@ func (p *Client) newLink(id string) *link {
 		return []replication.Record{record}, err
 	}
 	l := &link{
-		writes:       newBatcher(p, batched, recordsSize, write),
+		writes:       newBatcher(p, batched, writeCall.size, write),
 		lookups:      newBatcher(p, batched, keySize, lookup),
 		multiLookups: newBatcher(p, batched, keysSize, multiLookup),
 		promises:     newBatcher(p, batched, promiseSize, promise),
@@ -85,25 +95,30 @@ func (p *Client) batchContext(bytes int) (context.Context, context.CancelFunc) {
 }
 
 // sendWrites sends all records of a batch to node id.
-func (p *Client) sendWrites(
-	ctx context.Context, id string, batch [][]replication.Record,
-) ([][]replication.Outcome, error) {
+func (p *Client) sendWrites(ctx context.Context, id string, batch []writeCall) ([][]replication.Outcome, error) {
 	n := 0
-	for _, records := range batch {
-		n += len(records)
+	for _, call := range batch {
+		n += len(call.records)
 	}
-	outcomes, err := invokeForOutcomes(ctx, p, opWrite, id, writes{calls: batch}, n)
+	var outcomes []replication.Outcome
+	var err error
+	if p.shouldRenew(id, batch) {
+		outcomes, err = p.sendRenewals(ctx, id, batch, n)
+	} else {
+		outcomes, err = invokeForOutcomes(ctx, p, opWrite, id, writes{calls: batch}, n)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return splitOutcomes(outcomes, batch), nil
+	return splitOutcomes(outcomes, batch, func(call writeCall) int { return len(call.records) }), nil
 }
 
-// splitOutcomes divides the flat list of outcomes among the calls of a batch.
-func splitOutcomes[T any](outcomes []replication.Outcome, batch [][]T) [][]replication.Outcome {
+// splitOutcomes divides the flat list of outcomes among the calls of a batch. count returns the
+// number of outcomes of a call.
+func splitOutcomes[Q any](outcomes []replication.Outcome, batch []Q, count func(Q) int) [][]replication.Outcome {
 	split := make([][]replication.Outcome, len(batch))
 	for i, call := range batch {
-		n := len(call)
+		n := count(call)
 		split[i] = outcomes[:n:n]
 		outcomes = outcomes[n:]
 	}

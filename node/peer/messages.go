@@ -159,8 +159,8 @@ func codeRecord(c *codec, r *replication.Record) {
 
 // writes is the request type of opWrite.
 type writes struct {
-	calls [][]replication.Record // when encoding: the records of each call in the batch
-	all   []replication.Record   // after decoding: all records
+	calls []writeCall          // when encoding: the calls in the batch
+	all   []replication.Record // after decoding: all records
 }
 
 // codeWrites encodes or decodes one flat list of records. It encodes directly from the calls, to
@@ -172,15 +172,15 @@ func codeWrites(c *codec, w *writes) {
 	}
 	n := 0
 	size := 0
-	for _, records := range w.calls {
-		n += len(records)
-		size += recordsSize(records)
+	for _, call := range w.calls {
+		n += len(call.records)
+		size += call.size()
 	}
 	c.grow(size)
 	codeNumber(c, &n, math.MaxInt)
-	for _, records := range w.calls {
-		for i := range records {
-			codeRecord(c, &records[i])
+	for _, call := range w.calls {
+		for i := range call.records {
+			codeRecord(c, &call.records[i])
 		}
 	}
 }

@@ -91,6 +91,7 @@ func NewServer(config ServerConfig) *Server {
 	r := config.Replica
 	s.conns = make(map[net.Conn]struct{})
 	handle(s, opWrite, func(w writes) ([]replication.Outcome, error) { return r.Write(w.all), nil })
+	handleFrom(s, opRenew, s.renew)
 	handle(s, opLookup, s.lookUp)
 	handle(s, opPromise, func(promises []replication.PromiseRequest) ([]replication.Outcome, error) {
 		return r.HandlePromises(promises), nil

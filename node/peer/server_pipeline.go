@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -299,7 +300,7 @@ func (p *servedPipeline) handleRequest(q requestFrame) (status int, body []byte,
 	}
 	h, known := p.handlers[q.op]
 	// Only these ops may use a pipeline. The responses of the others need a memory reservation.
-	known = known && (q.op == opWrite.op || q.op == opLookup.op || q.op == opPromise.op || q.op == opPublish.op)
+	known = known && slices.Contains([]string{opWrite.op, opRenew.op, opLookup.op, opPromise.op, opPublish.op}, q.op)
 	err = q.err
 	if err == nil && !known {
 		err = errkind.Errorf(errkind.ErrBadMessage, "unknown operation %.16q", q.op)

@@ -1,0 +1,207 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/errkind"
+	"github.com/protocol7/snakes/replication"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// opRenew is like opWrite, but a renewal names the version of its base instead of carrying the
+// value; see replication.Record.WithBase. If the peer does not have the base, the outcome of that
+// record is replication.ErrNotFound, and the Client sends the whole record with opWrite. Releases
+// before 1.3.0 do not support opRenew.
+var opRenew = newMessage("renew", codeCompactRecords, maxPeerBody, codeOutcomes, maxState)
+
+// renewalProtocol is the first membership.Protocol with opRenew.
+const renewalProtocol = 2
+
+// compactRecord is a record in an opRenew request.
+type compactRecord struct {
+	// record has no value and no content type if base is set.
+	record replication.Record
+	base   version.Version // zero if the record is whole
+	size   int64           // of the value of base
+}
+
+func compact(r replication.Record) compactRecord {
+	if !r.IsRenewal() {
+		return compactRecord{record: r}
+	}
+	return compactRecord{
+		record: replication.Record{Key: r.Key, Version: r.Version, Ends: r.Ends},
+		base:   r.Base.Version,
+		size:   int64(len(r.Value)),
+	}
+}
+
+func codeCompactRecord(c *codec, r *compactRecord) {
+	hasBase := !r.base.IsZero()
+	codeFlags(c, &hasBase)
+	if !hasBase {
+		codeRecord(c, &r.record)
+		return
+	}
+	codeKey(c, &r.record.Key)
+	codeVersion(c, &r.record.Version)
+	codeNumber(c, &r.record.Ends, math.MaxInt64)
+	codeVersion(c, &r.base)
+	codeNumber(c, &r.size, maxPeerBody)
+	c.check(r.record.ValidForAll)
+}
+
+// codeCompactRecords encodes or decodes a list of records. The omitted values must not exceed the
+// size limit of opWrite, so that a short request cannot make the peer load all of its data.
+func codeCompactRecords(c *codec, records *[]compactRecord) {
+	c.grow(len(*records) * 2 * usualMeta)
+	codeList(c, records, 1+minRecord, codeCompactRecord)
+	if size := omittedBytes(*records); size > maxPeerBody {
+		c.fail("renewals of %d bytes exceed the limit of %d", size, maxPeerBody)
+	}
+}
+
+func omittedBytes(records []compactRecord) (size int64) {
+	for i := range records {
+		size += records[i].size
+	}
+	return size
+}
+
+// shouldRenew reports whether a batch has a renewal and node id supports opRenew.
+func (p *Client) shouldRenew(id string, batch []writeCall) bool {
+	hasRenewal := func(call writeCall) bool { return slices.ContainsFunc(call.records, replication.Record.IsRenewal) }
+	return slices.ContainsFunc(batch, hasRenewal) && p.Protocol != nil && p.Protocol(id) >= renewalProtocol
+}
+
+// sendRenewals sends a batch of n records to node id with opRenew, and returns one outcome per
+// record. It sends the records whose base the peer lacks a second time, whole.
+func (p *Client) sendRenewals(ctx context.Context, id string, batch []writeCall, n int) ([]replication.Outcome, error) {
+	records := make([]compactRecord, 0, n)
+	for _, call := range batch {
+		for _, r := range call.records {
+			records = append(records, compact(r))
+		}
+	}
+	outcomes, err := invokeForOutcomes(ctx, p, opRenew, id, records, n)
+	if isUnsupported(err) {
+		// The peer was downgraded, and gossip has not reported that yet. Its previous process may
+		// have executed an earlier attempt of the request.
+		outcomes = slices.Repeat([]replication.Outcome{{Err: replication.ErrNotFound, Twice: true}}, n)
+	} else if err != nil {
+		return nil, err
+	}
+	return outcomes, p.resendWhole(ctx, id, batch, outcomes)
+}
+
+// isUnsupported reports whether err is how a node rejects an op that it does not know, over HTTP or
+// on a pipeline.
+func isUnsupported(err error) bool {
+	_, isRemote := errors.AsType[*remoteError](err)
+	return errors.Is(err, replication.ErrUnknownRequest) || isRemote && errors.Is(err, errkind.ErrBadMessage)
+}
+
+// resendWhole sends the records of a batch whose outcome is replication.ErrNotFound with opWrite,
+// and replaces their outcomes.
+func (p *Client) resendWhole(ctx context.Context, id string, batch []writeCall, outcomes []replication.Outcome) error {
+	var missing []replication.Record
+	var indexes []int
+	i := 0
+	for _, call := range batch {
+		for _, r := range call.records {
+			switch {
+			case !errors.Is(outcomes[i].Err, replication.ErrNotFound):
+			case !call.deadline.IsZero() && !time.Now().Before(call.deadline):
+				outcomes[i].Err = context.DeadlineExceeded
+			default:
+				missing = append(missing, r)
+				indexes = append(indexes, i)
+			}
+			i++
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	resent, err := invokeForOutcomes(ctx, p, opWrite, id, writes{calls: []writeCall{{records: missing}}}, len(missing))
+	if err != nil {
+		return maybeExecuted(err) // the peer may have stored the other records
+	}
+	for n, i := range indexes {
+		resent[n].Twice = resent[n].Twice || outcomes[i].Twice
+		outcomes[i] = resent[n]
+	}
+	return nil
+}
+
+// renew handles opRenew. It completes the records with the values of their bases and writes them.
+func (s *Server) renew(
+	ctx context.Context, _ membership.Hello, records []compactRecord,
+) ([]replication.Outcome, error) {
+	if size := omittedBytes(records); size > backpressure.SmallBody { // the values may be read from the disk
+		if err := s.BodyMemory.Acquire(ctx, size); err != nil {
+			return nil, err
+		}
+		defer s.BodyMemory.Release(size)
+	}
+	outcomes := make([]replication.Outcome, len(records))
+	whole := make([]replication.Record, 0, len(records))
+	latest := make(map[string]int, len(records)) // the index in whole of each key's last record
+	for i := range records {
+		r := records[i].record
+		if !records[i].base.IsZero() {
+			var base replication.Record
+			if at, found := latest[r.Key]; found {
+				base = whole[at]
+			}
+			r, outcomes[i].Err = s.completeRenewal(&records[i], base)
+		}
+		if outcomes[i].Err == nil {
+			latest[r.Key] = len(whole)
+			whole = append(whole, r)
+		}
+	}
+	if len(whole) == 0 {
+		return outcomes, nil
+	}
+	written := s.Replica.Write(whole)
+	for i := range outcomes {
+		if outcomes[i].Err == nil {
+			outcomes[i] = written[0]
+			written = written[1:]
+		}
+	}
+	return outcomes, nil
+}
+
+// errNoBase is the outcome of a renewal whose base this node does not have or cannot read.
+var errNoBase = fmt.Errorf("base of the renewal: %w", replication.ErrNotFound)
+
+// completeRenewal returns the whole record of r, or errNoBase. The base is either earlier, the
+// previous record of the key in the same request, or the stored record.
+func (s *Server) completeRenewal(r *compactRecord, earlier replication.Record) (replication.Record, error) {
+	isBase := func(m replication.Meta) bool { return m.Version == r.base && m.Size == r.size && !m.Deleted }
+	base := earlier
+	if !isBase(base.Meta()) {
+		// After any error the Client sends the whole record, which also repairs a corrupt one. The
+		// lookup avoids loading a value for which no memory is reserved.
+		stored, err := s.Replica.Lookup(r.record.Key)
+		if err == nil && isBase(stored) {
+			base, err = s.Replica.Fetch(r.record.Key)
+		}
+		if err != nil || !isBase(base.Meta()) {
+			return replication.Record{}, errNoBase
+		}
+	}
+	renewed := r.record
+	renewed.ContentType = base.ContentType
+	renewed.Value = base.Value
+	return renewed.WithBase(base), nil
+}
