@@ -284,6 +284,35 @@ func TestTheFormatIsRestoredWhenTheRenewalsAreGone(t *testing.T) {
 	}
 }
 
+// Without one of these syncs, release 1.2.0 could open a journal with renewals after a power cut.
+func TestEachSyncOfTheFormatIsNeeded(t *testing.T) {
+	for _, omitted := range []string{"none", "mark", "removal of segments"} {
+		var found error
+		for seed := range uint64(20) {
+			files := newMemFS()
+			s := mustOpen(t, caching(files))
+			isRemoved := false
+			files.on = func(st step) error {
+				isRemoved = isRemoved || isStep("rename", "journal/spare-*")(st)
+				if omitted == "mark" && isStep("sync", formatFile)(st) ||
+					omitted == "removal of segments" && isRemoved && isStep("syncdir", journalDir)(st) {
+					return errLie
+				}
+				return nil
+			}
+			base := put("foo", 1, sessionValue)
+			apply(t, s, base)
+			apply(t, s, renewalOf(base, 2))
+			found = errors.Join(found, checkFormat(files.clone().cut(seed)))
+			must(t, s.Close())
+			found = errors.Join(found, checkFormat(files.cut(seed)))
+		}
+		if (found == nil) != (omitted == "none") {
+			t.Errorf("omitted sync: %s; got %v", omitted, found)
+		}
+	}
+}
+
 // A copy of a directory that is in use may have the old format file and the new journal.
 func TestOpenMarksADirectoryWithRenewals(t *testing.T) {
 	files := newMemFS()

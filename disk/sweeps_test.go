@@ -3,7 +3,6 @@
 package disk
 
 import (
-	"strings"
 	"syscall"
 	"testing"
 )
@@ -101,32 +100,6 @@ func TestEachSyncIsNeeded(t *testing.T) {
 				t.Log(err)
 			}
 		})
-	}
-}
-
-// Without these syncs, release 1.2.0 could open a journal with renewals after a power cut.
-func TestEachSyncOfTheFormatIsNeeded(t *testing.T) {
-	for name, isOmitted := range map[string]func(step) bool{
-		"mark":                isStep("sync", formatFile),
-		"removal of segments": isSyncAfterRemoval(),
-	} {
-		t.Run(name, func(t *testing.T) {
-			_, err := sweep(fault{renews: true}, 12, func(s step, _ phase) bool { return isOmitted(s) })
-			if err == nil || !strings.Contains(err.Error(), "format 2 and a renewal") {
-				t.Errorf("got %v, want a renewal that release 1.2.0 would read", err)
-			}
-		})
-	}
-}
-
-// isSyncAfterRemoval returns a function that matches a sync of the journal's directory that directly
-// follows the removal of a segment.
-func isSyncAfterRemoval() func(step) bool {
-	var previous step
-	return func(s step) bool {
-		wasRemoval := isStep("remove", "journal/0*")(previous) || isStep("rename", "journal/spare-*")(previous)
-		previous = s
-		return wasRemoval && isStep("syncdir", journalDir)(s)
 	}
 }
 
