@@ -159,8 +159,10 @@ func (m *Membership) runMaintenance(ctx context.Context) {
 	var saved savedInfos
 	var work pendingWork
 	var foreignLoggedAt time.Time
+	roundAt := time.Now()
 	for {
 		isRunning := m.awaitChange(ctx, m.maintainSignal)
+		roundAt = m.detectPause(roundAt)
 		m.saveMembers(&saved, !isRunning)
 		m.trackAbsentNodes()
 		if !isRunning {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -60,6 +61,7 @@ type Membership struct {
 	suspicions     suspicions
 	joinable       joinableClusters
 	bootstrappedAt time.Time // when this process bootstrapped a cluster; zero if it did not
+	resumedAt      time.Time // see detectPause
 	admittedAt     time.Time // see Snapshot.Admitted
 	isAnnouncing   bool      // see Snapshot.Announcing
 	waiting        string    // see Snapshot.Waiting
@@ -145,10 +147,11 @@ type peer struct {
 
 // isUDPBlocked reports whether the node responds to requests but not to gossip probes, in a cluster
 // of n nodes. Such a node can still be used, but its failures are detected late, and other nodes
-// may declare it dead.
-func (p *peer) isUDPBlocked(n int, probeInterval time.Duration) bool {
-	timeout := time.Duration(5*n) * probeInterval
-	return p.gossiping && !p.unresponsive && time.Since(p.metAt) > timeout && time.Since(p.ackedAt) > timeout
+// may declare it dead. The time before the node recovered, or before this process resumed from a
+// pause, does not count.
+func (p *peer) isUDPBlocked(n int, probeInterval time.Duration, resumedAt time.Time) bool {
+	since := slices.MaxFunc([]time.Time{p.metAt, p.ackedAt, p.recoveredAt, resumedAt}, time.Time.Compare)
+	return p.gossiping && !p.unresponsive && time.Since(since) > time.Duration(5*n)*probeInterval
 }
 
 // peerOf returns a copy of the record of node id, and reports whether there is one.

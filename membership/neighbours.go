@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"strings"
+	"time"
 )
 
 // Neighbour is another node that this one should be able to reach.
@@ -42,10 +43,22 @@ func (m *Membership) Neighbours() (all []Neighbour) {
 			Name:       p.info.Name,
 			Address:    p.info.Address,
 			Live:       member.Live,
-			UDPBlocked: p.isUDPBlocked(len(m.peers)+1, m.cfg.ProbeInterval),
+			UDPBlocked: p.isUDPBlocked(len(m.peers)+1, m.cfg.ProbeInterval, m.resumedAt),
 		})
 	}
 	return all
+}
+
+// detectPause sets m.resumedAt if the previous round of maintenance started so long ago that this
+// process may have been paused. It returns the current time.
+func (m *Membership) detectPause(previousRound time.Time) time.Time {
+	now := time.Now()
+	if now.Sub(previousRound) > 5*m.cfg.ProbeInterval {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.resumedAt = now
+	}
+	return now
 }
 
 // fill makes a message larger than any packet on networks without jumbo frames.

@@ -708,6 +708,7 @@ func TestANeighbourWhosePacketsAreBlocked(t *testing.T) {
 	silent("3").unresponsive = true // it does not answer at all
 	silent("4").gossiping = false
 	silent("6").metAt = time.Now()
+	silent("7").markRecovered() // it was paused
 	blocked := func() (ids string) {
 		for _, n := range m.Neighbours() {
 			if n.UDPBlocked {
@@ -722,6 +723,15 @@ func TestANeighbourWhosePacketsAreBlocked(t *testing.T) {
 	m.peers[nodeID("1")].ackedAt = time.Now()
 	if got := blocked(); got != "" {
 		t.Errorf("a packet was answered: got %q, want none", got)
+	}
+	m.peers[nodeID("1")].ackedAt = long
+	m.detectPause(time.Now())
+	if got := blocked(); got != "1" {
+		t.Errorf("after an ordinary round: got %q, want 1", got)
+	}
+	m.detectPause(long)
+	if got := blocked(); got != "" {
+		t.Errorf("after a pause of this process: got %q, want none", got)
 	}
 }
 
