@@ -19,6 +19,8 @@ x-environment: &environment
   SNAKES_BIND: 0.0.0.0
   SNAKES_INSECURE: "true"
   SNAKES_JOIN: node1,node2,node3
+  # Keeps nodes with empty volumes from bootstrapping a second cluster. It must equal the number of services.
+  SNAKES_CLUSTER_SIZE: "3"
 services:
   node1:
     <<: *node

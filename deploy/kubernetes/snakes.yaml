@@ -49,7 +49,7 @@ metadata:
   labels: {app.kubernetes.io/name: snakes}
 spec:
   serviceName: snakes-nodes
-  replicas: 3
+  replicas: 3 # change --cluster-size with it
   # Start all pods in parallel: a node without a quorum is not ready, so ordered startup would block. Updates still roll one by one.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
@@ -89,6 +89,8 @@ spec:
           args:
             - --name=$(POD_NAME)
             - --join=snakes-nodes
+            # Keeps pods with empty volumes from bootstrapping a second cluster. It must equal replicas.
+            - --cluster-size=3
             - --secret-file=/etc/snakes/secret.txt
             - --log-format=json
           ports:

@@ -46,6 +46,7 @@ func newPod(t *testing.T, program string, lines ...string) *pod {
 		}
 		content = bytes.ReplaceAll(content, []byte("#"+word+" - "), []byte("- "))
 	}
+	content = bytes.Replace(content, []byte("- --cluster-size=3"), nil, 1) // the test runs only one pod
 	m, err := decode(t, content)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ package manifests
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -138,6 +139,9 @@ func TestPodsJoinProbeAndKeepTheSecret(t *testing.T) {
 	if !slices.Contains(c.Args, "--join="+m.set.Spec.ServiceName) || !slices.Contains(c.Args, "--secret-file=/etc/snakes/secret.txt") {
 		t.Errorf("arguments: got %q, want --join and --secret-file", c.Args)
 	}
+	if want := fmt.Sprint("--cluster-size=", *m.set.Spec.Replicas); !slices.Contains(c.Args, want) {
+		t.Errorf("arguments: got %q, want %s, or empty pods can bootstrap a second cluster", c.Args, want)
+	}
 	mounts := make(map[string]core.VolumeMount)
 	for _, mount := range c.VolumeMounts {
 		mounts[mount.Name] = mount
@@ -181,6 +185,9 @@ func TestComposeStartsThreeNodesThatFindEachOther(t *testing.T) {
 		join := s.Environment["SNAKES_JOIN"]
 		if join == nil || !slices.Contains(strings.Split(*join, ","), name) || strings.Count(*join, ",") != 2 {
 			t.Errorf("%s joins %v, want all three", name, join)
+		}
+		if size := s.Environment["SNAKES_CLUSTER_SIZE"]; size == nil || *size != "3" {
+			t.Errorf("%s lacks the cluster size 3, so it can bootstrap a second cluster", name)
 		}
 		if len(s.Volumes) != 1 || s.Volumes[0].Target != "/var/lib/snakes" || s.Volumes[0].Source != name {
 			t.Errorf("%s: got volumes %+v, want one of its own", name, s.Volumes)
