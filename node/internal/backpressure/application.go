@@ -2,6 +2,7 @@ package backpressure
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,6 +51,9 @@ const (
 	// busyDivisor divides the paced rate to give the usage from which an application is busy. The
 	// wide margin keeps a paced application from alternating between the two states.
 	busyDivisor = 8
+	// minDisparity is how many times the work of the quietest application a paced one may always do.
+	// Applications with a similar load therefore do not slow each other down.
+	minDisparity = 8
 	// installments is the number of requests over which unpaid work is spread. Each request then
 	// delays the next one by the average work of a request, so concurrent clients take turns
 	// instead of starting together.
@@ -70,7 +74,8 @@ type Applications struct {
 	// DisablePacing leaves only the fairness of the limiters. Set it before the first request.
 	DisablePacing bool
 
-	rate       float64 // the cores that a paced application may use
+	rate       float64       // the cores that a paced application may use next to a very quiet one
+	pacedRate  atomic.Uint64 // the bits of the float64 that currently replaces rate
 	created    time.Time
 	nextReview atomic.Int64 // a time.Duration since created
 
@@ -139,8 +144,10 @@ func (s *Applications) review(app *Application, now time.Duration) {
 			lowest = min(lowest, a.usage)
 		}
 	}
+	s.pacedRate.Store(math.Float64bits(max(s.rate, minDisparity*lowest)))
+	isProtecting := !s.DisablePacing && lowest < s.rate/2
 	for a := range s.active {
-		a.setPaced(!s.DisablePacing && a.usage > s.rate/busyDivisor && lowest < min(a.usage, s.rate)/2)
+		a.setPaced(isProtecting && a.usage > max(s.rate/busyDivisor, minDisparity*lowest/2))
 	}
 }
 
@@ -237,7 +244,8 @@ func (a *Application) Pace(ctx context.Context, wait time.Duration) error {
 	installment := a.debt.Load() / installments
 	a.debt.Add(-installment)
 	// The cap lets a single client continue without errors, however expensive its requests are.
-	a.nextStart = a.nextStart.Add(min(time.Duration(float64(installment)/a.all.rate), MaxWait/2))
+	delay := time.Duration(float64(installment) / math.Float64frombits(a.all.pacedRate.Load()))
+	a.nextStart = a.nextStart.Add(min(delay, MaxWait/2))
 	return nil
 }
 

@@ -147,10 +147,14 @@ func TestOnlyBusyApplicationsNextToAQuietOneArePaced(t *testing.T) {
 	quiet := workload{clients: 1, pause: 49 * time.Millisecond, until: length, cores: 0.02}
 	flood := func(cores float64) workload { return workload{clients: 8, until: length, cores: cores} }
 	for name, workloads := range map[string][]workload{
-		"alone":                     {flood(8)},
-		"next to a quiet one":       {flood(rate), quiet},
-		"two next to a quiet one":   {flood(rate), flood(rate), quiet},
-		"next to a busy one":        {flood(8), flood(8)},
+		"alone":                   {flood(8)},
+		"next to a quiet one":     {flood(rate), quiet},
+		"two next to a quiet one": {flood(rate), flood(rate), quiet},
+		"next to a busy one":      {flood(8), flood(8)},
+		"next to a moderate one":  {flood(4), {clients: 1, pause: time.Millisecond, until: length, cores: 0.5}},
+		"within the disparity": {
+			{clients: 3, until: length, cores: 3}, {clients: 1, pause: time.Millisecond, until: length, cores: 0.5},
+		},
 		"with pacing disabled":      {flood(8), quiet},
 		"after a quiet one is idle": {flood(8), {clients: 1, pause: quiet.pause, until: time.Second}},
 	} {
