@@ -92,7 +92,8 @@ type Config struct {
 	// MaxBodyBytes limits the total memory for request bodies, and separately for response bodies.
 	// MaxWriteBytes limits the total size of the values that are being written.
 	MaxBodyBytes, MaxWriteBytes int64
-	// MaxWatches is the maximum number of open watches.
+	// MaxWatches is the maximum number of open watches. If one application has that many, others
+	// may open a quarter more.
 	MaxWatches int64
 
 	// Unit is the systemd unit that runs this node, if any, and Directory the data directory.
@@ -181,7 +182,7 @@ type shared struct {
 	unrestricted *API
 	views        access.Views[*API]
 
-	watches atomic.Int64 // number of open watches
+	watches *backpressure.Limiter // of the open watches and subscriptions
 	markers marker.Cache
 	// openDeletion is the most recent bulk deletion that the client has yet to continue.
 	openDeletion atomic.Pointer[openDeletion]
@@ -195,6 +196,7 @@ type shared struct {
 func New(config Config) *API {
 	config.Heartbeat = cmp.Or(config.Heartbeat, defaultHeartbeat)
 	a := &API{Config: config, shared: &shared{
+		watches:        backpressure.NewLimiter(config.MaxWatches),
 		readLimiter:    backpressure.NewRequestLimiter(maxReads, config.MaxBodyBytes),
 		writeLimiter:   backpressure.NewRequestLimiter(maxWrites, config.MaxWriteBytes).WithSlowStart(),
 		requestMemory:  backpressure.NewLimiter(config.MaxBodyBytes),

@@ -96,12 +96,11 @@ func (a *API) subscribe(w *web.Response, r *http.Request, args arguments) error 
 	if err != nil {
 		return err
 	}
-	defer a.watches.Add(-1)
-	if a.watches.Add(1) > a.MaxWatches {
-		return errkind.Errorf(errkind.ErrOverloaded,
-			"This node has reached its limit of %d watches and subscriptions, which depends on its memory. "+
-				"Retry later or on another member.", a.MaxWatches)
+	release, err := a.admitWatch(w)
+	if err != nil {
+		return err
 	}
+	defer release()
 	woken := make(chan struct{}, 1)
 	subscriber, err := a.PubSub.NewSubscriber(w.Grant.Prefix, func(error) {
 		select {

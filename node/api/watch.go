@@ -34,12 +34,11 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 	if err != nil {
 		return err
 	}
-	defer a.watches.Add(-1)
-	if a.watches.Add(1) > a.MaxWatches {
-		return errkind.Errorf(errkind.ErrOverloaded,
-			"This node has reached its limit of %d watches, which depends on its memory. "+
-				"Retry later or on another member.", a.MaxWatches)
+	release, err := a.admitWatch(w)
+	if err != nil {
+		return err
 	}
+	defer release()
 	watch, err := a.Changes.Watch(scope, from)
 	if err != nil {
 		return err
@@ -68,6 +67,17 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 		}
 	}
 	return nil // the client has disconnected, or the node has closed the stream
+}
+
+// admitWatch counts a watch or subscription towards the node's limit until release is called.
+func (a *API) admitWatch(w *web.Response) (release func(), err error) {
+	share := a.watches.For(w.Application)
+	if !share.TryAcquire(1) {
+		return nil, errkind.Errorf(errkind.ErrOverloaded,
+			"This node has reached its limit of %d watches and subscriptions, which depends on its memory. "+
+				"Retry later or on another member.", a.MaxWatches)
+	}
+	return func() { share.Release(1) }, nil
 }
 
 // parseScope returns the key or prefix to watch.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/node/web/webtest"
@@ -155,5 +156,23 @@ func TestAWatchCostsLittleMoreThanItsConnection(t *testing.T) {
 	got := bytesOfAWatch(t, 400)
 	if t.Logf("%d bytes a watch", got); got > most {
 		t.Errorf("a watch takes %d bytes, want at most %d", got, most)
+	}
+}
+
+func TestOneApplicationCannotTakeAllWatches(t *testing.T) {
+	config, _ := fakes()
+	config.MaxWatches = 16
+	a := New(config.Config)
+	for i, want := range []int{16, 2, 2, 0} {
+		w := &web.Response{Application: new(backpressure.Application)}
+		got := 0
+		for ; got < 100; got++ {
+			if _, err := a.admitWatch(w); err != nil {
+				break
+			}
+		}
+		if got != want {
+			t.Errorf("application %d got %d watches, want %d", i, got, want)
+		}
 	}
 }

@@ -66,6 +66,10 @@ func (s *session) Authenticate(password []byte) error {
 	if grant.Role == token.None {
 		return errWrongPass
 	}
+	if !s.raw.Claim(s.server.config.Applications.For(grant)) {
+		s.conn.Drain()
+		return errTooManyClients
+	}
 	if s.server.config.LookupToken != nil { // otherwise any password is valid, however long
 		s.token = string(password)
 	}

@@ -25,6 +25,7 @@ var defaultSettings = command.Settings{Protocol: 2}
 // session is the state of one connection. Only its goroutine uses it, except where noted.
 type session struct {
 	server   *Server
+	raw      *clientconn.Conn
 	conn     *transport.Conn
 	executor *executor.Executor
 	env      command.Env
@@ -68,7 +69,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	grant := server.grantOf("")
 	view := server.views.For(grant)
 	s := &session{
-		server: server, executor: executor.New(&view.execution, raw),
+		server: server, raw: raw, executor: executor.New(&view.execution, raw),
 		client: command.Client{
 			ID: id, Addr: raw.RemoteAddr().String(), LocalAddr: raw.LocalAddr().String(), Connected: time.Now(),
 			Settings: defaultSettings,

@@ -143,6 +143,11 @@ func (m *Mux) serveRequest(w *Response, r *http.Request) error {
 		}
 	}
 	w.Application = m.Applications.For(w.Grant)
+	if !w.conn.Claim(w.Application) && !IsVital(r) {
+		w.Set("Connection", "close")
+		return errkind.Errorf(errkind.ErrOverloaded,
+			"This application has reached the node's connection limit. Retry later or on another member.")
+	}
 	if mayWrite(r) {
 		r = r.WithContext(r.Context()) // net/http still uses the original, which must not be modified
 	}

@@ -38,16 +38,16 @@ func TestAQuietApplicationIsAdmittedToAFullLimiter(t *testing.T) {
 			all := NewApplications(2)
 			l := NewLimiter(800)
 			flood := l.For(named(all, "flood"))
-			if !flood.tryAcquire(flooded) {
+			if !flood.TryAcquire(flooded) {
 				t.Fatal("one application cannot fill an idle limiter")
 			}
 			go func() { _ = flood.Acquire(t.Context(), 1) }()
 			synctest.Wait()
 			quiet := l.For(named(all, "quiet"))
-			if !quiet.tryAcquire(100) || quiet.tryAcquire(1) {
+			if !quiet.TryAcquire(100) || quiet.TryAcquire(1) {
 				t.Error("the allowance is not an eighth of the limit")
 			}
-			if !l.For(named(all, "second")).tryAcquire(100) || l.For(named(all, "third")).tryAcquire(1) {
+			if !l.For(named(all, "second")).TryAcquire(100) || l.For(named(all, "third")).TryAcquire(1) {
 				t.Error("the allowances do not add up to a quarter of the limit")
 			}
 		})

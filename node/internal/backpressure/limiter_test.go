@@ -155,16 +155,16 @@ func TestBodiesAreTakenInNoFasterThanTheyAreWritten(t *testing.T) {
 	bodies, writes := NewLimiter(100), NewRequestLimiter(10, 100)
 	bodies.Downstream = writes
 	writes.limit.Store(20)
-	if !bodies.For(nil).tryAcquire(30) || bodies.For(nil).tryAcquire(11) || !bodies.For(nil).tryAcquire(10) {
+	if !bodies.For(nil).TryAcquire(30) || bodies.For(nil).TryAcquire(11) || !bodies.For(nil).TryAcquire(10) {
 		t.Error("with a downstream limit of 20, the limit is not 40")
 	}
 	bodies.Release(40)
 	writes.limit.Store(1)
-	if !bodies.For(nil).tryAcquire(5) || !bodies.For(nil).tryAcquire(7) || bodies.For(nil).tryAcquire(1) {
+	if !bodies.For(nil).TryAcquire(5) || !bodies.For(nil).TryAcquire(7) || bodies.For(nil).TryAcquire(1) {
 		t.Error("with a very low downstream limit, the limit is not an eighth of the size")
 	}
 	bodies.Release(12)
-	if !bodies.For(nil).tryAcquire(90) {
+	if !bodies.For(nil).TryAcquire(90) {
 		t.Error("a lone body was refused")
 	}
 }

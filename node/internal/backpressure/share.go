@@ -44,7 +44,7 @@ func (s Share) Acquire(ctx context.Context, n int64) error { return s.AcquireWit
 
 // AcquireWithin is like Acquire, but waits for the given time.
 func (s Share) AcquireWithin(ctx context.Context, n int64, wait time.Duration) error {
-	if s.tryAcquire(n) {
+	if s.TryAcquire(n) {
 		return nil
 	}
 	return s.await(ctx, &waiter{app: s.app, cost: s.Cost(n)}, wait)
@@ -78,9 +78,9 @@ func (s Share) Release(n int64) {
 	s.admitWaiters()
 }
 
-// tryAcquire admits n if that needs no waiting. It overtakes waiting requests only within the
+// TryAcquire admits n if that needs no waiting. It overtakes waiting requests only within the
 // allowance, and never those of the same application.
-func (s Share) tryAcquire(n int64) bool {
+func (s Share) TryAcquire(n int64) bool {
 	n = s.Cost(n)
 	s.mu.Lock()
 	defer s.mu.Unlock()

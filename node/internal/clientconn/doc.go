@@ -15,6 +15,9 @@
 // connection evicts those that have been waiting longest, so idle and slow clients cannot lock out
 // others.
 //
+// With tokens, the limit applies to each application, and the total may be an eighth higher. One
+// application can therefore neither lock out another nor evict its connections. See [Tracked.Claim].
+//
 // # Invariants
 //
 //   - A working connection is never evicted, and neither is that of another member.

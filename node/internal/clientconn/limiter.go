@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/backpressure"
 )
 
 const (
@@ -23,18 +25,22 @@ type connLimits struct {
 	// Connections may send any request. Spare connections are accepted in addition, but only for
 	// vital requests such as health checks.
 	Connections, Spare int
+	// Reserved connections are added to Connections while applications are connected. One
+	// application may only have Connections, so these remain for the others.
+	Reserved int
 	// Unclaimed connections have sent nothing yet. Package transport enforces this limit.
 	Unclaimed int
 }
 
-// connLimitsFor divides up the file descriptor limit: half for connections with requests, and an
-// eighth for unclaimed ones. More than a quarter remains for files, gossip and connections to other
-// nodes.
+// connLimitsFor divides up the file descriptor limit: half for connections with requests, a little
+// more for reserved and spare ones, and an eighth for unclaimed ones. More than a quarter remains
+// for files, gossip and connections to other nodes.
 func connLimitsFor(files int) connLimits {
 	connections := max(16, min(maxConnections, files/2))
 	return connLimits{
 		Connections: connections,
 		Spare:       max(4, connections/16),
+		Reserved:    connections / 8,
 		Unclaimed:   max(16, min(maxUnclaimed, files/8)),
 	}
 }
@@ -52,9 +58,10 @@ type Limiter struct {
 	// kernel, so it must be replaced for connections that are not TCP sockets.
 	HasHungUp func(net.Conn) bool
 
-	mu    sync.Mutex // guards conns and freed
+	mu    sync.Mutex // guards conns, owned and freed
 	conns map[*Tracked]struct{}
-	freed chan struct{} // closed and replaced whenever a connection closes
+	owned map[*backpressure.Application]int // the number of conns of each application that has any
+	freed chan struct{}                     // closed and replaced whenever a connection closes
 
 	evicted atomic.Uint64
 }
@@ -67,6 +74,7 @@ func newLimiter(limits connLimits) *Limiter {
 		connLimits: limits,
 		HasHungUp:  hasHungUp,
 		conns:      make(map[*Tracked]struct{}),
+		owned:      make(map[*backpressure.Application]int),
 		freed:      make(chan struct{}),
 	}
 }
@@ -92,21 +100,23 @@ func (l *Limiter) waitAndAdd(closed <-chan struct{}, tcp net.Conn) (*Tracked, bo
 func (l *Limiter) tryAdd(tcp net.Conn) (*Tracked, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.conns) >= l.Connections {
-		l.evictIdle()
+	limit := l.totalLimit()
+	if len(l.conns) >= limit {
+		l.evictIdle(nil)
 	}
-	if len(l.conns) >= l.Connections+l.Spare {
+	if len(l.conns) >= limit+l.Spare {
 		return nil, l.freed
 	}
-	c := &Tracked{Conn: tcp, limiter: l, accepted: time.Now(), aboveLimit: len(l.conns) >= l.Connections}
+	c := &Tracked{Conn: tcp, limiter: l, accepted: time.Now(), aboveLimit: len(l.conns) >= limit}
 	c.SetWaiting(c.accepted)
 	l.conns[c] = struct{}{}
 	return c, nil
 }
 
-// evictIdle closes the connections that have been waiting longest. It closes several at a time,
-// because finding them requires a scan of all connections. The caller holds l.mu.
-func (l *Limiter) evictIdle() {
+// evictIdle closes the connections that have been waiting longest, among those of app unless
+// that is nil. It closes several at a time, because finding them requires a scan of all connections.
+// The caller holds l.mu.
+func (l *Limiter) evictIdle(app *backpressure.Application) {
 	latest := sinceStart(time.Now()) - int64(evictableAfter)
 	type idleConn struct {
 		*Tracked
@@ -114,7 +124,8 @@ func (l *Limiter) evictIdle() {
 	}
 	var idle []idleConn
 	for c := range l.conns {
-		if since := c.waitingSince.Load(); since < latest && !c.fromPeer.Load() {
+		mayEvict := !c.fromPeer.Load() && (app == nil || c.owner.Load() == app)
+		if since := c.waitingSince.Load(); since < latest && mayEvict {
 			idle = append(idle, idleConn{c, since})
 		}
 	}
@@ -122,6 +133,7 @@ func (l *Limiter) evictIdle() {
 	for _, c := range idle[:min(len(idle), 1+l.Connections/32)] {
 		if c.evict(c.since) {
 			delete(l.conns, c.Tracked)
+			l.setOwner(c.Tracked, nil)
 			l.evicted.Add(1)
 		}
 	}
@@ -140,6 +152,7 @@ func (l *Limiter) removeConn(c *Tracked) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.conns, c)
+	l.setOwner(c, nil)
 	close(l.freed)
 	l.freed = make(chan struct{})
 }

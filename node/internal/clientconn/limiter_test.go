@@ -101,7 +101,7 @@ func TestAHandlerCanSetItsOwnWriteDeadline(t *testing.T) {
 func TestConnectionsLeaveRoomForFiles(t *testing.T) {
 	for _, files := range []int{256, 1024, 4096, 1 << 20} {
 		c := connLimitsFor(files)
-		if taken := c.Connections + c.Spare + c.Unclaimed; taken > files*3/4 || c.Connections < files/4 && c.Connections < maxConnections {
+		if taken := c.Connections + c.Reserved + c.Spare + c.Unclaimed; taken > files*3/4 || c.Connections < files/4 && c.Connections < maxConnections {
 			t.Errorf("%d files: %+v is %d connections, want more than a third and at most three quarters", files, c, taken)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/protocol7/snakes/node/internal/backpressure"
 )
 
 const (
@@ -44,6 +46,8 @@ type Tracked struct {
 	aboveLimit bool
 	// fromPeer is set once another member has sent a request. The connection is then never evicted.
 	fromPeer atomic.Bool
+	// owner is the application of the last request, or nil. It changes only with limiter.mu held.
+	owner atomic.Pointer[backpressure.Application]
 	// waitingSince is when the node started to wait for the client, as a result of sinceStart.
 	waitingSince atomic.Int64
 	removeOnce   sync.Once

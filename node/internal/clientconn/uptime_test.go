@@ -15,12 +15,12 @@ func TestConnectionsAreNotMeasuredByTheWallClock(t *testing.T) {
 		here, _ := net.Pipe()
 		c, _ := d.tryAdd(here)
 		c.SetWaiting(clock.Moved(time.Now(), -set)) // then the clock is set
-		d.evictIdle()
+		d.evictIdle(nil)
 		if open, _ := d.Stats(); open != 1 {
 			t.Errorf("with the clock set by %v, a connection has to make way that has just come", set)
 		}
 		c.SetWaiting(clock.Moved(time.Now().Add(-2*evictableAfter), -set))
-		d.evictIdle()
+		d.evictIdle(nil)
 		if open, _ := d.Stats(); open != 0 {
 			t.Errorf("with the clock set by %v, a connection that keeps the node waiting makes no way", set)
 		}
