@@ -343,11 +343,11 @@ func (p pausingPeers) BeginFetch(id, key string, answer func(replication.Record,
 	return beginCall(p, id, answer, func(r *replication.Replica) (replication.Record, error) { return r.Fetch(key) })
 }
 
-func (p pausingPeers) BeginPromise(
-	id string, request replication.PromiseRequest, answer func(replication.Meta, error),
+func (p pausingPeers) BeginPromises(
+	id string, requests []replication.PromiseRequest, answer func([]replication.Outcome, error),
 ) replication.Call {
-	return beginCall(p, id, answer, func(r *replication.Replica) (replication.Meta, error) {
-		return r.HandlePromise(request)
+	return beginCall(p, id, answer, func(r *replication.Replica) ([]replication.Outcome, error) {
+		return r.PromiseAll(requests), nil
 	})
 }
 

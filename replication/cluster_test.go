@@ -653,9 +653,17 @@ func lookUpAll(r *replication.Replica, keys []string) []replication.Outcome {
 	return outcomes
 }
 
-func (p *peers) BeginPromise(id string, f replication.PromiseRequest, answer func(replication.Meta, error)) replication.Call {
-	return begin(time.Time{}, func(ctx context.Context) (replication.Meta, error) {
-		return ask(ctx, p, "fence", id, func(r *replication.Replica) (replication.Meta, error) { return p.hear(r.HandlePromise(f)) })
+func (p *peers) BeginPromises(
+	id string, requests []replication.PromiseRequest, answer func([]replication.Outcome, error),
+) replication.Call {
+	return begin(time.Now().Add(replication.DefaultStragglerTimeout), func(ctx context.Context) ([]replication.Outcome, error) {
+		return ask(ctx, p, "fence", id, func(r *replication.Replica) ([]replication.Outcome, error) {
+			outcomes := r.PromiseAll(requests)
+			for _, o := range outcomes {
+				_, _ = p.hear(o.Current, nil)
+			}
+			return outcomes, nil
+		})
 	}, answer)
 }
 

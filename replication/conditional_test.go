@@ -656,7 +656,7 @@ func TestAConditionalWriteThatWasPausedWritesNothing(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ahead := new(atomic.Int64)
 				cl := newCluster(t, "abc", setup{jumps: ahead})
-				_, err := cl["a"].PutIf(t.Context(), "foo", []byte("bar"), "", replication.LevelDefault, func(replication.Meta) bool {
+				_, err := cl["a"].PutIf(t.Context(), "foo", []byte("bar"), "", replication.LevelAll, func(replication.Meta) bool {
 					pause(ahead)
 					return true
 				})

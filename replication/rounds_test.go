@@ -141,7 +141,7 @@ func TestAFailedConditionCountsOnlyTheReplicasWithTheRecord(t *testing.T) {
 		cl.put(t, "ac", record("k", "v", at(-9)))
 		cl.spoil("c", takes(time.Millisecond))
 		isFirst := true
-		receipt, err := cl["a"].PutIf(t.Context(), "k", nil, "", replication.LevelDefault, func(replication.Meta) (holds bool) {
+		receipt, err := cl["a"].PutIf(t.Context(), "k", nil, "", 2, func(replication.Meta) (holds bool) {
 			holds, isFirst = isFirst, false // the first call decides whether a round is needed
 			return holds
 		})

@@ -531,12 +531,17 @@ func TestAnAcknowledgementIsOfTheMemberThatGaveIt(t *testing.T) {
 }
 
 func TestWriteGoesOnWhenItsClientIsGone(t *testing.T) {
+	t.Run("in a shared round", func(t *testing.T) { testWriteGoesOnAfterCancel(t, time.Second/10, 0) })
+	t.Run("on its own", func(t *testing.T) { testWriteGoesOnAfterCancel(t, time.Second/3, 1) })
+}
+
+func testWriteGoesOnAfterCancel(t *testing.T, after time.Duration, acks int) {
 	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		cl.spoil("bc", takes(time.Second/2))
 		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(time.Second/10, cancel)
+		time.AfterFunc(after, cancel)
 		_, err := cl["a"].Put(ctx, "foo", []byte("bar"), "", replication.LevelAll)
-		wantMissed(t, err, "need 3, alive 3, known 3, acks 1, written unknown")
+		wantMissed(t, err, fmt.Sprintf("need 3, alive 3, known 3, acks %d, written unknown", acks))
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("%v does not tell that the context ended", err)
 		}
@@ -648,8 +653,8 @@ func TestMemberThatComesBackUnderWayDoesNotFailTheWrite(t *testing.T) {
 		a.members.change(func(v *replication.View) { v.Members[2].Live = false })
 		a.peers.set("b", takes(time.Second/2))
 		// c comes back while b is still busy: it was not sent the write.
-		a.peers.answered = func(_, id string) {
-			if id == "b" {
+		a.peers.answered = func(what, id string) {
+			if what == "write" && id == "b" {
 				a.members.change(func(v *replication.View) { v.Members[2].Live = true })
 			}
 		}

@@ -153,17 +153,12 @@ func (p *Client) BeginFetch(id, key string, callback func(replication.Record, er
 	})
 }
 
-// BeginPromise implements replication.Peers.
-func (p *Client) BeginPromise(
-	id string, promise replication.PromiseRequest, callback func(replication.Meta, error),
+// BeginPromises implements replication.Peers.
+func (p *Client) BeginPromises(
+	id string, requests []replication.PromiseRequest, callback func([]replication.Outcome, error),
 ) replication.Call {
 	return begin(p, id, callback, func(l *link) replication.Call {
-		return l.promises.start(promise, time.Time{}, func(found replication.Outcome, err error) {
-			if errors.Is(found.Err, replication.ErrNotFound) {
-				found.Err = nil // the promise was granted for a key without a record
-			}
-			callback(found.Current, cmp.Or(err, found.Err))
-		})
+		return l.promises.start(requests, time.Time{}, callback)
 	})
 }
 

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -21,7 +22,7 @@ type link struct {
 	lookups      batcher[string, replication.Outcome]
 	multiLookups batcher[[]string, []replication.Outcome] // each call looks up several keys
 	fetches      batcher[string, replication.Record]
-	promises     batcher[replication.PromiseRequest, replication.Outcome]
+	promises     batcher[[]replication.PromiseRequest, []replication.Outcome]
 
 	// Lookups and promises use a separate pipeline, so that they do not queue behind large values.
 	// So do published messages.
@@ -58,8 +59,8 @@ func (p *Client) newLink(id string) *link {
 		}
 		return splitOutcomes(outcomes, batch, func(keys []string) int { return len(keys) }), nil
 	}
-	promise := func(ctx context.Context, promises []replication.PromiseRequest) ([]replication.Outcome, error) {
-		return invokeForOutcomes(ctx, p, opPromise, id, promises, len(promises))
+	promise := func(ctx context.Context, batch [][]replication.PromiseRequest) ([][]replication.Outcome, error) {
+		return p.sendPromises(ctx, id, batch)
 	}
 	fetch := func(ctx context.Context, keys []string) ([]replication.Record, error) {
 		record, err := invoke(ctx, p, opFetch, id, keys[0])
@@ -72,7 +73,7 @@ func (p *Client) newLink(id string) *link {
 		writes:       newBatcher(p, batched, writeCall.size, write),
 		lookups:      newBatcher(p, batched, keySize, lookup),
 		multiLookups: newBatcher(p, batched, keysSize, multiLookup),
-		promises:     newBatcher(p, batched, promiseSize, promise),
+		promises:     newBatcher(p, batched, promisesSize, promise),
 		fetches:      newBatcher(p, single, keySize, fetch),
 	}
 	// The size of a fetched record is not known here, so allow time for the largest one. The caller
@@ -111,6 +112,23 @@ func (p *Client) sendWrites(ctx context.Context, id string, batch []writeCall) (
 		return nil, err
 	}
 	return splitOutcomes(outcomes, batch, func(call writeCall) int { return len(call.records) }), nil
+}
+
+// sendPromises sends all prepare messages and releases of a batch to node id.
+func (p *Client) sendPromises(
+	ctx context.Context, id string, batch [][]replication.PromiseRequest,
+) ([][]replication.Outcome, error) {
+	requests := slices.Concat(batch...)
+	outcomes, err := invokeForOutcomes(ctx, p, opPromise, id, requests, len(requests))
+	if err != nil {
+		return nil, err
+	}
+	for i := range outcomes {
+		if errors.Is(outcomes[i].Err, replication.ErrNotFound) {
+			outcomes[i].Err = nil // the promise was granted for a key without a record
+		}
+	}
+	return splitOutcomes(outcomes, batch, func(call []replication.PromiseRequest) int { return len(call) }), nil
 }
 
 // splitOutcomes divides the flat list of outcomes among the calls of a batch. count returns the

@@ -225,7 +225,12 @@ func recordsSize(records []replication.Record) int {
 
 func keySize(key string) int { return 2 + len(key) }
 
-func promiseSize(f replication.PromiseRequest) int { return minHeld + len(f.Key) }
+func promisesSize(requests []replication.PromiseRequest) (size int) {
+	for i := range requests {
+		size += minHeld + len(requests[i].Key)
+	}
+	return size
+}
 
 // codeError encodes or decodes an error as its wire name followed by its message. A nil error is an
 // empty name without a message.

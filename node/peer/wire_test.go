@@ -194,8 +194,8 @@ func TestMessagesHaveTheBytesOfPreview2(t *testing.T) {
 			if _, err := p.asking.Lookup(ctx, idB, "foo"); err != nil {
 				return err
 			}
-			_, err := answerOf(ctx, func(answer func(replication.Meta, error)) replication.Call {
-				return p.asking.BeginPromise(idB, replication.PromiseRequest{Key: "foo", Version: someVersion(3), Queues: true, Releases: true}, answer)
+			_, err := answerOf(ctx, func(answer func([]replication.Outcome, error)) replication.Call {
+				return p.asking.BeginPromises(idB, []replication.PromiseRequest{{Key: "foo", Version: someVersion(3), Queues: true, Releases: true}}, answer)
 			})
 			return err
 		},

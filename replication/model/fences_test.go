@@ -159,9 +159,14 @@ func (u unagreed) BeginWrite(
 // silent omits the replica's current record from the response to a promise.
 type silent struct{ replication.Peers }
 
-// BeginPromise implements replication.Peers.
-func (s silent) BeginPromise(id string, f replication.PromiseRequest, answer func(replication.Meta, error)) replication.Call {
-	return s.Peers.BeginPromise(id, f, func(_ replication.Meta, err error) { answer(replication.Meta{}, err) })
+// BeginPromises implements replication.Peers.
+func (s silent) BeginPromises(id string, requests []replication.PromiseRequest, answer func([]replication.Outcome, error)) replication.Call {
+	return s.Peers.BeginPromises(id, requests, func(outcomes []replication.Outcome, err error) {
+		for i := range outcomes {
+			outcomes[i].Current = replication.Meta{}
+		}
+		answer(outcomes, err)
+	})
 }
 
 // lawless returns a mutation in which replicas accept the records that some selects, even if a

@@ -151,7 +151,7 @@ func (p *process) race(i int, s step) error {
 				return f(current)
 			}
 			if p.w.mutant.joinsLate && op.what != change {
-				err = p.rounds.update(p, s.key, op.level, recording)
+				err = p.rounds.update(p, s.key, recording)
 			} else {
 				_, err = p.Update(ctx, s.key, op.level, recording)
 			}

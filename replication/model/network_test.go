@@ -195,10 +195,20 @@ func (n peers) BeginFetch(id, key string, answer func(replication.Record, error)
 	}, answer)
 }
 
-// BeginPromise implements replication.Peers.
-func (n peers) BeginPromise(id string, f replication.PromiseRequest, answer func(replication.Meta, error)) replication.Call {
-	n.from.ballots.add(f.Version)
-	return n.begin(id, func(to *process) (replication.Meta, error) { return to.Replica.HandlePromise(f) }, answer)
+// BeginPromises implements replication.Peers.
+func (n peers) BeginPromises(id string, requests []replication.PromiseRequest, answer func([]replication.Outcome, error)) replication.Call {
+	for _, f := range requests {
+		n.from.ballots.add(f.Version)
+	}
+	return begin(time.Time{}, func(ctx context.Context) ([]replication.Outcome, error) {
+		outcomes, err := call(ctx, n.from, id, func(to *process) ([]replication.Outcome, error) {
+			return to.Replica.PromiseAll(requests), nil
+		})
+		for _, o := range outcomes {
+			n.from.clock.Observe(o.Current.Version.Timestamp)
+		}
+		return outcomes, err
+	}, answer)
 }
 
 // begin starts a request that returns the metadata of a key.

@@ -23,7 +23,7 @@ type lateRound struct {
 	err     error
 }
 
-func (l *lateRounds) update(p *process, key string, level replication.Level, change changeFunc) error {
+func (l *lateRounds) update(p *process, key string, change changeFunc) error {
 	l.mu.Lock()
 	if round := l.open; round != nil {
 		round.changes = append(round.changes, change)
@@ -44,6 +44,8 @@ func (l *lateRounds) update(p *process, key string, level replication.Level, cha
 	defer close(round.done)
 	defer shut()
 	calls := 0
+	// Shared rounds use the result of the first call. An explicit count keeps the update out of them.
+	level := replication.Level(len(p.View().Rosters[0])/2 + 1)
 	_, round.err = p.Update(context.Background(), key, level, func(r replication.Record) (replication.Record, bool) {
 		if calls++; calls == 1 { // the coordinator only checks whether the update is a no-op
 			return r, true

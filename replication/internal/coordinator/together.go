@@ -50,15 +50,16 @@ func (c *Coordinator) writeTogether(ctx context.Context, records []kv.Record, le
 		w.c = c
 		w.record = record
 		w.clientDeadline = deadline
-		w.Request, w.err = c.newWriteRequest(ctx, op, level)
+		w.check(ctx, op, level)
 	}
-	c.sender.Writer.Batch(func() {
+	beginAll := func() {
 		for i := range writes {
 			if w := &writes[i]; results[i].Err == nil && w.err == nil {
 				w.begin()
 			}
 		}
-	})
+	}
+	c.sharedWrites.Gather(func() { c.sender.Writer.Batch(beginAll) }) // the writes are probed or optimistic
 	finishAll(len(records), func(i int) {
 		if results[i].Err == nil {
 			results[i].Receipt, results[i].Err = writes[i].finish(ctx)

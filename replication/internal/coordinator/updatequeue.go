@@ -104,9 +104,10 @@ func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error)
 		return r.Receipt(version.Version{}), err
 	}
 	// Whether full disks can store the result is known only once the current record is.
-	r, err := c.newWriteRequest(ctx, request.OpUpdate, u.level)
-	if err != nil {
-		return r.Receipt(version.Version{}), u.explain(err, kv.WrittenNo)
+	if ctx.Err() != nil || !c.sender.CanStartWrite(u.level) {
+		if r, err := c.newWriteRequest(ctx, request.OpUpdate, u.level); err != nil {
+			return r.Receipt(version.Version{}), u.explain(err, kv.WrittenNo)
+		}
 	}
 	if current, receipt, sure := c.isNoOp(ctx, u); u.err != nil {
 		return receipt, u.err
@@ -135,6 +136,7 @@ func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error)
 		written = u.abandon()
 		cause = ctx.Err()
 	}
+	r := c.sender.NewRequest(request.OpUpdate, u.level)
 	receipt := r.Receipt(version.Version{})
 	receipt.KeyWait = time.Since(u.began)
 	return receipt, u.explain(r.QuorumError(written, cause), written)
@@ -147,7 +149,7 @@ func (c *Coordinator) isNoOp(ctx context.Context, u *update) (current kv.Meta, r
 	if !known || u.skipsRead {
 		return kv.Meta{}, kv.Receipt{}, false
 	}
-	if _, write := u.call(local, meta); write || u.err != nil {
+	if u.try(local, meta) || u.err != nil {
 		return kv.Meta{}, kv.Receipt{}, u.err != nil
 	}
 	record, receipt, err := c.tryGet(ctx, u.key, quorum.LevelQuorum, false)
@@ -201,7 +203,11 @@ func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
 	}
 	p.isOverdue = func() bool { return slices.ContainsFunc(updates, (*update).isOverdue) }
 	p.beforePrepare = func() {
+		isFirst := updates == nil
 		updates, p.isHot = c.updates.snapshot(t)
+		if isFirst && len(updates) == 1 && !updates[0].skipsRead {
+			p.only = updates[0]
+		}
 		for _, u := range updates {
 			p.highest = later(p.highest, u.above)
 		}

@@ -49,9 +49,9 @@ type Peers interface {
 	BeginLookupAll(id string, keys []string, answer func([]Outcome, error)) Call
 	// BeginFetch requests the record of key from node id. The errors are those of BeginLookup.
 	BeginFetch(id, key string, answer func(Record, error)) Call
-	// BeginPromise requests a promise from node id. It returns the metadata of the node's current
-	// record, or zero if there is none. The errors are those of Replica.HandlePromise.
-	BeginPromise(id string, f PromiseRequest, answer func(Meta, error)) Call
+	// BeginPromises sends prepare messages or releases to node id and returns the outcomes of its
+	// Replica.PromiseAll. The requests must not be modified afterwards.
+	BeginPromises(id string, requests []PromiseRequest, answer func([]Outcome, error)) Call
 	// Silent reports whether node id is responsible for the delay of an unanswered call that
 	// started at since. That is the case if the node has responded to no call of that kind since
 	// then. Otherwise the call is merely queued behind others. Silent does not block.

@@ -120,6 +120,9 @@ func (r *Replica) NextDot() version.Dot {
 	}
 }
 
+// Origin returns the origin of the dots of this process.
+func (r *Replica) Origin() uint64 { return r.origin }
+
 // RecycleDot makes an unused dot available to the next write. Otherwise the dot would leave a gap
 // in all seen sets.
 func (r *Replica) RecycleDot(d version.Dot) {

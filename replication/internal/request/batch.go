@@ -38,79 +38,76 @@ func split(batch []*queuedWrite) (parts []*part) {
 	return parts
 }
 
-// send sends a batch to its replicas without waiting for them. until is when the calls to peers
-// expire, or zero for the timeout of plain writes.
-func (w *Writer) send(batch []*queuedWrite, until time.Time, t *turn) {
-	for _, p := range split(batch) {
-		if w.sender.IsSelf(p.id) {
-			go w.store(p, t)
-		} else {
-			w.sender.writeTo(p, until, t)
-		}
+// deliver passes one reply to each write of the part.
+func (p *part) deliver(outcomes []kv.Outcome, err error) {
+	for i, call := range p.calls {
+		call.Deliver(writeReply(p.records, outcomes, err, i))
 	}
 }
 
-// writeTo sends a part to a peer.
-func (s *Sender) writeTo(p *part, until time.Time, t *turn) {
+// answerFunc receives the result of a call with several records or prepare messages: one outcome for
+// each, or an error for all. It must not block.
+type answerFunc = func(outcomes []kv.Outcome, err error)
+
+// writeReply returns the reply for records[i], given the result of the call that carried records.
+func writeReply(records []kv.Record, outcomes []kv.Outcome, err error, i int) Reply {
+	got := Reply{Sent: &records[i], Err: err}
+	if err == nil {
+		got.MaybeDuplicated = outcomes[i].Twice
+		got.Current, got.Err = kv.Accepted(outcomes[i:i+1], records[i])
+	}
+	return got
+}
+
+// writeTo sends records to a peer.
+func (s *Sender) writeTo(id string, records []kv.Record, until time.Time, t *Turn, answer answerFunc) {
 	sent := time.Now()
 	if until.IsZero() {
-		until = sent.Add(kv.DefaultStragglerTimeout + kv.TransferTime(SizeOf(p.records)))
+		until = sent.Add(kv.DefaultStragglerTimeout + kv.TransferTime(SizeOf(records)))
 	}
-	s.Peers.BeginWrite(p.id, p.records, until, func(outcomes []kv.Outcome, err error) {
+	s.Peers.BeginWrite(id, records, until, func(outcomes []kv.Outcome, err error) {
 		t.countReply()
-		if err == nil && len(outcomes) != len(p.records) {
-			err = fmt.Errorf("%w: %d outcomes for %d records", kv.ErrInvalidResponse, len(outcomes), len(p.records))
+		if err == nil && len(outcomes) != len(records) {
+			err = fmt.Errorf("%w: %d outcomes for %d records", kv.ErrInvalidResponse, len(outcomes), len(records))
 		}
 		if err != nil {
 			outcomes = nil
 		} else {
 			took := time.Since(sent)
-			s.latencies.observe(p.id, took)
-			s.observeWrite(p.id, took)
+			s.latencies.observe(id, took)
+			s.observeWrite(id, took)
 		}
-		s.Report(p.id, sent, cmp.Or(err, p.findInvalid(outcomes)))
+		s.Report(id, sent, cmp.Or(err, findInvalid(records, outcomes)))
 		if errors.Is(err, kv.ErrDiskFull) { // it concerns the whole call, so the records may be stored
 			err = errors.New(err.Error())
 		}
-		p.deliver(outcomes, err)
-		s.logRejections(p, outcomes)
+		answer(outcomes, err)
+		s.logRejections(id, records, outcomes)
 	})
 }
 
 // findInvalid returns an error for the first outcome that no correct store could have returned, or
 // nil.
-func (p *part) findInvalid(outcomes []kv.Outcome) error {
+func findInvalid(records []kv.Record, outcomes []kv.Outcome) error {
 	for i := range outcomes {
-		if _, err := kv.Accepted(outcomes[i:i+1], p.records[i]); errors.Is(err, kv.ErrInvalidResponse) {
+		if _, err := kv.Accepted(outcomes[i:i+1], records[i]); errors.Is(err, kv.ErrInvalidResponse) {
 			return err
 		}
 	}
 	return nil
 }
 
-// deliver passes one reply to each write of the part: its outcome, or err if that is not nil.
-func (p *part) deliver(outcomes []kv.Outcome, err error) {
-	for i, call := range p.calls {
-		got := Reply{Sent: &p.records[i], Err: err}
-		if err == nil {
-			got.MaybeDuplicated = outcomes[i].Twice
-			got.Current, got.Err = kv.Accepted(outcomes[i:i+1], p.records[i])
-		}
-		call.Deliver(got)
-	}
-}
-
 // logRejections logs why a peer rejected records.
-func (s *Sender) logRejections(p *part, outcomes []kv.Outcome) {
+func (s *Sender) logRejections(id string, records []kv.Record, outcomes []kv.Outcome) {
 	for i := range outcomes {
 		switch err := outcomes[i].Err; {
 		case err == nil:
 		case errors.Is(err, kv.ErrClosed), errors.Is(err, kv.ErrFenced), errors.Is(err, kv.ErrNotReady):
 			// These are routine. A node that is starting or leaving rejects every write, and so
 			// does a node that has promised a higher ballot.
-			s.Logger.Debug("replica rejected a write", "node", p.id, "key", p.records[i].Key, "error", err)
+			s.Logger.Debug("replica rejected a write", "node", id, "key", records[i].Key, "error", err)
 		default:
-			s.Logger.Warn("replica rejected a write", "node", p.id, "key", p.records[i].Key, "error", err)
+			s.Logger.Warn("replica rejected a write", "node", id, "key", records[i].Key, "error", err)
 		}
 	}
 }

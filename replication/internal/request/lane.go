@@ -8,6 +8,9 @@ import (
 )
 
 const (
+	// maxBatch limits the size of a batch with several writes. Such a batch fits into one frame
+	// between nodes and one append to the journal.
+	maxBatch = 1 << 20
 	// shortBatch is the size up to which a batch takes hardly longer than one fsync. Later writes
 	// wait for such a batch, and then share the next fsync.
 	shortBatch = 256 << 10
@@ -18,26 +21,69 @@ const (
 	peerShare = 3
 )
 
-// lane groups writes into batches (group commit). It is safe for concurrent use.
-type lane struct {
-	// send sends a batch without blocking, and counts the replies in t.
-	send func(batch []*queuedWrite, t *turn)
-
-	mu       sync.Mutex // guards the fields below
-	schedule schedule
-	queue    []*queuedWrite // oldest first
+// Lane groups writes into batches (group commit). Writes that arrive while a batch is in flight form
+// the next batch, see Turn. If no batch is in flight, a write is sent immediately. A Lane is safe for
+// concurrent use.
+type Lane[T any] struct {
+	schedule
+	size  func(T) int
+	send  func(batch []T, t *Turn)
+	queue []T // oldest first; guarded by mu
 }
 
-// enqueue adds a write whose request waits for need replies, and sends the queue if it is due.
-func (l *lane) enqueue(next *queuedWrite, need int) {
-	next.need = min(need, len(next.calls))
+// NewLane returns an idle lane. size returns the length of the value of a write. send owns the batch
+// and must not block. It must pass t to the method that sends the records, or else cancel it.
+func NewLane[T any](size func(T) int, send func(batch []T, t *Turn)) *Lane[T] {
+	l := &Lane[T]{size: size, send: send}
+	l.sendQueue = l.sendBatch
+	return l
+}
+
+// Enqueue adds a write, and sends the queue if it is due.
+func (l *Lane[T]) Enqueue(next T) {
 	l.mu.Lock()
 	l.queue = append(l.queue, next)
+	l.queued = len(l.queue)
 	isDue := l.takeDue()
 	l.mu.Unlock()
 	if isDue {
-		l.sendQueue()
+		l.sendBatch()
 	}
+}
+
+// sendBatch sends the next batch.
+func (l *Lane[T]) sendBatch() {
+	runtime.Gosched() // lets clients that are about to write join the batch
+	l.mu.Lock()
+	batch, size := l.takeBatch()
+	var t *Turn
+	if size < shortBatch {
+		t = &Turn{schedule: &l.schedule, began: time.Now(), writes: len(batch), missing: 1}
+		l.setTimer(maxTurn)
+	}
+	l.turn = t
+	l.mu.Unlock()
+	l.send(batch, t)
+	if t == nil {
+		l.sendNext()
+	}
+}
+
+// takeBatch removes the next batch from the queue, and returns the size of its values. The caller
+// holds l.mu.
+func (l *Lane[T]) takeBatch() (batch []T, size int) {
+	n := 0
+	for ; n < len(l.queue); n++ {
+		more := l.size(l.queue[n])
+		if n > 0 && size+more+n*writeOverhead > maxBatch {
+			break
+		}
+		size += more
+	}
+	batch = slices.Clone(l.queue[:n])
+	l.queue = slices.Delete(l.queue, 0, n) // clears the entries, so that the values can be freed
+	l.queued = len(l.queue)
+	return batch, size
 }
 
 // schedule is the state machine that decides when a lane sends its queue:
@@ -50,46 +96,49 @@ func (l *lane) enqueue(next *queuedWrite, need int) {
 // until all of them have returned, but no longer than the turn took. Without it, each batch would
 // serve half of the clients and there would be twice as many fsyncs.
 type schedule struct {
-	busy     bool  // false in the idle state
-	turn     *turn // of the batch in flight
-	expected int   // the queue length that ends the pause; 0 outside a pause
-	held     int   // calls of gather in progress
+	sendQueue func() // sends the next batch
+
+	mu       sync.Mutex // guards the fields below
+	queued   int        // the length of the queue
+	busy     bool       // false in the idle state
+	turn     *Turn      // of the batch in flight
+	expected int        // the queue length that ends the pause; 0 outside a pause
+	held     int        // calls of Gather in progress
 	timer    *time.Timer
 }
 
-// turn is the period in which a batch in flight holds back the next one. It lasts until as many
-// replicas have replied as the writes of the batch need. A batch with a nil turn holds back
+// Turn is the period in which a batch in flight holds back the next one. It lasts until as many
+// replicas have replied as the writes of the batch need. A batch with a nil Turn holds back
 // nothing.
-type turn struct {
-	lane    *lane
-	began   time.Time
-	writes  int
-	missing int // replies that are still needed; guarded by lane.mu
+type Turn struct {
+	schedule *schedule
+	began    time.Time
+	writes   int
+	missing  int // replies that are still needed; guarded by schedule.mu
 }
 
-// gather calls begin, and sends the writes that begin starts in one batch. begin must not block,
+// Gather calls begin, and sends the writes that begin starts in one batch. begin must not block,
 // because other clients' writes wait for it.
-func (l *lane) gather(begin func()) {
-	l.mu.Lock()
-	l.schedule.held++
-	l.mu.Unlock()
+func (s *schedule) Gather(begin func()) {
+	s.mu.Lock()
+	s.held++
+	s.mu.Unlock()
 	defer func() { // even if begin panics, because the lane would otherwise be blocked permanently
-		l.mu.Lock()
-		l.schedule.held--
-		isDue := l.takeDue()
-		l.mu.Unlock()
+		s.mu.Lock()
+		s.held--
+		isDue := s.takeDue()
+		s.mu.Unlock()
 		if isDue {
-			l.sendQueue()
+			s.sendQueue()
 		}
 	}()
 	begin()
 }
 
 // takeDue reports whether the queue is due, in which case the caller must send it. The caller holds
-// l.mu.
-func (l *lane) takeDue() bool {
-	s := &l.schedule
-	isDue := s.held == 0 && len(l.queue) > 0 && (!s.busy || s.expected > 0 && len(l.queue) >= s.expected)
+// s.mu.
+func (s *schedule) takeDue() bool {
+	isDue := s.held == 0 && s.queued > 0 && (!s.busy || s.expected > 0 && s.queued >= s.expected)
 	if isDue {
 		s.busy = true
 		s.expected = 0
@@ -97,108 +146,74 @@ func (l *lane) takeDue() bool {
 	return isDue
 }
 
-// sendQueue sends the next batch.
-func (l *lane) sendQueue() {
-	runtime.Gosched() // lets clients that are about to write join the batch
-	l.mu.Lock()
-	batch, size := l.takeBatch()
-	s := &l.schedule
-	t := &turn{lane: l, began: time.Now(), writes: len(batch), missing: 1}
-	for _, next := range batch {
-		t.missing = max(t.missing, next.need)
-	}
-	if size >= shortBatch {
-		t = nil
-	}
-	s.turn = t
-	if t != nil {
-		s.setTimer(l, maxTurn)
-	}
-	l.mu.Unlock()
-	l.send(batch, t)
-	if t == nil {
-		l.sendNext()
-	}
-}
-
-// takeBatch removes the next batch from the queue, and returns the size of its values. The caller
-// holds l.mu.
-func (l *lane) takeBatch() (batch []*queuedWrite, size int) {
-	n := 0
-	for ; n < len(l.queue); n++ {
-		more := len(l.queue[n].record.Value)
-		if n > 0 && size+more+n*writeOverhead > maxBatch {
-			break
-		}
-		size += more
-	}
-	batch = slices.Clone(l.queue[:n])
-	l.queue = slices.Delete(l.queue, 0, n) // clears the entries, so that the values can be freed
-	return batch, size
-}
-
 // sendNext sends any queued writes without a pause.
-func (l *lane) sendNext() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.schedule.busy = len(l.queue) > 0
-	if l.schedule.busy {
-		go l.sendQueue()
+func (s *schedule) sendNext() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busy = s.queued > 0
+	if s.busy {
+		go s.sendQueue()
 	}
 }
 
-// countReply records that a replica has replied to the batch.
-func (t *turn) countReply() {
+// expect sets the number of replies that finish the turn.
+func (t *Turn) expect(replies int) {
 	if t == nil {
 		return
 	}
-	l := t.lane
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := &l.schedule
+	t.schedule.mu.Lock()
+	defer t.schedule.mu.Unlock()
+	t.missing = replies
+}
+
+// countReply records that a replica has replied to the batch.
+func (t *Turn) countReply() {
+	if t == nil {
+		return
+	}
+	s := t.schedule
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	t.missing--
 	if t.missing > 0 || s.turn != t {
 		return
 	}
 	s.turn = nil
-	s.expected = len(l.queue) + t.writes
+	s.expected = s.queued + t.writes
 	if s.expected == 1 { // any write would end the pause
 		s.busy = false
 		s.expected = 0
 		s.timer.Stop()
 		return
 	}
-	s.setTimer(l, time.Since(t.began))
+	s.setTimer(time.Since(t.began))
 }
 
-// cancel finishes the turn of a batch that was not sent.
-func (t *turn) cancel() {
-	if t != nil {
-		t.lane.mu.Lock()
-		t.missing = 1
-		t.lane.mu.Unlock()
-		t.countReply()
-	}
+// Cancel finishes the turn of a batch that was not sent.
+func (t *Turn) Cancel() {
+	t.expect(1)
+	t.countReply()
 }
 
 // countStore is countReply for the local store.
-func (t *turn) countStore() {
-	t.countReply()
+func (t *Turn) countStore() {
 	if t == nil {
 		return
 	}
-	t.lane.mu.Lock()
-	defer t.lane.mu.Unlock()
-	if s := &t.lane.schedule; s.turn == t {
+	t.countReply()
+	s := t.schedule
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.turn == t {
 		took := time.Since(t.began)
-		s.setTimer(t.lane, min(peerShare*took, maxTurn-took))
+		s.setTimer(min(peerShare*took, maxTurn-took))
 	}
 }
 
-// setTimer limits the current turn or pause to d. The caller holds l.mu.
-func (s *schedule) setTimer(l *lane, d time.Duration) {
+// setTimer limits the current turn or pause to d. The caller holds s.mu.
+func (s *schedule) setTimer(d time.Duration) {
 	if s.timer == nil {
-		s.timer = time.AfterFunc(d, l.expire)
+		s.timer = time.AfterFunc(d, s.expire)
 	} else {
 		s.timer.Reset(d)
 	}
@@ -206,14 +221,13 @@ func (s *schedule) setTimer(l *lane, d time.Duration) {
 
 // expire finishes a turn or a pause when its timer fires. A late timer may shorten the next one,
 // which is harmless.
-func (l *lane) expire() {
-	l.mu.Lock()
-	s := &l.schedule
+func (s *schedule) expire() {
+	s.mu.Lock()
 	isWaiting := s.turn != nil || s.expected > 0
 	s.turn = nil
 	s.expected = 0
-	l.mu.Unlock()
+	s.mu.Unlock()
 	if isWaiting {
-		l.sendNext()
+		s.sendNext()
 	}
 }

@@ -11,45 +11,53 @@ import (
 const (
 	// maxOwnPromises is how many prepare messages may wait for this node's store, which can hang.
 	maxOwnPromises = 1 << 14
-	// promiseBatch is the maximum number of prepare messages in one call to the store.
+	// promiseBatch is the number of prepare messages at which a call to the store accepts no more.
 	promiseBatch = 1024
 )
 
 // ownPromises batches the prepare messages for this node's store, as Peers does for other nodes. The zero
 // value is ready to use, and it is safe for concurrent use.
 type ownPromises struct {
-	mu       sync.Mutex // guards the fields below
-	requests []kv.PromiseRequest
-	calls    []PendingCall // one for each request; zero for a release
-	isBusy   bool          // a goroutine runs work
+	mu     sync.Mutex // guards the fields below
+	calls  []ownPromiseCall
+	queued int  // the number of requests in calls
+	isBusy bool // a goroutine runs work
 }
 
-// add queues a request. Its reply is delivered to call.
-func (q *ownPromises) add(f kv.PromiseRequest, call PendingCall) {
+type ownPromiseCall struct {
+	requests []kv.PromiseRequest
+	answer   answerFunc // nil for releases
+}
+
+// add queues prepare messages.
+func (q *ownPromises) add(s *Sender, requests []kv.PromiseRequest, answer answerFunc) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.calls) >= maxOwnPromises {
-		call.Deliver(Reply{Err: kv.ErrLocalQueueFull})
+	if q.queued >= maxOwnPromises {
+		answer(nil, kv.ErrLocalQueueFull)
 		return
 	}
-	q.requests = append(q.requests, f)
-	q.calls = append(q.calls, call)
+	q.calls = append(q.calls, ownPromiseCall{requests, answer})
+	q.queued += len(requests)
 	if !q.isBusy {
 		q.isBusy = true
-		go q.work(call.sender)
+		go q.work(s)
 	}
 }
 
-// release ends a lease. If the prepare message that takes the lease is still queued, the release
-// follows it.
-func (q *ownPromises) release(s *Sender, f kv.PromiseRequest) {
+// release ends leases whose prepare messages were sent in one call. If that call is still queued, the
+// releases follow it.
+func (q *ownPromises) release(s *Sender, releases []kv.PromiseRequest) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	isSameBallot := func(queued kv.PromiseRequest) bool { return queued.Version.Dot == f.Version.Dot }
-	if slices.ContainsFunc(q.requests, isSameBallot) {
-		q.requests = append(q.requests, f)
-		q.calls = append(q.calls, PendingCall{})
-	} else {
+	isSameBallot := func(queued kv.PromiseRequest) bool { return queued.Version.Dot == releases[0].Version.Dot }
+	hasSameBallot := func(call ownPromiseCall) bool { return slices.ContainsFunc(call.requests, isSameBallot) }
+	if slices.ContainsFunc(q.calls, hasSameBallot) {
+		q.calls = append(q.calls, ownPromiseCall{requests: releases})
+		q.queued += len(releases)
+		return
+	}
+	for _, f := range releases {
 		_, _ = s.Replica.HandlePromise(f) // it always succeeds
 	}
 }
@@ -58,22 +66,32 @@ func (q *ownPromises) release(s *Sender, f kv.PromiseRequest) {
 func (q *ownPromises) work(s *Sender) {
 	for {
 		runtime.Gosched() // lets proposers that are about to prepare join the batch
-		q.mu.Lock()
-		n := min(len(q.calls), promiseBatch)
-		requests := slices.Clone(q.requests[:n])
-		calls := slices.Clone(q.calls[:n])
-		q.requests = slices.Delete(q.requests, 0, n)
-		q.calls = slices.Delete(q.calls, 0, n)
-		q.isBusy = n > 0
-		q.mu.Unlock()
+		calls, requests := q.take()
 		if len(calls) == 0 {
 			return
 		}
-		for i, o := range s.Replica.PromiseAll(requests) {
-			if !requests[i].Releases {
-				calls[i].observePromise(o.Err)
-				calls[i].Deliver(Reply{Current: o.Current, Err: o.Err})
+		outcomes := s.Replica.PromiseAll(requests)
+		for _, call := range calls {
+			n := len(call.requests)
+			if call.answer != nil {
+				call.answer(outcomes[:n:n], nil)
 			}
+			outcomes = outcomes[n:]
 		}
 	}
+}
+
+// take removes the next batch from the queue. If the queue is empty, the caller must stop working.
+func (q *ownPromises) take() (calls []ownPromiseCall, requests []kv.PromiseRequest) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := 0
+	for ; n < len(q.calls) && len(requests) < promiseBatch; n++ {
+		requests = append(requests, q.calls[n].requests...)
+	}
+	calls = slices.Clone(q.calls[:n])
+	q.calls = slices.Delete(q.calls, 0, n)
+	q.queued -= len(requests)
+	q.isBusy = n > 0
+	return calls, requests
 }

@@ -11,54 +11,35 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// probe asks a majority for the newest version of each key in a batch of plain writes. It is the query
+// Probe asks a majority for the newest version of each key in a batch of plain writes. It is the query
 // phase of ABD (Attiya, Bar-Noy and Dolev, 1995), shared by the whole batch. It reads only the replicas'
 // indexes, and in a cluster of three it sends one message, to the nearest peer.
-type probe struct {
+type Probe struct {
 	Request
-	keys   []string
-	newest []version.Timestamp // for each key
+	keys []string
+	// Newest has the highest timestamp that was reported for each key.
+	Newest []version.Timestamp
+	// Confirmed is true if a majority has replied. Newest is then at least the timestamp of every write
+	// that had completed when the probe started.
+	Confirmed bool
+	// MaySend is true if the writes may be sent, even if their versions are not confirmed.
+	MaySend bool
 }
 
-// sendProbed runs a probe for writes without a version, and then sends them. If the probe fails, the
-// writes fail without having been sent.
-func (w *Writer) sendProbed(batch []*queuedWrite, t *turn) {
-	p := &probe{
-		Request: w.sender.NewRequest(OpGet, quorum.LevelQuorum),
-		keys:    make([]string, len(batch)), newest: make([]version.Timestamp, len(batch)),
+// Probe runs a probe for keys. It returns at the deadline at the latest.
+func (s *Sender) Probe(keys []string, deadline time.Time) *Probe {
+	p := &Probe{
+		Request: s.NewRequest(OpGet, quorum.LevelQuorum),
+		keys:    keys,
+		Newest:  make([]version.Timestamp, len(keys)),
 	}
-	for i, next := range batch {
-		p.keys[i] = next.record.Key
-	}
-	result := probeResult{confirmed: p.run(batch[0].stamp.deadline), ended: time.Now()}
-	result.maySend = result.confirmed || p.isDegraded()
-	for _, vote := range p.Votes {
-		if vote.State == quorum.Pending || vote.State == quorum.Silent {
-			result.unanswered = append(result.unanswered, vote.ID)
-		}
-	}
-	stamped := batch[:0]
-	for i, next := range batch {
-		next.record.Version = next.stamp.set(p.newest[i], &result)
-		if next.record.Version.IsZero() {
-			p.reject(next)
-			continue
-		}
-		for j := range next.calls {
-			next.calls[j].Sent = result.ended
-		}
-		if w.admitLocal(next) {
-			stamped = append(stamped, next)
-		}
-	}
-	if len(stamped) == 0 {
-		t.cancel()
-	}
-	w.send(stamped, time.Time{}, t)
+	p.Confirmed = p.run(deadline)
+	p.MaySend = p.Confirmed || p.isDegraded()
+	return p
 }
 
 // run reports whether a majority replied before the deadline.
-func (p *probe) run(deadline time.Time) (confirmed bool) {
+func (p *Probe) run(deadline time.Time) (confirmed bool) {
 	ctx := context.Background()
 	if p.BeginGather(ctx, p) {
 		return true
@@ -81,7 +62,7 @@ func (p *probe) run(deadline time.Time) (confirmed bool) {
 // isDegraded reports whether a live replica can store writes but cannot serve the probe, because it
 // is catching up or has a corrupt record. The writes are then sent with unconfirmed versions, so
 // that they stay available.
-func (p *probe) isDegraded() bool {
+func (p *Probe) isDegraded() bool {
 	view := p.Quorum().View
 	isCatchingUp := func(m quorum.Member) bool { return m.Live && !m.Synced && view.Counts(m.ID) }
 	cannotServe := func(vote Vote) bool {
@@ -90,20 +71,26 @@ func (p *probe) isDegraded() bool {
 	return slices.ContainsFunc(view.Members, isCatchingUp) || slices.ContainsFunc(p.Votes, cannotServe)
 }
 
-// reject ends the calls of a write that is not sent. Replicas that failed the probe fail the write for
-// the same reason.
-func (p *probe) reject(write *queuedWrite) {
-	for _, call := range write.calls {
-		got := Reply{Unsent: true}
-		if i := p.began.IndexOf(call.ID); i != quorum.NotFound {
-			got.Err = p.Votes[i].Err
+// isUnanswered reports whether the replica with the given id was asked and has not replied. p may be nil.
+func (p *Probe) isUnanswered(id string) bool {
+	if p == nil {
+		return false
+	}
+	vote := p.voteByID(id)
+	return vote != nil && (vote.State == quorum.Pending || vote.State == quorum.Silent)
+}
+
+// FailLike marks the replicas that have failed a probe as failed for the same reason.
+func (r *Request) FailLike(p *Probe) {
+	for i := range r.Votes {
+		if probed := p.voteByID(r.Votes[i].ID); probed != nil && probed.Err != nil {
+			r.Votes[i].SetResult(probed.Err)
 		}
-		call.Deliver(got)
 	}
 }
 
 // AskLocal implements Query.
-func (p *probe) AskLocal(string) Reply {
+func (p *Probe) AskLocal(string) Reply {
 	store := p.sender.Replica.Store
 	outcomes := make([]kv.Outcome, len(p.keys))
 	for i, key := range p.keys {
@@ -123,10 +110,10 @@ func (p *probe) AskLocal(string) Reply {
 }
 
 // AskCache implements Query. The index of the store is always in memory.
-func (p *probe) AskCache() (got Reply, known bool) { return p.AskLocal(""), true }
+func (p *Probe) AskCache() (got Reply, known bool) { return p.AskLocal(""), true }
 
 // AskPeer implements Query.
-func (p *probe) AskPeer(_ context.Context, vote *Vote) { p.lookupAll(vote, p.keys, firstFailure) }
+func (p *Probe) AskPeer(_ context.Context, vote *Vote) { p.lookupAll(vote, p.keys, firstFailure) }
 
 // firstFailure returns the first error of a lookup. A key without a record is not an error.
 func firstFailure(outcomes []kv.Outcome) error {
@@ -139,17 +126,17 @@ func firstFailure(outcomes []kv.Outcome) error {
 }
 
 // HandleReply implements Query.
-func (p *probe) HandleReply(vote *Vote, got Reply) {
+func (p *Probe) HandleReply(vote *Vote, got Reply) {
 	vote.SetResult(got.Err)
 	if got.Err != nil {
 		return
 	}
 	for i := range got.Outcomes {
-		if t := got.Outcomes[i].Current.Version.Timestamp; t.Compare(p.newest[i]) > 0 {
-			p.newest[i] = t
+		if t := got.Outcomes[i].Current.Version.Timestamp; t.Compare(p.Newest[i]) > 0 {
+			p.Newest[i] = t
 		}
 	}
 }
 
 // Repair implements Query. A probe repairs nothing.
-func (p *probe) Repair() (done bool) { return true }
+func (p *Probe) Repair() (done bool) { return true }

@@ -50,7 +50,6 @@ type Request struct {
 	Votes []Vote
 	// view is the View as of the last call of Quorum, and began is the View at the start.
 	view, began *quorum.View
-	stamp       *Stamp // of a plain write, until isProbing finds that it was sent
 	inbox       *inbox // allocated by the first call
 
 	TransferTime time.Duration // extra time for a large value, see kv.TransferTime
@@ -61,7 +60,6 @@ type Request struct {
 	SendUntil time.Time
 	timer     *time.Timer // fires at wake; nil until the request has to wait
 	wake      time.Time
-	notBefore time.Time // the earliest wake, see probeCheck
 }
 
 // Deadline is when a request stops waiting for replicas, by the monotonic clock and by the wall
@@ -87,18 +85,16 @@ type Reply struct {
 	// have been sent twice.
 	Sent            *kv.Record
 	MaybeDuplicated bool
-	// Unsent is true if the record was sent to no replica, because its probe failed.
-	Unsent   bool
-	Range    *kv.RangeResult // for a list
-	Seen     *seen.Set       // for a backup; nil if it equals this node's seen set
-	Outcomes []kv.Outcome    // for a call with several keys or records
-	Err      error
+	Range           *kv.RangeResult // for a list
+	Seen            *seen.Set       // for a backup; nil if it equals this node's seen set
+	Outcomes        []kv.Outcome    // for a call with several keys or records
+	Err             error
 }
 
 // isAck reports whether the reply is a plain acknowledgement, which need not be handled
 // immediately.
 func (r *Reply) isAck() bool {
-	return r.Err == nil && !r.Unsent && (r.Sent == nil || r.Current.Version == r.Sent.Version)
+	return r.Err == nil && (r.Sent == nil || r.Current.Version == r.Sent.Version)
 }
 
 // NewRequest returns a request that has not contacted any replica yet.
@@ -106,7 +102,11 @@ func (r *Reply) isAck() bool {
 // Replicas whose disks cannot store a write count as failed from the start. A level that needs them
 // is therefore rejected before any other replica has stored the write.
 func (s *Sender) NewRequest(op string, level quorum.Level) Request {
-	view := s.Replica.Members.View()
+	return s.newRequestIn(s.Replica.Members.View(), op, level)
+}
+
+// newRequestIn is NewRequest for a request that began in the given View.
+func (s *Sender) newRequestIn(view *quorum.View, op string, level quorum.Level) Request {
 	r := Request{
 		sender:         s,
 		Op:             op,
@@ -166,6 +166,14 @@ func (r *Request) VoteOf(member int) *Vote {
 		return nil
 	}
 	return &r.Votes[member]
+}
+
+// voteByID returns the vote of a node, or nil if that node is not part of the request.
+func (r *Request) voteByID(id string) *Vote {
+	if i := r.began.IndexOf(id); i != quorum.NotFound {
+		return &r.Votes[i]
+	}
+	return nil
 }
 
 // StateOf returns the state of a member's replica.
@@ -360,6 +368,27 @@ func (r *Request) CheckStart() error {
 		return r.QuorumError("", nil)
 	}
 	return r.QuorumError(kv.WrittenNo, nil)
+}
+
+// CanStartWrite reports whether CheckStart would accept any write at the given level, because enough
+// members are live and all their disks have space. It is much cheaper than a Request.
+func (s *Sender) CanStartWrite(level quorum.Level) bool {
+	q := quorum.Rule{View: s.Replica.Members.View(), Level: level}
+	if q.CheckReady() != nil {
+		return false
+	}
+	for i := range q.Members {
+		if s.WriteError(&q.Members[i], q.Self, false) != nil {
+			return false
+		}
+	}
+	bestCase := func(member int) quorum.VoteState {
+		if q.CanAsk(member) {
+			return quorum.Pending
+		}
+		return quorum.NotAsked
+	}
+	return q.Evaluate(bestCase) != quorum.VoteLost
 }
 
 // HasPreempted reports whether some replica was preempted, see Vote.IsPreempted.

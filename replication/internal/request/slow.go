@@ -1,8 +1,10 @@
 package request
 
 import (
+	"slices"
 	"time"
 
+	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/quorum"
 )
 
@@ -19,17 +21,18 @@ func (s *Sender) observeWrite(id string, took time.Duration) {
 	s.writeTimes.observe(id, max(0, took-s.roundTrips.of(id)))
 }
 
-// observePromise counts a slow promise as a write, so that a proposer that is stuck behind a slow arbiter
+// observePromises counts slow promises as a write, so that a proposer that is stuck behind a slow arbiter
 // learns to avoid it. A fast promise proves nothing, because most promises need no sync.
-func (c PendingCall) observePromise(err error) {
-	if took := time.Since(c.Sent); err == nil && took >= minSlowWrite {
-		c.sender.observeWrite(c.ID, took)
+func (s *Sender) observePromises(id string, sent time.Time, outcomes []kv.Outcome) {
+	isGranted := func(o kv.Outcome) bool { return o.Err == nil }
+	if took := time.Since(sent); took >= minSlowWrite && slices.ContainsFunc(outcomes, isGranted) {
+		s.observeWrite(id, took)
 	}
 }
 
 // isSlow reports whether the member with the given index has a slow disk.
-func (r *Request) isSlow(q quorum.Rule, member int) bool {
-	times := &r.sender.writeTimes
+func (s *Sender) isSlow(q quorum.Rule, member int) bool {
+	times := &s.writeTimes
 	own := times.of(q.Members[member].ID)
 	if own < minSlowWrite {
 		return false
@@ -40,10 +43,10 @@ func (r *Request) isSlow(q quorum.Rule, member int) bool {
 }
 
 // HasSlowMember reports whether a live member has a much slower disk than a majority.
-func (r *Request) HasSlowMember() bool {
-	q := r.Quorum()
+func (s *Sender) HasSlowMember() bool {
+	q := quorum.Rule{View: s.Members().View(), Level: quorum.LevelQuorum}
 	for i := range q.Members {
-		if q.CanAsk(i) && r.isSlow(q, i) {
+		if q.CanAsk(i) && s.isSlow(q, i) {
 			return true
 		}
 	}

@@ -1,0 +1,65 @@
+package coordinator
+
+import (
+	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/request"
+)
+
+// share is the place of one write in a shared round, which serves the writes of many keys with one query
+// and one request.Multicall for their records:
+//
+//	plain writes ──▶ lane ──▶ probe ────▶ versions ───────────▶ records ──▶ done
+//	updates ───────▶ lane ──▶ prepare ──▶ confirm the trials ──▶ records ──▶ done
+//	                             │                                  │
+//	                             └──── unusual or late replies ─────┴──▶ the write continues on its own
+//
+// A write that continues on its own receives the replies to the messages that the round has sent for it,
+// so the round needs no retries and no error handling.
+//
+// The round owns the share until it closes done.
+type share struct {
+	record kv.Record
+	level  quorum.Level
+	done   chan struct{}
+
+	// sent is the call that has carried the record, which is its message number index. It is nil if the
+	// record was not sent.
+	sent  *request.Multicall
+	index int
+	// isStored is true if the record has met its level.
+	isStored bool
+}
+
+func (s *share) size() int { return len(s.record.Value) }
+
+// newSharedLane returns a lane that passes each batch to run, in a new goroutine.
+func newSharedLane[T interface{ size() int }](run func([]T, *request.Turn)) *request.Lane[T] {
+	return request.NewLane(T.size, func(batch []T, t *request.Turn) { go run(batch, t) })
+}
+
+// sendShares sends the records of a round, and waits for the level of the first one. Those with another
+// level continue on their own. sendShares returns nil if there are no records.
+func (c *Coordinator) sendShares(shares []*share, options request.WriteOptions) *request.Multicall {
+	if len(shares) == 0 {
+		options.Turn.Cancel()
+		return nil
+	}
+	records := make([]kv.Record, len(shares))
+	for i, s := range shares {
+		records[i] = s.record
+	}
+	options.Level = shares[0].level
+	sent := c.sender.WriteAll(records, options)
+	for i, s := range shares {
+		s.sent = sent
+		s.index = i
+		s.isStored = s.level == options.Level && sent.IsStored(i)
+	}
+	return sent
+}
+
+// follow returns a request that receives the replies to the record.
+func (s *share) follow() request.Request {
+	return s.sent.Follow(s.index, opFor(s.record.Deleted), s.level)
+}

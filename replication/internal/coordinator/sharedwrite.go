@@ -1,0 +1,112 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/internal/request"
+	"github.com/protocol7/snakes/replication/version"
+)
+
+// sharedWrite is a probed write in a shared round. The round sets the version of its record.
+type sharedWrite struct {
+	share
+	// follows and clientDeadline are those of the write, and deadline is that of its request.
+	follows        version.Version
+	clientDeadline kv.Deadline
+	deadline       time.Time
+
+	probe *request.Probe
+	err   error // why the record got no version although the probe allowed it
+}
+
+// joinRound queues the write for the next shared round.
+func (w *write) joinRound() {
+	w.shared = &sharedWrite{
+		share:          share{record: w.record, level: w.Level, done: make(chan struct{})},
+		follows:        w.follows,
+		clientDeadline: w.clientDeadline,
+		deadline:       w.Deadline.At,
+	}
+	w.c.sender.Running.Add(1) // the round continues if the caller leaves
+	w.c.sharedWrites.Enqueue(w.shared)
+}
+
+// runWriteRound probes the keys of a batch, and sends the records with versions above the results. If
+// the probe fails, nothing is sent.
+func (c *Coordinator) runWriteRound(batch []*sharedWrite, t *request.Turn) {
+	keys := make([]string, len(batch))
+	for i, s := range batch {
+		keys[i] = s.record.Key
+	}
+	probe := c.sender.Probe(keys, batch[0].deadline)
+	probed := time.Now()
+	stamped := make([]*share, 0, len(batch))
+	for i, s := range batch {
+		s.probe = probe
+		if !probe.MaySend || !probed.Before(s.deadline) {
+			continue
+		}
+		v := c.rootVersion(s.record.Key, probe.Newest[i], s.follows)
+		s.record.Version, s.err = c.checkVersionInTime(v, s.clientDeadline)
+		if s.err == nil {
+			stamped = append(stamped, &s.share)
+		}
+	}
+	c.sendShares(stamped, request.WriteOptions{Probe: probe, Turn: t})
+	for _, s := range batch {
+		close(s.done)
+	}
+	c.sender.Running.Add(-len(batch))
+}
+
+// awaitRound waits for the shared round, and returns true if the write has met its level there.
+// Otherwise the write has a request of its own afterwards, and w.err is set if it has failed.
+func (w *write) awaitRound(ctx context.Context) (receipt kv.Receipt, isDone bool) {
+	var retries transientRetry
+	for {
+		s := w.shared
+		if !awaitClosed(ctx, s.done) {
+			w.restart()
+			w.err = w.QuorumError(kv.WrittenUnknown, ctx.Err())
+			return kv.Receipt{}, false
+		}
+		if s.isStored {
+			w.c.replica.Conflicts.RecordMajority(s.record.Version)
+			return s.sent.Receipt(s.record.Version), true
+		}
+		if s.sent != nil {
+			w.record.Version = s.record.Version
+			w.confirmed = s.probe.Confirmed
+			w.continueAs(s.follow())
+			return kv.Receipt{}, false
+		}
+		w.restart()
+		w.FailLike(s.probe)
+		missed := w.QuorumError(kv.WrittenNo, s.err)
+		if !retries.shouldRetry(ctx, w.c, w.Began, missed) {
+			w.err = missed
+			return kv.Receipt{}, false
+		}
+		w.joinRound()
+	}
+}
+
+// awaitClosed waits until done is closed or ctx is done, and reports whether done is closed.
+func awaitClosed(ctx context.Context, done chan struct{}) bool {
+	if ctx.Done() == nil {
+		<-done
+		return true
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
+}
