@@ -56,6 +56,7 @@ func countIncrements(t *testing.T, with setup, ids string) (count int64) {
 // The arbiter of the key is a.
 func TestOneSlowDiskDoesNotSetThePaceOfAContendedKey(t *testing.T) {
 	for _, test := range []struct{ name, slow, clients string }{
+		{"one client at a time", "c", "a"},
 		{"one coordinator", "c", "aaaa"},
 		{"two coordinators", "c", "aabb"},
 		{"slow arbiter", "a", "bbcc"},
@@ -71,13 +72,18 @@ func TestOneSlowDiskDoesNotSetThePaceOfAContendedKey(t *testing.T) {
 	}
 }
 
-func TestAnUncontendedUpdateStillWaitsForASlowDisk(t *testing.T) {
+func TestOnlyTheDefaultLevelOfAnUpdateSkipsASlowDisk(t *testing.T) {
 	inCluster(t, "abc", withSlowDisks("c", 200*time.Millisecond), func(t *testing.T, cl cluster) {
-		for range 10 {
-			receipt, err := cl["a"].PutIf(t.Context(), "k", nil, "", replication.LevelDefault, func(replication.Meta) bool { return true })
-			if err != nil || receipt.Acks != 3 {
-				t.Fatalf("got %d acknowledgements and error %v, want 3", receipt.Acks, err)
+		wantReceipt(t, cl["a"].mustPut(t, "k", "", replication.LevelDefault), "3/3") // measures the disks
+		for level, want := range map[replication.Level]string{replication.LevelDefault: "2/3", replication.LevelAll: "3/3"} {
+			value := level.String()
+			receipt, err := cl["a"].PutIf(t.Context(), "k", []byte(value), "", level, func(replication.Meta) bool { return true })
+			if err != nil {
+				t.Fatal(err)
 			}
+			wantReceipt(t, receipt, want)
+			time.Sleep(time.Second)
+			cl.wantHeld(t, "k", value, "abc")
 		}
 	})
 }

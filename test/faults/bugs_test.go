@@ -172,7 +172,7 @@ var bugs = []bug{
 		patch: patch{
 			file: "replication/internal/coordinator/updatequeue.go",
 			old:  "return applyAll(updates, ",
-			new:  "updates, _ = c.updates.snapshot(t)\nreturn applyAll(updates, ",
+			new:  "updates = c.updates.snapshot(t)\nreturn applyAll(updates, ",
 		},
 		causes: []history.Anomaly{history.NotLinearizable},
 		fault:  "inbound packets delayed", within: 120, plain: "m",

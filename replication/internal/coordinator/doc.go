@@ -10,6 +10,8 @@
 //     probed or optimistic, see write.
 //   - update: an operation that computes the next record from the current one. A proposer commits
 //     it by consensus.
+//   - shared round: one query and one batch of records for the plain writes, or the updates, of many
+//     keys. A write with unusual replies continues on its own, see share.
 //   - committed: stored by a majority.
 //   - preempted: rejected by a replica that has a newer record or has promised a higher ballot.
 //

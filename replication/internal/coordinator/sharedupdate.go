@@ -38,7 +38,7 @@ func (p *proposer) canShare(u *update, follows version.Version) bool {
 		return false // higher levels wait for replicas that were preempted, see awaitPreempted
 	}
 	now := time.Now()
-	if p.deadline.At.Sub(now) < request.MinSharedTime || !c.sender.CanStartWrite(p.level) || c.sender.HasSlowMember() {
+	if p.deadline.At.Sub(now) < request.MinSharedTime || !c.sender.CanStartWrite(p.level) {
 		return false
 	}
 	if u.trial.base.Version == follows && now.Sub(u.trial.at) <= maxTrialAge {
@@ -106,7 +106,8 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 		requests[i] = kv.PromiseRequest{Key: s.record.Key, Version: s.ballot}
 		hasRival = hasRival || c.hasRival(s.base.Version)
 	}
-	promises := c.sender.PrepareAll(requests, hasRival)
+	skipsSlow := c.sender.HasSlowMember()
+	promises := c.sender.PrepareAll(requests, request.PrepareOptions{AskAll: hasRival, SkipsSlow: skipsSlow})
 	decided := time.Now()
 	options := request.WriteOptions{Turn: t}
 	confirmed := batch[:0]
@@ -121,6 +122,9 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 		}
 		if options.Until.IsZero() || s.deadline.Before(options.Until) {
 			options.Until = s.deadline
+		}
+		if skipsSlow {
+			s.level = quorum.LevelQuorum // slow members still get the record
 		}
 		confirmed = append(confirmed, s)
 		shares = append(shares, &s.share)

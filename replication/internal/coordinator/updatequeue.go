@@ -59,13 +59,11 @@ func (q *updateQueue) add(u *update) (isFirst bool) {
 	return isFirst
 }
 
-// snapshot returns the updates that are queued for a target now, and whether several clients have been
-// waiting for it.
-func (q *updateQueue) snapshot(t target) (updates []*update, isHot bool) {
+// snapshot returns the updates that are queued for a target now.
+func (q *updateQueue) snapshot(t target) []*update {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	b := q.byTarget[t]
-	return b.updates, max(len(b.updates), b.clients) > 1
+	return q.byTarget[t].updates
 }
 
 // maxGather limits the pause between two rounds on a hot key.
@@ -204,7 +202,7 @@ func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
 	p.isOverdue = func() bool { return slices.ContainsFunc(updates, (*update).isOverdue) }
 	p.beforePrepare = func() {
 		isFirst := updates == nil
-		updates, p.isHot = c.updates.snapshot(t)
+		updates = c.updates.snapshot(t)
 		if isFirst && len(updates) == 1 && !updates[0].skipsRead {
 			p.only = updates[0]
 		}

@@ -76,16 +76,25 @@ func (l *leg) reply(position int) Reply {
 	return writeReply(l.records, l.outcomes, l.err, position)
 }
 
-// PrepareAll sends prepare messages to the nearest majority, or to all members if askAll is true. It
-// waits for at most HedgeAfter. requests must not be modified afterwards.
-func (s *Sender) PrepareAll(requests []kv.PromiseRequest, askAll bool) *Multicall {
+// PrepareOptions are the options of PrepareAll.
+type PrepareOptions struct {
+	// AskAll selects all members instead of the nearest majority.
+	AskAll bool
+	// SkipsSlow is Request.SkipsSlow.
+	SkipsSlow bool
+}
+
+// PrepareAll sends prepare messages to at least a majority. It waits for at most HedgeAfter. requests
+// must not be modified afterwards.
+func (s *Sender) PrepareAll(requests []kv.PromiseRequest, options PrepareOptions) *Multicall {
 	m := &Multicall{r: s.NewRequest(OpDelete, quorum.LevelQuorum)} // a promise needs little space
 	m.r.Deadline = s.DeadlineIn(HedgeAfter)
+	m.r.SkipsSlow = options.SkipsSlow
 	ask := func(vote *Vote) {
 		_, answer := m.begin(vote)
 		s.prepare(vote.ID, requests, answer)
 	}
-	if askAll {
+	if options.AskAll {
 		m.r.AskAll(ask)
 	}
 	m.await(func() { m.r.AskNearest(ask) })
