@@ -72,21 +72,19 @@ func (s *Store) RefuseConflicts(isConflict func(loser, winner version.Version) b
 
 func noConflict(_, _ version.Version) bool { return false }
 
-// stackCapacity is the capacity of slices that are allocated on the stack.
-const stackCapacity = 16
-
 // applyBatch applies records and fills in outcomes. With ignorePromises, it accepts records below a
 // promise.
 func (s *Store) applyBatch(records []replication.Record, outcomes []replication.Outcome, ignorePromises bool) {
-	keys := make([]string, 0, len(records))
+	p := applyPlans.Get().(*applyPlan)
+	defer p.release()
+	p.records = records
+	p.outcomes = outcomes
+	p.ignorePromises = ignorePromises
 	for i := range records {
 		outcomes[i].Err = validateRecord(&records[i])
-		if outcomes[i].Err == nil {
-			keys = append(keys, records[i].Key)
-		}
+		p.keys = append(p.keys, records[i].Key)
+		p.writes = append(p.writes, pendingWrite{})
 	}
-	slices.Sort(keys)
-	keys = slices.Compact(keys)
 
 	err := s.beginOperation()
 	if err == nil {
@@ -102,25 +100,21 @@ func (s *Store) applyBatch(records []replication.Record, outcomes []replication.
 		}
 		return
 	}
-	s.keyLocks.lockKeys(keys...)
-	defer s.keyLocks.unlockKeys(keys...)
-	p := applyPlan{
-		records: records, outcomes: outcomes, keys: keys, ignorePromises: ignorePromises,
-		writes: make([]pendingWrite, len(keys)), toWrite: make([]*pendingWrite, 0, len(keys)),
-	}
-	s.planWrites(&p)
+	p.lock = s.keyLocks.lock(p.keys...)
+	defer p.lock.unlock()
+	s.planWrites(p)
 	s.rejectWithoutSpace(p.toWrite)
-	if err := s.logDrops(keys...); err != nil {
+	if err := s.logDrops(p.keys...); err != nil {
 		for _, w := range p.toWrite {
 			w.err = err
 		}
 	}
-	s.logWrites(&p)
+	s.logWrites(p)
 	for i := range records {
 		if outcomes[i].Err != nil {
 			continue
 		}
-		if w := p.writeOf(records[i].Key); w.err != nil {
+		if w := p.writeOf(i); w.err != nil {
 			outcomes[i] = replication.Outcome{Err: w.err}
 		}
 	}
@@ -139,21 +133,29 @@ func (w *pendingWrite) loggedBytes() int { return len(w.record.Value) - len(w.re
 
 // applyPlan holds the state of one applyBatch call.
 type applyPlan struct {
-	records  []replication.Record
-	outcomes []replication.Outcome // of each record; valid only if its write succeeds
-	// keys lists the keys of the valid records, sorted and without duplicates.
-	keys           []string
+	records        []replication.Record
+	outcomes       []replication.Outcome // of each record; valid only if its write succeeds
+	keys           []string              // of each record
+	lock           *keyLock              // of keys
 	ignorePromises bool
-	writes         []pendingWrite // one for each of keys
+	writes         []pendingWrite // one for each record; only the first of each key is used
 	// toWrite has the writes with a record, in the order in which their keys first occur.
 	toWrite []*pendingWrite
 }
 
-// writeOf returns the write of key, which must be one of p.keys.
-func (p *applyPlan) writeOf(key string) *pendingWrite {
-	i, _ := slices.BinarySearch(p.keys, key)
-	return &p.writes[i]
+var applyPlans = sync.Pool{New: func() any { return new(applyPlan) }}
+
+// release returns p to the pool.
+func (p *applyPlan) release() {
+	clear(p.keys)
+	clear(p.writes) // they refer to the caller's records
+	clear(p.toWrite)
+	*p = applyPlan{keys: p.keys[:0], writes: p.writes[:0], toWrite: p.toWrite[:0]}
+	applyPlans.Put(p)
 }
+
+// writeOf returns the write of the key of record i.
+func (p *applyPlan) writeOf(i int) *pendingWrite { return &p.writes[p.lock.first[i]] }
 
 // markedEarlier reports whether the batch marks the dot of record i as seen before it reaches that
 // record. The history has those dots only after the batch is durable.
@@ -175,7 +177,7 @@ func (s *Store) planWrites(p *applyPlan) {
 			continue
 		}
 		r := &p.records[i]
-		w := p.writeOf(r.Key)
+		w := p.writeOf(i)
 		var current index.Entry
 		exists := w.record != nil
 		if exists {
@@ -290,7 +292,7 @@ func (s *Store) supersededVersions(p *applyPlan) (dots []version.Version, indexe
 			continue
 		}
 		v := p.records[i].Version
-		if w := p.writeOf(p.records[i].Key); w.record != nil && (w.err != nil || w.record.Version == v) {
+		if w := p.writeOf(i); w.record != nil && (w.err != nil || w.record.Version == v) {
 			continue
 		}
 		if !s.history.contains(v) {

@@ -220,3 +220,25 @@ func benchmarkReplay(b *testing.B, keys int) {
 	}
 	closeAsKilled(b, s)
 }
+
+// BenchmarkApplyPipelined applies batches as a replica receives them from pipelining clients. The
+// time is per record.
+func BenchmarkApplyPipelined(b *testing.B) {
+	s := benchmarkStore(b)
+	batch := make([]replication.Record, 200)
+	keys := make([]string, 2000)
+	for i := range keys {
+		keys[i] = fmt.Sprint("9/k:", i)
+	}
+	value := bytes.Repeat([]byte("v"), 256)
+	for n := 0; b.Loop(); n++ {
+		key := keys[pseudoRandom(n, len(keys))]
+		batch[n%len(batch)] = replication.Record{Key: key, Version: at(n + 1), ContentType: "text/plain", Value: value}
+		if (n+1)%len(batch) > 0 {
+			continue
+		}
+		if err := s.Apply(batch)[0].Err; err != nil {
+			b.Fatal(err)
+		}
+	}
+}

@@ -46,8 +46,8 @@ func (s *Store) Drop(key string, v version.Version) (bool, error) {
 	}
 	defer s.endOperation()
 	s.waitForFlush()
-	s.keyLocks.lockKeys(key)
-	defer s.keyLocks.unlockKeys(key)
+	lock := s.keyLocks.lock(key)
+	defer lock.unlock()
 	if err := s.volume.failure(); err != nil {
 		return false, err
 	}

@@ -117,8 +117,8 @@ func (s *Store) relogJournalOnly(upto uint64) error {
 var errPostponed = errors.New("checkpoint postponed: the journal is temporarily unreadable")
 
 func (s *Store) relogRecord(key string, upto uint64) error {
-	s.keyLocks.lockKeys(key) // so that later writes of the key come later in the journal, too
-	defer s.keyLocks.unlockKeys(key)
+	lock := s.keyLocks.lock(key) // so that later writes of the key come later in the journal, too
+	defer lock.unlock()
 	u := s.dirty.get(key)
 	if u == nil || u.failure == nil || u.at.Segment > upto {
 		return nil

@@ -98,7 +98,7 @@ func TestADropIsNotReloggedDuringAWriteOfItsKey(t *testing.T) {
 	files.on = failsWith(syscall.EACCES, isStep("remove", keyPath("foo")))
 	must(t, s.flush())
 	u := s.dirty.get("foo")
-	s.keyLocks.lockKeys("foo") // as the write does
+	lock := s.keyLocks.lock("foo") // as the write does
 	var relog sync.WaitGroup
 	relog.Go(func() {
 		if err := s.relogRecord("foo", u.at.Segment); err != nil {
@@ -109,7 +109,7 @@ func TestADropIsNotReloggedDuringAWriteOfItsKey(t *testing.T) {
 	if s.dirty.get("foo") != u {
 		t.Error("it was relogged during the write")
 	}
-	s.keyLocks.unlockKeys("foo")
+	lock.unlock()
 	if relog.Wait(); s.dirty.get("foo") == u {
 		t.Error("it was not relogged")
 	}

@@ -2,7 +2,6 @@ package disk
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -69,21 +68,17 @@ func (s *Store) Promise(key string, b version.Version) (replication.Meta, error)
 // promise.
 func (s *Store) PromiseAll(requests []replication.PromiseRequest) []replication.Outcome {
 	outcomes := make([]replication.Outcome, len(requests))
-	keys := make([]string, 0, len(requests))
+	keys := make([]string, len(requests))
 	for i, f := range requests {
 		outcomes[i].Err = validateRecord(&replication.Record{Key: f.Key, Version: f.Version, Deleted: true})
-		if outcomes[i].Err == nil {
-			keys = append(keys, f.Key)
-		}
+		keys[i] = f.Key
 	}
-	slices.Sort(keys)
-	keys = slices.Compact(keys)
 	err := s.beginOperation()
 	if err == nil {
 		defer s.endOperation()
-		s.keyLocks.lockKeys(keys...)
-		defer s.keyLocks.unlockKeys(keys...)
-		err = s.promises.logPromises(s.planPromises(requests, keys, outcomes))
+		lock := s.keyLocks.lock(keys...)
+		defer lock.unlock()
+		err = s.promises.logPromises(s.planPromises(requests, lock, outcomes))
 	}
 	for i := range outcomes {
 		if outcomes[i].Err == nil && err != nil {
@@ -93,18 +88,18 @@ func (s *Store) PromiseAll(requests []replication.PromiseRequest) []replication.
 	return outcomes
 }
 
-// planPromises fills in the outcomes of the valid requests, and returns those to grant. keys are
-// their keys, sorted and locked.
+// planPromises fills in the outcomes of the valid requests, and returns those to grant. lock has
+// the key of each request.
 func (s *Store) planPromises(
-	requests []replication.PromiseRequest, keys []string, outcomes []replication.Outcome,
+	requests []replication.PromiseRequest, lock *keyLock, outcomes []replication.Outcome,
 ) []replication.PromiseRequest {
 	granted := make([]replication.PromiseRequest, 0, len(requests))
-	planned := make([]version.Version, len(keys)) // the last granted ballot of each key
+	planned := make([]version.Version, len(requests)) // the last granted ballot of each key
 	for i, f := range requests {
 		if outcomes[i].Err != nil {
 			continue
 		}
-		k, _ := slices.BinarySearch(keys, f.Key)
+		k := lock.first[i]
 		promised := planned[k]
 		if promised.IsZero() {
 			promised = s.promises.get(f.Key)
@@ -149,14 +144,13 @@ func (p *promises) forAllKeys() version.Version { return p.get("") } // no promi
 
 // rotate forgets old promises. p.mu is held.
 func (p *promises) rotate() {
-	now := time.Now()
-	passed := now.Sub(p.rotated)
+	passed := time.Since(p.rotated) // reads only the monotonic clock, unlike time.Now
 	if passed < replication.FenceTime {
 		return
 	}
 	p.previous = p.current
 	p.current = promiseGeneration{}
-	p.rotated = now
+	p.rotated = time.Now()
 	if passed >= 2*replication.FenceTime {
 		p.previous = promiseGeneration{}
 	}
@@ -183,8 +177,11 @@ func (p *promises) addPromise(key string, b version.Version) {
 	if b.Compare(p.current.versions[key]) > 0 {
 		p.current.versions[key] = b
 	}
+	if len(p.current.versions) <= maxPromises {
+		return
+	}
 	now := time.Now().UnixNano()
-	if len(p.current.versions) <= maxPromises || now-p.current.floor.Wall < int64(time.Second) {
+	if now-p.current.floor.Wall < int64(time.Second) {
 		return
 	}
 	p.current.floor.Timestamp = version.Timestamp{Wall: now}

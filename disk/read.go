@@ -68,8 +68,8 @@ func (s *Store) getRecord(key string, c *cache) (replication.Record, error) {
 	}
 	// Either a concurrent write replaced the file, or the file is damaged. Locking the key excludes
 	// new writes. A flush can still change the file, but only if the key is dirty.
-	s.keyLocks.lockKeys(key)
-	defer s.keyLocks.unlockKeys(key)
+	lock := s.keyLocks.lock(key)
+	defer lock.unlock()
 	r, err = s.readRecord(key, c)
 	if !errors.Is(err, errReadFailed) {
 		return r, err

@@ -81,9 +81,19 @@ func (h header) appendTo(b []byte) []byte {
 	if h.meta.Ends != 0 {
 		b = strconv.AppendInt(append(b, " ends="...), h.meta.Ends, 10)
 	}
-	b = strconv.AppendQuote(append(b, " type="...), h.contentType)
+	b = appendQuoted(append(b, " type="...), h.contentType)
 	appendHex(b[:sumAt], crc32.Checksum(b[sumAt+9:], castagnoli))
 	return append(b, '\n')
+}
+
+// appendQuoted is strconv.AppendQuote, but faster for text that needs no escapes.
+func appendQuoted(b []byte, text string) []byte {
+	for _, c := range []byte(text) {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' {
+			return strconv.AppendQuote(b, text)
+		}
+	}
+	return append(append(append(b, '"'), text...), '"')
 }
 
 // appendHex appends n as eight hexadecimal digits.

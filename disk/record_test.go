@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -100,4 +101,14 @@ func FuzzUnwrapPayload(f *testing.F) {
 			t.Fatalf("accepted %q, which is written as %q", data, wrapPayload("seen", payload))
 		}
 	})
+}
+
+// Older releases accept only the form that strconv writes.
+func TestContentTypesAreQuotedAsByStrconv(t *testing.T) {
+	for c := range 256 {
+		text := "a" + string([]byte{byte(c)})
+		if got, want := string(appendQuoted(nil, text)), strconv.Quote(text); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
 }

@@ -64,11 +64,11 @@ func (s *Store) relogTombstones(upto uint64) error {
 	return nil
 }
 
-// relogTombstoneBatch relogs those of keys, which are in order, that are still deleted. The keys
-// are locked meanwhile, because a tombstone that is dropped before its new entry would come back.
+// relogTombstoneBatch relogs those of keys that are still deleted. The keys are locked
+// meanwhile, because a tombstone that is dropped before its new entry would come back.
 func (s *Store) relogTombstoneBatch(keys []string) error {
-	s.keyLocks.lockKeys(keys...)
-	defer s.keyLocks.unlockKeys(keys...)
+	lock := s.keyLocks.lock(keys...)
+	defer lock.unlock()
 	var payloads [][]byte
 	for _, key := range keys {
 		if e, found := s.index.Find(key); found && e.Meta.Deleted {
@@ -82,8 +82,8 @@ func (s *Store) relogTombstoneBatch(keys []string) error {
 // format 1 preview, and later releases forgot files that they could not remove. The file is kept
 // until the first checkpoint, because it may be the only copy of the tombstone.
 func (s *Store) verifyDeleted(key string) error {
-	s.keyLocks.lockKeys(key)
-	defer s.keyLocks.unlockKeys(key)
+	lock := s.keyLocks.lock(key)
+	defer lock.unlock()
 	e, _ := s.index.Find(key)
 	if !e.Meta.Deleted || s.dirty.get(key) != nil || s.volume.failure() != nil || s.checkpointCount.Load() == 0 {
 		return nil

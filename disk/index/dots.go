@@ -31,7 +31,10 @@ func (d dotEntry) compare(e dotEntry) int {
 	return cmp.Or(cmp.Compare(d.counter(), e.counter()), cmp.Compare(d.cell, e.cell))
 }
 
-func (d dotEntry) isAfter(e dotEntry) bool { return e.compare(d) < 0 }
+// isAfter is e.compare(d) < 0. Every write calls it about twenty times.
+func (d dotEntry) isAfter(e dotEntry) bool {
+	return e.counter() < d.counter() || e.counter() == d.counter() && e.cell < d.cell
+}
 
 // newDotOrder returns the dots in all, which has an unsorted list for each origin.
 func newDotOrder(all map[uint64][]dotEntry) dotOrder {

@@ -314,15 +314,25 @@ func invokeAt[Q, A any](
 ) (resp A, err error) {
 	e := m.newExchange()
 	defer m.release(e)
-	e.codec = codec{writing: true}
+	buffer := requestBuffers.Get().(*[]byte)
+	e.codec = codec{writing: true, data: (*buffer)[:0]}
 	e.req = req
 	m.codeRequest(&e.codec, &e.req)
 	r := rawRequest{op: m.op, id: id, address: address, body: e.data, maxResponse: m.maxResponse}
+	defer func() {
+		if !r.isPosted && cap(r.body) <= 2*maxPipedBody {
+			*buffer = r.body
+			requestBuffers.Put(buffer)
+		}
+	}()
 	if err := p.send(ctx, &r, &e.codec, func() { m.codeResponse(&e.codec, &e.resp) }); err != nil {
 		return resp, fmt.Errorf("%s at node %s (%s): %w", m.op, id, address, err)
 	}
 	return e.resp, nil
 }
+
+// requestBuffers pools the buffers in which requests are encoded.
+var requestBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // rawRequest is an encoded request to a peer.
 type rawRequest struct {
@@ -330,6 +340,8 @@ type rawRequest struct {
 	body            []byte
 	maxResponse     int64 // limit for the response body, in bytes
 	reserved        int64 // bytes acquired from BodyMemory for the response
+	// isPosted means that net/http has the body. It may read the body even after it has returned.
+	isPosted bool
 }
 
 // send sends a request, points c at the response body, and calls decode if the request succeeded.
@@ -409,6 +421,7 @@ func (p *Client) slotFor(id, op string) *pipelineSlot {
 
 // post sends a request over HTTP and returns the body and status of the response.
 func (p *Client) post(ctx context.Context, r *rawRequest) ([]byte, int, error) {
+	r.isPosted = true
 	request := p.newRequest(ctx, http.MethodPost, r.id, r.address, r.op, bytes.NewReader(r.body))
 	response, err := p.RoundTrip(request) // unlike http.Client, this does not follow redirects
 	if err != nil {
