@@ -140,11 +140,13 @@ func (l *lease) Until() time.Time { return time.Now().Add(l.ends) }
 
 func TestALockHasOneHolder(t *testing.T) {
 	l := &lockers{}
-	first, second := &lease{1, time.Minute}, &lease{2, -time.Second}
+	first, second := &lease{1, time.Minute}, &lease{2, time.Minute}
 	l.recordHolder(first)
 	l.clearHolder(first)
 	l.recordHolder(second)
-	l.recordHolder(&lease{3, time.Minute}) // after the time of the second is over
+	second.ends = -time.Second
+	l.recordHolder(&lease{3, time.Minute})  // after the second has expired
+	l.recordHolder(&lease{2, -time.Second}) // a reply that arrives after its lock has expired
 	if wrong := l.takeViolations(); len(wrong) > 0 {
 		t.Errorf("one after the other: %q", wrong)
 	}

@@ -67,7 +67,11 @@ func (l *lockers) holdLock(ctx context.Context, c *client.Client) {
 func (l *lockers) recordHolder(lock holding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if other := l.holder; other != nil && time.Now().Before(other.Until()) {
+	now := time.Now()
+	if !now.Before(lock.Until()) {
+		return // the reply was so late that another client may rightly hold the lock by now
+	}
+	if other := l.holder; other != nil && now.Before(other.Until()) {
 		l.wrong = append(l.wrong, history.Violationf(history.BrokenLock,
 			"lock %s had two holders, with the fencing tokens %d and %d", l.name, other.Token(), lock.Token()))
 	}
