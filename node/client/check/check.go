@@ -44,8 +44,8 @@ type Config struct {
 	Load int
 	// Round and Recovery are DefaultRound and DefaultRecovery if they are 0.
 	Round, Recovery time.Duration
-	// Redis adds clients that use the Redis protocol for sessions, counters and a lock. Servers
-	// must then be nodes, not HTTP proxies.
+	// Redis adds clients that use the Redis protocol for sessions, counters, messages and a lock.
+	// Servers must then be nodes, not HTTP proxies.
 	Redis bool
 	// Keep is the path of the ledger file. If it is empty, the ledger is only in memory. See
 	// Resume.
@@ -139,7 +139,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	r.members.awaitFirstView(ctx)
 	working, stop := context.WithCancel(ctx)
 	r.ledger.startWriters(working)
-	r.messages.start(working, r.single, r.Config.Prefix, r.Load)
+	r.messages.start(working, r.single, r.endpoints, r.Config.Prefix, r.Load)
 	startLockers(working, r.locks, r.each, r.locks.holdLock)
 	if cfg.Redis {
 		startLockers(working, r.mutex, r.endpoints, r.mutex.holdRedisLock)

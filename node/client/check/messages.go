@@ -19,15 +19,19 @@ const (
 	messagesKept = 4 * messageLimit
 	// publishInterval is the pause between two messages of a publisher at DefaultLoad.
 	publishInterval = 50 * time.Millisecond
+	// pipelineDepth is the number of messages that a publisher sends together over Redis. Only
+	// messages that are in flight together are likely to be reordered.
+	pipelineDepth = 3
 )
 
 // messageID identifies a message, and is its payload.
 type messageID struct{ server, number int }
 
-// publication is a message that has been sent.
+// publication is a message or a pipeline of messages that has been sent.
 type publication struct {
 	started   time.Time
 	succeeded time.Time // zero while the outcome is unknown
+	last      int       // the number of the last message of the same request or pipeline
 }
 
 // subscription is the time between a subscriber's confirmation and its disconnect.
@@ -54,9 +58,12 @@ func newMessages() *messageChecker {
 
 // start runs the clients until ctx is done. They keep retrying if a server does not support pub/sub,
 // because it may be upgraded.
-func (m *messageChecker) start(ctx context.Context, servers []*client.Client, channel string, load int) {
+func (m *messageChecker) start(
+	ctx context.Context, servers []*client.Client, endpoints []history.Endpoint, channel string, load int,
+) {
 	for i, c := range servers {
-		m.work.Go(func() { m.publishAll(ctx, c, i, channel, publishInterval*DefaultLoad/time.Duration(load)) })
+		p := publisher{server: i, client: c, endpoint: endpoints[i], channel: channel}
+		m.work.Go(func() { m.publishAll(ctx, p, publishInterval*DefaultLoad/time.Duration(load)) })
 		m.work.Go(func() {
 			for ; ctx.Err() == nil; pause(ctx, maxRetryPause) {
 				for e := range c.Subscribe(ctx, client.Subscription{Channel: channel, Patience: -1}) {
@@ -67,30 +74,59 @@ func (m *messageChecker) start(ctx context.Context, servers []*client.Client, ch
 	}
 }
 
-func (m *messageChecker) publishAll(
-	ctx context.Context, c *client.Client, server int, channel string, gap time.Duration,
-) {
-	for number := 1; ctx.Err() == nil; number++ {
-		p := m.recordStart(messageID{server, number}, time.Now())
-		limited, cancel := context.WithTimeout(ctx, history.ClientTimeout)
-		_, err := c.Publish(limited, channel, fmt.Append(nil, server, number))
-		cancel()
-		if err != nil {
+// publisher sends messages through one server.
+type publisher struct {
+	server   int
+	client   *client.Client
+	endpoint history.Endpoint
+	channel  string
+}
+
+// send publishes the messages from first to last: a single one over HTTP, and several over Redis.
+func (p publisher) send(ctx context.Context, first, last int) error {
+	if first == last {
+		ctx, cancel := context.WithTimeout(ctx, history.ClientTimeout)
+		defer cancel()
+		_, err := p.client.Publish(ctx, p.channel, fmt.Append(nil, p.server, first))
+		return err
+	}
+	var commands [][]string
+	for number := first; number <= last; number++ {
+		commands = append(commands, []string{"PUBLISH", p.channel, fmt.Sprint(p.server, number)})
+	}
+	return p.endpoint.Pipeline(commands)
+}
+
+// publishAll publishes until ctx is done. If Redis is enabled, it alternates between the protocols.
+func (m *messageChecker) publishAll(ctx context.Context, p publisher, gap time.Duration) {
+	last := 0
+	for turn := 0; ctx.Err() == nil; turn++ {
+		first := last + 1
+		last = first
+		if turn%2 == 1 && p.endpoint.Redis != nil {
+			last += pipelineDepth - 1
+		}
+		sent := m.recordStart(p.server, first, last, time.Now())
+		if p.send(ctx, first, last) != nil {
 			pause(ctx, retryPause)
 			continue
 		}
 		m.mu.Lock()
-		p.succeeded = time.Now()
+		sent.succeeded = time.Now()
 		m.mu.Unlock()
 		pause(ctx, gap)
 	}
 }
 
-func (m *messageChecker) recordStart(id messageID, now time.Time) *publication {
+// recordStart records the messages from first to last, which share the returned publication.
+func (m *messageChecker) recordStart(server, first, last int, now time.Time) *publication {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.published[id] = &publication{started: now}
-	return m.published[id]
+	p := &publication{started: now, last: last}
+	for number := first; number <= last; number++ {
+		m.published[messageID{server, number}] = p
+	}
+	return p
 }
 
 // isOwed reports whether p, which may be nil, is covered by the promise to s.
@@ -113,8 +149,8 @@ func (m *messageChecker) recordEvent(server int, e client.Message, now time.Time
 	}
 }
 
-// checkMessage checks a received message. A message with an unknown outcome may arrive out of order,
-// because its request may still have been waiting when the next one was sent. m.mu must be held.
+// checkMessage checks a received message. A message with an unknown outcome may arrive after those
+// of later requests, because its own request may still have been waiting. m.mu must be held.
 func (m *messageChecker) checkMessage(server int, s *subscription, data []byte) {
 	var id messageID
 	if _, err := fmt.Sscan(string(data), &id.server, &id.number); err != nil {
@@ -127,12 +163,12 @@ func (m *messageChecker) checkMessage(server int, s *subscription, data []byte) 
 	case s.received[id]:
 		m.report(server, history.RepeatedMessage, "received message %d of server %d twice", id.number, id.server)
 		return
-	case id.number < highest && p != nil && !p.succeeded.IsZero():
+	case id.number < highest && p != nil && (!p.succeeded.IsZero() || highest <= p.last):
 		m.report(server, history.RepeatedMessage, "received message %d of server %d after message %d",
 			id.number, id.server, highest)
 		return
 	}
-	// A publisher has the result of each message before it sends the next.
+	// A publisher has the result of each request before it sends the next.
 	for number := id.number - 1; number > highest; number-- {
 		skipped := m.published[messageID{id.server, number}]
 		if skipped == nil || skipped.started.Before(s.confirmed) {

@@ -10,8 +10,8 @@ import (
 )
 
 // In each history, one second passes per step. + publishes the next message successfully, and ? with an
-// unknown outcome. S and D are the subscriber's confirmation and disconnect, and a digit is a message
-// that it receives.
+// unknown outcome. ?? is a pipeline of two such messages. S and D are the subscriber's confirmation
+// and disconnect, and a digit is a message that it receives.
 func TestMessagesAreJudgedByThePromise(t *testing.T) {
 	for steps, want := range map[string]history.Anomaly{
 		"S + 1 + 2":         "",
@@ -19,6 +19,9 @@ func TestMessagesAreJudgedByThePromise(t *testing.T) {
 		"S ? + 2":           "",
 		"S ? + 2 1":         "",
 		"S + + D S + 3":     "",
+		"S ?? 1 2":          "",
+		"S ?? + 3 1":        "",
+		"S ?? 2 1":          history.RepeatedMessage,
 		"S + + 2":           history.LostMessage,
 		"S + 1 + ? + 4":     history.LostMessage,
 		"S + 1 +":           history.LostMessage,
@@ -33,9 +36,10 @@ func TestMessagesAreJudgedByThePromise(t *testing.T) {
 		for step := range strings.FieldsSeq(steps) {
 			now = now.Add(time.Second)
 			switch step {
-			case "+", "?":
-				number++
-				if p := m.recordStart(messageID{0, number}, now); step == "+" {
+			case "+", "?", "??":
+				first := number + 1
+				number += len(step)
+				if p := m.recordStart(0, first, number, now); step == "+" {
 					p.succeeded = now
 				}
 			case "S":

@@ -63,6 +63,30 @@ func (e Endpoint) Do(args ...string) ([]byte, error) {
 	return e.withConn(func(c *redis.Conn) ([]byte, error) { return c.Do(args...) })
 }
 
+// Pipeline sends commands in one write and discards their replies. It returns an error unless all
+// commands have succeeded.
+func (e Endpoint) Pipeline(commands [][]string) error {
+	var request []byte
+	for _, args := range commands {
+		request = redis.AppendCommand(request, args...)
+	}
+	_, err := e.withConn(func(c *redis.Conn) ([]byte, error) {
+		if _, err := c.Write(request); err != nil {
+			return nil, err
+		}
+		var refusal error
+		for range commands {
+			if _, err := c.ReadReply(); isRefusal(err) {
+				refusal = err
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		return nil, refusal
+	})
+	return err
+}
+
 // withConn is Do for any exchange that leaves the connection in its initial state.
 func (e Endpoint) withConn(exchange func(*redis.Conn) ([]byte, error)) ([]byte, error) {
 	c, err := e.takeConn()
