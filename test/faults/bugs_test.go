@@ -303,6 +303,9 @@ func TestEachPlantedBugHasAPlace(t *testing.T) {
 	for _, b := range bugs {
 		patches[b.name] = b.patch
 	}
+	for _, b := range messageBugs {
+		patches[b.name] = b.patch
+	}
 	for _, c := range controls {
 		if c.patch != (patch{}) {
 			patches[c.name] = c.patch

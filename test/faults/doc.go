@@ -100,6 +100,9 @@
 // requires the same of 'snakes check'. Other violations are counted in the log, but neither pass
 // the test nor stop the search.
 //
+// The table messageBugs lists defects of pub/sub that cause a gap, a duplicate or reordering.
+// TestCheckFindsEachPlantedBugInMessages requires that 'snakes check' finds them.
+//
 // A failed request or a slow recovery never counts, because a busy machine causes both. Defects
 // that only affect availability must cause a history.Outage, in which a node fails all
 // default-level writes while it keeps acknowledging quorum writes.
