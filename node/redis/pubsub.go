@@ -26,9 +26,9 @@ var errNoMaster = errors.New("this node cannot name the master")
 
 // CompilePattern returns a function that reports whether a channel matches a Redis glob pattern. It
 // implements pubsub.Config.Compile.
-func CompilePattern(pattern string) func(channel string) bool {
+func CompilePattern(pattern string) pubsub.MatchFunc {
 	compiled := glob.Compile([]byte(pattern), pubsub.MaxChannel)
-	return func(channel string) bool { return compiled.Match([]byte(channel)) }
+	return func(channel string, budget *int64) bool { return compiled.MatchWithin([]byte(channel), budget) }
 }
 
 // subscriptions holds the channels and patterns of a session, and implements command.PubSub.

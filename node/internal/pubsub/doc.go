@@ -47,6 +47,8 @@
 //   - Members of releases before 1.3.0 receive no requests. While one of them is live, publishing
 //     and subscribing fail, because release 1.2.0 confirms some subscriptions that it cannot serve.
 //   - No client sees the channels, messages or counts of another scope.
+//   - Each scope has a budget for matching patterns, because matching holds the Hub's lock and
+//     delays writes that cause keyspace notifications. Subscribers that exceed it are closed.
 //   - Undelivered messages have a memory limit. Above it, the subscribers with the largest backlogs
 //     are closed, and publishers never wait for a subscriber.
 package pubsub

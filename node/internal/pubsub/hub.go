@@ -80,6 +80,10 @@ func (v *View) isQuorum(self string, others []string) bool {
 // SendFunc sends a request to another node and returns the response. The request may arrive twice.
 type SendFunc func(ctx context.Context, id string, request []byte) ([]byte, error)
 
+// MatchFunc reports whether a channel matches a pattern, and subtracts the number of its steps from
+// budget. If budget becomes negative, it may stop, and its result is meaningless.
+type MatchFunc func(channel string, budget *int64) bool
+
 // Config configures a Hub. All fields except OnInternal are required.
 type Config struct {
 	// Self is the id of this node, and Origin a random number that identifies this process.
@@ -89,8 +93,8 @@ type Config struct {
 	View func() *View
 	// SendBatch reaches [Hub.HandleBatch] on another node, and SendQuery [Hub.HandleQuery].
 	SendBatch, SendQuery SendFunc
-	// Compile returns a function that reports whether a channel matches a glob pattern.
-	Compile func(pattern string) func(channel string) bool
+	// Compile compiles a glob pattern.
+	Compile func(pattern string) MatchFunc
 	// MaxPayload is the maximum size of a payload in bytes.
 	MaxPayload int64
 	// Memory is a limit in bytes that applies separately to subscriptions, to undelivered messages
@@ -121,6 +125,7 @@ type Hub struct {
 	lease           *lease             // nil while the node runs no surveys
 	subscribers     map[*Subscriber]struct{}
 	scopes          map[string]*scope
+	budgets         map[string]*matchBudget // by scope; they outlive its subscriptions
 	stats           Stats
 }
 
@@ -146,6 +151,7 @@ func New(cfg Config) *Hub {
 		streams:     make(map[uint64]*stream),
 		subscribers: make(map[*Subscriber]struct{}),
 		scopes:      make(map[string]*scope),
+		budgets:     make(map[string]*matchBudget),
 		stats:       Stats{Disconnects: map[Reason]uint64{Missed: 0, Unverified: 0, RosterChanged: 0, Slow: 0}},
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())

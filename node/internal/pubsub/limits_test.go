@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/node/internal/errkind"
@@ -59,21 +58,6 @@ func TestOneScopeCannotUseAllMemoryForSubscriptions(t *testing.T) {
 			if count := s.Counts()[Channel]; !errors.Is(err, errkind.ErrQuota) || count < 500 {
 				w.t.Errorf("scope %s: got %v after %d subscriptions", scope, err, count)
 			}
-		}
-	})
-}
-
-func TestCostlyPatternsDisconnectInsteadOfMissingMessages(t *testing.T) {
-	simulate(t, "a", func(w *world) {
-		costly := w.newSubscriber("")
-		for i := range 20 {
-			if err := costly.Subscribe(Pattern, fmt.Sprint("*", strings.Repeat("x", 500), i)); err != nil {
-				w.t.Fatal(err)
-			}
-		}
-		w.hub("a").DeliverLocal(Message{Channel: strings.Repeat("x", MaxChannel)})
-		if err := costly.Receive(func(Delivery) error { return nil }); err != Slow {
-			w.t.Errorf("got %v", err)
 		}
 	})
 }

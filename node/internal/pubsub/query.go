@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -66,11 +67,12 @@ func (h *Hub) answer(ctx context.Context, q query) (a answer, err error) {
 		return answer{Counts: h.localCounts(q.Scope, q.Kind, q.Names)}, nil
 	case q.Subject == askNames:
 		matches := h.cfg.Compile(string(q.Pattern))
+		unlimited := int64(math.MaxInt64) // ctx limits this work, which holds no lock
 		for _, name := range h.localNames(q.Scope, q.Kind) {
 			if err := ctx.Err(); err != nil {
 				return answer{}, err
 			}
-			if matches(name) {
+			if matches(name, &unlimited) {
 				a.Names = append(a.Names, []byte(name))
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -78,9 +77,7 @@ func (w *world) restart(id string) {
 	w.hubs[id] = New(Config{
 		Self: id, Origin: w.origins, View: func() *View { return w.view(id) },
 		SendBatch: w.sender(id, true), SendQuery: w.sender(id, false),
-		Compile: func(pattern string) func(string) bool {
-			return func(channel string) bool { matches, _ := path.Match(pattern, channel); return matches }
-		},
+		Compile:    compile,
 		MaxPayload: 1 << 10, Memory: 1 << 20, Log: hclog.NewNullLogger(),
 	})
 	w.mu.Unlock()

@@ -186,7 +186,7 @@ func (s *Subscriber) leave(t *topic) {
 	h.stats.SubscriptionBytes -= size
 	h.stats.Subscriptions--
 	if last == 0 {
-		delete(scope.topics[t.kind], t.name)
+		scope.removeTopic(t)
 	}
 	if scope.bytes == 0 {
 		delete(h.scopes, s.scope)

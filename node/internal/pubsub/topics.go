@@ -9,12 +9,8 @@ import (
 )
 
 const (
-	// maxPatterns limits the distinct patterns of a scope on one node, because each message is
-	// compared with all of them.
+	// maxPatterns limits the distinct patterns of a scope on one node.
 	maxPatterns = 10_000
-	// matchBudget limits the work of matching one message, as the sum of the products of pattern
-	// length and channel length. The subscribers of the remaining patterns are closed.
-	matchBudget = 8 << 20
 	// subscriptionOverhead approximates the memory of a subscription apart from its name.
 	subscriptionOverhead = 192
 	// patternExpansion is the memory of a compiled pattern, per byte of its text.
@@ -23,8 +19,9 @@ const (
 
 // scope holds the subscriptions of the clients that share a key prefix.
 type scope struct {
-	topics [Pattern + 1]map[string]*topic // by kind and name
-	bytes  int64                          // the memory of the subscriptions
+	topics   [Pattern + 1]map[string]*topic // by kind and name
+	patterns patternIndex
+	bytes    int64 // the memory of the subscriptions
 }
 
 // topic is a channel or a pattern that has subscribers on this node.
@@ -32,9 +29,10 @@ type topic struct {
 	kind        Kind
 	name        string
 	subscribers []*Subscriber
-	// prefix and matches are set for a pattern. All matching channels start with prefix.
+	// The fields below are set for a pattern. All matching channels start with prefix.
 	prefix  string
-	matches func(channel string) bool
+	matches MatchFunc
+	index   int // in patternIndex.byPrefix
 }
 
 func subscriptionSize(kind Kind, name string) int64 {
@@ -57,12 +55,14 @@ func (h *Hub) addTopic(scopeName string, kind Kind, name string) *topic {
 	s := h.scopes[scopeName]
 	if s == nil {
 		s = new(scope)
+		s.patterns.budget = h.budgetOf(scopeName)
 		h.scopes[scopeName] = s
 	}
 	t := &topic{kind: kind, name: name}
 	if kind == Pattern {
 		t.prefix = name[:strings.IndexAny(name+"*", `*?[\`)]
 		t.matches = h.cfg.Compile(name)
+		s.patterns.add(t)
 	}
 	if s.topics[kind] == nil {
 		s.topics[kind] = make(map[string]*topic)
@@ -72,7 +72,7 @@ func (h *Hub) addTopic(scopeName string, kind Kind, name string) *topic {
 }
 
 // matchTopics calls visit for each topic that receives m. It returns the subscribers of the
-// patterns that it could not check within matchBudget. The caller holds h.mu.
+// patterns that it could not check within the budget of the scope. The caller holds h.mu.
 func (h *Hub) matchTopics(m *Message, visit func(*topic)) (unchecked []*Subscriber) {
 	s := h.scopes[m.Scope]
 	if s == nil || m.Kind == Internal {
@@ -84,19 +84,15 @@ func (h *Hub) matchTopics(m *Message, visit func(*topic)) (unchecked []*Subscrib
 	if m.Kind != Channel {
 		return nil
 	}
-	budget := matchBudget
-	for _, t := range s.topics[Pattern] {
-		if !strings.HasPrefix(m.Channel, t.prefix) {
-			continue
-		}
-		budget -= (len(t.name) - len(t.prefix)) * (len(m.Channel) - len(t.prefix))
-		if budget < 0 {
-			unchecked = append(unchecked, t.subscribers...)
-		} else if t.matches(m.Channel) {
-			visit(t)
-		}
+	return s.patterns.match(m.Channel, visit)
+}
+
+// removeTopic removes a topic without subscribers.
+func (s *scope) removeTopic(t *topic) {
+	delete(s.topics[t.kind], t.name)
+	if t.kind == Pattern {
+		s.patterns.remove(t)
 	}
-	return unchecked
 }
 
 // countReceivers returns the number of subscriptions that match m. The caller holds h.mu.
