@@ -158,3 +158,33 @@ func TestApplicationsHaveSeparateChannelsAndEvents(t *testing.T) {
 	shop.want("set silent 1", "+OK", "publish c last", ":1")
 	wantEvent(client.Received, "last")
 }
+
+func TestTokensCannotRemoveEachOthersFlags(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, "write "+shopToken+"\nread "+webToken+"\nadmin "+adminToken+" name=operator\n")
+	set := func(token, flags, want string) {
+		t.Helper()
+		c := n.dialAs(t, token)
+		if got := c.do("config", "set", "notify-keyspace-events", flags); got != "+OK" {
+			t.Fatalf("got %s", got)
+		}
+		c.want("config get notify*", "notify-keyspace-events "+want)
+	}
+	set(shopToken, "Ex", "xE")
+	set(webToken, "Kx", "xKE")
+	set(adminToken, "", "xKE")
+	set(webToken, "", "xE")
+	set(shopToken, "", "")
+}
+
+func TestRenameIsAnnouncedOnlyInScopesWithEvents(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, sharedTokens)
+	shop, site := n.dialAs(t, shopToken), n.dialAs(t, webToken)
+	shop.want("config set notify-keyspace-events Eg", "+OK")
+	site.want("set config/web/a 1", "+OK", "rename config/web/a config/web/b", "+OK")
+	shop.want("set a 1", "+OK", "rename a b", "+OK")
+	if got := n.hub.Stats().Published; got != 1 {
+		t.Errorf("got %d announcements, want only that of the shop", got)
+	}
+}

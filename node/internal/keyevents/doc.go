@@ -6,7 +6,8 @@
 // on a node that has subscribers, and only while notifications are enabled.
 //
 // The setting notify-keyspace-events is stored under an internal key, so it reaches all nodes and
-// survives restarts. It has an entry for each application, which is a token's scope and name.
+// survives restarts. It has an entry for each application, which is a token's scope and name, or
+// its scope and role if it has no name.
 //
 // # Invariants
 //
@@ -17,4 +18,5 @@
 //   - A value causes at most one of del, expired and rename_from on each node.
 //   - A record does not state its command. RENAME therefore announces the version that it is about
 //     to delete through package pubsub, which disconnects the subscribers of a node that misses it.
+//     It does so only for keys in a scope that has enabled these events.
 package keyevents

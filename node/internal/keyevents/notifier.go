@@ -59,15 +59,25 @@ func New(cfg Config) *Notifier {
 	return n
 }
 
-// AnnounceRename informs all nodes that the value with version v is about to be deleted by a rename.
-// It does nothing while no application has enabled notifications.
-func (n *Notifier) AnnounceRename(v version.Version) {
-	if len(n.current()) == 0 {
+// AnnounceRename informs all nodes that version v of a key is about to be deleted by a rename. It
+// does nothing unless an application could receive del for the key.
+func (n *Notifier) AnnounceRename(key string, v version.Version) {
+	if !n.isEnabled(key, 'g') {
 		return
 	}
 	payload, _ := v.AppendBinary(nil) // the error is always nil
 	// A rename must not depend on pub/sub. After an error, subscribers may receive del for the source.
 	_, _ = n.cfg.Hub.Publish(pubsub.Message{Kind: pubsub.Internal, Channel: renameChannel, Payload: payload})
+}
+
+// isEnabled reports whether any scope that contains key has enabled a class of events.
+func (n *Notifier) isEnabled(key string, class byte) bool {
+	for scope, flags := range n.current() {
+		if flags.has(class) && strings.HasPrefix(key, scope) {
+			return true
+		}
+	}
+	return false
 }
 
 // HandleInternal implements pubsub.Config.OnInternal.

@@ -12,7 +12,7 @@ import (
 )
 
 // settingKey is the key of the setting. Its value is a JSON object that maps each scope to an
-// object, which maps each token name to its flags.
+// object, which maps each token label to its flags.
 const settingKey = replication.InternalPrefix + "config/notify-keyspace-events"
 
 type storedSetting map[string]map[string]string
@@ -67,11 +67,11 @@ func (n *Notifier) Enable(ctx context.Context, grant token.Grant, flags Flags) e
 		stored := decodeSetting(current)
 		names := make(map[string]string)
 		maps.Copy(names, stored[grant.Prefix])
-		before, _ := ParseFlags(names[grant.Name])
-		names[grant.Name] = (before | flags).String()
+		before, _ := ParseFlags(names[grant.Label()])
+		names[grant.Label()] = (before | flags).String()
 		stored[grant.Prefix] = names
 		if flags == 0 {
-			delete(names, grant.Name)
+			delete(names, grant.Label())
 		}
 		if len(names) == 0 {
 			delete(stored, grant.Prefix)

@@ -60,8 +60,8 @@ type Config struct {
 	Metrics     *metrics.Commands
 	// OnPanic is called when a command panics. The command fails, and the connection stays open.
 	OnPanic func(value any, stack []byte)
-	// OnRename, unless nil, is called with the version of a value before a rename deletes it.
-	OnRename func(version.Version)
+	// OnRename, unless nil, is called with the key and version of a value before a rename deletes it.
+	OnRename func(key string, v version.Version)
 }
 
 // Kind is how a command accesses its keys.

@@ -52,7 +52,7 @@ func (e *Executor) Rename(source, destination string, ifAbsent bool, reply *resp
 // the deadline of the command.
 type rename struct {
 	coordinator Coordinator
-	announce    func(version.Version) // Config.OnRename
+	announce    func(string, version.Version) // Config.OnRename
 	task        *task
 	source      string
 	ifAbsent    bool
@@ -97,7 +97,7 @@ func (r *rename) move(ctx context.Context) error {
 			return r.interrupted("the source key is unchanged, and the destination may have been written", err)
 		}
 		if r.announce != nil {
-			r.announce(value.Version)
+			r.announce(r.source, value.Version)
 		}
 		deleted, err := r.deleteSource(ctx, value.Version, attempt == maxCopies)
 		switch {

@@ -1,0 +1,59 @@
+//go:build e2e
+
+package test
+
+import (
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/protocol7/snakes/node/client/redis"
+	"github.com/protocol7/snakes/test/cluster"
+)
+
+// checkKeyEvent returns nil if a new subscriber on one node is notified of a write through another.
+func checkKeyEvent(subscriber, writer *cluster.Node) error {
+	raw, err := net.Dial("tcp", subscriber.Addr())
+	if err != nil {
+		return err
+	}
+	defer raw.Close()
+	_ = raw.SetDeadline(time.Now().Add(15 * time.Second)) // fails only if raw is closed, which Do reports
+	conn := redis.NewConn(raw)
+	key := fmt.Sprint("key", time.Now().UnixNano())
+	if _, err := conn.Do("subscribe", "__keyspace@0__:"+key); err != nil {
+		return err
+	}
+	if _, err := redisCommand(writer.Addr(), "set", key, "1"); err != nil {
+		return err
+	}
+	want := "message __keyspace@0__:" + key + " set "
+	if got, err := conn.ReadReply(); string(got) != want {
+		return fmt.Errorf("got %q and %v, want %q", got, err, want)
+	}
+	return nil
+}
+
+// Libraries send CONFIG SET once, to the master. Here another node is down at that time.
+func TestNotificationSettingSurvivesFailoverAndRestart(t *testing.T) {
+	t.Parallel()
+	c, name := startForSentinel(t)
+	master := agreedMaster(c, name, c.Nodes()...)
+	absent, witness := others(c, master)[0], others(c, master)[1]
+	absent.Kill()
+	c.Await(time.Minute, "notifications are enabled", func() error {
+		_, err := redisCommand(master.Addr(), "config", "set", "notify-keyspace-events", "K$")
+		return err
+	})
+	master.Kill()
+	absent.Start()
+	c.Await(2*time.Minute, "events arrive after the failover", func() error { return checkKeyEvent(absent, witness) })
+
+	absent.Kill()
+	witness.Kill()
+	c.StartAll()
+	for _, n := range c.Nodes() {
+		c.Await(2*time.Minute, "events arrive after the restart", func() error { return checkKeyEvent(n, witness) })
+	}
+}
