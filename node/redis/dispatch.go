@@ -138,6 +138,7 @@ func (s *session) handle(args [][]byte) {
 		return
 	}
 	s.presence.noteCommand(cmd)
+	s.sentinel.noteCommand(cmd)
 	if reply, ok := cmd.Check(args); !ok {
 		s.reject(cmd.Name, reply)
 		return

@@ -83,7 +83,7 @@ func (s *subscriptions) sourcesOf(sub subscription) (events, messages bool) {
 		return true, false
 	case matchesEvent && sub.name == "*":
 		// Lettuce subscribes to * on its Sentinel connections, and sends no SENTINEL command on them.
-		return true, !s.session.sentinel.hasAsked && !strings.HasPrefix(client.Library, "Lettuce")
+		return true, !s.session.sentinel.IsOnlySentinel() && !strings.HasPrefix(client.Library, "Lettuce")
 	}
 	return matchesEvent, true
 }

@@ -227,7 +227,8 @@ func TestSentinelClientsReceiveNoApplicationTraffic(t *testing.T) {
 	asked, lettuce, plain := n.dial(), n.dial(), n.dial()
 	asked.want(askMaster, addressA, "psubscribe *", confirmed)
 	lettuce.want("client setinfo lib-name Lettuce", "OK", "psubscribe *", confirmed)
-	plain.want("psubscribe *", confirmed)
+	// StackExchange.Redis sends SENTINEL on its data connections too.
+	plain.want("client setinfo lib-name SE.Redis", "OK", "sentinel masters", "[...", "psubscribe *", confirmed)
 	n.dial().want("publish +4930123 x", "1", "publish +switch-master x", "-NOPERM...", "publish -sdown x", "-NOPERM...",
 		"multi", "OK", "subscribe +sdown", "-ERR Command not allowed inside a transaction", "exec", "-EXECABORT...")
 	plain.wantReplies(`["pmessage" "*" "+4930123" "x"]`)

@@ -41,7 +41,17 @@ type sentinelSession struct {
 	// subscriber is nil while the connection has no subscriptions to Sentinel events.
 	subscriber *subscriber
 	hasAsked   bool // the client has sent SENTINEL
+	// isDataClient is set by the first command that fails command.Command.IsForSentinel.
+	isDataClient bool
 }
+
+// noteCommand records a command of the client, even one that is rejected later.
+func (s *sentinelSession) noteCommand(cmd *command.Command) {
+	s.isDataClient = s.isDataClient || !cmd.IsForSentinel()
+}
+
+// IsOnlySentinel implements command.Sentinel.
+func (s *sentinelSession) IsOnlySentinel() bool { return s.hasAsked && !s.isDataClient }
 
 // MasterName implements command.Sentinel.
 func (s *sentinelSession) MasterName() string { return s.session.server.config.Sentinel.MasterName }

@@ -83,6 +83,38 @@ func TestSentinelDescribesTheCluster(t *testing.T) {
 	client.want(askMaster, addressB, "role", `["master" 0 []]`, "set a 1", "OK")
 }
 
+// The sequences are those that StackExchange.Redis 2.8 and 3.1 pipeline on a new connection. The
+// library rejects a Sentinel that reports another mode, and allows only database 0 on one.
+func TestOnlySentinelConnectionsReportSentinelMode(t *testing.T) {
+	n, _ := startSentinel(t, newCluster(), nil)
+	const (
+		identify  = "client setname app,client setinfo lib-name SE.Redis,client id,"
+		configure = "config get replica-read-only,config get databases,"
+		discover  = "sentinel masters,info replication,"
+	)
+	for commands, want := range map[string]string{
+		discover:                                  "sentinel",
+		"auth default token,hello 3," + discover:  "sentinel",
+		discover + "ping," + askMaster + ",role,": "sentinel",
+		identify + configure + discover:           "standalone",
+		"hello 3," + identify + discover:          "standalone",
+		configure + discover:                      "standalone",
+		discover + "select 1,":                    "standalone",
+		"hello 3,ping,info replication,":          "standalone",
+	} {
+		client := n.dial()
+		lines := strings.Split(commands+"info server", ",")
+		client.send(lines...)
+		var info string
+		for range lines {
+			info = client.reply()
+		}
+		if !strings.Contains(info, "redis_mode:"+want) {
+			t.Errorf("%s: got %s, want the mode %s", commands, info, want)
+		}
+	}
+}
+
 func TestSentinelWithoutMajorityDisconnectsAfterADelay(t *testing.T) {
 	n, master := startSentinel(t, newCluster(), nil)
 	master.Store(nil)

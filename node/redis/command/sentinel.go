@@ -25,6 +25,9 @@ type Sentinel interface {
 	Master() (Peer, bool)
 	// Sentinels returns the other members that support SENTINEL, and the size of a majority.
 	Sentinels() (others []Peer, quorum int)
+	// IsOnlySentinel reports whether the client has sent SENTINEL, and no command that a real Sentinel
+	// lacks. CLIENT counts as such a command.
+	IsOnlySentinel() bool
 }
 
 // Peer is a member of the cluster.
@@ -60,6 +63,21 @@ var sentinelCommands = []Command{
 // connection. These are the commands that a client needs to find another node.
 func (c *Command) AllowedWhileStopping() bool {
 	return c.isSubscription() || slices.Contains([]string{"sentinel", "auth", "hello", "client", "quit"}, c.Name)
+}
+
+// IsForSentinel reports whether StackExchange.Redis may send the command to a Sentinel. On its
+// connections to a master, it starts with CLIENT and CONFIG.
+func (c *Command) IsForSentinel() bool {
+	return c.isSubscription() || slices.Contains([]string{"sentinel", "auth", "hello", "ping", "info", "role"}, c.Name)
+}
+
+// serverMode returns redis_mode for INFO. StackExchange.Redis sends SENTINEL MASTERS on every
+// connection, and then requires that Sentinels and masters report different modes.
+func serverMode(s Sentinel) string {
+	if s.IsOnlySentinel() {
+		return "sentinel"
+	}
+	return "standalone"
 }
 
 // IsSentinel reports whether args, which may be empty, is a SENTINEL command.

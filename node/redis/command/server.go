@@ -55,7 +55,7 @@ func infoSections(env *Env) []infoSection {
 			{"server_name", "snakes"},
 			{"snakes_version", settings.Version},
 			{"snakes_node", status.Name},
-			{"redis_mode", "standalone"},
+			{"redis_mode", serverMode(env.Sentinel)},
 			{"os", runtime.GOOS},
 			{"arch_bits", strconv.IntSize},
 			{"process_id", os.Getpid()},
