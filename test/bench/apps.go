@@ -30,6 +30,16 @@ func (s *appSample) throughput() float64 {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
+// formatRange returns the throughputs of the slowest and the fastest round.
+func (s *appSample) formatRange() string {
+	return formatCount(slices.Min(s.rounds)) + "–" + formatCount(slices.Max(s.rounds))
+}
+
+// formatCPU returns the CPU time per operation in microseconds.
+func (s *appSample) formatCPU() string {
+	return formatDigits(s.cpu.Seconds() * 1e6 / float64(s.operations))
+}
+
 // appOutcome is an application workload and its samples, by the name of the system.
 type appOutcome struct {
 	workload appWorkload
@@ -51,13 +61,7 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
-	constructors := []func() (*system, error){func() (*system, error) { return newSnakes("snakes", binary, dir, nil) }}
-	for _, r := range rivals {
-		if r.version != "" && (r.name == "valkey" || r.name == "other") {
-			constructors = append(constructors, func() (*system, error) { return r.newSystem(dir) })
-		}
-	}
-	running, stop, err := b.startSystems(ctx, constructors)
+	running, stop, err := b.startRedisSystems(ctx, binary, dir, rivals)
 	defer stop()
 	if err != nil {
 		return nil, err
@@ -86,6 +90,19 @@ func (b *bench) measureApps(ctx context.Context, binary string, rivals []rival) 
 		outcomes = append(outcomes, o)
 	}
 	return outcomes, nil
+}
+
+// startRedisSystems is startSystems for snakes and the rivals that speak the Redis protocol.
+func (b *bench) startRedisSystems(
+	ctx context.Context, binary, dir string, rivals []rival,
+) (running []*system, stop func(), err error) {
+	constructors := []func() (*system, error){func() (*system, error) { return newSnakes("snakes", binary, dir, nil) }}
+	for _, r := range rivals {
+		if r.version != "" && (r.name == "valkey" || r.name == "other") {
+			constructors = append(constructors, func() (*system, error) { return r.newSystem(dir) })
+		}
+	}
+	return b.startSystems(ctx, constructors)
 }
 
 // storeAppData loads the scripts and stores the keys of d.
@@ -188,10 +205,10 @@ func (r *report) appTable() *table {
 			}
 			t.addRow(o.workload.name, name,
 				formatCount(s.throughput()),
-				formatCount(slices.Min(s.rounds))+"–"+formatCount(slices.Max(s.rounds)),
+				s.formatRange(),
 				ratio, goal,
 				formatDuration(s.latencies.quantile(0.99)),
-				formatDigits(s.cpu.Seconds()*1e6/float64(s.operations)),
+				s.formatCPU(),
 				formatMegabytes(s.memory),
 			)
 		}

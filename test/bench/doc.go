@@ -42,6 +42,9 @@
 //   - apps: patterns of Redis commands that applications send, such as pipelines, counters, locks
 //     and session renewals. One client drives snakes, Valkey and the other build, in turns. -work
 //     selects among these workloads too.
+//   - pubsub: the rate and latency of messages on snakes and Valkey, the memory of 10,000 idle
+//     subscribers, and the effect of keyspace notifications on writes. -work selects among these
+//     too. It needs a limit of more than 10,000 open files.
 //   - faults: one of three nodes is killed, frozen or delayed by 500 ms while clients use the other
 //     two. Then all three are frozen for six seconds and resumed.
 //   - keys: the cost of an idle cluster, and the effect of a million keys on throughput, memory,

@@ -84,7 +84,7 @@ type bench struct {
 
 const snakesPackage = "github.com/protocol7/snakes/cmd/snakes"
 
-var allParts = []string{"floor", "work", "apps", "faults", "keys"}
+var allParts = []string{"floor", "work", "apps", "pubsub", "faults", "keys"}
 
 func newFlags(s *settings, output io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
@@ -264,7 +264,7 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 	if err != nil {
 		return err
 	}
-	if slices.Contains(b.parts, "work") || slices.Contains(b.parts, "apps") {
+	if slices.Contains(b.parts, "work") || slices.Contains(b.parts, "apps") || slices.Contains(b.parts, "pubsub") {
 		r.rivals, err = b.findRivals(ctx)
 		if err != nil {
 			return err
@@ -291,6 +291,8 @@ func (b *bench) measureAll(ctx context.Context, r *report) (err error) {
 			r.outcomes, err = b.measureWorkloads(ctx, binary, r.rivals)
 		case "apps":
 			r.apps, err = b.measureApps(ctx, binary, r.rivals)
+		case "pubsub":
+			r.pubSub, err = b.measurePubSub(ctx, binary, r.rivals)
 		case "faults":
 			ops := []load.Op{load.Put, load.Get}
 			if b.quick {

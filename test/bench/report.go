@@ -25,6 +25,7 @@ type report struct {
 	floor     floor
 	outcomes  []outcome
 	apps      []appOutcome
+	pubSub    *pubSubOutcome
 	faults    []faultRun
 	allFrozen *faultRun
 	growth    *growth
@@ -72,6 +73,14 @@ func (r *report) Markdown() string {
 	}
 	if len(r.apps) > 0 {
 		section("Applications", appText, r.appTable())
+	}
+	if o := r.pubSub; o != nil {
+		section("Pub/sub", pubSubText, nil)
+		for _, t := range []*table{o.messageTable(), o.idleTable(), o.writeTable()} {
+			if len(t.rows) > 0 {
+				fmt.Fprintf(&b, "\n%s", t)
+			}
+		}
 	}
 	if len(r.faults) > 0 || r.allFrozen != nil {
 		section("Faults", faultText, r.faultTable())
