@@ -44,6 +44,7 @@ func decodeBatch(data []byte) (b batch, err error) {
 	d := decoder{data: data}
 	b.origin = d.number(math.MaxUint64)
 	b.first = d.number(math.MaxInt64)
+	b.messages = make([]Message, 0, min(len(data)/32, 64)) // a guess that saves most reallocations
 	for len(d.data) > 0 && len(b.messages) < maxBatchBytes/messageOverhead {
 		var m Message
 		m.Kind = Kind(d.number(uint64(Internal)))

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"bytes"
 	"context"
+	"runtime"
 	"slices"
 	"time"
 
@@ -212,6 +213,7 @@ func (h *Hub) enqueue(id string, p *Publication, view *View) {
 
 // sendAll sends the queue of l until it is empty.
 func (h *Hub) sendAll(l *link) {
+	runtime.Gosched() // publishers that are ready to run join the first batch
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for len(l.queue) > 0 {
