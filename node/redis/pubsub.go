@@ -18,6 +18,9 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
+// fewMessageBytes limits the messages that the feeder copies for a subscriber at a time.
+const fewMessageBytes = 16 << 10
+
 // kindPrefixes holds the prefix of the words "subscribe", "unsubscribe" and "message" in replies.
 var kindPrefixes = [...]string{pubsub.Channel: "", pubsub.Shard: "s", pubsub.Pattern: "p"}
 
@@ -144,7 +147,7 @@ func (s *subscriptions) addMessages(sub subscription) (err error) {
 func (s *subscriptions) notify(closed error) {
 	switch closed {
 	case nil:
-		s.session.conn.WakeFeed()
+		s.session.server.feeder.Feed(s.session.conn)
 	case pubsub.Slow:
 		s.session.cancel()
 		go s.session.conn.Abort() // it interrupts a blocked write, and ends with the batch
@@ -281,25 +284,39 @@ func (s *subscriptions) feed() {
 	}
 }
 
-// send queues one message.
+// feedFew implements transport.Conn.FeedFew. It leaves a changed token to the next batch.
+func (s *subscriptions) feedFew() bool {
+	if s.messages == nil || s.session.server.grantOf(s.session.token) != s.session.client.Grant {
+		return false
+	}
+	return s.messages.ReceiveFew(fewMessageBytes, func(d pubsub.Delivery) error {
+		s.queue(d)
+		return nil
+	}) == nil
+}
+
+// queue queues a copy of one message. It does not block.
+func (s *subscriptions) queue(d pubsub.Delivery) {
+	s.session.conn.AppendReply(func(out []byte) []byte {
+		out = appendMessageHeader(out, d, s.session.client.Protocol)
+		return append(append(out, d.Message().Payload...), "\r\n"...)
+	})
+}
+
+// send queues one message. It writes to the client if the message or the queue is large.
 func (s *subscriptions) send(d pubsub.Delivery) error {
 	conn := s.session.conn
 	payload := d.Message().Payload
-	isLarge := len(payload) > backpressure.SmallBody
-	conn.AppendReply(func(out []byte) []byte {
-		out = appendMessageHeader(out, d, s.session.client.Protocol)
-		if isLarge {
-			return out
-		}
-		return append(out, payload...)
-	})
-	if isLarge {
-		if err := conn.WriteShared(payload); err != nil {
-			return err
-		}
+	if len(payload) <= backpressure.SmallBody {
+		s.queue(d)
+		return conn.Overflow()
+	}
+	conn.AppendReply(func(out []byte) []byte { return appendMessageHeader(out, d, s.session.client.Protocol) })
+	if err := conn.WriteShared(payload); err != nil {
+		return err
 	}
 	conn.AppendReply(func(out []byte) []byte { return append(out, "\r\n"...) })
-	return conn.Overflow()
+	return nil
 }
 
 // appendMessageHeader appends the encoding of a message up to its payload. It is the hot path of a

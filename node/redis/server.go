@@ -97,6 +97,7 @@ type Server struct {
 	scripts    *script.Engine
 	rejections rejectionLog
 	watcher    masterWatcher
+	feeder     transport.Feeder
 	started    time.Time
 	slowLog    *slowlog.Log
 	blocked    atomic.Int64 // sessions in WAIT or WAITAOF

@@ -22,7 +22,8 @@ const flushGrace = time.Second
 
 var defaultSettings = command.Settings{Protocol: 2}
 
-// session is the state of one connection. Only its goroutine uses it, except where noted.
+// session is the state of one connection. Only its goroutine uses it, except where noted and for
+// transport.Conn.FeedFew.
 type session struct {
 	server   *Server
 	raw      *clientconn.Conn
@@ -81,6 +82,7 @@ func newSession(server *Server, raw *clientconn.Conn, id int64) *session {
 	s.sentinel = sentinelSession{session: s}
 	s.subscriptions.session = s
 	s.conn.Feed = s.subscriptions.feed
+	s.conn.FeedFew = s.subscriptions.feedFew
 	s.env = command.Env{
 		Client: &s.client, Session: s, Transaction: &s.transaction, Node: nodeView{server}, Scripts: scripts{s},
 		Sentinel: &s.sentinel,

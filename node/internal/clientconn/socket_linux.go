@@ -21,21 +21,36 @@ type Socket struct{ fd uintptr }
 // starts. Data that arrives while serve runs is therefore never missed. See RawRead in
 // internal/poll/fd_unix.go, and netpollblock and poll_runtime_pollReset in runtime/netpoll.go.
 func (c *Conn) ServeSocket(serve func(*Socket) (isDone bool)) {
-	inner := c.Conn
-	if tracked, ok := inner.(*Tracked); ok {
-		inner = tracked.Conn
-	}
-	tcp, ok := inner.(syscall.Conn)
-	if !ok || len(c.buffered) > 0 {
-		return
-	}
-	if raw, err := tcp.SyscallConn(); err == nil {
+	if raw := c.rawConn(); raw != nil && len(c.buffered) == 0 {
 		socket := new(Socket)
 		_ = raw.Read(func(fd uintptr) bool { // the next Read of c returns the same error
 			socket.fd = fd
 			return serve(socket)
 		})
 	}
+}
+
+// TryWrite is [Socket.Write] for a goroutine that does not run ServeSocket. It writes nothing if c
+// is closed or is not a plain TCP connection. No other write may be in progress.
+func (c *Conn) TryWrite(p []byte) (n int) {
+	if raw := c.rawConn(); raw != nil && len(p) > 0 {
+		_ = raw.Control(func(fd uintptr) { n = (&Socket{fd}).Write(p) }) // the next Write reports the error
+	}
+	return n
+}
+
+// rawConn returns the socket of a plain TCP connection, or nil.
+func (c *Conn) rawConn() syscall.RawConn {
+	inner := c.Conn
+	if tracked, ok := inner.(*Tracked); ok {
+		inner = tracked.Conn
+	}
+	tcp, ok := inner.(syscall.Conn)
+	if !ok {
+		return nil
+	}
+	raw, _ := tcp.SyscallConn() // nil after an error
+	return raw
 }
 
 // Read reads the available data. It returns ErrNothingArrived if there is none.

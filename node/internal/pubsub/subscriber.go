@@ -1,6 +1,8 @@
 package pubsub
 
 import (
+	"errors"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -71,8 +73,8 @@ func (d Delivery) Message() *Message { return &d.shared.Message }
 // Subscription returns the kind and the name of the subscription that has matched.
 func (d Delivery) Subscription() (Kind, string) { return d.topic.kind, d.topic.name }
 
-// Subscriber is a client with subscriptions. It is safe for concurrent use, except that only one
-// goroutine may call Receive.
+// Subscriber is a client with subscriptions. It is safe for concurrent use, except that calls of
+// Receive and ReceiveFew must not overlap.
 type Subscriber struct {
 	hub    *Hub
 	scope  string
@@ -244,11 +246,23 @@ func (s *Subscriber) backlog() int64 {
 // Receive passes the waiting messages to send, in order. It does not wait for messages. It returns
 // the first error of send, after which the caller must close the subscriber, or a Reason if the
 // subscriber is closed.
-func (s *Subscriber) Receive(send func(Delivery) error) (err error) {
+func (s *Subscriber) Receive(send func(Delivery) error) error {
+	return s.ReceiveFew(math.MaxInt64, send)
+}
+
+var errNotFew = errors.New("too many messages are waiting")
+
+// ReceiveFew is Receive, unless the size of the waiting messages exceeds limit. It then returns an
+// error and leaves them waiting.
+func (s *Subscriber) ReceiveFew(limit int64, send func(Delivery) error) (err error) {
 	s.mu.Lock()
 	if s.closed != nil || len(s.queue) == 0 {
 		defer s.mu.Unlock()
 		return s.closed
+	}
+	if s.bytes > limit {
+		s.mu.Unlock()
+		return errNotFew
 	}
 	taken := s.queue
 	s.taken = taken

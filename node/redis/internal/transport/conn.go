@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +37,14 @@ type Handler interface {
 type Conn struct {
 	// Feed, unless nil, queues further messages whenever the pushed messages are queued. See WakeFeed.
 	Feed func()
+	// FeedFew is Feed for a Feeder, which calls it from another goroutine while the Handler is idle. It
+	// must not block, and may call only AppendReply. It returns false if Feed must run instead.
+	FeedFew func() bool
+
+	// turn guards the fields below that are not safe for concurrent use. The serving goroutine holds it
+	// except while serveSocket waits for the client, and keeps it when the connection has closed.
+	turn    sync.Mutex
+	hasTurn bool // only the serving goroutine uses it
 
 	raw     *clientconn.Conn
 	socket  *clientconn.Socket // set while serveSocket runs
@@ -65,6 +74,7 @@ func New(raw *clientconn.Conn, limits resp.Limits, requests, ahead *admission.Ac
 	c.readAhead.memory = ahead.NewReservation()
 	c.in = resp.NewReader(readerFunc(c.read), limits)
 	c.in.Reserve = c.requests.Grow
+	c.takeTurn()
 	return c
 }
 
@@ -112,9 +122,17 @@ func (c *Conn) serveSocket() {
 	if !c.deadline.IsZero() {
 		return
 	}
+	defer c.takeTurn()
 	c.raw.ServeSocket(func(socket *clientconn.Socket) (isDone bool) {
+		c.takeTurn()
 		c.socket = socket
-		defer func() { c.socket = nil }()
+		isWaiting := false
+		defer func() {
+			c.socket = nil
+			if isWaiting {
+				c.yieldTurn()
+			}
+		}()
 		for {
 			if len(c.out) > 0 {
 				c.out = c.out[:copy(c.out, c.out[socket.Write(c.out):])]
@@ -126,7 +144,8 @@ func (c *Conn) serveSocket() {
 			c.releaseReplies()
 			c.raw.SetWaiting()
 			if err := c.in.Fill(); err != nil {
-				return !errors.Is(err, clientconn.ErrNothingArrived)
+				isWaiting = errors.Is(err, clientconn.ErrNothingArrived)
+				return !isWaiting
 			}
 			if !c.raw.SetWorking() {
 				c.closing = true // evicted: the client may resend these commands elsewhere

@@ -11,6 +11,9 @@
 // then restores the deadline, and only afterwards looks for pushed messages and a drain request, so it
 // misses neither.
 //
+// While that goroutine waits for a plain TCP client, a [Feeder] can send messages without waking it.
+// Whatever the Feeder cannot send immediately stays queued, and it then wakes the goroutine.
+//
 // # Slow clients
 //
 //   - An idle connection has no timeout, but the node closes it when it runs out of connections.
