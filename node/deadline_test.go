@@ -94,6 +94,7 @@ func TestNoPausedWriteTakesEffectLate(t *testing.T) {
 		{"COPY to a deleted key", redisRequest("DEL k2", "COPY k1 k2"), "1 1 -"},
 		{"SUNIONSTORE", redisRequest("SUNIONSTORE k1 k3"), "- 1 -"},
 		{"pipeline", redisRequest("SET k1 2", "GET k2", "INCR k2"), "2 2 -"},
+		{"pipeline of updates", redisRequest("INCR k1", "INCR k2"), "2 2 -"},
 		{"transaction", redisRequest("MULTI", "INCR k1", "SET k2 2", "INCR k1", "EXEC"), "3 2 -"},
 		{"WATCH", redisRequest("WATCH k1", "MULTI", "INCR k1", "EXEC"), "2 1 -"},
 		{"RENAME", redisRequest("RENAME k1 k2"), "- 1 -"},

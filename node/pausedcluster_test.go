@@ -285,6 +285,13 @@ func (c pausingCoordinator) Update(
 	return c.Node.Update(ctx, key, level, change)
 }
 
+func (c pausingCoordinator) BeginUpdate(
+	ctx context.Context, key string, level replication.Level, change access.Change,
+) func() (replication.Receipt, error) {
+	c.node.step()
+	return c.Node.BeginUpdate(ctx, key, level, change)
+}
+
 // localReader is the store as the servers see it. They call no other methods during a write.
 type localReader struct {
 	access.LocalStore

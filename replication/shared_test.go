@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -161,5 +162,33 @@ func TestASharedRoundSendsOnlyTombstonesToAFullDisk(t *testing.T) {
 			}
 		}
 		cl.wantHeld(t, "deleted", "gone", "abc")
+	})
+}
+
+func TestBegunUpdatesProceedBeforeTheyAreAwaited(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl.spoil("bc", takes(time.Millisecond))
+		cl.put(t, "bc", record("stale", "old", at(-9)))
+		replaceOld := func(r replication.Record) (replication.Record, bool) {
+			return replication.Record{Value: []byte("new")}, string(r.Value) == "old"
+		}
+		cl.put(t, "abc", record("current", "old", at(-9)))
+		awaits := map[string]func() (replication.Receipt, error){}
+		for _, key := range []string{"current", "stale", "missing", ""} {
+			awaits[key] = cl["a"].BeginUpdate(t.Context(), key, replication.LevelDefault, replaceOld)
+		}
+		time.Sleep(time.Second)
+		for _, key := range []string{"current", "stale"} {
+			cl.wantHeld(t, key, "new", "abc")
+			if _, err := awaits[key](); err != nil {
+				t.Errorf("%s: %v", key, err)
+			}
+		}
+		if _, err := awaits["missing"](); !errors.As(err, new(*replication.ConditionError)) {
+			t.Errorf("got %v for a no-op, want a failed condition", err)
+		}
+		if _, err := awaits[""](); !errors.Is(err, replication.ErrBadKey) {
+			t.Errorf("got %v for an empty key", err)
+		}
 	})
 }

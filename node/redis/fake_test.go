@@ -151,6 +151,22 @@ func (c *cluster) Update(
 	return c.store(next), nil
 }
 
+// beginning implements BeginUpdate with the Update method of a fake.
+type beginning struct{ access.Backend }
+
+func (b beginning) BeginUpdate(
+	ctx context.Context, key string, level replication.Level, change access.Change,
+) func() (replication.Receipt, error) {
+	var receipt replication.Receipt
+	var err error
+	var running sync.WaitGroup
+	running.Go(func() { receipt, err = b.Update(ctx, key, level, change) })
+	return func() (replication.Receipt, error) {
+		running.Wait()
+		return receipt, err
+	}
+}
+
 func (c *cluster) keys(span replication.Span, all bool) (entries []replication.Entry, more bool) {
 	for key, r := range c.records {
 		if strings.HasPrefix(key, span.Prefix) && key > span.After && (all || !c.current(key).Deleted) {
@@ -287,6 +303,7 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 	if change != nil {
 		change(&config)
 	}
+	config.Coordinator = beginning{config.Coordinator}
 	var grants func() []token.Grant
 	if config.LookupToken != nil {
 		grants = func() []token.Grant { return nil }

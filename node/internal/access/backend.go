@@ -66,6 +66,7 @@ type backendWriter interface {
 	WriteAll(ctx context.Context, records []record, l level) []replication.Result
 	Update(ctx context.Context, key string, l level, change Change) (receipt, error)
 	UpdateUnbatched(ctx context.Context, key string, l level, change Change) (receipt, error)
+	BeginUpdate(ctx context.Context, key string, l level, change Change) (await func() (receipt, error))
 	DeletePrefix(ctx context.Context, d replication.PrefixDeletion) (replication.PrefixDeleted, receipt, error)
 	Flush(ctx context.Context, prefix string, skip func(key string) bool, l level) (deleted int, err error)
 }

@@ -94,43 +94,70 @@ func (c *Coordinator) Update(ctx context.Context, u Update) (receipt, error) {
 	if err := c.policy.admitWrite(u.Key); err != nil {
 		return receipt{}, err
 	}
-	if c.policy.meter != nil {
-		return c.updateWithinLimit(ctx, u)
-	}
-	return c.update(ctx, u)
-}
-
-func (c *Coordinator) update(ctx context.Context, u Update) (receipt, error) {
+	change, limited := c.limit(u)
+	defer limited.release()
+	update := c.backend.Update
 	if u.Alone {
-		return c.backend.UpdateUnbatched(ctx, u.Key, u.Level, u.Change)
+		update = c.backend.UpdateUnbatched
 	}
-	return c.backend.Update(ctx, u.Key, u.Level, u.Change)
+	r, err := update(ctx, u.Key, u.Level, change)
+	return r, limited.explain(err)
 }
 
-// updateWithinLimit checks the size limit inside the update, where the size of the new record is
-// known.
-func (c *Coordinator) updateWithinLimit(ctx context.Context, u Update) (receipt, error) {
-	var reserved reservation
-	var rejection error
-	defer func() { reserved.release() }()
-	key := u.Key
-	change := u.Change
-	freed := u.Freed
-	u.Change = func(current record) (record, bool) {
-		reserved.release() // of an earlier attempt
-		reserved = reservation{}
-		rejection = nil
-		next, write := change(current)
+// BeginUpdate starts an Update of a key at the default level. It returns a function that waits for the
+// result and must be called once.
+func (c *Coordinator) BeginUpdate(ctx context.Context, key string, change Change) (await func() (receipt, error)) {
+	if err := c.policy.admitWrite(key); err != nil {
+		return func() (receipt, error) { return receipt{}, err }
+	}
+	change, limited := c.limit(Update{Key: key, Change: change})
+	result := c.backend.BeginUpdate(ctx, key, replication.LevelDefault, change)
+	if limited == nil {
+		return result
+	}
+	return func() (receipt, error) {
+		defer limited.release()
+		r, err := result()
+		return r, limited.explain(err)
+	}
+}
+
+// limitedUpdate is what the last call of an update has reserved, or why it could not. It is nil if the
+// scope has no size limit.
+type limitedUpdate struct {
+	reserved  reservation
+	rejection error
+}
+
+// limit returns the change of u with a check of the size limit, which needs the size of the new record.
+func (c *Coordinator) limit(u Update) (Change, *limitedUpdate) {
+	if c.policy.meter == nil {
+		return u.Change, nil
+	}
+	l := new(limitedUpdate)
+	return func(current record) (record, bool) {
+		l.release() // of an earlier attempt
+		*l = limitedUpdate{}
+		next, write := u.Change(current)
 		if write && next.Meta().AddsData(current.Meta()) {
-			reserved, rejection = c.policy.reserve(growth(key, current.Meta(), len(next.Value)) - freed)
+			l.reserved, l.rejection = c.policy.reserve(growth(u.Key, current.Meta(), len(next.Value)) - u.Freed)
 		}
-		return next, write && rejection == nil
+		return next, write && l.rejection == nil
+	}, l
+}
+
+func (l *limitedUpdate) release() {
+	if l != nil {
+		l.reserved.release()
 	}
-	r, err := c.update(ctx, u)
-	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp && rejection != nil {
-		return r, rejection
+}
+
+// explain returns the error of an update, or the rejection that has made it a no-op.
+func (l *limitedUpdate) explain(err error) error {
+	if _, isNoOp := errors.AsType[*replication.ConditionError](err); isNoOp && l != nil && l.rejection != nil {
+		return l.rejection
 	}
-	return r, err
+	return err
 }
 
 // DeletePrefix deletes the keys that start with d.Prefix, within the limits of d.

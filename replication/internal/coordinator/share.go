@@ -16,12 +16,9 @@ import (
 //
 // A write that continues on its own receives the replies to the messages that the round has sent for it,
 // so the round needs no retries and no error handling.
-//
-// The round owns the share until it closes done.
 type share struct {
 	record kv.Record
 	level  quorum.Level
-	done   chan struct{}
 
 	// sent is the call that has carried the record, which is its message number index. It is nil if the
 	// record was not sent.

@@ -14,14 +14,17 @@ import (
 // it is tried again if it has waited longer for its key.
 const maxTrialAge = 5 * time.Millisecond
 
-// sharedUpdate is the first round of a proposer, as part of a shared round. Its record is the result of
-// the update's trial, and is sent only if a majority confirms that the trial used the current record.
+// sharedUpdate is an update in a shared round. Its record is the result of the update's trial, and is sent
+// only if a majority confirms that the trial used the current record. It holds the proposer's lock of its
+// key, but gets a proposer and a goroutine only if it has to continue on its own.
 type sharedUpdate struct {
 	share
 	update   *update
 	base     kv.Meta // of the record that the trial used
 	ballot   version.Version
-	deadline time.Time // of the proposer
+	began    time.Time
+	deadline request.Deadline
+	unlock   func()
 
 	// promises is the call that has carried the prepare message, which is its message number promiseIndex.
 	promises     *request.Multicall
@@ -29,19 +32,69 @@ type sharedUpdate struct {
 	decided      time.Time // when that call stopped waiting
 }
 
-// canShare reports whether the first round of the proposer, which has only update u, can be part of a
-// shared round. If so, u has a trial for the record at follows.
-func (p *proposer) canShare(u *update, follows version.Version) bool {
-	c := p.c
-	level := quorum.Rule{View: c.replica.Members.View(), Level: p.level}.EffectiveLevel()
-	if level != quorum.LevelDefault && level != quorum.LevelQuorum {
-		return false // higher levels wait for replicas that were preempted, see awaitPreempted
-	}
-	now := time.Now()
-	if p.deadline.At.Sub(now) < request.MinSharedTime || !c.sender.CanStartWrite(p.level) {
+// joinUpdateRound passes a target to the next shared round, and reports whether that was possible.
+func (c *Coordinator) joinUpdateRound(t target) bool {
+	hasPanicked := true
+	defer func() {
+		if hasPanicked { // the caller may recover, and the target must not stay taken
+			c.finishRound(t, time.Now(), decision{}, errPanicked)
+		}
+	}()
+	s := c.newSharedUpdate(t)
+	hasPanicked = false
+	if s == nil {
 		return false
 	}
-	if u.trial.base.Version == follows && now.Sub(u.trial.at) <= maxTrialAge {
+	c.sender.Running.Add(1)
+	c.sharedUpdates.Enqueue(s)
+	return true
+}
+
+// newSharedUpdate returns nil unless a target has only one update, which can use this node's own record.
+func (c *Coordinator) newSharedUpdate(t target) (s *sharedUpdate) {
+	updates := c.updates.snapshot(t)
+	if len(updates) != 1 || updates[0].skipsRead || !c.sender.CanStartWrite(t.level) {
+		return nil
+	}
+	level := quorum.Rule{View: c.replica.Members.View(), Level: t.level}.EffectiveLevel()
+	if level != quorum.LevelDefault && level != quorum.LevelQuorum {
+		return nil // higher levels need the promises of all members, see proposer.prepare
+	}
+	unlock, isLocked := c.proposers.TryLock(t.key)
+	if !isLocked {
+		return nil
+	}
+	defer func() {
+		if s == nil {
+			unlock()
+		}
+	}()
+	u := updates[0]
+	follows := c.currentVersion(t.key)
+	if !c.ensureTrial(u, follows) {
+		return nil
+	}
+	deadline := c.sender.DeadlineIn(kv.DefaultTimeout)
+	ballot := c.newBallot(follows, version.Timestamp{})
+	if checkVersion(ballot) != nil {
+		return nil // the proposer reports it
+	}
+	record := u.trial.next
+	record.Version = ballot.DerivedFrom(follows)
+	return &sharedUpdate{
+		share:    share{record: record, level: t.level},
+		update:   u,
+		base:     u.trial.base,
+		ballot:   ballot,
+		began:    deadline.At.Add(-kv.DefaultTimeout),
+		deadline: deadline,
+		unlock:   unlock,
+	}
+}
+
+// ensureTrial reports whether u has a recent trial for the record at follows, and tries it again if not.
+func (c *Coordinator) ensureTrial(u *update, follows version.Version) bool {
+	if u.trial.base.Version == follows && time.Since(u.trial.at) <= maxTrialAge {
 		return true
 	}
 	if c.hasRival(follows) {
@@ -51,34 +104,40 @@ func (p *proposer) canShare(u *update, follows version.Version) bool {
 	return known && meta.Version == follows && u.try(local, meta)
 }
 
-// runShared executes the first round as part of a shared round. The error is that of runRound.
-func (p *proposer) runShared(ctx context.Context, u *update, ballot version.Version) (decision, error) {
-	s := &sharedUpdate{
-		share:    share{record: u.trial.next, level: p.level, done: make(chan struct{})},
-		update:   u,
-		base:     u.trial.base,
-		ballot:   ballot,
-		deadline: p.deadline.At,
-	}
-	s.record.Version = ballot.DerivedFrom(s.base.Version)
-	p.c.sharedUpdates.Enqueue(s)
-	<-s.done
-	if s.sent == nil {
-		promises := p.adopt(s.promises.Follow(s.promiseIndex, opFor(true), quorum.LevelQuorum))
-		return p.finishRound(ctx, &promises, ballot, s.base.Version)
-	}
-	next := decision{current: s.record.Meta(), changed: true, writes: true, written: s.record, decided: s.decided}
+// finishUpdate completes an update that the round has stored, or lets a proposer continue with it.
+func (c *Coordinator) finishUpdate(s *sharedUpdate) {
+	defer c.sender.Running.Done()
+	t := s.update.target
 	if !s.isStored {
-		var err error
-		next.receipt, err = p.followAccept(ctx, s)
-		return next, err
+		c.sender.Running.Go(func() { c.runRound(t, s) })
+		return
 	}
 	if !s.sent.HasLocalAck() {
-		p.proposed = append(p.proposed, s.record.Version)
+		c.markSeen(t.key, []version.Version{s.record.Version})
 	}
-	p.c.replica.Conflicts.RecordMajority(s.record.Version)
-	next.receipt = s.sent.Receipt(s.record.Version)
-	return next, nil
+	c.replica.Conflicts.RecordMajority(s.record.Version)
+	s.unlock()
+	done := s.decision()
+	done.receipt = s.sent.Receipt(s.record.Version)
+	c.finishRound(t, s.began, done, nil)
+}
+
+// decision returns the decision for a record that was sent, without a receipt.
+func (s *sharedUpdate) decision() decision {
+	return decision{current: s.record.Meta(), changed: true, writes: true, written: s.record, decided: s.decided}
+}
+
+// follow continues the round that an update has begun as part of a shared round. The error is that of
+// runRound.
+func (p *proposer) follow(ctx context.Context, s *sharedUpdate) (decision, error) {
+	if s.sent == nil {
+		promises := p.adopt(s.promises.Follow(s.promiseIndex, opFor(true), quorum.LevelQuorum))
+		return p.finishRound(ctx, &promises, s.ballot, s.base.Version)
+	}
+	next := s.decision()
+	var err error
+	next.receipt, err = p.followAccept(ctx, s)
+	return next, err
 }
 
 // followAccept finishes phase 2 for a record that a shared round has sent. Replicas may have accepted the
@@ -117,11 +176,11 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 		s.promiseIndex = i
 		s.decided = decided
 		if !promises.IsPromised(i, s.base) || c.replica.MayBeExpired(s.base.Ends) || !s.update.confirmTrial() {
-			close(s.done)
+			c.finishUpdate(s)
 			continue
 		}
-		if options.Until.IsZero() || s.deadline.Before(options.Until) {
-			options.Until = s.deadline
+		if options.Until.IsZero() || s.deadline.At.Before(options.Until) {
+			options.Until = s.deadline.At
 		}
 		if skipsSlow {
 			s.level = quorum.LevelQuorum // slow members still get the record
@@ -142,6 +201,6 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 		promises.Release(releases)
 	}
 	for _, s := range confirmed {
-		close(s.done)
+		c.finishUpdate(s)
 	}
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// sharedWrite is a probed write in a shared round. The round sets the version of its record.
+// sharedWrite is a probed write in a shared round. The round sets the version of its record, and owns it
+// until it closes done.
 type sharedWrite struct {
 	share
+	done chan struct{}
 	// follows and clientDeadline are those of the write, and deadline is that of its request.
 	follows        version.Version
 	clientDeadline kv.Deadline
@@ -24,7 +26,8 @@ type sharedWrite struct {
 // joinRound queues the write for the next shared round.
 func (w *write) joinRound() {
 	w.shared = &sharedWrite{
-		share:          share{record: w.record, level: w.Level, done: make(chan struct{})},
+		share:          share{record: w.record, level: w.Level},
+		done:           make(chan struct{}),
 		follows:        w.follows,
 		clientDeadline: w.clientDeadline,
 		deadline:       w.Deadline.At,

@@ -19,7 +19,7 @@ import (
 // last record is written. Throughput on a hot key therefore grows with the number of clients.
 type updateQueue struct {
 	mu sync.Mutex // guards byTarget and its values
-	// byTarget has an entry exactly while a goroutine works on the updates of that target.
+	// byTarget has an entry exactly while a goroutine or a shared round works on that target.
 	byTarget map[target]*backlog
 }
 
@@ -38,7 +38,7 @@ type backlog struct {
 	full chan struct{}
 }
 
-// add queues an update. It returns true if no goroutine works on the target yet, in which case the
+// add queues an update. It returns true if nothing works on the target yet, in which case the
 // caller must do so.
 func (q *updateQueue) add(u *update) (isFirst bool) {
 	q.mu.Lock()
@@ -95,127 +95,59 @@ func (q *updateQueue) gather(t target, limit time.Duration) (more bool) {
 	return len(b.updates) > 0
 }
 
-// update executes an update. The error is that of Update.
-func (c *Coordinator) update(ctx context.Context, u *update) (kv.Receipt, error) {
-	if err := (quorum.Rule{View: c.replica.Members.View(), Level: u.level}).CheckMajority(); err != nil {
-		r := c.sender.NewRequest(u.op, u.level)
-		return r.Receipt(version.Version{}), err
-	}
-	// Whether full disks can store the result is known only once the current record is.
-	if ctx.Err() != nil || !c.sender.CanStartWrite(u.level) {
-		if r, err := c.newWriteRequest(ctx, request.OpUpdate, u.level); err != nil {
-			return r.Receipt(version.Version{}), u.explain(err, kv.WrittenNo)
-		}
-	}
-	if current, receipt, sure := c.isNoOp(ctx, u); u.err != nil {
-		return receipt, u.err
-	} else if sure {
-		return receipt, &ConditionError{current}
-	}
-	u.began = time.Now()
-	u.done = make(chan struct{})
+// startRound starts a round for the queued updates of a target, which the caller must have taken from the
+// queue. If mayBlock is true, it may run that round before it returns.
+func (c *Coordinator) startRound(t target, mayBlock bool) {
 	switch {
-	case !c.updates.add(u):
-	case ctx.Done() != nil:
-		c.sender.Running.Go(func() { c.work(u.target, 0) })
-	default: // ctx cannot be cancelled, so the round runs inline, which saves a goroutine
-		if took, more := c.runRound(u.target); more {
-			c.sender.Running.Go(func() { c.work(u.target, took) })
-		}
-	}
-	written := kv.WrittenNo
-	cause := kv.ErrDeadline
-	select {
-	case <-u.done:
-		if !u.timedOut {
-			return u.result.receipt, u.result.err
-		}
-	case <-ctx.Done():
-		written = u.abandon()
-		cause = ctx.Err()
-	}
-	r := c.sender.NewRequest(request.OpUpdate, u.level)
-	receipt := r.Receipt(version.Version{})
-	receipt.KeyWait = time.Since(u.began)
-	return receipt, u.explain(r.QuorumError(written, cause), written)
-}
-
-// isNoOp reports whether the update is known to leave the record unchanged. If this node's own record
-// suggests so, a quorum read is enough to confirm it, and a read delays no other write.
-func (c *Coordinator) isNoOp(ctx context.Context, u *update) (current kv.Meta, receipt kv.Receipt, sure bool) {
-	local, meta, known := c.localRecord(u)
-	if !known || u.skipsRead {
-		return kv.Meta{}, kv.Receipt{}, false
-	}
-	if u.try(local, meta) || u.err != nil {
-		return kv.Meta{}, kv.Receipt{}, u.err != nil
-	}
-	record, receipt, err := c.tryGet(ctx, u.key, quorum.LevelQuorum, false)
-	switch {
-	case errors.Is(err, kv.ErrNotFound):
-		record = kv.Record{Key: u.key, Version: receipt.Version, Deleted: !receipt.Version.IsZero()}
-	case err != nil:
-		return kv.Meta{}, kv.Receipt{}, false
-	}
-	_, write := u.call(record, record.Meta())
-	return record.Meta(), receipt, !write
-}
-
-// localRecord returns this node's own record if it is in memory. The record has no value unless the
-// update reads it.
-func (c *Coordinator) localRecord(u *update) (record kv.Record, meta kv.Meta, known bool) {
-	var err error
-	if u.readsValue {
-		record, known, err = c.replica.Store.Cached(u.key)
-		meta = record.Meta()
-	} else {
-		meta, err = c.replica.Store.Lookup(u.key)
-		record = withoutValue(u.key, meta)
-		known = true
-	}
-	return record, meta, known && (err == nil || errors.Is(err, kv.ErrNotFound))
-}
-
-func withoutValue(key string, m kv.Meta) kv.Record {
-	return kv.Record{Key: key, Version: m.Version, Deleted: m.Deleted, Ends: m.Ends}
-}
-
-// work runs rounds for a target until no update is left. took is the duration of the previous round.
-func (c *Coordinator) work(t target, took time.Duration) {
-	for more := true; more && c.updates.gather(t, min(took/2, maxGather)); {
-		took, more = c.runRound(t)
+	case c.joinUpdateRound(t):
+	case mayBlock:
+		c.runRound(t, nil)
+	default:
+		c.sender.Running.Go(func() { c.runRound(t, nil) })
 	}
 }
 
-// runRound executes the queued updates of a target, at least the oldest one. It returns false if it
-// has released the target.
-func (c *Coordinator) runRound(t target) (took time.Duration, more bool) {
+// runRound runs a proposer for the queued updates of a target, at least the oldest one. If shared is not
+// nil, the proposer continues with that.
+func (c *Coordinator) runRound(t target, shared *sharedUpdate) {
 	// Only updates that were queued before the replicas were asked may take part. A later one may have
 	// started after a write that the replies do not show.
 	var updates []*update
+	began := time.Now()
+	if shared != nil {
+		updates = []*update{shared.update}
+		began = shared.began
+	}
 	p := proposer{
-		c: c, op: request.OpUpdate, key: t.key, level: t.level,
+		c: c, op: request.OpUpdate, key: t.key, level: t.level, shared: shared,
 		change: func(current kv.Meta, ballot version.Version, fetch fetchFunc) (kv.Record, bool, error) {
 			return applyAll(updates, current, ballot, fetch)
 		},
 	}
 	p.isOverdue = func() bool { return slices.ContainsFunc(updates, (*update).isOverdue) }
 	p.beforePrepare = func() {
-		isFirst := updates == nil
 		updates = c.updates.snapshot(t)
-		if isFirst && len(updates) == 1 && !updates[0].skipsRead {
-			p.only = updates[0]
-		}
 		for _, u := range updates {
 			p.highest = later(p.highest, u.above)
 		}
 	}
-	began := time.Now()
 	done := decision{}
 	err := errPanicked
-	defer func() { more = c.updates.settle(t, began, done, err) }() // even if it panics and the caller recovers
+	defer func() { c.finishRound(t, began, done, err) }() // even if it panics and the caller recovers
 	done, err = p.run(context.Background())
-	return time.Since(began), false
+}
+
+// finishRound passes the result of a round to its updates, and starts the next round if more are queued.
+func (c *Coordinator) finishRound(t target, began time.Time, done decision, err error) {
+	if !c.updates.settle(t, began, done, err) {
+		return
+	}
+	pause := min(time.Since(began)/2, maxGather)
+	c.sender.Running.Go(func() {
+		if c.updates.gather(t, pause) {
+			c.startRound(t, true)
+		}
+	})
 }
 
 // errPanicked is the result of a round that has panicked.

@@ -54,6 +54,21 @@ func (m *KeyMutex) LockBefore(ctx context.Context, key string, deadline time.Tim
 	return func() { m.leave(key, l, true) }, nil
 }
 
+// TryLock locks key unless that would block, and reports whether it did.
+func (m *KeyMutex) TryLock(key string) (unlock func(), isLocked bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, isTaken := m.locks[key]; isTaken {
+		return nil, false
+	}
+	if m.locks == nil {
+		m.locks = make(map[string]*keyLock)
+	}
+	l := &keyLock{users: 1}
+	m.locks[key] = l
+	return func() { m.leave(key, l, true) }, true
+}
+
 // leave removes a user of l. If that user held the lock, it passes the lock to a waiting one.
 func (m *KeyMutex) leave(key string, l *keyLock, hadKey bool) {
 	m.mu.Lock()

@@ -34,6 +34,7 @@ type Coordinator interface {
 	GetAll(ctx context.Context, keys []string, level replication.Level) []replication.Result
 	WriteAll(ctx context.Context, records []replication.Record, level replication.Level) []replication.Result
 	Update(ctx context.Context, u access.Update) (replication.Receipt, error)
+	BeginUpdate(ctx context.Context, key string, change access.Change) (await func() (replication.Receipt, error))
 	Inspect(ctx context.Context, key string) (replication.Inspection, error)
 }
 

@@ -187,11 +187,22 @@ func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	for i, t := range updates {
-		if i == len(updates)-1 && len(blind) == 0 {
-			e.update(ctx, t) // saves a goroutine in the common case of one command
-		} else {
+	var begun []*task
+	defer func() {
+		for _, t := range begun {
+			receipt, err := t.await()
+			e.finishUpdate(t, receipt, err)
+		}
+	}()
+	for _, t := range updates {
+		switch {
+		case len(tasks) == 1:
+			e.update(ctx, t)
+		case t.decodes || t.rename != nil: // these may block or use much CPU time
 			running.Go(func() { e.update(ctx, t) })
+		default:
+			t.await = e.Coordinator.BeginUpdate(ctx, t.key, e.changeOf(t))
+			begun = append(begun, t)
 		}
 	}
 	if len(blind) == 0 {
@@ -231,16 +242,24 @@ func (e *Executor) update(ctx context.Context, t *task) {
 		t.rename.run(ctx)
 		return
 	}
-	var rejected error
-	change := func(current replication.Record) (next replication.Record, write bool) {
-		next, write, rejected = e.applyTo(t, current)
+	receipt, err := e.Coordinator.Update(ctx, access.Update{Key: t.key, Change: e.changeOf(t)})
+	e.finishUpdate(t, receipt, err)
+}
+
+// changeOf returns the function of the update for t.
+func (e *Executor) changeOf(t *task) access.Change {
+	return func(current replication.Record) (next replication.Record, write bool) {
+		next, write, t.rejected = e.applyTo(t, current)
 		return next, write
 	}
-	receipt, err := e.Coordinator.Update(ctx, access.Update{Key: t.key, Change: change})
+}
+
+// finishUpdate records the result of the update for t.
+func (e *Executor) finishUpdate(t *task, receipt replication.Receipt, err error) {
 	t.receipt = receipt
 	t.written = err == nil
 	if isNoOp(err) {
-		err = rejected
+		err = t.rejected
 	}
 	if p, ok := errors.AsType[*replication.PanicError](err); ok {
 		e.OnPanic(p.Value, p.Stack)

@@ -30,6 +30,10 @@ type task struct {
 
 	rename *rename // set instead of a function in the only step, see Executor.Rename
 
+	// await waits for an update that has begun. rejected is why its last attempt left the key unchanged.
+	await    func() (replication.Receipt, error)
+	rejected error
+
 	guardFailed, written bool
 	hasPartlyWritten     bool // a rename has stopped halfway
 	receipt              replication.Receipt
