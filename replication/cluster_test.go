@@ -438,6 +438,8 @@ type members struct {
 	// If they are not nil, Enroll calls enroll and SetSynced calls tell.
 	enroll func(id string) error
 	tell   func(synced bool)
+	// beforeView, if not nil, is called by View.
+	beforeView func()
 }
 
 func newMembers(self, ids string) *members {
@@ -486,6 +488,9 @@ func (m *members) rosters(rosters ...string) {
 }
 
 func (m *members) View() *replication.View {
+	if m.beforeView != nil {
+		m.beforeView()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.view

@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -191,4 +192,80 @@ func TestBegunUpdatesProceedBeforeTheyAreAwaited(t *testing.T) {
 			t.Errorf("got %v for an empty key", err)
 		}
 	})
+}
+
+// Only a has the value, as an old copy of a disk does after the others have collected its tombstone.
+func TestASharedUpdateUsesOnlyARecordThatAPromiseReports(t *testing.T) {
+	inCluster(t, "abc", withSlowDisks("a", 20*time.Millisecond), func(t *testing.T, cl cluster) {
+		cl.put(t, "a", record("k", "deleted long ago", at(-9)))
+		if _, err := cl["a"].appendDot(t, "k"); err != nil {
+			t.Fatal(err)
+		}
+		cl.wantHeld(t, "k", ".", "abc")
+	})
+}
+
+// The second update has waited for the key, so a TTL that its first call computed would be too short.
+func TestAnAbandonedTrialIsNotWrittenAndAnOldOneIsRepeated(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl.spoil("bc", takes(30*time.Millisecond))
+		abandoned := func() {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			defer cancel()
+			_, err := cl["a"].PutIf(ctx, "k", []byte("abandoned"), "", replication.LevelDefault, func(replication.Meta) bool { return true })
+			wantWritten(t, err, replication.WrittenNo)
+		}
+		inOneRound(abandoned, func() {
+			if saw, err := cl["a"].appendDot(t, "k"); err != nil || !slices.Equal(saw, []string{"", ""}) {
+				t.Errorf("the function saw %q, error %v, want two calls without a value", saw, err)
+			}
+		})
+		cl.wantHeld(t, "k", ".", "abc")
+	})
+}
+
+func TestATrialIsNotWrittenAfterTheDeadlineOfItsRequest(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		_, err := cl["a"].PutIf(t.Context(), "k", nil, "", replication.LevelDefault, func(replication.Meta) bool {
+			time.Sleep(10 * time.Second)
+			return true
+		})
+		wantWritten(t, err, replication.WrittenNo)
+		synctest.Wait()
+		cl.wantHeld(t, "k", "nothing", "abc")
+	})
+}
+
+// The roster grows at each point between the promises and the record. The promises of a and b are then
+// no majority, so the update must not succeed without more.
+func TestASharedUpdateNoticesARosterChangeBetweenItsPhases(t *testing.T) {
+	for views := int64(1); ; views++ {
+		hasGrown := false
+		inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			a.members.rosters("abc")
+			a.peers.set("bcde", takes(time.Millisecond))
+			var left atomic.Int64
+			var once sync.Once
+			a.peers.answered = func(string, string) { once.Do(func() { left.Store(views) }) }
+			a.members.beforeView = func() {
+				if left.Add(-1) == 0 && a.countCalls("write") == 0 {
+					hasGrown = true
+					a.members.rosters("abcde")
+				}
+			}
+			if _, err := a.appendDot(t, "k"); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			calls := a.peers.calls.all()
+			isOtherPromise := func(call string) bool { return strings.HasPrefix(call, "fence") && call != calls[0] }
+			if hasGrown && !slices.ContainsFunc(calls, isOtherPromise) {
+				t.Errorf("the roster grew at view %d, and the calls were %v", views, calls)
+			}
+		})
+		if !hasGrown {
+			break
+		}
+	}
 }
