@@ -2,7 +2,12 @@ package replication_test
 
 import (
 	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/protocol7/snakes/replication"
 )
@@ -35,5 +40,41 @@ func TestAFailedConditionCommitsTheCurrentRecordOnFullDisks(t *testing.T) {
 			t.Errorf("got %v, want a ConditionError", err)
 		}
 		cl.wantHeld(t, "foo", "new", "ab")
+	})
+}
+
+// Without the discount for renewals, the second round would be split into three.
+func TestLargeRenewalsAreMarkedAndShareARound(t *testing.T) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		const sessions = 30
+		a := cl["a"]
+		cl.spoil("bc", takes(time.Millisecond))
+		var renewals []func()
+		for i := range sessions {
+			key := fmt.Sprint("k", i)
+			cl.put(t, "abc", record(key, strings.Repeat("v", 100<<10), at(-9)))
+			renewals = append(renewals, func() {
+				renew := func(r replication.Record) (replication.Record, bool) {
+					r.Ends = time.Now().Add(time.Hour).UnixMilli()
+					return r, true
+				}
+				if _, err := a.Update(t.Context(), key, replication.LevelDefault, renew); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		var marked atomic.Int64
+		cl["b"].store.BeforeApply = func(records []replication.Record) {
+			for _, r := range records {
+				if r.IsRenewal() && r.Base.Version == at(-9) {
+					marked.Add(1)
+				}
+			}
+		}
+		inOneRound(renewals[0], renewals[1:]...)
+		synctest.Wait()
+		if marked.Load() != sessions || a.countCalls("write") != 4 {
+			t.Errorf("got %d renewals in the calls %v, want %d in two rounds", marked.Load(), a.peers.calls.all(), sessions)
+		}
 	})
 }

@@ -28,7 +28,18 @@ type share struct {
 	isStored bool
 }
 
-func (s *share) size() int { return len(s.record.Value) }
+// renewalDiscount is how many times more renewals than other records fit into a round. Their values are
+// normally neither sent nor logged. A round that needs all of them has 4 MiB, which still arrives well
+// within kv.DefaultSilence.
+const renewalDiscount = 4
+
+// size returns the bytes that the record counts for in its lane.
+func (s *share) size() int {
+	if s.record.IsRenewal() {
+		return len(s.record.Value) / renewalDiscount
+	}
+	return len(s.record.Value)
+}
 
 // newSharedLane returns a lane that passes each batch to run, in a new goroutine.
 func newSharedLane[T interface{ size() int }](run func([]T, *request.Turn)) *request.Lane[T] {
