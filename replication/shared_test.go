@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -138,10 +139,18 @@ func TestWritesOfASharedRoundKeepTheirLevels(t *testing.T) {
 		cl.spoil("b", takes(time.Millisecond))
 		cl.spoil("c", takes(100*time.Millisecond))
 		put := func(key string, level replication.Level, want string) func() {
-			return func() { wantReceipt(t, cl["a"].mustPut(t, key, "v", level), want) }
+			return func() {
+				began := time.Now()
+				wantReceipt(t, cl["a"].mustPut(t, key, "v", level), want)
+				if took := time.Since(began); level == replication.LevelQuorum && took >= 100*time.Millisecond {
+					t.Errorf("%s has waited for c: it took %v", key, took)
+				}
+			}
 		}
 		inOneRound(put("earlier", replication.LevelQuorum, "2/3"),
 			put("first", replication.LevelQuorum, "2/3"), put("second", replication.LevelAll, "3/3"))
+		inOneRound(put("earlier", replication.LevelQuorum, "2/3"),
+			put("first", replication.LevelDefault, "3/3"), put("second", replication.LevelQuorum, "2/3"))
 	})
 }
 
@@ -268,4 +277,33 @@ func TestASharedUpdateNoticesARosterChangeBetweenItsPhases(t *testing.T) {
 			break
 		}
 	}
+}
+
+func TestUpdatesThatWaitForAKeyKeepNoCopyOfItsValue(t *testing.T) {
+	const updates = 100
+	liveMiB := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc >> 20)
+	}
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
+		cl["a"].mustPut(t, "k", strings.Repeat("x", 1<<20), replication.LevelAll)
+		cl.spoil("bc", takes(10*time.Millisecond))
+		before := liveMiB()
+		var running sync.WaitGroup
+		defer running.Wait()
+		for range updates {
+			running.Go(func() {
+				cl.mustUpdate(t, "a", func(r replication.Record) (replication.Record, bool) {
+					r.Value = slices.Concat(r.Value, []byte("."))
+					return r, true
+				})
+			})
+		}
+		synctest.Wait()
+		if grown := liveMiB() - before; grown > updates/2 {
+			t.Errorf("%d queued updates of a 1 MiB value hold %d MiB", updates, grown)
+		}
+	})
 }

@@ -46,23 +46,28 @@ func newSharedLane[T interface{ size() int }](run func([]T, *request.Turn)) *req
 	return request.NewLane(T.size, func(batch []T, t *request.Turn) { go run(batch, t) })
 }
 
-// sendShares sends the records of a round, and waits for the level of the first one. Those with another
-// level continue on their own. sendShares returns nil if there are no records.
+// sendShares sends the records of a round, and waits for their level. If their levels differ, it waits only
+// for a majority, and those that need more continue on their own. It returns nil if there are no records.
 func (c *Coordinator) sendShares(shares []*share, options request.WriteOptions) *request.Multicall {
 	if len(shares) == 0 {
 		options.Turn.Cancel()
 		return nil
 	}
+	view := c.replica.Members.View()
+	levelOf := func(s *share) quorum.Level { return quorum.Rule{View: view, Level: s.level}.EffectiveLevel() }
+	options.Level = levelOf(shares[0])
 	records := make([]kv.Record, len(shares))
 	for i, s := range shares {
 		records[i] = s.record
+		if levelOf(s) != options.Level {
+			options.Level = quorum.LevelQuorum
+		}
 	}
-	options.Level = shares[0].level
 	sent := c.sender.WriteAll(records, options)
 	for i, s := range shares {
 		s.sent = sent
 		s.index = i
-		s.isStored = s.level == options.Level && sent.IsStored(i)
+		s.isStored = levelOf(s) == options.Level && sent.IsStored(i)
 	}
 	return sent
 }

@@ -50,6 +50,8 @@ func (q *updateQueue) add(u *update) (isFirst bool) {
 		}
 		b = new(backlog)
 		q.byTarget[u.target] = b
+	} else {
+		u.trial = trial{} // the updates before it make the result obsolete, and it may be large
 	}
 	b.updates = append(b.updates, u)
 	if b.full != nil && len(b.updates) >= b.clients {
