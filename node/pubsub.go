@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"sync/atomic"
 
 	"github.com/protocol7/snakes/membership"
@@ -25,8 +26,9 @@ func (n *Node) createPubSub() {
 		MaxPayload: n.cfg.MaxValue,
 		Memory:     n.pubSubBytes(),
 		Log:        n.logger.Named("pubsub"),
-		// n.keyEvents is created below, so this callback must be a closure.
-		OnInternal: func(m pubsub.Message) { n.keyEvents.HandleInternal(m) },
+		// n.keyEvents is created below, so these callbacks must be closures.
+		BeforeLease: func(ctx context.Context) error { return n.keyEvents.Refresh(ctx) },
+		OnInternal:  func(m pubsub.Message) { n.keyEvents.HandleInternal(m) },
 	})
 	n.keyEvents = keyevents.New(keyevents.Config{Hub: n.hub, Store: n.store, Coordinator: n.replication})
 	n.replication.Replica.SetObserver(n.keyEvents)

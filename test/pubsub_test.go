@@ -3,8 +3,10 @@
 package test
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -13,13 +15,14 @@ import (
 )
 
 // checkKeyEvent returns nil if a new subscriber on one node is notified of a write through another.
-func checkKeyEvent(subscriber, writer *cluster.Node) error {
+// It fails the test if the subscriber stays connected without the event.
+func checkKeyEvent(t *testing.T, subscriber, writer *cluster.Node) error {
 	raw, err := net.Dial("tcp", subscriber.Addr())
 	if err != nil {
 		return err
 	}
 	defer raw.Close()
-	_ = raw.SetDeadline(time.Now().Add(15 * time.Second)) // fails only if raw is closed, which Do reports
+	_ = raw.SetDeadline(time.Now().Add(time.Minute)) // fails only if raw is closed, which Do reports
 	conn := redis.NewConn(raw)
 	key := fmt.Sprint("key", time.Now().UnixNano())
 	if _, err := conn.Do("subscribe", "__keyspace@0__:"+key); err != nil {
@@ -29,10 +32,12 @@ func checkKeyEvent(subscriber, writer *cluster.Node) error {
 		return err
 	}
 	want := "message __keyspace@0__:" + key + " set "
-	if got, err := conn.ReadReply(); string(got) != want {
-		return fmt.Errorf("got %q and %v, want %q", got, err, want)
+	_ = raw.SetDeadline(time.Now().Add(time.Minute))
+	got, err := conn.ReadReply()
+	if err == nil && string(got) != want || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("%s: got %q and %v, want %q", subscriber, got, err, want)
 	}
-	return nil
+	return err
 }
 
 // Libraries send CONFIG SET once, to the master. Here another node is down at that time.
@@ -48,12 +53,12 @@ func TestNotificationSettingSurvivesFailoverAndRestart(t *testing.T) {
 	})
 	master.Kill()
 	absent.Start()
-	c.Await(2*time.Minute, "events arrive after the failover", func() error { return checkKeyEvent(absent, witness) })
+	c.Await(2*time.Minute, "events arrive after the failover", func() error { return checkKeyEvent(t, absent, witness) })
 
 	absent.Kill()
 	witness.Kill()
 	c.StartAll()
 	for _, n := range c.Nodes() {
-		c.Await(2*time.Minute, "events arrive after the restart", func() error { return checkKeyEvent(n, witness) })
+		c.Await(2*time.Minute, "events arrive after the restart", func() error { return checkKeyEvent(t, n, witness) })
 	}
 }

@@ -15,6 +15,7 @@
 //     applications with that scope have enabled.
 //   - An application can remove only its own flags, and only all at once. Applications that share a
 //     token, or have none, therefore add to each other's flags instead of replacing them.
+//   - A node reads the setting from a majority before it accepts its first subscriber.
 //   - A value causes at most one of del, expired and rename_from on each node.
 //   - A record does not state its command. RENAME therefore announces the version that it is about
 //     to delete through package pubsub, which disconnects the subscribers of a node that misses it.

@@ -33,6 +33,7 @@ type Config struct {
 		Get(key string) (replication.Record, error)
 	}
 	Coordinator interface {
+		Get(ctx context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error)
 		Update(
 			ctx context.Context, key string, level replication.Level,
 			change func(replication.Record) (replication.Record, bool),

@@ -32,20 +32,25 @@ type setting struct {
 	scopes  map[string]Flags // the union of the flags of each scope
 }
 
-// current returns the flags of each scope, according to the record on this node.
+// current returns the flags of each scope, according to the newest record that this node knows.
 func (n *Notifier) current() map[string]Flags {
 	cached := n.setting.Load()
-	meta, err := n.cfg.Store.Lookup(settingKey)
-	if errors.Is(err, replication.ErrNotFound) || meta.Deleted {
-		return nil
-	}
-	if meta.Version == cached.version {
+	meta, _ := n.cfg.Store.Lookup(settingKey) // zero without a readable record
+	if meta.Version.Compare(cached.version) <= 0 {
 		return cached.scopes
+	}
+	if meta.Deleted {
+		return n.adopt(replication.Record{Version: meta.Version})
 	}
 	record, err := n.cfg.Store.Get(settingKey)
 	if err != nil {
 		return cached.scopes // until the record has been repaired
 	}
+	return n.adopt(record)
+}
+
+// adopt caches the setting in record unless a newer one is cached, and returns the cached flags.
+func (n *Notifier) adopt(record replication.Record) map[string]Flags {
 	next := &setting{version: record.Version, scopes: make(map[string]Flags)}
 	for scope, names := range decodeSetting(record) {
 		for _, text := range names {
@@ -53,8 +58,28 @@ func (n *Notifier) current() map[string]Flags {
 			next.scopes[scope] |= flags
 		}
 	}
-	n.setting.Store(next)
-	return next.scopes
+	for {
+		cached := n.setting.Load()
+		if next.version.Compare(cached.version) <= 0 {
+			return cached.scopes
+		}
+		if n.setting.CompareAndSwap(cached, next) {
+			return next.scopes
+		}
+	}
+}
+
+// Refresh reads the setting from a majority, because this node may have been down when it changed.
+// It implements pubsub.Config.BeforeLease.
+func (n *Notifier) Refresh(ctx context.Context) error {
+	record, _, err := n.cfg.Coordinator.Get(ctx, settingKey, replication.LevelQuorum)
+	if errors.Is(err, replication.ErrNotFound) {
+		return nil
+	}
+	if err == nil {
+		n.adopt(record)
+	}
+	return err
 }
 
 // Flags returns the flags that apply to the subscribers of a scope.

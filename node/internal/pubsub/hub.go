@@ -84,7 +84,7 @@ type SendFunc func(ctx context.Context, id string, request []byte) ([]byte, erro
 // budget. If budget becomes negative, it may stop, and its result is meaningless.
 type MatchFunc func(channel string, budget *int64) bool
 
-// Config configures a Hub. All fields except OnInternal are required.
+// Config configures a Hub. All fields except OnInternal and BeforeLease are required.
 type Config struct {
 	// Self is the id of this node, and Origin a random number that identifies this process.
 	Self   string
@@ -103,7 +103,10 @@ type Config struct {
 	// OnInternal receives the messages of kind Internal. It must not block, call the Hub or keep
 	// the payload.
 	OnInternal func(Message)
-	Log        hclog.Logger
+	// BeforeLease runs before the node accepts its first subscriber, and again after it has closed
+	// all of them. If it fails, so does the subscription.
+	BeforeLease func(context.Context) error
+	Log         hclog.Logger
 }
 
 // Hub is one node's part of pub/sub. It is safe for concurrent use.

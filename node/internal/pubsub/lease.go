@@ -85,7 +85,8 @@ func (h *Hub) endLease(reason Reason) {
 
 // maintain runs the surveys of a lease until it ends.
 func (h *Hub) maintain(ctx context.Context, l *lease) {
-	h.beginLease(l, h.survey(ctx, publishTimeout/2))
+	err := h.prepareLease(ctx)
+	h.beginLease(l, h.survey(ctx, publishTimeout/2), err)
 	for remaining := h.renew(l, nil); remaining > 0; {
 		if sleep.For(ctx, min(surveyInterval, remaining)) != nil {
 			return
@@ -95,6 +96,20 @@ func (h *Hub) maintain(ctx context.Context, l *lease) {
 			remaining = h.renew(l, &s)
 		}
 	}
+}
+
+// prepareLease calls Config.BeforeLease.
+func (h *Hub) prepareLease(ctx context.Context) error {
+	if h.cfg.BeforeLease == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout/2)
+	defer cancel()
+	err := h.cfg.BeforeLease(ctx)
+	if err != nil {
+		h.cfg.Log.Debug("cannot accept subscribers", "error", err)
+	}
+	return err
 }
 
 // survey asks all live members for their positions.
@@ -120,8 +135,8 @@ func (s *survey) witnesses(since time.Time) (ids []string) {
 	return ids
 }
 
-// beginLease makes l valid, or ends it if the first survey has no quorum.
-func (h *Hub) beginLease(l *lease, first survey) {
+// beginLease makes l valid, or ends it if prepareLease has failed or the first survey has no quorum.
+func (h *Hub) beginLease(l *lease, first survey, prepareErr error) {
 	defer close(l.ready)
 	view := h.cfg.View()
 	h.mu.Lock()
@@ -130,7 +145,7 @@ func (h *Hub) beginLease(l *lease, first survey) {
 	switch {
 	case h.lease != l:
 		return
-	case !view.isQuorum(h.cfg.Self, first.witnesses(now)):
+	case prepareErr != nil, !view.isQuorum(h.cfg.Self, first.witnesses(now)):
 		h.endLease(Unverified)
 		return
 	}

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -72,5 +73,17 @@ func FuzzDecodeBatch(f *testing.F) {
 		if again, err := decodeBatch(b.encode()); err != nil || !reflect.DeepEqual(again, b) {
 			t.Errorf("got %+v and %v, want %+v", again, err, b)
 		}
+	})
+}
+
+func TestSubscriptionFailsIfBeforeLeaseDoes(t *testing.T) {
+	simulate(t, "a", func(w *world) {
+		h := w.hub("a")
+		h.cfg.BeforeLease = func(context.Context) error { return errors.New("no majority") }
+		if _, err := h.NewSubscriber("", func(error) {}); !errors.Is(err, errkind.ErrNoQuorum) {
+			w.t.Errorf("got %v", err)
+		}
+		h.cfg.BeforeLease = func(context.Context) error { return nil }
+		w.newSubscriber("").Close()
 	})
 }

@@ -93,7 +93,7 @@ type Subscriber struct {
 }
 
 // NewSubscriber returns a subscriber without subscriptions, whose owner must call Close. It may wait
-// two seconds for other members.
+// four seconds for other members.
 //
 // notify is called with nil when Receive has messages, and with a Reason when the Hub closes the
 // subscriber. It must not block or call the Hub.
