@@ -17,6 +17,11 @@ const (
 	patience = time.Second
 	// maxBatchBytes limits a batch that has more than one message.
 	maxBatchBytes = 512 << 10
+	// A request to a peer costs as much CPU time as ten messages. If at least minAwaited messages
+	// were in flight, the next batch therefore waits for as many, up to maxAwaited, for gatherTime.
+	minAwaited = 4
+	maxAwaited = 32
+	gatherTime = time.Millisecond
 )
 
 var errUnconfirmed = errkind.Errorf(errkind.ErrUnconfirmed,
@@ -45,6 +50,11 @@ type link struct {
 	bytes     int64 // the size of queue
 	isSending bool  // a goroutine runs sendAll
 	isSlow    bool  // the peer has exceeded patience, and has not caught up since
+
+	// awaited is the size that the next batch should have. gathered is closed when the queue reaches
+	// it, and is nil unless sendAll is waiting for that.
+	awaited  int
+	gathered chan struct{}
 }
 
 // Check returns the error with which Begin would reject m now, or nil.
@@ -205,6 +215,10 @@ func (h *Hub) enqueue(id string, p *Publication, view *View) {
 	l.queue = append(l.queue, p)
 	l.bytes += p.message.Size()
 	p.pending = append(p.pending, l)
+	if l.gathered != nil && len(l.queue) >= l.awaited {
+		close(l.gathered)
+		l.gathered = nil
+	}
 	if !l.isSending {
 		l.isSending = true
 		h.running.Go(func() { h.sendAll(l) })
@@ -217,6 +231,7 @@ func (h *Hub) sendAll(l *link) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for len(l.queue) > 0 {
+		hasTimedOut := h.gather(l)
 		batch := l.takeBatch()
 		h.mu.Unlock()
 		counts := h.sendBatch(l.id, batch)
@@ -226,8 +241,35 @@ func (h *Hub) sendAll(l *link) {
 			l.isSlow = false
 		}
 		l.complete(batch, counts, view)
+		l.awaited = min(maxAwaited, len(batch)+len(l.queue))
+		if counts == nil || l.isSlow {
+			l.awaited = 0 // the queue has grown because of the peer, not because of the load
+		} else if hasTimedOut {
+			l.awaited /= 2
+		}
 	}
 	l.isSending = false
+}
+
+// gather waits briefly for more messages if l has been busy, and reports whether too few have
+// arrived. The caller holds h.mu, which is released during the wait.
+func (h *Hub) gather(l *link) (hasTimedOut bool) {
+	left := gatherTime - time.Since(l.queue[0].started)
+	if l.awaited < minAwaited || len(l.queue) >= l.awaited || left <= 0 {
+		return false
+	}
+	gathered := make(chan struct{})
+	l.gathered = gathered
+	h.mu.Unlock()
+	timer := time.NewTimer(left)
+	defer timer.Stop()
+	select {
+	case <-gathered:
+	case <-timer.C:
+	}
+	h.mu.Lock()
+	l.gathered = nil
+	return len(l.queue) < l.awaited
 }
 
 // takeBatch removes the next batch from the queue. The caller holds Hub.mu.
