@@ -57,7 +57,7 @@ func (e *Entry) decode(kind collection.Type) (*members, resp.Reply) {
 	case !e.Exists:
 		return &members{entry: e, kind: kind}, resp.Reply{}
 	case e.members == nil:
-		list, err := collection.Decode(kind, e.Value)
+		list, err := e.Codec.Decode(kind, e.Value)
 		if err != nil {
 			return nil, resp.Errorf("WRONGTYPE the key holds %v. Replace or delete the key.", err)
 		}
@@ -80,7 +80,7 @@ func (e *Entry) DecodedSize() int64 {
 // Encode updates Value after commands have changed a collection.
 func (e *Entry) Encode() {
 	if e.members != nil && e.Value == nil {
-		e.Value = collection.Encode(e.Type, e.members.list)
+		e.Value = e.Codec.Encode(e.Type, e.members.list)
 	}
 }
 

@@ -21,6 +21,7 @@ type turn struct {
 	isHeld    bool
 	stopwatch cputime.Stopwatch
 	used      time.Duration // before the slot was last acquired
+	yield     func()        // nil unless app is paced
 }
 
 // withMachine waits for a CPU slot and then calls f with a new machine. The slot and the CPU time are
@@ -31,6 +32,7 @@ func (e *Engine) withMachine(ctx context.Context, f func(*lua.Machine, *turn) er
 		return errBusy
 	}
 	defer t.free()
+	t.yield = t.app.NewYield()
 	limits := lua.Limits{Time: e.config.Time, Clock: t.clock, Memory: e.config.Memory}
 	return f(lua.NewMachine(ctx, e.globals, limits), t)
 }
@@ -62,5 +64,11 @@ func (t *turn) free() {
 	}
 }
 
-// clock returns the CPU time of the script, which must hold a slot.
-func (t *turn) clock() time.Duration { return t.used + t.engine.elapsed(t.stopwatch) }
+// clock returns the CPU time of the script, which must hold a slot. The machine calls it
+// frequently, so this is also where the script yields.
+func (t *turn) clock() time.Duration {
+	if t.yield != nil {
+		t.yield()
+	}
+	return t.used + t.engine.elapsed(t.stopwatch)
+}

@@ -80,6 +80,7 @@ func (e *Executor) apply(t *task, entry *command.Entry, now time.Time) error {
 		}
 		defer e.releaseDecoding(held)
 	}
+	entry.Codec.Yield = e.Application.NewYield()
 	var cpu cputime.Stopwatch
 	isCharged := e.Application != nil && !t.hasScript && len(entry.Value) > smallCollection &&
 		(t.decodes || len(t.steps) > 1)
