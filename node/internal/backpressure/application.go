@@ -33,7 +33,7 @@ const (
 func TimedWork(cpuTime time.Duration) time.Duration {
 	const (
 		short      = 250 * time.Microsecond
-		longWeight = 4
+		longWeight = 6
 	)
 	return min(cpuTime, short) + longWeight*max(0, cpuTime-short)
 }
