@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/replication"
@@ -70,14 +71,32 @@ func TestOpenReportsItsProgressAndCanBeStopped(t *testing.T) {
 	}
 }
 
+// heldKeyFiles opens no key file before until is closed. until must be set before the first write.
+type heldKeyFiles struct {
+	fileSystem
+	until <-chan struct{}
+}
+
+func (h *heldKeyFiles) OpenFile(name string, flag int) (file, error) {
+	if strings.HasPrefix(name, keysDir+"/") {
+		<-h.until
+	}
+	return h.fileSystem.OpenFile(name, flag)
+}
+
 // Writing the files would take longer than a supervisor waits before it kills the process.
 func TestCloseLeavesTheFilesOfABurstToTheNextProcess(t *testing.T) {
 	const keys = 3 * maxFilesAtClose
 	cfg := Config{Dir: t.TempDir(), maxDirtyRecords: 1} // so that flushing has begun
+	osFiles, err := newOSFS(cfg.Dir)
+	must(t, err)
+	held := &heldKeyFiles{fileSystem: osFiles}
+	cfg.fs = held
 	s, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
+	held.until = s.stop // a fast disk would otherwise keep up with the burst
 	for from := 0; from < keys; from += maxBatch {
 		batch := make([]replication.Record, maxBatch)
 		for i := range batch {

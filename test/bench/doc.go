@@ -88,8 +88,8 @@
 // A GET r=1 over the Redis protocol spends two thirds of its server CPU time in socket system
 // calls.
 //
-// An increment has no hot spot. On its coordinator, system calls take a quarter of the CPU time,
-// the two phases of its round another quarter, and allocation a tenth.
+// Pipelined increments have no hot spot. On their coordinator, the store takes a quarter of the CPU
+// time, and no other part more than a sixth.
 //
 // # Rejected optimizations
 //

@@ -206,7 +206,7 @@ func (w *watch) answerCalls(listener int) error {
 		}
 		err = callIoctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&a))
 		if err != nil && err != unix.ENOENT {
-			return os.NewSyscallError("answer a system call", err)
+			return os.NewSyscallError("respond to a system call", err)
 		}
 	}
 }

@@ -182,9 +182,9 @@ func runInOwnNetwork(t *testing.T, p plan, binary string) round {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer := t.TempDir() + "/round.json"
+	result := t.TempDir() + "/round.json"
 	cmd := exec.Command(self, "-test.run=^TestRoundApart$", "-test.v", "-test.timeout=20m",
-		"-plan="+toJSON(t, p), "-answer="+answer, "-binary="+binary)
+		"-plan="+toJSON(t, p), "-result="+result, "-binary="+binary)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -193,7 +193,7 @@ func runInOwnNetwork(t *testing.T, p plan, binary string) round {
 		t.Fatalf("%+v: %v\n%s", p, err, out[:min(len(out), 5000)])
 	}
 	var r round
-	fromJSON(t, answer, &r)
+	fromJSON(t, result, &r)
 	return r
 }
 

@@ -22,9 +22,9 @@ var (
 	results = flag.String("results", "", "`file` that -full writes what it measured to")
 
 	// With -full, these pass the plan to a child process and name its result file; see apart.
-	planned = flag.String("plan", "", "")
-	answer  = flag.String("answer", "", "")
-	binary  = flag.String("binary", "", "")
+	planned    = flag.String("plan", "", "")
+	resultFile = flag.String("result", "", "")
+	binary     = flag.String("binary", "", "")
 )
 
 func TestMain(m *testing.M) {
@@ -75,7 +75,7 @@ func TestRoundApart(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, _ := runPlan(t, *binary, p)
-	if err := os.WriteFile(*answer, []byte(toJSON(t, r)), 0o600); err != nil {
+	if err := os.WriteFile(*resultFile, []byte(toJSON(t, r)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
