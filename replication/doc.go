@@ -27,6 +27,8 @@
 //   - superseded: the reply of a replica that already has a newer record than the one it was sent.
 //   - probe: a query of a majority for the newest versions of the keys in a batch of plain writes.
 //     A write that gets its version without one is optimistic.
+//   - shared round: one query and one batch of records for the writes of many keys. A write whose
+//     replies are unusual continues on its own.
 //   - root: the last plain write that a value derives from. See package version.
 //   - straggler: a call that is still in flight after its request has completed.
 //   - promise: as in Paxos, a replica's commitment not to accept records of a key below a given
@@ -101,8 +103,8 @@
 // # Goroutines
 //
 // [Node.Run] starts one goroutine per background task, and the Monitor starts one per exchange. All
-// of them exit when Run's context is done. The Coordinator starts goroutines for individual
-// requests, and [Coordinator.Close] waits for them.
+// of them exit when Run's context is done. The Coordinator starts goroutines for shared
+// rounds and for individual requests, and [Coordinator.Close] waits for their requests.
 //
 // # Failure handling
 //

@@ -184,10 +184,12 @@ func TestBegunUpdatesProceedBeforeTheyAreAwaited(t *testing.T) {
 		}
 		cl.put(t, "abc", record("current", "old", at(-9)))
 		awaits := map[string]func() (replication.Receipt, error){}
+		began := time.Now()
 		for _, key := range []string{"current", "stale", "missing", ""} {
 			awaits[key] = cl["a"].BeginUpdate(t.Context(), key, replication.LevelDefault, replaceOld)
 		}
-		time.Sleep(time.Second)
+		wantTook(t, began, 0)   // no call has waited for a replica
+		time.Sleep(time.Second) // fake time, in which the updates finish
 		for _, key := range []string{"current", "stale"} {
 			cl.wantHeld(t, key, "new", "abc")
 			if _, err := awaits[key](); err != nil {
@@ -236,7 +238,7 @@ func TestAnAbandonedTrialIsNotWrittenAndAnOldOneIsRepeated(t *testing.T) {
 func TestATrialIsNotWrittenAfterTheDeadlineOfItsRequest(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		_, err := cl["a"].PutIf(t.Context(), "k", nil, "", replication.LevelDefault, func(replication.Meta) bool {
-			time.Sleep(10 * time.Second)
+			time.Sleep(10 * time.Second) // fake time: the process is paused past the deadline
 			return true
 		})
 		wantWritten(t, err, replication.WrittenNo)

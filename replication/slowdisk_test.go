@@ -82,7 +82,7 @@ func TestOnlyTheDefaultLevelOfAnUpdateSkipsASlowDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 			wantReceipt(t, receipt, want)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // fake time, in which the slow disk stores the record
 			cl.wantHeld(t, "k", value, "abc")
 		}
 	})

@@ -22,7 +22,6 @@ type sharedUpdate struct {
 	update   *update
 	base     kv.Meta // of the record that the trial used
 	ballot   version.Version
-	began    time.Time
 	deadline request.Deadline
 	unlock   func()
 
@@ -31,6 +30,9 @@ type sharedUpdate struct {
 	promiseIndex int
 	decided      time.Time // when that call stopped waiting
 }
+
+// began returns when the update's round began.
+func (s *sharedUpdate) began() time.Time { return s.deadline.At.Add(-kv.DefaultTimeout) }
 
 // joinUpdateRound passes a target to the next shared round, and reports whether that was possible.
 func (c *Coordinator) joinUpdateRound(t target) bool {
@@ -56,9 +58,8 @@ func (c *Coordinator) newSharedUpdate(t target) (s *sharedUpdate) {
 	if len(updates) != 1 || updates[0].skipsRead || !c.sender.CanStartWrite(t.level) {
 		return nil
 	}
-	level := quorum.Rule{View: c.replica.Members.View(), Level: t.level}.EffectiveLevel()
-	if level != quorum.LevelDefault && level != quorum.LevelQuorum {
-		return nil // higher levels need the promises of all members, see proposer.prepare
+	if t.level != quorum.LevelDefault && t.level != quorum.LevelQuorum {
+		return nil // other levels need the promises of all members, see proposer.prepare
 	}
 	unlock, isLocked := c.proposers.TryLock(t.key)
 	if !isLocked {
@@ -86,7 +87,6 @@ func (c *Coordinator) newSharedUpdate(t target) (s *sharedUpdate) {
 		update:   u,
 		base:     u.trial.base,
 		ballot:   ballot,
-		began:    deadline.At.Add(-kv.DefaultTimeout),
 		deadline: deadline,
 		unlock:   unlock,
 	}
@@ -119,7 +119,7 @@ func (c *Coordinator) finishUpdate(s *sharedUpdate) {
 	s.unlock()
 	done := s.decision()
 	done.receipt = s.sent.Receipt(s.record.Version)
-	c.finishRound(t, s.began, done, nil)
+	c.finishRound(t, s.began(), done, nil)
 }
 
 // decision returns the decision for a record that was sent, without a receipt.

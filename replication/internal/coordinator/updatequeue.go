@@ -118,7 +118,7 @@ func (c *Coordinator) runRound(t target, shared *sharedUpdate) {
 	began := time.Now()
 	if shared != nil {
 		updates = []*update{shared.update}
-		began = shared.began
+		began = shared.began()
 	}
 	p := proposer{
 		c: c, op: request.OpUpdate, key: t.key, level: t.level, shared: shared,
