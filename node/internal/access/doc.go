@@ -10,8 +10,9 @@
 // # Writes
 //
 // Values are written through three methods: [Coordinator.Write] for one key, [Coordinator.WriteAll]
-// for a batch, and [Coordinator.Update] for a read-modify-write operation. Each checks the scope
-// and the size limit. The other methods that change data only remove it, except for
+// for a batch, and [Coordinator.Update] for a read-modify-write operation, which
+// [Coordinator.BeginUpdate] starts without waiting. Each checks the scope and the size limit. The
+// other methods that change data only remove it, except for
 // [Coordinator.Restore], which restricted tokens cannot call.
 //
 // # Invariants

@@ -17,7 +17,8 @@
 //	GET a, GET b │ SET a, SET b │ INCR a, DEL b │ SET c, INCR c, GET c │ GET d
 //	   reads     │ blind writes │    updates    │       one key        │ reads
 //
-// The blind writes of a stage reach each replica in one batch.
+// The blind writes of a stage reach each replica in one batch. Its updates are all begun before any is
+// awaited, so that they can share a round.
 //
 // In a transaction, no stage runs after one has failed, because its writes could become visible
 // without the earlier ones. Outside a transaction, a task that is rejected for lack of space or for the
