@@ -124,8 +124,9 @@ type Config struct {
 	// NonAtomic lets Redis scripts, COPY and the commands that end in STORE use several keys, without
 	// atomicity. It is for nodes without a TokenFile, in which each token has its own setting.
 	NonAtomic bool
-	// NoPacing lets a busy token use the whole node even while a quiet one is active. Requests are
-	// still admitted fairly, but the latency of the quiet token rises.
+	// NoPacing has no effect.
+	//
+	// Deprecated: A node never delays a request while it has spare capacity.
 	NoPacing bool
 	// SyncLimit is the maximum rate, in bytes of keys and values per second, at which this node
 	// fetches data while it catches up. Zero means no limit. A lower limit reduces the impact on

@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -81,8 +80,7 @@ func (n *Node) createServers(clock *version.Clock) {
 	var grants func() []token.Grant
 	if n.cfg.TokenFile != "" {
 		grants = func() []token.Grant { return n.tokens.Load().Grants() }
-		n.applications = backpressure.NewApplications(runtime.GOMAXPROCS(0))
-		n.applications.DisablePacing = n.cfg.NoPacing
+		n.applications = new(backpressure.Applications)
 	}
 	n.metrics.AddApplications(n.store, grants)
 	n.elector = n.newElector()

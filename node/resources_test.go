@@ -121,37 +121,6 @@ func TestAnotherTokenIsServedWhileOneHoldsEveryLimiter(t *testing.T) {
 	}
 }
 
-func TestRequestsOfAPacedTokenWaitInBothProtocols(t *testing.T) {
-	t.Parallel()
-	n := runShared(t, sharedTokens)
-	flood := n.applications.For(n.api.LookupToken(shopToken))
-	shop := n.dialAs(t, shopToken)
-	quiet := n.dialAs(t, adminToken)
-	for name, request := range map[string]func(){
-		"GET":    func() { shop.do("get", "k") },
-		"script": func() { shop.do("eval", "return 1", "0") },
-		"HTTP":   func() { n.askAs(t, shopToken, http.MethodPut, "/1/k", "v") },
-	} {
-		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-			quiet.do("get", "k")
-			flood.Charge(time.Hour)
-			if flood.IsPaced() {
-				break
-			}
-			if time.Now().After(deadline) {
-				t.Fatal("the busy token is not paced")
-			}
-		}
-		flood.Charge(time.Hour)
-		started := time.Now()
-		request() // may be served immediately, but delays the next one by the longest pause
-		request()
-		if took := time.Since(started); took < backpressure.MaxWait/4 && flood.IsPaced() {
-			t.Errorf("%s: two requests were served within %v", name, took)
-		}
-	}
-}
-
 func TestHTTPRejectsAnInvalidCollection(t *testing.T) {
 	n := runShared(t, sharedTokens)
 	shop := n.dialAs(t, shopToken)

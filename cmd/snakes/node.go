@@ -102,8 +102,7 @@ func (n *nodeCommand) addNetworkFlags() {
 	f.BoolVar(&n.cfg.Insecure, "insecure", false, "allow listening on the network without authentication or encryption")
 	f.BoolVar(&n.cfg.OpenToClients, "open-to-clients", false,
 		"silence the warning that any client can read and write keys without a token")
-	f.BoolVar(&n.cfg.NoPacing, "no-pacing", false,
-		"do not slow down a busy token to protect the latency of quiet ones")
+	f.BoolVar(new(bool), "no-pacing", false, "deprecated; has no effect")
 }
 
 // addStorageFlags adds the flags for storage and retention.

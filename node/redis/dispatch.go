@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/executor"
@@ -60,7 +59,6 @@ func (s *session) ServeBatch() (hasMore bool) {
 		if err != nil {
 			s.rejectInput(err)
 		} else if args != nil {
-			s.executor.Charge(backpressure.RedisCommandWork)
 			s.handle(args)
 		} else {
 			break
@@ -69,7 +67,6 @@ func (s *session) ServeBatch() (hasMore bool) {
 	}
 	s.completeCalls(false)
 	s.publish()
-	s.executor.PaceReplies()
 	s.conn.SetLargeBatches(s.executor.WantsLargeBatches())
 	return hasMore
 }

@@ -5,10 +5,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/redis/internal/errreply"
 	"github.com/protocol7/snakes/node/redis/internal/keyspace"
-	"github.com/protocol7/snakes/replication"
 )
 
 // hangUpInterval is how often a long command checks whether its client has left. Shorter commands never
@@ -37,26 +35,10 @@ func (s *session) untilClientLeaves(parent context.Context) (context.Context, co
 	}
 }
 
-// listing implements command.Database. It charges each page of keys to the session's application.
+// listing implements command.Database. It ties a listing to the connection of its client.
 type listing struct {
 	*keyspace.Database
 	session *session
-}
-
-// chargePage charges the time since started. It is capped, because it includes waiting for other nodes.
-func (l listing) chargePage(started time.Time) {
-	l.session.executor.Charge(min(time.Since(started), replication.MaxSpan*backpressure.KeyReadWork))
-}
-
-// Scan implements command.Database.
-func (l listing) Scan(cursor uint64, pattern []byte, count int) (next uint64, names [][]byte, err error) {
-	if err := l.session.executor.Pace(); err != nil {
-		return 0, nil, err
-	}
-	started := time.Now()
-	next, names, err = l.Database.Scan(cursor, pattern, count)
-	l.chargePage(started)
-	return next, names, err
 }
 
 // Keys implements command.Database. It stops if the client leaves.
@@ -64,19 +46,13 @@ func (l listing) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 	return func(yield func([][]byte, error) bool) {
 		ctx, cancel := l.session.untilClientLeaves(context.Background())
 		defer cancel()
-		started := time.Now()
 		for names, err := range l.Database.Keys(pattern) {
-			l.chargePage(started)
-			if err == nil {
-				err = l.session.executor.Pace()
-			}
 			if err == nil && ctx.Err() != nil {
 				err = errClientLeft
 			}
 			if !yield(names, err) || err != nil {
 				return
 			}
-			started = time.Now()
 		}
 	}
 }

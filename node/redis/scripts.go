@@ -32,9 +32,6 @@ func (s scripts) Script(args [][]byte) resp.Reply {
 // Plan implements command.Scripts. It finds the key of the script before the executor sees the command,
 // so that the script is ordered like any other command on that key.
 func (s scripts) Plan(args [][]byte) command.Plan {
-	if err := s.executor.Pace(); err != nil {
-		return command.Plan{Reply: errreply.ForRead(err)}
-	}
 	call, problem := s.server.scripts.Parse(s.view.scriptContext, args)
 	if call == nil {
 		return command.Plan{Reply: problem}

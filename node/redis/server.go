@@ -161,7 +161,6 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall, FromWall: c.FromWall},
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
 			IsMemberDown: c.IsMemberDown, Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: limit(s.decoding),
-			Application: app,
 		},
 	}
 	if c.KeyEvents != nil {

@@ -201,30 +201,11 @@ func (w *Response) acquire(ctx context.Context, l *backpressure.Limiter, n int64
 	return l.For(w.Application).AcquireWithin(ctx, n, cmp.Or(w.MaxWait, backpressure.MaxWait))
 }
 
-// WithLimit calls do once l has admitted a request whose value has the given size. If the
-// client's application is paced, it first waits for its turn.
+// WithLimit calls do once l has admitted a request whose value has the given size.
 func (w *Response) WithLimit(ctx context.Context, l *backpressure.Limiter, value int64, do func() error) error {
-	if err := w.Application.Pace(ctx, cmp.Or(w.MaxWait, backpressure.MaxWait)); err != nil {
-		return err
-	}
 	if err := w.acquire(ctx, l, value); err != nil {
 		return err
 	}
 	defer l.For(w.Application).Release(value)
 	return do()
-}
-
-// chargeWork charges a finished request to its application. The bytes are capped, because all
-// those of a long stream count at the moment at which it closes.
-func (w *Response) chargeWork(r *http.Request) {
-	if w.Application == nil {
-		return
-	}
-	const maxChargedBytes = 4 << 20
-	size := min(max(r.ContentLength, 0)+w.bytes, maxChargedBytes)
-	work := backpressure.HTTPRequestWork + time.Duration(size)*backpressure.ByteWork
-	if mayWrite(r) {
-		work += backpressure.KeyWriteWork
-	}
-	w.Application.Charge(work)
 }

@@ -30,7 +30,7 @@ type Config struct {
 	// Guard returns an error if a request must not reach its handler. By default, all requests
 	// pass.
 	Guard func(w *Response, r *http.Request) error
-	// Applications paces the holders of the tokens that Guard finds.
+	// Applications identifies the holders of the tokens that Guard finds.
 	Applications *backpressure.Applications
 	// NotFound returns the error for a request without a route. allow lists the methods that the
 	// path supports, and is empty for an unknown path. The default returns a generic message.
@@ -161,7 +161,6 @@ func (m *Mux) serveRequest(w *Response, r *http.Request) error {
 func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 	defer m.logRequest(w, r, started)
 	w.memory.release()
-	w.chargeWork(r)
 	switch p := recover(); {
 	case p == nil:
 	case p == http.ErrAbortHandler:

@@ -9,5 +9,4 @@
 //
 // The output is a Markdown table. The goal is that the quiet token gets no errors, and that its p99
 // latency stays within five times its idle value. The exit code is 1 if a flood misses that goal.
-// The nodes inherit the environment, so SNAKES_NO_PACING=true measures them without pacing.
 package main

@@ -8,18 +8,13 @@
 //
 // # Fairness
 //
-// An [Application] is the clients that share a token name. Two mechanisms protect a quiet
-// application from a busy one:
-//
-//   - A limiter has a queue for each application, and a small allowance above its limit for
-//     applications that hold little. See [Share].
-//   - CPU time and disk bandwidth have no limiter, so a busy application is paced while a quiet one
-//     is active. See [Applications].
-//
-// A node without tokens has only the nil Application, for which both mechanisms do nothing.
+// An [Application] is the clients that share a token name. A limiter has a queue for each
+// application, and a small allowance above its limit for applications that hold little. See
+// [Share]. A node without tokens has only the nil Application, and therefore one queue.
 //
 // # Invariants
 //
+//   - A request waits only for a limiter that is full, or behind a request that does.
 //   - The new requests of one application are admitted in order of arrival, so its small requests
 //     cannot starve a large one.
 //   - An idle limiter admits any request, even one that exceeds the limit, and a request never

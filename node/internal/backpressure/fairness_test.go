@@ -20,7 +20,7 @@ func named(all *Applications, name string) *Application {
 }
 
 func TestTokensWithOneNameAreOneApplication(t *testing.T) {
-	all := NewApplications(2)
+	all := new(Applications)
 	if all.For(token.Grant{Role: token.Read, Name: "a", Prefix: "1/"}) != named(all, "a") {
 		t.Error("two tokens with one name are different applications")
 	}
@@ -28,14 +28,14 @@ func TestTokensWithOneNameAreOneApplication(t *testing.T) {
 		t.Error("two tokens without a name are one application")
 	}
 	if all.For(token.Grant{Role: token.Monitor, Name: "a"}) != nil {
-		t.Error("a monitor token is an application, so scraping metrics would pace the others")
+		t.Error("a monitor token is an application")
 	}
 }
 
 func TestAQuietApplicationIsAdmittedToAFullLimiter(t *testing.T) {
 	for _, flooded := range []int64{800, 1 << 30} {
 		synctest.Test(t, func(t *testing.T) {
-			all := NewApplications(2)
+			all := new(Applications)
 			l := NewLimiter(800)
 			flood := l.For(named(all, "flood"))
 			if !flood.TryAcquire(flooded) {
@@ -56,7 +56,7 @@ func TestAQuietApplicationIsAdmittedToAFullLimiter(t *testing.T) {
 
 func TestBusyApplicationsGetEqualShares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := NewApplications(2)
+		all := new(Applications)
 		l := NewRequestLimiter(32, 0)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -101,7 +101,7 @@ func TestARequestNeverWaitsForItself(t *testing.T) {
 
 func TestLimiterIsEmptyAfterRandomRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := NewApplications(2)
+		all := new(Applications)
 		l := NewLimiter(100)
 		apps := []*Application{nil, named(all, "a"), named(all, "b"), named(all, "c")}
 		var clients sync.WaitGroup
@@ -125,93 +125,6 @@ func TestLimiterIsEmptyAfterRandomRequests(t *testing.T) {
 		clients.Wait()
 		if l.used != 0 || len(l.held) != 0 || l.hasWaiters() {
 			t.Errorf("%d is in use, %d applications hold some, waiters: %t", l.used, len(l.held), l.hasWaiters())
-		}
-	})
-}
-
-// workload is an application whose clients each run requests that take a millisecond of CPU time.
-type workload struct {
-	clients int
-	pause   time.Duration
-	until   time.Duration
-	// cores is the expected usage during the last second, within a tenth.
-	cores float64
-}
-
-func TestOnlyBusyApplicationsNextToAQuietOneArePaced(t *testing.T) {
-	const (
-		cores  = 8
-		rate   = cores * pacedShare
-		length = 5 * time.Second
-	)
-	quiet := workload{clients: 1, pause: 49 * time.Millisecond, until: length, cores: 0.02}
-	flood := func(cores float64) workload { return workload{clients: 8, until: length, cores: cores} }
-	for name, workloads := range map[string][]workload{
-		"alone":                   {flood(8)},
-		"next to a quiet one":     {flood(rate), quiet},
-		"two next to a quiet one": {flood(rate), flood(rate), quiet},
-		"next to a busy one":      {flood(8), flood(8)},
-		"next to a moderate one":  {flood(4), {clients: 1, pause: time.Millisecond, until: length, cores: 0.5}},
-		"within the disparity": {
-			{clients: 3, until: length, cores: 3}, {clients: 1, pause: time.Millisecond, until: length, cores: 0.5},
-		},
-		"with pacing disabled":      {flood(8), quiet},
-		"after a quiet one is idle": {flood(8), {clients: 1, pause: quiet.pause, until: time.Second}},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			all := NewApplications(cores)
-			all.DisablePacing = name == "with pacing disabled"
-			started := time.Now()
-			done := make([]atomic.Int64, len(workloads))
-			var clients sync.WaitGroup
-			for i, w := range workloads {
-				app := named(all, fmt.Sprint(i))
-				for range w.clients {
-					clients.Go(func() {
-						for ; time.Since(started) < w.until; time.Sleep(w.pause) {
-							if err := app.Pace(t.Context(), MaxWait); err != nil {
-								t.Errorf("%s: %v", name, err)
-							}
-							time.Sleep(time.Millisecond)
-							app.Charge(time.Millisecond)
-							if time.Since(started) > length-time.Second {
-								done[i].Add(1)
-							}
-						}
-					})
-				}
-			}
-			clients.Wait()
-			for i, w := range workloads {
-				if got := float64(done[i].Load()) / 1000; got < w.cores*0.9 || got > w.cores*1.1 {
-					t.Errorf("%s: application %d used %v cores, want %v", name, i, got, w.cores)
-				}
-			}
-		})
-	}
-}
-
-func TestPacingRejectsRequestsThatWaitTooLong(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		all := NewApplications(2)
-		flood := named(all, "flood")
-		flood.Charge(time.Second)
-		time.Sleep(reviewInterval)
-		named(all, "quiet").Charge(time.Microsecond)
-		flood.Charge(time.Hour)
-		started := time.Now()
-		var rejected atomic.Int64
-		var clients sync.WaitGroup
-		for range 10 {
-			clients.Go(func() {
-				if errors.Is(flood.Pace(t.Context(), MaxWait), errkind.ErrOverloaded) {
-					rejected.Add(1)
-				}
-			})
-		}
-		clients.Wait()
-		if got := rejected.Load(); got < 7 || got > 8 || time.Since(started) != MaxWait {
-			t.Errorf("%d of 10 were rejected within %v, want 7 or 8 after %v", got, time.Since(started), MaxWait)
 		}
 	})
 }

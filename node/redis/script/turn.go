@@ -21,10 +21,9 @@ type turn struct {
 	isHeld    bool
 	stopwatch cputime.Stopwatch
 	used      time.Duration // before the slot was last acquired
-	yield     func()        // nil unless app is paced
 }
 
-// withMachine waits for a CPU slot and then calls f with a new machine. The slot and the CPU time are
+// withMachine waits for a CPU slot and then calls f with a new machine. The slot is
 // charged to the application that ctx carries.
 func (e *Engine) withMachine(ctx context.Context, f func(*lua.Machine, *turn) error) error {
 	t := &turn{engine: e, ctx: ctx, app: backpressure.ApplicationOf(ctx)}
@@ -32,7 +31,6 @@ func (e *Engine) withMachine(ctx context.Context, f func(*lua.Machine, *turn) er
 		return errBusy
 	}
 	defer t.free()
-	t.yield = t.app.NewYield()
 	limits := lua.Limits{Time: e.config.Time, Clock: t.clock, Memory: e.config.Memory}
 	return f(lua.NewMachine(ctx, e.globals, limits), t)
 }
@@ -56,19 +54,12 @@ func (t *turn) release() {
 func (t *turn) free() {
 	if t.isHeld {
 		t.isHeld = false
-		if t.app != nil {
-			t.app.Charge(backpressure.TimedWork(t.stopwatch.Elapsed()))
-		}
 		t.stopwatch.Stop()
 		t.engine.active.For(t.app).Release(1)
 	}
 }
 
-// clock returns the CPU time of the script, which must hold a slot. The machine calls it
-// frequently, so this is also where the script yields.
+// clock returns the CPU time of the script, which must hold a slot.
 func (t *turn) clock() time.Duration {
-	if t.yield != nil {
-		t.yield()
-	}
 	return t.used + t.engine.elapsed(t.stopwatch)
 }

@@ -56,9 +56,7 @@ type Config struct {
 	Reads, Writes, Responses admission.Limit
 	// Decoding limits the memory for decoded collections.
 	Decoding admission.Limit
-	// Application is charged for the work of the commands. It is nil if the node has no tokens.
-	Application *backpressure.Application
-	Metrics     *metrics.Commands
+	Metrics  *metrics.Commands
 	// OnPanic is called when a command panics. The command fails, and the connection stays open.
 	OnPanic func(value any, stack []byte)
 	// OnRename, unless nil, is called with the key and version of a value before a rename deletes it.
@@ -109,10 +107,6 @@ type Executor struct {
 	client replication.Client
 	// batch is the context of the first write in the current batch of commands, or nil.
 	batch context.Context
-	// work has not been charged to the application yet, and hasPaced is set if the batch has waited for
-	// its turn.
-	work     time.Duration
-	hasPaced bool
 	// sharesLargeValue is set if several commands of the batch have shared the work on a large value.
 	sharesLargeValue bool
 
@@ -137,7 +131,6 @@ func New(config *Config, client replication.Client) *Executor {
 
 // Configure makes further commands use config. No stage may be open.
 func (e *Executor) Configure(config *Config) {
-	e.flushWork()
 	e.Config = config
 	e.replies.account.Limit = &config.Responses
 }
@@ -181,7 +174,7 @@ func (e *Executor) Add(key string, step Step) {
 	} else if step.Decodes && step.IsLookup && t != nil && t.decodes {
 		cost /= lookupShare // it shares the decoded members, and touches few of them
 	}
-	isStageFull := t == nil && e.isStageFull()
+	isStageFull := t == nil && len(e.stage.tasks) == maxStageKeys
 	isTaskFull := t != nil && t.cost+cost > maxTaskCost && e.transaction == nil
 	if isStageFull || isTaskFull {
 		e.Run()
@@ -191,7 +184,6 @@ func (e *Executor) Add(key string, step Step) {
 	if t == nil {
 		t = e.stage.addTask(key)
 		t.startsBlind = e.commandKind == BlindWrite
-		e.stage.valueBytes += size
 	}
 	step.trace = e.Trace
 	t.steps = append(t.steps, step)
@@ -205,7 +197,6 @@ func (e *Executor) Add(key string, step Step) {
 	t.size = max(t.size, size)
 	t.cost += cost
 	t.decodes = t.decodes || step.Decodes || step.IsScript
-	t.hasScript = t.hasScript || step.IsScript
 }
 
 // estimateSize returns the size of the largest value that a step may handle. t holds the earlier steps

@@ -3,7 +3,6 @@ package executor
 import (
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
 	"github.com/protocol7/snakes/node/redis/command"
@@ -80,10 +79,6 @@ func (e *Executor) ChargeReply(reply resp.Reply) resp.Reply {
 func (e *Executor) ReserveKeyless(reply resp.Reply) resp.Reply {
 	b := &e.replies
 	size := replySize(reply)
-	if size > smallReply {
-		e.Charge(time.Duration(size) * backpressure.ByteWork)
-		_ = e.awaitTurn() // the command has already been executed
-	}
 	if err := b.charge(size); err != nil {
 		return errreply.ForRead(err)
 	}
@@ -126,9 +121,7 @@ func (e *Executor) WantsLargeBatches() bool { return e.sharesLargeValue }
 // EndBatch releases the memory of the replies, which have been sent.
 func (e *Executor) EndBatch() {
 	e.replies.memory.ShrinkTo(0)
-	e.Charge(time.Duration(e.replies.used.Swap(0)) * backpressure.ByteWork)
-	e.flushWork()
-	e.hasPaced = false
+	e.replies.used.Store(0)
 	e.sharesLargeValue = false
 	e.replies.shortage = nil
 	e.lastWrite.isInBatch = false

@@ -34,16 +34,11 @@ func (e *Executor) Run() {
 		readBytes = min(readBytes, e.replies.limit-e.replies.used.Load())
 	}
 	started := time.Now()
-	err := e.Pace()
-	if err == nil {
-		err = e.replies.reserve(readBytes)
-	}
-	if err != nil {
+	if err := e.replies.reserve(readBytes); err != nil {
 		failAll(tasks, err)
 	} else {
 		e.admitAndRun(tasks)
 		for _, t := range tasks {
-			e.Charge(t.work())
 			e.separateIfRejected(t)
 		}
 		e.coverReplies(tasks)
@@ -121,14 +116,9 @@ func (e *Executor) separateIfRejected(t *task) {
 	}
 	for steps := range slices.Chunk(t.steps, groupSize) {
 		group := &task{
-			key: t.key, steps: steps, writes: t.writes, size: t.size, decodes: t.decodes, hasScript: t.hasScript,
-		}
-		if err := e.Pace(); err != nil {
-			group.fail(err)
-			continue
+			key: t.key, steps: steps, writes: t.writes, size: t.size, decodes: t.decodes,
 		}
 		e.admitAndRun([]*task{group})
-		e.Charge(group.work())
 		e.separateIfRejected(group)
 		if group.written {
 			t.written = true

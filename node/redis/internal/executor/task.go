@@ -39,10 +39,7 @@ type task struct {
 	receipt              replication.Receipt
 	err                  error
 
-	decodes   bool // a step may decode a collection
-	hasScript bool
-	// applyTime is the CPU time spent on a large value. The script engine charges scripts.
-	applyTime time.Duration
+	decodes bool // a step may decode a collection
 }
 
 // fail sets the reply of every step to err.
@@ -80,16 +77,10 @@ func (e *Executor) apply(t *task, entry *command.Entry, now time.Time) error {
 		}
 		defer e.releaseDecoding(held)
 	}
-	entry.Codec.Yield = e.Application.NewYield()
 	var cpu cputime.Stopwatch
-	isCharged := e.Application != nil && !t.hasScript && len(entry.Value) > smallCollection &&
-		(t.decodes || len(t.steps) > 1)
-	if len(t.steps) > 1 || isCharged { // a single script has its own limit
+	if len(t.steps) > 1 { // a single script has its own limit
 		cpu = cputime.Start()
 		defer cpu.Stop()
-	}
-	if isCharged {
-		defer func() { t.applyTime += cpu.Elapsed() }()
 	}
 	started := time.Now()
 	for i, s := range t.steps {
