@@ -55,6 +55,10 @@ func ParseType(name string) (Type, bool) {
 // TypeOf returns the type of a value with the given content type. Case, spacing, quotes and other
 // parameters such as charset make no difference.
 func TypeOf(contentType string) Type {
+	if name, isPaged := strings.CutPrefix(contentType, pagedPrefix); isPaged {
+		t, _ := ParseType(name)
+		return t
+	}
 	if len(contentType) <= len(mediaType) || !strings.EqualFold(contentType[:len(mediaType)], mediaType) {
 		return String
 	}

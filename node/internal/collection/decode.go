@@ -21,30 +21,13 @@ import (
 //
 // Decode does not use encoding/json, because it runs for every command and must not allocate per
 // member.
-func Decode(t Type, data []byte) ([]Member, error) { return Codec{}.Decode(t, data) }
-
-// Codec decodes and encodes collections with options.
-type Codec struct {
-	// Yield is called regularly while a large collection is processed. It may be nil.
-	Yield func()
-}
-
-// step calls Yield if that is due at the member with index i.
-func (c Codec) step(i int) {
-	const membersPerYield = 1024
-	if c.Yield != nil && (i+1)%membersPerYield == 0 {
-		c.Yield()
-	}
-}
-
-// Decode is like the function [Decode].
-func (c Codec) Decode(t Type, data []byte) ([]Member, error) {
+func Decode(t Type, data []byte) ([]Member, error) {
 	members := make([]Member, 0, MaxMembers(data))
-	if err := c.parse(t, data, &members); err != nil {
+	if err := parse(t, data, &members); err != nil {
 		return nil, err
 	}
 	if t != List {
-		members = c.deduplicate(members)
+		members = Deduplicate(members)
 	}
 	if t == SortedSet && !slices.IsSortedFunc(members, Compare) {
 		slices.SortFunc(members, Compare)
@@ -53,15 +36,15 @@ func (c Codec) Decode(t Type, data []byte) ([]Member, error) {
 }
 
 // Validate returns the error that Decode would return. It needs no memory for the members.
-func Validate(t Type, data []byte) error { return Codec{}.parse(t, data, nil) }
+func Validate(t Type, data []byte) error { return parse(t, data, nil) }
 
 // parse appends the members in data to members, unless that is nil.
-func (c Codec) parse(t Type, data []byte, members *[]Member) error {
+func parse(t Type, data []byte, members *[]Member) error {
 	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
 		return fmt.Errorf("invalid JSON for a Redis %s: the text is UTF-16, but must be UTF-8", t)
 	}
 	bomLength := len(data) - len(bytes.TrimPrefix(data, []byte("\ufeff")))
-	p := parser{Codec: c, data: data, at: bomLength}
+	p := parser{data: data, at: bomLength}
 	p.collection(t, members)
 	if p.problem != "" {
 		return fmt.Errorf("invalid JSON for a Redis %s at byte %d: %s", t, p.at+1, p.problem)
@@ -97,9 +80,7 @@ func MaxMembers(data []byte) int {
 
 // Deduplicate merges members with the same name, in place. A merged member has the position of the
 // first occurrence, and the value and score of the last.
-func Deduplicate(members []Member) []Member { return Codec{}.deduplicate(members) }
-
-func (c Codec) deduplicate(members []Member) []Member {
+func Deduplicate(members []Member) []Member {
 	if len(members) < 2 {
 		return members
 	}
@@ -113,7 +94,6 @@ func (c Codec) deduplicate(members []Member) []Member {
 	mask := uint64(len(slots) - 1)
 	kept := uint32(0)
 	for i := range members {
-		c.step(i)
 		slot := maphash.Bytes(seed, members[i].Name) & mask
 		for slots[slot] != 0 && !bytes.Equal(members[slots[slot]-1].Name, members[i].Name) {
 			slot = (slot + 1) & mask
@@ -133,7 +113,6 @@ var seed = maphash.MakeSeed()
 
 // parser reads a JSON object or array of scalars. After the first problem it no longer advances.
 type parser struct {
-	Codec
 	data    []byte
 	at      int
 	problem string
@@ -175,7 +154,6 @@ func (p *parser) collection(t Type, members *[]Member) {
 	p.expect(opening)
 	for more := p.peek() != closing; more; more = p.accept(',') {
 		if m := p.member(t); members != nil {
-			p.step(len(*members))
 			*members = append(*members, m)
 		}
 	}

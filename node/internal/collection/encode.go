@@ -60,10 +60,7 @@ func plainLength(text []byte) (n int) {
 
 // Encode returns the JSON of a collection of type t, which must not be String. The members are
 // written in the given order. Except in a list, their names should be distinct.
-func Encode(t Type, members []Member) []byte { return Codec{}.Encode(t, members) }
-
-// Encode is like the function [Encode].
-func (c Codec) Encode(t Type, members []Member) []byte {
+func Encode(t Type, members []Member) []byte {
 	const (
 		punctuation  = len(`"",`)
 		typicalScore = 14
@@ -81,7 +78,6 @@ func (c Codec) Encode(t Type, members []Member) []byte {
 	opening, closing := t.brackets()
 	out := append(make([]byte, 0, size), opening)
 	for i := range members {
-		c.step(i)
 		if i > 0 {
 			out = append(out, ',')
 		}

@@ -55,6 +55,8 @@ type Command struct {
 	Barrier bool
 	// Immediate makes the command execute inside MULTI instead of being queued.
 	Immediate bool
+	// AtomicOnly restricts the command to atomic databases.
+	AtomicOnly bool
 }
 
 // ApplyFunc executes a command on the entry of one key.

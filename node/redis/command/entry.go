@@ -32,20 +32,20 @@ type Entry struct {
 	DeletedMissing bool
 	// MaxValue is the maximum value size in bytes. Zero means the protocol limit of 512 MiB.
 	MaxValue int64
-	// Codec decodes and encodes a collection.
-	Codec collection.Codec
+	// Pages stores the pages of large collections. It is nil outside atomic databases.
+	Pages collection.Pages
 
 	members *members // nil until a command needs them
 }
 
 // set stores a string. A zero expiry means no TTL.
 func (e *Entry) set(value []byte, expiry time.Time) {
-	*e = Entry{Exists: true, Value: value, ExpiresAt: expiry, Changed: true, MaxValue: e.MaxValue, Codec: e.Codec}
+	*e = Entry{Exists: true, Value: value, ExpiresAt: expiry, Changed: true, MaxValue: e.MaxValue, Pages: e.Pages}
 }
 
 // remove deletes the value.
 func (e *Entry) remove() {
-	*e = Entry{Changed: true, MaxValue: e.MaxValue, Codec: e.Codec}
+	*e = Entry{Changed: true, MaxValue: e.MaxValue, Pages: e.Pages}
 }
 
 // fits returns an error reply and false if a value of the given length is too large. A negative

@@ -57,7 +57,7 @@ func (e *Entry) decode(kind collection.Type) (*members, resp.Reply) {
 	case !e.Exists:
 		return &members{entry: e, kind: kind}, resp.Reply{}
 	case e.members == nil:
-		list, err := e.Codec.Decode(kind, e.Value)
+		list, err := collection.Decode(kind, e.Value)
 		if err != nil {
 			return nil, resp.Errorf("WRONGTYPE the key holds %v. Replace or delete the key.", err)
 		}
@@ -80,8 +80,17 @@ func (e *Entry) DecodedSize() int64 {
 // Encode updates Value after commands have changed a collection.
 func (e *Entry) Encode() {
 	if e.members != nil && e.Value == nil {
-		e.Value = e.Codec.Encode(e.Type, e.members.list)
+		e.Value = collection.Encode(e.Type, e.members.list)
 	}
+}
+
+// Size returns the approximate length that Value has after Encode.
+func (e *Entry) Size() int64 {
+	if e.members != nil && e.Value == nil {
+		e.members.grow(0)
+		return e.members.size
+	}
+	return int64(len(e.Value))
 }
 
 // Clone returns a copy of the entry that commands can change without affecting the original.

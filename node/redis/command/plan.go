@@ -40,6 +40,20 @@ type Plan struct {
 	IsScript bool
 	// Grows is the size of the value that a step writes, if its arguments do not show that.
 	Grows int64
+
+	// Wait is set for a blocking command. The rest of the plan is its non-blocking form.
+	Wait *Wait
+}
+
+// Wait describes how a command blocks while its reply is null.
+type Wait struct {
+	// Keys are the keys whose changes can unblock the command.
+	Keys [][]byte
+	// Timeout is zero if the command waits indefinitely.
+	Timeout time.Duration
+	// Retry, unless nil, returns the command for later attempts. XREAD uses it to replace "$" by the
+	// ID that its latest run found.
+	Retry func() [][]byte
 }
 
 // Steps returns the number of steps.

@@ -19,7 +19,7 @@ func init() {
 		stringCommands, bitCommands, expiryCommands, keyCommands,
 		hashCommands, setCommands, sortedSetCommands, listCommands,
 		scriptCommands, transactionCommands, connectionCommands, serverCommands, sentinelCommands,
-		pubSubCommands,
+		pubSubCommands, blockingCommands,
 	)
 	for i := range registry {
 		byName[registry[i].Name] = &registry[i]

@@ -1,0 +1,4 @@
+package command
+
+// blockingCommands holds the blocking pops.
+var blockingCommands []Command
