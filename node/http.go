@@ -131,7 +131,6 @@ func (n *Node) newRedisServer() *redis.Server {
 		Store:        n.store,
 		Now:          n.replication.Replica.ClusterTime,
 		ToWall:       n.replication.Replica.Time.ToWall,
-		FromWall:     n.replication.Replica.Time.FromWall,
 		Ready:        n.api.Ready,
 		Members:      n.countLive,
 		IsMemberDown: func() bool { return isMemberDown(n.members.View()) },

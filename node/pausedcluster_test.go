@@ -141,7 +141,7 @@ func (n *pausableNode) serve(t *testing.T) {
 	})
 	commands := redis.New(redis.Config{
 		Name: name, MaxValue: 1 << 20, Limits: handlers.Limits(), Coordinator: coordinator, Store: store,
-		Now: n.Replica.ClusterTime, ToWall: clock.ToWall, FromWall: clock.FromWall,
+		Now: n.Replica.ClusterTime, ToWall: clock.ToWall,
 		Ready: func() error { return nil }, IsMemberDown: func() bool { return isMemberDown(n.view.Load()) },
 		Metrics: registry.NewCommands(command.Names()), Log: log, EventLog: log, NonAtomic: true,
 	})

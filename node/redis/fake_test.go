@@ -292,7 +292,7 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 	m := metrics.New("")
 	config := Config{
 		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Store: clusterStore{keys: c},
-		Now: func() (time.Time, bool) { return time.Now(), true }, ToWall: toWall, FromWall: func(wall int64) int64 { return 2*wall - toWall(wall) }, Ready: func() error { return nil }, Members: func() int { return 3 }, IsMemberDown: func() bool { return false }, MaxValue: 1 << 20,
+		Now: func() (time.Time, bool) { return time.Now(), true }, ToWall: toWall, Ready: func() error { return nil }, Members: func() int { return 3 }, IsMemberDown: func() bool { return false }, MaxValue: 1 << 20,
 		Limits: backpressure.Limits{
 			Reads: backpressure.NewRequestLimiter(512, 64<<20), Writes: backpressure.NewRequestLimiter(512, 64<<20), Requests: backpressure.NewLimiter(64 << 20), Responses: backpressure.NewLimiter(64 << 20),
 		},

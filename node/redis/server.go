@@ -46,9 +46,9 @@ type Config struct {
 	Coordinator access.Backend
 	Store       access.LocalStore
 	// Now returns the cluster time, by which values expire, and whether this node knows it. ToWall converts
-	// an expiry time to wall time, and FromWall is its inverse. See replication.ClusterTime.
-	Now              func() (now time.Time, known bool)
-	ToWall, FromWall func(ms int64) int64
+	// an expiry time to wall time. See replication.ClusterTime.
+	Now    func() (now time.Time, known bool)
+	ToWall func(ms int64) int64
 	// Ready returns why clients should use another node, or nil.
 	Ready func() error
 	// IsMemberDown reports whether a member is unreachable. It must not block.
@@ -158,7 +158,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 		},
 		execution: executor.Config{
 			Coordinator: coordinator, Store: store, MaxValue: c.MaxValue,
-			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall, FromWall: c.FromWall},
+			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall},
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
 			IsMemberDown: c.IsMemberDown, Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: limit(s.decoding),
 		},

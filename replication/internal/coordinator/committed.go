@@ -41,7 +41,7 @@ func (r *read) fallBackToCommitted(ctx context.Context) bool {
 			if record, err = r.fetchInTime(ctx, vote); err != nil || record.Version != committed {
 				continue
 			}
-			if r.c.replica.SinceExpiry(record.Ends) >= 0 {
+			if r.c.replica.Instant().SinceExpiry(record.Ends) >= 0 {
 				return false // the value may have expired, and too few replicas can store its tombstone
 			}
 		}

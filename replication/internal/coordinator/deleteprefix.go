@@ -189,8 +189,9 @@ func (c *Coordinator) deletePage(
 // of this deletion. The read either stores the record on a majority or returns the value.
 func (c *Coordinator) confirmDeletes(ctx context.Context, listed []kv.Entry) (live []kv.Entry, _ error) {
 	var reads []*read
+	now := c.replica.Instant()
 	for _, e := range listed {
-		if c.mayBeLive(e) {
+		if mayBeLive(e, now) {
 			live = append(live, e)
 		} else {
 			reads = append(reads, c.beginRead(ctx, e.Key, quorum.LevelDefault, false))
@@ -237,7 +238,8 @@ func isFencedAnywhere(err error) bool {
 // exist on only one of them. If one of them fails, a majority is enough. Besides the live keys, the page
 // has the deleted and expired keys on which the members disagree.
 func (c *Coordinator) listEverywhere(ctx context.Context, span kv.Span) (Listing, kv.Receipt, error) {
-	selects := func(e kv.Entry, unanimous bool) bool { return c.mayBeLive(e) || !unanimous }
+	asked := c.replica.Instant()
+	selects := func(e kv.Entry, unanimous bool) bool { return mayBeLive(e, asked) || !unanimous }
 	view := c.replica.Members.View()
 	available := 1
 	for _, m := range view.Others {

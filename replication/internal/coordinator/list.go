@@ -91,13 +91,12 @@ func (c *Coordinator) queryRange(
 func (c *Coordinator) list(
 	ctx context.Context, span kv.Span, level quorum.Level, requireLocal bool,
 ) (Listing, kv.Receipt, error) {
-	return c.listSelected(ctx, span, level, requireLocal, func(e kv.Entry, _ bool) bool { return c.mayBeLive(e) })
+	asked := c.replica.Instant()
+	return c.listSelected(ctx, span, level, requireLocal, func(e kv.Entry, _ bool) bool { return mayBeLive(e, asked) })
 }
 
-// mayBeLive reports whether any node may still return the value that e describes.
-func (c *Coordinator) mayBeLive(e kv.Entry) bool {
-	return !e.Deleted && c.replica.SinceExpiry(e.Ends) < 2*replica.ExpiryMargin
-}
+// mayBeLive reports whether any node may still return the value that e describes, as of asked.
+func mayBeLive(e kv.Entry, asked replica.Instant) bool { return !e.Deleted && !asked.IsGone(e.Ends) }
 
 // listSelected returns a page of the entries that selects accepts. It receives what rangeQuery.merge yields.
 func (c *Coordinator) listSelected(

@@ -6,6 +6,7 @@ import (
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/replica"
 	"github.com/protocol7/snakes/replication/internal/request"
 	"github.com/protocol7/snakes/replication/version"
 )
@@ -28,7 +29,8 @@ type sharedUpdate struct {
 	// promises is the call that has carried the prepare message, which is its message number promiseIndex.
 	promises     *request.Multicall
 	promiseIndex int
-	decided      time.Time // when that call stopped waiting
+	asked        replica.Instant // precedes that call
+	decided      time.Time       // when that call stopped waiting
 }
 
 // began returns when the update's round began.
@@ -131,6 +133,7 @@ func (s *sharedUpdate) decision() decision {
 // runRound.
 func (p *proposer) follow(ctx context.Context, s *sharedUpdate) (decision, error) {
 	if s.sent == nil {
+		p.asked = s.asked
 		promises := p.adopt(s.promises.Follow(s.promiseIndex, opFor(true), quorum.LevelQuorum))
 		return p.finishRound(ctx, &promises, s.ballot, s.base.Version)
 	}
@@ -166,6 +169,7 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 		hasRival = hasRival || c.hasRival(s.base.Version)
 	}
 	skipsSlow := c.sender.HasSlowMember()
+	asked := c.replica.Instant()
 	promises := c.sender.PrepareAll(requests, request.PrepareOptions{AskAll: hasRival, SkipsSlow: skipsSlow})
 	decided := time.Now()
 	options := request.WriteOptions{Turn: t}
@@ -174,6 +178,7 @@ func (c *Coordinator) runUpdateRound(batch []*sharedUpdate, t *request.Turn) {
 	for i, s := range batch {
 		s.promises = promises
 		s.promiseIndex = i
+		s.asked = asked
 		s.decided = decided
 		if !promises.IsPromised(i, s.base) || c.replica.MayBeExpired(s.base.Ends) || !s.update.confirmTrial() {
 			c.finishUpdate(s)

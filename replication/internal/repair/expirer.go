@@ -92,7 +92,7 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 		if len(batch) == 0 { // values come oldest first, so this one shows the backlog
 			size = expiryBatch
 			rest = expiryPauseFactor
-			if e.cfg.Replica.SinceExpiry(current.Ends) > expiryDelay+expiryOverdue {
+			if e.cfg.Replica.Instant().SinceExpiry(current.Ends) > expiryDelay+expiryOverdue {
 				size = overdueBatch
 				rest = 0
 				wasBehind = true
@@ -118,7 +118,7 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 // unknown.
 func (r *Repairs) ExpiryLag() time.Duration {
 	for _, current := range r.expirer.expiredValues {
-		return max(0, r.expirer.cfg.Replica.SinceExpiry(current.Ends))
+		return max(0, r.expirer.cfg.Replica.Instant().SinceExpiry(current.Ends))
 	}
 	return 0
 }

@@ -26,8 +26,9 @@ const Interval = 1 * time.Second
 // the seen sets, digests and clock readings that the other tasks of this package use. It is safe
 // for concurrent use.
 type Monitor struct {
-	cfg  config
-	wake wait.Signal // signalled when a peer should be contacted immediately
+	pauses pauseDetector
+	cfg    config
+	wake   wait.Signal // signalled when a peer should be contacted immediately
 	// heard is called after each exchange with the status of this node and of the peer,
 	// concurrently for different peers. It must not block. remote.Seen is always set and must not
 	// be modified.
@@ -45,6 +46,7 @@ func newMonitor(cfg config) *Monitor {
 func (m *Monitor) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
+	running.Go(func() { m.pauses.run(ctx, m.cfg.Replica.Time) })
 	var isSkewed bool
 	nextRound := time.Now()
 	for {

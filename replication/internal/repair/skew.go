@@ -191,12 +191,16 @@ func (m *Monitor) correctTime(p *peer, local replica.Reading, remote time.Time, 
 // recordWall uses the wall time in a peer's request to measure how far the peer's wall clock is
 // ahead of its cluster time. A request can be stale, because this process was paused or because all
 // clocks were set after it was sent. Two consecutive requests must therefore agree, and this node's
-// clock must not have been set between them. The caller holds m.mu.
+// clock must not have been set between them. Requests right after a pause are ignored, because repeated
+// pauses can delay two of them equally. The caller holds m.mu.
 func (m *Monitor) recordWall(p *peer, wall time.Time) {
 	if p.clock.at == (replica.Reading{}) {
 		return
 	}
 	local := m.cfg.Replica.Time.Read()
+	if m.pauses.tick(local.Up) {
+		return
+	}
 	ahead := wall.Add(p.status.RTT / 2).Sub(p.clock.now(local))
 	if ahead.Abs() <= replica.ExpiryMargin {
 		ahead = 0

@@ -51,8 +51,9 @@ func openClusterTime(cfg Config, saved savedTime) *ClusterTime {
 	// Round strips the monotonic reading, so that the time is comparable with other nodes' clocks.
 	readWall := func() time.Time { return cfg.Now().Round(0) }
 	t := &ClusterTime{wall: readWall, uptime: cfg.Uptime, ahead: saved.ahead}
-	wall := t.wall()
-	uptime := t.uptime()
+	local := t.Read()
+	wall := local.Wall
+	uptime := local.Up
 	if cfg.Boot != noBoot && saved.boot == cfg.Boot && uptime >= saved.uptime {
 		t.base = saved.at.Add(-saved.uptime)
 		t.isAgreed = true
@@ -74,8 +75,15 @@ type Reading struct {
 	Up   time.Duration // the uptime
 }
 
-// Read reads the wall clock and the uptime.
-func (t *ClusterTime) Read() Reading { return Reading{Up: t.uptime(), Wall: t.wall()} }
+// Read reads the wall clock and the uptime. It retries if the process was paused between the two.
+func (t *ClusterTime) Read() Reading {
+	for {
+		r := Reading{Up: t.uptime(), Wall: t.wall()}
+		if t.uptime()-r.Up <= maxReadTime {
+			return r
+		}
+	}
+}
 
 // WallSteppedSince reports whether the wall clock was set by more than ExpiryMargin between an earlier
 // reading and r.
@@ -188,12 +196,8 @@ func (t *ClusterTime) followWall() (set time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.follow()
-	up := t.uptime()
-	wall := t.wall()
-	if t.uptime()-up > maxReadTime {
-		return 0
-	}
-	set = wall.Sub(t.base.Add(up)) - t.ahead
+	local := t.Read()
+	set = local.Wall.Sub(t.base.Add(local.Up)) - t.ahead
 	if set.Abs() <= ExpiryMargin {
 		t.base = t.base.Add(set)
 		// A step toward the median replaces that much of the correction.

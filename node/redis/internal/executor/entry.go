@@ -20,25 +20,49 @@ const maxExpiry = 253402214400000
 type Clock struct {
 	// Now returns the cluster time, and whether this node knows it.
 	Now func() (now time.Time, known bool)
-	// ToWall converts Unix milliseconds from cluster time to wall time. FromWall is its inverse.
-	ToWall, FromWall func(ms int64) int64
+	// ToWall converts Unix milliseconds from cluster time to wall time.
+	ToWall func(ms int64) int64
 }
 
-// read returns the cluster time expressed as wall time. If it is not known, no TTL may be set.
-func (c Clock) read() (now time.Time, known bool) {
-	now, known = c.Now()
-	ms := now.UnixMilli()
-	return now.Add(time.Duration(c.ToWall(ms)-ms) * time.Millisecond), known
+// Instant is one reading of a Clock. The offset between wall time and cluster time can change at any
+// moment, so an operation takes one Instant and converts all its expiry times with it.
+type Instant struct {
+	// Wall is the cluster time expressed as wall time.
+	Wall time.Time
+	// Known is false if this node does not know the cluster time. No TTL may then be set.
+	Known bool
+
+	offset int64 // wall time minus cluster time, in milliseconds
 }
 
-// Wall returns the current time for a command that sets no TTL.
-func (c Clock) Wall() time.Time {
-	now, _ := c.read()
-	return now
+// Read reads the clock.
+func (c Clock) Read() Instant {
+	now, known := c.Now()
+	offset := c.ToWall(now.UnixMilli()) - now.UnixMilli()
+	return Instant{Wall: now.Add(time.Duration(offset) * time.Millisecond), Known: known, offset: offset}
+}
+
+// Wall returns the current time for a command that has no key.
+func (c Clock) Wall() time.Time { return c.Read().Wall }
+
+// ToWall converts Record.Ends to Entry.ExpiresAt. Zero means no TTL in both.
+func (t Instant) ToWall(ends int64) time.Time {
+	if ends == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ends + t.offset)
+}
+
+// FromWall is the inverse of ToWall.
+func (t Instant) FromWall(expiry time.Time) (ends int64) {
+	if expiry.IsZero() {
+		return 0
+	}
+	return max(1, min(expiry.UnixMilli(), maxExpiry)-t.offset)
 }
 
 // entryOf returns a record as commands see it. The zero Record is a missing key.
-func (c *Config) entryOf(r replication.Record) command.Entry {
+func (c *Config) entryOf(r replication.Record, now Instant) command.Entry {
 	entry := command.Entry{MaxValue: c.MaxValue}
 	if r.Deleted || r.Version.IsZero() {
 		return entry
@@ -47,23 +71,18 @@ func (c *Config) entryOf(r replication.Record) command.Entry {
 	entry.Value = r.Value
 	entry.Type = collection.TypeOf(r.ContentType)
 	entry.ContentType = r.ContentType
-	if r.Ends != 0 {
-		entry.ExpiresAt = time.UnixMilli(c.Clock.ToWall(r.Ends))
-	}
+	entry.ExpiresAt = now.ToWall(r.Ends)
 	return entry
 }
 
-// recordOf returns the record for entry. before is the entry of the current record.
-func (c *Config) recordOf(entry, before *command.Entry, current replication.Record) replication.Record {
+// recordOf returns the record for entry, which entryOf has made of current at the same Instant.
+func (c *Config) recordOf(entry *command.Entry, current replication.Record, now Instant) replication.Record {
 	if !entry.Exists {
 		return replication.Record{Deleted: true}
 	}
 	next := replication.Record{Value: entry.Value, ContentType: entry.ContentType, Ends: current.Ends}
-	if !entry.ExpiresAt.Equal(before.ExpiresAt) {
-		next.Ends = 0
-		if !entry.ExpiresAt.IsZero() {
-			next.Ends = c.Clock.FromWall(min(entry.ExpiresAt.UnixMilli(), maxExpiry))
-		}
+	if !entry.ExpiresAt.Equal(now.ToWall(current.Ends)) {
+		next.Ends = now.FromWall(entry.ExpiresAt)
 	}
 	if next.ContentType != "" { // no command has written a string
 		return next

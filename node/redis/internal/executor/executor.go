@@ -242,12 +242,13 @@ func (e *Executor) ReadCached(
 		return reply, false
 	}
 	started := time.Now()
+	now := e.Clock.Read()
 	record, known := e.Coordinator.GetCached(key)
 	if !known || buffered+len(record.Value) > backpressure.SmallBody { // larger replies need a reservation
 		return reply, false
 	}
-	entry := e.entryOf(record)
-	reply = apply(&entry, args, e.Clock.Wall())
+	entry := e.entryOf(record, now)
+	reply = apply(&entry, args, now.Wall)
 	if reply.Items != nil && replySize(reply) > backpressure.SmallBody { // it can repeat the members of a collection
 		return resp.Reply{}, false
 	}

@@ -143,14 +143,14 @@ func (e *Executor) readAll(tasks []*task) {
 	for i, t := range tasks {
 		keys[i] = t.key
 	}
+	now := e.Clock.Read() // by a later reading, a value that has been renewed since could have no time left
 	results := e.Coordinator.GetAll(context.Background(), keys, e.ReadLevel)
-	now := e.Clock.Wall()
 	var entry command.Entry // it escapes, so the keys share one
 	for i := range results {
 		err := results[i].Err
 		if err == nil || errors.Is(err, replication.ErrNotFound) {
-			entry = e.entryOf(results[i].Record)
-			err = e.apply(tasks[i], &entry, now)
+			entry = e.entryOf(results[i].Record, now)
+			err = e.apply(tasks[i], &entry, now.Wall)
 		}
 		if err != nil {
 			tasks[i].fail(err)
@@ -161,14 +161,14 @@ func (e *Executor) readAll(tasks []*task) {
 // writeAll runs tasks that may write. It reads the clock after admission, so that waiting for the limit
 // does not shorten a TTL.
 func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
-	now, isTimeKnown := e.Clock.read()
+	now := e.Clock.Read()
 	var blind, updates []*task
 	var records []replication.Record
 	for _, t := range tasks {
 		switch record, isBlind := e.applyBlind(t, now); {
 		case !isBlind:
 			updates = append(updates, t)
-		case record.Ends != 0 && !isTimeKnown:
+		case record.Ends != 0 && !now.Known:
 			t.fail(replication.ErrClusterTimeUnknown)
 		default:
 			blind = append(blind, t)
@@ -212,15 +212,15 @@ func (e *Executor) writeAll(ctx context.Context, tasks []*task) {
 // applyBlind executes t without reading its key, and returns the record to write. It returns false if
 // the result depends on the current value. That includes a blind write that is rejected, because the
 // steps after it must see the value that it left in place.
-func (e *Executor) applyBlind(t *task, now time.Time) (record replication.Record, ok bool) {
+func (e *Executor) applyBlind(t *task, now Instant) (record replication.Record, ok bool) {
 	if !t.startsBlind || t.guard != nil {
 		return record, false
 	}
-	entry := e.entryOf(replication.Record{})
-	if e.apply(t, &entry, now) != nil || t.steps[0].Reply.Kind == resp.Error {
+	entry := e.entryOf(replication.Record{}, now)
+	if e.apply(t, &entry, now.Wall) != nil || t.steps[0].Reply.Kind == resp.Error {
 		return record, false
 	}
-	record = e.recordOf(&entry, new(command.Entry), replication.Record{})
+	record = e.recordOf(&entry, replication.Record{}, now)
 	record.Key = t.key
 	return record, true
 }
@@ -265,17 +265,16 @@ func (e *Executor) applyTo(t *task, current replication.Record) (next replicatio
 	if t.guardFailed {
 		return current, false, nil
 	}
-	now, isTimeKnown := e.Clock.read() // the update may have waited seconds for its key
-	before := e.entryOf(current)
-	entry := before
-	if err := e.apply(t, &entry, now); err != nil {
+	now := e.Clock.Read() // the update may have waited seconds for its key
+	entry := e.entryOf(current, now)
+	if err := e.apply(t, &entry, now.Wall); err != nil {
 		return current, false, err
 	}
 	if !entry.Changed {
 		return current, e.mustRenewTombstone(&entry, current), nil
 	}
-	next = e.recordOf(&entry, &before, current)
-	if !isTimeKnown && next.Ends != 0 && next.Ends != current.Ends {
+	next = e.recordOf(&entry, current, now)
+	if !now.Known && next.Ends != 0 && next.Ends != current.Ends {
 		return current, false, replication.ErrClusterTimeUnknown
 	}
 	return next, true, nil
