@@ -133,7 +133,7 @@ type Config struct {
 	// clients but makes catching up take longer. Large values are never throttled below 64 KiB per
 	// second.
 	SyncLimit int64
-	// CacheBytes is the size of the value cache (see disk.Config). Zero means a sixteenth of the
+	// CacheBytes is the size of the value cache (see disk.Config). Zero means up to 1/16 of the
 	// memory available to this process.
 	CacheBytes int64
 	// WaitAfterLeave makes Serve block until its context is done after the node has left the
@@ -405,9 +405,6 @@ func (c Config) withDefaults() Config {
 	c.Data = cmp.Or(c.Data, DefaultData)
 	c.Cluster = cmp.Or(c.Cluster, DefaultCluster)
 	c.MaxValue = cmp.Or(c.MaxValue, DefaultMaxValue)
-	if c.CacheBytes == 0 {
-		c.CacheBytes = processBudget().cacheBytes
-	}
 	c.TombstoneAge = cmp.Or(c.TombstoneAge, DefaultTombstoneAge)
 	c.CheckpointBytes = cmp.Or(c.CheckpointBytes, DefaultCheckpointBytes)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, DefaultDrainTimeout)

@@ -25,13 +25,11 @@ func (n *Node) checkDisk(ctx context.Context) {
 // publishDiskState gossips whether the disk accepts writes, until ctx is done. With this state,
 // coordinators avoid waiting for a hung disk, and reject a write before any node stores it if too
 // few disks would accept it. A full index is published in the same field, because the gossip
-// metadata has no space for another one. The same loop updates the other guards of the index.
+// metadata has no space for another one.
 func (n *Node) publishDiskState(ctx context.Context) {
 	for {
-		n.health.observe(n.membership.Snapshot().Members)
-		n.tombstones.update()
 		state := replication.DiskOf(n.store.Writable())
-		if n.index.update(n.members.View()) && state == "" {
+		if n.index.Update(n.membership.Snapshot().Members, n.members.View()) && state == "" {
 			state = replication.MemoryFull
 		}
 		n.membership.SetDisk(string(state))

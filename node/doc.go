@@ -132,7 +132,7 @@
 //
 // # Files
 //
-// In dependency order: serve, node, opening, archives, http, leave, credentials, files, drain,
-// sentinel, backups, disk, supervise, shutdown, banner, config, await, deduplog, memory, indexguard,
-// tombstoneguard, earlypurge.
+// In dependency order: serve, node, opening, archives, http, redis, status, access, leave,
+// credentials, files, drain, sentinel, backups, disk, supervise, shutdown, banner, config, await,
+// deduplog.
 package node

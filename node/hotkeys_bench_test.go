@@ -23,10 +23,10 @@ func BenchmarkKeySampling(b *testing.B) {
 	)
 	n := runShared(b, "write "+unsampledToken+"\nwrite "+shopToken)
 	// A token's policy is created when the token is first used, and keeps the counter of that time.
-	hotKeys := n.api.Quotas.HotKeys
-	n.api.Quotas.HotKeys = nil
+	hotKeys := n.quotas.HotKeys
+	n.quotas.HotKeys = nil
 	n.dialAs(b, unsampledToken)
-	n.api.Quotas.HotKeys = hotKeys
+	n.quotas.HotKeys = hotKeys
 
 	for _, c := range []struct {
 		name, mode, command string

@@ -11,6 +11,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/peer"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
@@ -45,8 +46,8 @@ func benchAPI(b *testing.B, store *disk.Store) http.Handler {
 	b.Cleanup(c.Close)
 	name := func() string { return "a" }
 	return web.NewMux(web.Config{Name: name}, api.New(api.Config{
-		Name: name, Coordinator: c, Cluster: outsider{}, Store: store, MaxBodyBytes: 1 << 30, MaxWriteBytes: 1 << 30,
-		Changes: c.Replica, MaxWatches: 1000, Log: hclog.NewNullLogger(), Drained: func() bool { return false },
+		Name: name, Coordinator: c, Cluster: outsider{}, Store: store, Limits: budget.Divide(16 << 30).NewLimits(64 << 20),
+		Changes: c.Replica, Log: hclog.NewNullLogger(),
 		ToWall: c.Replica.Time.ToWall, FromWall: c.Replica.Time.FromWall,
 	}).Routes)
 }

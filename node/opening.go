@@ -35,12 +35,16 @@ type startReporter struct {
 // progress there. If ctx is done, it returns ctx.Err().
 func (n *Node) openStore(ctx context.Context) (err error) {
 	r := &startReporter{node: n, ctx: ctx, next: time.Now().Add(startReportInterval)}
+	checkpointBytes := n.cfg.CheckpointBytes
+	if checkpointBytes == DefaultCheckpointBytes {
+		checkpointBytes = n.budget.CheckpointBytes()
+	}
 	n.store, err = disk.Open(disk.Config{
 		Dir:             n.cfg.Data,
 		Logger:          n.logger.Named("disk"),
-		CheckpointBytes: checkpointBytes(n.cfg.CheckpointBytes, processMemory()),
-		CacheBytes:      n.cfg.CacheBytes,
-		DirtyBytes:      processMemory() / dirtyFraction,
+		CheckpointBytes: checkpointBytes,
+		CacheBytes:      n.budget.Cache,
+		DirtyBytes:      n.budget.Dirty,
 		Synced:          n.recordSync,
 		Opening:         r.report,
 	})

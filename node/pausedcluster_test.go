@@ -15,6 +15,7 @@ import (
 
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/redis"
@@ -135,12 +136,12 @@ func (n *pausableNode) serve(t *testing.T) {
 	name := func() string { return n.id }
 	clock := n.Replica.Time
 	handlers := api.New(api.Config{
-		Name: name, MaxValue: 1 << 20, MaxBodyBytes: 64 << 20, MaxWriteBytes: 64 << 20, AnyKeys: true,
+		Name: name, MaxValue: 1 << 20, Limits: budget.Divide(16 << 30).NewLimits(64 << 20), AnyKeys: true,
 		Coordinator: coordinator, Store: store, ToWall: clock.ToWall, FromWall: clock.FromWall,
 		Metrics: registry, Log: log, EventLog: log,
 	})
 	commands := redis.New(redis.Config{
-		Name: name, MaxValue: 1 << 20, Limits: handlers.Limits(), Coordinator: coordinator, Store: store,
+		Name: name, MaxValue: 1 << 20, Limits: handlers.Limits, Budget: budget.Divide(16 << 30), Coordinator: coordinator, Store: store,
 		Now: n.Replica.ClusterTime, ToWall: clock.ToWall,
 		Ready: func() error { return nil }, IsMemberDown: func() bool { return isMemberDown(n.view.Load()) },
 		Metrics: registry.NewCommands(command.Names()), Log: log, EventLog: log, NonAtomic: true,

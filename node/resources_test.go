@@ -85,7 +85,7 @@ func TestAllReservationsAreReleasedWheneverClientsDisconnect(t *testing.T) {
 		}
 	}
 	clients.Wait()
-	limits := n.api.Limits()
+	limits := n.limits
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		open, _ := n.connections.Stats()
 		held := [...]int64{
@@ -103,7 +103,7 @@ func TestAllReservationsAreReleasedWheneverClientsDisconnect(t *testing.T) {
 
 func TestAnotherTokenIsServedWhileOneHoldsEveryLimiter(t *testing.T) {
 	n := runShared(t, sharedTokens)
-	limits := n.api.Limits()
+	limits := n.limits
 	flood := n.applications.For(n.api.LookupToken(webToken))
 	for _, l := range []*backpressure.Limiter{limits.Reads, limits.Writes, limits.Requests, limits.Responses} {
 		if err := l.For(flood).Acquire(t.Context(), l.Size()); err != nil {

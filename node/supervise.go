@@ -67,7 +67,7 @@ func (n *Node) statusLine() string {
 	}
 	members := fmt.Sprintf("%d of %s alive in cluster %s",
 		s.Alive(), verdict.Count(s.Known(), "member", "members"), n.cfg.Cluster)
-	if err := n.api.Ready(); err != nil {
+	if err := n.status.Ready(); err != nil {
 		return fmt.Sprintf("Not ready at %s: %v; %s", n.Address(), err, members)
 	}
 	return fmt.Sprintf("Ready at %s; %s", n.Address(), members)

@@ -113,7 +113,7 @@ func (n *nodeCommand) addStorageFlags() {
 	f.Var(&n.keys, "keys", keysUsage)
 	f.Var(&n.multiKey, "multi-key", multiKeyUsage)
 	f.Var((*byteSize)(&n.cfg.CacheBytes), "cache-size",
-		"size of the value cache (default 1/16 of the available memory)")
+		"size of the value cache (default: up to 1/16 of the available memory)")
 	f.Var((*byteLimit)(&n.cfg.SyncLimit), "sync-limit",
 		"maximum bytes per second to fetch while catching up; 0 means no limit")
 	f.Var((*timeToLive)(&n.cfg.ConflictAge), "keep-conflicts",

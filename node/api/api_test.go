@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,8 @@ import (
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
 	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/budget"
+	"github.com/protocol7/snakes/node/internal/status"
 	"github.com/protocol7/snakes/node/internal/wire"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/web"
@@ -321,14 +324,17 @@ func fakes() (testConfig, *fakeCoordinator) {
 				{ID: idB, Name: "node-b", Address: "127.0.0.1:9001", State: membership.Alive, Counted: true, Live: true, Synced: true},
 			},
 		}},
-		Monitor: &fakeMonitor{},
-		Store:   &fakeStore{seen: new(seen.Set), room: disk.Space{Free: 7 << 30, Size: 9 << 30, FreeFiles: 90, Files: 100}},
-		Syncer:  fakeSyncer{}, Collector: fakeCollector{}, Operations: &fakeOperations{},
-		MaxBodyBytes: 128 << 20, MaxWriteBytes: 64 << 20, MaxWatches: 1000,
-		Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
-		LinkProblems: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, CheckMerged: func() error { return nil },
-		LeaveError: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
-		ToWall: sameTime, FromWall: sameTime, ClockUnsynchronised: func() bool { return false },
+		Store:      &fakeStore{seen: new(seen.Set), room: disk.Space{Free: 7 << 30, Size: 9 << 30, FreeFiles: 90, Files: 100}},
+		Operations: &fakeOperations{},
+		Limits:     budget.Divide(16 << 30).NewLimits(64 << 20),
+		Log:        hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
+		Status: &status.Reporter{
+			Monitor: &fakeMonitor{}, Syncer: fakeSyncer{}, Collector: fakeCollector{},
+			LinkProblems: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, CheckMerged: func() error { return nil },
+			LeaveError: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
+			ClockUnsynchronised: func() bool { return false },
+		},
+		ToWall: sameTime, FromWall: sameTime,
 	}}, coordinator
 }
 
@@ -357,10 +363,18 @@ func newSite(config testConfig) *web.Mux { return siteOf(config, New(config.Conf
 
 // siteOf is newSite with the API that was made of config.
 func siteOf(config testConfig, a *API) *web.Mux {
+	reporter := *config.Status
+	reporter.Self = config.Self
+	reporter.Name = config.Name
+	reporter.Cluster = config.Cluster.(*fakeCluster)
+	reporter.Coordinator = config.Coordinator
+	reporter.Store = config.Store
+	a.Status = &reporter
+	overloads := &status.Overloads{Log: cmp.Or(config.Overload, hclog.NewNullLogger())}
 	a.Metrics = metrics.New("") // each site registers its own
 	return web.NewMux(web.Config{
-		Name: a.Name, AllowOrigin: a.AllowOrigin, Guard: a.Guard.Check, NotFound: a.NotFound, Drained: a.Drained, OnShutdown: config.WhenClosing, StallTimeout: config.Stall,
-		Metrics: a.Metrics, OverloadLog: config.Overload, Log: config.Log, RenderError: noteUndescribed,
+		Name: a.Name, AllowOrigin: a.AllowOrigin, Guard: a.Guard.Check, NotFound: a.NotFound, Drained: a.Status.Drained, OnShutdown: config.WhenClosing, StallTimeout: config.Stall,
+		Metrics: a.Metrics, OnOverload: overloads.Record, Log: config.Log, RenderError: noteUndescribed,
 	}, a.Routes)
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/errkind"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -236,7 +237,7 @@ func TestABatchTakesNoMoreMemoryThanThereIs(t *testing.T) {
 	config, coordinator := fakes()
 	value := bytes.Repeat([]byte("x"), 1<<20)
 	config.Store.(*fakeStore).size = int64(len(value))
-	config.MaxBodyBytes = 3 << 20
+	config.Limits = budget.Budget{Bodies: 3 << 20, Queue: 64 << 20}.NewLimits(64 << 20)
 	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
 		if key == "panics" {
 			panic("as if something was wrong")
@@ -264,7 +265,7 @@ func TestABatchTakesNoMoreMemoryThanThereIs(t *testing.T) {
 			t.Errorf("%d: got %d", i, a.StatusCode)
 		}
 	}
-	if err := api.responseMemory.Acquire(context.Background(), 3<<20); err != nil {
+	if err := api.Limits.Responses.Acquire(context.Background(), 3<<20); err != nil {
 		t.Error("there is less memory than before")
 	}
 }

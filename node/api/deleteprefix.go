@@ -27,7 +27,7 @@ func (a *API) deletePrefix(w *web.Response, r *http.Request, args arguments) err
 	w.Quiet = true // a long duration is normal
 	var done replication.PrefixDeleted
 	var receipt replication.Receipt
-	err = w.WithLimit(r.Context(), a.writeLimiter, 0, func() error {
+	err = w.WithLimit(r.Context(), a.Limits.Writes, 0, func() error {
 		done, receipt, err = a.Coordinator.DeletePrefix(r.Context(), d)
 		return err
 	})

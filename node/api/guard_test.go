@@ -217,7 +217,7 @@ func TestANodeOnLoopbackIsAskedByItsOwnNamesAlone(t *testing.T) {
 func TestThePlainCheckOfHAProxySaysWhetherTheNodeIsReady(t *testing.T) {
 	config, _ := fakes()
 	drained := false
-	config.Drained = func() bool { return drained }
+	config.Status.Drained = func() bool { return drained }
 	n := start(t, config)
 	for _, want := range []int{200, 503} {
 		c := n.Dial()

@@ -49,10 +49,10 @@ func (a *API) Inspect(ctx context.Context, key string) (client.Inspection, error
 	if err != nil {
 		return client.Inspection{}, err
 	}
-	if err := a.readLimiter.Acquire(ctx, 0); err != nil {
+	if err := a.Limits.Reads.Acquire(ctx, 0); err != nil {
 		return client.Inspection{}, err
 	}
-	defer a.readLimiter.Release(0)
+	defer a.Limits.Reads.Release(0)
 	inspection, err := a.Coordinator.Inspect(ctx, key)
 	if err != nil {
 		return client.Inspection{}, err

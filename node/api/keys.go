@@ -40,7 +40,7 @@ func (a *API) putKey(w *web.Response, r *http.Request, args arguments) error {
 	}
 	var value []byte
 	if !renews {
-		value, err = w.Body(r, a.MaxValue, a.requestMemory)
+		value, err = w.Body(r, a.MaxValue, a.Limits.Requests)
 		if err != nil {
 			return err
 		}
@@ -91,10 +91,10 @@ type writeFunc func(ctx context.Context) (replication.Receipt, error)
 // continues even if the client disconnects.
 func (a *API) limitWrite(w *web.Response, r *http.Request, size int64, write writeFunc) (replication.Receipt, error) {
 	var receipt replication.Receipt
-	err := w.WithLimit(r.Context(), a.writeLimiter, size, func() (err error) {
+	err := w.WithLimit(r.Context(), a.Limits.Writes, size, func() (err error) {
 		started := time.Now()
 		receipt, err = write(context.WithoutCancel(r.Context()))
-		a.writeLimiter.Observe(size, started.Add(receipt.KeyWait)) // a contended key is no sign of overload
+		a.Limits.Writes.Observe(size, started.Add(receipt.KeyWait)) // a contended key is no sign of overload
 		return err
 	})
 	return receipt, err
@@ -113,7 +113,7 @@ func (a *API) deleteKey(w *web.Response, r *http.Request, args arguments) error 
 		return err
 	}
 	var receipt replication.Receipt
-	err = w.WithLimit(r.Context(), a.writeLimiter, 0, func() error {
+	err = w.WithLimit(r.Context(), a.Limits.Writes, 0, func() error {
 		write := access.Write{Key: args.key, Delete: true, Level: args.level}
 		receipt, err = condition.write(context.WithoutCancel(r.Context()), a.Coordinator, write)
 		return err
@@ -208,10 +208,10 @@ func (a *API) readValue(
 	// Estimate the size from the local replica, which is almost always up to date. The size is 0 if
 	// there is no record.
 	local, _ := a.Store.Lookup(key)
-	err = w.WithLimit(r.Context(), a.readLimiter, local.Size, func() error {
+	err = w.WithLimit(r.Context(), a.Limits.Reads, local.Size, func() error {
 		record, receipt, err = a.getRecord(context.WithoutCancel(r.Context()), key, level, writes)
 		if err == nil && r.Method != http.MethodHead {
-			err = w.ReserveMemory(r.Context(), a.responseMemory, int64(len(record.Value)))
+			err = w.ReserveMemory(r.Context(), a.Limits.Responses, int64(len(record.Value)))
 		}
 		return err
 	})

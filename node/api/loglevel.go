@@ -21,7 +21,7 @@ func (a *API) getLogLevel(w *web.Response, r *http.Request, _ arguments) error {
 // setLogLevel sets the log level until the process exits. It requires the admin role, because debug
 // lines contain keys.
 func (a *API) setLogLevel(w *web.Response, r *http.Request, _ arguments) error {
-	body, err := w.Body(r, 16, a.requestMemory)
+	body, err := w.Body(r, 16, a.Limits.Requests)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,153 +26,14 @@ func (a *API) getMembers(w *web.Response, r *http.Request, args arguments) error
 			web.Truncate(format))
 	}
 	if present {
-		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.View()))
+		return w.Send(http.StatusOK, web.PlainText, a.formatTable(a.Status.View()))
 	}
-	view := RestrictView(a.View(), a.policy.Grant)
-	a.addTokens(&view, w.Grant)
+	view := RestrictView(a.Status.View(), a.policy.Grant)
+	a.Status.AddTokens(&view, w.Grant)
 	if a.MayChangeCluster(r) { // only administrators need to know the path
-		view.Disk.Directory = a.Directory
+		view.Disk.Directory = a.Status.Directory
 	}
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(view))
-}
-
-// View returns the cluster as this node sees it, as in GET /-/members.
-func (a *API) View() client.Members {
-	s := a.Cluster.Snapshot()
-	body := client.Members{
-		Cluster:       s.Cluster,
-		Self:          a.Name(),
-		SelfID:        a.Self,
-		Known:         s.Known(),
-		Alive:         s.Alive(),
-		Quorum:        replication.Majority(s.Known()),
-		Writable:      a.Coordinator.Writable() == nil,
-		Protected:     a.Protected,
-		Exposed:       a.Exposed,
-		OpenToClients: a.OpenToClients,
-		OpenConfirmed: a.OpenConfirmed,
-		TLS:           a.TLS,
-		Certificate:   a.Certificate(),
-		FileProblems:  a.FileProblems(),
-		Unready:       []client.Unready{},
-		Disk:          a.diskStatus(),
-		Tombstones:    uint64(a.Store.TombstoneCount()),
-		Conflicts:     a.Coordinator.ConflictStats().Keys,
-		Members:       []client.Member{},
-		Troubles:      a.LinkProblems(),
-		Stays:         a.LeaveError(),
-		Unit:          a.Unit,
-		HasSeeds:      s.HasSeeds,
-		ClockAlone:    a.ClockUnsynchronised(),
-		Differs:       a.Syncer.HasDiverged(),
-	}
-	body.BootstrapWaiting = s.Waiting != ""
-	body.ForeignNodes = s.Foreign
-	if a.TokenDigests != nil {
-		body.TokenDigests = a.TokenDigests()
-	}
-	if a.Index != nil {
-		body.Index = a.Index()
-	}
-	if a.Throttled != nil {
-		body.Throttled = a.Throttled()
-	}
-	if a.ExpiryLag != nil {
-		body.ExpiryLag = a.ExpiryLag().Seconds()
-	}
-	body.ClusterSize = s.Size
-	if !s.Admitted.IsZero() {
-		body.Admitted = new(s.Admitted.UTC().Truncate(time.Second))
-	}
-	if a.Backups != nil {
-		body.Backups = a.Backups.Status()
-	}
-	if a.RedisRejections != nil {
-		body.RedisRejections = a.RedisRejections()
-	}
-	for _, check := range a.readinessChecks() {
-		if check.err != nil {
-			body.Unready = append(body.Unready, client.Unready{Check: check.name, Why: check.err.Error()})
-		}
-	}
-	blocked := a.Collector.Stats().Blocked
-	for _, m := range s.Members {
-		member := newMember(m)
-		member.Blocks = blocked[m.ID]
-		a.addMeasurements(&member)
-		body.Members = append(body.Members, member)
-	}
-	slices.SortFunc(body.Members, func(x, y client.Member) int {
-		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID))
-	})
-	return body
-}
-
-// diskStatus returns the state of the disk of this node.
-func (a *API) diskStatus() client.Disk {
-	stats := a.Store.Stats()
-	room := a.Store.Space()
-	var lost *time.Time
-	if !stats.Lost.IsZero() {
-		lost = &stats.Lost
-	}
-	return client.Disk{
-		Lost:        lost,
-		Free:        room.Free,
-		Size:        room.Size,
-		FreeInodes:  room.FreeFiles,
-		Inodes:      room.Files,
-		Latched:     stats.Latched,
-		Full:        stats.Full,
-		Hangs:       stats.Hangs,
-		Damaged:     stats.Damaged,
-		DamageCause: stats.DamageCause,
-		Held:        stats.Held,
-		HeldCause:   stats.HeldCause,
-	}
-}
-
-// newMember converts m to the form of the client API, without measurements.
-func newMember(m membership.Member) client.Member {
-	state := m.State
-	if state == membership.Alive && !m.Synced {
-		// The member counts towards N, but reads do not use it. It has just been promoted or
-		// started, or has lost its data.
-		state = membership.Syncing
-	}
-	member := client.Member{
-		ID: m.ID, Name: m.Name, Address: m.Address, State: string(state), Version: m.Version,
-		Since: m.Since.UTC().Truncate(time.Second), Synced: m.Synced, Learner: m.Enrolled && !m.Counted,
-		Disk: m.Disk, Protocol: int(m.Protocol), Vacant: m.Vacant,
-	}
-	if m.Disk == string(replication.MemoryFull) {
-		member.Disk = ""
-		member.MemoryFull = m.Live
-	}
-	return member
-}
-
-// addMeasurements adds the member's key count, catch-up progress and, for a peer, the results of
-// the last status exchange.
-func (a *API) addMeasurements(m *client.Member) {
-	var progress client.Progress
-	status, known := a.Monitor.Peer(m.ID)
-	if m.ID == a.Self {
-		p := a.Syncer.Progress()
-		m.Keys = uint64(a.Store.Len())
-		progress = client.Progress{Pulled: p.Pulled, Offered: p.Offered, Awaited: p.Awaited}
-	} else if known {
-		m.RTT = toMilliseconds(status.RTT)
-		m.ClockSkew = toMilliseconds(status.Skew)
-		m.Keys = status.Keys
-		m.Behind = status.Behind
-		progress = client.Progress{Pulled: status.Pulled, Offered: status.Offered}
-	} else {
-		return
-	}
-	if !m.Synced {
-		m.Progress = &progress
-	}
 }
 
 // describeState returns the STATE column for a member, including its catch-up progress or its disk
@@ -192,11 +52,6 @@ func describeState(m client.Member) string {
 		return fmt.Sprintf("%s(disk-%s)", m.State, m.Disk)
 	}
 	return m.State
-}
-
-// toMilliseconds returns d in milliseconds, rounded to microseconds.
-func toMilliseconds(d time.Duration) float64 {
-	return float64(d.Round(time.Microsecond).Microseconds()) / 1000
 }
 
 // summarize returns the first line of the table.
@@ -236,7 +91,7 @@ func (a *API) formatTable(m client.Members) []byte {
 		skew := any("-")
 		keys := any("-")
 		behind := any("-")
-		if _, answered := a.Monitor.Peer(member.ID); answered && member.ID != a.Self {
+		if _, answered := a.Status.Monitor.Peer(member.ID); answered && member.ID != a.Self {
 			rtt = fmt.Sprintf("%.1fms", member.RTT)
 			skew = fmt.Sprintf("%.1fms", member.ClockSkew)
 			keys = member.Keys

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -27,11 +28,11 @@ func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
 		return replication.Receipt{Version: someVersion(1), N: 1, Acks: 1}, nil
 	}
 	a := New(config.Config)
-	a.writeLimiter = backpressure.NewRequestLimiter(maxWrites, 1<<30) // as after some writes
+	a.Limits.Writes = backpressure.NewRequestLimiter(budget.MaxOperations, 1<<30) // as after some writes
 	n := startAPI(t, config, a)
 	var statuses [600]atomic.Int64
 	var clients sync.WaitGroup
-	for range maxWrites + 100 {
+	for range budget.MaxOperations + 100 {
 		clients.Go(func() {
 			r, err := http.NewRequestWithContext(t.Context(), "PUT", "http://"+n.Address+"/foo?w=1", strings.NewReader("x"))
 			if err != nil {
@@ -58,11 +59,11 @@ func TestTooManyWritesAreRefusedAndOtherRequestsServed(t *testing.T) {
 	}
 	close(hang)
 	clients.Wait()
-	if got := most.Load(); got != maxWrites {
-		t.Errorf("%d were under way, want %d", got, maxWrites)
+	if got := most.Load(); got != budget.MaxOperations {
+		t.Errorf("%d were under way, want %d", got, budget.MaxOperations)
 	}
-	if got := statuses[201].Load(); got != maxWrites {
-		t.Errorf("%d were served, want %d", got, maxWrites)
+	if got := statuses[201].Load(); got != budget.MaxOperations {
+		t.Errorf("%d were served, want %d", got, budget.MaxOperations)
 	}
 	if a := n.Request("PUT", "/foo", "x"); a.StatusCode != 201 {
 		t.Errorf("afterwards: got %d, want 201", a.StatusCode)
@@ -73,7 +74,7 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 	config, coordinator := fakes()
 	large := strings.Repeat("x", 1<<20)
 	a := New(config.Config)
-	a.requestMemory, a.responseMemory = backpressure.NewLimiter(1<<20), backpressure.NewLimiter(1<<20)
+	a.Limits.Requests, a.Limits.Responses = backpressure.NewLimiter(1<<20), backpressure.NewLimiter(1<<20)
 	n := startAPI(t, config, a)
 
 	puts, hang := make(chan string, 10), make(chan struct{})
@@ -120,7 +121,7 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
 		return replication.Record{Key: key, Version: someVersion(7), ContentType: "a/b", Value: []byte(large)}, replication.Receipt{N: 1, Acks: 1}, nil
 	}
-	if err := a.responseMemory.Acquire(t.Context(), 1); err != nil {
+	if err := a.Limits.Responses.Acquire(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	if a := n.Request("GET", "/foo", ""); a.StatusCode != 503 || a.Code(t) != "overloaded" {
@@ -129,7 +130,7 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 	if a := n.Request("HEAD", "/foo", ""); a.StatusCode != 200 {
 		t.Errorf("HEAD of it: got %d, want 200", a.StatusCode)
 	}
-	a.responseMemory.Release(1)
+	a.Limits.Responses.Release(1)
 	for range 3 {
 		if a := n.Request("GET", "/foo", ""); a.StatusCode != 200 || a.Text != large {
 			t.Errorf("with memory again: got %d and %d bytes, want 200 and all", a.StatusCode, len(a.Text))
@@ -142,8 +143,8 @@ func TestBodiesReserveMemoryUntilTheyAreAnswered(t *testing.T) {
 func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 	config, coordinator := fakes()
 	a := New(config.Config)
-	a.readLimiter, a.responseMemory = backpressure.NewRequestLimiter(3, 3), backpressure.NewLimiter(1<<20)
-	if err := a.responseMemory.Acquire(t.Context(), 1); err != nil {
+	a.Limits.Reads, a.Limits.Responses = backpressure.NewRequestLimiter(3, 3), backpressure.NewLimiter(1<<20)
+	if err := a.Limits.Responses.Acquire(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	var values, first atomic.Int64 // how many were read, and when the first one was
@@ -176,8 +177,8 @@ func TestAsManyValuesAsRunningReadsWaitForMemory(t *testing.T) {
 func TestConflictingValuesWaitForMemory(t *testing.T) {
 	config, coordinator := fakes()
 	a := New(config.Config)
-	a.readLimiter = backpressure.NewRequestLimiter(maxReads, 64<<20)
-	if err := a.readLimiter.Acquire(t.Context(), 0); err != nil {
+	a.Limits.Reads = backpressure.NewRequestLimiter(budget.MaxOperations, 64<<20)
+	if err := a.Limits.Reads.Acquire(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
 	n := startAPI(t, config, a)

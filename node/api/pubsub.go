@@ -64,7 +64,7 @@ func (a *API) publish(w *web.Response, r *http.Request, args arguments) error {
 	if channel == "" {
 		return errkind.Errorf(errkind.ErrBadParameter, "channel is required, as in /-/publish?channel=news.")
 	}
-	payload, err := w.Body(r, a.MaxValue, a.requestMemory)
+	payload, err := w.Body(r, a.MaxValue, a.Limits.Requests)
 	if err != nil {
 		return err
 	}
@@ -160,10 +160,10 @@ func (a *API) addMessage(ctx context.Context, s *web.Stream, m *pubsub.Message) 
 		return err // the token may have been revoked
 	}
 	if size := int64(len(m.Payload)); size > backpressure.SmallBody {
-		if err := a.responseMemory.Acquire(ctx, valueCopies*size); err != nil {
+		if err := a.Limits.Responses.Acquire(ctx, valueCopies*size); err != nil {
 			return pubsub.Slow
 		}
-		defer a.responseMemory.Release(valueCopies * size)
+		defer a.Limits.Responses.Release(valueCopies * size)
 	}
 	content := client.ContentOf(&client.Value{Data: m.Payload})
 	s.AddEvent(string(client.Received), "", message{Channel: m.Channel, Text: content.Text, Base64: content.Base64})

@@ -47,7 +47,7 @@ func (a *API) checkScope(key string) error {
 
 // RestrictView returns a node's view without the applications that viewer may not see. It does not
 // modify the slices of view. Every field of client.Members that names a token must be
-// filtered here, unless addTokens adds it for one viewer.
+// filtered here, unless Status.AddTokens adds it for one viewer.
 func RestrictView(view client.Members, viewer token.Grant) client.Members {
 	if viewer.Prefix == "" {
 		return view

@@ -37,7 +37,7 @@ func lockID(text []byte) string {
 // lockState handles LOCK. It responds with 200, or with 423 and the current lock if another client
 // holds it. A retried LOCK with the holder's ID succeeds.
 func (a *API) lockState(w *web.Response, r *http.Request, args arguments) error {
-	body, err := w.Body(r, maxStateLock, a.requestMemory)
+	body, err := w.Body(r, maxStateLock, a.Limits.Requests)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (a *API) lockState(w *web.Response, r *http.Request, args arguments) error 
 func (a *API) unlockState(w *web.Response, r *http.Request, args arguments) error {
 	id := ""
 	if r.ContentLength != 0 {
-		body, err := w.Body(r, maxStateLock, a.requestMemory)
+		body, err := w.Body(r, maxStateLock, a.Limits.Requests)
 		if err != nil {
 			return err
 		}

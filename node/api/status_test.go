@@ -40,12 +40,12 @@ func threeMembers() (testConfig, *fakeCoordinator) {
 			member(idC, "node-c", "127.0.0.1:9002", membership.Failed, true, false),
 		},
 	}
-	config.Monitor.(*fakeMonitor).peers = map[string]replication.PeerStatus{
+	config.Status.Monitor.(*fakeMonitor).peers = map[string]replication.PeerStatus{
 		idB:   {RTT: 312345 * time.Nanosecond, Skew: -1500 * time.Microsecond, Keys: 16, Behind: 2},
 		idZoe: {RTT: 100 * time.Microsecond, Keys: 3, Pulled: 3, Offered: 17},
 	}
 	config.Store.(*fakeStore).keys, config.Store.(*fakeStore).tombstones = 1, 7
-	config.Collector = fakeCollector{idC: 7}
+	config.Status.Collector = fakeCollector{idC: 7}
 	return config, coordinator
 }
 
@@ -131,7 +131,7 @@ func TestAMemberThatHasNotEverythingSaysHowFarItIs(t *testing.T) {
 		{0, " syncing ", `"progress":{"pulled":0,"offered":0}`, "[-] synced: this node is catching up with the other members\n", "fetched"},
 		{9, " syncing(2/9) ", `"progress":{"pulled":2,"offered":9}`, "and has fetched 2 of 9 keys\n", " syncing "},
 	} {
-		config.Syncer = fakeSyncer{From: idB, Pulled: min(2, row.offered), Offered: row.offered}
+		config.Status.Syncer = fakeSyncer{From: idB, Pulled: min(2, row.offered), Offered: row.offered}
 		n := start(t, config)
 		for path, want := range map[string]string{"members?format=text": row.cell, "members": row.json, "ready": row.ready} {
 			if a := n.Request("GET", "/-/"+path, ""); !strings.Contains(a.Text, want) || strings.Contains(a.Text, row.not) {
@@ -191,13 +191,13 @@ func TestForgetSaysWhyItFails(t *testing.T) {
 
 func TestReadyRemarksWhatIsToBeDoneSoon(t *testing.T) {
 	config, _ := fakes()
-	config.FileProblems = func() []string { return []string{"secret file: open secret.txt: permission denied"} }
+	config.Status.FileProblems = func() []string { return []string{"secret file: open secret.txt: permission denied"} }
 	const remark = "[!] this node will fail to start after a restart: secret file: open secret.txt: permission denied\n"
 	if a := start(t, config).Request("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.HasSuffix(a.Text, remark) {
 		t.Errorf("a file that cannot be read again: got %d %q, want 200 with %q", a.StatusCode, a.Text, remark)
 	}
 	config, _ = fakes()
-	config.ClockUnsynchronised = func() bool { return true }
+	config.Status.ClockUnsynchronised = func() bool { return true }
 	const clock = "\n[!] this machine's clock is not synchronised: "
 	if a := start(t, config).Request("GET", "/-/ready", ""); a.StatusCode != 200 || !strings.Contains(a.Text, clock) {
 		t.Errorf("a clock that no program keeps right: got %d %q, want 200 with %q", a.StatusCode, a.Text, clock)
@@ -266,7 +266,7 @@ func TestReadyNamesWhatIsMissing(t *testing.T) {
 			}
 		}, []string{"[-] staying: "}},
 		{"clock", func(config *testConfig, _ *fakeCoordinator) {
-			config.Monitor.(*fakeMonitor).skew = errors.New("wall clock is 3s behind")
+			config.Status.Monitor.(*fakeMonitor).skew = errors.New("wall clock is 3s behind")
 		}, []string{"[-] clock: wall clock is 3s behind"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {

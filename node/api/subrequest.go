@@ -21,7 +21,7 @@ func (a *API) SendSubRequest(
 
 // ReadForm parses the body of r as a URL-encoded form of at most limit bytes.
 func (a *API) ReadForm(w *web.Response, r *http.Request, limit int64) (url.Values, error) {
-	body, err := w.Body(r, limit, a.requestMemory)
+	body, err := w.Body(r, limit, a.Limits.Requests)
 	if err != nil {
 		return nil, err
 	}

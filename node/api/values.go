@@ -36,8 +36,8 @@ func (a *API) addValues(
 		size = min(size+e.Size, maxValueBytes)
 	}
 	next = found.Next
-	err = w.WithLimit(r.Context(), a.readLimiter, size, func() error {
-		if err := w.ReserveMemory(r.Context(), a.responseMemory, valueCopies*size); err != nil {
+	err = w.WithLimit(r.Context(), a.Limits.Reads, size, func() error {
+		if err := w.ReserveMemory(r.Context(), a.Limits.Responses, valueCopies*size); err != nil {
 			return err
 		}
 		left := int64(maxValueBytes)
@@ -111,7 +111,7 @@ func (s *watchStream) addValueEvent(ctx context.Context, c replication.KeyVersio
 	if local.Size > backpressure.SmallBody {
 		memory = valueCopies * local.Size
 	}
-	share := s.api.responseMemory.For(s.application)
+	share := s.api.Limits.Responses.For(s.application)
 	if c.Deleted || local.Size > maxValueBytes || memory > 0 && share.Acquire(ctx, memory) != nil {
 		addChange(&s.EventText, c, id) // omit the value, which the client can read separately
 		return nil

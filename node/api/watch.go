@@ -13,9 +13,6 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// WatchBytes is the approximate memory usage of a watch, including its connection.
-const WatchBytes = 32 << 10
-
 // maxRepeatedMarker is the maximum length of a marker that is repeated in every event, for the
 // benefit of scripts that process events one at a time. Standard SSE clients remember the last ID
 // themselves.
@@ -71,11 +68,11 @@ func (a *API) watchKeys(w *web.Response, r *http.Request, args arguments) error 
 
 // admitWatch counts a watch or subscription towards the node's limit until release is called.
 func (a *API) admitWatch(w *web.Response) (release func(), err error) {
-	share := a.watches.For(w.Application)
+	share := a.Limits.Watches.For(w.Application)
 	if !share.TryAcquire(1) {
 		return nil, errkind.Errorf(errkind.ErrOverloaded,
 			"This node has reached its limit of %d watches and subscriptions, which depends on its memory. "+
-				"Retry later or on another member.", a.MaxWatches)
+				"Retry later or on another member.", a.Limits.Watches.Size())
 	}
 	return func() { share.Release(1) }, nil
 }

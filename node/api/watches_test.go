@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/node/web/webtest"
@@ -26,7 +27,7 @@ import (
 
 func TestWatchesAboveTheirNumberAreRefused(t *testing.T) {
 	config, _ := fakes()
-	config.Changes, config.MaxWatches = newReplica(t), 2
+	config.Changes, config.Limits.Watches = newReplica(t), backpressure.NewLimiter(2)
 	n := start(t, config)
 	ctx, leave := context.WithCancel(within(t, time.Minute))
 	n.Open(ctx, "/-/watch", "").Want(`start {"node":"node-a"}`)
@@ -152,7 +153,7 @@ func bytesOfAWatch(t *testing.T, watches int) int {
 
 // If each watch encoded its own events, it would take forty times as much.
 func TestAWatchCostsLittleMoreThanItsConnection(t *testing.T) {
-	const most = WatchBytes * 3 / 2 // stacks grow by doubling, some of them
+	const most = budget.WatchBytes * 3 / 2 // stacks grow by doubling, some of them
 	got := bytesOfAWatch(t, 400)
 	if t.Logf("%d bytes a watch", got); got > most {
 		t.Errorf("a watch takes %d bytes, want at most %d", got, most)
@@ -161,7 +162,7 @@ func TestAWatchCostsLittleMoreThanItsConnection(t *testing.T) {
 
 func TestOneApplicationCannotTakeAllWatches(t *testing.T) {
 	config, _ := fakes()
-	config.MaxWatches = 16
+	config.Limits.Watches = backpressure.NewLimiter(16)
 	a := New(config.Config)
 	for i, want := range []int{16, 2, 2, 0} {
 		w := &web.Response{Application: new(backpressure.Application)}

@@ -318,7 +318,7 @@ func (s Sources) writePort(w metricWriter) {
 	w.writeCounter("log_dropped_lines_total", "Log lines dropped because the log output was blocked.", load.LogDropped)
 	for use, bytes := range load.Memory {
 		w.writeGauge("memory_share_bytes",
-			"Memory budget in bytes, by use: the cache, each kind of body, or values waiting to be stored.",
+			"Memory budget in bytes, by use, such as the index, the cache or scripts.",
 			float64(bytes), "use", use)
 	}
 }

@@ -62,7 +62,7 @@ func (p *Page) listActions(s state) (actions []action) {
 		Text:    "Moves clients away from " + p.api.Name() + " until it is restarted.",
 		Command: p.command("drain"),
 	}
-	if p.api.Drained() {
+	if p.api.Status.Drained() {
 		drain = action{
 			Path:    "undrain",
 			Title:   "Undrain",

@@ -13,6 +13,8 @@ import (
 	"github.com/protocol7/snakes/node/api"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/events"
+	"github.com/protocol7/snakes/node/internal/budget"
+	"github.com/protocol7/snakes/node/internal/status"
 	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/node/web/webtest"
@@ -122,15 +124,19 @@ func threeMembers() *node {
 	}
 	n.Config = api.Config{
 		Self: idA, Name: func() string { return "node-a" }, Coordinator: n.coordinator, Cluster: n.cluster, Operations: n.operations,
-		Monitor: monitor{
-			idB:   {RTT: 312345 * time.Nanosecond, Skew: -1500 * time.Microsecond, Keys: 16, Behind: 2},
-			idZoe: {RTT: 100 * time.Microsecond, Keys: 3, Pulled: 3, Offered: 17},
-		},
-		Store: store{}, Syncer: syncer{}, Collector: collector{}, Events: n.events, MaxBodyBytes: 1 << 20, MaxWriteBytes: 1 << 20,
+		Store: store{}, Events: n.events, Limits: budget.Divide(16 << 30).NewLimits(64 << 20),
 		Metrics: metrics.New(""), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
-		LinkProblems: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, CheckMerged: func() error { return nil },
-		LeaveError: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
-		ToWall: sameTime, FromWall: sameTime, ClockUnsynchronised: func() bool { return false },
+		Status: &status.Reporter{
+			Monitor: monitor{
+				idB:   {RTT: 312345 * time.Nanosecond, Skew: -1500 * time.Microsecond, Keys: 16, Behind: 2},
+				idZoe: {RTT: 100 * time.Microsecond, Keys: 3, Pulled: 3, Offered: 17},
+			},
+			Syncer: syncer{}, Collector: collector{},
+			LinkProblems: func() []client.LinkProblem { return nil }, Drained: func() bool { return false }, CheckMerged: func() error { return nil },
+			LeaveError: func() string { return "" }, Certificate: func() *client.Lifetime { return nil }, FileProblems: func() []string { return nil },
+			ClockUnsynchronised: func() bool { return false },
+		},
+		ToWall: sameTime, FromWall: sameTime,
 	}
 	n.ask = func(_ context.Context, id string) (client.Members, error) {
 		if id == idA {
@@ -145,13 +151,28 @@ func sameTime(ends int64) int64 { return ends }
 
 // seenFrom returns the view of the member with the given ID.
 func (n *node) seenFrom(id string) client.Members {
-	config := n.Config
-	config.Self = id
-	return api.New(config).View()
+	return n.reporter(id).View()
+}
+
+// reporter returns the status of the member with the given ID, from the current components.
+func (n *node) reporter(id string) *status.Reporter {
+	r := *n.Status
+	r.Self = id
+	r.Name = n.Name
+	r.TLS = n.TLS
+	r.Exposed = n.Exposed
+	r.Cluster = n.cluster
+	r.Coordinator = n.Config.Coordinator
+	r.Store = n.Config.Store
+	return &r
 }
 
 // page returns the node's web UI.
-func (n *node) page() *Page { return New(api.New(n.Config), n.ask) }
+func (n *node) page() *Page {
+	config := n.Config
+	config.Status = n.reporter(n.Self)
+	return New(api.New(config), n.ask)
+}
 
 // start serves the node's web UI until the test finishes, and then checks for leaked goroutines.
 func (n *node) start(t *testing.T) *webtest.Node {

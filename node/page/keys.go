@@ -209,7 +209,7 @@ func (p *Page) describeListed(w *web.Response, r *http.Request, listed client.Ke
 	if listed.Size > maxListedValue {
 		return "", ""
 	}
-	_ = w.WithLimit(r.Context(), p.api.Limits().Reads, listed.Size, func() error {
+	_ = w.WithLimit(r.Context(), p.api.Limits.Reads, listed.Size, func() error {
 		record, err := p.api.For(w.Grant).Store.Get(listed.Key)
 		if err == nil && record.Version.String() == strings.Trim(listed.ETag, `"`) {
 			v := parseValue(record.Value, record.ContentType)

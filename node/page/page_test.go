@@ -343,7 +343,7 @@ func TestADrainedNodeOffersToCallThatOff(t *testing.T) {
 	node := threeMembers()
 	var drained atomic.Bool // the page's view is made in the background
 	*node.operations = operations{drain: func() error { drained.Store(true); return nil }, undrain: func() error { drained.Store(false); return nil }}
-	node.Drained = drained.Load
+	node.Status.Drained = drained.Load
 	n := node.start(t)
 	for _, row := range []struct {
 		path, button string

@@ -81,7 +81,7 @@ type lookup struct {
 // loadState returns the current state, restricted to what grant allows. It waits at most viewWait
 // for other members.
 func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
-	own := api.RestrictView(p.api.View(), grant)
+	own := api.RestrictView(p.api.Status.View(), grant)
 	s := state{
 		Members: own,
 		Now:     time.Now(),
@@ -95,7 +95,7 @@ func (p *Page) loadState(ctx context.Context, grant token.Grant) state {
 		views[i].Members = api.RestrictView(views[i].Members, grant)
 	}
 	for i, m := range own.Members {
-		status, found := p.api.Monitor.Peer(m.ID)
+		status, found := p.api.Status.Monitor.Peer(m.ID)
 		s.Rows = append(s.Rows, row{
 			Member:      m,
 			IsMeasured:  found && m.ID != p.api.Self,

@@ -79,7 +79,7 @@ func TestCollectionSizeLimit(t *testing.T) {
 
 	c.write(t, "large", "application/json; redis=list", `["a","b","c","d","e"]`)
 	client.want("lpop large", `"a"`, "lset large 0 x", "OK", "lset large 0 xx", "-TOOLARGE...")
-	if got := n.Rejections(); len(got) != 3 {
+	if got := n.rejections.Recent(); len(got) != 3 {
 		t.Errorf("got the rejections %v, want those of SADD, RPUSH and LSET", got)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/protocol7/snakes/disk"
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/keyevents"
 	"github.com/protocol7/snakes/node/metrics"
@@ -293,6 +294,7 @@ func (c *cluster) start(t testing.TB, change func(*Config)) *node {
 	config := Config{
 		Name: func() string { return "node-a" }, Version: "1.1.0", Port: 9000, Coordinator: c, Store: clusterStore{keys: c},
 		Now: func() (time.Time, bool) { return time.Now(), true }, ToWall: toWall, Ready: func() error { return nil }, Members: func() int { return 3 }, IsMemberDown: func() bool { return false }, MaxValue: 1 << 20,
+		Budget: budget.Divide(4 << 30),
 		Limits: backpressure.Limits{
 			Reads: backpressure.NewRequestLimiter(512, 64<<20), Writes: backpressure.NewRequestLimiter(512, 64<<20), Requests: backpressure.NewLimiter(64 << 20), Responses: backpressure.NewLimiter(64 << 20),
 		},

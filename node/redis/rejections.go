@@ -23,10 +23,10 @@ const (
 	maxReported = 10
 )
 
-// rejectionLog logs and counts the commands that fail because snakes differs from Redis. Many
+// RejectionLog logs and counts the commands that fail because snakes differs from Redis. Many
 // applications swallow such errors. It is safe for concurrent use.
-type rejectionLog struct {
-	log hclog.Logger
+type RejectionLog struct {
+	Log hclog.Logger
 
 	mu sync.Mutex // guards entries
 	// entries is bounded, because only known command names and features are recorded.
@@ -44,7 +44,7 @@ type rejection struct {
 }
 
 // record notes the reply to the named command if a missing feature has affected it.
-func (l *rejectionLog) record(name string, reply resp.Reply, from *command.Client, now time.Time) {
+func (l *RejectionLog) record(name string, reply resp.Reply, from *command.Client, now time.Time) {
 	feature := command.MissingFeature(reply)
 	if feature == 0 || name == "" {
 		return
@@ -56,12 +56,12 @@ func (l *rejectionLog) record(name string, reply resp.Reply, from *command.Clien
 			"client", from.Addr, "client_name", from.Name, "library", from.Library, "db", from.Database,
 			"feature", feature.String(),
 		}
-		l.log.Warn("redis command rejected", requestlog.AppendTokenName(fields, from.Grant)...)
+		l.Log.Warn("redis command rejected", requestlog.AppendTokenName(fields, from.Grant)...)
 	}
 }
 
 // add counts a rejection, and reports whether a warning is due.
-func (l *rejectionLog) add(kind rejectionKind, address string, now time.Time) (count uint64, shouldWarn bool) {
+func (l *RejectionLog) add(kind rejectionKind, address string, now time.Time) (count uint64, shouldWarn bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.entries[kind]
@@ -84,7 +84,7 @@ func (l *rejectionLog) add(kind rejectionKind, address string, now time.Time) (c
 }
 
 // recent returns the recent rejections, newest first.
-func (l *rejectionLog) recent(now time.Time) (recent []client.RedisRejection) {
+func (l *RejectionLog) recent(now time.Time) (recent []client.RedisRejection) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range l.entries {
@@ -98,6 +98,6 @@ func (l *rejectionLog) recent(now time.Time) (recent []client.RedisRejection) {
 	return recent[:min(len(recent), maxReported)]
 }
 
-// Rejections returns the commands that were rejected in the last hour because snakes does not support
+// Recent returns the commands that were rejected in the last hour because snakes does not support
 // them or they exceed its limits, newest first.
-func (s *Server) Rejections() []client.RedisRejection { return s.rejections.recent(time.Now()) }
+func (l *RejectionLog) Recent() []client.RedisRejection { return l.recent(time.Now()) }

@@ -30,7 +30,7 @@ func TestIncompatibilitiesHaveOwnCodesAndAreReported(t *testing.T) {
 		t.Errorf("got %s, want TOOLARGE", got)
 	}
 	var got []string
-	for _, r := range n.Rejections() {
+	for _, r := range n.rejections.Recent() {
 		got = append(got, fmt.Sprint(r.Command, " ", r.Code, " ", r.Count))
 		if r.Client != client.LocalAddr().String() {
 			t.Errorf("got client %s, want %s", r.Client, client.LocalAddr())
@@ -78,7 +78,7 @@ func TestEveryMissingFeatureIsReported(t *testing.T) {
 		client.send(line)
 		reply := client.reply()
 		got := ""
-		for _, r := range n.Rejections() {
+		for _, r := range n.rejections.Recent() {
 			got += r.Command + " " + r.Code + " " + r.Feature
 		}
 		if !strings.HasPrefix(got, want) || want == "" && got != "" {
@@ -89,7 +89,7 @@ func TestEveryMissingFeatureIsReported(t *testing.T) {
 
 func TestRejectionWarningsAreRateLimitedAndRejectionsExpire(t *testing.T) {
 	var output bytes.Buffer
-	l := rejectionLog{log: hclog.New(&hclog.LoggerOptions{Output: &output})}
+	l := RejectionLog{Log: hclog.New(&hclog.LoggerOptions{Output: &output})}
 	from := &command.Client{Addr: "10.0.0.7:4000", Settings: command.Settings{Name: "shop"}}
 	start := time.Now()
 	for second := range 100 {

@@ -11,12 +11,14 @@ import (
 
 	redisclient "github.com/protocol7/snakes/node/client/redis"
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/redis/command"
 	"github.com/protocol7/snakes/replication"
 )
 
 // smallNode sets the memory limits of a node with 256 MiB.
 func smallNode(c *Config) {
+	c.Budget = budget.Divide(256 << 20)
 	c.Limits.Requests = backpressure.NewLimiter(16 << 20)
 	c.Limits.Responses = backpressure.NewLimiter(16 << 20)
 }
@@ -88,7 +90,7 @@ func TestRequestsWithinTheLimitsWorkOnAnIdleSmallNode(t *testing.T) {
 	for name, commands := range map[string][][]string{
 		"a transaction of large commands": transactionOf(16, "set", "k", value),
 		"a transaction of one command":    transactionOf(1, mset...),
-		"a transaction of small commands": transactionOf(minCommandCount, "ping"),
+		"a transaction of small commands": transactionOf(100_000, "ping"),
 		"a command and a reply":           {mset, mget},
 	} {
 		if errors, _ := client.stream(commands...); errors != nil {
@@ -102,7 +104,7 @@ func TestATransactionThatCanNeverFitFailsPermanentlyAndHoldsNothing(t *testing.T
 	client := n.dial()
 	for _, commands := range [][][]string{
 		transactionOf(17, "set", "k", strings.Repeat("v", 1_000_000)),
-		transactionOf(minCommandCount+1, "ping"),
+		transactionOf(100_000+1, "ping"),
 	} {
 		errors, _ := client.stream(commands[:len(commands)-1]...)
 		if len(errors) != 1 || !strings.HasPrefix(errors[0], "-TOOLARGE") {

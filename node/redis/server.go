@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"runtime/debug"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/protocol7/snakes/node/internal/access"
 	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/internal/budget"
 	"github.com/protocol7/snakes/node/internal/clientconn"
 	"github.com/protocol7/snakes/node/internal/keyevents"
 	"github.com/protocol7/snakes/node/internal/pubsub"
@@ -74,6 +76,10 @@ type Config struct {
 	MaxValue int64
 	// PlainKeys restricts keys to letters and digits.
 	PlainKeys bool
+	// Rejections records the commands that snakes does not support. It may be nil.
+	Rejections *RejectionLog
+	// Budget sizes the limiters and caches that only this server uses.
+	Budget budget.Budget
 	// Limits are shared with HTTP requests. OnOverload is called whenever they reject a command.
 	Limits     backpressure.Limits
 	OnOverload func()
@@ -95,7 +101,7 @@ type Server struct {
 	decoding   *backpressure.Limiter // the memory for decoded collections
 	readAhead  *backpressure.Limiter // the memory for pipelines whose clients are not reading yet
 	scripts    *script.Engine
-	rejections rejectionLog
+	rejections *RejectionLog
 	watcher    masterWatcher
 	feeder     transport.Feeder
 	started    time.Time
@@ -114,13 +120,16 @@ type Server struct {
 
 // New returns a Server without connections.
 func New(config Config) *Server {
+	scripts := script.Config{
+		SharedMemory: config.Budget.Scripts, CacheBytes: config.Budget.ScriptCache, Log: config.Log,
+	}
 	s := &Server{
 		Metrics:    config.Metrics,
 		config:     config,
-		decoding:   backpressure.NewLimiter(config.Limits.Responses.Size() / 2),
-		readAhead:  backpressure.NewLimiter(config.Limits.Requests.Size()),
-		scripts:    script.New(script.Config{Log: config.Log}),
-		rejections: rejectionLog{log: config.Log},
+		decoding:   backpressure.NewLimiter(config.Budget.Decoding),
+		readAhead:  backpressure.NewLimiter(config.Budget.ReadAhead),
+		scripts:    script.New(scripts),
+		rejections: cmp.Or(config.Rejections, &RejectionLog{Log: config.Log}),
 		watcher:    masterWatcher{config: &config.Sentinel, subscribers: make(map[*session]*subscriber)},
 		started:    time.Now(),
 		slowLog:    slowlog.New(),

@@ -17,8 +17,6 @@ const (
 	argOverhead = 32
 	// commandOverhead is the memory that EXEC needs for each command, apart from its arguments and reply.
 	commandOverhead = 256
-	// minCommandCount limits the commands of a transaction, unless the node has memory for more.
-	minCommandCount = 100_000
 	// severalKeys is a value of transaction.unguarded that is not a valid key.
 	severalKeys = "/"
 )
@@ -81,7 +79,7 @@ func (t *transaction) enqueue(cmd *command.Command, args [][]byte) error {
 		return errreply.Error(fmt.Sprintf("%s the commands of a transaction must not exceed %d bytes in total",
 			command.CodeTooLarge, limit))
 	}
-	if limit := max(minCommandCount, server.config.Limits.Requests.Size()/commandOverhead); q.length > limit {
+	if limit := server.config.Budget.TransactionCommands(); q.length > limit {
 		return errreply.Error(fmt.Sprintf("%s on this node, a transaction must not exceed %d commands",
 			command.CodeTooLarge, limit))
 	}

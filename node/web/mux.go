@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"runtime/debug"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -49,9 +48,8 @@ type Config struct {
 	StallTimeout time.Duration
 	// Metrics counts all requests.
 	Metrics *metrics.Metrics
-	// OverloadLog receives a line for each request that is rejected because of overload. It should
-	// suppress repeated lines.
-	OverloadLog hclog.Logger
+	// OnOverload is called for each request that is rejected because of overload.
+	OnOverload func()
 	// Log receives a debug line for each request, and a warning or error for each failure.
 	Log hclog.Logger
 }
@@ -63,9 +61,7 @@ type Mux struct {
 	Config
 	routeTable
 	// Requests counts requests by method, path and status.
-	Requests *metrics.HTTP
-	// Refused counts the requests that were rejected because of overload.
-	Refused   atomic.Uint64
+	Requests  *metrics.HTTP
 	slowLines requestlog.LineLimiter
 }
 
@@ -88,7 +84,6 @@ func NewMux(config Config, routes ...func(HandleFunc)) *Mux {
 		config.Metrics = metrics.New("")
 	}
 	config.StallTimeout = cmp.Or(config.StallTimeout, defaultStallTimeout)
-	config.OverloadLog = cmp.Or(config.OverloadLog, hclog.NewNullLogger())
 	config.Log = cmp.Or(config.Log, hclog.NewNullLogger())
 	m := &Mux{Config: config, routeTable: newRouteTable(routes)}
 	m.Requests = m.Metrics.NewHTTP(slices.Collect(maps.Keys(m.routes)))
@@ -178,8 +173,8 @@ func (m *Mux) finishRequest(w *Response, r *http.Request, started time.Time) {
 func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	w.Err = err
 	w.Quiet = r.Context().Err() != nil || errkind.IsExpected(err) // the client may have disconnected
-	if errors.Is(err, errkind.ErrOverloaded) {
-		m.CountOverload()
+	if errors.Is(err, errkind.ErrOverloaded) && m.OnOverload != nil {
+		m.OnOverload()
 	}
 	if e, ok := errors.AsType[*replication.QuorumError](err); ok {
 		w.SetAcks(e.Receipt)
@@ -200,11 +195,4 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 		return
 	}
 	w.SendEarly(r, p.Status, "application/problem+json", EncodeLine(p))
-}
-
-// CountOverload counts and logs a request in any protocol that was rejected because of overload.
-func (m *Mux) CountOverload() {
-	m.Refused.Add(1)
-	m.OverloadLog.Warn(
-		"rejecting requests because of overload: too many requests, too much data or too many connections")
 }

@@ -61,6 +61,8 @@ type Limits struct {
 	Reads, Writes *Limiter
 	// Requests and Responses limit the memory for data received from and sent to clients.
 	Requests, Responses *Limiter
+	// Watches limits the number of open watches and HTTP subscriptions.
+	Watches *Limiter
 }
 
 // Size returns the size with which l was created.

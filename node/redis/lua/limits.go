@@ -14,6 +14,9 @@ type Limits struct {
 	Clock func() time.Duration
 	// Memory is the total number of bytes that the script may allocate, including garbage.
 	Memory int
+	// Reserve, if not nil, is called before the allocations reach a total that it has not granted yet.
+	// It may block, and grants at least that total. An error interrupts the script.
+	Reserve func(total int) (granted int, err error)
 }
 
 // LimitError reports that a script exceeded its limits or was cancelled. Scripts cannot catch it.
@@ -82,6 +85,13 @@ func (m *Machine) Alloc(bytes int) {
 		m.abort("the script exceeded its memory limit of %d bytes", m.limits.Memory)
 	}
 	m.allocated += bytes
+	if m.allocated > m.granted && m.limits.Reserve != nil {
+		granted, err := m.limits.Reserve(m.allocated)
+		if err != nil {
+			m.Interrupt(err)
+		}
+		m.granted = granted
+	}
 	m.Work(1 + bytes/bulkBytesPerStep)
 }
 

@@ -38,6 +38,7 @@ type Machine struct {
 	cancelled <-chan struct{}
 	steps     int // remaining until the next clock check
 	allocated int
+	granted   int  // by limits.Reserve
 	aborted   bool // a LimitError or an interruption is unwinding the stack
 
 	// stack estimates the bytes of Go stack in use, and peakStack is the part already charged.

@@ -23,13 +23,19 @@ type Config struct {
 	Time time.Duration
 	// Memory is the total number of bytes that a script may allocate, 48 MiB by default.
 	Memory int
+	// SharedMemory is the number of bytes that all running scripts share, 128 MiB by default. One
+	// script at a time may run outside it.
+	SharedMemory int64
+	// CacheBytes is the total size of the script caches. The default is also the maximum, 52 MiB.
+	CacheBytes int64
 	// Log receives the output of redis.log. The default discards it.
 	Log hclog.Logger
 }
 
 const (
-	defaultTime   = 100 * time.Millisecond
-	defaultMemory = 48 << 20
+	defaultTime         = 100 * time.Millisecond
+	defaultMemory       = 48 << 20
+	defaultSharedMemory = 128 << 20
 	// maxQueueWait is how long a script waits for its turn before it is rejected.
 	maxQueueWait = 5 * time.Second
 
@@ -40,6 +46,7 @@ const (
 	maxEvaluatedBytes = 4 << 20
 	// Compiled code is much larger than its source, and is recompiled if it has been evicted.
 	maxCompiledBytes = 16 << 20
+	maxCacheBytes    = maxLoadedBytes + maxEvaluatedBytes + maxCompiledBytes
 )
 
 // Engine caches and runs scripts. It is safe for concurrent use.
@@ -48,8 +55,10 @@ type Engine struct {
 	globals *lua.Table
 	// active has one slot for each script that is being compiled or run.
 	active *backpressure.Limiter
-	// waitingBytes is the memory of the scripts that have released their slot to wait for a command.
-	waitingBytes      atomic.Int64
+	// reserved is the part of Config.SharedMemory that is in use, and overflow has the slot of the one
+	// script that runs outside it. See turn.reserve.
+	reserved          atomic.Int64
+	overflow          *backpressure.Limiter
 	loaded, evaluated cache[*script]
 	compiled          cache[*lua.Program]
 	// elapsed reads the CPU time of a script. Tests replace it to observe every clock check.
@@ -61,13 +70,17 @@ func New(config Config) *Engine {
 	config.Time = cmp.Or(config.Time, defaultTime)
 	config.Memory = cmp.Or(config.Memory, defaultMemory)
 	config.Log = cmp.Or(config.Log, hclog.NewNullLogger())
+	config.SharedMemory = cmp.Or(config.SharedMemory, defaultSharedMemory)
+	cacheBytes := min(cmp.Or(config.CacheBytes, maxCacheBytes), maxCacheBytes)
+	scale := func(size int64) int { return int(size * cacheBytes / maxCacheBytes) }
 	return &Engine{
+		overflow:  backpressure.NewLimiter(1),
 		config:    config,
 		globals:   newGlobals(),
 		active:    backpressure.NewRequestLimiter(int64(runtime.GOMAXPROCS(0)), 0),
-		loaded:    cache[*script]{maxBytes: maxLoadedBytes},
-		evaluated: cache[*script]{maxBytes: maxEvaluatedBytes},
-		compiled:  cache[*lua.Program]{maxBytes: maxCompiledBytes},
+		loaded:    cache[*script]{maxBytes: scale(maxLoadedBytes)},
+		evaluated: cache[*script]{maxBytes: scale(maxEvaluatedBytes)},
+		compiled:  cache[*lua.Program]{maxBytes: scale(maxCompiledBytes)},
 		elapsed:   cputime.Stopwatch.Elapsed,
 	}
 }

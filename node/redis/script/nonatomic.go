@@ -17,17 +17,13 @@ import (
 const (
 	maxCalls    = 100_000
 	maxDuration = time.Minute
-	// maxWaitingBytes limits the total memory of the scripts that are waiting for a command. They hold
-	// no CPU slot, so the number of slots does not bound it.
-	maxWaitingBytes = 128 << 20
-	// waitingOverhead is charged to each of them in addition, which also limits their number.
+	// waitingOverhead is charged to each script that waits for a command, which limits their number.
 	waitingOverhead = 64 << 10
 )
 
 var (
 	errTooManyCalls = fmt.Errorf("the script exceeded its limit of %d calls", maxCalls)
 	errTooLong      = fmt.Errorf("the script exceeded its time limit of %v", maxDuration)
-	errNoMemory     = errors.New("the node has no memory for more scripts on several keys")
 	errDiverged     = errors.New("the script could not be resumed, probably because its calls depend on os.clock")
 	// errStopped interrupts a script with the reply in nonAtomicRun.failure.
 	errStopped = errors.New("the script cannot continue")
@@ -114,10 +110,8 @@ func (r *nonAtomicRun) call(m *lua.Machine, t *turn, cmd *command.Command, args 
 		m.Interrupt(errTooLong)
 	}
 	m.CheckTime()
-	held := int64(r.inputBytes + m.Allocated())
-	defer t.engine.waitingBytes.Add(-held)
-	if t.engine.waitingBytes.Add(held) > maxWaitingBytes {
-		m.Interrupt(errNoMemory)
+	if _, err := t.reserve(r.inputBytes + m.Allocated()); err != nil {
+		m.Interrupt(err)
 	}
 	t.release()
 	reply, isFatal := r.execute(cmd, args)

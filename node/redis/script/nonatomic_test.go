@@ -66,8 +66,8 @@ func TestNonAtomicScriptsEndAtTheirLimits(t *testing.T) {
 			if !strings.Contains(got, row.want) || !strings.HasSuffix(got, notRolledBack) || calls != row.calls {
 				t.Errorf("%s: got %s after %d calls, want %s after %d", row.source, got, calls, row.want, row.calls)
 			}
-			if e.active.Used() != 0 || e.waitingBytes.Load() != 0 {
-				t.Errorf("%s: holds %d slots and %d bytes", row.source, e.active.Used(), e.waitingBytes.Load())
+			if e.active.Used() != 0 || e.reserved.Load() != 0 {
+				t.Errorf("%s: holds %d slots and %d bytes", row.source, e.active.Used(), e.reserved.Load())
 			}
 		})
 	}
@@ -91,7 +91,7 @@ func TestWaitingScriptsShareAMemoryLimit(t *testing.T) {
 		const source = "redis.call('dbsize') local s = ('x'):rep(4e7) return redis.call('keys', '*')"
 		resume := make(chan struct{})
 		var running sync.WaitGroup
-		for range maxWaitingBytes / 40_000_000 {
+		for range defaultSharedMemory/40_000_000 + 1 {
 			running.Go(func() {
 				got := runNonAtomic(t, e, source, func(cmd *command.Command, _ [][]byte) (resp.Reply, bool) {
 					if cmd.Name == "keys" {

@@ -12,8 +12,8 @@ import (
 
 var errBusy = errors.New("the node is busy with other scripts")
 
-// turn is one script's use of the engine's CPU slots. It measures the CPU time that the script uses while
-// it holds a slot. Only the goroutine of the script may use it.
+// turn is one script's use of the engine's CPU slots and memory. It measures the CPU time that the script
+// uses while it holds a slot. Only the goroutine of the script may use it.
 type turn struct {
 	engine    *Engine
 	ctx       context.Context // of the script, which a turn does not outlive
@@ -21,6 +21,9 @@ type turn struct {
 	isHeld    bool
 	stopwatch cputime.Stopwatch
 	used      time.Duration // before the slot was last acquired
+
+	reserved    int  // of the engine's shared memory
+	hasOverflow bool // the script holds the overflow slot instead
 }
 
 // withMachine waits for a CPU slot and then calls f with a new machine. The slot is
@@ -31,7 +34,8 @@ func (e *Engine) withMachine(ctx context.Context, f func(*lua.Machine, *turn) er
 		return errBusy
 	}
 	defer t.free()
-	limits := lua.Limits{Time: e.config.Time, Clock: t.clock, Memory: e.config.Memory}
+	defer t.freeMemory()
+	limits := lua.Limits{Time: e.config.Time, Clock: t.clock, Memory: e.config.Memory, Reserve: t.reserve}
 	return f(lua.NewMachine(ctx, e.globals, limits), t)
 }
 

@@ -1,4 +1,4 @@
-package node
+package indexguard
 
 import (
 	"testing"
@@ -12,24 +12,23 @@ import (
 func TestEarlyPurgingNeedsAnUninterruptedHealthyPeriod(t *testing.T) {
 	const age = replication.MinTombstoneAge
 	healthy := membership.Member{Enrolled: true, Live: true, Protocol: membership.Protocol}
-	observeFor := func(n *Node, d time.Duration, other membership.Member) {
-		for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(diskStateInterval) {
+	observeFor := func(n *Guard, d time.Duration, other membership.Member) {
+		for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second / 4) {
 			n.health.observe([]membership.Member{healthy, other, {Name: "waits to join"}})
 		}
 	}
-	for name, interrupt := range map[string]func(n *Node){
-		"a member is down": func(n *Node) {
+	for name, interrupt := range map[string]func(n *Guard){
+		"a member is down": func(n *Guard) {
 			observeFor(n, time.Second, membership.Member{Enrolled: true, Protocol: membership.Protocol})
 		},
-		"a member runs 1.2.0": func(n *Node) { observeFor(n, time.Second, membership.Member{Enrolled: true, Live: true, Protocol: 1}) },
-		"this node is paused": func(*Node) { time.Sleep(10 * time.Second) },
+		"this node is paused": func(*Guard) { time.Sleep(10 * time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := &Node{tombstones: new(tombstoneGuard)}
+				n := new(Guard)
 				want := func(allowed bool, when string) {
 					t.Helper()
-					if got := n.purgeEarly(age); got != allowed {
+					if got := n.PurgeEarly(age); got != allowed {
 						t.Errorf("%s: purges early = %t", when, got)
 					}
 				}

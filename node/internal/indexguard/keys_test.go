@@ -1,4 +1,4 @@
-package node
+package indexguard
 
 import (
 	"errors"
@@ -34,7 +34,7 @@ func TestWhichWritesTheIndexGuardRejects(t *testing.T) {
 		{"a peer is full", fakeIndex{}, replication.Member{Live: true, Disk: replication.MemoryFull}, "put fits, put new"},
 		{"a full peer is down", fakeIndex{}, replication.Member{Disk: replication.MemoryFull}, ""},
 	} {
-		g := &indexGuard{limit: 1000, store: row.memory, logger: hclog.NewNullLogger()}
+		g := &keyGuard{limit: 1000, store: row.memory, logger: hclog.NewNullLogger()}
 		if isFull := g.update(&replication.View{Others: []replication.Member{row.peer}}); isFull != (row.memory.Used >= 1000) {
 			t.Errorf("%s: publishes full = %v", row.name, isFull)
 		}
@@ -58,7 +58,7 @@ func TestWhichWritesTheIndexGuardRejects(t *testing.T) {
 
 func TestTombstonesForAnAbsentMemberGetAShareOfWhatKeysLeave(t *testing.T) {
 	for keys, want := range map[int]uint64{0: 1600, 3200: 800, 6400: 100, 7000: 100} {
-		g := &indexGuard{limit: 640_000, store: fakeIndex{Used: int64(keys+50) * 100, Entries: keys + 50, Tombstones: 50}}
+		g := &keyGuard{limit: 640_000, store: fakeIndex{Used: int64(keys+50) * 100, Entries: keys + 50, Tombstones: 50}}
 		if got := g.tombstoneLimit(); got != want {
 			t.Errorf("%d of 6400 keys: got %d tombstones, want %d", keys, got, want)
 		}

@@ -1,4 +1,4 @@
-package node
+package indexguard
 
 import (
 	"maps"
@@ -32,7 +32,7 @@ const (
 )
 
 // tombstoneGuard keeps the tombstones of one application from filling the index. It rejects new
-// keys in the scopes whose tombstones take too much memory, before indexGuard rejects them in all
+// keys in the scopes whose tombstones take too much memory, before keyGuard rejects them in all
 // scopes.
 //
 // A tombstone does not record who caused it, and expiry has no client at all. It therefore counts
@@ -188,12 +188,4 @@ func (g *tombstoneGuard) status() (throttled []client.Throttled) {
 
 func (s *scopeTombstones) status() client.Throttled {
 	return client.Throttled{Tokens: append([]string{}, s.tokens...), Tombstones: uint64(s.count)}
-}
-
-// admitWrite implements replication.Config.Admit.
-func (n *Node) admitWrite(key string, deleted bool) error {
-	if err := n.index.admit(key, deleted); err != nil {
-		return err
-	}
-	return n.tombstones.admit(key)
 }

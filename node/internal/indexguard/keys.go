@@ -1,4 +1,4 @@
-package node
+package indexguard
 
 import (
 	"cmp"
@@ -10,7 +10,6 @@ import (
 	"github.com/protocol7/snakes/disk/index"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/errkind"
-	"github.com/protocol7/snakes/node/metrics"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -27,11 +26,11 @@ const (
 	reserveFraction = 4
 )
 
-// indexGuard keeps the index of keys and tombstones within its share of the memory. At the limit,
+// keyGuard keeps the index of keys and tombstones within its share of the memory. At the limit,
 // the node rejects clients' writes of new keys. Every node stores all keys and accepts whatever
 // other nodes replicate, so a member that is at its limit makes all nodes reject new keys. It is
 // safe for concurrent use.
-type indexGuard struct {
+type keyGuard struct {
 	limit int64 // bytes
 	store interface {
 		IndexMemory() index.Memory
@@ -49,7 +48,7 @@ type memoryPressure struct {
 
 // update recomputes the memory pressure from the local index and from the state of the other
 // members in view. It reports whether this node is at its limit.
-func (g *indexGuard) update(view *replication.View) (isFull bool) {
+func (g *keyGuard) update(view *replication.View) (isFull bool) {
 	const advice = "Existing keys can still be read, changed and deleted. " +
 		"Add memory, or delete keys and wait until their tombstones are purged. For details, run: snakes status"
 	var p memoryPressure
@@ -78,7 +77,7 @@ func (g *indexGuard) update(view *replication.View) (isFull bool) {
 }
 
 // setPressure publishes p, and logs when the node starts or stops rejecting new keys.
-func (g *indexGuard) setPressure(p memoryPressure) {
+func (g *keyGuard) setPressure(p memoryPressure) {
 	switch {
 	case p == memoryPressure{}:
 		if g.pressure.Swap(nil) != nil {
@@ -90,7 +89,7 @@ func (g *indexGuard) setPressure(p memoryPressure) {
 }
 
 // admit returns an error if the index has no memory for a record of key.
-func (g *indexGuard) admit(key string, deleted bool) error {
+func (g *keyGuard) admit(key string, deleted bool) error {
 	p := g.pressure.Load()
 	if p == nil {
 		return nil
@@ -107,14 +106,14 @@ func (g *indexGuard) admit(key string, deleted bool) error {
 
 // tombstoneLimit implements replication.Config.TombstoneLimit. It assumes that tombstones and live
 // keys take the same memory on average.
-func (g *indexGuard) tombstoneLimit() uint64 {
+func (g *keyGuard) tombstoneLimit() uint64 {
 	m := g.store.IndexMemory()
 	capacity := g.limit / max(1, m.Used/int64(max(1, m.Entries)))
 	return uint64(max((capacity-int64(m.Entries-m.Tombstones))/absentFraction, capacity/minAbsentFraction))
 }
 
 // status returns the memory use of the index in the form of the client API.
-func (g *indexGuard) status() client.Index {
+func (g *keyGuard) status() client.Index {
 	m := g.store.IndexMemory()
 	return client.Index{
 		Used:      uint64(m.Used),
@@ -125,12 +124,3 @@ func (g *indexGuard) status() client.Index {
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%d MiB", bytes>>20) }
-
-// readIndex returns the current values for metrics.Metrics.AddIndex.
-func (n *Node) readIndex() metrics.Index {
-	return metrics.Index{
-		Index:         n.index.status(),
-		ExpiryBacklog: n.replication.ExpiryBacklog(),
-		ExpiryLag:     n.replication.ExpiryLag(),
-	}
-}

@@ -1,4 +1,4 @@
-package node
+package indexguard
 
 import (
 	"slices"
@@ -8,14 +8,9 @@ import (
 	"github.com/protocol7/snakes/membership"
 )
 
-const (
-	// earlyPurgeProtocol is the first protocol revision whose nodes allow for early purging. The
-	// WATCH command of earlier releases relies on every node keeping tombstones for ten minutes.
-	earlyPurgeProtocol = 2
-	// maxObservationGap is the longest time between two observations of the members that does not
-	// count as a pause of this process.
-	maxObservationGap = 5 * time.Second
-)
+// maxObservationGap is the longest time between two observations of the members that does not
+// count as a pause of this process.
+const maxObservationGap = 5 * time.Second
 
 // clusterHealth tracks for how long early purging of tombstones has been safe. The full tombstone
 // age is a margin for failures, such as a paused node whose writes are still in a socket buffer, so
@@ -28,14 +23,14 @@ type clusterHealth struct {
 
 // observe records the current state of all nodes. It must be called several times per second.
 func (h *clusterHealth) observe(members []membership.Member) {
-	objects := func(m membership.Member) bool {
-		return m.Enrolled && !m.Vacant && (!m.Live || m.Protocol < earlyPurgeProtocol)
+	isDown := func(m membership.Member) bool {
+		return m.Enrolled && !m.Vacant && !m.Live
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
 	switch {
-	case slices.ContainsFunc(members, objects):
+	case slices.ContainsFunc(members, isDown):
 		h.since = time.Time{}
 	case h.since.IsZero() || h.hasGap(now):
 		h.since = now
@@ -49,16 +44,11 @@ func (h *clusterHealth) hasGap(now time.Time) bool {
 	return max(now.Sub(h.observed), now.Round(0).Sub(h.observed.Round(0))) > maxObservationGap
 }
 
-// hasLasted reports whether all nodes have been live and have allowed early purging for at least d,
+// hasLasted reports whether all nodes have been live for at least d,
 // during which this process was not paused.
 func (h *clusterHealth) hasLasted(d time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now()
 	return !h.since.IsZero() && !h.hasGap(now) && now.Sub(h.since) >= d
-}
-
-// purgeEarly implements replication.Config.PurgeEarly.
-func (n *Node) purgeEarly(age time.Duration) bool {
-	return n.tombstones.isShort.Load() && n.health.hasLasted(age)
 }

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/internal/backpressure"
+	"github.com/protocol7/snakes/node/token"
+)
+
+// createAccess creates the state about tokens that all protocols share.
+func (n *Node) createAccess() {
+	n.quotas = access.NewQuotas(n.store, n.logger.Named("http"))
+	var grants func() []token.Grant
+	if n.cfg.TokenFile != "" {
+		grants = func() []token.Grant { return n.tokens.Load().Grants() }
+		n.applications = new(backpressure.Applications)
+	}
+	n.metrics.AddApplications(n.store, grants)
+}
+
+// tokenLookup returns the function that finds the grant of a token, or nil if clients need no token.
+func (n *Node) tokenLookup() func(text string) token.Grant {
+	if n.cfg.TokenFile == "" {
+		return nil
+	}
+	// Load the tokens for each lookup, so that reloads take effect.
+	return func(text string) token.Grant { return n.tokens.Load().Lookup(text) }
+}

@@ -1,0 +1,144 @@
+package budget
+
+import (
+	"cmp"
+	"math"
+	"runtime/debug"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/protocol7/snakes/disk"
+)
+
+const (
+	// WatchBytes is the approximate memory usage of a watch, including its connection.
+	WatchBytes = 32 << 10
+	// baseBytes is the approximate memory usage of a node without keys or clients.
+	baseBytes     = 16 << 20
+	cacheFraction = 16
+	unlimited     = math.MaxInt64
+)
+
+// Budget is the division of a node's memory. All sizes are in bytes.
+type Budget struct {
+	// Memory is the amount that was divided.
+	Memory int64
+
+	// Index holds the keys and tombstones.
+	Index int64
+	// CollectionCache holds decoded collections and pages between commands.
+	CollectionCache int64
+	// AtomicDatabases is the working memory of all atomic databases.
+	AtomicDatabases int64
+
+	// Cache holds values. The store uses up to half as much again for recently written values.
+	Cache int64
+	// Dirty tracks the records whose files are out of date.
+	Dirty int64
+	// Bodies applies separately to client requests, client responses and traffic between nodes.
+	Bodies int64
+	// ReadAhead holds the Redis pipelines whose clients are not reading yet.
+	ReadAhead int64
+	// Decoding holds the collections that commands are working on.
+	Decoding int64
+	// Queue applies separately to the writes that wait for the local store and for each peer.
+	Queue int64
+	// PubSub applies separately to subscriptions, unread messages and messages in transit.
+	PubSub int64
+	// Watches holds the open watches, which take WatchBytes each.
+	Watches int64
+	// Scripts holds the data of running scripts.
+	Scripts int64
+	// ScriptCache holds the source and the compiled code of scripts.
+	ScriptCache int64
+}
+
+// share describes a field of Budget that shrinks if memory is short.
+type share struct {
+	name     string // the label of the metric
+	size     *int64
+	fraction int64   // divides the memory to give the preferred size
+	ceiling  int64   // the size above which more memory does not help
+	copies   float64 // how many pools have this size
+}
+
+func (b *Budget) flexibleShares() []share {
+	return []share{
+		{"cache", &b.Cache, cacheFraction, unlimited, 1.5},
+		{"dirty", &b.Dirty, 8, 1 << 30, 1},
+		{"bodies", &b.Bodies, 16, 128 << 20, 3},
+		{"read-ahead", &b.ReadAhead, 32, 128 << 20, 1},
+		{"decoding", &b.Decoding, 32, 64 << 20, 1},
+		{"waiting", &b.Queue, 32, 64 << 20, 3}, // the queues of further peers hold the same values
+		{"pubsub", &b.PubSub, 16, 128 << 20, 3},
+		{"watches", &b.Watches, 8, 8192 * WatchBytes, 1}, // a node has no more connections
+		{"scripts", &b.Scripts, 16, 256 << 20, 1},
+		{"script-cache", &b.ScriptCache, 16, 52 << 20, 1},
+	}
+}
+
+// Divide returns the budget for the given amount of memory. The flexible shares get their preferred
+// sizes if those fit next to the fixed ones. Otherwise they all shrink by the same factor.
+func Divide(memory int64) Budget {
+	b := Budget{
+		Memory:          memory,
+		Index:           max((memory-baseBytes)/5*2, memory/4),
+		CollectionCache: max(1, memory/100*5),
+		AtomicDatabases: max(1, memory/100*8),
+	}
+	shares := b.flexibleShares()
+	preferred := 1.0
+	for _, s := range shares {
+		*s.size = min(memory/s.fraction, s.ceiling)
+		preferred += float64(*s.size) * s.copies
+	}
+	available := memory - min(baseBytes, memory/4) - b.Index - b.CollectionCache - b.AtomicDatabases
+	factor := min(1, float64(available)/preferred)
+	for _, s := range shares {
+		*s.size = max(1, int64(float64(*s.size)*factor)) // zero would select a default
+	}
+	return b
+}
+
+// Shares returns the size of each share by the label of its metric.
+func (b Budget) Shares() map[string]int64 {
+	sizes := map[string]int64{"index": b.Index, "collections": b.CollectionCache, "atomic": b.AtomicDatabases}
+	for _, s := range b.flexibleShares() {
+		sizes[s.name] = *s.size
+	}
+	return sizes
+}
+
+// WithSettings returns b adjusted for --cache-size, unless that is zero, and for --max-value. Either
+// may raise the total above the memory.
+func (b Budget) WithSettings(cacheSize, maxValue int64) Budget {
+	b.Cache = cmp.Or(cacheSize, b.Cache)
+	b.PubSub = max(b.PubSub, 4*maxValue) // a few messages of the maximum size must fit
+	return b
+}
+
+// CheckpointBytes returns the default checkpoint size. It is lower on a small machine, because a
+// restart needs memory for every value that was written since the last checkpoint. It is not a share,
+// because no requests are served at that time.
+func (b Budget) CheckpointBytes() int64 {
+	return min(disk.DefaultCheckpointBytes, max(b.Memory/8, disk.MinCheckpointBytes))
+}
+
+// TransactionCommands returns the maximum number of commands in a Redis transaction.
+func (b Budget) TransactionCommands() int64 { return min(max(100_000, b.Memory/(4<<10)), 1<<19) }
+
+// ProcessMemory returns the memory that this process may use.
+func ProcessMemory() int64 {
+	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
+	return availableMemory(provider, debug.SetMemoryLimit(-1)) // a negative argument only reads the limit
+}
+
+// availableMemory returns the memory of the cgroup or the machine, capped at limit (GOMEMLIMIT). If
+// provider fails, it assumes the amount that yields the default cache size of package disk.
+func availableMemory(provider memlimit.Provider, limit int64) int64 {
+	memory, err := provider()
+	if err != nil {
+		memory = disk.DefaultCacheBytes * cacheFraction
+	}
+	return int64(min(memory, uint64(limit), math.MaxInt64))
+}

@@ -1,0 +1,90 @@
+package status
+
+import (
+	"time"
+
+	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/client"
+	"github.com/protocol7/snakes/node/internal/access"
+	"github.com/protocol7/snakes/node/token"
+	"github.com/protocol7/snakes/replication"
+)
+
+// cluster is the part of the membership that a Reporter reads.
+type cluster interface {
+	Snapshot() *membership.Snapshot
+	// JoinProblem returns an error if this node may be separated from the cluster that it belongs to.
+	JoinProblem() error
+}
+
+// coordinator is the part of the replication layer that a Reporter reads.
+type coordinator interface {
+	Writable() error
+	ConflictStats() replication.ConflictStats
+}
+
+// monitor provides the results of the last status exchange with each peer.
+type monitor interface {
+	Peer(id string) (replication.PeerStatus, bool)
+	// Skew returns an error if this node's clock is too far from those of the other members.
+	Skew() error
+}
+
+// Reporter derives the status of a node from its components. Fields are required unless noted
+// otherwise. It has no state of its own, and is safe for concurrent use.
+type Reporter struct {
+	// Self is the id of this node. Name returns its name, which may change.
+	Self string
+	Name func() string
+	// TLS is set if clients must use TLS, and Exposed if anyone on the network has full access.
+	TLS, Exposed bool
+	// Protected is set if a secret protects the traffic between nodes.
+	Protected bool
+	// OpenToClients is set if every client on the network may read and write keys. OpenConfirmed is
+	// set if the operator has confirmed that this is intended.
+	OpenToClients, OpenConfirmed bool
+	// Unit is the systemd unit that runs this node, if any, and Directory the data directory.
+	Unit, Directory string
+
+	Cluster     cluster
+	Coordinator coordinator
+	Monitor     monitor
+	Store       access.LocalStore
+	Syncer      interface {
+		Progress() replication.SyncProgress
+		HasDiverged() bool
+	}
+	Collector interface {
+		Stats() replication.CollectorStats
+	}
+
+	// Backups returns the results of recent backups. It may be nil.
+	Backups func() client.BackupStatus
+	// LinkProblems returns the connectivity problems between this node and its peers.
+	LinkProblems func() []client.LinkProblem
+	// Drained reports whether clients should choose other nodes.
+	Drained func() bool
+	// CheckMerged returns an error while archived data still has to be replicated to the other members.
+	CheckMerged func() error
+	// LeaveError returns the reason why a requested leave was cancelled, or "".
+	LeaveError func() string
+	// Certificate returns the validity period of the TLS certificate for clients, or nil.
+	Certificate func() *client.Lifetime
+	// FileProblems returns the errors of configuration files that could not be reloaded.
+	FileProblems func() []string
+	// Throttled returns the applications whose new keys are rejected because of their tombstones.
+	// It may be nil.
+	Throttled func() []client.Throttled
+	// Tokens returns the loaded tokens, and TokenDigests their fingerprints. Either may be nil.
+	Tokens       func() []token.Entry
+	TokenDigests func() []string
+	// RedisRejections returns the recently rejected Redis commands. It may be nil.
+	RedisRejections func() []client.RedisRejection
+	// ClockUnsynchronised reports whether this node stores values with a TTL while its clock is not
+	// synchronised.
+	ClockUnsynchronised func() bool
+	// Index returns the memory use of the index. ExpiryLag returns the time since the oldest value
+	// that is awaiting removal expired. Either may be nil.
+	Index     func() client.Index
+	ExpiryLag func() time.Duration
+}

@@ -1,0 +1,71 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/protocol7/snakes/node/internal/clientconn"
+	"github.com/protocol7/snakes/node/redis"
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/replication"
+)
+
+// newRedisServer returns the server for the Redis protocol. Redis clients share the limits and
+// roles of HTTP clients.
+func (n *Node) newRedisServer() *redis.Server {
+	return redis.New(redis.Config{
+		Name:         n.membership.Name,
+		Version:      n.cfg.Version,
+		Port:         n.port,
+		Coordinator:  n.replication,
+		Store:        n.store,
+		Now:          n.replication.Replica.ClusterTime,
+		ToWall:       n.replication.Replica.Time.ToWall,
+		Ready:        n.status.Ready,
+		Members:      n.countLive,
+		IsMemberDown: func() bool { return isMemberDown(n.members.View()) },
+		TLS:          n.certificate != nil,
+		LookupToken:  n.tokenLookup(),
+		Quotas:       n.quotas,
+		MaxValue:     n.cfg.MaxValue,
+		PlainKeys:    n.cfg.PlainKeys,
+		NonAtomic:    n.cfg.NonAtomic,
+		Limits:       n.limits,
+		Budget:       n.budget,
+		Rejections:   n.rejections,
+		Applications: n.applications,
+		OnOverload:   n.overloads.Record,
+		PubSub:       n.hub,
+		KeyEvents:    n.keyEvents,
+		Sentinel: redis.SentinelConfig{
+			MasterName: n.cfg.Cluster,
+			Self:       n.id,
+			Master:     n.elector.Master,
+			Members:    n.sentinelMembers,
+		},
+
+		Metrics:  n.metrics.NewCommands(command.Names()),
+		Log:      n.cfg.Logger.Named("redis"),
+		EventLog: n.logger.Named("http"),
+	})
+}
+
+// isMemberDown reports whether a member of the roster is not live.
+func isMemberDown(view *replication.View) bool {
+	return slices.ContainsFunc(view.Others, func(m replication.Member) bool { return !m.Live })
+}
+
+// countLive returns the number of live members, including this node.
+func (n *Node) countLive() (count int) {
+	for _, m := range n.membership.Snapshot().Members {
+		if m.Live {
+			count++
+		}
+	}
+	return count
+}
+
+// refuseRedis returns a handler for Redis connections that replies with the error from reject.
+func (n *Node) refuseRedis(reject func() error) func(*clientconn.Conn) {
+	lookupToken := n.tokenLookup()
+	return func(c *clientconn.Conn) { redis.ServeOutside(c, reject(), lookupToken) }
+}

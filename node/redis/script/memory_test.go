@@ -1,0 +1,57 @@
+package script
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/protocol7/snakes/node/redis/command"
+	"github.com/protocol7/snakes/node/redis/resp"
+)
+
+func TestScriptsThatOutgrowTheSharedMemoryRunOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := New(Config{Time: time.Minute, SharedMemory: 1 << 20})
+		const source = `redis.call('dbsize')
+			local t = {}
+			for i = 1, 20 do t[i] = ('x'):rep(1e5) end
+			return redis.call('keys', '*')`
+		var large atomic.Int64
+		execute := func(cmd *command.Command, _ [][]byte) (resp.Reply, bool) {
+			if cmd.Name != "keys" {
+				return resp.OK, false
+			}
+			defer large.Add(-1)
+			if large.Add(1) > 1 {
+				t.Error("two large scripts are in memory")
+			}
+			time.Sleep(10 * time.Millisecond)
+			call, _ := e.Parse(t.Context(), [][]byte{[]byte("eval"), []byte("return {1}"), []byte("0")})
+			if reply, _ := call.Bind(t.Context(), 0, time.Now()); reply.Kind == resp.Error {
+				t.Errorf("a small script next to the large ones: %s", reply.Text)
+			}
+			return resp.OK, false
+		}
+		var running sync.WaitGroup
+		for range 20 {
+			running.Go(func() {
+				if got := runNonAtomic(t, e, source, execute); got != "OK" {
+					t.Error(got)
+				}
+			})
+		}
+		running.Wait()
+		if e.reserved.Load() != 0 || e.overflow.Used() != 0 || e.active.Used() != 0 {
+			t.Error("memory or a slot is still held")
+		}
+	})
+}
+
+func TestScriptCachesFitInTheirBudget(t *testing.T) {
+	e := New(Config{CacheBytes: 1 << 20})
+	if total := e.loaded.maxBytes + e.evaluated.maxBytes + e.compiled.maxBytes; total > 1<<20 {
+		t.Errorf("the caches may hold %d bytes", total)
+	}
+}

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"github.com/protocol7/snakes/node/internal/status"
+	"github.com/protocol7/snakes/node/metrics"
+	"github.com/protocol7/snakes/node/redis"
+)
+
+// createStatus creates the components that report the state of this node to all protocols.
+func (n *Node) createStatus() {
+	n.overloads = &status.Overloads{Log: n.logger.Named("http")}
+	n.rejections = &redis.RejectionLog{Log: n.cfg.Logger.Named("redis")}
+	n.status = &status.Reporter{
+		Self:                n.id,
+		Name:                n.membership.Name,
+		Protected:           n.identity != nil,
+		OpenToClients:       n.cfg.isOpenToClients(),
+		OpenConfirmed:       n.cfg.OpenToClients,
+		Unit:                findUnit(),
+		Directory:           n.directory(),
+		Coordinator:         n.replication,
+		Cluster:             n.membership,
+		Monitor:             n.replication.Monitor,
+		Store:               n.store,
+		Syncer:              n.replication.Syncer,
+		Collector:           n.replication.Collector,
+		LinkProblems:        n.links.Problems,
+		Drained:             n.isDrained.Load,
+		CheckMerged:         n.checkMerged,
+		LeaveError:          n.stayReason,
+		Certificate:         n.certificateLifetime,
+		FileProblems:        n.fileProblems,
+		Tokens:              n.tokenEntries,
+		TokenDigests:        n.tokenDigests,
+		ExpiryLag:           n.replication.ExpiryLag,
+		ClockUnsynchronised: n.reliesOnOwnClock,
+		TLS:                 n.certificate != nil,
+		Exposed:             n.cfg.isExposed(),
+		Index:               n.index.Usage,
+		Throttled:           n.index.Throttled,
+		Backups:             n.backups.Status,
+		RedisRejections:     n.rejections.Recent,
+	}
+}
+
+// registerMetrics adds the metrics that are collected from the components on request.
+func (n *Node) registerMetrics() {
+	n.metrics.AddIndex(n.readIndex)
+	n.metrics.AddPubSub(n.hub.Stats)
+	n.metrics.AddSources(metrics.Sources{
+		ID:           n.id,
+		Cluster:      n.cfg.Cluster,
+		Ready:        func() bool { return n.status.Ready() == nil },
+		Members:      n.membership,
+		Port:         n.transport,
+		Coordinator:  n.replication,
+		Monitor:      n.replication.Monitor,
+		Syncer:       n.replication.Syncer,
+		Collector:    n.replication.Collector,
+		Store:        n.store,
+		Load:         n.readLoad,
+		Certificate:  n.certificateLifetime,
+		FileProblems: n.fileProblems,
+	})
+}
+
+// readLoad implements metrics.Sources.Load.
+func (n *Node) readLoad() metrics.Load {
+	open, evicted := n.connections.Stats()
+	return metrics.Load{
+		Connections: open, Evicted: evicted, Refused: n.overloads.Count(), LogDropped: n.cfg.LogDropped(),
+		Memory: n.budget.Shares(),
+	}
+}
+
+// readIndex returns the current values for metrics.Metrics.AddIndex.
+func (n *Node) readIndex() metrics.Index {
+	return metrics.Index{
+		Index:         n.index.Usage(),
+		ExpiryBacklog: n.replication.ExpiryBacklog(),
+		ExpiryLag:     n.replication.ExpiryLag(),
+	}
+}
+
+// hasMajority reports whether a majority of the members is live, this node included.
+func (n *Node) hasMajority() bool {
+	s := n.membership.Snapshot()
+	live := 0
+	for _, m := range s.Members {
+		if m.Live && m.Counted {
+			live++
+		}
+	}
+	return 2*live > s.Known()
+}
