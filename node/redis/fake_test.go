@@ -170,7 +170,7 @@ func (b beginning) BeginUpdate(
 
 func (c *cluster) keys(span replication.Span, all bool) (entries []replication.Entry, more bool) {
 	for key, r := range c.records {
-		if strings.HasPrefix(key, span.Prefix) && key > span.After && (all || !c.current(key).Deleted) {
+		if strings.HasPrefix(key, span.Prefix) && !span.Skips(key) && key > span.After && (all || !c.current(key).Deleted) {
 			entries = append(entries, replication.Entry{Key: key, Meta: r.Meta()})
 		}
 	}

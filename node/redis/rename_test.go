@@ -95,12 +95,12 @@ func TestRenameWithFailuresAndConcurrentWrites(t *testing.T) {
 		{
 			"both keys are deleted", "rename a b",
 			map[int]step{2: store(deleted("a"), deleted("b"))},
-			"-ERR no such key", `[nil nil]`,
+			"-ERR the source key was not deleted...", `[nil nil]`,
 		},
 		{
-			"another rename to the same name wins", "rename a b",
+			"a rename on release 1.3.0, which takes no lock, wins", "rename a b",
 			map[int]step{2: store(value("b", "1"), deleted("a"))},
-			"-ERR no such key", `[nil "1"]`,
+			"-ERR the source key was not deleted...", `[nil "1"]`,
 		},
 		{"the source changes", "rename a b", map[int]step{2: store(value("a", "2"))}, "OK", `[nil "2"]`},
 		{
@@ -124,8 +124,8 @@ func TestRenameWithFailuresAndConcurrentWrites(t *testing.T) {
 			client := c.start(t, nil).dial()
 			client.want("mset a 1 b old", "OK")
 			updates := 0
-			c.setFails(func(op, _ string) error {
-				if op != "update" {
+			c.setFails(func(op, key string) error {
+				if op != "update" || replication.IsInternalKey(key) {
 					return nil
 				}
 				updates++

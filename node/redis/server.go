@@ -166,7 +166,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead,
 		},
 		execution: executor.Config{
-			Coordinator: coordinator, Store: store, MaxValue: c.MaxValue,
+			Coordinator: coordinator, Store: store, Internal: c.Coordinator, MaxValue: c.MaxValue,
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall},
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
 			IsMemberDown: c.IsMemberDown, Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: limit(s.decoding),

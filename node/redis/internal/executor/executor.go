@@ -48,6 +48,8 @@ type Config struct {
 	Coordinator Coordinator
 	Store       Store
 	Clock       Clock
+	// Internal stores the locks of renames.
+	Internal Updater
 	// IsMemberDown reports whether a member is unreachable. It must not block.
 	IsMemberDown func() bool
 	// MaxValue is the maximum value size in bytes.
