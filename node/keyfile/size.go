@@ -17,7 +17,8 @@ func StoredSize(typeName string, items []string) (int64, error) {
 		width = 2
 	}
 	switch {
-	case !isKnown || len(items) == 0 || len(items)%width != 0 || t == collection.String && len(items) > 1:
+	case !isKnown, t == collection.Stream,
+		len(items) == 0 || len(items)%width != 0 || t == collection.String && len(items) > 1:
 		return 0, fmt.Errorf("a %s cannot have %d items", typeName, len(items))
 	case t == collection.String:
 		return int64(len(items[0])), nil

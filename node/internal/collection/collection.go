@@ -21,28 +21,38 @@ const (
 	SortedSet
 	// List holds elements, which may repeat.
 	List
+	// Stream holds entries in the order of their IDs. It is always stored as a [Paged].
+	Stream
 )
 
 const mediaType = "application/json"
 
 var (
-	names        = [...]string{"string", "hash", "set", "zset", "list"}
+	names        = [...]string{"string", "hash", "set", "zset", "list", "stream"}
 	contentTypes = [...]string{
 		Hash:      mediaType + "; redis=hash",
 		Set:       mediaType + "; redis=set",
 		SortedSet: mediaType + "; redis=zset",
 		List:      mediaType + "; redis=list",
+		Stream:    mediaType + "; redis=stream",
+	}
+	pagedContentTypes = [...]string{
+		Hash:      pagedPrefix + "hash",
+		Set:       pagedPrefix + "set",
+		SortedSet: pagedPrefix + "zset",
+		List:      pagedPrefix + "list",
+		Stream:    pagedPrefix + "stream",
 	}
 )
 
 // String returns the name that the TYPE command uses.
 func (t Type) String() string { return names[t] }
 
-// ContentType returns the content type under which a collection is stored. It is empty for String.
+// ContentType returns the content type of the JSON of a collection. It is empty for String.
 func (t Type) ContentType() string { return contentTypes[t] }
 
 // ParseType returns the type with the given name, ignoring case. It returns String and false for
-// other names, such as "stream".
+// other names.
 func ParseType(name string) (Type, bool) {
 	for t, known := range names {
 		if strings.EqualFold(name, known) {
@@ -62,7 +72,7 @@ func TypeOf(contentType string) Type {
 	if len(contentType) <= len(mediaType) || !strings.EqualFold(contentType[:len(mediaType)], mediaType) {
 		return String
 	}
-	for t, canonical := range contentTypes {
+	for t, canonical := range contentTypes[:Stream] {
 		if contentType == canonical {
 			return Type(t)
 		}
@@ -71,8 +81,10 @@ func TypeOf(contentType string) Type {
 	if err != nil || media != mediaType {
 		return String
 	}
-	t, _ := ParseType(parameters["redis"])
-	return t
+	if t, _ := ParseType(parameters["redis"]); t != Stream { // a stream is never stored as JSON
+		return t
+	}
+	return String
 }
 
 // brackets returns the characters that open and close the JSON of a collection.
@@ -86,7 +98,7 @@ func (t Type) brackets() (opening, closing byte) {
 // Member is a field of a hash, a member of a set or sorted set, or an element of a list.
 type Member struct {
 	Name []byte
-	// Value is used by hashes only.
+	// Value is used by hashes and streams only.
 	Value []byte
 	// Score is used by sorted sets only. It is never NaN.
 	Score float64

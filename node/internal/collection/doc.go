@@ -1,6 +1,6 @@
-// Package collection encodes Redis hashes, sets, sorted sets and lists as JSON.
+// Package collection stores Redis hashes, sets, sorted sets, lists and streams, as JSON or in pages.
 //
-// A collection is one record. Its content type names the Redis type, so everything that preserves
+// A small collection is one record. Its content type names the Redis type, so everything that preserves
 // content types, such as replication, backups and watches, preserves collections:
 //
 //	application/json; redis=hash    {"name":"ann","visits":"3"}
@@ -16,6 +16,13 @@
 // "base64:" followed by its standard Base64 encoding if it is not valid UTF-8, if escaping would
 // more than double its length, or if it starts with "base64:" itself.
 //
+// # Pages
+//
+// In an atomic database, a stream or a large collection is a [Paged]: a counted B+tree whose root
+// is in the key's record, and whose other nodes are pages. A sorted set has a second tree to find
+// members by name. format.go describes the records. [Pages] provides caching and transactions, and
+// reclaims a tree to which no root refers.
+//
 // # Invariants
 //
 //   - Decode returns exactly the members that were passed to Encode, for any bytes and any score
@@ -24,5 +31,8 @@
 //   - Decode accepts what people write by hand: whitespace, a byte order mark, any order,
 //     duplicates, and numbers and booleans in place of strings. It rejects everything else with the
 //     position and the cause.
-//   - The encoding is stored on disk, so later releases must keep reading it.
+//   - Every stored page of a tree is reachable from its root. A page exceeds the page size only if
+//     it holds a single member.
+//   - Pages from different points in time can cause a panic or a wrong result, but no endless loop.
+//   - Both formats are stored on disk, so later releases must keep reading them.
 package collection

@@ -2,6 +2,7 @@ package collection
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 )
 
@@ -40,4 +41,65 @@ func TreeOf(contentType string, value []byte) string {
 	}
 	name, _, _ := bytes.Cut(value, []byte("\n"))
 	return string(name)
+}
+
+// defaultPageSize lets a page and the header of its record fit in one disk block of 4 KiB.
+const defaultPageSize = 3700
+
+// PageSize returns the size above which a page is split. An implementation of Pages can choose it
+// with a PageSize method. It is not part of the format.
+func PageSize(pages Pages) int {
+	if sized, ok := pages.(interface{ PageSize() int }); ok {
+		return sized.PageSize()
+	}
+	return defaultPageSize
+}
+
+// maxFreeNumbers limits the list of reusable page numbers, which is rewritten with every change.
+const maxFreeNumbers = 64
+
+// pager numbers the pages of one collection. It reuses the numbers of freed pages, so that a queue
+// of constant length overwrites the same records instead of leaving a tombstone for each page.
+type pager struct {
+	pages    Pages
+	pageSize int
+	name     string // empty until the first page is needed
+	next     uint64
+	free     []uint64
+}
+
+// add stores a new page and returns its number.
+func (p *pager) add(n *node) (number uint64) {
+	if p.name == "" {
+		p.name = p.pages.NewTree()
+	}
+	if last := len(p.free) - 1; last >= 0 {
+		number = p.free[last]
+		p.free = p.free[:last]
+	} else {
+		number = p.next
+		p.next++
+	}
+	p.store(number, n)
+	return number
+}
+
+func (p *pager) store(number uint64, n *node) { p.pages.Store(p.name, number, n) }
+
+func (p *pager) release(number uint64) {
+	p.pages.Free(p.name, number)
+	if len(p.free) < maxFreeNumbers {
+		p.free = append(p.free, number)
+	}
+}
+
+// load returns child i of parent. Levels must decrease and counts must add up, so that no
+// combination of stale pages can cause an endless loop.
+func (p *pager) load(parent *node, i int) *node {
+	c := &parent.children[i]
+	n := p.pages.Load(p.name, c.page, decodePage).(*node)
+	if n.level != parent.level-1 || !n.reconcile(c.count) {
+		panic(fmt.Errorf("page %d of the collection %s does not match its parent", c.page, p.name))
+	}
+	return n
 }

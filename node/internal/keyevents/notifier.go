@@ -119,6 +119,7 @@ var writeEvents = [...]event{
 	collection.Set:       {"sadd", 's'},
 	collection.SortedSet: {"zadd", 'z'},
 	collection.List:      {"rpush", 'l'},
+	collection.Stream:    {"xadd", 't'},
 }
 
 // eventsOf returns the events of a transition, in the order of Redis.

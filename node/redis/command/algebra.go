@@ -49,7 +49,7 @@ func readScored(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 		kind = collection.Set
 	}
 	return on(kind, func(c *members, _ [][]byte) resp.Reply {
-		list := c.list
+		list := c.all()
 		if kind == collection.Set {
 			list = slices.Clone(list)
 			for i := range list {

@@ -65,13 +65,13 @@ func firstName(list []member) resp.Reply {
 }
 
 // countMembers executes HLEN, SCARD, ZCARD and LLEN key.
-func countMembers(c *members, _ [][]byte) resp.Reply { return number(len(c.list)) }
+func countMembers(c *members, _ [][]byte) resp.Reply { return number(c.Len()) }
 
 // removeMembers executes HDEL, SREM and ZREM key name [name ...].
 func removeMembers(c *members, args [][]byte) resp.Reply {
 	var positions []int
 	for _, name := range args[2:] {
-		if at := c.find(name); at >= 0 {
+		if at := c.Find(name); at >= 0 {
 			positions = append(positions, at)
 		}
 	}
@@ -83,17 +83,9 @@ type describeFunc func(m *member) resp.Reply
 
 func isPresent(m *member) resp.Reply { return resp.OneIf(m != nil) }
 
-// get returns the member with the given name, or nil.
-func (c *members) get(name []byte) *member {
-	if at := c.find(name); at >= 0 {
-		return &c.list[at]
-	}
-	return nil
-}
-
 // lookUp returns the handler of a command such as HGET key name.
 func lookUp(describe describeFunc) collectionFunc {
-	return func(c *members, args [][]byte) resp.Reply { return describe(c.get(args[2])) }
+	return func(c *members, args [][]byte) resp.Reply { return describe(c.Get(args[2])) }
 }
 
 // lookUpEach returns the handler of a command such as HMGET key name [name ...].
@@ -101,7 +93,7 @@ func lookUpEach(describe describeFunc) collectionFunc {
 	return func(c *members, args [][]byte) resp.Reply {
 		items := make([]resp.Reply, len(args)-2)
 		for i, name := range args[2:] {
-			items[i] = describe(c.get(name))
+			items[i] = describe(c.Get(name))
 		}
 		return resp.List(items...)
 	}
@@ -134,7 +126,7 @@ func randomMembers(c *members, args [][]byte) resp.Reply {
 		return errSyntax
 	case len(args) == 4 && max(count, -count) > math.MaxInt64/2:
 		return resp.Errorf("ERR value is out of range")
-	case count < -maxRepeats && len(c.list) > 0:
+	case count < -maxRepeats && c.Len() > 0:
 		return resp.Errorf("%s value is out of range: a negative count is limited to %d members",
 			CodeTooLarge, maxRepeats)
 	case len(args) == 4:
@@ -145,9 +137,11 @@ func randomMembers(c *members, args [][]byte) resp.Reply {
 
 // sample returns up to count distinct random positions, or -count positions that may repeat.
 func (c *members) sample(count int64) (positions []int) {
-	length := len(c.list)
+	length := c.Len()
 	if count > 1 {
-		return rand.Perm(length)[:min(count, int64(length))]
+		n := int(min(count, int64(length)))
+		c.checkListed(n)
+		return distinctBelow(length, n)
 	}
 	for n := max(count, -count); n > 0 && length > 0; n-- {
 		positions = append(positions, rand.IntN(length))
@@ -155,11 +149,23 @@ func (c *members) sample(count int64) (positions []int) {
 	return positions
 }
 
+// distinctBelow returns the first count numbers of a random permutation, in time proportional to count.
+func distinctBelow(limit, count int) []int {
+	numbers := make([]int, count)
+	moved := make(map[int]int, count) // by position: the number there minus the position
+	for i := range numbers {
+		j := i + rand.IntN(limit-i)
+		numbers[i] = j + moved[j]
+		moved[j] = i + moved[i] - j
+	}
+	return numbers
+}
+
 // at returns a copy of the members at the given positions.
 func (c *members) at(positions []int) []member {
 	list := make([]member, len(positions))
 	for i, at := range positions {
-		list[i] = c.list[at]
+		list[i] = c.memberAt(at)
 	}
 	return list
 }
@@ -173,21 +179,20 @@ const (
 )
 
 // scanMembers executes HSCAN, SSCAN and ZSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES | NOSCORES].
-// Every call reads the whole record, so the first call returns all matches, as Redis does for small
-// collections.
 func scanMembers(c *members, args [][]byte) resp.Reply {
-	if _, err := strconv.ParseUint(string(args[2]), 10, 64); err != nil {
+	cursor, err := strconv.ParseUint(string(args[2]), 10, 64)
+	if err != nil {
 		return errInvalidCursor
 	}
 	o, problem := parseScanOptions(args[3:], c.kind)
 	if problem.Kind == resp.Error && c.entry.Exists { // Redis ignores the options for a missing key
 		return problem
 	}
-	if len(o.pattern) > maxShortPattern && int64(len(o.pattern))*collection.Size(c.kind, c.list...) > maxMatchSteps {
+	list, next := c.Scan(cursor, o.count)
+	if len(o.pattern) > maxShortPattern && int64(len(o.pattern))*collection.Size(c.kind, list...) > maxMatchSteps {
 		return resp.Errorf("%s the pattern is too long for a %s of this size; use at most %d bytes",
 			CodeTooLarge, c.kind, maxShortPattern)
 	}
-	list := c.list
 	if o.pattern != nil {
 		var ok bool
 		if list, ok = matching(list, o.pattern); !ok {
@@ -209,7 +214,7 @@ func scanMembers(c *members, args [][]byte) resp.Reply {
 			page.Items[i].Kind = resp.Bulk // even in RESP3
 		}
 	}
-	return resp.List(bulk("0"), page)
+	return resp.List(bulk(strconv.FormatUint(next, 10)), page)
 }
 
 // matching returns the members whose names match a pattern, or false if that takes too many steps.
@@ -262,18 +267,21 @@ func inSetOrder(list []member) []member {
 
 // encoding returns the encoding that Redis would choose for these members.
 func (c *members) encoding() string {
-	hasLongString := slices.ContainsFunc(c.list, func(m member) bool {
+	list := c.Slice(0, min(c.Len(), maxListpackFields+1))
+	hasLongString := slices.ContainsFunc(list, func(m member) bool {
 		return max(len(m.Name), len(m.Value)) > maxListpackString
 	})
 	switch {
-	case c.kind == collection.List && collection.Size(c.kind, c.list...) > maxListpackBytes:
+	case c.kind == collection.Stream:
+		return "stream"
+	case c.kind == collection.List && c.storedBytes() > maxListpackBytes:
 		return "quicklist"
-	case c.kind == collection.Set && isIntset(c.list):
+	case c.kind == collection.Set && isIntset(list):
 		return "intset"
-	case c.kind == collection.Hash && (hasLongString || len(c.list) > maxListpackFields),
-		c.kind == collection.Set && (hasLongString || len(c.list) > maxListpackMembers):
+	case c.kind == collection.Hash && (hasLongString || c.Len() > maxListpackFields),
+		c.kind == collection.Set && (hasLongString || c.Len() > maxListpackMembers):
 		return "hashtable"
-	case c.kind == collection.SortedSet && (hasLongString || len(c.list) > maxListpackMembers):
+	case c.kind == collection.SortedSet && (hasLongString || c.Len() > maxListpackMembers):
 		return "skiplist"
 	}
 	return "listpack"

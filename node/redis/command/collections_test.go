@@ -139,7 +139,7 @@ func FuzzCollectionCommand(f *testing.F) {
 			t.Fatalf("replied %s, and changed the value", valkeytest.Show(reply))
 		}
 		if entry.Encode(); entry.Changed && entry.Exists {
-			if list, err := collection.Decode(entry.Type, entry.Value); err != nil || len(list) != len(entry.members.list) {
+			if list, err := collection.Decode(entry.Type, entry.Value); err != nil || len(list) != entry.members.Len() {
 				t.Fatalf("wrote %s: %v", entry.Value, err)
 			}
 		}

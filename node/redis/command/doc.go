@@ -16,10 +16,12 @@
 //
 // # Collections
 //
-// A hash, set, sorted set or list is one value in the JSON of package collection. Its handlers are wrapped
-// in [on], which checks the type and decodes the value on first use. The decoded [members] stay in the
-// entry, so a sequence of commands decodes and encodes once. A command that fails changes nothing, even if
-// it fails because the collection would become too large.
+// The handlers for collections and streams are wrapped in [on], which checks the type and decodes the value
+// on first use. The decoded [members] stay in the entry, so a sequence of commands decodes and encodes once.
+// A command that fails changes nothing, even if it fails because the collection would become too large.
+//
+// Handlers see a [container], and do not know whether it is one JSON value or a tree of pages. paging.go
+// converts between the two if the entry has Pages.
 //
 // # Adding a command
 //

@@ -21,11 +21,11 @@ func hset(c *members, args [][]byte) resp.Reply {
 
 // add is put with the number of new members as its reply.
 func (c *members) add(batch ...member) resp.Reply {
-	before := len(c.list)
+	before := c.Len()
 	if problem, ok := c.put(batch...); !ok {
 		return problem
 	}
-	return number(len(c.list) - before)
+	return number(c.Len() - before)
 }
 
 // hmset executes HMSET key field value [field value ...].
@@ -38,7 +38,7 @@ func hmset(c *members, args [][]byte) resp.Reply {
 
 // hsetNX executes HSETNX key field value.
 func hsetNX(c *members, args [][]byte) resp.Reply {
-	if c.find(args[2]) >= 0 {
+	if c.Find(args[2]) >= 0 {
 		return resp.Number(0)
 	}
 	return hset(c, args)
@@ -53,14 +53,15 @@ func fieldValue(m *member) resp.Reply {
 
 func fieldLength(m *member) resp.Reply { return number(len(fieldValue(m).Text)) }
 
-func hgetAll(c *members, _ [][]byte) resp.Reply { return valuesReply(resp.Map, c.list) }
+func hgetAll(c *members, _ [][]byte) resp.Reply { return valuesReply(resp.Map, c.all()) }
 
-func hkeys(c *members, _ [][]byte) resp.Reply { return namesReply(resp.Array, c.list) }
+func hkeys(c *members, _ [][]byte) resp.Reply { return namesReply(resp.Array, c.all()) }
 
 func hvals(c *members, _ [][]byte) resp.Reply {
-	items := make([]resp.Reply, len(c.list))
-	for i := range c.list {
-		items[i] = resp.Value(c.list[i].Value)
+	list := c.all()
+	items := make([]resp.Reply, len(list))
+	for i := range list {
+		items[i] = resp.Value(list[i].Value)
 	}
 	return resp.List(items...)
 }
@@ -81,8 +82,8 @@ func hgetDel(c *members, args [][]byte) resp.Reply {
 	taken := make(map[int]bool)
 	for i, name := range args[4:] {
 		items[i] = null
-		if at := c.find(name); at >= 0 && !taken[at] {
-			items[i] = resp.Value(c.list[at].Value)
+		if at := c.Find(name); at >= 0 && !taken[at] {
+			items[i] = resp.Value(c.memberAt(at).Value)
 			taken[at] = true
 			positions = append(positions, at)
 		}
@@ -93,7 +94,7 @@ func hgetDel(c *members, args [][]byte) resp.Reply {
 
 // numberIn returns the value of a field. A missing field counts as 0.
 func (c *members) numberIn(field []byte) []byte {
-	if m := c.get(field); m != nil {
+	if m := c.Get(field); m != nil {
 		return m.Value
 	}
 	return []byte("0")

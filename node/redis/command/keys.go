@@ -102,8 +102,16 @@ func memory(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
 	case !entry.Exists:
 		return resp.Reply{Kind: resp.Null}
 	}
-	entry.Encode()
-	return resp.Number(recordOverhead + int64(len(args[2])+len(entry.Value)))
+	size := entry.Size()
+	if collection.IsPaged(entry.ContentType) {
+		c, problem := entry.decode(entry.Type)
+		if c == nil {
+			return problem
+		}
+		size = c.storedBytes()
+		size += size / int64(collection.PageSize(entry.Pages)) * recordOverhead
+	}
+	return resp.Number(recordOverhead + int64(len(args[2])) + size)
 }
 
 // Help returns the reply to the HELP subcommand of a command.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/protocol7/snakes/node/internal/collection"
 	"github.com/protocol7/snakes/node/redis/resp"
 )
 
@@ -18,12 +17,12 @@ const (
 
 // insert inserts elements into a list, and returns its new length or an error reply.
 func (c *members) insert(at int, elements ...member) resp.Reply {
-	if problem, ok := c.grow(collection.Size(c.kind, elements...)); !ok {
+	if problem, ok := c.admit(elements, nil); !ok {
 		return problem
 	}
-	c.insertAt(at, elements...)
+	c.Insert(at, elements...)
 	c.commit()
-	return number(len(c.list))
+	return number(c.Len())
 }
 
 // push returns the handler of LPUSH or RPUSH key element [element ...].
@@ -34,7 +33,7 @@ func push(to side) collectionFunc {
 			elements[i].Name = name
 		}
 		if to == right {
-			return c.insert(len(c.list), elements...)
+			return c.insert(c.Len(), elements...)
 		}
 		slices.Reverse(elements)
 		return c.insert(0, elements...)
@@ -62,7 +61,7 @@ func popElements(from side) collectionFunc {
 			return problem
 		case len(args) == 2:
 			return firstName(c.pop(1, from))
-		case len(c.list) == 0:
+		case c.Len() == 0:
 			return nullArray
 		}
 		return namesReply(resp.Array, c.pop(count, from))
@@ -83,7 +82,7 @@ func lrange(c *members, args [][]byte) resp.Reply {
 	if !ok {
 		return errNotInteger
 	}
-	return namesReply(resp.Array, c.list[from:to])
+	return namesReply(resp.Array, c.list(from, to))
 }
 
 // ltrim executes LTRIM key start stop.
@@ -92,8 +91,10 @@ func ltrim(c *members, args [][]byte) resp.Reply {
 	if !ok {
 		return errNotInteger
 	}
-	c.removeRange(to, len(c.list))
-	c.removeRange(0, from)
+	if to-from < c.Len() {
+		c.Keep(from, to)
+		c.commit()
+	}
 	return resp.OK
 }
 
@@ -103,7 +104,7 @@ func lindex(c *members, args [][]byte) resp.Reply {
 	if !ok && c.entry.Exists {
 		return errNotInteger
 	}
-	return firstName(c.list[from:to])
+	return firstName(c.list(from, to))
 }
 
 // lset executes LSET key index element.
@@ -118,29 +119,30 @@ func lset(c *members, args [][]byte) resp.Reply {
 		return resp.Errorf("ERR index out of range")
 	}
 	element := member{Name: args[3]}
-	if problem, ok := c.grow(collection.Size(c.kind, element) - collection.Size(c.kind, c.list[at])); !ok {
+	old := func([]byte) *member { return new(c.memberAt(at)) }
+	if problem, ok := c.admit([]member{element}, old); !ok {
 		return problem
 	}
-	c.list[at] = element
+	c.Replace(at, element)
 	c.commit()
 	return resp.OK
 }
 
 // linsert executes LINSERT key BEFORE|AFTER pivot element.
 func linsert(c *members, args [][]byte) resp.Reply {
-	at := c.search(args[3])
+	pivot := listSearch{rank: 1, count: 1}.positions(c, args[3])
 	isAfter := isOption(args[2], "after")
 	switch {
 	case !isAfter && !isOption(args[2], "before"):
 		return errSyntax
 	case !c.entry.Exists:
 		return resp.Number(0)
-	case at < 0:
+	case len(pivot) == 0:
 		return resp.Number(-1)
 	case isAfter:
-		at++
+		pivot[0]++
 	}
-	return c.insert(at, member{Name: args[4]})
+	return c.insert(pivot[0], member{Name: args[4]})
 }
 
 // listSearch selects the elements that equal a value.
@@ -151,14 +153,14 @@ type listSearch struct {
 	count, maxLength int64
 }
 
-func (s listSearch) positions(list []member, element []byte) (positions []int) {
+func (s listSearch) positions(c *members, element []byte) (positions []int) {
 	skip := max(s.rank, -s.rank) - 1
-	for i := 0; i < len(list) && (s.maxLength == 0 || int64(i) < s.maxLength); i++ {
-		at := i
-		if s.rank < 0 {
-			at = len(list) - 1 - i
+	compared := int64(0)
+	for at, m := range c.Walk(0, c.Len(), s.rank < 0) {
+		if compared++; s.maxLength > 0 && compared > s.maxLength {
+			break
 		}
-		if !bytes.Equal(list[at].Name, element) {
+		if !bytes.Equal(m.Name, element) {
 			continue
 		}
 		if skip > 0 {
@@ -166,6 +168,7 @@ func (s listSearch) positions(list []member, element []byte) (positions []int) {
 		} else if positions = append(positions, at); int64(len(positions)) == s.count {
 			break
 		}
+		c.checkListed(len(positions))
 	}
 	return positions
 }
@@ -180,7 +183,7 @@ func lrem(c *members, args [][]byte) resp.Reply {
 	if count < 0 {
 		search = listSearch{rank: -1, count: -count}
 	}
-	return number(c.removeAt(search.positions(c.list, args[3])))
+	return number(c.removeAt(search.positions(c, args[3])))
 }
 
 // lpos executes LPOS key element [RANK rank] [COUNT count] [MAXLEN length].
@@ -218,7 +221,7 @@ func lpos(c *members, args [][]byte) resp.Reply {
 		}
 	}
 	var items []resp.Reply
-	for _, at := range search.positions(c.list, args[2]) {
+	for _, at := range search.positions(c, args[2]) {
 		items = append(items, number(at))
 	}
 	switch {
@@ -252,20 +255,17 @@ func rotate(c *members, args [][]byte) resp.Reply {
 	if !ok {
 		return errSyntax
 	}
-	if len(c.list) == 0 {
+	if c.Len() == 0 {
 		return null
 	}
-	last := len(c.list) - 1
-	element := c.list[0]
-	if from == right {
-		element = c.list[last]
-	}
+	element := c.take(0, c.Len(), 1, from)[0]
 	switch {
 	case from == left && to == right:
-		c.list = append(c.list[1:], element)
+		c.RemoveRange(0, 1)
+		c.Insert(c.Len(), element)
 	case from == right && to == left:
-		c.list = c.list[:last]
-		c.insertAt(0, element)
+		c.RemoveRange(c.Len()-1, c.Len())
+		c.Insert(0, element)
 	}
 	c.commit()
 	return resp.Value(element.Name)

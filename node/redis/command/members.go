@@ -1,7 +1,7 @@
 package command
 
 import (
-	"bytes"
+	"iter"
 	"slices"
 	"time"
 	"unsafe"
@@ -13,24 +13,44 @@ import (
 // member is a field of a hash, a member of a set or sorted set, or an element of a list.
 type member = collection.Member
 
-// linearSearches is how many lookups scan a collection before it gets an index, which costs about as much.
-const linearSearches = 16
+// container holds the members of a collection. It is a [flat] or a [collection.Paged], which documents
+// the methods. The results of Get, Slice and Scan are read-only, and valid until the next change.
+type container interface {
+	ContentType() string
+	Encode() []byte
+	Size() int64
 
-// members is a decoded collection. All commands of a task share it and modify it in place, so that the
-// record is decoded and encoded only once. A missing key has no members.
-//
-// Except in a list, the members are ordered by [collection.Compare]. In a hash or set, the score is a
-// sequence number, which keeps them in insertion order.
+	Len() int
+	Get(name []byte) *member
+	Find(name []byte) int
+	Search(isAfter func(member) bool) int
+	Slice(from, to int) []member
+	Walk(from, to int, backward bool) iter.Seq2[int, member]
+	Scan(cursor uint64, count int) (list []member, next uint64)
+
+	Put(batch ...member)
+	Insert(at int, elements ...member)
+	Replace(at int, element member)
+	RemoveAt(positions []int)
+	RemoveRange(from, to int)
+	Keep(from, to int)
+}
+
+// members is a decoded collection. Consecutive commands share it and modify it in place, so that the
+// record is decoded and encoded only once. A missing key has no members. Every change of the container
+// must be followed by commit.
 type members struct {
+	container
 	entry *Entry // of the running command
 	kind  collection.Type
-	list  []member
-	// backing is the array that held list when it last needed space at its front, or nil.
-	backing []member
+}
 
-	size     int64              // of the JSON; 0 until it is needed
-	scores   map[string]float64 // by name; nil until there have been enough lookups
-	searches int
+// noMembers returns an empty collection, which replaces the value of entry if it is committed.
+func noMembers(entry *Entry, kind collection.Type) *members {
+	if kind == collection.Stream {
+		return &members{collection.NewPaged(kind, entry.Pages), entry, kind}
+	}
+	return &members{&flat{kind: kind}, entry, kind}
 }
 
 // collectionFunc executes a command on a collection.
@@ -38,37 +58,48 @@ type collectionFunc func(c *members, args [][]byte) resp.Reply
 
 // on returns the handler of a command for collections of the given type.
 func on(kind collection.Type, apply collectionFunc) ApplyFunc {
-	return func(entry *Entry, args [][]byte, _ time.Time) resp.Reply {
+	return func(entry *Entry, args [][]byte, _ time.Time) (reply resp.Reply) {
 		if entry.Exists && entry.Type != kind {
-			return wrongType(apply(&members{entry: new(Entry), kind: kind}, args))
+			return wrongType(apply(noMembers(new(Entry), kind), args))
 		}
 		c, problem := entry.decode(kind)
 		if c == nil {
 			return problem
+		}
+		if c.paged() != nil {
+			defer recoverTooMany(&reply)
 		}
 		return apply(c, args)
 	}
 }
 
 // decode returns the members of an entry that is missing or has the given type. It returns nil and an error
-// reply if the value is not valid JSON for that type.
+// reply if the value is not valid for that type, or if its pages are not available.
 func (e *Entry) decode(kind collection.Type) (*members, resp.Reply) {
+	isPaged := collection.IsPaged(e.ContentType)
 	switch {
+	case (isPaged || kind == collection.Stream) && e.Pages == nil:
+		return nil, errNeedsPages(kind)
 	case !e.Exists:
-		return &members{entry: e, kind: kind}, resp.Reply{}
-	case e.members == nil:
+		return noMembers(e, kind), resp.Reply{}
+	case e.members != nil:
+		e.members.entry = e
+		if isPaged {
+			e.members.paged().Use(e.Pages)
+		}
+	case isPaged:
+		paged, err := collection.Open(kind, e.Value, e.Pages)
+		if err != nil {
+			return nil, resp.Errorf("WRONGTYPE %v. Replace or delete the key.", err)
+		}
+		e.members = &members{paged, e, kind}
+	default:
 		list, err := collection.Decode(kind, e.Value)
 		if err != nil {
 			return nil, resp.Errorf("WRONGTYPE the key holds %v. Replace or delete the key.", err)
 		}
-		if kind != collection.SortedSet {
-			for i := range list {
-				list[i].Score = float64(i)
-			}
-		}
-		e.members = &members{kind: kind, list: list}
+		e.members = &members{newFlat(kind, list), e, kind}
 	}
-	e.members.entry = e
 	return e.members, resp.Reply{}
 }
 
@@ -80,88 +111,74 @@ func (e *Entry) DecodedSize() int64 {
 // Encode updates Value after commands have changed a collection.
 func (e *Entry) Encode() {
 	if e.members != nil && e.Value == nil {
-		e.Value = collection.Encode(e.Type, e.members.list)
+		e.Value = e.members.Encode()
 	}
 }
 
 // Size returns the approximate length that Value has after Encode.
 func (e *Entry) Size() int64 {
 	if e.members != nil && e.Value == nil {
-		e.members.grow(0)
-		return e.members.size
+		return e.members.Size()
 	}
 	return int64(len(e.Value))
 }
 
 // Clone returns a copy of the entry that commands can change without affecting the original.
+// It does not copy the pages of a paged collection.
 func (e *Entry) Clone() Entry {
 	clone := *e
-	if c := e.members; c != nil {
-		clone.members = &members{kind: c.kind, list: slices.Clone(c.list), size: c.size}
+	if e.members == nil {
+		return clone
+	}
+	if f, isFlat := e.members.container.(*flat); isFlat {
+		clone.members = &members{container: &flat{kind: f.kind, list: slices.Clone(f.list), size: f.size}, kind: f.kind}
+	} else {
+		clone.Encode()
+		clone.members = nil
 	}
 	return clone
 }
 
-// commit records that the members have changed. Removing the last member deletes the key.
+// commit records that the members have changed. Removing the last member deletes the key, unless it is a
+// stream.
 func (c *members) commit() {
 	e := c.entry
-	if len(c.list) == 0 {
+	if c.Len() == 0 && c.kind != collection.Stream {
 		e.remove()
 		return
 	}
+	c.chooseContainer()
 	e.set(nil, e.ExpiresAt)
 	e.Type = c.kind
-	e.ContentType = c.kind.ContentType()
+	e.ContentType = c.ContentType()
 	e.members = c
 }
 
-// grow accounts for a change in the size of the JSON. It returns an error reply and false if the
-// collection would grow beyond the maximum value size.
-func (c *members) grow(delta int64) (resp.Reply, bool) {
-	if c.size == 0 {
-		c.size = 1 + collection.Size(c.kind, c.list...)
+// admit returns an error reply and false if members are too large to be added. The maximum value size
+// limits each member if the collection can be paged, and otherwise the whole JSON. replaced returns the
+// member that a new one replaces, if any. It may be nil.
+func (c *members) admit(added []member, replaced func(name []byte) *member) (resp.Reply, bool) {
+	limit := c.entry.MaxValue
+	if c.entry.Pages != nil || limit == 0 {
+		longest := 0
+		for i := range added {
+			longest = max(longest, len(added[i].Name), len(added[i].Value))
+		}
+		return c.entry.fits(int64(longest))
 	}
-	if limit := c.entry.MaxValue; limit > 0 && delta > 0 && c.size+delta > limit {
+	free := max(0, limit-c.Size())
+	growth := collection.Size(c.kind, added...)
+	for i := 0; i < len(added) && growth > free && replaced != nil; i++ {
+		if old := replaced(added[i].Name); old != nil {
+			growth -= collection.Size(c.kind, *old)
+		}
+	}
+	if growth > free {
 		return resp.Errorf("%s the %s would exceed the maximum value size of %d bytes and was not changed; "+
-			"remove members or raise --max-value", CodeTooLarge, c.kind, limit), false
+			"remove members or raise --max-value, or use an atomic database (snakes db create NUMBER --atomic), "+
+			"where collections have no size limit", CodeTooLarge, c.kind, limit), false
 	}
-	c.size += delta
 	return resp.Reply{}, true
-}
-
-// find returns the position of the member with the given name, or -1. It is not for lists.
-func (c *members) find(name []byte) int {
-	if c.searches++; c.scores == nil && min(c.searches, len(c.list)) <= linearSearches {
-		return c.search(name)
-	}
-	if c.scores == nil {
-		c.scores = make(map[string]float64, len(c.list))
-		c.index(c.list)
-	}
-	score, found := c.scores[string(name)]
-	if !found {
-		return -1
-	}
-	i, _ := slices.BinarySearchFunc(c.list, member{Name: name, Score: score}, collection.Compare)
-	return i
-}
-
-// search returns the position of the first member with the given name, or -1.
-func (c *members) search(name []byte) int {
-	for i := range c.list {
-		if bytes.Equal(c.list[i].Name, name) {
-			return i
-		}
-	}
-	return -1
-}
-
-func (c *members) index(added []member) {
-	if c.scores != nil {
-		for _, m := range added {
-			c.scores[string(m.Name)] = m.Score
-		}
-	}
 }
 
 // put adds members, or replaces those with the same names. It takes ownership of batch. If the result would
@@ -171,62 +188,12 @@ func (c *members) put(batch ...member) (resp.Reply, bool) {
 		return resp.Reply{}, true
 	}
 	batch = collection.Deduplicate(batch)
-	delta := collection.Size(c.kind, batch...)
-	sequence := 0.0
-	if len(c.list) > 0 {
-		sequence = c.list[len(c.list)-1].Score
-	}
-	var replaced []int
-	for i := range batch {
-		at := c.find(batch[i].Name)
-		if at >= 0 {
-			replaced = append(replaced, at)
-			delta -= collection.Size(c.kind, c.list[at])
-		}
-		switch {
-		case c.kind == collection.SortedSet:
-		case at >= 0:
-			batch[i].Score = c.list[at].Score
-		default:
-			sequence++
-			batch[i].Score = sequence
-		}
-	}
-	if problem, ok := c.grow(delta); !ok {
+	if problem, ok := c.admit(batch, c.Get); !ok {
 		return problem, false
 	}
-	slices.SortFunc(batch, collection.Compare)
-	slices.Sort(replaced)
-	if c.kind == collection.SortedSet {
-		c.deleteAt(replaced)
-		c.merge(batch)
-	} else { // the replaced members keep their positions, and sort before the new ones
-		for i, at := range replaced {
-			c.list[at] = batch[i]
-		}
-		c.list = append(c.list, batch[len(replaced):]...)
-	}
-	c.index(batch)
+	c.Put(batch...)
 	c.commit()
 	return resp.Reply{}, true
-}
-
-// merge inserts sorted members into a sorted set, moving each existing member at most once.
-func (c *members) merge(added []member) {
-	if len(added) == 1 {
-		at, _ := slices.BinarySearchFunc(c.list, added[0], collection.Compare)
-		c.insertAt(at, added[0])
-		return
-	}
-	end := len(c.list)
-	list := append(c.list, added...)
-	for i, m := range slices.Backward(added) {
-		at, _ := slices.BinarySearchFunc(list[:end], m, collection.Compare)
-		copy(list[at+i+1:], list[at:end])
-		list[at+i] = m
-		end = at
-	}
-	c.list = list
 }
 
 // removeAt removes the members at the given positions, which may repeat, and returns their number.
@@ -236,53 +203,59 @@ func (c *members) removeAt(positions []int) int {
 	}
 	slices.Sort(positions)
 	positions = slices.Compact(positions)
-	for _, at := range positions {
-		c.forget(c.list[at : at+1])
-	}
-	c.deleteAt(positions)
+	c.RemoveAt(positions)
 	c.commit()
 	return len(positions)
 }
 
-// removeRange removes list[from:to].
+// removeRange removes the members from the position from up to, but not including, to.
 func (c *members) removeRange(from, to int) {
-	if from == to {
-		return
+	if from < to {
+		c.RemoveRange(from, to)
+		c.commit()
 	}
-	c.forget(c.list[from:to])
-	c.deleteRange(from, to)
-	c.commit()
 }
 
-// forget updates the size and the index for members that are about to be removed.
-func (c *members) forget(removed []member) {
-	if c.size != 0 {
-		c.size -= collection.Size(c.kind, removed...)
+// list returns a read-only range of members for a reply.
+func (c *members) list(from, to int) []member {
+	c.checkListed(to - from)
+	return c.Slice(from, to)
+}
+
+func (c *members) all() []member { return c.list(0, c.Len()) }
+
+func (c *members) memberAt(at int) member { return c.Slice(at, at+1)[0] }
+
+// take returns a copy of up to count members from one end of a range, starting at that end.
+func (c *members) take(from, to int, count int64, end side) []member {
+	n := int(min(count, int64(to-from)))
+	if end == left {
+		to = from + n
 	}
-	for i := range removed {
-		delete(c.scores, string(removed[i].Name))
+	taken := c.list(to-n, to)
+	if c.paged() == nil {
+		taken = slices.Clone(taken)
 	}
+	if end == right {
+		slices.Reverse(taken)
+	}
+	return taken
 }
 
 // pop removes up to count members from the start or the end, and returns them in the order of removal.
 func (c *members) pop(count int64, end side) []member {
-	from := 0
-	to := int(min(count, int64(len(c.list))))
-	if end == right {
-		from = len(c.list) - to
-		to = len(c.list)
+	popped := c.take(0, c.Len(), count, end)
+	if end == left {
+		c.removeRange(0, len(popped))
+	} else {
+		c.removeRange(c.Len()-len(popped), c.Len())
 	}
-	popped := slices.Clone(c.list[from:to])
-	if end == right {
-		slices.Reverse(popped)
-	}
-	c.removeRange(from, to)
 	return popped
 }
 
 // span resolves an inclusive range of positions, which may count from the end, to the bounds of a slice.
 func (c *members) span(first, last int64) (from, to int) {
-	length := int64(len(c.list))
+	length := int64(c.Len())
 	if first < 0 {
 		first = max(first+length, 0)
 	}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"math"
-	"slices"
-	"sort"
 	"strconv"
 
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -24,7 +22,7 @@ const (
 // bound is one end of a range of scores or names.
 type bound struct {
 	// compare returns the sign of the member minus the bound.
-	compare     func(m *member) int
+	compare     func(m member) int
 	isExclusive bool
 }
 
@@ -37,20 +35,20 @@ func parseScoreBound(text []byte) (bound, bool) {
 		score, err = strconv.ParseFloat(string(text), 64)
 		ok = len(text) == 0 || math.IsInf(score, 0) || err == nil && score == 0
 	}
-	return bound{func(m *member) int { return cmp.Compare(m.Score, score) }, isExclusive}, ok
+	return bound{func(m member) int { return cmp.Compare(m.Score, score) }, isExclusive}, ok
 }
 
 // parseNameBound parses "[name", "(name", or "-" and "+" for the lowest and the highest name.
 func parseNameBound(text []byte) (bound, bool) {
 	switch {
 	case string(text) == "-":
-		return bound{compare: func(*member) int { return 1 }}, true
+		return bound{compare: func(member) int { return 1 }}, true
 	case string(text) == "+":
-		return bound{compare: func(*member) int { return -1 }}, true
+		return bound{compare: func(member) int { return -1 }}, true
 	case len(text) == 0 || text[0] != '(' && text[0] != '[':
 		return bound{}, false
 	}
-	return bound{func(m *member) int { return bytes.Compare(m.Name, text[1:]) }, text[0] == '('}, true
+	return bound{func(m member) int { return bytes.Compare(m.Name, text[1:]) }, text[0] == '('}, true
 }
 
 // between returns the bounds of the slice of members from low to high, or an error reply. As in Redis, a
@@ -75,8 +73,8 @@ func (c *members) between(kind rangeKind, low, high []byte) (from, to int, probl
 		return 0, 0, resp.Errorf("%s", message)
 	}
 	firstAbove := func(b bound, orEqual bool) int {
-		return sort.Search(len(c.list), func(i int) bool {
-			sign := b.compare(&c.list[i])
+		return c.Search(func(m member) bool {
+			sign := b.compare(m)
 			return sign > 0 || sign == 0 && orEqual
 		})
 	}
@@ -153,21 +151,21 @@ func (q *rangeQuery) parse(args [][]byte) resp.Reply {
 }
 
 // limit applies LIMIT and the direction to a range of members.
-func (q *rangeQuery) limit(list []member) []member {
-	if q.isReverse {
-		list = slices.Clone(list)
-		slices.Reverse(list)
-	}
+func (q *rangeQuery) limit(c *members, from, to int) []member {
 	switch {
 	case q.kind == byRank:
-		return list
-	case q.offset < 0 || q.offset >= int64(len(list)):
+	case q.offset < 0 || q.offset >= int64(to-from):
 		return nil
+	case q.isReverse:
+		to -= int(q.offset)
+	default:
+		from += int(q.offset)
 	}
-	if list = list[q.offset:]; q.count >= 0 && q.count < int64(len(list)) {
-		list = list[:q.count]
+	count := q.count
+	if count < 0 {
+		count = math.MaxInt64
 	}
-	return list
+	return c.take(from, to, count, side(q.isReverse))
 }
 
 // zrange returns the handler of ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count]
@@ -189,12 +187,12 @@ func zrange(preset rangeQuery) collectionFunc {
 		}
 		if q.isReverse && q.kind == byRank {
 			from, to = to, from
-			from = len(c.list) - from
-			to = len(c.list) - to
+			from = c.Len() - from
+			to = c.Len() - to
 		}
 		if q.withScores || q.isStored {
-			return scoresReply(resp.Pairs, q.limit(c.list[from:to]))
+			return scoresReply(resp.Pairs, q.limit(c, from, to))
 		}
-		return namesReply(resp.Array, q.limit(c.list[from:to]))
+		return namesReply(resp.Array, q.limit(c, from, to))
 	}
 }

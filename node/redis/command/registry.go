@@ -17,7 +17,7 @@ var (
 func init() {
 	registry = slices.Concat(
 		stringCommands, bitCommands, expiryCommands, keyCommands,
-		hashCommands, setCommands, sortedSetCommands, listCommands,
+		hashCommands, setCommands, sortedSetCommands, listCommands, streamCommands,
 		scriptCommands, transactionCommands, connectionCommands, serverCommands, sentinelCommands,
 		pubSubCommands, blockingCommands,
 	)

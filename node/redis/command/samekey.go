@@ -35,7 +35,7 @@ func planMultiPop(
 			return Plan{Reply: errSyntax}
 		}
 		plan := planOnOneKey(keys, args, on(kind, func(c *members, _ [][]byte) resp.Reply {
-			if len(c.list) == 0 {
+			if c.Len() == 0 {
 				return nullArray
 			}
 			return resp.List(resp.Value(keys[0]), reply(c.pop(count, from)))

@@ -6,14 +6,14 @@ import "github.com/protocol7/snakes/node/redis/resp"
 func sadd(c *members, args [][]byte) resp.Reply {
 	var added []member
 	for _, name := range args[2:] {
-		if c.find(name) < 0 {
+		if c.Find(name) < 0 {
 			added = append(added, member{Name: name})
 		}
 	}
 	return c.add(added...)
 }
 
-func smembers(c *members, _ [][]byte) resp.Reply { return namesReply(resp.Set, inSetOrder(c.list)) }
+func smembers(c *members, _ [][]byte) resp.Reply { return namesReply(resp.Set, inSetOrder(c.all())) }
 
 // spop executes SPOP key [count]. If an update is retried, it chooses again, and the client receives the
 // choice of the attempt that commits.
@@ -32,4 +32,4 @@ func spop(c *members, args [][]byte) resp.Reply {
 }
 
 // smove executes SMOVE source destination member for a source that is also the destination.
-func smove(c *members, args [][]byte) resp.Reply { return isPresent(c.get(args[3])) }
+func smove(c *members, args [][]byte) resp.Reply { return isPresent(c.Get(args[3])) }

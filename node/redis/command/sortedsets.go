@@ -82,7 +82,7 @@ func (c *members) addScores(o addOptions, pairs [][]byte) resp.Reply {
 }
 
 func (c *members) scoreOf(name []byte) (score float64, exists bool) {
-	if m := c.get(name); m != nil {
+	if m := c.Get(name); m != nil {
 		return m.Score, true
 	}
 	return 0, false
@@ -145,11 +145,11 @@ func memberScore(m *member) resp.Reply {
 // rankFrom returns the handler of ZRANK or ZREVRANK key member [WITHSCORE].
 func rankFrom(start side) collectionFunc {
 	return func(c *members, args [][]byte) resp.Reply {
-		at := c.find(args[2])
+		at := c.Find(args[2])
 		withScore := len(args) == 4
 		rank := at
 		if start == right {
-			rank = len(c.list) - 1 - at
+			rank = c.Len() - 1 - at
 		}
 		switch {
 		case len(args) > 4:
@@ -159,7 +159,7 @@ func rankFrom(start side) collectionFunc {
 		case withScore && at < 0:
 			return nullArray
 		case withScore:
-			return resp.List(number(rank), scoreReply(c.list[at].Score))
+			return resp.List(number(rank), scoreReply(c.memberAt(at).Score))
 		case at < 0:
 			return null
 		}

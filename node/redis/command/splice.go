@@ -6,50 +6,50 @@ import "slices"
 // a change at either end of a collection takes constant time on average.
 
 // insertAt inserts members before list[at].
-func (c *members) insertAt(at int, added ...member) {
-	if at >= len(c.list)/2 {
-		c.list = slices.Insert(c.list, at, added...)
+func (f *flat) insertAt(at int, added ...member) {
+	if at >= len(f.list)/2 {
+		f.list = slices.Insert(f.list, at, added...)
 		return
 	}
-	c.extendFront(len(added))
-	copy(c.list, c.list[len(added):][:at])
-	copy(c.list[at:], added)
+	f.extendFront(len(added))
+	copy(f.list, f.list[len(added):][:at])
+	copy(f.list[at:], added)
 }
 
 // extendFront puts n members with arbitrary contents before the list, which must not be empty.
-func (c *members) extendFront(n int) {
-	offset := len(c.backing) - cap(c.list)
-	if offset < n || &c.backing[offset] != &c.list[0] { // append may have moved the list
-		spare := len(c.list) / 16 // at each end
+func (f *flat) extendFront(n int) {
+	offset := len(f.backing) - cap(f.list)
+	if offset < n || &f.backing[offset] != &f.list[0] { // append may have moved the list
+		spare := len(f.list) / 16 // at each end
 		offset = n + spare
-		c.backing = make([]member, offset+len(c.list)+spare)
-		copy(c.backing[offset:], c.list)
+		f.backing = make([]member, offset+len(f.list)+spare)
+		copy(f.backing[offset:], f.list)
 	}
-	c.list = c.backing[offset-n : offset+len(c.list)]
+	f.list = f.backing[offset-n : offset+len(f.list)]
 }
 
 // deleteRange deletes list[from:to].
-func (c *members) deleteRange(from, to int) {
-	if from >= len(c.list)-to {
-		c.list = slices.Delete(c.list, from, to)
+func (f *flat) deleteRange(from, to int) {
+	if from >= len(f.list)-to {
+		f.list = slices.Delete(f.list, from, to)
 		return
 	}
-	copy(c.list[to-from:], c.list[:from])
-	c.list = c.list[to-from:]
+	copy(f.list[to-from:], f.list[:from])
+	f.list = f.list[to-from:]
 }
 
 // deleteAt deletes the members at the given positions, which are distinct and ascending.
-func (c *members) deleteAt(positions []int) {
+func (f *flat) deleteAt(positions []int) {
 	if len(positions) == 1 {
-		c.deleteRange(positions[0], positions[0]+1)
+		f.deleteRange(positions[0], positions[0]+1)
 		return
 	}
 	for i, at := range positions {
-		next := len(c.list)
+		next := len(f.list)
 		if i+1 < len(positions) {
 			next = positions[i+1]
 		}
-		copy(c.list[at-i:], c.list[at+1:next])
+		copy(f.list[at-i:], f.list[at+1:next])
 	}
-	c.list = c.list[:len(c.list)-len(positions)]
+	f.list = f.list[:len(f.list)-len(positions)]
 }

@@ -10,7 +10,7 @@ import (
 
 func TestSplicingMatchesPlainSlices(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var c members
+		var c flat
 		var want []member
 		for step := range rapid.IntRange(1, 100).Draw(t, "steps") {
 			from := rapid.IntRange(0, len(want)).Draw(t, "from")
@@ -48,7 +48,8 @@ func TestChangesAtTheEndsRarelyMoveTheOtherMembers(t *testing.T) {
 		for i := range size {
 			applyLine(&entry, fmt.Sprintf(row.fill, i))
 		}
-		middle := func() *member { return &entry.members.list[entry.members.search([]byte("m500"))] }
+		f := entry.members.container.(*flat)
+		middle := func() *member { return &f.list[f.search([]byte("m500"))] }
 		moves := 0
 		for i := range size / 3 {
 			before := middle()

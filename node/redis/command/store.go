@@ -51,8 +51,8 @@ func (e *Entry) replace(kind collection.Type, list []member) resp.Reply {
 		del(e, nil, time.Time{})
 		return number(0)
 	}
-	next := Entry{MaxValue: e.MaxValue}
-	c := &members{entry: &next, kind: kind}
+	next := Entry{MaxValue: e.MaxValue, Pages: e.Pages}
+	c := noMembers(&next, kind)
 	if problem, ok := c.put(slices.Clone(list)...); !ok {
 		return problem
 	}
@@ -156,6 +156,9 @@ func (c *copying) run(r Runner) resp.Reply {
 	if !c.copied.Exists {
 		return number(0)
 	}
+	if collection.IsPaged(c.copied.ContentType) && c.database != r.Database() {
+		return resp.Errorf("%s a stream or a large collection cannot be copied to another database", CodeCrossSlot)
+	}
 	write := planStep(c.destination, c.write)
 	write.Grows = int64(len(c.copied.Value))
 	return r.RunIn(c.database, write)
@@ -163,7 +166,9 @@ func (c *copying) run(r Runner) resp.Reply {
 
 // read returns the value as its reply, so that its memory counts against the limit for replies.
 func (c *copying) read(entry *Entry, _ [][]byte, _ time.Time) resp.Reply {
+	entry.Encode()
 	c.copied = *entry
+	c.copied.members = nil
 	return resp.Value(entry.Value)
 }
 
@@ -171,7 +176,17 @@ func (c *copying) write(entry *Entry, _ [][]byte, now time.Time) resp.Reply {
 	if entry.Exists && !c.replaces {
 		return number(0)
 	}
-	*entry = c.copied
+	next := c.copied
+	next.Pages = entry.Pages
+	if collection.IsPaged(next.ContentType) {
+		source, problem := c.copied.decode(next.Type)
+		if source == nil {
+			return problem
+		}
+		next.members = &members{container: source.paged().Copy(next.Pages), kind: next.Type}
+		next.Value = nil
+	}
+	*entry = next
 	entry.Changed = true
 	if !entry.ExpiresAt.IsZero() {
 		entry.setExpiry(entry.ExpiresAt, now) // It may have passed since the read.

@@ -45,7 +45,7 @@ func wrongArityOf(args [][]byte) resp.Reply { return WrongArity(string(bytes.ToL
 // Decodes reports whether the command works on the members of a collection.
 func (c *Command) Decodes() bool {
 	switch c.Group {
-	case "hash", "set", "sorted-set", "list":
+	case "hash", "set", "sorted-set", "list", "stream":
 		return true
 	}
 	return c.Name == "object"

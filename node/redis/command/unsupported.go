@@ -58,9 +58,8 @@ func CodeOf(f resp.Feature) string {
 var unsupported = byCommand(map[resp.Feature]string{
 	resp.FieldTTLs: `hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime
 		hpttl hsetex httl`,
-	resp.BlockingPops: "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin",
-	resp.Streams: `xack xackdel xadd xautoclaim xclaim xdel xdelex xgroup xinfo xlen xpending xrange xread
-		xreadgroup xrevrange xsetid xtrim`,
+	resp.BlockingPops:   "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin",
+	resp.ConsumerGroups: "xack xackdel xautoclaim xclaim xdelex xgroup xpending xreadgroup",
 	resp.Geospatial: `geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
 		georadiusbymember_ro geosearch geosearchstore`,
 	resp.HyperLogLogs:  "pfadd pfcount pfmerge",

@@ -14,6 +14,7 @@ const (
 	FieldTTLs
 	BlockingPops
 	Streams
+	ConsumerGroups
 	Geospatial
 	HyperLogLogs
 	Functions
@@ -34,6 +35,7 @@ var featureNames = [...]string{
 	FieldTTLs:       "TTLs on hash fields",
 	BlockingPops:    "blocking pops",
 	Streams:         "streams",
+	ConsumerGroups:  "consumer groups",
 	Geospatial:      "geospatial indexes",
 	HyperLogLogs:    "HyperLogLogs",
 	Functions:       "functions",

@@ -38,6 +38,8 @@ const (
 	// Pairs has alternating names and values in Reply.Items. RESP3 encodes it as an array of two-element
 	// arrays, and RESP2 as a flat array.
 	Pairs
+	// NestedMap is a Map that RESP2 encodes as an array of two-element arrays. XREAD returns it.
+	NestedMap
 )
 
 // Reply is the reply to one command, independent of the protocol version.
@@ -90,7 +92,7 @@ func OneIf(condition bool) Reply {
 // Value returns a bulk string that shares its bytes with text.
 func Value(text []byte) Reply { return Reply{Kind: Bulk, Text: text} }
 
-// Nested returns the RESP3 form of a reply of the kind Pairs.
+// Nested returns a reply of the kind Pairs or NestedMap as an array of two-element arrays.
 func (r Reply) Nested() Reply {
 	pairs := make([]Reply, len(r.Items)/2)
 	for i := range pairs {

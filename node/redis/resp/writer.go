@@ -2,7 +2,7 @@ package resp
 
 import "strconv"
 
-// resp2Substitute maps the kinds that only RESP3 has to their RESP2 equivalents.
+// resp2Substitute maps the kinds that only RESP3 has to the kinds as which RESP2 encodes them.
 var resp2Substitute = [...]Kind{
 	Map:       Array,
 	Set:       Array,
@@ -12,6 +12,7 @@ var resp2Substitute = [...]Kind{
 	Verbatim:  Bulk,
 	Push:      Array,
 	Pairs:     Array,
+	NestedMap: Pairs,
 }
 
 // Append appends the encoding of r in the given protocol version, 2 or 3.
@@ -37,7 +38,7 @@ func Append(out []byte, r Reply, version int) []byte {
 		return append(out, "*-1\r\n"...)
 	case Array:
 		return appendItems(out, '*', len(r.Items), r.Items, version)
-	case Map:
+	case Map, NestedMap:
 		return appendItems(out, '%', len(r.Items)/2, r.Items, version)
 	case Set:
 		return appendItems(out, '~', len(r.Items), r.Items, version)

@@ -37,6 +37,8 @@ func (s *session) toLua(c lua.Call, r resp.Reply) lua.Value {
 			return nil
 		}
 		return false
+	case resp.NestedMap:
+		return s.toLua(c, r.Nested())
 	case resp.Array, resp.Map, resp.Set, resp.Pairs:
 		c.Alloc((1 + len(r.Items)) * itemBytes)
 		values := make([]lua.Value, len(r.Items))
@@ -57,7 +59,7 @@ func (s *session) toTypedTable(c lua.Call, r resp.Reply) lua.Value {
 	case resp.Double:
 		n, _ := collection.ParseScore(r.Text) // the only doubles that commands return are scores
 		return fieldTable(c, "double", n)
-	case resp.Map:
+	case resp.Map, resp.NestedMap:
 		t := &lua.Table{}
 		for pair := range slices.Chunk(r.Items, 2) {
 			c.Alloc(itemBytes + t.Set(s.toLua(c, pair[0]), s.toLua(c, pair[1])))

@@ -1,0 +1,2 @@
+// Package pagetest keeps the pages of collections in memory, for tests.
+package pagetest
