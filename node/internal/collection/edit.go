@@ -32,15 +32,14 @@ func (t *tree) edgeOf(from, to int) edge {
 
 // insert inserts a member at a position, which must agree with the order of the tree.
 func (t *tree) insert(at int, m Member) {
-	where := t.edgeOf(at, at)
-	t.put(t.root, at, m, false, where)
-	t.fitRoot(where)
+	t.put(t.root, at, m, false, t.edgeOf(at, at))
+	t.fitRoot()
 }
 
 // replace replaces the member at a position by one with the same sort key.
 func (t *tree) replace(at int, m Member) {
 	t.put(t.root, at, m, true, inside)
-	t.fitRoot(inside)
+	t.fitRoot()
 }
 
 // put inserts or replaces a member below n, and reports whether n must be stored.
@@ -60,15 +59,35 @@ func (t *tree) put(n *node, at int, m Member, replaces bool, where edge) (isDirt
 		within = n.children[i].count
 	}
 	below := t.load(n, i)
+	if where != inside && below.isLeaf() && below.size+maxMemberSize(m) > t.pageSize {
+		t.addLeaf(n, below, m, where)
+		return true
+	}
 	if t.put(below, within, m, replaces, where) {
 		t.store(n.children[i].page, below)
 	}
 	isDirty = n.setCount(i, below.count)
 	if isSplittable(below, t.pageSize) {
-		t.split(n, i, below, where)
+		t.split(n, i, below)
 		return true
 	}
 	return isDirty
+}
+
+// addLeaf puts m in a new leaf at an end of the tree, so that the full leaf next to it is not written.
+func (t *tree) addLeaf(parent, full *node, m Member, where edge) {
+	leaf := new(node)
+	leaf.insert(0, m)
+	t.bytes += int64(leaf.size)
+	added := child{page: t.add(leaf), count: 1}
+	if where == front {
+		parent.hot = 0
+		parent.children[0].low = t.separate(m, full.member(0))
+	} else {
+		parent.hot = len(parent.children)
+		added.low = t.separate(full.member(full.count-1), m)
+	}
+	parent.setChildren(slices.Insert(parent.children, parent.hot, added))
 }
 
 // isSplittable reports whether n exceeds limit and can be split. A large member has its own page.
@@ -77,25 +96,22 @@ func isSplittable(n *node, limit int) bool {
 }
 
 // split divides left, which is child i of parent, into two or more pages.
-func (t *tree) split(parent *node, i int, left *node, where edge) {
+func (t *tree) split(parent *node, i int, left *node) {
 	page := parent.children[i].page
-	right, low := t.cut(left, where)
+	right, low := t.cut(left)
 	t.store(page, left)
 	parent.children[i].count = left.count
 	parent.setChildren(slices.Insert(parent.children, i+1, child{t.add(right), right.count, low}))
-	if where == back {
-		parent.hot = i + 1
-	}
 	if isSplittable(right, t.pageSize) {
-		t.split(parent, i+1, right, inside)
+		t.split(parent, i+1, right)
 	}
 	if isSplittable(left, t.pageSize) {
-		t.split(parent, i, left, inside)
+		t.split(parent, i, left)
 	}
 }
 
 // cut moves the end of n to a new node, and returns that node and its separator.
-func (t *tree) cut(n *node, where edge) (right *node, low separator) {
+func (t *tree) cut(n *node) (right *node, low separator) {
 	if !n.isLeaf() {
 		at := len(n.children) / 2
 		right = &node{level: n.level}
@@ -103,23 +119,20 @@ func (t *tree) cut(n *node, where edge) (right *node, low separator) {
 		n.setChildren(slices.Clone(n.children[:at]))
 		return right, right.children[0].low
 	}
-	at := 1
-	switch where {
-	case back:
-		at = n.count - 1
-	case inside:
-		at = n.middle()
-	}
-	if t.order != byPosition {
-		low = t.separate(t.keyOf(n.member(at-1)), t.keyOf(n.member(at)))
-	}
+	at := n.middle()
+	low = t.separate(n.member(at-1), n.member(at))
 	right = n.slice(at, n.count)
 	*n = *n.slice(0, at)
 	return right, low
 }
 
-// separate returns the shortest separator between two sort keys.
+// separate returns the shortest separator between two members.
 func (t *tree) separate(left, right Member) separator {
+	if t.order == byPosition {
+		return separator{}
+	}
+	left = t.keyOf(left)
+	right = t.keyOf(right)
 	if left.Score != right.Score {
 		return separator{score: right.Score}
 	}
@@ -143,7 +156,7 @@ func (t *tree) rootLimit(n *node) int {
 }
 
 // fitRoot removes or adds levels until the root is neither redundant nor too large.
-func (t *tree) fitRoot(where edge) {
+func (t *tree) fitRoot() {
 	if t.root.count == 0 {
 		t.root = new(node)
 	}
@@ -160,7 +173,7 @@ func (t *tree) fitRoot(where edge) {
 		t.root = &node{level: old.level + 1}
 		t.root.setChildren([]child{{page: t.add(old), count: old.count}})
 		if isSplittable(old, 0) {
-			t.split(t.root, 0, old, where)
+			t.split(t.root, 0, old)
 		}
 	}
 }
@@ -168,7 +181,7 @@ func (t *tree) fitRoot(where edge) {
 // remove removes a range of members, which must not be empty.
 func (t *tree) remove(from, to int) {
 	t.removeBelow(t.root, from, to, t.edgeOf(from, to))
-	t.fitRoot(inside)
+	t.fitRoot()
 }
 
 // removeBelow removes a range of the members below n, and reports whether n must be stored.

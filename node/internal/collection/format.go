@@ -43,6 +43,12 @@ func scoreBits(score float64) uint64 { return bits.ReverseBytes64(math.Float64bi
 
 func scoreSize(score float64) int { return (bits.Len64(scoreBits(score)|1) + 6) / 7 }
 
+// maxMemberSize returns an upper bound for the encoded size of a member that fits in a page.
+func maxMemberSize(m Member) int {
+	const lengths = 4
+	return lengths + len(m.Name) + len(m.Value) + scoreSize(m.Score)
+}
+
 func appendMember(out []byte, m Member) []byte {
 	return binary.AppendUvarint(appendBytes(appendBytes(out, m.Name), m.Value), scoreBits(m.Score))
 }

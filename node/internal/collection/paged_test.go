@@ -144,10 +144,25 @@ func TestAPageThatRefersToItselfIsDetected(t *testing.T) {
 
 // Later releases must find the members in these records, which depends on the hash function too.
 func TestThePagedFormatIsStable(t *testing.T) {
-	p, pages := filled(collection.SortedSet, 32, 4)
-	const want = `GOLDEN`
-	if got := fmt.Sprintf("%q %q", p.Encode(), pages.Records[pagetest.Key{Tree: "tree1"}]); got != want {
-		t.Errorf("got %s, want %s", got, want)
+	const root = "tree1\n\x01\x04\x00" +
+		"+\x01\x02\x01\x02\x03\x00\x00\x00\x03\x01\x00\xc0\x10\x00" +
+		"+\x01\x02\x01\x00\x03\x00\x00\x00\x01\x01\x00\xc2\xfc\xde\x80\xf5\xd4\xdc\x19\x00"
+	leaves := []string{
+		"\x01\x00\x03\amember0\x00\x00\amember1\x00\xbf\xe0\x03\amember2\x00@",
+		"\x01\x00\x01\amember3\x00\xc0\x10",
+	}
+	pages := pagetest.New(32)
+	for n := range uint64(4) {
+		pages.Records[pagetest.Key{Tree: "tree1", Number: n}] = []byte(leaves[n%2])
+	}
+	p, err := collection.Open(collection.SortedSet, []byte(root), pages)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range 4 {
+		if name := numbered(i).Name; p.Find(name) != i || p.Get(name).Score != float64(i) {
+			t.Errorf("%s is %v at position %d", name, p.Get(name), p.Find(name))
+		}
 	}
 }
 

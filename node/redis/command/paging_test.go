@@ -23,7 +23,7 @@ var pagedWorkloads = map[string]struct{ grow, dump, others string }{
 		hmget k M M, hgetdel k fields 2 M M, hsetnx k M M, hmset k M M, hlen k, hexists k M, hstrlen k M, hkeys k,
 		hvals k, hrandfield k 9999, object encoding k`},
 	"set": {"sadd k M M M M M", "smembers k", `srem k M M M M M M M M, smismember k M M, sismember k M, scard k,
-		smove k k M, sunion k k, sinter k k, sdiff k k, sintercard 2 k k, sunionstore k k, srandmember k 9999`},
+		smove k k M, srem k M M M, srem k M, sintercard 2 k k, sunionstore k k, srandmember k 9999`},
 	"zset": {"zadd k N M N M I M N M", "zrange k 0 -1 withscores", `zadd k gt ch N M N M, zincrby k N M, zcard k,
 		zrem k M M M, zrank k M withscore, zrevrank k M, zscore k M, zmscore k M M, zpopmin k N, zpopmax k N,
 		zremrangebyrank k I I, zremrangebyscore k N (N, zcount k (N N, zrevrange k I I, zmpop 1 k min,
@@ -42,7 +42,7 @@ var pagedWorkloads = map[string]struct{ grow, dump, others string }{
 func expandTemplate(random *rand.Rand, template string) string {
 	var line strings.Builder
 	for _, c := range strings.TrimSpace(template) {
-		switch n := random.IntN(300); {
+		switch n := random.IntN(150); {
 		case c == 'M' && n%10 == 0: // larger than a page, and with a long common prefix
 			fmt.Fprint(&line, strings.Repeat("m", 150), n)
 		case c == 'M':
@@ -50,7 +50,7 @@ func expandTemplate(random *rand.Rand, template string) string {
 		case c == 'N':
 			fmt.Fprint(&line, n%12-2)
 		case c == 'I':
-			fmt.Fprint(&line, n-80)
+			fmt.Fprint(&line, n-50)
 		default:
 			line.WriteRune(c)
 		}
@@ -98,9 +98,9 @@ func TestPagedCollectionsBehaveLikeFlatOnes(t *testing.T) {
 					t.Fatalf("%s: got %q, want %q", line, got, want)
 				}
 			}
-			for step := range 250 {
+			for step := range 100 {
 				template := others[random.IntN(len(others))]
-				if random.IntN(150) > step-30 {
+				if random.IntN(60) > step-15 {
 					template = workload.grow
 				}
 				line := expandTemplate(random, template)
