@@ -181,6 +181,10 @@ func (m *Mux) sendError(w *Response, r *http.Request, err error) {
 	}
 	if errkind.IsRetryable(err, r.Method != http.MethodGet && r.Method != http.MethodHead) {
 		w.Header().Set("Retry-After", "1")
+		if isEventSource(r) {
+			w.askToReconnect(r, err)
+			return
+		}
 	}
 	if errors.Is(err, errkind.ErrPlainHTTP) {
 		// The client uses the wrong scheme and may not expect JSON. Reply as net/http would.

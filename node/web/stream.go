@@ -3,8 +3,13 @@ package web
 import (
 	"context"
 	"net/http"
+	"strconv"
 	"sync"
+
+	"github.com/protocol7/snakes/node/internal/errkind"
 )
+
+const eventStream = "text/event-stream"
 
 // Streams closes the event streams of a node when it is drained or stops. It is safe for concurrent
 // use.
@@ -82,7 +87,7 @@ type Stream struct {
 // or the node closes the stream. The caller must call done once, when it has finished.
 func (w *Response) Stream(r *http.Request) (s *Stream, ctx context.Context, done func()) {
 	w.conn.LimitSendBuffer()
-	w.StartStreaming("text/event-stream")
+	w.StartStreaming(eventStream)
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := w.mux.OnShutdown(cancel)
 	stopRevoke := w.Grant.OnRevoke(cancel)
@@ -115,4 +120,20 @@ func (s *Stream) Flush() error {
 func (s *Stream) Send(text []byte) error {
 	_, err := s.out.Write(text)
 	return err
+}
+
+// isEventSource reports whether r opens a watch or subscription as a browser's EventSource does.
+func isEventSource(r *http.Request) bool {
+	isStream := r.URL.Path == "/-/watch" || r.URL.Path == "/-/subscribe"
+	return isStream && r.Method == http.MethodGet && r.Header.Get("Accept") == eventStream
+}
+
+// askToReconnect reports a temporary error as a stream without events. An EventSource reconnects
+// after such a stream, but stops permanently after any status other than 200.
+func (w *Response) askToReconnect(r *http.Request, err error) {
+	// No blank line follows, because it could reset the client's last event ID.
+	var text EventText
+	text.AddField("retry", "1000")
+	text.AddField("", strconv.Quote(errkind.Detail(err))) // a comment
+	w.SendEarly(r, http.StatusOK, eventStream, text)
 }
