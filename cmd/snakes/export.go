@@ -18,8 +18,9 @@ func (r *remoteCommands) newExportCommand() *cobra.Command {
 	format := choice{string(keyfile.Lines), append([]string{string(keyfile.Etcdctl)}, keyfile.Formats...)}
 	slash := false
 	var level string
+	var toRedis importOptions
 	cmd := &cobra.Command{
-		Use: "export [PREFIX]", Short: "Export keys as JSON, CSV, .env, or for etcd or Consul",
+		Use: "export [PREFIX|URL]", Short: "Export keys to Redis, as JSON, CSV or .env, or for etcd or Consul",
 		Long: `Writes all keys, or those that start with PREFIX, and their values to standard output. --format is
 one of:
 
@@ -36,10 +37,19 @@ one of:
 If the cluster has lost its majority, -r 1 exports what the node at --server has, which may be
 incomplete. A token with a scope exports only the keys in that scope. Both cause a warning.
 
+With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the
+command instead copies one database to a Redis or Valkey server, with all types and TTLs. It replaces
+keys of the same name. The password can also be in REDISCLI_AUTH.
+
 An export is not a snapshot: keys written while it runs may or may not be included. To back up a
 cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (default 30s).`,
-		Example: "  snakes export > keys.json\n  snakes export config/ --format consul | consul kv import -",
+		Example: "  snakes export > keys.json\n  snakes export config/ --format consul | consul kv import -\n" +
+			"  snakes export redis://redis.example.com:6379/1",
+		Args: func(cmd *cobra.Command, args []string) error { return checkExportArguments(cmd, args, toRedis.redis) },
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if isRedisTarget(cmd, args) {
+				return r.exportRedis(cmd, args[0], toRedis)
+			}
 			if slash && keyfile.Format(format.value) == keyfile.Consul {
 				return usageErrorf(cmd,
 					"--slash cannot be used with --format consul, because Consul rejects keys that start with a slash")
@@ -81,6 +91,9 @@ cluster, use 'snakes backup'. --timeout is an idle timeout for the transfer (def
 	cmd.Flags().Var(&format, "format", "output format")
 	cmd.Flags().BoolVar(&slash, "slash", false, "add a leading slash to each key, as is common in etcd")
 	addSavedLevelFlag(cmd, &level)
+	cmd.Flags().BoolVar(&toRedis.ifAbsent, "if-absent", false, "skip keys that already exist at URL")
+	cmd.Flags().BoolVar(&toRedis.skipInvalid, "skip-invalid", false, "succeed even if keys cannot be copied to URL")
+	toRedis.redis.addFlags(cmd.Flags(), "target")
 	return cmd
 }
 
@@ -175,12 +188,16 @@ func trimName(name, prefix string) string {
 // (https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general).
 const maxConsulValue = 512 << 10
 
-// warnOfLosses warns about data that the export may lack, or that its format cannot represent.
-func (x *exporter) warnOfLosses() {
+func (x *exporter) warnOfScope() {
 	if x.scope != "" {
 		fmt.Fprintf(x.stderr, "the export has only the keys that start with %s, because the token cannot read others\n",
 			printable(x.scope))
 	}
+}
+
+// warnOfLosses warns about data that the export may lack, or that its format cannot represent.
+func (x *exporter) warnOfLosses() {
+	x.warnOfScope()
 	if x.level == client.One {
 		fmt.Fprintln(x.stderr, "the export is possibly incomplete, because it was read from a single node with -r 1")
 	}

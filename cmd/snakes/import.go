@@ -1,11 +1,15 @@
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,19 +24,20 @@ const maxImport = 1 << 30
 
 // importOptions are the flags of the command import.
 type importOptions struct {
-	format      choice
-	prefix      string // prepended to each key
-	ifAbsent    bool
-	skipInvalid bool
-	keepSlash   bool
-	dryRun      bool
-	redis       redisOptions
+	format       choice
+	prefix       string // prepended to each key
+	ifAbsent     bool
+	skipInvalid  bool
+	keepSlash    bool
+	dryRun       bool
+	redis        redisOptions
+	dumpDatabase int // the only database to import from an RDB file
 }
 
 func (r *remoteCommands) newImportCommand() *cobra.Command {
 	options := importOptions{format: choice{"auto", append([]string{"auto"}, keyfile.Formats...)}}
 	cmd := &cobra.Command{
-		Use: "import FILE|URL|-", Short: "Import keys from Redis, JSON, YAML, CSV, .env, etcd or Consul",
+		Use: "import FILE|URL|-", Short: "Import keys from Redis, RDB, JSON, YAML, CSV, .env, etcd or Consul",
 		Long: `Stores all keys and values from FILE, or from standard input with "-". The supported formats are:
 
   json    the output of 'snakes export', one line per key: {"key":"greeting","value":"hello"},
@@ -53,23 +58,26 @@ http://HOST:PORT/app/name. Keys with characters other than letters and digits re
 with --keys any.
 
 With a URL of the form redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS, the
-command copies the strings, hashes, sets, sorted sets and lists of a Redis or Valkey database, with
-their TTLs. The password can also be in REDISCLI_AUTH. This does not require --keys any. Each key
-that is skipped is listed, and the exit code is 1 if a key of a supported type could not be copied.
+command copies the strings, hashes, sets, sorted sets and lists of a Redis, Valkey or snakes
+database, with their TTLs. The password can also be in REDISCLI_AUTH. If FILE is an RDB file, such
+as dump.rdb or dump.rdb.gz, the command copies all its databases in the same way. Neither requires
+--keys any, but streams and large collections require an atomic database. Each key that is skipped
+is listed, and the exit code is 1 if a key of a supported type could not be copied.
 
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: "  snakes import settings.yaml --prefix app/\n" +
 			"  etcdctl get --prefix \"\" -w json > keys.json\n" +
 			"  snakes import keys.json\n" +
 			"  consul kv export | snakes import - --if-absent\n" +
+			"  snakes import dump.rdb\n" +
 			"  snakes import redis://redis.example.com:6379/1",
-		Args: checkImportArguments,
+		Args: options.checkArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.timeout = r.idleTimeout(cmd) // for each batch
 			if isRedisSource(args[0]) {
 				return r.importRedis(cmd, args[0], options)
 			}
-			return r.importFile(cmd.Context(), args[0], options)
+			return r.importFile(cmd, args[0], options)
 		},
 	}
 	cmd.Flags().Var(&options.format, "format", "format of FILE; auto detects it")
@@ -78,27 +86,31 @@ that is skipped is listed, and the exit code is 1 if a key of a supported type c
 	cmd.Flags().BoolVar(&options.skipInvalid, "skip-invalid", false, "skip invalid keys instead of failing")
 	cmd.Flags().BoolVar(&options.keepSlash, "keep-slash", false, "keep the leading slash of each key in FILE")
 	cmd.Flags().BoolVar(&options.dryRun, "dry-run", false, "predict the result without writing anything")
-	options.redis.addFlags(cmd.Flags())
+	cmd.Flags().IntVar(&options.dumpDatabase, "source-database", 0,
+		"`NUMBER` of the database to import from an RDB file (default: all)")
+	options.redis.addFlags(cmd.Flags(), "source")
 	return cmd
 }
 
-// checkImportArguments checks the argument, and that the flags apply to it. Its errors do not quote
+// checkArguments checks the argument, and that the flags apply to it. Its errors do not quote
 // a URL, which may contain a password.
-func checkImportArguments(cmd *cobra.Command, args []string) error {
+func (o *importOptions) checkArguments(cmd *cobra.Command, args []string) error {
 	if len(args) > 1 && slices.ContainsFunc(args, redisimport.LooksLikeURL) {
 		return usageErrorf(cmd, "import takes one FILE or URL; put quotes around a URL that contains spaces")
 	}
 	if err := checkArguments("FILE|URL|-")(cmd, args); err != nil {
 		return err
 	}
-	unused := redisFlags
-	appliesTo := "a Redis URL"
-	if isRedisSource(args[0]) {
-		unused = []string{"format", "keep-slash"}
-		appliesTo = "a file"
+	if !isRedisSource(args[0]) {
+		return rejectUnusedFlags(cmd, "an import from a Redis URL", o.redis.tlsFlags()...)
 	}
-	if i := slices.IndexFunc(unused, cmd.Flags().Changed); i >= 0 {
-		return usageErrorf(cmd, "--%s only applies to an import from %s", unused[i], appliesTo)
+	return rejectUnusedFlags(cmd, "an import from a file", "format", "keep-slash", "source-database")
+}
+
+// rejectUnusedFlags returns an error if one of the flags is set.
+func rejectUnusedFlags(cmd *cobra.Command, appliesTo string, flags ...string) error {
+	if i := slices.IndexFunc(flags, cmd.Flags().Changed); i >= 0 {
+		return usageErrorf(cmd, "--%s only applies to %s", flags[i], appliesTo)
 	}
 	return nil
 }
@@ -110,14 +122,50 @@ func isRedisSource(arg string) bool {
 }
 
 // importFile imports a file, or standard input if path is "-".
-func (r *remoteCommands) importFile(ctx context.Context, path string, options importOptions) error {
-	text, name, err := r.readKeyFile(ctx, path)
-	if err != nil {
+func (r *remoteCommands) importFile(cmd *cobra.Command, path string, options importOptions) error {
+	in := r.stdin
+	name := "standard input"
+	if path != "-" {
+		file, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		in = file
+		name = path
+	}
+	buffered := bufio.NewReader(in)
+	kind, err := interruptible(cmd.Context(), func() (dumpKind, error) { return detectDump(buffered), nil })
+	switch {
+	case err != nil:
+		return err
+	case kind != noDump:
+		return r.importDump(cmd, dumpInput{name, kind, in, buffered}, options)
+	case strings.HasSuffix(path, ".rdb") && options.format.value == "auto":
+		return fmt.Errorf("%s is not an RDB file, because it lacks the header of Redis or Valkey; "+
+			"download it again, or pass --format if it is a text file", name)
+	}
+	if err := cmp.Or(rejectUnusedFlags(cmd, "an import from a Redis URL or an RDB file", "database"),
+		rejectUnusedFlags(cmd, "an import from an RDB file", "source-database")); err != nil {
 		return err
 	}
 	format := keyfile.Format(options.format.value)
 	if format == "auto" {
 		format = keyfile.FormatOf(path)
+	}
+	return r.importText(cmd.Context(), buffered, name, format, options)
+}
+
+// importText imports a file in one of the formats of package keyfile.
+func (r *remoteCommands) importText(
+	ctx context.Context, in io.Reader, name string, format keyfile.Format, options importOptions,
+) error {
+	text, err := readInput(ctx, in, name, maxImport)
+	if errors.Is(err, client.ErrTooLarge) {
+		err = fmt.Errorf("%w; split it into smaller files", err)
+	}
+	if err != nil {
+		return err
 	}
 	file, err := keyfile.NewReader(text, format)
 	if err != nil {
@@ -144,25 +192,4 @@ func (r *remoteCommands) importFile(ctx context.Context, path string, options im
 			printable(i.largest.Key), len(i.largest.Value))
 	}
 	return nil
-}
-
-// readKeyFile returns the content of a file, or of standard input if path is "-", and its name for
-// messages.
-func (r *remoteCommands) readKeyFile(ctx context.Context, path string) (text []byte, name string, err error) {
-	in := r.stdin
-	name = "standard input"
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, "", err
-		}
-		defer file.Close()
-		in = file
-		name = path
-	}
-	text, err = readInput(ctx, in, name, maxImport)
-	if errors.Is(err, client.ErrTooLarge) {
-		err = fmt.Errorf("%w; split it into smaller files", err)
-	}
-	return text, name, err
 }

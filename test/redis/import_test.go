@@ -40,13 +40,19 @@ func mustSend(c *connection, pipeline ...request) []reply {
 // expectImport runs snakes import, checks its exit code and output, and returns the output.
 func expectImport(t *testing.T, n *cluster.Node, args []string, code int, want ...string) string {
 	t.Helper()
-	out, err := n.Exec(cluster.Binary(t), append([]string{"import"}, args...)...)
+	return expectCommand(t, n, append([]string{"import"}, args...), code, want...)
+}
+
+// expectCommand is like expectImport for any command.
+func expectCommand(t *testing.T, n *cluster.Node, args []string, code int, want ...string) string {
+	t.Helper()
+	out, err := n.Exec(cluster.Binary(t), args...)
 	got := 0
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		got = exit.ExitCode()
 	}
 	if got != code || slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out, text) }) {
-		t.Fatalf("import %q: got exit code %d, want %d and %q in\n%s", args, got, code, want, out)
+		t.Fatalf("%q: got exit code %d, want %d and %q in\n%s", args, got, code, want, out)
 	}
 	return out
 }
@@ -126,7 +132,7 @@ func TestImportCopiesAllTypesFromValkey(t *testing.T) {
 	if got := mustSend(target, request{"DBSIZE"})[0].Text; got != "0" {
 		t.Fatalf("a dry run wrote %s keys", got)
 	}
-	expectImport(t, n, []string{url}, 0, "imported 1509 keys\n", `skipped "events": snakes does not support the type stream`,
+	expectImport(t, n, []string{url}, 0, "imported 1509 keys\n", `skipped "events": streams need an atomic database`,
 		"database 0 is not copied (keys: 1)", "1 of the hashes have TTLs on fields")
 	expectSameKeys(t, source, target, keys...)
 

@@ -1,10 +1,10 @@
 package redisimport
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,11 +24,19 @@ const (
 	bufferBytes = 8 << 20
 	// itemOverhead is the memory that an item of a value needs in addition to its bytes.
 	itemOverhead = 32
+	// exportWriters is the number of connections to Redis. Small managed plans allow only about 30.
+	exportWriters = 16
+	// maxRedisValue is the default size limit of Redis for a string.
+	maxRedisValue = 512 << 20
 )
 
 // Config describes a copy.
 type Config struct {
 	Source Endpoint
+	// Dump, if not nil, is read instead of a server. Source then only selects the database.
+	Dump *Dump
+	// IsExport means that the source is a node, and the only target is a server that a URL names.
+	IsExport bool
 	// Targets are the nodes of the cluster, in the order of failover. There must be at least one.
 	Targets []Endpoint
 	// Prefix is prepended to each key.
@@ -42,6 +50,8 @@ type Config struct {
 	Timeout time.Duration
 	// OnSkip is called for each key that is unsupported or has failed, from several goroutines.
 	OnSkip func(name, reason string)
+	// OnNote is called if a part of a key is not copied.
+	OnNote func(note string)
 }
 
 // Copier is a copy that is ready to run.
@@ -51,22 +61,28 @@ type Copier struct {
 	// Notes describe data in the source that is not copied, apart from individual keys.
 	Notes []string
 
-	config   Config
-	source   *conn
-	maxValue int64
-	node     int // the index of the target that responded
-	tally    *tally
+	config     Config
+	source     *conn // nil for a dump
+	sourceInfo serverInfo
+	tally      *tally
+
+	node       int // the index of the target that responded
+	maxValue   int64
+	takesLarge bool // the target stores streams, and collections of any size
+
+	skipsNumbered  bool // the source is database 0 of a node, without the other databases in it
+	losesLongNames bool // the source is a node, and its shortened keys are invalid in the target
 }
 
-// Open connects to the source and checks the cluster. The caller must call Close. Cancelling ctx
+// Open connects to the source and checks the target. The caller must call Close. Cancelling ctx
 // closes the connection.
 func Open(ctx context.Context, config Config) (_ *Copier, err error) {
 	c := &Copier{config: config, tally: &tally{onSkip: config.OnSkip}}
-	c.source, err = dial(ctx, config.Source, config.Timeout)
-	if err != nil {
-		return nil, explainConnection(config.Source, err)
+	if config.Dump != nil {
+		c.Keys = config.Dump.Keys[config.Source.Database]
+	} else {
+		err = c.openSource(ctx)
 	}
-	err = c.prepareSource()
 	if err == nil {
 		err = c.checkTarget(ctx)
 	}
@@ -78,30 +94,77 @@ func Open(ctx context.Context, config Config) (_ *Copier, err error) {
 }
 
 func (c *Copier) checkTarget(ctx context.Context) error {
+	if c.config.IsExport {
+		if isSnakes, err := c.checkExportTarget(ctx); !isSnakes {
+			return err
+		}
+	}
 	w := c.newWriter()
 	defer w.close()
 	err := w.connect(ctx)
 	if err == nil {
-		c.maxValue, err = w.readMaxValue()
+		c.maxValue, c.takesLarge, err = w.readLimits()
 	}
 	if err != nil {
-		return explainTarget(err)
+		return w.explain(err)
 	}
 	c.node = w.node
-	// Database 0 of a node contains all other databases, so the scan would find its own copies.
+	if c.source == nil {
+		return nil
+	}
 	from := c.config.Source.Database
 	to := c.config.Targets[w.node].Database
-	if w.conn.socket.RemoteAddr().String() == c.source.socket.RemoteAddr().String() && (from == to || from == 0) {
+	if c.sourceInfo.isSnakes() {
+		c.skipsNumbered = from == 0 && (c.takesLarge || c.config.IsExport)
+		c.losesLongNames = from != to || c.config.Prefix != ""
+	}
+	// Database 0 of a node contains all other databases, so the scan would find its own copies.
+	overlaps := from == to || from == 0 && !c.skipsNumbered
+	if overlaps && w.conn.socket.RemoteAddr().String() == c.source.socket.RemoteAddr().String() {
 		return errors.New("the source is the node at --server, and contains the target database; " +
 			"pass the URL of the Redis server")
 	}
 	return nil
 }
 
+// checkExportTarget checks the server that an export writes to, unless it is a node. It avoids
+// CONFIG, which managed services disable.
+func (c *Copier) checkExportTarget(ctx context.Context) (isSnakes bool, err error) {
+	e := c.config.Targets[0]
+	target, err := dial(ctx, e, c.config.Timeout)
+	if err != nil {
+		return false, explainConnection(e, err, "target")
+	}
+	defer target.close()
+	info, err := readInfo(target)
+	if err != nil {
+		return false, explainConnection(e, err, "target")
+	}
+	if info.isSnakes() {
+		return true, nil
+	}
+	err = info.checkTakesKeys()
+	if err == nil && e.Database != 0 {
+		_, err = target.do("SELECT", strconv.Itoa(e.Database))
+	}
+	if err != nil {
+		return false, fmt.Errorf("cannot export to %s: %w", e, err)
+	}
+	c.maxValue = maxRedisValue
+	c.takesLarge = true
+	c.skipsNumbered = c.config.Source.Database == 0
+	c.losesLongNames = true
+	return false, nil
+}
+
 func (c *Copier) newWriter() *writer { return &writer{Config: &c.config, tally: c.tally, node: c.node} }
 
 // Close closes the connection to the source.
-func (c *Copier) Close() { c.source.close() }
+func (c *Copier) Close() {
+	if c.source != nil {
+		c.source.close()
+	}
+}
 
 // Counts returns the results so far. It may be called while Run runs.
 func (c *Copier) Counts() Counts { return c.tally.snapshot() }
@@ -114,7 +177,7 @@ type batch struct {
 
 func (b *batch) add(r *record) {
 	b.records = append(b.records, r)
-	b.bytes = min(b.bytes+int64(len(r.name)+itemOverhead*len(r.items))+r.size, bufferBytes)
+	b.bytes = min(b.bytes+int64(len(r.name))+r.memory, bufferBytes)
 }
 
 // Run copies all keys. It may be called once.
@@ -123,7 +186,11 @@ func (c *Copier) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, c.Close)() // stops the scan if a writer fails
 	batches := make(chan batch)
 	buffer := semaphore.NewWeighted(bufferBytes)
-	for range writers {
+	count := writers
+	if c.config.IsExport {
+		count = exportWriters
+	}
+	for range count {
 		group.Go(func() error {
 			w := c.newWriter()
 			defer w.close()
@@ -138,7 +205,7 @@ func (c *Copier) Run(ctx context.Context) error {
 	}
 	group.Go(func() error {
 		defer close(batches)
-		return c.scan(func(b batch) error {
+		return c.read(ctx, func(b batch) error {
 			if err := buffer.Acquire(ctx, b.bytes); err != nil {
 				return err
 			}
@@ -153,39 +220,20 @@ func (c *Copier) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// scan reads the source and calls submit with each batch.
-func (c *Copier) scan(submit func(batch) error) error {
-	var pending batch // of strings
-	flush := func(b *batch) error {
-		full := *b
-		*b = batch{}
-		return submit(full)
+// read reads the source and calls submit with each batch.
+func (c *Copier) read(ctx context.Context, submit func(batch) error) (err error) {
+	s := &sink{Copier: c, submit: submit, writer: c.newWriter()}
+	defer s.writer.close()
+	if c.config.Dump != nil {
+		err = c.config.Dump.copyTo(ctx, s, c.config.Source.Database)
+	} else if err = (&scanner{s, c.source}).run(ctx); err != nil {
+		err = fmt.Errorf("read from %s: %w", c.config.Source, err)
 	}
-	var rejected error // by Predict
-	s := scanner{conn: c.source, maxValue: c.maxValue, tally: c.tally, emit: func(r *record) error {
-		if c.config.Predict != nil {
-			isWritten, err := c.config.Predict(r.name, r.size)
-			rejected = err
-			if isWritten {
-				return outcome{result: resultCopied}
-			}
-			return cmp.Or[error](err, outcome{result: resultExisting})
-		}
-		b := &pending
-		if !r.isString() {
-			b = new(batch)
-		}
-		b.add(r)
-		if r.isString() && len(b.records) < batchKeys && b.bytes < batchBytes {
-			return nil
-		}
-		return flush(b)
-	}}
-	if err := s.run(); err != nil {
-		return cmp.Or(rejected, fmt.Errorf("read from %s: %w", c.config.Source, err))
+	if cause, isTarget := errors.AsType[targetError](err); isTarget {
+		return cause.error
 	}
-	if len(pending.records) > 0 {
-		return flush(&pending)
+	if err != nil {
+		return err
 	}
-	return nil
+	return s.flush()
 }

@@ -1,8 +1,10 @@
-// Package redisimport copies a database from a Redis or Valkey server into a snakes cluster.
+// Package redisimport copies a database from a Redis or Valkey server or an RDB file into a snakes
+// cluster, from a cluster to such a server, or between databases of snakes.
 //
 // One connection scans the source and reads the values in pipelines. Many connections write them to
 // the cluster concurrently, so that the nodes can sync them in groups. The writes use the Redis
-// protocol too, because it accepts any key name with the default node flags.
+// protocol too, because it accepts any key name with the default node flags. A collection that is too
+// large for one transaction is written in chunks to a temporary key, which is then renamed.
 //
 // # Invariants
 //
@@ -10,9 +12,9 @@
 //     kept because it exists is also passed to [Config].OnSkip.
 //   - A key is written atomically, with its TTL, and replaces the previous value. A copy can therefore
 //     be interrupted and repeated, and a write with an unknown outcome can be retried.
-//   - The source only receives commands that read. Each value is read with a single command, so it
-//     is consistent. The copy as a whole is not a snapshot.
-//   - Memory usage depends on the cluster's value size limit, not on the size of the source's keys.
+//   - The source only receives commands that read. Except for streams and large collections, each
+//     value is read with a single command, so it is consistent. The copy as a whole is not a snapshot.
+//   - Memory usage depends on the size of single strings and members, not on that of collections.
 //     Common client libraries cannot limit the size of a reply, so it uses node/client/redis.
 //   - No error or note contains the password.
 //

@@ -13,6 +13,9 @@ import (
 	"github.com/protocol7/snakes/node/client/redis"
 )
 
+const fieldTTLNote = "%d of the hashes have TTLs on fields, which snakes does not support; " +
+	"the fields are copied and do not expire"
+
 // serverInfo has the fields of a reply to INFO. It is nil if the server does not allow the command.
 type serverInfo map[string]string
 
@@ -32,6 +35,11 @@ func readInfo(c *conn) (serverInfo, error) {
 	}
 	return info, nil
 }
+
+func (i serverInfo) isSnakes() bool { return i["snakes_version"] != "" }
+
+// isSentinel also reads the name that the field has in Valkey.
+func (i serverInfo) isSentinel() bool { return cmp.Or(i["redis_mode"], i["server_mode"]) == "sentinel" }
 
 func (i serverInfo) isClustered() bool { return i["cluster_enabled"] == "1" }
 
@@ -57,7 +65,7 @@ func (i serverInfo) databases() map[int]string {
 // checkHasData returns an error if the server does not have the data that the user expects, so that
 // a copy would be empty or unrelated.
 func (i serverInfo) checkHasData() error {
-	if cmp.Or(i["redis_mode"], i["server_mode"]) == "sentinel" { // Valkey has renamed the field
+	if i.isSentinel() {
 		return fmt.Errorf("it is a Sentinel, which stores no keys; %s", i.sentinelAdvice())
 	}
 	// master_sync_in_progress is of no use, because Valkey also sets it while it fails to connect.
@@ -65,6 +73,20 @@ func (i serverInfo) checkHasData() error {
 		return fmt.Errorf("it is a replica that has not synchronized with its primary at %s; "+
 			"wait until it has, import from the primary, "+
 			"or run REPLICAOF NO ONE on the replica to import the keys that it has", i.primary())
+	}
+	return nil
+}
+
+// checkTakesKeys returns an error if the server cannot be the target of an export.
+func (i serverInfo) checkTakesKeys() error {
+	switch {
+	case i.isSentinel():
+		return fmt.Errorf("it is a Sentinel, which stores no keys; %s", i.sentinelAdvice())
+	case i.isClustered():
+		return errors.New("it is a node of a Redis Cluster; export to a standalone server, " +
+			"and continue with 'redis-cli --cluster import'")
+	case i.isReplica():
+		return fmt.Errorf("it is a replica; pass the URL of its primary at %s", i.primary())
 	}
 	return nil
 }
@@ -103,15 +125,14 @@ func (i serverInfo) describe(database int) (keys int64, notes []string) {
 	for _, number := range slices.Sorted(maps.Keys(databases)) {
 		if number != database {
 			notes = append(notes, fmt.Sprintf("database %d is not copied (keys: %d); "+
-				"to copy it, repeat the import with /%d in the URL",
+				"to copy it, repeat the command with /%d in the URL",
 				number, infoField(databases[number], "keys"), number))
 		}
 	}
 	own := databases[database]
 	// Redis and Valkey have different names for the number of hashes with field TTLs.
 	if hashes := cmp.Or(infoField(own, "subexpiry"), infoField(own, "keys_with_volatile_items")); hashes > 0 {
-		notes = append(notes, fmt.Sprintf("%d of the hashes have TTLs on fields, "+
-			"which snakes does not support; the fields are copied and do not expire", hashes))
+		notes = append(notes, fmt.Sprintf(fieldTTLNote, hashes))
 	}
 	return infoField(own, "keys"), notes
 }

@@ -1,14 +1,14 @@
 package redisimport
 
 import (
+	"context"
 	"errors"
-	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/protocol7/snakes/node/client/redis"
-	"github.com/protocol7/snakes/node/keyfile"
 )
 
 const (
@@ -30,44 +30,27 @@ const (
 var scanLimit = redis.Limit{Item: maxName + 1, Total: 256 << 20}
 
 // keyErrorCodes are the errors from the source that affect only one key.
-var keyErrorCodes = []string{"NOPERM", "WRONGTYPE", "MOVED", "ASK"}
+var keyErrorCodes = []string{"NOPERM", "WRONGTYPE", "MOVED", "ASK", "TOOLARGE"}
 
-// dataType has the commands for a type of value.
-type dataType struct {
-	length, read, write string
-	readArgs            []string // after the key
-}
+var (
+	// numberedName matches a key of another database, as database 0 of a node lists it.
+	numberedName = regexp.MustCompile(`^[1-9]\d{0,3}/`)
+	// shortenedName matches the form in which a node lists a long key. The hash covers the database.
+	shortenedName = regexp.MustCompile(`~sha256:[0-9a-f]{64}$`)
 
-// dataTypes has the supported types, by the names that TYPE returns.
-var dataTypes = map[string]dataType{
-	"string": {"STRLEN", "GET", "SET", nil},
-	"hash":   {"HLEN", "HGETALL", "HSET", nil},
-	"set":    {"SCARD", "SMEMBERS", "SADD", nil},
-	"zset":   {"ZCARD", "ZRANGE", "ZADD", []string{"0", "-1", "WITHSCORES"}},
-	"list":   {"LLEN", "LRANGE", "RPUSH", []string{"0", "-1"}},
-}
+	errLongName  = failed("the key is longer than %d bytes", maxName)
+	errLongTTL   = failed("its TTL exceeds %d years", maxTTL/year)
+	errShortened = failed("snakes stores only a hash of this long key, so applications would not find the copy")
+)
 
-// record is a key that is being copied.
-type record struct {
-	name, kind string
-	length     int64     // of a string in bytes, or of a collection in members
-	size       int64     // in bytes; an estimate until the value has been read
-	items      []string  // the value, as the arguments of the write command
-	expires    time.Time // zero if the key has no TTL
-}
-
-func (r *record) isString() bool { return r.kind == "string" }
-
-// scanner reads all keys of the source.
+// scanner reads all keys of a server.
 type scanner struct {
-	conn     *conn
-	maxValue int64
-	tally    *tally
-	emit     func(*record) error
+	*sink
+	conn *conn
 }
 
-// run calls emit for each key that can be copied, and counts the others.
-func (s *scanner) run() error {
+// run passes each key that can be copied to the sink, and counts the others.
+func (s *scanner) run(ctx context.Context) error {
 	for cursor := "0"; ; {
 		s.conn.send("SCAN", cursor, "COUNT", scanCount)
 		reply, err := s.conn.receive(scanLimit)
@@ -77,7 +60,7 @@ func (s *scanner) run() error {
 		if err != nil {
 			return err
 		}
-		if err := s.readPage(reply[1:]); err != nil {
+		if err := s.readPage(ctx, reply[1:]); err != nil {
 			return err
 		}
 		if cursor = reply[0]; cursor == "0" {
@@ -88,13 +71,17 @@ func (s *scanner) run() error {
 
 // readPage reads the keys of one SCAN reply. It finds the values that are too large without
 // requesting them, because that would block the source and fill its memory.
-func (s *scanner) readPage(names []string) (err error) {
+func (s *scanner) readPage(ctx context.Context, names []string) (err error) {
 	var records []*record
 	for _, name := range names {
-		if len(name) > maxName {
-			s.tally.add(&record{name: name}, failed("the key is longer than %d bytes", maxName))
-		} else {
-			records = append(records, &record{name: name})
+		switch r := (&record{name: name}); {
+		case s.skipsNumbered && numberedName.MatchString(name):
+		case len(name) > maxName:
+			s.tally.add(r, errLongName)
+		case s.losesLongNames && shortenedName.MatchString(name):
+			s.tally.add(r, errShortened)
+		default:
+			records = append(records, r)
 		}
 	}
 	steps := []step{
@@ -107,6 +94,28 @@ func (s *scanner) readPage(names []string) (err error) {
 			return err
 		}
 	}
+	var small []*record
+	for _, r := range records {
+		if !s.needsPages(r) {
+			small = append(small, r)
+			continue
+		}
+		own := *r // the page must not keep the value in memory
+		err := s.copyValue(ctx, &own, newPager(s.conn, &own, s.config.OnNote).read)
+		if err := s.tally.settle(r, explainKey(err)); err != nil {
+			return err
+		}
+	}
+	return s.readValues(ctx, small)
+}
+
+// needsPages reports whether a value is read with several commands.
+func (s *scanner) needsPages(r *record) bool {
+	return r.isStream() || !s.isLimited(r) && (r.length > pageMembers || r.size > fetchBytes)
+}
+
+// readValues reads each value with one command.
+func (s *scanner) readValues(ctx context.Context, records []*record) error {
 	for len(records) > 0 {
 		n := 0
 		for size := int64(0); n < len(records) && size < fetchBytes; n++ {
@@ -114,7 +123,7 @@ func (s *scanner) readPage(names []string) (err error) {
 		}
 		// TTLs count from the request, because emit can delay reading the replies.
 		requested := time.Now()
-		receive := func(r *record) error { return s.receiveValue(*r, requested) }
+		receive := func(r *record) error { return s.receiveValue(ctx, *r, requested) }
 		if _, err := s.pipeline(records[:n], step{s.sendRead, receive}); err != nil {
 			return err
 		}
@@ -135,34 +144,37 @@ func (s *scanner) pipeline(records []*record, st step) (remaining []*record, err
 		st.send(r)
 	}
 	for _, r := range records {
-		err := st.receive(r)
-		rejection, ok := errors.AsType[redis.ServerError](err)
-		if ok && slices.Contains(keyErrorCodes, rejection.Code()) {
-			err = failed("the source replied: %v", rejection)
-		}
-		switch o, isOutcome := errors.AsType[outcome](err); {
-		case isOutcome:
-			s.tally.add(r, o)
-		case err != nil:
-			return nil, err
-		default:
+		if err := st.receive(r); err == nil {
 			remaining = append(remaining, r)
+		} else if err := s.tally.settle(r, explainKey(err)); err != nil {
+			return nil, err
 		}
 	}
 	return remaining, nil
+}
+
+// explainKey turns an error of the source into an outcome if it affects only one key.
+func explainKey(err error) error {
+	switch rejection, _ := errors.AsType[redis.ServerError](err); {
+	case slices.Contains(keyErrorCodes, rejection.Code()):
+		return failed("the source replied: %v", rejection)
+	case errors.Is(err, redis.ErrTooLarge):
+		return failed("its members are too large")
+	}
+	return err
 }
 
 func (s *scanner) sendType(r *record) { s.conn.send("TYPE", r.name) }
 
 func (s *scanner) receiveType(r *record) (err error) {
 	r.kind, err = s.conn.receiveText()
-	switch _, isSupported := dataTypes[r.kind]; {
-	case err != nil || isSupported:
+	switch {
+	case err != nil:
 		return err
 	case r.kind == "none":
 		return outcome{result: resultExpired}
 	}
-	return outcome{resultUnsupported, fmt.Sprintf("snakes does not support the type %s", r.kind)}
+	return s.checkKey(r)
 }
 
 func (s *scanner) sendLength(r *record) { s.conn.send(dataTypes[r.kind].length, r.name) }
@@ -176,14 +188,17 @@ func (s *scanner) receiveLength(r *record) (err error) {
 	if !r.isString() {
 		r.size *= minMemberSize
 	}
-	if r.size > s.maxValue {
+	if s.isLimited(r) && r.size > s.maxValue {
 		return s.tooLarge(r)
 	}
 	return nil
 }
 
 func (s *scanner) sendUsage(r *record) {
-	if !r.isString() {
+	switch {
+	case s.needsPages(r): // measuring every member would block the source
+		s.conn.send("MEMORY", "USAGE", r.name, "SAMPLES", "100")
+	case !r.isString():
 		s.conn.send("MEMORY", "USAGE", r.name, "SAMPLES", "0")
 	}
 }
@@ -203,7 +218,7 @@ func (s *scanner) receiveUsage(r *record) error {
 	}
 	usage, _ := strconv.ParseInt(reply[0], 10, 64) // it is only a hint
 	r.size = max(r.size, usage)
-	if usage > 4*s.maxValue+256*r.length+1<<20 {
+	if s.isLimited(r) && usage > 4*s.maxValue+256*r.length+1<<20 {
 		return s.tooLarge(r)
 	}
 	return nil
@@ -217,52 +232,42 @@ func (s *scanner) sendRead(r *record) {
 
 // receiveValue emits a copy of a record with its value, so that the page does not keep the value in
 // memory.
-func (s *scanner) receiveValue(r record, requested time.Time) error {
+func (s *scanner) receiveValue(ctx context.Context, r record, requested time.Time) error {
 	limit := s.maxValue + 1
 	if r.kind == "zset" {
 		limit *= 4 // the source may format scores with more digits than a node does
+	}
+	if !s.isLimited(&r) {
+		limit = pageLimit.Total
 	}
 	items, err := s.conn.receive(redis.Limit{Item: limit, Total: limit})
 	if isBroken(err) && !errors.Is(err, redis.ErrTooLarge) {
 		return err
 	}
-	ttl, ttlErr := s.conn.receiveInt()
-	switch {
+	switch ttlErr := receiveTTL(s.conn, &r, requested); {
 	case ttlErr != nil:
 		return ttlErr
-	case errors.Is(err, redis.ErrTooLarge):
+	case errors.Is(err, redis.ErrTooLarge) && s.isLimited(&r):
 		return s.tooLarge(&r)
 	case err != nil:
 		return err
-	case len(items) == 0 || ttl == -2:
+	case len(items) == 0:
+		return outcome{result: resultExpired}
+	}
+	return s.copyValue(ctx, &r, func(add func(member) error) error { return addItems(&r, items, add) })
+}
+
+// receiveTTL sets the expiry time of r from the reply to PTTL.
+func receiveTTL(c *conn, r *record, requested time.Time) error {
+	switch ttl, err := c.receiveInt(); {
+	case err != nil:
+		return err
+	case ttl == -2:
 		return outcome{result: resultExpired}
 	case ttl > maxTTL.Milliseconds():
-		return failed("its TTL exceeds %d years", maxTTL/year)
+		return errLongTTL
 	case ttl >= 0:
 		r.expires = requested.Add(time.Duration(ttl) * time.Millisecond)
 	}
-	// The size must be checked here, because a node would reject it only after deleting the old
-	// value.
-	r.size, err = keyfile.StoredSize(r.kind, items)
-	if err != nil {
-		return failed("the source sent an invalid value: %v", err)
-	}
-	if r.size > s.maxValue {
-		return s.tooLarge(&r)
-	}
-	r.items = items
-	if r.kind == "zset" {
-		for pair := range slices.Chunk(items, 2) {
-			slices.Reverse(pair) // ZADD takes the score first
-		}
-	}
-	return s.emit(&r)
-}
-
-func (s *scanner) tooLarge(r *record) outcome {
-	unit := "members"
-	if r.isString() {
-		unit = "bytes"
-	}
-	return failed("the %s (%s: %d) exceeds the nodes' --max-value of %d bytes", r.kind, unit, r.length, s.maxValue)
+	return nil
 }

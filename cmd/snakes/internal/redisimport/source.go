@@ -13,19 +13,24 @@ import (
 	"github.com/protocol7/snakes/node/client/redis"
 )
 
-// prepareSource checks that the source can be copied, selects its database and sets Keys and Notes.
-func (c *Copier) prepareSource() error {
+// openSource connects to the source, checks that it can be copied, selects its database and sets
+// Keys and Notes.
+func (c *Copier) openSource(ctx context.Context) (err error) {
 	e := c.config.Source
-	info, err := readInfo(c.source)
-	if err != nil {
-		return explainConnection(e, err)
+	c.source, err = dial(ctx, e, c.config.Timeout)
+	if err == nil {
+		c.sourceInfo, err = readInfo(c.source)
 	}
+	if err != nil {
+		return explainConnection(e, err, "source")
+	}
+	info := c.sourceInfo
 	if err := info.checkHasData(); err != nil {
 		return fmt.Errorf("cannot import from %s: %w", e, err)
 	}
 	if e.Database != 0 { // proxies and Redis Cluster may lack SELECT
 		if _, err := c.source.do("SELECT", strconv.Itoa(e.Database)); err != nil {
-			return explainConnection(e, err)
+			return explainConnection(e, err, "source")
 		}
 	}
 	if info.isClustered() && info.isReplica() { // it would redirect every read to its primary
@@ -38,8 +43,9 @@ func (c *Copier) prepareSource() error {
 	return nil
 }
 
-// explainConnection adds the likely remedy to an error from the first commands on the source.
-func explainConnection(e Endpoint, err error) error {
+// explainConnection adds the likely remedy to an error from the first commands on a server. side is
+// the first word of its TLS flags.
+func explainConnection(e Endpoint, err error, side string) error {
 	rejection, _ := errors.AsType[redis.ServerError](err)
 	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, isNotTLS := errors.AsType[tls.RecordHeaderError](err)
@@ -50,18 +56,33 @@ func explainConnection(e Endpoint, err error) error {
 	case rejection.Code() == "NOAUTH":
 		advice = "put the password in the URL, as in redis://:PASSWORD@HOST, or in REDISCLI_AUTH"
 	case isUntrusted:
-		advice = "use the host name in the certificate, and pass --source-cacert FILE if it has a private CA"
+		advice = "use the host name in the certificate, and pass --" + side + "-cacert FILE if it has a private CA"
 	case operation != nil && operation.Op == "dial":
 	case e.TLS == nil && (isClosed || errors.Is(err, redis.ErrProtocol)):
 		advice = "if the server requires TLS, use rediss://"
 	case e.TLS != nil && (isNotTLS || errors.Is(err, context.DeadlineExceeded)):
 		advice = "if the server does not use TLS, use redis://"
 	case e.TLS != nil && (isClosed || operation != nil && operation.Op == "remote error"):
-		advice = "if the server requires a client certificate, pass --source-cert and --source-key"
+		advice = "if the server requires a client certificate, pass --" + side + "-cert and --" + side + "-key"
 	}
 	if advice != "" {
 		advice = "; " + advice
 	}
 	// The error is not wrapped, because the command would add advice that applies only to nodes.
 	return fmt.Errorf("connect to %s: %v%s", e, err, advice)
+}
+
+// FirstResponding returns the first of the nodes that replies to PING, or else the last one.
+func FirstResponding(ctx context.Context, nodes []Endpoint) Endpoint {
+	for _, node := range nodes[:len(nodes)-1] {
+		c, err := dial(ctx, node, dialTimeout)
+		if err == nil {
+			_, err = c.do("PING")
+			c.close()
+		}
+		if err == nil {
+			return node
+		}
+	}
+	return nodes[len(nodes)-1]
 }

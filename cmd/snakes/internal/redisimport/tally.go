@@ -1,6 +1,7 @@
 package redisimport
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 )
@@ -11,7 +12,7 @@ type Counts struct {
 	Copied      uint64
 	Existing    uint64 // kept because of Config.IfAbsent
 	Expired     uint64 // expired or were deleted during the copy
-	Unsupported uint64 // have a type that snakes lacks
+	Unsupported uint64 // have a type that the target lacks
 	Failed      uint64 // are too large or unreadable, or were rejected
 }
 
@@ -57,6 +58,15 @@ func (t *tally) add(r *record, o outcome) {
 	if o.reason != "" {
 		t.onSkip(r.name, o.reason)
 	}
+}
+
+// settle counts err if it is an outcome, and otherwise returns it.
+func (t *tally) settle(r *record, err error) error {
+	if o, isOutcome := errors.AsType[outcome](err); isOutcome {
+		t.add(r, o)
+		return nil
+	}
+	return err
 }
 
 func (t *tally) snapshot() Counts {

@@ -19,7 +19,7 @@ const retryPause = 100 * time.Millisecond
 // errChanged means that EXEC was aborted, because the key may have changed since WATCH.
 var errChanged = errors.New("the key keeps changing")
 
-// writer writes to the cluster through one connection, and fails over between the nodes. It is not
+// writer writes to the target through one connection, and fails over between its nodes. It is not
 // safe for concurrent use.
 type writer struct {
 	*Config
@@ -33,7 +33,7 @@ func (w *writer) connect(ctx context.Context) (err error) {
 	for range w.Targets {
 		target := w.Targets[w.node]
 		w.conn, err = dial(ctx, target, w.Timeout)
-		if err == nil {
+		if err == nil && (target.Database != 0 || !w.IsExport) { // proxies may lack SELECT
 			_, err = w.conn.do("SELECT", strconv.Itoa(target.Database))
 		}
 		if err == nil {
@@ -61,45 +61,59 @@ func (w *writer) close() {
 	}
 }
 
-// readMaxValue returns the --max-value of the connected node.
-func (w *writer) readMaxValue() (int64, error) {
-	reply, err := w.conn.do("CONFIG", "GET", "proto-max-bulk-len")
+// readLimits returns the --max-value of the connected node, and whether its database is atomic.
+func (w *writer) readLimits() (maxValue int64, isAtomic bool, err error) {
+	maxValue, err = lastInteger(w.conn.do("CONFIG", "GET", "proto-max-bulk-len"))
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
-	if len(reply) != 2 {
-		return 0, redis.ErrProtocol
-	}
-	return strconv.ParseInt(reply[1], 10, 64)
+	reply, err := w.conn.do("CONFIG", "GET", "atomic-database")
+	return maxValue, slices.Contains(reply, "yes"), err
 }
 
-// store writes a batch, which has either strings or one collection. It retries until each key has
-// an outcome, or until the cluster has been failing for the timeout.
+// store writes a batch, which has either strings or one collection, and counts the outcomes.
 func (w *writer) store(ctx context.Context, batch []*record) error {
-	var failingSince time.Time
-	for {
-		var retry []*record
-		var cause error
-		for i, err := range w.attempt(ctx, batch) {
+	return w.retry(ctx, func() (cause error) {
+		var remaining []*record
+		for i, err := range w.attempt(batch) {
 			switch o, isOutcome := outcomeOf(err); {
 			case isOutcome:
 				w.tally.add(batch[i], o)
 			case !isTransient(err):
-				return explainTarget(err)
+				return err
 			default:
-				retry = append(retry, batch[i])
+				remaining = append(remaining, batch[i])
 				cause = err
 			}
 		}
-		batch = retry
-		if len(batch) == 0 {
-			return nil
+		batch = remaining
+		return cause
+	})
+}
+
+// retry connects and calls attempt until its result is final, or until the target has been failing
+// for the timeout.
+func (w *writer) retry(ctx context.Context, attempt func() error) error {
+	var failingSince time.Time
+	for {
+		var err error
+		if w.conn == nil {
+			err = w.connect(ctx)
+		}
+		if err == nil {
+			err = attempt()
+		}
+		if _, isOutcome := outcomeOf(err); isOutcome {
+			return err
+		}
+		if !isTransient(err) {
+			return w.explain(err)
 		}
 		// The first attempt does not count, because a hung node makes it use up the whole timeout.
 		if failingSince.IsZero() {
 			failingSince = time.Now()
 		} else if w.Timeout > 0 && time.Since(failingSince) > w.Timeout {
-			return explainTarget(cause)
+			return w.explain(err)
 		}
 		w.failOver()
 		select {
@@ -111,12 +125,7 @@ func (w *writer) store(ctx context.Context, batch []*record) error {
 }
 
 // attempt writes a batch once, and returns the error for each record.
-func (w *writer) attempt(ctx context.Context, batch []*record) []error {
-	if w.conn == nil {
-		if err := w.connect(ctx); err != nil {
-			return slices.Repeat([]error{err}, len(batch))
-		}
-	}
+func (w *writer) attempt(batch []*record) []error {
 	if batch[0].isString() {
 		return w.writeStrings(batch)
 	}
@@ -145,7 +154,7 @@ func (w *writer) writeStrings(batch []*record) []error {
 		if errs[i] != nil {
 			continue
 		}
-		args := []string{"SET", w.Prefix + r.name, r.items[0]}
+		args := []string{"SET", w.Prefix + r.name, r.members[0][0]}
 		if ttl != "" {
 			args = append(args, "PX", ttl)
 		}
@@ -174,27 +183,33 @@ func (w *writer) writeStrings(batch []*record) []error {
 // writeCollection replaces a key with a collection. A transaction on one key is atomic.
 func (w *writer) writeCollection(r *record) error {
 	name := w.Prefix + r.name
-	ttl, err := remainingTTL(r)
+	final, err := r.finalCommands(name)
 	if err == nil && w.IfAbsent {
 		err = w.watchAbsent(name)
 	}
 	if err != nil {
 		return err
 	}
-	commands := [][]string{{"MULTI"}, {"DEL", name}, append([]string{dataTypes[r.kind].write, name}, r.items...)}
-	if ttl != "" {
-		commands = append(commands, []string{"PEXPIRE", name, ttl})
-	}
-	reply, err := w.doAll(append(commands, []string{"EXEC"})...)
-	if err == nil && len(reply) == 0 {
-		return errChanged
-	}
+	_, err = w.transact(slices.Concat([][]string{{"DEL", name}}, r.addCommands(name, r.members), final))
 	return err
+}
+
+// transact runs commands in a transaction, and returns their replies.
+func (w *writer) transact(commands [][]string) ([]string, error) {
+	reply, err := w.doAll(slices.Concat([][]string{{"MULTI"}}, commands, [][]string{{"EXEC"}})...)
+	if err == nil && len(reply) == 0 {
+		return nil, errChanged
+	}
+	return reply, err
 }
 
 // watchAbsent watches a key that does not exist, and returns an outcome for one that does.
 func (w *writer) watchAbsent(name string) error {
-	reply, err := w.doAll([]string{"UNWATCH"}, []string{"WATCH", name}, []string{"EXISTS", name})
+	return checkAbsent(w.doAll([]string{"UNWATCH"}, []string{"WATCH", name}, []string{"EXISTS", name}))
+}
+
+// checkAbsent returns an outcome unless the reply to EXISTS is 0.
+func checkAbsent(reply []string, err error) error {
 	if err == nil && !slices.Equal(reply, []string{"0"}) {
 		return outcome{result: resultExisting}
 	}
@@ -241,6 +256,14 @@ func isTransient(err error) bool {
 	rejection, isReply := errors.AsType[redis.ServerError](err)
 	return !isReply || slices.Contains([]string{"TRYAGAIN", "LOADING", "ERR"}, rejection.Code()) &&
 		!rejection.Contains("unknown command") && !rejection.Contains("TLS")
+}
+
+// explain describes an error of the target.
+func (w *writer) explain(err error) error {
+	if w.IsExport { // not wrapped, because the command would add advice that applies only to nodes
+		return fmt.Errorf("write to %s: %v", w.Targets[0], err)
+	}
+	return explainTarget(err)
 }
 
 // explainTarget describes an error of the cluster, and wraps the matching error of package client.

@@ -1,0 +1,187 @@
+package rdb
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var (
+	// ErrCorrupt means that a file is truncated or invalid.
+	ErrCorrupt = errors.New("the RDB file is corrupt")
+	// ErrUnsupported means that a file has an unknown version or kind of record.
+	ErrUnsupported = errors.New("snakes cannot read this RDB file")
+)
+
+// HeaderBytes is the length of a file's header.
+const HeaderBytes = 9
+
+// The supported versions of the format.
+const (
+	oldestRedis  = 6  // Redis 2.6
+	newestRedis  = 14 // Redis 8.8
+	newestValkey = 80 // Valkey 9.0 and 9.1
+)
+
+const (
+	opSlotInfo = 244 + iota
+	opFunction
+	_ // only written by release candidates
+	opModuleData
+	opIdleTime
+	opFrequency
+	opAuxiliary
+	opTableSizes
+	opExpiryMillis
+	opExpirySeconds
+	opDatabase
+	opEnd
+)
+
+var header = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3})`)
+
+// HasHeader reports whether start is the beginning of an RDB file of any version.
+func HasHeader(start []byte) bool { return header.Match(start) }
+
+// Key describes a key in a file.
+type Key struct {
+	Database int
+	Name     string
+	// Type is the reply to TYPE: string, hash, set, zset, list, stream or the type of a module.
+	Type string
+	// Expires is zero if the key has no TTL.
+	Expires time.Time
+}
+
+// Omitted counts the data that a Reader has passed without returning it.
+type Omitted struct {
+	Functions      int // libraries
+	ModuleRecords  int // outside of keys, such as the definitions of search indexes
+	FieldTTLs      int // hashes with TTLs on fields
+	ConsumerGroups int
+}
+
+// Reader reads the keys of a file in order. It is not safe for concurrent use.
+type Reader struct {
+	Omitted Omitted
+	// LastID is the last generated ID of the stream that was read most recently.
+	LastID string
+
+	input
+	isValkey bool
+	database int
+	unread   func() // reads the current value; nil once that has happened
+	visit    func(member []string) error
+}
+
+// NewReader returns a Reader for in. The first call of Next reports an invalid header.
+func NewReader(in io.Reader) *Reader {
+	r := &Reader{input: input{in: bufio.NewReaderSize(in, 64<<10)}}
+	start := r.readBytes(HeaderBytes)
+	if !HasHeader(start) {
+		r.failCorrupt("invalid header")
+	}
+	digits, isValkey := strings.CutPrefix(strings.TrimPrefix(string(start), "REDIS"), "VALKEY")
+	r.isValkey = isValkey
+	version, _ := strconv.Atoi(digits) // HasHeader has checked it
+	if isValkey && version != newestValkey || !isValkey && (version < oldestRedis || version > newestRedis) {
+		r.fail(fmt.Errorf("%w, because it has the format version %d", ErrUnsupported, version))
+	}
+	return r
+}
+
+// Next advances to the next key. It returns io.EOF at the end of the file.
+func (r *Reader) Next() (Key, error) {
+	_ = r.ReadValue(nil) // the error stays in r.err
+	var expires time.Time
+	for r.err == nil {
+		switch code := r.readFixed(1); code {
+		case opExpiryMillis:
+			expires = time.UnixMilli(int64(r.readFixed(8)))
+		case opExpirySeconds:
+			expires = time.Unix(int64(r.readFixed(4)), 0)
+		case opDatabase:
+			r.database = int(min(r.readLength(), math.MaxInt32))
+		case opEnd:
+			r.readEnd()
+		default:
+			if !r.skipMetadata(code) {
+				key := r.readKey(code)
+				key.Expires = expires
+				return key, r.err
+			}
+		}
+	}
+	return Key{}, r.err
+}
+
+// ReadValue calls visit for each member of the current key, and stops at its first error, which
+// makes the Reader unusable. visit may keep the member. A member is one of these:
+//
+//   - a string's value, or an element of a list or set
+//   - a field that has not expired, and its value
+//   - an element of a sorted set, and its score
+//   - the ID of a stream entry, followed by its fields and values
+func (r *Reader) ReadValue(visit func(member []string) error) error {
+	r.visit = visit
+	if r.unread != nil {
+		r.unread()
+		r.unread = nil
+	}
+	return r.err
+}
+
+func (r *Reader) emit(member ...string) {
+	if r.err == nil && r.visit != nil {
+		r.err = r.visit(member)
+	}
+}
+
+// skipMetadata skips a record that does not affect the keys, and returns false for any other.
+func (r *Reader) skipMetadata(code uint64) bool {
+	switch code {
+	case opSlotInfo:
+		r.skipLengths(3)
+	case opTableSizes:
+		r.skipLengths(2)
+	case opIdleTime:
+		r.readLength()
+	case opFrequency:
+		r.readFixed(1)
+	case opAuxiliary:
+		r.readString()
+		r.readString()
+	case opFunction:
+		r.Omitted.Functions++
+		r.readString()
+	case opModuleData:
+		r.Omitted.ModuleRecords++
+		r.readLength() // the module's ID
+		r.skipModuleValue()
+	default:
+		return false
+	}
+	return true
+}
+
+func (r *Reader) readEnd() {
+	computed := r.checksum
+	if stored := r.readFixed(8); stored != computed && stored != 0 { // 0 means "rdbchecksum no"
+		r.failCorrupt("wrong checksum")
+	}
+	next, err := r.in.Peek(1)
+	switch {
+	case err != nil:
+		r.fail(err) // normally io.EOF
+	case next[0] == '*' || next[0] == '#':
+		r.fail(fmt.Errorf("%w, because commands follow the snapshot, as in an append-only file", ErrUnsupported))
+	default:
+		r.failCorrupt("unexpected data after the end")
+	}
+}

@@ -1,0 +1,143 @@
+package rdb
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// samples are the files that testdata/generate.py has saved from real servers.
+var samples = map[string]Omitted{
+	"redis-6.2":  {ConsumerGroups: 1},
+	"redis-8.8":  {ConsumerGroups: 1, Functions: 1, FieldTTLs: 2},
+	"valkey-9.1": {ConsumerGroups: 1, Functions: 1, FieldTTLs: 2},
+}
+
+type value struct {
+	Type, LastID string
+	Members      [][]string
+	Expires      int64
+}
+
+func readSample(t testing.TB, name string) []byte {
+	data, err := os.ReadFile("testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+// readAll returns the keys of database 3.
+func readAll(file []byte) (map[string]value, Omitted, error) {
+	keys := make(map[string]value)
+	for r := NewReader(bytes.NewReader(file)); ; {
+		key, err := r.Next()
+		if err != nil {
+			return keys, r.Omitted, err
+		}
+		v := value{Type: key.Type, Expires: max(key.Expires.UnixMilli(), 0)}
+		_ = r.ReadValue(func(m []string) error { // Next repeats the error
+			v.Members = append(v.Members, m)
+			return nil
+		})
+		if key.Type == "stream" {
+			v.LastID = r.LastID
+		}
+		if key.Database == 3 {
+			keys[key.Name] = v
+		}
+	}
+}
+
+// normalize removes differences in the order of members and the notation of scores.
+func normalize(t *testing.T, keys map[string]value) map[string]value {
+	for name, v := range keys {
+		if v.Type != "list" && v.Type != "stream" {
+			slices.SortFunc(v.Members, slices.Compare)
+		}
+		for i := 0; v.Type == "zset" && i < len(v.Members); i++ {
+			score, err := strconv.ParseFloat(v.Members[i][1], 64)
+			if err != nil {
+				t.Error(err)
+			}
+			v.Members[i][1] = fmt.Sprint(score)
+		}
+		v.Members = append([][]string{}, v.Members...)
+		keys[name] = v
+	}
+	return keys
+}
+
+func TestKeysEqualThoseOfTheServerThatWroteTheFile(t *testing.T) {
+	for name, wantOmitted := range samples {
+		var want map[string]value
+		replies, err := gzip.NewReader(bytes.NewReader(readSample(t, name+".json.gz")))
+		if err == nil {
+			err = json.NewDecoder(replies).Decode(&want)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, omitted, err := readAll(readSample(t, name+".rdb"))
+		if err != io.EOF || omitted != wantOmitted {
+			t.Errorf("%s: got %+v, %v, want %+v", name, omitted, err, wantOmitted)
+		} else if diff := cmp.Diff(normalize(t, want), normalize(t, got)); diff != "" {
+			t.Errorf("%s: %.2000s", name, diff)
+		}
+	}
+}
+
+func TestTruncatedAndChangedFilesAreRejected(t *testing.T) {
+	for name := range samples {
+		file := readSample(t, name+".rdb")
+		for i := len(file) - 1; i >= 0; i -= 53 {
+			if _, _, err := readAll(file[:i]); !errors.Is(err, ErrCorrupt) {
+				t.Fatalf("%s truncated to %d bytes: got %v", name, i, err)
+			}
+			changed := slices.Clone(file)
+			changed[i] ^= 1 << (i % 8)
+			if _, _, err := readAll(changed); !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnsupported) {
+				t.Fatalf("%s changed at byte %d: got %v", name, i, err)
+			}
+		}
+	}
+}
+
+func TestUnknownContentIsNeverSkipped(t *testing.T) {
+	const end = "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // without a checksum
+	for file, want := range map[string]error{
+		"REDIS0011" + end:                   io.EOF,
+		"REDIS0099" + end:                   ErrUnsupported,
+		"VALKEY099" + end:                   ErrUnsupported,
+		"REDIS0012\x16\x01k\x00" + end:      ErrUnsupported, // an encoding of Valkey
+		"REDIS0014\x1c\x01k\x00" + end:      ErrUnsupported,
+		"REDIS0009" + end + "*1\r\n":        ErrUnsupported,
+		"REDIS0009" + end + "REDIS0009":     ErrCorrupt,
+		"REDIS0009\x00\x80\x3f\xff\xff\xff": ErrCorrupt,
+	} {
+		if _, _, err := readAll([]byte(file)); !errors.Is(err, want) {
+			t.Errorf("%q: got %v, want %v", file, err, want)
+		}
+	}
+}
+
+func FuzzReader(f *testing.F) {
+	for name := range samples {
+		f.Add(readSample(f, name+".rdb"))
+	}
+	f.Fuzz(func(t *testing.T, file []byte) {
+		_, _, err := readAll(file)
+		if err != io.EOF && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnsupported) {
+			t.Errorf("unexpected error: %v", err)
+		}
+	})
+}

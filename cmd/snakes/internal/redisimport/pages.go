@@ -1,0 +1,177 @@
+package redisimport
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/protocol7/snakes/node/client/redis"
+)
+
+// pageMembers limits the members that are requested with one command.
+const pageMembers = 10_000
+
+// pageLimit limits a reply with members if the target accepts collections of any size.
+var pageLimit = redis.Limit{Item: 256 << 20, Total: 256 << 20}
+
+var errShifted = failed("the list changed while it was read; stop the applications that write to it")
+
+// pager reads a stream or a large collection with several commands.
+type pager struct {
+	conn   *conn
+	record *record
+	count  int // members per page
+	onNote func(string)
+}
+
+func newPager(c *conn, r *record, onNote func(string)) *pager {
+	count := min(fetchBytes/(r.size/max(r.length, 1)+1), pageMembers)
+	return &pager{conn: c, record: r, count: max(int(count), 2), onNote: onNote} // pages can overlap by one
+}
+
+// read is a valueReader.
+func (p *pager) read(add func(member) error) (err error) {
+	switch p.record.kind {
+	case "stream":
+		err = p.readStream(add)
+	case "list":
+		err = p.readRanges(add)
+	case "zset":
+		// Members are cheaper to write in the order of their scores, but only a scan tolerates changes.
+		if err = p.readRanges(add); errors.Is(err, errShifted) {
+			err = p.scan(add)
+		}
+	default:
+		err = p.scan(add)
+	}
+	if err != nil {
+		return err
+	}
+	p.conn.send("PTTL", p.record.name)
+	return receiveTTL(p.conn, p.record, time.Now())
+}
+
+func (p *pager) scan(add func(member) error) error {
+	for cursor := "0"; ; {
+		p.conn.send(dataTypes[p.record.kind].scan, p.record.name, cursor, "COUNT", strconv.Itoa(p.count))
+		reply, err := p.conn.receive(pageLimit)
+		if err != nil {
+			return err
+		}
+		if len(reply) == 0 {
+			return redis.ErrProtocol
+		}
+		cursor = reply[0]
+		if err := addItems(p.record, reply[1:], add); err != nil || cursor == "0" {
+			return err
+		}
+	}
+}
+
+// readRanges reads by position. Each page starts with the last member of the previous one, which
+// reveals that positions have shifted.
+func (p *pager) readRanges(add func(member) error) error {
+	t := dataTypes[p.record.kind]
+	var last member
+	for start := 0; ; start += p.count - 1 {
+		command := []string{t.read, p.record.name, strconv.Itoa(start), strconv.Itoa(start + p.count - 1)}
+		p.conn.send(append(command, t.readArgs[2:]...)...)
+		items, err := p.conn.receive(pageLimit)
+		if err != nil {
+			return err
+		}
+		if len(items) < len(last) || !slices.Equal(items[:len(last)], last) {
+			return errShifted
+		}
+		if err := addItems(p.record, items[len(last):], add); err != nil || len(items) < p.count*t.width {
+			return err
+		}
+		last = items[len(items)-t.width:]
+	}
+}
+
+// addItems calls add for each member in the items of a reply.
+func addItems(r *record, items []string, add func(member) error) error {
+	for m := range slices.Chunk(items, dataTypes[r.kind].width) {
+		if err := add(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readStream reads the entries up to the last ID that the stream has at the start.
+func (p *pager) readStream(add func(member) error) error {
+	if err := p.readStreamInfo(); err != nil {
+		return err
+	}
+	for start := "-"; ; { // an exclusive start would need Redis 6.2
+		p.conn.send("XRANGE", p.record.name, start, p.record.lastID, "COUNT", strconv.Itoa(p.count))
+		entries, err := p.conn.receiveEntries()
+		if err != nil {
+			return err
+		}
+		for _, entry := range entries {
+			if entry[0] == start {
+				continue
+			}
+			if err := add(entry); err != nil {
+				return err
+			}
+			start = entry[0]
+		}
+		if len(entries) < p.count {
+			return nil
+		}
+	}
+}
+
+func (p *pager) readStreamInfo() error {
+	p.conn.send("XINFO", "STREAM", p.record.name)
+	info, err := p.conn.receive(pageLimit)
+	if rejection, _ := errors.AsType[redis.ServerError](err); rejection.Contains("no such key") {
+		return outcome{result: resultExpired}
+	}
+	if err != nil {
+		return err
+	}
+	for pair := range slices.Chunk(info, 2) {
+		if len(pair) < 2 || pair[0] == "first-entry" {
+			break
+		}
+		switch {
+		case pair[0] == "last-generated-id":
+			p.record.lastID = pair[1]
+		case pair[0] == "groups" && pair[1] != "0":
+			p.onNote(fmt.Sprintf("the consumer groups of the stream %.200q are not copied", p.record.name))
+		}
+	}
+	if p.record.lastID == "" {
+		return failed("the source does not report the stream's last ID")
+	}
+	return nil
+}
+
+// receiveEntries returns the reply to XRANGE, in which an entry has the form [ID, [FIELD, VALUE...]].
+func (c *conn) receiveEntries() (entries []member, err error) {
+	if err := c.out.Flush(); err != nil {
+		return nil, err
+	}
+	arrays := 0
+	err = c.in.Walk(pageLimit, func(e redis.Element) error {
+		switch {
+		case e.Kind != redis.Value:
+			arrays++
+		case arrays%2 == 0:
+			entries = append(entries, member{string(e.Text)})
+		case len(entries) == 0:
+			return redis.ErrProtocol
+		default:
+			entries[len(entries)-1] = append(entries[len(entries)-1], string(e.Text))
+		}
+		return nil
+	})
+	return entries, err
+}

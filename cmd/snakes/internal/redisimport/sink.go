@@ -1,0 +1,137 @@
+package redisimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// valueReader calls add for each member of a value, and stops at its first error. By the time it
+// returns, it has set the record's expiry time and last ID.
+type valueReader func(add func(member) error) error
+
+// targetError marks an error that passes through the code that reads the source, but is not caused
+// by the source.
+type targetError struct{ error }
+
+// sink takes the values from a source, checks them, and chooses how to write them. It is not safe
+// for concurrent use.
+type sink struct {
+	*Copier
+	submit  func(batch) error
+	strings batch   // not yet submitted
+	writer  *writer // for staged collections
+}
+
+// checkKey returns an outcome if the target cannot store a key with this name and type.
+func (s *sink) checkKey(r *record) error {
+	switch _, isSupported := dataTypes[r.kind]; {
+	case len(r.name) > maxName:
+		return errLongName
+	case !isSupported:
+		return outcome{resultUnsupported, fmt.Sprintf("snakes does not support the type %s", r.kind)}
+	case r.isStream() && !s.takesLarge:
+		return outcome{resultUnsupported, "streams need an atomic database; see 'snakes db create --help'"}
+	}
+	return nil
+}
+
+// isLimited reports whether maxValue applies to the whole value.
+func (s *sink) isLimited(r *record) bool { return r.isString() || !s.takesLarge }
+
+func (s *sink) tooLarge(r *record) outcome {
+	const format = "the %s (%s: %d) exceeds the nodes' --max-value of %d bytes"
+	if r.isString() {
+		return failed(format, r.kind, "bytes", r.length, s.maxValue)
+	}
+	return failed(format+"; an atomic database can store it", r.kind, "members", r.length, s.maxValue)
+}
+
+// copyValue reads a value and writes it. It returns nil if a writer will count the key later, and
+// otherwise the key's outcome or an error that stops the copy.
+func (s *sink) copyValue(ctx context.Context, r *record, read valueReader) error {
+	staged := &staging{writer: s.writer, record: r}
+	defer staged.discard(ctx)
+	r.length = 0
+	r.size = 0
+	err := read(func(m member) error {
+		if err := r.measure(m); err != nil {
+			return failed("the source has an invalid value: %v", err)
+		}
+		if s.config.Predict != nil || s.isLimited(r) && r.size > s.maxValue {
+			return nil
+		}
+		r.members = append(r.members, m)
+		r.memory += memoryOf(m)
+		if s.isLimited(r) || r.memory < stagingBufferBytes {
+			return nil
+		}
+		return markTarget(staged.flush(ctx))
+	})
+	if err = cmp.Or(err, s.checkValue(r)); err != nil {
+		return err
+	}
+	switch {
+	case s.config.Predict != nil:
+		err = s.predict(r)
+	case staged.name != "" || !s.isLimited(r) && r.memory > chunkBytes:
+		err = staged.finish(ctx)
+	default:
+		err = s.enqueue(r)
+	}
+	return markTarget(err)
+}
+
+func markTarget(err error) error {
+	if _, isOutcome := errors.AsType[outcome](err); err == nil || isOutcome {
+		return err
+	}
+	return targetError{err}
+}
+
+// checkValue returns an outcome if a value that has been read must not be written.
+func (s *sink) checkValue(r *record) error {
+	switch {
+	case r.length == 0 && !r.isString() && !r.isStream():
+		return outcome{result: resultExpired}
+	case time.Until(r.expires) > maxTTL:
+		return errLongTTL
+	case s.isLimited(r) && r.size > s.maxValue: // a node would reject it only after deleting the old value
+		return s.tooLarge(r)
+	}
+	return nil
+}
+
+func (s *sink) predict(r *record) error {
+	isWritten, err := s.config.Predict(r.name, r.size)
+	if isWritten {
+		return outcome{result: resultCopied}
+	}
+	return cmp.Or[error](err, outcome{result: resultExisting})
+}
+
+// enqueue passes a record to the concurrent writers.
+func (s *sink) enqueue(r *record) error {
+	if !r.isString() {
+		var b batch
+		b.add(r)
+		return s.submit(b)
+	}
+	s.strings.add(r)
+	if len(s.strings.records) < batchKeys && s.strings.bytes < batchBytes {
+		return nil
+	}
+	return s.flush()
+}
+
+// flush submits the pending strings.
+func (s *sink) flush() error {
+	full := s.strings
+	s.strings = batch{}
+	if len(full.records) == 0 {
+		return nil
+	}
+	return s.submit(full)
+}
