@@ -21,6 +21,7 @@ install_e2e_tools() {
   unpack_debian prometheus-redis-exporter usr/bin/prometheus-redis-exporter || status=1
   install_conda tofu opentofu || status=1
   install_conda weed seaweedfs=4.18 || status=1
+  install_conda rclone rclone=1.73 || status=1
   install_conda valkey-server valkey-server=9.1 || status=1
   return $status
 }
@@ -32,6 +33,7 @@ install_system_tools() {
     lintian:lintian buildah:buildah adduser:adduser systemd-analyze:systemd dbus-daemon:dbus || status=1
   install_libraries python3-django-redis ruby-activesupport ruby-redis php-cli php-predis php-illuminate-redis \
     php-illuminate-cache php-redis php-symfony-cache php-symfony-semaphore || status=1
+  install_conda rclone rclone=1.73 || status=1
   fetch_valkey_source || status=1
   return $status
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/backupstore"
+	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/backups"
 	"github.com/protocol7/snakes/node/internal/sentinel"
 )
@@ -37,6 +38,11 @@ func (c Config) backupProblems() (problems []string) {
 	return problems
 }
 
+func (c Config) backupRecipients() backupstore.Recipients {
+	recipients, _ := backupstore.ParseRecipients(c.BackupRecipients) // checked by Config.Validate
+	return recipients
+}
+
 // newBackupTracker returns the record of this node's backups, and registers its metrics.
 func (n *Node) newBackupTracker() *backups.Tracker {
 	cfg := backups.TrackerConfig{
@@ -49,6 +55,11 @@ func (n *Node) newBackupTracker() *backups.Tracker {
 	}
 	if n.cfg.BackupTo != "" {
 		cfg.Interval = cmp.Or(n.cfg.BackupInterval, DefaultBackupInterval)
+		cfg.Settings = client.BackupSettings{
+			Destination: backupstore.Canonical(n.cfg.BackupTo),
+			Keep:        cmp.Or(n.cfg.BackupKeep, DefaultBackupKeep),
+			Recipients:  n.cfg.backupRecipients().Fingerprint(),
+		}
 	}
 	tracker := backups.NewTracker(cfg)
 	n.metrics.AddBackups(tracker.Metrics)
@@ -60,27 +71,34 @@ func (n *Node) runBackups(ctx context.Context) {
 	if n.cfg.BackupTo == "" {
 		return
 	}
-	recipients, _ := backupstore.ParseRecipients(n.cfg.BackupRecipients) // checked by Config.Validate
 	scheduler := backups.Scheduler{
 		Tracker:     n.backups,
 		Destination: n.cfg.BackupTo,
-		Recipients:  recipients,
-		Keep:        cmp.Or(n.cfg.BackupKeep, DefaultBackupKeep),
+		Recipients:  n.cfg.backupRecipients(),
+		Keys:        n.store.Len,
 		// A node with a full disk is degraded, but can still take a backup.
 		IsEligible: func() bool { return n.sentinelHealth() != sentinel.Unavailable && n.hasMajority() },
-		Peers:      n.livePeers,
-		View:       n.peers.Members,
+		Peers:      n.backupPeers,
+		View:       n.viewOfLivePeer,
 		Write:      n.api.WriteBackup,
 	}
 	scheduler.Run(ctx)
 }
 
-// livePeers returns the ids of the other live members.
-func (n *Node) livePeers() (ids []string) {
+// backupPeers returns the ids of the other members, including those that are down.
+func (n *Node) backupPeers() (ids []string) {
 	for _, m := range n.membership.Snapshot().Members {
-		if m.Live && m.ID != n.id {
+		if (m.Live || m.Counted && !m.Vacant) && m.ID != n.id {
 			ids = append(ids, m.ID)
 		}
 	}
 	return ids
+}
+
+// viewOfLivePeer requests the view of a member. It fails immediately if the member is down.
+func (n *Node) viewOfLivePeer(ctx context.Context, id string) (client.Members, error) {
+	if m, _ := n.membership.Snapshot().Member(id); !m.Live {
+		return client.Members{}, client.ErrUnreachable
+	}
+	return n.peers.Members(ctx, id)
 }

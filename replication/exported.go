@@ -173,6 +173,8 @@ type (
 	RangeResult = kv.RangeResult
 	// Store durably stores one record per key and the set of dots that this node has seen.
 	Store = kv.Store
+	// Scratch is a temporary file. Closing it removes it.
+	Scratch = kv.Scratch
 	// Outcome is the result of Store.Apply for one record.
 	Outcome = kv.Outcome
 	// LossError is the Err of an Outcome for a record that was not applied because it would have

@@ -25,6 +25,7 @@
 //	nginx, prometheus, tofu           the proxy configuration, the alerts, the OpenTofu backend
 //	prometheus-redis-exporter         INFO as monitoring tools read it
 //	haproxy                           the load balancer configuration
+//	weed (SeaweedFS), rclone          backups to S3
 //	Django, Rails, Laravel, npm       the Sentinel settings in the manual (redis)
 //	Symfony, Laravel, phpredis        scripts on several keys (redis)
 //	valkey-server                     differential tests (redis)

@@ -41,7 +41,7 @@ const (
 // incompleteBackup matches the names of backups that have only some of the keys of the test's shop.
 var incompleteBackup = regexp.MustCompile(`-([2-9]|10)keys\.backup`)
 
-// s3Server is SeaweedFS on loopback, behind a proxy that can hold up an upload. The proxy rejects
+// s3Server is a server on loopback, behind a proxy that can hold up an upload. The proxy rejects
 // incomplete backups, so that the stored files do not depend on whether backups overlap with a flush.
 type s3Server struct {
 	t    *testing.T
@@ -54,7 +54,8 @@ type s3Server struct {
 	held     chan struct{}
 }
 
-func startS3(t *testing.T) *s3Server {
+// startSeaweedFS starts SeaweedFS without a bucket, and returns the address of its S3 server.
+func startSeaweedFS(t *testing.T) string {
 	t.Helper()
 	cluster.NeedPrograms(t, "weed")
 	dir := t.TempDir()
@@ -78,7 +79,10 @@ func startS3(t *testing.T) *s3Server {
 	cmd.Dir = dir
 	cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir}
 	startServer(t, cmd, filepath.Join(dir, "log"))
+	return address
+}
 
+func connectS3(t *testing.T, address string) *s3Server {
 	s := &s3Server{t: t, held: make(chan struct{}, 1)}
 	var err error
 	s.core, err = minio.NewCore(address, &minio.Options{
@@ -86,6 +90,9 @@ func startS3(t *testing.T) *s3Server {
 	})
 	must(t, err)
 	cluster.Await(t, 3*time.Minute, "the S3 server", func() error {
+		if exists, err := s.core.BucketExists(t.Context(), s3Bucket); err == nil && exists {
+			return nil
+		}
 		return s.core.MakeBucket(t.Context(), s3Bucket, minio.MakeBucketOptions{})
 	})
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
@@ -94,7 +101,7 @@ func startS3(t *testing.T) *s3Server {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
-		isUpload := r.URL.Query().Get("partNumber") == "2" && r.Header.Get("X-Amz-Copy-Source") == ""
+		isUpload := r.URL.Query().Get("partNumber") == "2"
 		if isUpload && s.holdNext.CompareAndSwap(true, false) {
 			_, _ = io.Copy(io.Discard, r.Body) // only then does net/http notice a disconnect
 			s.held <- struct{}{}
@@ -111,14 +118,16 @@ func startS3(t *testing.T) *s3Server {
 	return s
 }
 
-// list returns the names of the objects and of the unfinished uploads below a prefix, sorted.
+// list returns the names of the backups and of the unfinished uploads below a prefix, sorted.
 func (s *s3Server) list(prefix string) (objects, uploads []string) {
 	s.t.Helper()
 	for object := range s.core.ListObjectsIter(s.t.Context(), s3Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
 		must(s.t, object.Err)
-		objects = append(objects, strings.TrimPrefix(object.Key, prefix))
+		if !strings.HasSuffix(object.Key, ".json") {
+			objects = append(objects, strings.TrimPrefix(object.Key, prefix))
+		}
 	}
-	found, err := s.core.ListMultipartUploads(s.t.Context(), s3Bucket, prefix, "", "", "", 1000)
+	found, err := s.core.ListMultipartUploads(s.t.Context(), s3Bucket, prefix, "", "", "/", 1000)
 	must(s.t, err)
 	for _, upload := range found.Uploads {
 		uploads = append(uploads, upload.Key)
@@ -161,12 +170,18 @@ func newAgeKey(t *testing.T) (recipient, identityFile string) {
 
 func TestScheduledBackupsToS3SurviveAKillAndRestoreOneDatabase(t *testing.T) {
 	t.Parallel()
-	s3 := startS3(t)
+	t.Run("SeaweedFS", func(t *testing.T) { testScheduledBackups(t, connectS3(t, startSeaweedFS(t))) })
+	t.Run("rclone", func(t *testing.T) {
+		testScheduledBackups(t, connectS3(t, cluster.StartRclone(t, s3Bucket, s3AccessKey, s3SecretKey)))
+	})
+}
+
+func testScheduledBackups(t *testing.T, s3 *s3Server) {
 	recipient, identity := newAgeKey(t)
 	const destination = "s3://" + s3Bucket + "/prod/"
 	foreign := backupstore.Name{Owner: backupstore.OwnerOf("other", "id"), Sequence: 1, Time: time.Now()}.String()
 	_, err := s3.core.PutObject(t.Context(), s3Bucket, "prod/"+foreign, strings.NewReader("x"), 1, "", "",
-		minio.PutObjectOptions{})
+		minio.PutObjectOptions{DisableContentSha256: true})
 	must(t, err)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Env: s3.env, Args: []string{
 		"--keys", "any", "--backup-to", destination, "--backup-interval", "4s", "--backup-keep", "2",
@@ -217,7 +232,8 @@ func TestScheduledBackupsToS3SurviveAKillAndRestoreOneDatabase(t *testing.T) {
 	c.Await(time.Minute, "status and the web UI to show the last backup", func() error {
 		status, _ := s3.snakes(n, "status") // the failed member sets the exit code
 		page := n.Do(http.MethodGet, "/-/ui/", "").Body
-		if !strings.Contains(status, " 11 keys, ") || !strings.Contains(page, "Last backup</dt><dd><time") {
+		if !strings.Contains(status, " 11 keys, ") || !strings.Contains(page, "Last backup</dt><dd><time") ||
+			!strings.Contains(page, "s3://backups/prod") || !strings.Contains(page, ", encrypted") || strings.Contains(status, "could not be removed") {
 			return fmt.Errorf("got the status %s and the page %s", status, page)
 		}
 		return nil
@@ -262,7 +278,7 @@ func TestScheduledBackupsToS3SurviveAKillAndRestoreOneDatabase(t *testing.T) {
 
 	// The backup command writes to S3 too, and restore finds the newest backup below a prefix.
 	s3.awaitOutput(n, "saved as", "backup", "s3://"+s3Bucket+"/manual/")
-	s3.awaitOutput(n, "-11keys.backup\n", "restore", "s3://"+s3Bucket+"/manual/", "--dry-run")
+	s3.awaitOutput(n, "-11keys.backup\n", "restore", "s3://"+s3Bucket+"/manual", "--dry-run")
 }
 
 // keepCounting increments a counter until stop is called, and counts the successful increments. It

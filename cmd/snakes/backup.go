@@ -47,7 +47,7 @@ unless --yes is given.
 			if err != nil {
 				return usageErrorf(cmd, "--recipient %v", err)
 			}
-			target, err := r.createTarget(cmd, args[0], scope.IsAll() && !isLocal, len(recipients) > 0)
+			target, err := r.createTarget(cmd, args[0], scope.IsAll() && !isLocal)
 			if err != nil {
 				return err
 			}
@@ -65,29 +65,34 @@ unless --yes is given.
 }
 
 func (r *remoteCommands) newVerifyCommand() *cobra.Command {
-	var identityFile string
-	var scope backup.Scope
+	var source sourceFlags
 	cmd := &cobra.Command{
 		Use: "verify FILE|-", Short: "Check that a backup file is complete and intact",
 		Long: `Reads a backup from FILE, or from standard input with "-", and prints a summary. Exits with 1 if the
-backup is truncated or corrupt. This command does not contact the cluster.
+backup is truncated or corrupt, or if it is not encrypted although --identity is given. This command
+does not contact the cluster.
 
-FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX/ selects its newest backup.
+FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX selects its newest backup,
+or with --before the newest one from before that time.
 
 The number of keys in each Redis database and top-level prefix goes to standard error. --db and
 --prefix limit that table, and make the command fail if the backup has no such keys. The whole file
 is verified in any case.`,
 		Example:     "  snakes verify monday.backup\n  snakes verify <(gunzip -c monday.backup.gz)",
-		Annotations: localWithFormats,
+		Annotations: localWithStorage,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := r.openBackup(cmd.Context(), args[0], identityFile)
+			in, err := r.openBackup(cmd, args[0], source)
 			if err != nil {
 				return err
 			}
 			defer in.Close()
-			summary, err := r.verifyBackup(cmd.Context(), in, scope)
+			summary, err := r.verifyBackup(cmd.Context(), in, source.scope)
 			if err != nil {
 				return err
+			}
+			if in.hasUnusedIdentity() {
+				return fmt.Errorf("%s is intact but not encrypted, so --identity was not tested; "+
+					"check --backup-recipient on all nodes", in.name)
 			}
 			err = r.printSummary(summary)
 			if !r.wantsJSON() {
@@ -96,15 +101,13 @@ is verified in any case.`,
 			return err
 		},
 	}
-	addScopeFlags(cmd, &scope, "count")
-	addIdentityFlag(cmd, &identityFile)
+	source.addTo(cmd, "count")
 	return cmd
 }
 
 func (r *remoteCommands) newRestoreCommand() *cobra.Command {
 	var options client.RestoreOptions
-	var identityFile string
-	var scope backup.Scope
+	var source sourceFlags
 	cmd := &cobra.Command{
 		Use: "restore FILE|-", Short: "Restore keys from a backup",
 		Long: `Merges a backup from FILE, or from standard input with "-", into the cluster at --server. Missing
@@ -118,7 +121,8 @@ backup, are not changed. --as-new asks for confirmation, unless --yes is given.
 Use --db or --prefix to restore one application and leave all other keys unchanged. --dry-run shows
 what would be written in each Redis database and top-level prefix.
 
-FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX/ selects its newest backup.
+FILE can also be s3://BUCKET/OBJECT. A directory or s3://BUCKET/PREFIX selects its newest backup,
+or with --before the newest one from before that time.
 
 A regular file or S3 object is fully verified before anything is written. Standard input and pipes
 are verified during the restore, so if they are corrupt, the records before the corruption have
@@ -127,18 +131,21 @@ already been restored.
 --timeout is an idle timeout for the transfer (default 30s).`,
 		Example: `  snakes restore monday.backup --dry-run
   snakes restore monday.backup
-  snakes restore monday.backup --db 1 --as-new`,
+  snakes restore s3://my-bucket/snakes --before 2h --db 1 --as-new`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := r.openBackup(cmd.Context(), args[0], identityFile)
+			in, err := r.openBackup(cmd, args[0], source)
 			if err != nil {
 				return err
 			}
 			defer in.Close()
-			options.Keys = client.KeySelection(scope)
+			options.Keys = client.KeySelection(source.scope)
 			name := "the backup"
 			if in.seeker != nil {
-				s, err := r.verifyBackup(cmd.Context(), in, scope)
+				s, err := r.verifyBackup(cmd.Context(), in, source.scope)
 				if err != nil {
+					return err
+				}
+				if err := in.checkHasKeys(s.selectedKeys, options); err != nil {
 					return err
 				}
 				name = fmt.Sprintf("the backup of cluster %s taken at %s",
@@ -154,15 +161,14 @@ already been restored.
 				if err != nil {
 					return err
 				}
-				return r.printRestored(restored)
+				return r.reportRestore(in, restored, options)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false,
 		"count the records that would be restored, without writing them")
 	cmd.Flags().BoolVar(&options.AsNew, "as-new", false, "store the values as new writes, overwriting current values")
-	addScopeFlags(cmd, &scope, "restore")
-	addIdentityFlag(cmd, &identityFile)
+	source.addTo(cmd, "restore")
 	return cmd
 }
 
@@ -191,6 +197,37 @@ func (r *remoteCommands) confirmRestore(
 	return r.confirm(cmd.Context(), warning)
 }
 
+// checkHasKeys returns an error if none of the selected records is a value, unless the user has named
+// a file to merge. Such a merge still applies deletions.
+func (f *backupFile) checkHasKeys(keys uint64, options client.RestoreOptions) error {
+	if keys > 0 || !options.AsNew && !f.isChosen {
+		return nil
+	}
+	selection := ""
+	if scope := backup.Scope(options.Keys); !scope.IsAll() {
+		selection = " of " + scope.String()
+	}
+	return fmt.Errorf("nothing to restore: %s has no keys%s; %s", f.name, selection, chooseAdvice)
+}
+
+// reportRestore prints the result of a restore, with a warning if it suggests the wrong backup.
+func (r *remoteCommands) reportRestore(in *backupFile, restored client.Restored, options client.RestoreOptions) error {
+	if err := in.checkHasKeys(restored.Keys, options); err != nil {
+		return err
+	}
+	err := r.printRestored(restored)
+	if in.hasUnusedIdentity() {
+		fmt.Fprintln(r.stderr, "warning: the backup is not encrypted, so --identity was not used")
+	}
+	switch {
+	case restored.Keys == 0:
+		fmt.Fprintln(r.stderr, "warning: the backup has no keys to restore")
+	case restored.Written == 0 && in.isChosen:
+		fmt.Fprintln(r.stderr, "warning: this backup changes nothing; to go further back,", chooseAdvice)
+	}
+	return err
+}
+
 // printRestored prints the result of a restore, and for a dry run also the result for each group.
 func (r *remoteCommands) printRestored(restored client.Restored) error {
 	err := r.printResult(restored.Body, describeRestored(restored)+"\n")
@@ -211,6 +248,8 @@ type backupSummary struct {
 	// Groups is set by verify and restore.
 	Groups []backupGroup `json:"groups,omitempty"`
 	backup.Trailer
+
+	selectedKeys uint64 // the values in Groups, excluding internal ones
 }
 
 // String returns the summary in one line.
@@ -244,25 +283,14 @@ func (r *remoteCommands) saveBackup(
 		return suggestLocal(explainOldNode(timer.explain(err)))
 	}
 	defer body.Close()
-	encrypted, err := recipients.Encrypt(target)
-	if err != nil {
-		return fmt.Errorf("backup: %w", err)
-	}
 	reader := &transferReader{Reader: body, timer: timer, progress: newProgress(r.stderr, "backup")}
-	header, trailer, err := backup.Verify(io.TeeReader(reader, encrypted))
+	summary, err := target.save(ctx, reader, recipients)
 	reader.progress.clear()
-	if err == nil {
-		err = encrypted.Close()
-	}
 	switch {
 	case errors.Is(err, backup.ErrDamaged):
 		return fmt.Errorf("backup: nothing was saved: %w", timer.explain(err))
 	case err != nil:
 		return fmt.Errorf("backup: %w", timer.explain(err))
-	}
-	summary := backupSummary{Header: header, Trailer: trailer}
-	if err := target.commit(ctx, &summary); err != nil {
-		return fmt.Errorf("backup: %w", err)
 	}
 	if err := r.warnOfMissing(receipt, nil); err != nil {
 		return err
@@ -332,6 +360,10 @@ func (r *remoteCommands) restoreBackup(
 	}
 	restored, err := c.Restore(timer.ctx, body, options)
 	reader.progress.clear()
+	if readErr := file.readErr.Load(); err != nil && readErr != nil { // not a fault of the node
+		return client.Restored{}, fmt.Errorf("restore: cannot read %s: %w\nThe restore is incomplete; repeat it",
+			file.name, *readErr)
+	}
 	if err != nil {
 		return client.Restored{}, explainOldNode(timer.explain(err))
 	}
@@ -343,10 +375,13 @@ func describeRestored(r client.Restored) string {
 	if r.DryRun {
 		verb = "would restore"
 	}
-	records := pluralize(r.Keys+r.Deletions, "record")
+	records := pluralize(r.Written+r.Present+r.Newer+r.Forgotten+r.Skipped, "record")
 	if r.AsNew {
-		return fmt.Sprintf("%s %d of %s as new: %d unchanged, %s skipped", verb, r.Written, records,
-			r.Present, pluralize(r.Skipped, "deletion"))
+		skipped := pluralize(min(r.Skipped, r.Deletions), "deletion")
+		if r.Skipped > r.Deletions {
+			skipped += " and " + pluralize(r.Skipped-r.Deletions, "expired or internal record")
+		}
+		return fmt.Sprintf("%s %d of %s as new: %d unchanged, %s skipped", verb, r.Written, records, r.Present, skipped)
 	}
 	text := fmt.Sprintf("%s %d of %s: %d already present, %d superseded by newer writes",
 		verb, r.Written, records, r.Present, r.Newer)

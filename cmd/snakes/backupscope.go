@@ -82,6 +82,7 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 	}
 	grouper := backup.Grouper{Within: cmp.Or(scope.Prefix, from.Header().Scope.Prefix)}
 	groups := make(map[string]backupGroup)
+	var keys uint64
 	for {
 		record, err := from.Next()
 		switch {
@@ -89,7 +90,7 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 			sorted := slices.SortedFunc(maps.Values(groups), func(a, b backupGroup) int {
 				return strings.Compare(a.Prefix, b.Prefix)
 			})
-			return backupSummary{Header: from.Header(), Groups: sorted, Trailer: from.Trailer()}, nil
+			return backupSummary{Header: from.Header(), Groups: sorted, Trailer: from.Trailer(), selectedKeys: keys}, nil
 		case err != nil:
 			return backupSummary{}, err
 		case !scope.Contains(record.Key):
@@ -103,6 +104,9 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 			group.Deletions++
 		} else {
 			group.Keys++
+		}
+		if !record.Deleted && !replication.IsInternalKey(record.Key) {
+			keys++
 		}
 		groups[prefix] = group
 	}
@@ -166,6 +170,8 @@ func describeGroup(prefix string) string {
 	switch {
 	case prefix == "":
 		return "other keys"
+	case prefix == backup.SettingsGroup:
+		return "settings"
 	case replication.IsInternalKey(prefix):
 		return "conflicting values"
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -9,28 +8,24 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 )
 
 // backupTarget is where a backup is written.
 type backupTarget interface {
-	io.Writer
-	// commit saves what was written. It is called once the backup is complete, and may set the
-	// location in its summary.
-	commit(ctx context.Context, summary *backupSummary) error
-	// discard removes what was written, unless commit has saved it.
+	// save verifies, encrypts and stores the backup in source.
+	save(ctx context.Context, source io.Reader, recipients backupstore.Recipients) (backupSummary, error)
+	// discard releases the target, and removes an incomplete backup.
 	discard()
 }
 
 // createTarget returns the target for the argument of the backup command. isFull is false if the
 // backup may lack keys.
-func (r *remoteCommands) createTarget(
-	cmd *cobra.Command, location string, isFull, isEncrypted bool,
-) (backupTarget, error) {
+func (r *remoteCommands) createTarget(cmd *cobra.Command, location string, isFull bool) (backupTarget, error) {
 	if location == "-" {
 		if isTerminal(r.stdout) {
 			return nil, usageErrorf(cmd,
@@ -39,7 +34,7 @@ func (r *remoteCommands) createTarget(
 		return outputTarget{r.stdout}, nil
 	}
 	ctx := cmd.Context()
-	store, name, err := openStore(location)
+	store, name, err := r.openStore(cmd, location)
 	if err != nil {
 		return nil, err
 	}
@@ -50,16 +45,11 @@ func (r *remoteCommands) createTarget(
 		return nil, usageErrorf(cmd, "a backup with --db, --prefix or -r 1 needs a file name, but %s is a directory",
 			location)
 	}
-	target := &storeTarget{store: store, name: name, isEncrypted: isEncrypted}
-	err = r.confirmReplace(ctx, store, name)
-	if err == nil {
-		target.Upload, err = backupstore.NewUpload(ctx, store, cmp.Or(name, "manual"))
-	}
-	if err != nil {
+	if err := r.confirmReplace(ctx, store, name); err != nil {
 		store.Close()
 		return nil, err
 	}
-	return target, nil
+	return storeTarget{store, name}, nil
 }
 
 // confirmReplace asks for confirmation if store has a file with this name.
@@ -67,8 +57,8 @@ func (r *remoteCommands) confirmReplace(ctx context.Context, store backupstore.S
 	if name == "" || r.yes {
 		return nil
 	}
-	names, err := store.List(ctx, name)
-	if err != nil || !slices.Contains(names, name) {
+	files, err := store.List(ctx, name)
+	if _, exists := files[name]; !exists {
 		return err
 	}
 	return r.confirm(ctx, store.Location(name)+" already exists and will be replaced once the backup is complete.")
@@ -76,35 +66,33 @@ func (r *remoteCommands) confirmReplace(ctx context.Context, store backupstore.S
 
 // storeTarget writes a backup to a directory or to S3.
 type storeTarget struct {
-	*backupstore.Upload
-	store       backupstore.Store
-	name        string // empty if commit generates the name
-	isEncrypted bool
+	store backupstore.Store
+	name  string // empty if save generates the name
 }
 
-// commit implements backupTarget.
-func (t *storeTarget) commit(ctx context.Context, s *backupSummary) error {
-	name := cmp.Or(t.name, backupstore.Name{
-		Owner:       backupstore.OwnerOf(s.Cluster, s.ClusterID),
-		Time:        s.Time,
-		Keys:        s.Keys,
-		IsEncrypted: t.isEncrypted,
-	}.String())
-	s.Location = t.store.Location(name)
-	return t.Publish(ctx, name)
+func (t storeTarget) save(ctx context.Context, source io.Reader, to backupstore.Recipients) (backupSummary, error) {
+	saved, err := backupstore.Save(ctx, t.store, source, backupstore.SaveOptions{File: t.name, Recipients: to})
+	return backupSummary{Location: t.store.Location(saved.File), Header: saved.Header, Trailer: saved.Trailer}, err
 }
 
-// discard implements backupTarget.
-func (t *storeTarget) discard() {
-	t.Discard()
-	t.store.Close()
-}
+func (t storeTarget) discard() { t.store.Close() }
 
 // outputTarget writes a backup to standard output, so discard cannot undo anything.
 type outputTarget struct{ io.Writer }
 
-func (outputTarget) commit(context.Context, *backupSummary) error { return nil }
-func (outputTarget) discard()                                     {}
+func (t outputTarget) save(_ context.Context, source io.Reader, to backupstore.Recipients) (backupSummary, error) {
+	encrypted, err := to.Encrypt(t)
+	if err != nil {
+		return backupSummary{}, err
+	}
+	header, trailer, err := backup.Verify(io.TeeReader(source, encrypted))
+	if err != nil {
+		return backupSummary{}, err
+	}
+	return backupSummary{Header: header, Trailer: trailer}, encrypted.Close()
+}
+
+func (outputTarget) discard() {}
 
 // fileTarget writes a backup to a temporary file, which only its owner can read. commit renames it.
 type fileTarget struct {
@@ -136,9 +124,17 @@ func (r *remoteCommands) createFileTarget(ctx context.Context, path string) (bac
 	return &fileTarget{file, path}, nil
 }
 
-// commit implements backupTarget. It syncs the data before the rename, and the directory after it,
+func (f *fileTarget) save(ctx context.Context, source io.Reader, to backupstore.Recipients) (backupSummary, error) {
+	summary, err := outputTarget{f}.save(ctx, source, to)
+	if err != nil {
+		return summary, err
+	}
+	return summary, f.commit()
+}
+
+// commit syncs the data before the rename, and the directory after it,
 // so that a power cut leaves either the old file or the whole backup.
-func (f *fileTarget) commit(context.Context, *backupSummary) error {
+func (f *fileTarget) commit() error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}

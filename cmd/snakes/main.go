@@ -91,7 +91,7 @@ func (p program) newRootCommand() (*cobra.Command, *remoteCommands) {
 		remote.newConflictsCommand(), remote.newInspectCommand(),
 		remote.newStatusCommand(), remote.newHealthyCommand(), remote.newMembersCommand(), remote.newEventsCommand(),
 		remote.newTopCommand(), remote.newBenchCommand(), remote.newCheckCommand(),
-		remote.newBackupCommand(), remote.newVerifyCommand(), remote.newRestoreCommand(),
+		remote.newBackupCommand(), remote.newBackupsCommand(), remote.newVerifyCommand(), remote.newRestoreCommand(),
 		remote.newImportCommand(), remote.newExportCommand(),
 		remote.newDrainCommand(), remote.newUndrainCommand(), remote.newLeaveCommand(), remote.newForgetCommand(),
 		remote.newRecoverCommand(),
@@ -219,11 +219,12 @@ func isA[E error](err error) bool {
 	return ok
 }
 
-// local is the annotation of commands that send no requests. Its value names the one client flag
+// local is the annotation of commands that send no requests. Its value names the client flags
 // that the command still accepts, if any.
 const local = "local"
 
 var (
 	localCommand     = map[string]string{local: ""}
 	localWithFormats = map[string]string{local: "output"}
+	localWithStorage = map[string]string{local: "output cacert timeout"}
 )

@@ -64,7 +64,7 @@ func (r *remoteCommands) addFlags(f *pflag.FlagSet) {
 func rejectClientFlags(cmd *cobra.Command, used string) (err error) {
 	// Visit would miss the flags that were set through cobra's merged flag set.
 	cmd.Root().PersistentFlags().VisitAll(func(flag *pflag.Flag) {
-		if flag.Changed && flag.Name != used {
+		if flag.Changed && !slices.Contains(strings.Fields(used), flag.Name) {
 			err = usageErrorf(cmd, "--%s only applies to commands that send requests to a node", flag.Name)
 		}
 	})

@@ -1,4 +1,5 @@
-# A minimal image that contains only the snakes binary. Build it from the repository root:
+# A minimal image that contains only the snakes binary, which includes the public CA certificates.
+# Build it from the repository root:
 #
 #   go run ./deploy/release -only linux/amd64
 #   docker build -f deploy/container/Dockerfile -t snakes .

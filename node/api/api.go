@@ -39,6 +39,7 @@ type eventLog interface {
 
 // backupTracker records the results of backups. Package backups implements it.
 type backupTracker interface {
+	RecordRestore()
 	RecordSuccess(started time.Time, info client.BackupInfo, fields ...any)
 	RecordFailure(isScheduled bool, err error, fields ...any)
 }

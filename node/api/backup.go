@@ -50,6 +50,7 @@ func (a *API) getBackup(w *web.Response, r *http.Request, args arguments) error 
 		}
 		return err
 	}
+	defer from.Close()
 	if !scope.IsAll() {
 		from.Restrict(scope.Prefix, scope.Contains)
 	}
@@ -117,6 +118,7 @@ func (a *API) WriteBackup(ctx context.Context, w io.Writer) error {
 	header := a.newBackupHeader(time.Now())
 	from, _, err := a.Coordinator.Backup(ctx)
 	if err == nil {
+		defer from.Close()
 		_, err = a.writeBackup(ctx, w, header, from)
 	}
 	return err
@@ -155,6 +157,11 @@ func (a *API) startBackup(
 func (a *API) writeBackup(
 	ctx context.Context, to io.Writer, header backup.Header, from *replication.Backup,
 ) (backup.Trailer, error) {
+	keys, err := from.CountKeys()
+	if err != nil {
+		return backup.Trailer{}, err
+	}
+	header.Snapshot = backup.Snapshot{Taken: true, Keys: keys}
 	buffered := bufio.NewWriterSize(to, writeBufferSize)
 	out, err := backup.NewWriter(buffered, header, from.Seen())
 	if err != nil {
@@ -229,6 +236,9 @@ func (a *API) restoreBackup(w *web.Response, r *http.Request, args arguments) er
 	message := "backup restored"
 	if options.DryRun {
 		message = "dry run of a restore finished; nothing was written"
+	}
+	if a.Backups != nil && !options.DryRun && counts.Written > 0 {
+		a.Backups.RecordRestore()
 	}
 	a.EventLog.Info(message, requestlog.AppendTokenName(fields, w.Grant)...)
 	return w.Send(http.StatusOK, "application/json", web.EncodeLine(client.Restored{

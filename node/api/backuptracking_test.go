@@ -23,6 +23,8 @@ func (r recordedBackups) RecordSuccess(_ time.Time, info client.BackupInfo, _ ..
 
 func (r recordedBackups) RecordFailure(bool, error, ...any) { r <- "failed" }
 
+func (r recordedBackups) RecordRestore() { r <- "restored" }
+
 func (r recordedBackups) want(t *testing.T, want string) {
 	t.Helper()
 	select {

@@ -72,9 +72,19 @@ type Header struct {
 	// Incomplete is set if the node wrote the backup without consulting the other members. The
 	// backup may then lack writes that were acknowledged before Time.
 	Incomplete bool `json:"possibly_incomplete,omitempty"`
+	// Snapshot is zero in the backups of releases before 1.4.0.
+	Snapshot Snapshot `json:"snapshot,omitzero"`
 	// Format is the format of a backup that was read. It is 2, or 0 for a backup from the format 1
 	// preview. Writers ignore it.
 	Format int `json:"-"`
+}
+
+// Snapshot describes the point-in-time view of a node's data from which a backup was read.
+type Snapshot struct {
+	// Taken reports whether there was such a view.
+	Taken bool `json:"taken"`
+	// Keys announces [Trailer].Keys. The two can differ by writes that were in flight at the start.
+	Keys uint64 `json:"keys"`
 }
 
 // Trailer describes the content of a backup.

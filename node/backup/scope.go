@@ -79,6 +79,15 @@ func (s Scope) String() string {
 	return "prefix " + rest + " in database " + database
 }
 
+// DatabaseOf returns the number of the Redis database that contains key. ok is false for an internal
+// key.
+func DatabaseOf(key string) (number int, ok bool) {
+	if database := databaseOf(key); database != "" {
+		number, _ = strconv.Atoi(database) // checked by databaseOf
+	}
+	return number, !replication.IsInternalKey(key)
+}
+
 // databaseOf returns the number of the Redis database that contains key, or "" for database 0.
 func databaseOf(key string) string {
 	if first, _, found := strings.Cut(key, "/"); found && isDatabase(first) {
@@ -95,6 +104,9 @@ func isDatabase(text string) bool {
 	number, err := strconv.Atoi(text)
 	return err == nil && number <= maxDatabase
 }
+
+// SettingsGroup is the group of the settings that are stored in the cluster.
+const SettingsGroup = replication.InternalPrefix + "config/"
 
 // Grouper assigns keys to the groups by which backups and restores are summarized. The zero value
 // is ready to use. It is not safe for concurrent use.
@@ -114,6 +126,8 @@ func (g *Grouper) GroupOf(key string) string {
 	switch {
 	case len(prefix) <= len(g.Within):
 		return g.Within
+	case strings.HasPrefix(key, SettingsGroup):
+		return SettingsGroup
 	case databaseOf(key) != "", replication.IsInternalKey(key), prefix == g.last:
 		return prefix
 	case g.prefixes == maxPrefixGroups:

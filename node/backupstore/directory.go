@@ -16,14 +16,29 @@ import (
 type directory string
 
 // List implements Store.
-func (d directory) List(_ context.Context, prefix string) (names []string, err error) {
+func (d directory) List(_ context.Context, prefix string) (map[string]int64, error) {
 	entries, err := os.ReadDir(string(d))
+	files := make(map[string]int64)
 	for _, entry := range entries {
-		if entry.Type().IsRegular() && strings.HasPrefix(entry.Name(), prefix) {
-			names = append(names, entry.Name())
+		if !entry.Type().IsRegular() || !strings.HasPrefix(entry.Name(), prefix) {
+			continue
+		}
+		switch info, err := entry.Info(); {
+		case err == nil:
+			files[entry.Name()] = info.Size()
+		case !errors.Is(err, fs.ErrNotExist):
+			return nil, err
 		}
 	}
-	return names, err
+	return files, err
+}
+
+func (d directory) size(_ context.Context, name string) (int64, error) {
+	info, err := os.Stat(d.Location(name))
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
 }
 
 // Open implements Store.
@@ -46,26 +61,11 @@ func (d directory) Location(name string) string { return filepath.Join(string(d)
 func (directory) Close() {}
 
 func (d directory) create(_ context.Context, name string) (fileWriter, error) {
-	file, err := os.OpenFile(d.Location(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := os.OpenFile(d.Location(partialName(name)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	return localFile{file}, nil
-}
-
-// rename syncs the directory, so that the new name is durable before older backups are removed.
-func (d directory) rename(_ context.Context, from, to string) error {
-	if err := os.Rename(d.Location(from), d.Location(to)); err != nil {
-		return err
-	}
-	if runtime.GOOS == "windows" {
-		return nil // Windows cannot sync directories
-	}
-	dir, err := os.Open(string(d))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return localFile{file, d.Location(name)}, nil
 }
 
 func (d directory) remove(_ context.Context, name string) error {
@@ -78,10 +78,31 @@ func (d directory) remove(_ context.Context, name string) error {
 // abortUploads has nothing to do, because List returns unfinished files too.
 func (directory) abortUploads(context.Context, string, func(string) bool) error { return nil }
 
-type localFile struct{ *os.File }
+// localFile is a file with a temporary name, which commit renames to path.
+type localFile struct {
+	*os.File
+	path string
+}
 
-func (f localFile) finish() error { return errors.Join(f.Sync(), f.Close()) }
+// commit syncs the directory, so that the new name is durable before older backups are removed.
+func (f localFile) commit() error {
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), f.path); err != nil {
+		return err
+	}
+	if runtime.GOOS == "windows" {
+		return nil // Windows cannot sync directories
+	}
+	dir, err := os.Open(filepath.Dir(f.path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
 
-func (f localFile) abort(context.Context) {
-	_ = f.Close() // fails after finish
+func (f localFile) abort() {
+	_ = f.Close() // both calls fail after commit
+	_ = os.Remove(f.Name())
 }

@@ -6,26 +6,29 @@
 //
 // # Publication
 //
-// An [Upload] writes to a name that ends in ".partial". [Upload.Publish] reads the stored bytes back,
-// compares them with the bytes written, and then renames them. In S3, renaming is a server-side copy
-// followed by a delete. Memory use does not depend on the size of the backup.
+// [Save] writes a file that is invisible until it is complete: an S3 upload, or a local file whose
+// name ends in ".partial". It then stores the manifest, commits the file, reads it back, and removes
+// it if it differs. Memory use does not depend on the size of the backup.
 //
-// # Names
+// # Names and manifests
 //
-// A [Name] holds everything that retention needs, so retention only has to list the destination, and
-// works without the private key of encrypted backups.
+// The [Name] and the [Manifest] hold everything that retention needs, so it works without the private
+// key of encrypted backups. The manifest of NAME is the file .NAME.json. A restore does not need it.
 //
 // # Invariants
 //
-//   - A final name never refers to an incomplete backup, wherever the writer is killed.
+//   - A manifest is stored before its backup and removed after it, so a file that the storage has
+//     truncated is recognized wherever the writer is killed.
+//   - Only a backup that has the size in its manifest displaces older backups.
 //   - [Prune] removes only the scheduled backups and partial uploads of one cluster.
 //   - Retention orders backups by sequence number, and uses no clock.
 //   - For every backup that was ever published, the store has that backup or a later one with more
-//     than half as many keys, however gradually keys are lost. Later publications cannot make a
-//     removal violate that, so it is safe to act on an old listing, for example after a pause.
+//     than half as many keys, however gradually keys are lost. The same holds for each database.
+//     Later publications cannot make a removal violate that, so it is safe to act on an old listing,
+//     for example after a pause.
 //
 // # Credentials
 //
 // S3 credentials come from the AWS environment variables, or else from the AWS credential files.
-// The instance metadata service is never contacted.
+// The instance metadata service is contacted only if the URL has credentials=role.
 package backupstore

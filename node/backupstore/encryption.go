@@ -2,17 +2,32 @@ package backupstore
 
 import (
 	"bufio"
+	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
+	"filippo.io/age/armor"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/textfile"
 )
 
-// ageMagic is the start of every file in the binary age format.
-const ageMagic = "age-encryption.org/"
+const (
+	// ageMagic is the start of every file in the binary age format.
+	ageMagic = "age-encryption.org/"
+	// byteOrderMark is what some editors put at the start of a file in UTF-8.
+	byteOrderMark = "\uFEFF"
+	// peekSize is enough to find the armor header after some blank lines.
+	peekSize = 128
+	// maxIdentityFile is the maximum size of a file with private keys.
+	maxIdentityFile = 1 << 20
+)
 
 // ErrEncrypted is returned by [Identities.Decrypt] for an encrypted backup if there is no identity.
 var ErrEncrypted = errors.New("the backup is encrypted; pass the file with its private key as --identity FILE")
@@ -39,6 +54,19 @@ func ParseRecipients(lists []string) (Recipients, error) {
 	return recipients, nil
 }
 
+// Fingerprint returns a short hash of the set of keys. It is empty if there are none.
+func (r Recipients) Fingerprint() string {
+	if len(r) == 0 {
+		return ""
+	}
+	var keys []string
+	for _, recipient := range r {
+		keys = append(keys, fmt.Sprint(recipient))
+	}
+	slices.Sort(keys)
+	return fmt.Sprintf("%.6x", sha256.Sum256([]byte(strings.Join(slices.Compact(keys), ","))))
+}
+
 // Encrypt returns a writer that encrypts to w, or passes data through if r is empty. The caller must
 // close it to complete the output. That does not close w.
 func (r Recipients) Encrypt(w io.Writer) (io.WriteCloser, error) {
@@ -56,38 +84,114 @@ func (plainWriter) Close() error { return nil }
 // Identities are the private keys that decrypt backups.
 type Identities []age.Identity
 
-// ReadIdentities reads a file that age-keygen has written. An empty path yields no identities.
-func ReadIdentities(path string) (Identities, error) {
-	if path == "" {
-		return nil, nil
+// ReadIdentities reads files that age-keygen has written, and that editors may have saved since.
+func ReadIdentities(paths []string) (all Identities, err error) {
+	for _, path := range paths {
+		identities, err := readIdentityFile(path)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, identities...)
+	}
+	return all, nil
+}
+
+func readIdentityFile(path string) (Identities, error) {
+	if strings.HasPrefix(path, "AGE-SECRET-KEY-") {
+		return nil, errors.New("pass the name of a file with the private key, not the key itself")
 	}
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	identities, err := age.ParseIdentities(file)
+	text, err := io.ReadAll(io.LimitReader(file, maxIdentityFile+1))
 	if err != nil {
-		return nil, fmt.Errorf("%s is not an age identity file with a line that starts with AGE-SECRET-KEY-", path)
+		return nil, err
+	}
+	if len(text) > maxIdentityFile {
+		return nil, fmt.Errorf("%s is not an age identity file: it is larger than 1 MiB", path)
+	}
+	identities, err := parseIdentities(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not an age identity file: %w", path, err)
 	}
 	return identities, nil
 }
 
-// Decrypt returns the plaintext of r, or the content of r if it is not encrypted.
-func (i Identities) Decrypt(r io.Reader) (io.Reader, error) {
-	buffered := bufio.NewReader(r)
-	magic, err := buffered.Peek(len(ageMagic))
+// parseIdentities parses the content of an identity file. Its errors do not quote the content.
+func parseIdentities(text []byte) (all Identities, err error) {
+	for number, line := range textfile.Lines(text) {
+		switch {
+		case bytes.HasPrefix(line, []byte(ageMagic)), string(line) == armor.Header:
+			return nil, errors.New("it is encrypted; pass a key that has a passphrase as <(age --decrypt FILE)")
+		case line[0] == '#', bytes.HasPrefix(line, []byte("Public key: ")): // age-keygen prints the latter
+			continue
+		}
+		identities, err := age.ParseIdentities(strings.NewReader(textfile.Unquote(string(line))))
+		if err != nil {
+			return nil, fmt.Errorf("line %d is not a valid private key, which starts with AGE-SECRET-KEY-", number)
+		}
+		all = append(all, identities...)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("no line starts with AGE-SECRET-KEY-")
+	}
+	return all, nil
+}
+
+// Decrypt returns the plaintext of r, which may be armored, or the content of r if it is not
+// encrypted. The error for invalid ciphertext matches backup.ErrDamaged, both here and from Read.
+func (i Identities) Decrypt(r io.Reader) (plaintext io.Reader, isEncrypted bool, err error) {
+	var readErr error // a failure of r says nothing about the backup
+	buffered := bufio.NewReader(errorMapper{r, func(err error) error {
+		readErr = err
+		return err
+	}})
+	explain := func(err error) error {
+		if readErr != nil {
+			return readErr
+		}
+		if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
+			return fmt.Errorf("decrypt the backup: %w", err)
+		}
+		return fmt.Errorf("%w: %v", backup.ErrDamaged, err)
+	}
+	start, err := buffered.Peek(peekSize)
+	text := bytes.TrimLeft(start, byteOrderMark+" \t\r\n")
+	var ciphertext io.Reader = buffered
 	switch {
 	case err != nil && err != io.EOF:
-		return nil, err
-	case string(magic) != ageMagic:
-		return buffered, nil
-	case len(i) == 0:
-		return nil, ErrEncrypted
+		return nil, false, err
+	case bytes.HasPrefix(text, []byte(armor.Header)):
+		_, _ = buffered.Discard(len(start) - len(text)) // cannot fail, because the bytes are buffered
+		ciphertext = armor.NewReader(buffered)
+	case bytes.HasPrefix(textfile.ToUTF8(start), []byte(armor.Header)):
+		return nil, true, errors.New("the armored backup is in UTF-16; convert it to UTF-8")
+	case !bytes.HasPrefix(start, []byte(ageMagic)):
+		return buffered, false, nil
 	}
-	plaintext, err := age.Decrypt(buffered, i...)
+	if len(i) == 0 {
+		return nil, true, ErrEncrypted
+	}
+	plaintext, err = age.Decrypt(ciphertext, i...)
 	if err != nil {
-		return nil, fmt.Errorf("decrypt the backup: %w", err)
+		return nil, true, explain(err)
 	}
-	return plaintext, nil
+	return errorMapper{plaintext, explain}, true, nil
+}
+
+// errorMapper passes the errors of a reader, other than io.EOF, through a function.
+type errorMapper struct {
+	reader   io.Reader
+	mapError func(error) error
+}
+
+// Read implements io.Reader.
+func (m errorMapper) Read(p []byte) (int, error) {
+	n, err := m.reader.Read(p)
+	if err != nil && err != io.EOF {
+		err = m.mapError(err)
+	}
+	return n, err
 }

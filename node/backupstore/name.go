@@ -1,10 +1,12 @@
 package backupstore
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -31,12 +33,14 @@ type Name struct {
 	// backup, which retention ignores.
 	Sequence uint64
 	// Time is the start of the backup, in whole seconds.
-	Time        time.Time
-	Keys        uint64
+	Time time.Time
+	Keys uint64
+	// IsUncounted omits Keys. Nodes before release 1.4.0 do not announce the number in the header.
+	IsUncounted bool
 	IsEncrypted bool
 }
 
-// Stem returns the start of the name, which is known before the backup is taken.
+// Stem returns the start of the name, which its partial files share.
 func (n Name) Stem() string {
 	if n.Sequence == 0 {
 		return string(n.Owner) + "-manual"
@@ -46,7 +50,11 @@ func (n Name) Stem() string {
 
 // String returns the file name.
 func (n Name) String() string {
-	name := fmt.Sprintf("%s-%s-%dkeys.backup", n.Stem(), n.Time.UTC().Format(timeLayout), n.Keys)
+	name := n.Stem() + "-" + n.Time.UTC().Format(timeLayout)
+	if !n.IsUncounted {
+		name += fmt.Sprintf("-%dkeys", n.Keys)
+	}
+	name += ".backup"
 	if n.IsEncrypted {
 		name += ".age"
 	}
@@ -56,7 +64,8 @@ func (n Name) String() string {
 const stemPattern = `^([a-z0-9-]*-[0-9a-f]{12})-(\d{6,18}|manual)-`
 
 var (
-	namePattern    = regexp.MustCompile(stemPattern + `(\d{8}T\d{6}Z)-(\d{1,18})keys\.backup(\.age)?$`)
+	stemPrefix     = regexp.MustCompile(stemPattern)
+	namePattern    = regexp.MustCompile(stemPattern + `(\d{8}T\d{6}Z)(?:-(\d{1,18})keys)?\.backup(\.age)?$`)
 	partialPattern = regexp.MustCompile(stemPattern + `[A-Z2-7]{12}\.partial$`)
 )
 
@@ -70,6 +79,7 @@ func ParseName(text string) (name Name, ok bool) {
 	name = parseStem(match)
 	name.Time, _ = time.Parse(timeLayout, match[3])
 	name.Keys, _ = strconv.ParseUint(match[4], 10, 64)
+	name.IsUncounted = match[4] == ""
 	name.IsEncrypted = match[5] != ""
 	return name, name.String() == text
 }
@@ -78,4 +88,9 @@ func ParseName(text string) (name Name, ok bool) {
 func parseStem(match []string) Name {
 	sequence, _ := strconv.ParseUint(match[2], 10, 64) // 0 for "manual"
 	return Name{Owner: Owner(match[1]), Sequence: sequence}
+}
+
+// partialName returns a unique temporary name for a backup or its manifest.
+func partialName(file string) string {
+	return stemPrefix.FindString(strings.TrimPrefix(file, manifestPrefix)) + rand.Text()[:12] + ".partial"
 }

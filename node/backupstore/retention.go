@@ -3,7 +3,6 @@ package backupstore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/bits"
@@ -11,124 +10,137 @@ import (
 	"strings"
 )
 
-// scheduled returns the scheduled backups of owner among files, newest first.
-func scheduled(files []string, owner Owner) (names []Name) {
-	for _, file := range files {
-		if name, ok := ParseName(file); ok && name.Owner == owner && name.Sequence > 0 {
-			names = append(names, name)
-		}
-	}
-	slices.SortFunc(names, func(a, b Name) int {
-		return cmp.Or(cmp.Compare(b.Sequence, a.Sequence), cmp.Compare(b.String(), a.String()))
-	})
-	return names
-}
+// allDatabases stands for the whole cluster among the numbers of databases.
+const allDatabases = -1
 
 // NextSequence returns the sequence number for the next scheduled backup of owner.
 func NextSequence(ctx context.Context, store Store, owner Owner) (uint64, error) {
 	files, err := store.List(ctx, string(owner))
-	if err != nil {
-		return 0, err
+	var last uint64
+	for file := range files {
+		if name, ok := ParseName(file); ok && name.Owner == owner {
+			last = max(last, name.Sequence)
+		}
 	}
-	if names := scheduled(files, owner); len(names) > 0 {
-		return names[0].Sequence + 1, nil
-	}
-	return 1, nil
+	return last + 1, err
 }
 
-// selectExpired divides the backups that follow the first keep into expired and protected ones.
-// names must be sorted newest first.
-//
-// A backup is protected if it has more keys than every later one, and one of these rules applies:
-//
-//   - It has more than twice the keys of the newest backup. This keeps the last complete backup from
-//     before a flush, even if other backups ran during the flush or new keys were written after it.
-//   - No later backup reaches the same power of two. A slow loss escapes the first rule, because
-//     each backup resembles its successors. Fixed thresholds keep such small steps from adding up.
-func selectExpired(names []Name, keep int) (expired, protected []Name) {
-	var mostKeys uint64 // among the later backups
-	for i, name := range names {
-		isBeforeLoss := name.Keys > mostKeys && name.Keys > 2*names[0].Keys
-		isLastOfItsSize := bits.Len64(name.Keys) > bits.Len64(mostKeys)
+// selectExpired divides the backups that follow the first keep regular ones into expired and
+// protected ones. entries must be sorted newest first. Only complete backups displace older ones.
+func selectExpired(entries []Entry, keep int) (expired, protected []Name) {
+	var newest map[int]uint64
+	most := make(map[int]uint64) // among the later backups
+	kept := 0
+	for _, entry := range entries {
+		counts := map[int]uint64{allDatabases: entry.Keys}
+		maps.Copy(counts, entry.Manifest.Databases)
 		switch {
-		case i < max(keep, 1):
-		case isBeforeLoss, isLastOfItsSize:
-			protected = append(protected, name)
+		case kept < max(keep, 1):
+		case precedesLoss(counts, most, newest):
+			protected = append(protected, entry.Name)
 		default:
-			expired = append(expired, name)
+			expired = append(expired, entry.Name)
 		}
-		mostKeys = max(mostKeys, name.Keys)
+		if entry.State != Complete {
+			continue
+		}
+		if !entry.Manifest.IsExtra {
+			kept++
+		}
+		if newest == nil {
+			newest = counts
+		}
+		for database, keys := range counts {
+			most[database] = max(most[database], keys)
+		}
 	}
 	return expired, protected
 }
 
+// precedesLoss reports whether a backup has more keys than every later one, in total or in one
+// database, and one of these rules applies to that number:
+//
+//   - It is more than twice that of the newest backup. This keeps the last complete backup from
+//     before a flush, even if other backups ran during the flush or new keys were written after it.
+//   - No later backup reaches the same power of two. A slow loss escapes the first rule, because
+//     each backup resembles its successors. Fixed thresholds keep such small steps from adding up.
+func precedesLoss(counts, mostLater, newest map[int]uint64) bool {
+	for database, keys := range counts {
+		most := mostLater[database]
+		if keys > most && (keys > 2*newest[database] || bits.Len64(keys) > bits.Len64(most)) {
+			return true
+		}
+	}
+	return false
+}
+
 // Prune applies retention after the scheduled backup published was taken. It keeps the newest keep
 // backups of the same owner, and the older ones that it returns, which may be from before a loss of
-// keys. It also removes the partial uploads that published has superseded.
+// keys. It also removes the remains of the uploads that published has superseded.
+//
+// Prune continues after a failed removal and returns the first error. A truncated backup that has
+// not expired is an error too.
 func Prune(ctx context.Context, store Store, published Name, keep int) (protected []Name, err error) {
-	files, err := store.List(ctx, string(published.Owner))
+	files := make(map[string]int64)
+	for _, prefix := range []string{"", manifestPrefix} {
+		found, err := store.List(ctx, prefix+string(published.Owner))
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(files, found)
+	}
+	maps.DeleteFunc(files, func(file string, _ int64) bool { return sequenceOf(file, published.Owner) == 0 })
+	entries, err := readCatalog(ctx, store, files)
 	if err != nil {
 		return nil, err
 	}
-	expired, protected := selectExpired(scheduled(files, published.Owner), keep)
+	expired, protected := selectExpired(entries, keep)
 	var errs []error
-	for _, name := range slices.Backward(expired) {
-		errs = append(errs, store.remove(ctx, name.String()))
+	for _, entry := range slices.Backward(entries) {
+		file := entry.String()
+		if slices.Contains(expired, entry.Name) {
+			err := store.remove(ctx, file)
+			if err == nil {
+				continue
+			}
+			errs = append(errs, err)
+		} else if entry.State == Truncated {
+			errs = append(errs, fmt.Errorf("%s has %d bytes instead of %d; check the storage and remove the file",
+				store.Location(file), entry.Size, entry.Manifest.Size))
+		}
+		delete(files, manifestName(file)) // it stays with its backup
 	}
+	return protected, cmp.Or(append(errs, removeRemains(ctx, store, published, files))...)
+}
+
+// removeRemains removes the manifests and partial files among files, and all unfinished uploads, if
+// published has superseded them.
+func removeRemains(ctx context.Context, store Store, published Name, files map[string]int64) error {
 	// An upload with a higher sequence number is in progress on another node if this one was paused.
 	isSuperseded := func(file string) bool {
-		var name Name
-		if match := partialPattern.FindStringSubmatch(file); match != nil {
-			name = parseStem(match)
-		} else {
-			name, _ = ParseName(file) // an unfinished server-side copy
-		}
-		return name.Owner == published.Owner && 0 < name.Sequence && name.Sequence <= published.Sequence
+		sequence := sequenceOf(file, published.Owner)
+		return 0 < sequence && sequence <= published.Sequence
 	}
-	for _, file := range files {
-		if strings.HasSuffix(file, partialSuffix) && isSuperseded(file) {
+	var errs []error
+	for file := range files {
+		if _, isBackup := ParseName(file); !isBackup && isSuperseded(file) {
 			errs = append(errs, store.remove(ctx, file))
 		}
 	}
-	errs = append(errs, store.abortUploads(ctx, string(published.Owner), isSuperseded))
-	return protected, cmp.Or(errs...)
+	return cmp.Or(append(errs, store.abortUploads(ctx, string(published.Owner), isSuperseded))...)
 }
 
-// Newest returns the name of the newest backup in store. It fails if the store has backups of
-// several clusters, because after a disaster the newest one belongs to the empty new cluster.
-func Newest(ctx context.Context, store Store) (string, error) {
-	files, err := store.List(ctx, "")
-	if err != nil {
-		return "", err
+// sequenceOf returns the sequence number of a scheduled backup of owner, of its manifest or of its
+// partial file. It returns 0 for all other files.
+func sequenceOf(file string, owner Owner) uint64 {
+	name, ok := ParseName(strings.TrimSuffix(strings.TrimPrefix(file, manifestPrefix), ".json"))
+	ok = ok && (file == name.String() || file == manifestName(name.String()))
+	if match := partialPattern.FindStringSubmatch(file); match != nil {
+		name = parseStem(match)
+		ok = true
 	}
-	newest := make(map[Owner]Name)
-	for _, file := range files {
-		name, ok := ParseName(file)
-		if !ok {
-			continue
-		}
-		if _, found := newest[name.Owner]; !found {
-			newest[name.Owner] = name
-			if names := scheduled(files, name.Owner); len(names) > 0 {
-				newest[name.Owner] = names[0]
-			}
-		}
-		// Only the time relates a manual backup to the others.
-		if name.Sequence == 0 && name.Time.After(newest[name.Owner].Time) {
-			newest[name.Owner] = name
-		}
+	if !ok || name.Owner != owner {
+		return 0
 	}
-	owners := slices.Sorted(maps.Keys(newest))
-	switch len(owners) {
-	case 0:
-		return "", fmt.Errorf("%s is a directory without backups that snakes has named; specify a file",
-			store.Location(""))
-	case 1:
-		return newest[owners[0]].String(), nil
-	}
-	text := store.Location("") + " has backups of several clusters; specify a file. The newest of each cluster are:"
-	for _, owner := range owners {
-		text += "\n  " + store.Location(newest[owner].String())
-	}
-	return "", errors.New(text)
+	return name.Sequence
 }

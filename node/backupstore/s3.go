@@ -1,24 +1,16 @@
 package backupstore
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
+	"crypto/x509"
+	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-)
-
-const (
-	// partSize is the size of the parts of a multipart upload, and of the only buffer that it needs.
-	partSize = 8 << 20
-	// maxParts is the limit of S3.
-	maxParts = 10_000
 )
 
 // bucket is a Store in S3-compatible storage. The key of its location is the prefix of its objects.
@@ -28,23 +20,32 @@ type bucket struct {
 	transport *http.Transport
 }
 
+// below returns the store for a prefix in the same bucket.
+func (b bucket) below(prefix string) *bucket {
+	b.key = prefix
+	if prefix != "" && !strings.HasSuffix(prefix, "/") {
+		b.key += "/"
+	}
+	return &b
+}
+
 // List implements Store.
-func (b *bucket) List(ctx context.Context, prefix string) (names []string, err error) {
+func (b *bucket) List(ctx context.Context, prefix string) (map[string]int64, error) {
+	files := make(map[string]int64)
 	for object := range b.core.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.key + prefix}) {
 		if object.Err != nil {
 			return nil, b.wrap("list", "", object.Err)
 		}
 		if name := strings.TrimPrefix(object.Key, b.key); name != "" && !strings.Contains(name, "/") {
-			names = append(names, name)
+			files[name] = object.Size
 		}
 	}
-	return names, ctx.Err() // the iteration ends without an error if ctx is done
+	return files, ctx.Err() // the iteration ends without an error if ctx is done
 }
 
-// Open implements Store.
-func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	body, info, _, err := b.core.GetObject(ctx, b.bucket, b.key+name, minio.GetObjectOptions{})
-	return body, max(info.Size, 0), b.wrap("read", name, err)
+func (b *bucket) size(ctx context.Context, name string) (int64, error) {
+	info, err := b.core.StatObject(ctx, b.bucket, b.key+name, minio.StatObjectOptions{})
+	return info.Size, b.wrap("look up", name, err)
 }
 
 // Location implements Store.
@@ -60,37 +61,50 @@ func (b *bucket) wrap(operation, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s %s: %w", operation, b.Location(name), err)
+	text := fmt.Sprintf("%s %s: %v", operation, b.Location(name), err)
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		text += "; to trust the storage service, set AWS_CA_BUNDLE to a file with its CA certificate"
+	}
+	return &s3Error{text: text, status: minio.ToErrorResponse(err).StatusCode}
 }
 
-func (b *bucket) create(ctx context.Context, name string) (fileWriter, error) {
-	id, err := b.core.NewMultipartUpload(ctx, b.bucket, b.key+name, minio.PutObjectOptions{})
-	if err != nil {
-		return nil, b.wrap("create", name, err)
-	}
-	return &multipartWriter{ctx: ctx, store: b, name: name, id: id, buffer: make([]byte, 0, partSize)}, nil
+// s3Error is a failed request to the storage service. It does not wrap its cause, which callers
+// would take for a failure of a node or, if it is io.EOF, for the end of a backup.
+type s3Error struct {
+	text   string
+	status int // 0 if there was no response
 }
 
-func (b *bucket) rename(ctx context.Context, from, to string) error {
-	// Unlike CopyObject, ComposeObject also copies objects above 5 GiB.
-	_, err := b.core.ComposeObject(ctx,
-		minio.CopyDestOptions{Bucket: b.bucket, Object: b.key + to},
-		minio.CopySrcOptions{Bucket: b.bucket, Object: b.key + from})
-	if err != nil {
-		return b.wrap("copy to", to, err)
+// Error implements error.
+func (e *s3Error) Error() string { return e.text }
+
+// Is makes the error for a missing object match fs.ErrNotExist.
+func (e *s3Error) Is(target error) bool {
+	return target == fs.ErrNotExist && e.status == http.StatusNotFound
+}
+
+// statusOf returns the HTTP status with which the storage service rejected a request, or 0.
+func statusOf(err error) int {
+	if failed, ok := errors.AsType[*s3Error](err); ok {
+		return failed.status
 	}
-	_ = b.remove(ctx, from) // the backup is published, and Prune retries and reports the removal
-	return nil
+	return 0
 }
 
 func (b *bucket) remove(ctx context.Context, name string) error {
-	return b.wrap("remove", name, b.core.RemoveObject(ctx, b.bucket, b.key+name, minio.RemoveObjectOptions{}))
+	err := b.core.RemoveObject(ctx, b.bucket, b.key+name, minio.RemoveObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil
+	}
+	return b.wrap("remove", name, err)
 }
 
-// abortUploads handles the first 1,000 uploads, and leaves any others to the next call.
+// abortUploads handles the first 1,000 uploads, and leaves any others to the next call. rclone lists
+// none if the delimiter is empty.
 func (b *bucket) abortUploads(ctx context.Context, prefix string, matches func(string) bool) error {
-	found, err := b.core.ListMultipartUploads(ctx, b.bucket, b.key+prefix, "", "", "", 1000)
-	if err != nil {
+	found, err := b.core.ListMultipartUploads(ctx, b.bucket, b.key+prefix, "", "", "/", 1000)
+	// rclone returns NoSuchUpload for a bucket that has never had an upload.
+	if err != nil && minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
 		return b.wrap("list the uploads in", "", err)
 	}
 	for _, upload := range found.Uploads {
@@ -104,64 +118,4 @@ func (b *bucket) abortUploads(ctx context.Context, prefix string, matches func(s
 		}
 	}
 	return nil
-}
-
-// multipartWriter uploads an object of unknown size, one part at a time.
-type multipartWriter struct {
-	ctx        context.Context // stored because Write has no context
-	store      *bucket
-	name, id   string
-	buffer     []byte
-	parts      []minio.CompletePart
-	isFinished bool
-}
-
-// Write implements io.Writer.
-func (w *multipartWriter) Write(p []byte) (written int, err error) {
-	for written < len(p) {
-		if len(w.buffer) == partSize {
-			if err := w.sendPart(); err != nil {
-				return written, err
-			}
-		}
-		n := min(len(p)-written, partSize-len(w.buffer))
-		w.buffer = append(w.buffer, p[written:written+n]...)
-		written += n
-	}
-	return written, nil
-}
-
-func (w *multipartWriter) sendPart() error {
-	b := w.store
-	if len(w.parts) == maxParts {
-		return fmt.Errorf("a backup in S3 cannot exceed %d GiB; use a directory", partSize*maxParts>>30)
-	}
-	sum := sha256.Sum256(w.buffer)
-	// DisableContentSha256 only turns off chunked signatures, which not all services implement.
-	options := minio.PutObjectPartOptions{Sha256Hex: hex.EncodeToString(sum[:]), DisableContentSha256: true}
-	number := len(w.parts) + 1
-	part, err := b.core.PutObjectPart(
-		w.ctx, b.bucket, b.key+w.name, w.id, number, bytes.NewReader(w.buffer), int64(len(w.buffer)), options)
-	if err != nil {
-		return b.wrap("upload", w.name, err)
-	}
-	w.parts = append(w.parts, minio.CompletePart{PartNumber: number, ETag: part.ETag})
-	w.buffer = w.buffer[:0]
-	return nil
-}
-
-func (w *multipartWriter) finish() error {
-	if err := w.sendPart(); err != nil {
-		return err
-	}
-	b := w.store
-	_, err := b.core.CompleteMultipartUpload(w.ctx, b.bucket, b.key+w.name, w.id, w.parts, minio.PutObjectOptions{})
-	w.isFinished = err == nil
-	return b.wrap("complete", w.name, err)
-}
-
-func (w *multipartWriter) abort(ctx context.Context) {
-	if b := w.store; !w.isFinished {
-		_ = b.core.AbortMultipartUpload(ctx, b.bucket, b.key+w.name, w.id) // see Upload.Discard
-	}
 }

@@ -3,32 +3,37 @@ package backupstore
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/protocol7/snakes/node/textfile"
 )
 
 const (
 	defaultEndpoint = "https://s3.amazonaws.com"
-	// idleTimeout is how long a connection may transfer nothing. It allows for a server-side copy.
-	idleTimeout = 5 * time.Minute
+	// defaultIdleTimeout allows a service some time to assemble the parts of an upload.
+	defaultIdleTimeout = 90 * time.Second
 	// maxAttempts limits the attempts of each S3 request.
 	maxAttempts = 5
 )
 
-// s3Location is a parsed s3://BUCKET/KEY?endpoint=URL&region=REGION.
+// s3Location is a parsed s3://BUCKET/KEY?endpoint=URL&region=REGION&credentials=role.
 type s3Location struct {
 	bucket, key      string
 	endpoint, region string // empty if the URL does not set them
+	usesRole         bool
 	query            string
 }
 
@@ -51,12 +56,16 @@ func parseS3URL(text string) (s3Location, error) {
 		key:      strings.TrimLeft(u.Path, "/"),
 		endpoint: query.Get("endpoint"),
 		region:   query.Get("region"),
+		usesRole: query.Get("credentials") == "role",
 		query:    u.RawQuery,
 	}
 	query.Del("endpoint")
 	query.Del("region")
+	if location.usesRole {
+		query.Del("credentials")
+	}
 	if err != nil || len(query) > 0 {
-		return s3Location{}, errors.New("the only parameters of an S3 URL are endpoint and region")
+		return s3Location{}, errors.New("the only parameters of an S3 URL are endpoint, region and credentials=role")
 	}
 	if location.endpoint != "" {
 		_, err = parseEndpoint(location.endpoint)
@@ -73,27 +82,62 @@ func parseEndpoint(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// openBucket returns the store at location, whose key must be empty or end in a slash.
-func openBucket(location s3Location) (Store, error) {
-	endpoint, err := parseEndpoint(cmp.Or(
-		location.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), defaultEndpoint))
+// resolve fills in the endpoint and region from the environment or the profile.
+func (l *s3Location) resolve(p profile) {
+	l.endpoint = cmp.Or(l.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), p.endpoint)
+	l.region = cmp.Or(l.region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p.region)
+}
+
+// Canonical returns a valid destination in a form that nodes can compare and display. It includes
+// the S3 endpoint wherever that is configured.
+func Canonical(destination string) string {
+	location, err := parseS3URL(destination)
+	if err != nil {
+		return filepath.Clean(destination)
+	}
+	p, _ := readProfile() // Open reports the error
+	location.resolve(p)
+	location.key = strings.TrimSuffix(location.key, "/")
+	location.query = ""
+	if endpoint, err := parseEndpoint(location.endpoint); err == nil {
+		location.query = "endpoint=" + endpoint.Scheme + "://" + endpoint.Host
+	}
+	return (&bucket{s3Location: location}).Location("")
+}
+
+// openBucket returns a client for the bucket of an S3 URL. Call below to select a prefix.
+func openBucket(ctx context.Context, url string, options Options) (*bucket, error) {
+	location, err := parseS3URL(url)
 	if err != nil {
 		return nil, err
 	}
-	keys, err := findCredentials()
+	p, err := readProfile()
 	if err != nil {
 		return nil, err
 	}
-	isSecure := endpoint.Scheme == "https"
-	transport, err := newTransport(isSecure)
+	location.resolve(p)
+	endpoint, err := parseEndpoint(cmp.Or(location.endpoint, defaultEndpoint))
+	if err != nil {
+		return nil, err
+	}
+	transport, err := newTransport(cmp.Or(options.IdleTimeout, defaultIdleTimeout))
+	if err != nil {
+		return nil, err
+	}
+	for _, bundle := range []string{options.CAFile, cmp.Or(os.Getenv("AWS_CA_BUNDLE"), p.caBundle)} {
+		if err := trust(transport.TLSClientConfig, bundle); err != nil {
+			return nil, err
+		}
+	}
+	keys, err := findCredentials(ctx, location, transport)
 	if err != nil {
 		return nil, err
 	}
 	core, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Creds:      keys,
-		Secure:     isSecure,
+		Secure:     endpoint.Scheme == "https",
 		Transport:  transport,
-		Region:     cmp.Or(location.region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Region:     location.region,
 		MaxRetries: maxAttempts,
 	})
 	if err != nil {
@@ -102,58 +146,58 @@ func openBucket(location s3Location) (Store, error) {
 	return &bucket{s3Location: location, core: core, transport: transport}, nil
 }
 
-// findCredentials returns the credentials in the environment, or else those in the AWS credential
-// files. It fails if there are none, where the S3 client would send anonymous requests.
-func findCredentials() (*credentials.Credentials, error) {
-	var cause error
-	sources := []*credentials.Credentials{credentials.NewEnvAWS(), credentials.NewFileAWSCredentials("", "")}
-	for _, keys := range sources {
-		value, err := keys.GetWithContext(nil)
-		if err == nil && value.AccessKeyID != "" && value.SecretAccessKey != "" {
-			return keys, nil
-		}
-		// Other errors are not shown, because the parser quotes lines that may contain a secret key.
-		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
-			cause = pathErr
-		}
+// trust adds the CA certificates in the file bundle to config, unless bundle is empty.
+func trust(config *tls.Config, bundle string) error {
+	if bundle == "" {
+		return nil
 	}
-	const advice = "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
-		"or set AWS_SHARED_CREDENTIALS_FILE to a valid credentials file"
-	if cause != nil {
-		return nil, fmt.Errorf("%s (%w)", advice, cause)
+	text, err := os.ReadFile(bundle)
+	if err == nil && config.RootCAs == nil {
+		config.RootCAs, err = x509.SystemCertPool()
 	}
-	return nil, errors.New(advice)
+	if err != nil {
+		return fmt.Errorf("read the CA bundle for S3: %w", err)
+	}
+	if !config.RootCAs.AppendCertsFromPEM(textfile.Normalize(text)) {
+		return fmt.Errorf("the CA bundle %s has no certificate in PEM format", bundle)
+	}
+	return nil
 }
 
 // newTransport returns an HTTP transport whose connections fail after idleTimeout without progress.
-func newTransport(isSecure bool) (*http.Transport, error) {
-	transport, err := minio.DefaultTransport(isSecure)
+func newTransport(idleTimeout time.Duration) (*http.Transport, error) {
+	transport, err := minio.DefaultTransport(true)
 	if err != nil {
 		return nil, err
 	}
 	dial := transport.DialContext
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, idleTimeout)
+		defer cancel()
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return idleConn{conn}, nil
+		return idleConn{conn, idleTimeout}, nil
 	}
 	transport.ResponseHeaderTimeout = idleTimeout
 	return transport, nil
 }
 
 // idleConn extends its deadline with each read or write.
-type idleConn struct{ net.Conn }
+type idleConn struct {
+	net.Conn
+	timeout time.Duration
+}
 
 // Read implements net.Conn.
 func (c idleConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // fails only if Read fails too
+	_ = c.SetDeadline(time.Now().Add(c.timeout)) // fails only if Read fails too
 	return c.Conn.Read(p)
 }
 
 // Write implements net.Conn.
 func (c idleConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // fails only if Write fails too
+	_ = c.SetDeadline(time.Now().Add(c.timeout)) // fails only if Write fails too
 	return c.Conn.Write(p)
 }

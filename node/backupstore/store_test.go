@@ -2,10 +2,10 @@ package backupstore
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/bits"
 	"net/http"
 	"net/http/httptest"
@@ -43,11 +43,24 @@ func directoryWith(t *testing.T, files ...string) directory {
 	return directory(dir)
 }
 
+// putComplete stores a file with a matching manifest.
+func putComplete(t *testing.T, store Store, name Name) {
+	must(t, os.WriteFile(store.Location(name.String()), []byte("x"), 0o600))
+	must(t, saveManifest(t.Context(), store, name.String(), Manifest{Size: 1}))
+}
+
+func asComplete(names []Name) (entries []Entry) {
+	for _, name := range names {
+		entries = append(entries, Entry{Name: name, State: Complete})
+	}
+	return entries
+}
+
 func wantFiles(t *testing.T, store Store, want ...string) {
 	t.Helper()
-	got, err := store.List(t.Context(), "")
+	files, err := store.List(t.Context(), "")
 	must(t, err)
-	slices.Sort(got)
+	got := slices.Sorted(maps.Keys(files))
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
 		t.Errorf("got files %q, want %q", got, want)
@@ -60,7 +73,8 @@ func TestPruneRemovesOnlyOldScheduledBackupsOfItsCluster(t *testing.T) {
 		return Name{Owner: ours, Sequence: sequence, Time: someTime.Add(-time.Duration(sequence) * time.Hour), Keys: 5}
 	}
 	kept := []string{
-		own(3).String(), own(4).String(),
+		own(3).String(), own(4).String(), manifestName(own(3).String()), manifestName(own(4).String()),
+		manifestName(own(5).String()), own(1).String() + ".json",
 		Name{Owner: ours, Time: someTime, Keys: 5}.String(),
 		Name{Owner: OwnerOf("snakes", "id2"), Sequence: 1, Time: someTime}.String(),
 		Name{Owner: OwnerOf(string(ours), "id1"), Sequence: 1, Time: someTime}.String(),
@@ -70,6 +84,8 @@ func TestPruneRemovesOnlyOldScheduledBackupsOfItsCluster(t *testing.T) {
 	}
 	removed := []string{own(1).String(), own(2).String() + ".age", own(4).Stem() + "-AAAAAAAAAAAA.partial"}
 	store := directoryWith(t, slices.Concat(kept, removed)...)
+	putComplete(t, store, own(3))
+	putComplete(t, store, own(4))
 	_, err := Prune(t.Context(), store, own(4), 2)
 	must(t, err)
 	wantFiles(t, store, kept...)
@@ -80,15 +96,13 @@ func TestPruneRemovesOnlyOldScheduledBackupsOfItsCluster(t *testing.T) {
 
 func TestBackupFromBeforeAFlushIsKept(t *testing.T) {
 	store := directoryWith(t)
-	var files []string
 	for i, keys := range []uint64{900, 1000, 0, 0, 3, 40, 0, 0} {
 		name := Name{Owner: ours, Sequence: uint64(i + 1), Time: someTime, Keys: keys}
-		files = append(files, name.String())
-		must(t, os.WriteFile(store.Location(name.String()), nil, 0o600))
+		putComplete(t, store, name)
 		_, err := Prune(t.Context(), store, name, 1)
 		must(t, err)
 	}
-	wantFiles(t, store, files[1], files[5], files[7])
+	wantCatalog(t, store, "8 complete", "6 complete", "2 complete")
 }
 
 // keysAfterRetention publishes backups with the given numbers of keys in turn, and returns the
@@ -97,7 +111,7 @@ func keysAfterRetention(keep int, published ...uint64) (remaining []uint64) {
 	var stored []Name // newest first
 	for i, keys := range published {
 		stored = slices.Insert(stored, 0, Name{Sequence: uint64(i + 1), Keys: keys})
-		expired, _ := selectExpired(stored, keep)
+		expired, _ := selectExpired(asComplete(stored), keep)
 		stored = slices.DeleteFunc(stored, func(n Name) bool { return slices.Contains(expired, n) })
 	}
 	for _, name := range slices.Backward(stored) {
@@ -163,7 +177,7 @@ func TestRetentionIsSafeWithOutdatedListings(t *testing.T) {
 			name := Name{Sequence: uint64(i + 1), Keys: keys}
 			all = slices.Insert(all, 0, name)
 			stored = slices.Insert(stored, 0, name)
-			expired, _ := selectExpired(stored, keep)
+			expired, _ := selectExpired(asComplete(stored), keep)
 			pending = append(pending, expired)
 			applied := pending[rapid.IntRange(0, i).Draw(t, "listing")]
 			stored = slices.DeleteFunc(stored, func(n Name) bool { return slices.Contains(applied, n) })
@@ -180,48 +194,6 @@ func TestRetentionIsSafeWithOutdatedListings(t *testing.T) {
 	})
 }
 
-func TestNewestRejectsBackupsOfSeveralClusters(t *testing.T) {
-	first := Name{Owner: ours, Sequence: 1, Time: someTime.Add(time.Hour)}.String()
-	second := Name{Owner: ours, Sequence: 2, Time: someTime}.String()
-	manual := Name{Owner: ours, Time: someTime.Add(time.Minute)}.String()
-	foreign := Name{Owner: OwnerOf("snakes", "id2"), Sequence: 1, Time: someTime}.String()
-	for want, files := range map[string][]string{second: {first, second, "other"}, manual: {second, manual}} {
-		if got, err := Newest(t.Context(), directoryWith(t, files...)); err != nil || got != want {
-			t.Errorf("among %q: got %q, %v, want %q", files, got, err, want)
-		}
-	}
-	_, err := Newest(t.Context(), directoryWith(t, first, second, foreign))
-	if err == nil || !strings.Contains(err.Error(), second) || !strings.Contains(err.Error(), foreign) {
-		t.Errorf("got %v, want an error that names the newest backup of each cluster", err)
-	}
-}
-
-// corrupting is a store that returns other bytes than were written.
-type corrupting struct{ Store }
-
-func (corrupting) Open(context.Context, string) (io.ReadCloser, int64, error) {
-	return io.NopCloser(strings.NewReader("dada")), 4, nil
-}
-
-func TestUploadIsPublishedOnlyIfItReadsBackIntact(t *testing.T) {
-	dir := directoryWith(t)
-	for _, store := range []Store{corrupting{dir}, dir} {
-		upload, err := NewUpload(t.Context(), store, "stem")
-		must(t, err)
-		_, err = upload.Write([]byte("data"))
-		must(t, err)
-		wantFiles(t, dir, upload.name)
-		err = upload.Publish(t.Context(), "final")
-		upload.Discard()
-		if store == dir {
-			must(t, err)
-			wantFiles(t, dir, "final")
-		} else if wantFiles(t, dir); err == nil {
-			t.Error("corrupt data was published")
-		}
-	}
-}
-
 func TestEncryption(t *testing.T) {
 	identity, err := age.GenerateHybridIdentity()
 	must(t, err)
@@ -235,7 +207,7 @@ func TestEncryption(t *testing.T) {
 	_, err = io.WriteString(w, "a session")
 	must(t, errors.Join(err, w.Close()))
 	decrypt := func(data []byte, identities ...age.Identity) (string, error) {
-		r, err := Identities(identities).Decrypt(bytes.NewReader(data))
+		r, _, err := Identities(identities).Decrypt(bytes.NewReader(data))
 		if err != nil {
 			return "", err
 		}
@@ -298,16 +270,16 @@ func TestS3UploadNeedsCredentialsAndConstantMemory(t *testing.T) {
 	defer server.Close()
 	destination := "s3://bucket/prefix?region=test&endpoint=" + server.URL
 	file := isolateCredentials(t)
-	if _, err := Open(destination); err == nil || !strings.Contains(err.Error(), "no S3 credentials") {
+	if _, err := Open(t.Context(), destination, Options{}); err == nil || !strings.Contains(err.Error(), "no S3 credentials") {
 		t.Fatalf("without credentials: got %v", err)
 	}
 	must(t, os.WriteFile(file, []byte("[default]\naws_access_key_id = from-file\naws_secret_access_key = x\n"), 0o600))
-	store, err := Open(destination)
+	store, err := Open(t.Context(), destination, Options{})
 	must(t, err)
 	defer store.Close()
-	upload, err := NewUpload(t.Context(), store, "stem")
+	upload, err := newUpload(t.Context(), store, "name", nil)
 	must(t, err)
-	defer upload.Discard()
+	defer upload.file.abort()
 	chunk := make([]byte, 1<<20)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -93,7 +93,7 @@ type RestoreOptions struct {
 // are defined as in [Restored].
 type RestoredGroup struct {
 	// Prefix is the start of the keys, such as "1/" or "session:". It is empty for the remaining
-	// keys, and "-/" for conflicting values.
+	// keys, "-/config/" for settings and "-/" for conflicting values.
 	Prefix    string `json:"prefix"`
 	Written   uint64 `json:"written"`
 	Present   uint64 `json:"present"`
@@ -120,7 +120,7 @@ type Restored struct {
 	Deletions uint64 `json:"deletions"`
 	Bytes     uint64 `json:"bytes"`
 	// Written counts the records that were written, or would be written in a dry run. Written and
-	// the next four fields add up to Keys plus Deletions.
+	// the next four fields add up to Keys plus Deletions plus the internal records, such as settings.
 	Written uint64 `json:"written"`
 	// Present counts the records that the cluster already had.
 	Present uint64 `json:"present"`
@@ -129,7 +129,7 @@ type Restored struct {
 	// Forgotten counts the records that stay deleted because their tombstones have already been
 	// purged.
 	Forgotten uint64 `json:"forgotten"`
-	// Skipped counts the tombstones that a restore with AsNew omits.
+	// Skipped counts the tombstones, expired values and internal records that AsNew omits.
 	Skipped uint64 `json:"skipped"`
 	DryRun  bool   `json:"dry_run"`
 	AsNew   bool   `json:"as_new"`

@@ -6,6 +6,8 @@ import "time"
 type BackupStatus struct {
 	// Interval is the node's --backup-interval in seconds, or 0 if it takes no scheduled backups.
 	Interval float64 `json:"interval_seconds,omitempty"`
+	// Settings is zero if the node takes no scheduled backups, and for releases before 1.4.0.
+	Settings BackupSettings `json:"settings,omitzero"`
 	// Running reports whether the node is taking a scheduled backup.
 	Running bool `json:"running,omitempty"`
 	// Last is the newest successful backup of all keys, whether scheduled or manual, and
@@ -15,6 +17,16 @@ type BackupStatus struct {
 	LastScheduled *BackupInfo `json:"last_scheduled,omitempty"`
 	// Failure is the node's last failed backup. It is nil if the node knows of a later success.
 	Failure *BackupFailure `json:"failure,omitempty"`
+}
+
+// BackupSettings are the settings of a node's scheduled backups, other than the interval.
+type BackupSettings struct {
+	// Destination is a directory or an S3 URL. It contains no credentials.
+	Destination string `json:"destination"`
+	// Keep is the number of backups to retain.
+	Keep int `json:"keep"`
+	// Recipients is a hash of the public keys. It is empty if backups are not encrypted.
+	Recipients string `json:"recipients,omitempty"`
 }
 
 // BackupInfo describes a successful backup.
@@ -29,6 +41,13 @@ type BackupInfo struct {
 	Size int64  `json:"size"`
 	// Name is the file name of a scheduled backup. It is empty for a manual backup.
 	Name string `json:"name,omitempty"`
+	// SettingsHash identifies the settings with which a scheduled backup was taken.
+	SettingsHash string `json:"settings_hash,omitempty"`
+	// Offset is set for an extra backup between two regular ones. It is the number of seconds from the
+	// previous regular backup to this one.
+	Offset float64 `json:"offset_seconds,omitempty"`
+	// RetentionFailed is set if Node could not remove old backups afterwards, or found a truncated one.
+	RetentionFailed bool `json:"retention_failed,omitempty"`
 }
 
 // BackupFailure describes a failed backup. The reason is in the node's events, because it may

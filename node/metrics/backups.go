@@ -40,6 +40,8 @@ func (read backupSource) Collect(ch chan<- prometheus.Metric) {
 	count("manual", "failed", b.Manual.Failed)
 	w.writeGauge("backup_interval_seconds", "Interval of scheduled backups, or 0 if this node takes none.", b.Interval)
 	w.writeGauge("backup_running", "1 while this node is taking a scheduled backup.", fromBool(b.Running))
+	w.writeGauge("backup_retention_failed", "1 if retention failed after the newest scheduled backup.",
+		fromBool(b.LastScheduled != nil && b.LastScheduled.RetentionFailed))
 	if b.Last == nil {
 		return
 	}

@@ -1,7 +1,10 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/protocol7/snakes/node/client"
@@ -68,6 +71,57 @@ func (c *cluster) backupProblems() (problems []Problem) {
 			Do:      "Backups need a majority of the members and a working destination. Check the events for failures:",
 			Command: snakesCommand("events --all", c.bestNode().url()),
 		})
+	}
+	if lastScheduled != nil && lastScheduled.RetentionFailed && interval > 0 {
+		problems = append(problems, Problem{
+			Code:    CodeBackupRetention,
+			Word:    OK,
+			What:    "The last scheduled backup succeeded, but an older one is truncated or could not be removed.",
+			Do:      "The next scheduled backup checks again. The events show the reason:",
+			Command: snakesCommand("events --all", c.bestNode().url()),
+		})
+	}
+	return append(problems, c.backupSettingProblems()...)
+}
+
+// backupFlags returns the values of a node's backup flags, as far as the node reports them.
+func backupFlags(status client.BackupStatus) map[string]string {
+	if status.Interval == 0 {
+		return map[string]string{"--backup-to": "not set"}
+	}
+	flags := map[string]string{"--backup-interval": time.Duration(status.Interval * float64(time.Second)).String()}
+	if s := status.Settings; s.Destination != "" {
+		flags["--backup-to"] = strconv.Quote(s.Destination)
+		flags["--backup-keep"] = strconv.Itoa(s.Keep)
+		flags["--backup-recipient"] = cmp.Or(s.Recipients, "not set")
+	}
+	return flags
+}
+
+// backupSettingProblems reports each backup flag that differs between nodes.
+func (c *cluster) backupSettingProblems() (problems []Problem) {
+	for _, setting := range []struct{ flag, effect string }{
+		{"--backup-to", "each backup is only at the destination of the node that took it"},
+		{"--backup-interval", "the shortest interval applies"},
+		{"--backup-keep", "the highest number applies"},
+		{"--backup-recipient", "nodes without a key take no backups, and different keys suspend retention"},
+	} {
+		var examples []string
+		isListed := map[string]bool{"": true}
+		for _, n := range c.responding {
+			if value := backupFlags(n.view.Backups)[setting.flag]; !isListed[value] {
+				isListed[value] = true
+				examples = append(examples, value+" on "+c.label(n))
+			}
+		}
+		if len(examples) > 1 {
+			problems = append(problems, Problem{
+				Code: CodeBackupSettings,
+				Word: OK,
+				What: fmt.Sprintf("%s differs between nodes: %s.", setting.flag, strings.Join(examples, ", ")),
+				Do:   "Restart the nodes with the same backup settings. Until then, " + setting.effect + ".",
+			})
+		}
 	}
 	return problems
 }

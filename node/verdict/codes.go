@@ -72,8 +72,10 @@ const (
 
 // Codes for backups.
 const (
-	CodeBackupFailed  Code = "backup-failed"
-	CodeBackupOverdue Code = "backup-overdue"
+	CodeBackupFailed    Code = "backup-failed"
+	CodeBackupOverdue   Code = "backup-overdue"
+	CodeBackupRetention Code = "backup-retention"
+	CodeBackupSettings  Code = "backup-settings"
 )
 
 // diskCode returns the code for a disk that accepts no values. See [Disks.Add] for the states.

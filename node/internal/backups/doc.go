@@ -18,11 +18,17 @@
 // A node that has stopped starts again after a random delay, so all nodes learn the result, and one
 // takes over if the running node dies. After a failure, a node pauses, which lets other nodes try.
 //
+// A restore, large growth and a change of the node's settings make an extra backup due, by the same
+// protocol. Extra backups neither move the schedule nor count toward retention, so a series of
+// restores cannot displace the backups that are being restored.
+//
 // # Invariants
 //
-//   - Nodes that can reach each other take one backup per interval. A node that is paused or
+//   - Nodes that can reach each other take one regular backup per interval. A node that is paused or
 //     unreachable counts as absent, and may complete an extra backup. That is harmless.
-//   - Retention runs only after a backup has been published.
+//   - Retention runs only after a backup has been published, with the highest limit of all members.
+//   - A node without a recipient takes no backup while it knows of a member with one. After an
+//     encrypted backup, it takes none until all members have reported that they have no recipient.
 //   - Nodes exchange ages, not timestamps, so their clocks do not have to agree. A saved backup from
 //     the future is ignored, so a wrong clock delays a backup by at most one interval.
 //   - A backup that makes no progress for ten minutes fails, even if it is blocked in a system call.

@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/backupstore"
 	"github.com/protocol7/snakes/node/client"
 	"github.com/protocol7/snakes/node/internal/sleep"
@@ -34,20 +33,23 @@ var errStalled = fmt.Errorf("the backup made no progress for %v; check the desti
 // Scheduler takes this node's share of the scheduled backups. All fields except Recipients are
 // required, and must not change once Run has been called.
 type Scheduler struct {
-	// Tracker must have an interval.
+	// Tracker must have an interval and settings.
 	Tracker *Tracker
 	// Destination is a directory or an S3 URL.
 	Destination string
 	Recipients  backupstore.Recipients
-	// Keep is the number of backups to retain.
-	Keep int
+	// Keys returns the number of keys on this node.
+	Keys func() int
 	// IsEligible reports whether this node is a synced member that reaches a majority.
 	IsEligible func() bool
-	// Peers returns the ids of the other live members, and View requests the view of one of them.
+	// Peers returns the ids of the other members, live or not. View requests the view of one of them.
 	Peers func() []string
 	View  func(ctx context.Context, id string) (client.Members, error)
 	// Write writes an unencrypted backup of all keys.
 	Write func(ctx context.Context, w io.Writer) error
+
+	peers  map[string]peerStatus // by id
+	growth growth
 }
 
 // Run takes backups until ctx is done.
@@ -56,16 +58,21 @@ func (s *Scheduler) Run(ctx context.Context) {
 	poll := min(interval/20, maxPoll)
 	retry := minRetry
 	for {
-		// Waking up every minute notices that the node has joined a cluster with a different history.
-		delay := min(max(s.Tracker.untilDue(), 0), time.Minute) + rand.N(2*poll)
+		delay := rand.N(2 * poll)
+		if !s.isDue() {
+			delay += min(s.Tracker.untilDue(), checkInterval)
+		}
 		if sleep.For(ctx, delay) != nil {
 			return
 		}
-		if s.Tracker.untilDue() > 0 {
+		s.growth.sample(uint64(s.Keys()))
+		if !s.isDue() {
 			retry = minRetry
 			continue
 		}
-		if !s.claim(ctx) || s.attempt(ctx) {
+		if isClaimed, err := s.claim(ctx); err != nil {
+			s.Tracker.RecordFailure(true, err)
+		} else if !isClaimed || s.attempt(ctx) {
 			continue
 		}
 		if sleep.For(ctx, min(retry, interval)) != nil {
@@ -75,15 +82,24 @@ func (s *Scheduler) Run(ctx context.Context) {
 	}
 }
 
-// claim reports whether this node is to take the backup. If so, the node is marked as running.
-func (s *Scheduler) claim(ctx context.Context) bool {
+// isDue reports whether a regular or an extra backup is due, as far as this node knows.
+func (s *Scheduler) isDue() bool { return s.Tracker.untilDue() <= 0 || s.Tracker.isOutdated(&s.growth) }
+
+// claim reports whether this node is to take the backup. If so, the node is marked as running. The
+// error is that of mustAbstain.
+func (s *Scheduler) claim(ctx context.Context) (bool, error) {
 	if !s.IsEligible() || !s.isUnclaimed(ctx) {
-		return false
+		return false, nil
+	}
+	if abstains, err := s.mustAbstain(); abstains {
+		return false, err
 	}
 	s.Tracker.setRunning(true)
 	isClaimed := s.isUnclaimed(ctx) && s.IsEligible()
+	abstains, _ := s.mustAbstain() // the next claim reports the error
+	isClaimed = isClaimed && !abstains
 	s.Tracker.setRunning(isClaimed)
-	return isClaimed
+	return isClaimed, nil
 }
 
 // isUnclaimed surveys the members, and reports whether a backup is due that none of them is taking.
@@ -93,20 +109,30 @@ func (s *Scheduler) isUnclaimed(ctx context.Context) bool {
 	defer cancel()
 	peers := s.Peers()
 	statuses := make([]client.BackupStatus, len(peers))
+	hasResponded := make([]bool, len(peers))
 	var requests sync.WaitGroup
 	for i, id := range peers {
 		requests.Go(func() {
 			if view, err := s.View(inTime, id); err == nil { // otherwise the member counts as absent
 				statuses[i] = view.Backups
+				hasResponded[i] = true
 			}
 		})
 	}
 	requests.Wait()
+	known := s.peers
+	s.peers = make(map[string]peerStatus)
+	for i, id := range peers {
+		s.peers[id] = peerStatus{BackupStatus: known[id].BackupStatus}
+		if hasResponded[i] {
+			s.peers[id] = peerStatus{statuses[i], true}
+		}
+	}
 	s.Tracker.adopt(statuses, requested)
 	isTaken := slices.ContainsFunc(statuses, func(status client.BackupStatus) bool { return status.Running })
 	// If this node was paused, the survey has timed out without a fault of the members.
 	wasPaused := time.Since(requested) > surveyTimeout+time.Second
-	return !isTaken && !wasPaused && ctx.Err() == nil && s.Tracker.untilDue() <= 0
+	return !isTaken && !wasPaused && ctx.Err() == nil && s.isDue()
 }
 
 // attempt takes a claimed backup, releases the claim, and reports whether the backup succeeded.
@@ -143,73 +169,71 @@ func explainReadOnly(err error, directory string) error {
 		err, directory)
 }
 
-// take publishes a backup, records it and applies retention.
+// take publishes a backup, applies retention and records the result.
 func (s *Scheduler) take(ctx context.Context, onProgress func()) error {
 	started := time.Now()
-	store, err := backupstore.Open(s.Destination) // each time, so that new credentials take effect
+	keys := uint64(s.Keys())
+	cfg := s.Tracker.cfg
+	var offset time.Duration
+	if early := s.Tracker.untilDue(); early > 0 {
+		offset = cfg.Interval - early
+	}
+	// The store is opened each time, so that new credentials take effect.
+	store, err := backupstore.Open(ctx, s.Destination, backupstore.Options{})
 	if err != nil {
 		return err
 	}
 	defer store.Close()
-	name := backupstore.Name{Owner: backupstore.OwnerOf(s.Tracker.cfg.Cluster()), IsEncrypted: len(s.Recipients) > 0}
+	options := backupstore.SaveOptions{IsExtra: offset > 0, Recipients: s.Recipients, OnProgress: onProgress}
 	// The number is chosen before the data is read, so that a delayed backup sorts as an old one.
-	name.Sequence, err = backupstore.NextSequence(ctx, store, name.Owner)
+	options.Sequence, err = backupstore.NextSequence(ctx, store, backupstore.OwnerOf(cfg.Cluster()))
 	if err != nil {
 		return err
 	}
-	upload, err := backupstore.NewUpload(ctx, store, name.Stem())
+	saved, err := s.save(ctx, store, options)
 	if err != nil {
 		return err
 	}
-	defer upload.Discard()
-	upload.OnProgress = onProgress
-	header, trailer, err := s.writeVerified(ctx, upload)
-	if err != nil {
-		return err
-	}
-	name.Time = header.Time
-	name.Keys = trailer.Keys
-	if err := upload.Publish(ctx, name.String()); err != nil {
-		return err
-	}
+	s.growth.handled = keys
+	isPruned := s.prune(ctx, store, saved.File)
 	s.Tracker.RecordSuccess(started, client.BackupInfo{
-		Time: header.Time,
-		Node: header.Node,
-		Keys: trailer.Keys,
-		Size: upload.Size(),
-		Name: name.String(),
-	}, "name", name.String())
-	s.prune(ctx, store, name)
+		Time:            saved.Header.Time,
+		Node:            saved.Header.Node,
+		Keys:            saved.Trailer.Keys,
+		Size:            saved.Size,
+		Name:            saved.File,
+		SettingsHash:    hashSettings(cfg),
+		Offset:          offset.Seconds(),
+		RetentionFailed: !isPruned,
+	}, "name", saved.File)
 	return nil
 }
 
-// writeVerified writes a backup to w, and verifies it before it is encrypted.
-func (s *Scheduler) writeVerified(ctx context.Context, w io.Writer) (backup.Header, backup.Trailer, error) {
-	encrypted, err := s.Recipients.Encrypt(w)
-	if err != nil {
-		return backup.Header{}, backup.Trailer{}, err
-	}
+// save streams a backup into store.
+func (s *Scheduler) save(
+	ctx context.Context, store backupstore.Store, options backupstore.SaveOptions,
+) (backupstore.Saved, error) {
 	reader, writer := io.Pipe()
 	var writing sync.WaitGroup
 	writing.Go(func() { writer.CloseWithError(s.Write(ctx, writer)) })
 	defer writing.Wait()
 	defer reader.Close()
-	header, trailer, err := backup.Verify(io.TeeReader(reader, encrypted))
-	if err == nil {
-		err = encrypted.Close()
-	}
-	return header, trailer, err
+	return backupstore.Save(ctx, store, reader, options)
 }
 
-// prune applies retention. An error does not fail the backup, and the next backup retries.
-func (s *Scheduler) prune(ctx context.Context, store backupstore.Store, published backupstore.Name) {
+// prune applies retention after file was published. A failure does not fail the backup, and the next
+// backup retries.
+func (s *Scheduler) prune(ctx context.Context, store backupstore.Store, file string) (ok bool) {
 	log := s.Tracker.cfg.Log
-	protected, err := backupstore.Prune(ctx, store, published, s.Keep)
-	if err != nil && ctx.Err() == nil {
-		log.Warn("cannot remove old backups", "error", err)
+	published, _ := backupstore.ParseName(file) // Save has generated the name
+	protected, err := backupstore.Prune(ctx, store, published, s.keep())
+	if len(protected) > 0 {
+		log.Info("keeping old backups that have more keys than all later ones, in total or in a database; "+
+			"remove them if they are not needed", "count", len(protected), "newest", protected[0].String())
 	}
-	for _, name := range protected {
-		log.Info("keeping an old backup because it has more keys than all later ones; remove it if it is not needed",
-			"name", name.String())
+	if err == nil || ctx.Err() != nil { // a shutdown is not a failure, and the watchdog reports a stall
+		return true
 	}
+	log.Warn("backup retention failed", "error", err)
+	return false
 }

@@ -47,6 +47,7 @@ func newTracker(state State, clusterID string) *Tracker {
 	return NewTracker(TrackerConfig{
 		Cluster:  func() (string, string) { return "snakes", clusterID },
 		Interval: interval,
+		Settings: client.BackupSettings{Destination: "dir", Keep: 2},
 		State:    state,
 		Log:      hclog.NewNullLogger(),
 	})
@@ -54,7 +55,7 @@ func newTracker(state State, clusterID string) *Tracker {
 
 // writeRecords writes a backup with the given number of keys, and calls each after every record.
 func writeRecords(w io.Writer, keys int, value []byte, each func(i int)) error {
-	out, err := backup.NewWriter(w, backup.Header{Time: time.Now()}, new(seen.Set))
+	out, err := backup.NewWriter(w, backup.Header{Cluster: "snakes", ClusterID: "id", Time: time.Now()}, new(seen.Set))
 	for i := 0; i < keys && err == nil; i++ {
 		v := version.Version{Timestamp: version.Timestamp{Wall: 1}, Dot: version.Dot{Origin: 1, Counter: uint64(i + 1)}}
 		err = out.Write(replication.Record{Key: fmt.Sprintf("key%05d", i), Version: v, Value: value})
@@ -79,19 +80,21 @@ type testCluster struct {
 	dir      string
 	nodes    []*testNode
 	attempts atomic.Int32
+	newKeys  atomic.Int32             // in addition to the first key
 	first    atomic.Pointer[testNode] // the node of the first attempt
 }
 
 // startCluster starts a cluster in which the first attempt calls first instead of writing a backup.
-// Requests are slow and backups take a minute, so that nodes compete.
-func startCluster(t *testing.T, first func(ctx context.Context, n *testNode, w io.Writer) error) *testCluster {
+// Requests are slow and backups take a minute, so that nodes compete. The changes apply to the
+// first node.
+func startCluster(t *testing.T, first func(ctx context.Context, n *testNode, w io.Writer) error, changes ...func(*testNode)) *testCluster {
 	c := &testCluster{dir: t.TempDir()}
 	for i := range 3 {
 		n := new(testNode)
 		n.Scheduler = Scheduler{
 			Tracker:     newTracker(new(memoryState), "id"),
 			Destination: c.dir,
-			Keep:        2,
+			Keys:        func() int { return 1 + int(c.newKeys.Load()) },
 			IsEligible:  func() bool { return true },
 			Peers:       func() []string { return []string{fmt.Sprint((i + 1) % 3), fmt.Sprint((i + 2) % 3), "old"} },
 			View:        c.view,
@@ -100,10 +103,13 @@ func startCluster(t *testing.T, first func(ctx context.Context, n *testNode, w i
 					c.first.Store(n)
 					return first(ctx, n, w)
 				}
-				return errors.Join(sleep.For(ctx, time.Minute), writeOneKey(w))
+				return errors.Join(sleep.For(ctx, time.Minute), writeRecords(w, n.Keys(), nil, func(int) {}))
 			},
 		}
 		c.nodes = append(c.nodes, n)
+	}
+	for _, change := range changes {
+		change(c.nodes[0])
 	}
 	for _, n := range c.nodes {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -142,6 +148,9 @@ func (c *testCluster) want(t *testing.T, succeeded, failed uint64, sequences str
 	entries, err := os.ReadDir(c.dir)
 	var stored []uint64 // 0 for a partial file
 	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) == ".json" {
+			continue
+		}
 		name, _ := backupstore.ParseName(entry.Name())
 		stored = append(stored, name.Sequence)
 	}
@@ -273,7 +282,7 @@ func TestMemoryDoesNotGrowWithTheBackup(t *testing.T) {
 		Tracker:     newTracker(new(memoryState), "id"),
 		Destination: t.TempDir(),
 		Recipients:  backupstore.Recipients{identity.Recipient()},
-		Keep:        1,
+		Keys:        func() int { return keys },
 		Write: func(_ context.Context, w io.Writer) error {
 			return writeRecords(w, keys, make([]byte, 64<<10), measure)
 		},

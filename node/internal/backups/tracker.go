@@ -23,12 +23,13 @@ type State interface {
 	SaveState(name string, data []byte) error
 }
 
-// TrackerConfig configures a [Tracker]. All fields except Interval are required.
+// TrackerConfig configures a [Tracker]. All fields except Interval and Settings are required.
 type TrackerConfig struct {
 	// Cluster returns the name and id of the cluster. The id is empty while the node is joining.
 	Cluster func() (name, id string)
 	// Interval is the interval of scheduled backups, or 0 if this node takes none.
 	Interval time.Duration
+	Settings client.BackupSettings
 	State    State
 	// Log receives an event for each backup that this node takes.
 	Log hclog.Logger
@@ -53,6 +54,10 @@ type history struct {
 	ClusterID string `json:"cluster_id"`
 	Last      entry  `json:"last"`
 	Scheduled entry  `json:"scheduled"`
+	// Restored is the end of the last restore through this node.
+	Restored entry `json:"restored,omitzero"`
+	// SettingsHash identifies the latest settings of this node with which a backup has succeeded.
+	SettingsHash string `json:"settings_hash,omitempty"`
 }
 
 // entry is a successful backup. The zero value means none.
@@ -110,6 +115,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 	}
 	t.history.Last.resume()
 	t.history.Scheduled.resume()
+	t.history.Restored.resume()
 	return t
 }
 
@@ -128,6 +134,7 @@ func (t *Tracker) Status() client.BackupStatus {
 	defer t.mu.Unlock()
 	status := client.BackupStatus{
 		Interval:      t.cfg.Interval.Seconds(),
+		Settings:      t.cfg.Settings,
 		Running:       t.isRunning,
 		Last:          t.history.Last.report(),
 		LastScheduled: t.history.Scheduled.report(),
@@ -163,6 +170,7 @@ func (t *Tracker) RecordSuccess(started time.Time, info client.BackupInfo, field
 	t.history.Last.advance(entry{info, started})
 	if isScheduled {
 		t.history.Scheduled.advance(entry{info, started})
+		t.history.SettingsHash = hashSettings(t.cfg)
 		t.counts.Scheduled.Succeeded++
 	} else {
 		t.counts.Manual.Succeeded++
@@ -209,20 +217,41 @@ func (t *Tracker) adopt(statuses []client.BackupStatus, requested time.Time) {
 		merge(&t.history.Last, status.Last)
 		merge(&t.history.Scheduled, status.LastScheduled)
 	}
+	if own := hashSettings(t.cfg); t.history.Scheduled.Info.SettingsHash == own {
+		t.history.SettingsHash = own
+	}
 	t.mu.Unlock()
 	if isChanged {
 		t.requestSave()
 	}
 }
 
-// untilDue returns the time until the next scheduled backup, which is not positive if one is due.
+// RecordRestore records that a restore has changed the data, which makes an extra backup due.
+func (t *Tracker) RecordRestore() {
+	t.lock()
+	t.history.Restored = entry{Started: time.Now()}
+	t.mu.Unlock()
+	t.requestSave()
+}
+
+// isOutdated reports whether a restore, new settings or growth have outdated the last scheduled backup.
+func (t *Tracker) isOutdated(g *growth) bool {
+	t.lock()
+	defer t.mu.Unlock()
+	h := &t.history
+	return h.Restored.Started.After(h.Scheduled.Started) || h.SettingsHash != hashSettings(t.cfg) ||
+		g.exceeds(h.Scheduled.Info.Keys)
+}
+
+// untilDue returns the time until the next regular backup, which is not positive if one is due.
 func (t *Tracker) untilDue() time.Duration {
 	t.lock()
 	defer t.mu.Unlock()
 	if t.history.Scheduled.Started.IsZero() {
 		return 0
 	}
-	return t.cfg.Interval - t.history.Scheduled.age(time.Now())
+	offset := time.Duration(t.history.Scheduled.Info.Offset * float64(time.Second))
+	return t.cfg.Interval - offset - t.history.Scheduled.age(time.Now())
 }
 
 func (t *Tracker) setRunning(isRunning bool) {

@@ -9,33 +9,30 @@ import (
 
 	"github.com/protocol7/snakes/replication/internal/kv"
 	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/replica"
 	"github.com/protocol7/snakes/replication/internal/request"
 	"github.com/protocol7/snakes/replication/internal/wait"
 	"github.com/protocol7/snakes/replication/seen"
 	"github.com/protocol7/snakes/replication/version"
 )
 
-// Backup reads this node's data after the node has caught up with the other members. It is not safe
-// for concurrent use and does not need to be closed.
+// Backup reads a snapshot of this node's data after the node has caught up with the other members.
+// It is not safe for concurrent use, and must be closed.
 type Backup struct {
-	c    *Coordinator
-	seen *seen.Set
+	c        *Coordinator
+	snapshot *replica.Snapshot
+	seen     *seen.Set
 	// isPartial is set if Records may omit writes that this node has seen. The backup then has empty
 	// sets, because a restore treats a write that is in the seen set but has no record as deleted.
 	isPartial bool
-	selection *selection // nil selects all keys
-}
-
-// selection is the keys of a restricted Backup.
-type selection struct {
-	prefix string
-	keep   func(key string) bool
+	keep      func(kv.Entry) bool // nil selects all records
 }
 
 // Backup starts a backup of all keys. It first waits until this node has every write that the live,
 // synced members had seen at the time of the call. If some members do not respond in time, a
 // majority is enough. The backup therefore contains every write that a majority had acknowledged,
-// and any other write that one of the responding members had.
+// and any other write that one of the responding members had. It contains no write that starts
+// after Backup has returned.
 //
 // The error wraps one of the following, or that of ctx:
 //
@@ -70,7 +67,15 @@ func (c *Coordinator) backup(ctx context.Context) (*Backup, kv.Receipt, error) {
 		return nil, receipt, err
 	}
 	// As in a pull, the seen set must be read before any record.
-	return &Backup{c: c, seen: c.replica.Seen()}, receipt, nil
+	b := &Backup{c: c, seen: c.replica.Seen()}
+	b.snapshot = c.replica.OpenSnapshot()
+	// This node may have the delete of a rename, but not yet the write that preceded it.
+	if again, err := c.catchUp(ctx); err != nil {
+		b.Close()
+		return nil, again, err
+	}
+	b.snapshot.Freeze()
+	return b, receipt, nil
 }
 
 // BackupLocal starts a backup of the records that this node has now, without contacting other
@@ -84,7 +89,10 @@ func (c *Coordinator) BackupLocal() (*Backup, error) {
 		return nil, fmt.Errorf("%s: %w", request.OpBackup, err)
 	}
 	// A node that is not synced may have lost records of writes that it has seen.
-	return &Backup{c: c, seen: c.replica.Seen(), isPartial: c.replica.CheckSynced() != nil}, nil
+	b := &Backup{c: c, seen: c.replica.Seen(), isPartial: c.replica.CheckSynced() != nil}
+	b.snapshot = c.replica.OpenSnapshot()
+	b.snapshot.Freeze()
+	return b, nil
 }
 
 // catchUp waits until this node has every write that the members had seen at the time of the call.
@@ -156,7 +164,25 @@ func (c *Coordinator) awaitSeen(ctx context.Context, target *seen.Set, deadline 
 // Seen and Collected are then empty. Call it before any other method.
 func (b *Backup) Restrict(prefix string, keep func(key string) bool) {
 	b.isPartial = true
-	b.selection = &selection{prefix, keep}
+	b.snapshot.Restrict(prefix)
+	b.keep = func(e kv.Entry) bool { return keep(e.Key) }
+}
+
+// Close releases the snapshot. Until then, writes save the values that they replace.
+func (b *Backup) Close() { b.snapshot.Close() }
+
+// CountKeys returns the number of values that Records will yield, excluding internal keys. It reads
+// only the index. Writes that were in flight when the backup started can still change the number.
+func (b *Backup) CountKeys() (count uint64, err error) {
+	for e, err := range b.snapshot.Entries() {
+		if err != nil {
+			return 0, fmt.Errorf("%s: %w", request.OpBackup, err)
+		}
+		if !e.Deleted && !kv.IsInternalKey(e.Key) && (b.keep == nil || b.keep(e)) {
+			count++
+		}
+	}
+	return count, nil
 }
 
 // Seen returns this node's seen set from before any record was read. For each write in the set,
@@ -169,39 +195,30 @@ func (b *Backup) Seen() *seen.Set {
 	return b.seen
 }
 
-// Records yields the current records, including tombstones, in ascending key order. It holds only a
+// Records yields the records once, including tombstones, in ascending key order. It holds only a
 // few records in memory at a time, and fetches a locally corrupt record from another member.
 //
 // An error ends the iteration and invalidates the backup. It comes from ctx or the disk, or wraps
 // ErrDamaged if no other member has a corrupt record.
 func (b *Backup) Records(ctx context.Context) iter.Seq2[kv.Record, error] {
 	return func(yield func(kv.Record, error) bool) {
-		span := kv.Span{Limit: kv.MaxSpan, All: true}
-		if b.selection != nil {
-			span.Prefix = b.selection.prefix
-		}
-		for more := true; more; {
-			found, err := b.c.replica.Store.Range(span)
+		for e, err := range b.snapshot.Entries() {
 			if err != nil {
 				yield(kv.Record{}, fmt.Errorf("%s: %w", request.OpBackup, err))
 				return
 			}
-			for _, e := range found.Entries {
-				span.After = e.Key
-				if b.selection != nil && !b.selection.keep(e.Key) {
-					continue
-				}
-				record, err := b.fetch(ctx, e)
-				switch {
-				case errors.Is(err, kv.ErrNotFound): // a tombstone that has just been collected
-				case err != nil:
-					yield(kv.Record{}, fmt.Errorf("%s: key %s: %w", request.OpBackup, e.Key, err))
-					return
-				case !yield(record, nil):
-					return
-				}
+			if b.keep != nil && !b.keep(e) {
+				continue
 			}
-			more = found.More
+			record, err := b.fetch(ctx, e)
+			switch {
+			case errors.Is(err, kv.ErrNotFound): // a tombstone that has just been collected
+			case err != nil:
+				yield(kv.Record{}, fmt.Errorf("%s: key %s: %w", request.OpBackup, e.Key, err))
+				return
+			case !yield(record, nil):
+				return
+			}
 		}
 	}
 }
@@ -212,7 +229,7 @@ func (b *Backup) fetch(ctx context.Context, e kv.Entry) (kv.Record, error) {
 	if err := ctx.Err(); err != nil {
 		return kv.Record{}, err
 	}
-	record, err := b.c.replica.Fetch(e.Key)
+	record, err := b.snapshot.Take(e.Key)
 	if !errors.Is(err, kv.ErrDamaged) {
 		return record, err
 	}

@@ -38,6 +38,7 @@ type conflictBatch struct {
 // conflicting value is stored. For pulled records, source is the seen set of the source node.
 // Otherwise it is nil.
 func (r *Replica) applyKeeping(records []kv.Record, source *seen.Set, apply applyFunc) []kv.Outcome {
+	r.snapshots.beforeApply(records)
 	if r.transitions != nil && r.transitions.observer.IsActive() {
 		return r.applyObserved(records, source, apply)
 	}

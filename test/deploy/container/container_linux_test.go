@@ -36,7 +36,7 @@ func made(t *testing.T) string {
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		cluster.SkipMissing(t, "the image is tried on Linux, on amd64")
 	}
-	cluster.NeedPrograms(t, "buildah")
+	cluster.NeedPrograms(t, "buildah", "rclone")
 	cluster.TrackSources(t)
 	dir := t.TempDir()
 	must(t, os.CopyFS(filepath.Join(dir, "deploy", "container"), os.DirFS(filepath.Join(root, "deploy", "container"))))
@@ -110,7 +110,7 @@ func TestImageHoldsTheProgramAndRunsAsNobody(t *testing.T) {
 	if want := []string{"usr/bin/snakes", "var/lib/snakes/README"}; !slices.Equal(files, want) {
 		t.Errorf("files of the image: got %q, want %q", files, want)
 	}
-	run(t, dir, c.Env, c.Healthcheck.Test[1:])
+	run(t, dir, append(startStorage(t, dir), c.Env...), c.Healthcheck.Test[1:])
 }
 
 // run starts the program of the image in the root directory of the image, as the user of the image.
@@ -141,6 +141,7 @@ func run(t *testing.T, dir string, environment, health []string) {
 	if output, err := inside("/usr/bin/snakes", "put", "greeting", "hello there").CombinedOutput(); err != nil {
 		t.Fatalf("put: %v\n%s", err, output)
 	}
+	checkBackups(t, inside)
 	output, err := inside("/usr/bin/snakes", "get", "greeting").Output()
 	if err != nil || string(output) != "hello there" {
 		t.Errorf("get: got %q, %v", output, err)

@@ -1,0 +1,219 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/protocol7/snakes/node/backup"
+	"github.com/protocol7/snakes/node/backupstore"
+	"github.com/protocol7/snakes/node/client"
+)
+
+const chooseAdvice = "list the backups with 'snakes backups', and select one with --before TIME"
+
+func (r *remoteCommands) newBackupsCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "backups DESTINATION", Short: "List the backups in a directory or in S3",
+		Long: `Lists the backups in a directory or below s3://BUCKET/PREFIX, oldest first, with the number of keys
+in each Redis database. It needs no private key, and does not contact the cluster.
+
+The state is "complete" if a file has the size in its manifest, "truncated" if it has another size,
+and "unchecked" if there is no manifest. To check the content, use snakes verify.`,
+		Example:     "  snakes backups /var/backups/snakes\n  snakes backups s3://my-bucket/snakes",
+		Annotations: localWithStorage,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := backupstore.Validate(args[0]); err != nil {
+				return usageErrorf(cmd, "%v", err)
+			}
+			store, err := backupstore.Open(cmd.Context(), args[0], r.storeOptions(cmd))
+			if err != nil {
+				return err
+			}
+			defer store.Close()
+			entries, err := backupstore.Catalog(cmd.Context(), store)
+			if err != nil {
+				return err
+			}
+			return r.printBackups(store, entries)
+		},
+	}
+}
+
+// listedBackup is an element of the JSON output of the backups command.
+type listedBackup struct {
+	Location  string            `json:"location"`
+	Time      time.Time         `json:"time"`
+	Keys      *uint64           `json:"keys,omitempty"`
+	Databases map[int]uint64    `json:"databases,omitempty"`
+	Size      int64             `json:"size"`
+	Encrypted bool              `json:"encrypted"`
+	State     backupstore.State `json:"state"`
+}
+
+func (r *remoteCommands) printBackups(store backupstore.Store, entries []backupstore.Entry) error {
+	listed := []listedBackup{}
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "TIME\tBYTES\tSTATE\tNAME\tKEYS")
+	for _, e := range slices.Backward(entries) {
+		item := listedBackup{
+			Location:  store.Location(e.String()),
+			Time:      e.Time,
+			Databases: e.Manifest.Databases,
+			Size:      e.Size,
+			Encrypted: e.IsEncrypted,
+			State:     e.State,
+		}
+		var counts []string
+		if !e.IsUncounted {
+			item.Keys = &e.Keys
+			counts = append(counts, fmt.Sprint(e.Keys))
+		}
+		for _, number := range slices.Sorted(maps.Keys(item.Databases)) {
+			counts = append(counts, fmt.Sprintf("db%d=%d", number, item.Databases[number]))
+		}
+		listed = append(listed, item)
+		fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\n",
+			e.Time.Format(time.RFC3339), e.Size, e.State, e.Name, strings.Join(counts, " "))
+	}
+	_ = table.Flush() // writing to a strings.Builder does not fail
+	if len(entries) == 0 {
+		text.Reset()
+		fmt.Fprintln(r.stderr, "no backups in", store.Location(""))
+	}
+	return r.printResult(map[string]any{"backups": listed}, text.String())
+}
+
+// parseBefore parses the value of --before. A time of day needs a zone, because backups are listed
+// in UTC whereas people remember local time.
+func parseBefore(text string, now time.Time) (time.Time, error) {
+	text = strings.TrimSpace(text)
+	normal := strings.NewReplacer("UTC", "Z", " ", "", "T", "").Replace(strings.ToUpper(text))
+	for _, layout := range []string{"2006-01-0215:04:05", "2006-01-0215:04", "20060102150405"} {
+		for _, zone := range []string{"Z07:00", "Z0700", "Z07"} {
+			if t, err := time.Parse(layout+zone, normal); err == nil {
+				return t, nil
+			}
+		}
+		if _, err := time.Parse(layout, normal); err == nil {
+			return time.Time{}, errors.New("needs a time zone; append Z for UTC, or an offset such as +01:00")
+		}
+	}
+	if t, err := time.Parse(time.DateOnly, text); err == nil {
+		return t, nil
+	}
+	hasUnit := strings.Trim(text, "0123456789.") != ""
+	if age, err := client.ParseTTL(strings.TrimSuffix(text, " ago")); err == nil && age > 0 && hasUnit {
+		return now.Add(-age), nil
+	}
+	return time.Time{}, errors.New("must be a time such as 2026-01-31T14:30Z, a date in UTC, or an age such as 2h")
+}
+
+// chooseBackup returns the name of the newest intact backup in store. Unless before is zero, it
+// considers only the backups that started earlier.
+func (r *remoteCommands) chooseBackup(
+	ctx context.Context, store backupstore.Store, before time.Time, identities backupstore.Identities,
+	scope backup.Scope,
+) (string, error) {
+	entries, err := backupstore.Catalog(ctx, store)
+	if err != nil {
+		return "", err
+	}
+	if len(entries) == 0 {
+		return "", fmt.Errorf("%s is a directory without backups that snakes has named; specify a file",
+			store.Location(""))
+	}
+	limit := ""
+	if !before.IsZero() {
+		limit = " from before " + before.UTC().Format(time.RFC3339)
+		entries = slices.DeleteFunc(entries, func(e backupstore.Entry) bool { return !e.Time.Before(before) })
+	}
+	if err := checkOneCluster(store, entries); err != nil {
+		return "", err
+	}
+	for i, entry := range entries {
+		switch err := checkEntry(ctx, store, entry, identities); {
+		case errors.Is(err, backup.ErrDamaged):
+			fmt.Fprintf(r.stderr, "warning: skipping %s: %v\n", store.Location(entry.String()), err)
+			continue
+		case err != nil:
+			return "", fmt.Errorf("%s: %w", store.Location(entry.String()), err)
+		}
+		fmt.Fprintf(r.stderr, "using the newest backup%s, %s\n", limit, store.Location(entry.String()))
+		fmt.Fprint(r.stderr, describeLoss(entry, entries[i+1:], scope))
+		return entry.String(), nil
+	}
+	return "", fmt.Errorf("%s has no intact backup%s; list the backups with 'snakes backups'",
+		store.Location(""), limit)
+}
+
+// checkOneCluster rejects backups of several clusters, because after a disaster the newest one belongs
+// to the empty new cluster.
+func checkOneCluster(store backupstore.Store, entries []backupstore.Entry) error {
+	newest := make(map[backupstore.Owner]string)
+	for _, entry := range slices.Backward(entries) {
+		if entry.State != backupstore.Truncated {
+			newest[entry.Owner] = store.Location(entry.String())
+		}
+	}
+	if len(newest) < 2 {
+		return nil
+	}
+	return fmt.Errorf("%s has backups of several clusters; specify a file. The newest of each cluster are:\n  %s",
+		store.Location(""), strings.Join(slices.Sorted(maps.Values(newest)), "\n  "))
+}
+
+// checkEntry returns an error that matches backup.ErrDamaged if a backup is truncated. Without a
+// manifest, it has to read the backup.
+func checkEntry(
+	ctx context.Context, store backupstore.Store, entry backupstore.Entry, identities backupstore.Identities,
+) error {
+	switch entry.State {
+	case backupstore.Complete:
+		return nil
+	case backupstore.Truncated:
+		return fmt.Errorf("%w: it has %d bytes instead of %d", backup.ErrDamaged, entry.Size, entry.Manifest.Size)
+	}
+	stored, _, err := store.Open(ctx, entry.String())
+	if err != nil {
+		return err
+	}
+	defer stored.Close()
+	_, err = interruptible(ctx, func() (trailer backup.Trailer, err error) {
+		plaintext, _, err := identities.Decrypt(stored)
+		if err == nil {
+			_, trailer, err = backup.Verify(plaintext)
+		}
+		return trailer, err
+	})
+	return err
+}
+
+// describeLoss returns a warning if an older backup has more than twice the keys of chosen in a
+// database that scope selects, which suggests that chosen is from after an accident.
+func describeLoss(chosen backupstore.Entry, older []backupstore.Entry, scope backup.Scope) string {
+	selected, _ := backup.DatabaseOf(scope.Prefix)
+	for _, entry := range older {
+		if entry.State != backupstore.Complete || chosen.State != backupstore.Complete {
+			continue
+		}
+		for _, number := range slices.Sorted(maps.Keys(entry.Manifest.Databases)) {
+			had := entry.Manifest.Databases[number]
+			has := chosen.Manifest.Databases[number]
+			if had > 2*has && (scope.IsAll() || number == selected) {
+				return fmt.Sprintf("warning: database %d has %s in this backup, but %d in the one that "+
+					"--before %s selects\n",
+					number, pluralize(has, "key"), had, entry.Time.Add(time.Second).Format(time.RFC3339))
+			}
+		}
+	}
+	return ""
+}

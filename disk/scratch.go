@@ -1,0 +1,37 @@
+package disk
+
+import "github.com/protocol7/snakes/replication"
+
+// CreateScratch creates a temporary file in the data directory, which its Close or the next [Open]
+// removes. Writes to the file fail while the disk has no space for values.
+func (s *Store) CreateScratch() (replication.Scratch, error) {
+	name := s.volume.stagedName("scratch")
+	f, err := s.volume.fs.OpenFile(name, createNew)
+	if err != nil {
+		return nil, err
+	}
+	return scratchFile{f, s, name}, nil
+}
+
+type scratchFile struct {
+	file
+	store *Store
+	name  string
+}
+
+// WriteAt implements io.WriterAt.
+func (f scratchFile) WriteAt(p []byte, offset int64) (int, error) {
+	if err := f.store.Writable(); err != nil {
+		return 0, err
+	}
+	if err := f.store.checkHeadroom(maxSpaceAge); err != nil {
+		return 0, err
+	}
+	return f.file.WriteAt(p, offset)
+}
+
+// Close implements io.Closer.
+func (f scratchFile) Close() error {
+	defer f.store.volume.discardFile(f.name)
+	return f.file.Close()
+}
