@@ -21,7 +21,7 @@ func FuzzRosterUpdate(f *testing.F) {
 		}
 		f.Add(b)
 	}
-	other := info{Name: "node-6", Address: "127.0.0.1:9006", At: 3}
+	other := info{Protocol: Protocol, Name: "node-6", Address: "127.0.0.1:9006", At: 3}
 	grown, err := roster.New(nodeID("5")).With(roster.Change{Add: nodeID("6")})
 	if err != nil {
 		f.Fatal(err)

@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"strconv"
@@ -203,14 +204,19 @@ func (g gossipDelegate) parseNode(n *memberlist.Node) (info, error) {
 	return decodeInfo(n.Meta, g.cfg.Now())
 }
 
-// NotifyAlive implements memberlist.AliveDelegate. It rejects the nodes that mayGossipWith
-// excludes.
+// NotifyAlive implements memberlist.AliveDelegate. It rejects outdated nodes, and those that
+// mayGossipWith excludes.
 func (g gossipDelegate) NotifyAlive(n *memberlist.Node) error {
 	if n.Name == g.cfg.ID {
 		return nil
 	}
 	i, err := g.parseNode(n)
 	if err != nil {
+		return err
+	}
+	if err := i.checkRelease(); err != nil {
+		g.update(func() { g.mergeInfo(n.Name, i, string(n.Meta)) }) // requests do not carry the revision
+		g.warnOnce("rejected a node of an outdated release", err)
 		return err
 	}
 	g.mu.Lock()
@@ -237,6 +243,9 @@ func (g gossipDelegate) NotifyMerge(nodes []*memberlist.Node) error {
 			continue
 		}
 		if err := g.NotifyAlive(n); err != nil {
+			if errors.Is(err, ErrOutdated) {
+				return err
+			}
 			if i, parseErr := g.parseNode(n); parseErr == nil {
 				g.recordForeignNode(i.Address)
 			}

@@ -35,12 +35,12 @@ type message struct {
 	// sender rejects that process unless the receiver yields to it. Older releases ignore the
 	// field.
 	Rival string `json:"rival,omitempty"`
-	// Sizing requests response.Sizing. Releases before 1.2.0 ignore it.
+	// Sizing requests response.Sizing.
 	Sizing bool `json:"sizing,omitempty"`
-	// Vote comes with Update and requests response.Vote. Releases before 1.3.0 ignore it.
+	// Vote comes with Update and requests response.Vote.
 	Vote bool `json:"vote,omitempty"`
 	// ClusterName comes with Ping. A receiver with a different Config.Cluster only responds with
-	// response.OtherName. Releases before 1.3.0 ignore it.
+	// response.OtherName.
 	ClusterName string `json:"cluster_name,omitempty"`
 	// Claim comes with Update, and is sent to a process that has the sender's node id. Older
 	// releases ignore it.
@@ -89,6 +89,7 @@ const callTimeout = time.Second
 // Admit decides whether to serve a request from another node. It returns ErrRemoved if the node was
 // removed, ErrOtherCluster if it belongs to another cluster, and ErrDuplicateID if another live
 // process has its id. To check the last case, Admit may ping that process for up to half a second.
+// It returns ErrOutdated if the node is known to run a release below MinProtocol.
 //
 // If Admit returns nil for a node of this cluster, the node is enrolled; see Enroll. This is
 // necessary because a request may arrive before the sender's gossip. The sender holds the keys that
@@ -105,6 +106,9 @@ func (m *Membership) Admit(ctx context.Context, h Hello) error {
 	}
 	if err := m.admitProcess(ctx, h); err != nil {
 		return err
+	}
+	if p, _ := m.peerOf(h.ID); p.info.isOutdated() {
+		return p.info.checkRelease()
 	}
 	if h.ClusterID == "" || h.ClusterID != s.ClusterID || m.ledger.Knowledge().HasEnrolled(h.ID) {
 		return nil

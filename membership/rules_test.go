@@ -127,6 +127,7 @@ func addMembers(t *testing.T, m *Membership, digits ...string) {
 // hears records that a node has been gossiping with m since metAt.
 func (m *Membership) hears(digit string, i info, metAt time.Time) {
 	i.Name, i.Address = "node-"+digit, cmp.Or(i.Address, "127.0.0.1:900"+digit)
+	i.Protocol = Protocol
 	m.update(func() { m.peers[nodeID(digit)] = &peer{info: i, gossiping: true, metAt: metAt} })
 }
 
@@ -700,7 +701,7 @@ func TestANeighbourWhosePacketsAreBlocked(t *testing.T) {
 	long := time.Now().Add(-time.Hour)
 	silent := func(digit string) *peer {
 		addMembers(t, m, digit)
-		m.hears(digit, info{Address: "127.0.0.1:900" + digit}, long)
+		m.hears(digit, info{Protocol: Protocol, Address: "127.0.0.1:900" + digit}, long)
 		return m.peers[nodeID(digit)]
 	}
 	silent("1")
@@ -803,6 +804,7 @@ func TestOnlyALearnerThatIsGoneIsAGhost(t *testing.T) {
 		"4": {peer{gossiping: true, info: info{Stopped: true}}, true},
 	} {
 		c.peer.info.Name, c.peer.info.Address = m.cfg.Name, "127.0.0.1:900"+digit
+		c.peer.info.Protocol = Protocol
 		must(t, m.Enroll(nodeID(digit)))
 		m.update(func() { m.peers[nodeID(digit)] = &c.peer })
 		change, found := m.nextGhostRemoval(t.Context(), m.ledger.Roster())
@@ -829,7 +831,9 @@ func TestAMemberThatIsGoneIsAGhostOnceAnotherHasItsNameAndAddress(t *testing.T) 
 		m, _ := alone(t)
 		m.cfg.Link = c.link
 		addMembers(t, m, "6")
-		m.update(func() { m.peers[nodeID("6")] = &peer{info: info{Name: c.name, Address: c.address, Counted: true}} })
+		m.update(func() {
+			m.peers[nodeID("6")] = &peer{info: info{Protocol: Protocol, Name: c.name, Address: c.address, Counted: true}}
+		})
 		change, got := m.nextGhostRemoval(t.Context(), m.ledger.Roster())
 		if got != c.want || got && change != (roster.Change{Remove: nodeID("6")}) {
 			t.Errorf("%s: got %+v, %v, want %v", name, change, got, c.want)
@@ -976,7 +980,7 @@ func TestABurstMakesOneSnapshot(t *testing.T) {
 func TestKnownInfosAreNotDecodedAgain(t *testing.T) {
 	m, _ := alone(t)
 	must(t, m.Enroll(nodeID("6")))
-	said := info{Name: "node-6", Address: "127.0.0.1:9006", At: 2}
+	said := info{Protocol: Protocol, Name: "node-6", Address: "127.0.0.1:9006", At: 2}
 	tell := func(i info) { m.mergeInfos(encodeInfos(map[string]info{nodeID("6"): i})) }
 	tell(said)
 	known := m.Snapshot()
@@ -999,7 +1003,7 @@ func TestInfosFromTheFarFutureAreRefused(t *testing.T) {
 	must(t, m.Enroll(nodeID("6")))
 	now := time.Now()
 	m.cfg.Now = func() time.Time { return now }
-	said := info{Name: "node-6", Address: "127.0.0.1:9006", Cluster: m.Snapshot().ClusterID}
+	said := info{Protocol: Protocol, Name: "node-6", Address: "127.0.0.1:9006", Cluster: m.Snapshot().ClusterID}
 	heard := func(digit string, at int64) bool {
 		said.At = at
 		m.mergeInfos(encodeInfos(map[string]info{nodeID(digit): said}))
@@ -1035,7 +1039,7 @@ func TestInfosFromTheFarFutureAreRefused(t *testing.T) {
 // New nodes are enrolled in one batch, so an invalid one would block all others.
 func TestAnInvalidNodeIDInGossipKeepsNoNodeOut(t *testing.T) {
 	m, _ := alone(t)
-	said := info{Name: "node", Address: "127.0.0.1:9006", Cluster: m.Snapshot().ClusterID, At: 1}
+	said := info{Protocol: Protocol, Name: "node", Address: "127.0.0.1:9006", Cluster: m.Snapshot().ClusterID, At: 1}
 	for _, name := range []string{"", "x", nodeID("A"), nodeID("6")} {
 		node := &memberlist.Node{Name: name, Meta: said.encode()}
 		if err := (gossipDelegate{m}).NotifyAlive(node); (err == nil) != (name == nodeID("6")) {

@@ -77,7 +77,8 @@ func (m *Membership) snapshotLocked() *Snapshot {
 		s.Rosters = append(s.Rosters, r.Members())
 	}
 	maps.DeleteFunc(m.peers, func(id string, p *peer) bool {
-		return !p.gossiping && !known.HasEnrolled(id) // nothing depends on such a node
+		// Nothing depends on such a node, except that Admit must recognize an outdated one.
+		return !p.gossiping && !known.HasEnrolled(id) && !p.info.isOutdated()
 	})
 	ids := slices.Concat(known.Roster.Members(), known.Learners, slices.Collect(maps.Keys(m.peers)), []string{m.cfg.ID})
 	slices.Sort(ids)
@@ -222,9 +223,12 @@ func (p *peer) publicState(id string, known roster.Knowledge) (State, bool) {
 	return Alive, true
 }
 
-// isGone reports whether the peer does not gossip, has announced its shutdown, or is presumed dead.
+// isGone reports whether the peer does not gossip, has announced its shutdown, is presumed dead
+// or is outdated.
 // A peer that gossips but does not respond to requests is not gone.
-func (p *peer) isGone() bool { return !p.gossiping || p.info.Stopped || p.presumedDead }
+func (p *peer) isGone() bool {
+	return !p.gossiping || p.info.Stopped || p.presumedDead || p.info.isOutdated()
+}
 
 // isGone reports whether node id is gone or unknown. It is false for this node.
 func (m *Membership) isGone(id string) bool {

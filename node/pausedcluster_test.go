@@ -260,16 +260,9 @@ type pausingCoordinator struct {
 	node *pauser
 }
 
-func (c pausingCoordinator) Put(
-	ctx context.Context, key string, value []byte, contentType string, level replication.Level,
-) (replication.Receipt, error) {
+func (c pausingCoordinator) Write(ctx context.Context, w replication.Write) (replication.Receipt, error) {
 	c.node.step()
-	return c.Node.Put(ctx, key, value, contentType, level)
-}
-
-func (c pausingCoordinator) Delete(ctx context.Context, key string, level replication.Level) (replication.Receipt, error) {
-	c.node.step()
-	return c.Node.Delete(ctx, key, level)
+	return c.Node.Write(ctx, w)
 }
 
 func (c pausingCoordinator) WriteAll(

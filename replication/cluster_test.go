@@ -232,9 +232,9 @@ type setup struct {
 	slept *atomic.Int64
 	// pageBytes and pageRecords are the size of a page, 0 for the default.
 	pageBytes, pageRecords int
-	// legacy makes the nodes behave as they do while a member runs 1.1.0, so that plain writes are
-	// optimistic and send no probe.
-	legacy bool
+	// blindProbes makes probes immediately report that peers have no record, as when they miss an
+	// early write. The plain write then meets that record.
+	blindProbes bool
 	// instantProbes exempts probes from link faults, so that a test affects only the writes.
 	instantProbes bool
 	// blank are the nodes that were never synced.
@@ -258,7 +258,6 @@ func newCluster(t testing.TB, ids string, with setup) cluster {
 		n := &node{
 			id: id, with: with, store: new(storetest.Memory), members: newMembers(id, ids), origin: uint64(i + 1),
 		}
-		n.members.changeMember(ids, func(m *replication.Member) { m.Legacy = with.legacy })
 		n.clock = version.NewClock(n.now, version.Timestamp{})
 		n.peers = &peers{self: n, cluster: cl, links: make(map[string]link)}
 		if !strings.Contains(with.blank, id) {
@@ -576,7 +575,7 @@ func ask[A any](ctx context.Context, p *peers, what, id string, answer func(r *r
 	p.mu.Lock()
 	l := p.links[id]
 	p.mu.Unlock()
-	if l == nil || what == "probe" && p.self.with.instantProbes {
+	if l == nil || what == "probe" && (p.self.with.instantProbes || p.self.with.blindProbes) {
 		l = takes(0)
 	}
 	if err := l(ctx); err != nil {
@@ -584,6 +583,10 @@ func ask[A any](ctx context.Context, p *peers, what, id string, answer func(r *r
 		return none, fmt.Errorf("%s to %s: %w", what, id, err)
 	}
 	got, err := answer(p.cluster[id].answers())
+	if outcomes, ok := any(got).([]replication.Outcome); ok && what == "probe" && p.self.with.blindProbes {
+		clear(outcomes)
+		return got, err
+	}
 	if p.answered != nil {
 		p.answered(what, id)
 	}

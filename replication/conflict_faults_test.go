@@ -215,16 +215,17 @@ func TestALoserOutlivesAWrongClock(t *testing.T) {
 // values until the next exchange.
 func TestAWriteAfterOneThatAMajorityHasIsNotEarly(t *testing.T) {
 	for _, retries := range []bool{false, true} { // others may have something newer instead of a retry
-		runInCluster(t, fmt.Sprint("after a retry: ", retries), "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
+		runInCluster(t, fmt.Sprint("after a retry: ", retries), "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
 			for i, level := range []replication.Level{replication.LevelOne, replication.LevelDefault, replication.LevelDefault} {
 				if i == 1 && retries {
 					for _, id := range []string{"b", "c"} {
-						cl[id].Replica.Write([]replication.Record{record("k", "newer", at(60))})
+						cl[id].Replica.Write([]replication.Record{record("k", "newer", earlyAt(60))})
 					}
 				}
 				a.mustPut(t, "k", fmt.Sprint(i), level)
-				r, _, err := a.Get(t.Context(), "k", replication.LevelDefault)
+				synctest.Wait()
+				r, err := a.store.Get("k")
 				if want := i < 2 || retries; err != nil || r.Version.Early() != want {
 					t.Errorf("write %d is early: %t, %v; want %t", i, r.Version.Early(), err, want)
 				}

@@ -88,7 +88,7 @@
 //     of the key did too.
 //   - I13: a value lives for its full TTL, whatever happens to the wall clocks, as long as the
 //     machine of at least one member stays up.
-//   - I14: if all members run 1.2.0 or later and no write of a key is early, every write of that
+//   - I14: if no write of a key is early, every write of that
 //     key takes effect at most once. Reads of a majority, writes and updates are then linearizable,
 //     unless clocks are far apart: a failed update whose ballot is more than FenceTime ahead can
 //     outlive its promises, and a write stamped below a collected tombstone is optimistic.

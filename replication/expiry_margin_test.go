@@ -73,10 +73,6 @@ func TestARequestAfterTheExpiryTimeWaitsForTheMargin(t *testing.T) {
 			cl["b"].syncer(t)
 			time.Sleep(10 * time.Minute)
 		}},
-		"a member runs 1.1.0": {ids: "abc", least: 500 * ms, most: 505 * ms, prepare: func(t *testing.T, cl cluster) {
-			cl.measureClocks(t)
-			cl["a"].members.changeMember("c", func(m *replication.Member) { m.Legacy = true })
-		}},
 		"the clocks were never measured": {ids: "abc", least: 500 * ms, most: 505 * ms, prepare: func(*testing.T, cluster) {}},
 		"the measurements are old": {ids: "abc", least: 500 * ms, most: 505 * ms, prepare: func(t *testing.T, cl cluster) {
 			_, stop := cl["a"].catchUp()

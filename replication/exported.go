@@ -21,7 +21,7 @@ const (
 	// DefaultStragglerTimeout is how long a write continues in the background on the replicas that
 	// the request did not wait for.
 	DefaultStragglerTimeout = kv.DefaultStragglerTimeout
-	// DigestBuckets is the number of digest buckets, which nodes of release 1.0.0 compare.
+	// DigestBuckets is the number of digest buckets.
 	DigestBuckets = kv.DigestBuckets
 	// WrittenNo means that no replica has the write or will receive it.
 	WrittenNo = kv.WrittenNo
@@ -70,7 +70,7 @@ const (
 	DefaultTombstoneAge = replica.DefaultTombstoneAge
 	// MinTombstoneAge replaces DefaultTombstoneAge while memory is short; see Config.PurgeEarly.
 	MinTombstoneAge = replica.MinTombstoneAge
-	// KeepTTL makes PutWithTTL keep the expiry time of the value that it replaces.
+	// KeepTTL makes Write keep the expiry time of the value that it replaces.
 	KeepTTL = coordinator.KeepTTL
 	// CopyPresent means that the member has a value.
 	CopyPresent = coordinator.CopyPresent
@@ -117,7 +117,7 @@ var (
 	// ErrFenced is wrapped by Store errors for a record or promise whose version is below an
 	// existing promise for the same key.
 	ErrFenced = kv.ErrFenced
-	// ErrClusterTimeUnknown is returned by PutWithTTL if this node has not compared its clock with enough members
+	// ErrClusterTimeUnknown is returned by Write if this node has not compared its clock with enough members
 	// to know the cluster time.
 	ErrClusterTimeUnknown = kv.ErrClusterTimeUnknown
 	// ErrUnknownRequest is wrapped by the errors of Peers for a request that the peer does not
@@ -237,10 +237,10 @@ type (
 	CoordinatorStats = coordinator.CoordinatorStats
 	// Outcomes counts the requests of one kind by their outcome.
 	Outcomes = coordinator.Outcomes
-	// ConditionError is returned by PutIf and DeleteIf if the condition does not hold, and by
+	// ConditionError is returned by Write if the condition does not hold, and by
 	// Update if the change function left the record unchanged.
 	ConditionError = coordinator.ConditionError
-	// PanicError is returned by Update, PutIf and DeleteIf if the caller's function panicked.
+	// PanicError is returned by Update and Write if the caller's function panicked.
 	PanicError = coordinator.PanicError
 	// Listing is one page of live keys, in ascending order.
 	Listing = coordinator.Listing
@@ -248,6 +248,8 @@ type (
 	Conflict = coordinator.Conflict
 	// Conflicts is one page of a list of conflicts.
 	Conflicts = coordinator.Conflicts
+	// Write is the argument of Coordinator.Write.
+	Write = coordinator.Write
 	// PrefixDeletion selects the keys for DeletePrefix: those that start with Prefix, sort after
 	// After, and have not been written since the deletion started.
 	PrefixDeletion = coordinator.PrefixDeletion

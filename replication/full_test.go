@@ -211,16 +211,6 @@ func TestFullDisksAcceptUpdatesThatAddNoData(t *testing.T) {
 	})
 }
 
-// A 1.1.0 node would reject the renewal, and leave it with an unknown outcome.
-func TestRenewalsOnFullDisksNeedAnUpgradedCluster(t *testing.T) {
-	withFillableDisks(t, setup{legacy: true}, func(t *testing.T, cl cluster, fill func()) {
-		cl.put(t, "abc", record("lock", "held", at(-9)))
-		fill()
-		_, err := cl["a"].PutIf(t.Context(), "lock", []byte("free"), "", replication.LevelDefault, func(replication.Meta) bool { return true })
-		wantWritten(t, err, replication.WrittenNo)
-	})
-}
-
 func TestAFullNodeDeletesKeysThatItLacks(t *testing.T) {
 	for name, deleteAll := range map[string]func(*testing.T, *node) (int, error){
 		"prefix": func(t *testing.T, n *node) (int, error) {

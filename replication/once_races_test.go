@@ -28,30 +28,28 @@ func TestWriteAllIgnoresTheVersionsOfItsRecords(t *testing.T) {
 // Node c pulls a write that is still in flight, after it has promised a ballot to an update that has not
 // seen the write. If c stored the write, it would acknowledge it, and the update would overwrite it.
 func TestAPulledWriteDoesNotBypassThePromiseForAnUpdateThatMissedIt(t *testing.T) {
-	for name, legacy := range map[string]bool{"probed": false, "optimistic": true} {
-		runInCluster(t, name, "abc", setup{instantProbes: true, legacy: legacy}, func(t *testing.T, cl cluster) {
-			wait := cl.delayedPut(t, "set", replication.LevelDefault)
-			pulled, _ := cl["a"].store.Get("k")
-			b, calls := cl["b"], 0
-			b.hearsPromiseLate("a")
-			_, err := b.Update(t.Context(), "k", replication.LevelQuorum, func(r replication.Record) (replication.Record, bool) {
-				if calls++; calls == 2 { // between the two phases
-					b.peers.set("c", takes(time.Second))
-				}
-				return replication.Record{Value: []byte(string(r.Value) + "+update")}, true
-			})
-			if err != nil {
-				t.Fatal(err)
+	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
+		wait := cl.delayedPut(t, "set", replication.LevelDefault)
+		pulled, _ := cl["a"].store.Get("k")
+		b, calls := cl["b"], 0
+		b.hearsPromiseLate("a")
+		_, err := b.Update(t.Context(), "k", replication.LevelQuorum, func(r replication.Record) (replication.Record, bool) {
+			if calls++; calls == 2 { // between the two phases
+				b.peers.set("c", takes(time.Second))
 			}
-			cl.wantHeld(t, "k", "+update", "ab")
-			if err := cl["c"].CommitFenced(t.Context(), pulled); err != nil {
-				t.Fatal(err)
-			}
-			wait()
-			time.Sleep(2 * time.Second)
-			cl["a"].wantRead(t, "set")
+			return replication.Record{Value: []byte(string(r.Value) + "+update")}, true
 		})
-	}
+		if err != nil {
+			t.Fatal(err)
+		}
+		cl.wantHeld(t, "k", "+update", "ab")
+		if err := cl["c"].CommitFenced(t.Context(), pulled); err != nil {
+			t.Fatal(err)
+		}
+		wait()
+		time.Sleep(2 * time.Second)
+		cl["a"].wantRead(t, "set")
+	})
 }
 
 // A failed update from a clock that is ahead has reached only c, and its promises have expired.
@@ -100,22 +98,6 @@ func TestNewMembersDoNotAcknowledgeAWriteThatAnUpdateMissed(t *testing.T) {
 			a.wantRead(t, "set")
 		})
 	}
-}
-
-func TestAWriteInFlightIsNotRepeatedWhenALegacyNodeJoins(t *testing.T) {
-	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
-		a := cl["a"]
-		a.peers.set("bc", takes(time.Second/2))
-		time.AfterFunc(time.Millisecond, func() {
-			a.peers.set("bc", nil)
-			cl["b"].hearsPromiseLate("c")
-			cl.appendTo(t, "b", "+update")
-			a.members.changeMember("c", func(m *replication.Member) { m.Legacy = true })
-		})
-		_, err := a.Put(t.Context(), "k", []byte("set"), "", replication.LevelDefault)
-		wantWritten(t, err, replication.WrittenUnknown)
-		a.wantRead(t, "set+update")
-	})
 }
 
 func TestAnEarlyWriteThatOvertakesAProbeIsKept(t *testing.T) {

@@ -113,7 +113,7 @@ func TestASharedUpdateThatARivalBuiltOnIsNotAppliedAgain(t *testing.T) {
 }
 
 func TestASharedUpdateDoesNotRenewAValueThatExpiresDuringItsPrepare(t *testing.T) {
-	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.putFor(t, "a", "k", "old", 10*time.Millisecond)
 		cl.spoil("bc", takes(30*time.Millisecond))
 		if saw, err := cl["a"].appendDot(t, "k"); err != nil || !slices.Equal(saw, []string{"old", ""}) {

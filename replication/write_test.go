@@ -255,15 +255,18 @@ func TestSlowOwnDiskHoldsUpTheDefaultLevelNoLongerThanAPeer(t *testing.T) {
 	})
 }
 
+// earlyAt is like at, for a write that was acknowledged below a majority.
+func earlyAt(seconds int) version.Version { return at(seconds).Over(version.Version{}, true) }
+
 // Two of three replicas have newer versions, from a clock that is far ahead of the others.
 func TestSupersededWriteIsStampedAnewAboveWhatIsInTheWay(t *testing.T) {
-	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
-		cl.put(t, "b", record("foo", "old", at(3600)))
-		cl.put(t, "c", record("foo", "older", at(3000)))
+	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
+		cl.put(t, "b", record("foo", "old", earlyAt(3600)))
+		cl.put(t, "c", record("foo", "older", earlyAt(3000)))
 		receipt := cl["a"].mustPut(t, "foo", "new", replication.LevelQuorum)
 		synctest.Wait()
 		cl.wantHeld(t, "foo", "new", "abc")
-		if want := at(3600).Later(); receipt.Version.Wall != want.Wall || receipt.Version.Timestamp.Compare(want) < 0 {
+		if want := earlyAt(3600).Later(); receipt.Version.Wall > want.Wall+1 || receipt.Version.Timestamp.Compare(want) < 0 {
 			t.Errorf("stamped %v, want right above what was in the way, %v", receipt.Version, want)
 		}
 		if got := receipt.Version.Counter; got != 2 {
@@ -306,8 +309,8 @@ func TestTheSecondRoundBeginsWithTheLastAnswerThatItNeeds(t *testing.T) {
 			cl["a"].store.BeforeApply = func([]replication.Record) { time.Sleep(2 * time.Second) }
 		}, 4 * time.Second},
 	} {
-		runInCluster(t, name, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
-			cl.put(t, "b", record("foo", "old", at(3600)))
+		runInCluster(t, name, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
+			cl.put(t, "b", record("foo", "old", earlyAt(3600)))
 			test.spoil(cl)
 			start := time.Now()
 			cl["a"].mustPut(t, "foo", "new", replication.LevelDefault)
@@ -317,8 +320,8 @@ func TestTheSecondRoundBeginsWithTheLastAnswerThatItNeeds(t *testing.T) {
 }
 
 func TestSupersededIsNotInTheWayOfALevelThatOthersMeet(t *testing.T) {
-	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
-		cl.put(t, "b", record("foo", "newer", at(3600)))
+	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
+		cl.put(t, "b", record("foo", "newer", earlyAt(3600)))
 		receipt := cl["a"].mustPut(t, "foo", "new", replication.LevelQuorum)
 		if receipt.Version.Counter != 1 {
 			t.Errorf("stamped %d times, want once", receipt.Version.Counter)
@@ -327,8 +330,8 @@ func TestSupersededIsNotInTheWayOfALevelThatOthersMeet(t *testing.T) {
 }
 
 func TestSilentPeersDoNotKeepAWriteFromBeingStampedAnew(t *testing.T) {
-	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
-		cl.put(t, "b", record("foo", "old", at(3600)))
+	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
+		cl.put(t, "b", record("foo", "old", earlyAt(3600)))
 		cl.spoil("c", freezes)
 		for _, level := range []replication.Level{replication.LevelQuorum, replication.LevelDefault} {
 			start := time.Now()
@@ -343,12 +346,12 @@ func TestSilentPeersDoNotKeepAWriteFromBeingStampedAnew(t *testing.T) {
 }
 
 func TestSupersededCountsInTheSecondRoundWhichIsTheLast(t *testing.T) {
-	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
+	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 		// On b and c, another client is always ahead by more than the clocks follow.
 		for _, id := range []string{"b", "c"} {
 			cl[id].store.BeforeApply = func(records []replication.Record) {
 				if v := records[0].Version; v.Origin == 1 {
-					cl[id].store.Apply([]replication.Record{record("foo", "rival", at(3600*int(v.Counter)))})
+					cl[id].store.Apply([]replication.Record{record("foo", "rival", earlyAt(3600*int(v.Counter)))})
 				}
 			}
 		}
@@ -379,12 +382,13 @@ func TestAWriteThatArrivedTwiceMayHaveBeenDone(t *testing.T) {
 }
 
 func TestSecondRoundDoesNotForgetThatTheFirstWasSent(t *testing.T) {
-	inCluster(t, "a", setup{legacy: true}, func(t *testing.T, cl cluster) {
+	inCluster(t, "a", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 		store := cl["a"].store
 		store.BeforeApply = func(records []replication.Record) {
 			switch v := records[0].Version; {
+			case records[0].Key != "foo": // a conflicting value
 			case v.Origin == 1 && v.Counter == 1:
-				store.Apply([]replication.Record{record("foo", "rival", at(3600))})
+				store.Apply([]replication.Record{record("foo", "rival", earlyAt(3600))})
 			case v.Origin == 1:
 				store.FailWrites(replication.ErrDiskFull)
 			}
@@ -502,8 +506,8 @@ func TestRosterThatGrowsUnderWayRaisesTheNeed(t *testing.T) {
 }
 
 func TestASecondRoundHasNoMoreTime(t *testing.T) {
-	inCluster(t, "abc", setup{legacy: true}, func(t *testing.T, cl cluster) {
-		cl.put(t, "bc", record("foo", "newer", at(60)))
+	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
+		cl.put(t, "bc", record("foo", "newer", earlyAt(60)))
 		a := cl["a"]
 		a.peers.set("bc", takes(time.Second/2))
 		a.peers.answered = func(string, string) { a.peers.set("bc", freezes) }
@@ -673,30 +677,20 @@ func TestNoWriteIsStampedBeyondTheLastTimestamp(t *testing.T) {
 	}
 	for name, row := range map[string]struct {
 		stored int64 // wall
-		puts   int   // that succeed
-		legacy bool
 	}{
-		"room for one":               {version.MaxWall, 1, true},
-		"no room for a probed write": {version.MaxWall, 0, false},
-		"stored by an older release": {math.MaxInt64, 0, false},
+		"no room for a probed write": {version.MaxWall},
+		"stored by an older release": {math.MaxInt64},
 	} {
-		runInCluster(t, name, "ab", setup{legacy: row.legacy}, func(t *testing.T, cl cluster) {
+		runInCluster(t, name, "ab", setup{}, func(t *testing.T, cl cluster) {
 			v := last
 			v.Wall = row.stored
 			cl.put(t, "a", record("foo", "old", v))
-			for range row.puts {
-				cl["a"].mustPut(t, "foo", "new", replication.LevelAll)
-			}
 			_, err := cl["a"].Put(t.Context(), "foo", []byte("newer"), "", replication.LevelAll)
 			var missed *replication.QuorumError
 			if !errors.As(err, &missed) || !errors.Is(err, version.ErrInvalid) || missed.Written != replication.WrittenNo {
 				t.Errorf("got %v, want a quorum error that says so, with nothing written", err)
 			}
-			want := "old"
-			if row.puts > 0 {
-				want = "new"
-			}
-			cl.wantHeld(t, "foo", want, "a")
+			cl.wantHeld(t, "foo", "old", "a")
 		})
 	}
 }

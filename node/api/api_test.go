@@ -64,12 +64,20 @@ type fakeCoordinator struct {
 	losers, settled []version.Version
 }
 
-func (f *fakeCoordinator) Put(_ context.Context, key string, value []byte, contentType string, level replication.Level) (replication.Receipt, error) {
-	return f.put(key, value, contentType, level)
-}
-
-func (f *fakeCoordinator) Delete(_ context.Context, key string, level replication.Level) (replication.Receipt, error) {
-	return f.delete(key, level)
+func (f *fakeCoordinator) Write(_ context.Context, w replication.Write) (replication.Receipt, error) {
+	if w.TTL == replication.KeepTTL && f.current.Version.IsZero() || w.If != nil && !w.If(f.current) {
+		return replication.Receipt{}, &replication.ConditionError{Current: f.current}
+	}
+	if w.Delete {
+		return f.delete(w.Key, w.Level)
+	}
+	receipt, err := f.put(w.Key, w.Value, w.ContentType, w.Level)
+	if w.TTL == replication.KeepTTL {
+		receipt.ExpiresAt = f.current.Ends
+	} else if w.TTL != 0 {
+		receipt.ExpiresAt = w.TTL.Milliseconds() // from 1970 on
+	}
+	return receipt, err
 }
 
 func (f *fakeCoordinator) DeletePrefix(
@@ -77,31 +85,6 @@ func (f *fakeCoordinator) DeletePrefix(
 ) (replication.PrefixDeleted, replication.Receipt, error) {
 	done, err := f.deletePrefix(d)
 	return done, replication.Receipt{Acks: 2, N: 3}, err
-}
-
-func (f *fakeCoordinator) PutIf(
-	_ context.Context, key string, value []byte, contentType string, level replication.Level, holds func(replication.Meta) bool,
-) (replication.Receipt, error) {
-	if !holds(f.current) {
-		return replication.Receipt{}, &replication.ConditionError{Current: f.current}
-	}
-	return f.put(key, value, contentType, level)
-}
-
-func (f *fakeCoordinator) PutWithTTL(
-	ctx context.Context, ttl time.Duration, key string, value []byte, contentType string, level replication.Level, holds func(replication.Meta) bool,
-) (replication.Receipt, error) {
-	if holds == nil {
-		holds = func(replication.Meta) bool { return true }
-	}
-	if ttl == replication.KeepTTL && f.current.Version.IsZero() {
-		return replication.Receipt{}, &replication.ConditionError{}
-	}
-	receipt, err := f.PutIf(ctx, key, value, contentType, level, holds)
-	if receipt.ExpiresAt = ttl.Milliseconds(); ttl == replication.KeepTTL { // from 1970 on
-		receipt.ExpiresAt = f.current.Ends
-	}
-	return receipt, err
 }
 
 func (f *fakeCoordinator) Update(
@@ -128,15 +111,6 @@ func (f *fakeCoordinator) UpdateUnbatched(
 
 func (f *fakeCoordinator) ExpiryAfter(ttl time.Duration) (int64, error) {
 	return (f.sinceEpoch + ttl).Milliseconds(), f.noTime
-}
-
-func (f *fakeCoordinator) DeleteIf(
-	_ context.Context, key string, level replication.Level, holds func(replication.Meta) bool,
-) (replication.Receipt, error) {
-	if !holds(f.current) {
-		return replication.Receipt{}, &replication.ConditionError{Current: f.current}
-	}
-	return f.delete(key, level)
 }
 
 func (f *fakeCoordinator) Get(_ context.Context, key string, level replication.Level) (replication.Record, replication.Receipt, error) {

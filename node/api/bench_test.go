@@ -48,7 +48,7 @@ func repeatRequest(t testing.TB, method, target string, body []byte) (answer fun
 	t.Helper()
 	config, _ := fakes()
 	config.Coordinator = newMemory()
-	if _, err := config.Coordinator.Put(context.Background(), "foo", make([]byte, 256), "a/b", replication.LevelDefault); err != nil {
+	if _, err := config.Coordinator.Write(context.Background(), replication.Write{Key: "foo", Value: make([]byte, 256), ContentType: "a/b"}); err != nil {
 		t.Fatal(err)
 	}
 	site, reader := newSite(config), bytes.NewReader(body)

@@ -46,37 +46,25 @@ func (h *holds) Get(context.Context, string, replication.Level) (replication.Rec
 	return *h.value, replication.Receipt{}, nil
 }
 
-func (h *holds) PutIf(
-	ctx context.Context, key string, value []byte, contentType string, level replication.Level, holds func(replication.Meta) bool,
-) (replication.Receipt, error) {
-	return h.PutWithTTL(ctx, 0, key, value, contentType, level, holds)
-}
-
-func (h *holds) PutWithTTL(
-	_ context.Context, ttl time.Duration, key string, value []byte, contentType string, _ replication.Level, holds func(replication.Meta) bool,
-) (replication.Receipt, error) {
+func (h *holds) Write(_ context.Context, w replication.Write) (replication.Receipt, error) {
 	if h.fails != nil {
 		return replication.Receipt{}, h.fails
 	}
-	if !holds(h.meta()) {
+	if !w.If(h.meta()) {
 		return replication.Receipt{}, &replication.ConditionError{Current: h.meta()}
 	}
+	if w.Delete {
+		h.value = nil
+		return replication.Receipt{Version: someVersion(99)}, nil
+	}
 	before := h.meta()
-	h.set(key, string(value), contentType)
-	if ttl == replication.KeepTTL {
+	h.set(w.Key, string(w.Value), w.ContentType)
+	if ttl := w.TTL; ttl == replication.KeepTTL {
 		h.value.Ends = before.Ends
 	} else if ttl != 0 {
 		h.value.Ends = time.Now().Add(ttl).UnixMilli()
 	}
 	return replication.Receipt{Version: h.value.Version, ExpiresAt: h.value.Ends}, nil
-}
-
-func (h *holds) DeleteIf(_ context.Context, _ string, _ replication.Level, holds func(replication.Meta) bool) (replication.Receipt, error) {
-	if !holds(h.meta()) {
-		return replication.Receipt{}, &replication.ConditionError{Current: h.meta()}
-	}
-	h.value = nil
-	return replication.Receipt{Version: someVersion(99)}, nil
 }
 
 func (h *holds) ListFolders(

@@ -235,26 +235,6 @@ func TestPeerRequestsCarryWhatTheReplicaAnswers(t *testing.T) {
 		t.Errorf("reported (-want +got), %v:\n%s", err, diff)
 	}
 
-	buckets := make([]uint64, replication.DigestBuckets)
-	buckets[4095] = 7
-	p.replica.buckets = func() []uint64 { return buckets }
-	if got, err := invoke(ctx, p.asking, opBuckets, idB, nothing{}); err != nil || !slices.Equal(got, buckets) {
-		t.Errorf("buckets: got %d of them, %v, want %d", len(got), err, len(buckets))
-	}
-	held := []replication.KeyVersion{{Key: "foo", Version: someVersion(1)}, {Key: "bar", Version: someVersion(2), Deleted: true}}
-	p.replica.contents = func(buckets []int) []replication.KeyVersion {
-		if !slices.Equal(buckets, []int{0, 4095}) {
-			t.Errorf("contents of buckets %v, want 0 and 4095", buckets)
-		}
-		return held
-	}
-	if got, err := invoke(ctx, p.asking, opContents, idB, []int{0, 4095}); err != nil || !slices.Equal(got, held) {
-		t.Errorf("contents: got %v, %v, want %v", got, err, held)
-	}
-	if _, err := invoke(ctx, p.asking, opContents, idB, []int{replication.DigestBuckets}); !errors.Is(err, errkind.ErrBadMessage) {
-		t.Errorf("contents of a bucket that there is not: got %v, want errBadMessage", err)
-	}
-
 	p.roster.consent = func(hello membership.Hello, message []byte) ([]byte, error) {
 		want := membership.Hello{ID: idA, ClusterID: "c1", Address: "127.0.0.1:9000", Origin: 0xa}
 		if hello != want || string(message) != "will you?" {

@@ -63,11 +63,6 @@ var drawOutcome = rapid.Custom(func(t *rapid.T) replication.Outcome {
 	return replication.Outcome{Current: drawMeta.Draw(t, "current")}
 })
 
-var drawHeld = rapid.Custom(func(t *rapid.T) replication.KeyVersion {
-	r := drawRecord.Draw(t, "record")
-	return replication.KeyVersion{Key: r.Key, Version: r.Version, Deleted: r.Deleted}
-})
-
 var drawStatus = rapid.Custom(func(t *rapid.T) replication.Status {
 	s := replication.Status{
 		Origin:   rapid.Uint64().Draw(t, "origin"),
@@ -133,8 +128,6 @@ func TestMessagesReadBackAsTheyWereWritten(t *testing.T) {
 		checkReadsBack(t, codeMeta, drawMeta.Draw(t, "meta"))
 		checkReadsBack(t, codeOutcomes, rapid.SliceOfN(drawOutcome, 0, 5).Draw(t, "outcomes"))
 		checkReadsBack(t, codeKeys, rapid.SliceOf(rapid.StringMatching(`[A-Za-z0-9]{1,255}`)).Draw(t, "keys"))
-		checkReadsBack(t, codeBucketNumbers, rapid.SliceOf(rapid.IntRange(0, replication.DigestBuckets-1)).Draw(t, "numbers"))
-		checkReadsBack(t, codeHeld, rapid.SliceOf(drawHeld).Draw(t, "held"))
 		checkReadsBack(t, codeStatus, drawStatus.Draw(t, "status"))
 	})
 }
@@ -217,19 +210,17 @@ func FuzzMessages(f *testing.F) {
 	f.Add(byte(2), encode(codeOutcomes, []replication.Outcome{{Current: record.Meta()}, {Err: replication.ErrDiskFull}}))
 	f.Add(byte(3), encode(codeStatus, replication.Status{Origin: 1, Seen: set, SeenHash: set.Checksum()}))
 	f.Add(byte(3), encode(codeStatus, replication.Status{Origin: 1, Seen: set, SeenHash: set.Checksum(), WantPastReports: true, Generation: 3, PastReportsGeneration: 2, PastReports: set}))
-	f.Add(byte(4), encode(codeHeld, []replication.KeyVersion{{Key: "foo", Version: someVersion(1), Deleted: true}}))
-	f.Add(byte(5), encode(codeBucketNumbers, []int{0, 4095}))
-	f.Add(byte(6), encode(codeSpan, replication.Span{Prefix: "f", After: "foo", Limit: 1000}))
-	f.Add(byte(7), encode(codeStretch, replication.RangeResult{Entries: []replication.Entry{{Key: "foo", Meta: record.Meta()}}, More: true}))
-	f.Add(byte(8), encode(codeKeys, []string{"foo", "bar"}))
-	f.Add(byte(9), encode(codeReported, []replication.Reported{{ID: idA, Generation: 1, Seen: set}, {ID: idB, Seen: new(seen.Set)}}))
-	f.Add(byte(10), encode(codePage, replication.Page{Next: 1, Incomplete: true, Records: []replication.Record{record}}))
-	f.Add(byte(11), encode(codePull, replication.Pull{ID: 1, Keys: 2, Seen: set}))
-	f.Add(byte(12), encode(codePromises, []replication.PromiseRequest{{Key: "foo", Version: someVersion(1), Queues: true}}))
-	f.Add(byte(13), encode(codeCompactRecords, []compactRecord{compact(record), compact(renewalOf(session(1), 2))}))
+	f.Add(byte(4), encode(codeSpan, replication.Span{Prefix: "f", After: "foo", Limit: 1000}))
+	f.Add(byte(5), encode(codeStretch, replication.RangeResult{Entries: []replication.Entry{{Key: "foo", Meta: record.Meta()}}, More: true}))
+	f.Add(byte(6), encode(codeKeys, []string{"foo", "bar"}))
+	f.Add(byte(7), encode(codeReported, []replication.Reported{{ID: idA, Generation: 1, Seen: set}, {ID: idB, Seen: new(seen.Set)}}))
+	f.Add(byte(8), encode(codePage, replication.Page{Next: 1, Incomplete: true, Records: []replication.Record{record}}))
+	f.Add(byte(9), encode(codePull, replication.Pull{ID: 1, Keys: 2, Seen: set}))
+	f.Add(byte(10), encode(codePromises, []replication.PromiseRequest{{Key: "foo", Version: someVersion(1), Queues: true}}))
+	f.Add(byte(11), encode(codeCompactRecords, []compactRecord{compact(record), compact(renewalOf(session(1), 2))}))
 	f.Add(byte(0), []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01})
 	readers := []func([]byte) ([]byte, error){
-		rewrite(codeRecords), rewrite(codeMeta), rewrite(codeOutcomes), rewrite(codeStatus), rewrite(codeHeld), rewrite(codeBucketNumbers),
+		rewrite(codeRecords), rewrite(codeMeta), rewrite(codeOutcomes), rewrite(codeStatus),
 		rewrite(codeSpan), rewrite(codeStretch), rewrite(codeKeys), rewrite(codeReported), rewrite(codePage), rewrite(codePull), rewrite(codePromises),
 		rewrite(codeCompactRecords),
 	}

@@ -31,8 +31,6 @@ type fakeReplica struct {
 	fetch  func(key string) (replication.Record, error)
 
 	reported []replication.Reported
-	buckets  func() []uint64
-	contents func(buckets []int) []replication.KeyVersion
 	span     func(span replication.Span) (replication.RangeResult, error)
 }
 
@@ -49,10 +47,6 @@ func (f *fakeReplica) Lookup(key string) (replication.Meta, error) { return f.lo
 func (f *fakeReplica) Fetch(key string) (replication.Record, error) { return f.fetch(key) }
 
 func (f *fakeReplica) Reported() []replication.Reported { return f.reported }
-
-func (f *fakeReplica) Buckets() []uint64 { return f.buckets() }
-
-func (f *fakeReplica) Contents(buckets []int) []replication.KeyVersion { return f.contents(buckets) }
 
 func (f *fakeReplica) Range(span replication.Span) (replication.RangeResult, error) {
 	return f.span(span)
@@ -123,9 +117,7 @@ func fakes() ServerConfig {
 			fetch: func(string) (replication.Record, error) {
 				return replication.Record{Key: "foo", Version: someVersion(7), Value: []byte("v")}, nil
 			},
-			buckets:  func() []uint64 { return make([]uint64, replication.DigestBuckets) },
-			contents: func([]int) []replication.KeyVersion { return nil },
-			span:     func(replication.Span) (replication.RangeResult, error) { return replication.RangeResult{}, nil },
+			span: func(replication.Span) (replication.RangeResult, error) { return replication.RangeResult{}, nil },
 		},
 		Exchange: func(string, replication.Status) replication.Status { return replication.Status{Seen: new(seen.Set)} },
 		Roster: &fakeRoster{

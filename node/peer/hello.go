@@ -43,7 +43,7 @@ var ownFormat = strconv.Itoa(replication.Format)
 func checkFormat(h http.Header) error {
 	if h.Get(headerFormat) == "" {
 		return fmt.Errorf(
-			"%w: node %.40s runs preview 1 (commit e7419cd); upgrade it to preview 2 (commit 8d16b80) first",
+			"%w: node %.40s runs preview 1 (commit e7419cd); only adjacent releases can share a cluster",
 			errkind.ErrProtocol, h.Get(headerFrom))
 	}
 	return nil

@@ -103,7 +103,7 @@ func (p *Client) sendWrites(ctx context.Context, id string, batch []writeCall) (
 	}
 	var outcomes []replication.Outcome
 	var err error
-	if p.shouldRenew(id, batch) {
+	if shouldRenew(batch) {
 		outcomes, err = p.sendRenewals(ctx, id, batch, n)
 	} else {
 		outcomes, err = invokeForOutcomes(ctx, p, opWrite, id, writes{calls: batch}, n)

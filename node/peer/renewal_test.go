@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"sync"
 	"testing"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/errkind"
-	"github.com/protocol7/snakes/node/web"
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/storetest"
 )
@@ -50,7 +47,6 @@ func newRenewingPair(t *testing.T, p *pair, stored ...replication.Record) *renew
 	p.replica.write = r.store.Apply
 	p.replica.lookup = r.store.Lookup
 	p.replica.fetch = r.store.Get
-	p.asking.Protocol = func(string) int { return renewalProtocol }
 	p.asking.OnRequest = func(_, op string, _ time.Duration, _ error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -120,44 +116,6 @@ func TestARenewalReplacesAnUnreadableBase(t *testing.T) {
 	r := newRenewingPair(t, newPair(t), session(1))
 	r.replica.fetch = func(string) (replication.Record, error) { return replication.Record{}, replication.ErrDamaged }
 	r.checkWrite(t, []replication.Record{renewalOf(session(1), 2)}, "renew", "write")
-}
-
-func TestAnOlderReleaseGetsWholeRecords(t *testing.T) {
-	r := newRenewingPair(t, newPair(t), session(1))
-	r.asking.Protocol = func(string) int { return renewalProtocol - 1 }
-	r.checkWrite(t, []replication.Record{renewalOf(session(1), 2)}, "write")
-}
-
-// Gossip reports a downgrade only after the node has started to serve requests.
-func TestAPeerThatRejectsRenewalsGetsWholeRecords(t *testing.T) {
-	for _, hasPipelines := range []bool{true, false} {
-		t.Run(fmt.Sprint("pipelines ", hasPipelines), func(t *testing.T) {
-			config := fakes()
-			config.Self = idB
-			older := NewServer(config)
-			delete(older.handlers, opRenew.op)
-			site := web.NewMux(web.Config{Name: func() string { return "b" }, Guard: older.Guard, Log: config.Log},
-				older.Routes)
-			p := asker(t, "")
-			p.replica = config.Replica.(*fakeReplica)
-			server := httptest.NewUnstartedServer(nil)
-			server.Config = web.NewServer(answering{older, site}, nil).Server
-			if !hasPipelines {
-				serve := server.Config.Handler
-				server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					r.Header.Del("Upgrade")
-					serve.ServeHTTP(w, r)
-				})
-			}
-			server.Start()
-			t.Cleanup(server.Close)
-			p.address = server.Listener.Addr().String()
-			r := newRenewingPair(t, p, session(1))
-			if o := r.checkWrite(t, []replication.Record{renewalOf(session(1), 2)}, "renew", "write"); !o[0].Twice {
-				t.Error("the outcome denies that the peer's previous process may have stored the record")
-			}
-		})
-	}
 }
 
 func TestARenewalIsNotResentAfterItsDeadline(t *testing.T) {

@@ -2,7 +2,7 @@ package peer
 
 import "context"
 
-// opSentinel carries the messages of package sentinel. Releases before 1.2.0 do not support it.
+// opSentinel carries the messages of package sentinel.
 var opSentinel = newMessage("sentinel", codeBytes, maxRequest, codeBytes, maxRequest)
 
 // SendSentinel sends a message to ServerConfig.Sentinel on node id and returns the response. The

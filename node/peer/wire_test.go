@@ -172,16 +172,6 @@ func TestMessagesHaveTheBytesOfPreview2(t *testing.T) {
 	p.offers.page = func(uint64, uint64) (replication.Page, error) {
 		return replication.Page{Next: 700, Incomplete: true, Records: records}, nil
 	}
-	p.replica.buckets = func() []uint64 {
-		buckets := make([]uint64, replication.DigestBuckets)
-		for i := range buckets {
-			buckets[i] = uint64(i) << 40
-		}
-		return buckets
-	}
-	p.replica.contents = func([]int) []replication.KeyVersion {
-		return []replication.KeyVersion{{Key: "foo", Version: someVersion(1)}, {Key: "bar", Version: someVersion(2), Deleted: true}}
-	}
 	p.replica.span = func(replication.Span) (replication.RangeResult, error) {
 		return replication.RangeResult{Entries: []replication.Entry{{Key: "foo", Meta: record.Meta()}, {Key: "bar", Meta: expiring.Meta()}}, More: true}, nil
 	}
@@ -212,8 +202,6 @@ func TestMessagesHaveTheBytesOfPreview2(t *testing.T) {
 			_, err := p.asking.Exchange(ctx, idB, replication.Status{Origin: 0xa, Wall: time.Unix(3, 4), SeenHash: 77})
 			return err
 		},
-		"buckets":  func() error { _, err := invoke(ctx, p.asking, opBuckets, idB, nothing{}); return err },
-		"contents": func() error { _, err := invoke(ctx, p.asking, opContents, idB, []int{0, 4095}); return err },
 		"range": func() error {
 			_, err := p.asking.Range(ctx, idB, replication.Span{Prefix: "f", After: "foo", Limit: 1000})
 			return err

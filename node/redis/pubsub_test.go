@@ -180,8 +180,6 @@ func TestPubSubWithoutAMajority(t *testing.T) {
 	view.Store(&pubsub.View{Rosters: rosters, Peers: []string{"b"}})
 	pub.want("publish c x", "-ERR A majority of the members did not acknowledge...")
 	pub.want(`eval "redis.call('incr', 'k') redis.call('publish', 'c', 'x')" 0`, "-ERR the script has run, but...")
-	view.Store(&pubsub.View{Rosters: rosters, Peers: []string{"b"}, Legacy: "old"})
-	pub.want("publish c x", "-ERR Pub/sub requires release 1.3.0...", "subscribe c", "-ERR Pub/sub requires...")
 }
 
 func TestScopesHaveSeparateChannels(t *testing.T) {

@@ -17,10 +17,9 @@ import (
 )
 
 var (
-	memberA      = sentinel.Member{ID: "a", Address: "10.0.0.1:9000", Live: true}
-	memberB      = sentinel.Member{ID: "b", Address: "[fd00::2]:9001", Live: true}
-	memberDown   = sentinel.Member{ID: "c", Address: "10.0.0.3:9000"}
-	memberLegacy = sentinel.Member{ID: "d", Address: "10.0.0.4:9000", Live: true, Legacy: true}
+	memberA    = sentinel.Member{ID: "a", Address: "10.0.0.1:9000", Live: true}
+	memberB    = sentinel.Member{ID: "b", Address: "[fd00::2]:9001", Live: true}
+	memberDown = sentinel.Member{ID: "c", Address: "10.0.0.3:9000"}
 )
 
 const (
@@ -38,7 +37,7 @@ func startSentinel(t *testing.T, c *cluster, change func(*Config)) (n *node, mas
 	return c.start(t, func(config *Config) {
 		config.Sentinel = SentinelConfig{
 			MasterName: "snakes", Self: memberA.ID,
-			Members: func() []sentinel.Member { return []sentinel.Member{memberA, memberB, memberDown, memberLegacy} },
+			Members: func() []sentinel.Member { return []sentinel.Member{memberA, memberB, memberDown} },
 			Master: func() (sentinel.Member, error) {
 				if m := master.Load(); m != nil {
 					return *m, nil
@@ -65,7 +64,7 @@ func (c *testClient) wantReplies(replies ...string) {
 func TestSentinelDescribesTheCluster(t *testing.T) {
 	n, master := startSentinel(t, newCluster(), nil)
 	const described = `["name" "snakes" "ip" "10.0.0.1" "port" "9000" "runid" "a00000000" "flags" "master" "role-reported" "master" ` +
-		`"num-slaves" "0" "num-other-sentinels" "2" "quorum" "3"]`
+		`"num-slaves" "0" "num-other-sentinels" "2" "quorum" "2"]`
 	client := n.dial()
 	client.want(
 		askMaster, addressA,

@@ -43,7 +43,7 @@ func (p *process) change(i int, s step, what string) error {
 	if level == replication.LevelOne {
 		level = replication.LevelQuorum
 	}
-	receipt, err := p.PutIf(ctx, s.key, []byte(a.value), "", level, func(current replication.Meta) bool {
+	receipt, err := p.Write(ctx, replication.Write{Key: s.key, Value: []byte(a.value), Level: level, If: func(current replication.Meta) bool {
 		if !holds(current) {
 			return false
 		}
@@ -57,7 +57,7 @@ func (p *process) change(i int, s step, what string) error {
 			a.from = w.dropped[s.key] // the previous tombstone was collected
 		}
 		return true
-	})
+	}})
 	refused, isRefused := errors.AsType[*replication.ConditionError](err)
 	missed, isMissed := errors.AsType[*replication.QuorumError](err)
 	if p.hasEnded() || isMissed && missed.Written == replication.WrittenUnknown {

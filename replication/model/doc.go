@@ -35,15 +35,9 @@
 // transactions (WATCH and EXEC) and reads on a single key, with messages delayed for seconds and
 // skewed clocks. In one of them, proposers pause between their two phases while replicas restart.
 //
-// A quarter of the other programs are legacy programs. Their nodes behave as they do while a member
-// runs 1.1.0: plain writes are optimistic instead of probed, and updates store no root. They still
-// run the code of this release.
-//
 // In the mixes of vacancy_test.go, nodes keep no tombstones for a member that has been absent for a
-// minute, and vacate its seat. In their legacy programs, each process runs either this release or
-// 1.1.0, which neither vacates seats nor knows vacancies, so a restart may be an upgrade or a
-// downgrade. The same file has scripted absences, which also check that tombstones are purged and
-// that values which only the absent member had are kept.
+// minute, and vacate its seat. The same file has scripted absences, which also check that
+// tombstones are purged and that values which only the absent member had are kept.
 //
 // # Checked properties
 //

@@ -19,15 +19,11 @@ func TestAChangeTakesPlaceOnce(t *testing.T) { holds(t, adding) }
 func TestTombstonesAreBoundedWhileMembersAreAway(t *testing.T) {
 	inBubble := bubble(t, absence.run)
 	for name, story := range map[string]absence{
-		"crashed":                           {members: 3, away: "c"},
-		"partitioned":                       {members: 3, away: "c", partitioned: true},
-		"two of five":                       {members: 5, away: "de"},
-		"two of five in one partition":      {members: 5, away: "de", partitioned: true},
-		"crashed member runs 1.1.0":         {members: 3, away: "c", oldRelease: "c"},
-		"partitioned member runs 1.1.0":     {members: 3, away: "c", partitioned: true, oldRelease: "c"},
-		"survivor runs 1.1.0":               {members: 3, away: "c", partitioned: true, oldRelease: "b"},
-		"survivors restart":                 {members: 3, away: "c", partitioned: true, restarted: "ab"},
-		"survivors are downgraded to 1.1.0": {members: 3, away: "c", partitioned: true, oldRelease: "c", restarted: "ab", downgraded: true},
+		"crashed":                      {members: 3, away: "c"},
+		"partitioned":                  {members: 3, away: "c", partitioned: true},
+		"two of five":                  {members: 5, away: "de"},
+		"two of five in one partition": {members: 5, away: "de", partitioned: true},
+		"survivors restart":            {members: 3, away: "c", partitioned: true, restarted: "ab"},
 	} {
 		if err := inBubble(story); err != nil {
 			t.Errorf("%s: %v", name, err)

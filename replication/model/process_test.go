@@ -25,7 +25,6 @@ type process struct {
 	id      string
 	origin  uint64
 	volume  *volume
-	isOld   bool // runs 1.1.0, which treats a vacancy as a member that is down
 	clock   *version.Clock
 	ballots ballots
 	rounds  lateRounds // only for a mutant
@@ -42,7 +41,7 @@ type process struct {
 // start starts a process on an idle machine. The machine's disk determines the node's identity.
 func (w *world) start(m *machine) *process {
 	d := m.disk
-	p := &process{w: w, machine: m, id: d.id, origin: w.origin(), volume: w.mount(d), isOld: w.runsOldRelease(m)}
+	p := &process{w: w, machine: m, id: d.id, origin: w.origin(), volume: w.mount(d)}
 	p.clock = version.NewClock(m.now, d.begin(p.origin))
 	p.membership = newMembership(p)
 	p.replicate()
@@ -64,10 +63,7 @@ func (p *process) replicate() {
 		Store: p.volume, State: p.volume, Members: p.membership, Peers: peers{p}, Clock: p.clock, Origin: p.origin, Now: p.machine.now, Uptime: uptime, Boot: "1",
 		TombstoneAge: minAge, OnRollback: func(error) { p.w.background.Go(func() { p.w.goneBack(p) }) },
 	}
-	if p.w.legacy {
-		withLegacyMember(p, &cfg)
-	}
-	if p.w.vacates && !p.isOld {
+	if p.w.vacates {
 		limitTombstones(p, &cfg)
 	}
 	if spoil := p.w.mutant.config; spoil != nil {
@@ -179,7 +175,7 @@ func (m *membership) update(change func()) {
 		if id == m.p.id {
 			continue
 		}
-		member := replication.Member{ID: id, Name: m.p.w.named(id), Vacant: roster.IsVacancy(id) && !m.p.isOld} // names spread with gossip
+		member := replication.Member{ID: id, Name: m.p.w.named(id), Vacant: roster.IsVacancy(id)} // names spread with gossip
 		if c := m.peers[id]; c != nil {
 			member.Synced = c.synced && (c.counted || !force.Has(id)) // being synced as a learner does not count for a member
 			member.Live = c.alive() && !c.silent && c.cluster == force.Cluster

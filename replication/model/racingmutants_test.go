@@ -3,7 +3,9 @@ package model
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/protocol7/snakes/replication"
 )
@@ -69,22 +71,33 @@ func (b blindProbes) BeginLookupAll(id string, keys []string, answer func([]repl
 	})
 }
 
-// withLegacyMember makes a node believe that a member runs a release before 1.2.0.
-func withLegacyMember(_ *process, cfg *replication.Config) {
-	cfg.Members = changedView{cfg.Members, func(v *replication.View) {
-		v.Members = append([]replication.Member(nil), v.Members...)
-		for i := range v.Members {
-			v.Members[i].Legacy = true
+// earlyRivals reports each record that supersedes a write as an early write, after which the
+// coordinator sends the write again with a new version.
+type earlyRivals struct{ replication.Peers }
+
+// BeginWrite implements replication.Peers.
+func (e earlyRivals) BeginWrite(
+	id string, records []replication.Record, until time.Time, answer func([]replication.Outcome, error),
+) replication.Call {
+	return e.Peers.BeginWrite(id, records, until, func(outcomes []replication.Outcome, err error) {
+		outcomes = slices.Clone(outcomes)
+		for i, o := range outcomes {
+			if v := o.Current.Version; o.Err == nil && v != records[i].Version {
+				outcomes[i].Current.Version = v.Over(v, true)
+			}
 		}
-	}}
+		answer(outcomes, err)
+	})
 }
+
+func withEarlyRivals(_ *process, cfg *replication.Config) { cfg.Peers = earlyRivals{cfg.Peers} }
 
 // racingMutants each break linearizability in a way that only shows when different kinds of
 // operations share a key.
 var racingMutants = map[string]mutant{
 	"update joins a round that has started":  {mix: &racing, joinsLate: true},
 	"watch of a missing key ignores deletes": {mix: &watching, watchesExistence: true},
-	"superseded write is stamped again":      {mix: &racing, config: withLegacyMember},
+	"superseded write is stamped again":      {mix: &racing, config: withEarlyRivals},
 	"probe ignores the versions of peers": {mix: &lagging, config: func(_ *process, cfg *replication.Config) {
 		cfg.Peers = blindProbes{cfg.Peers}
 	}},

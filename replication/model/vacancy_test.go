@@ -38,15 +38,6 @@ func limitTombstones(p *process, cfg *replication.Config) {
 	cfg.TombstoneLimit, cfg.Vacate = func() uint64 { return 0 }, p.vacate
 }
 
-// runsOldRelease decides whether a new process runs 1.1.0, which knows nothing of vacancies. In legacy
-// programs each start may be an upgrade or a downgrade.
-func (w *world) runsOldRelease(m *machine) bool {
-	if w.oldRelease != "" {
-		return strings.Contains(w.oldRelease, m.name)
-	}
-	return w.vacates && w.legacy && w.draw(2) == 0
-}
-
 // vacate is Membership.Vacate.
 func (m *membership) vacate(ctx context.Context, id string) error {
 	if !m.p.w.mayVacate(id) {
@@ -142,12 +133,9 @@ type absence struct {
 	members     int
 	away        string // machines
 	partitioned bool   // they keep running; otherwise they crash
-	oldRelease  string // machines that run 1.1.0 from the start
-	// restarted are machines that restart after the tombstones were purged. With downgraded, they run
-	// 1.1.0 from then on.
-	restarted  string
-	downgraded bool
-	mutant     mutant
+	// restarted are machines that restart after the tombstones were purged.
+	restarted string
+	mutant    mutant
 }
 
 func TestAbsenceDetectsBrokenMechanisms(t *testing.T) {
@@ -164,7 +152,7 @@ func TestAbsenceDetectsBrokenMechanisms(t *testing.T) {
 }
 
 func (s absence) run() error {
-	w := newWorld(program{members: s.members, seed: 1, vacates: true, oldRelease: s.oldRelease}, s.mutant)
+	w := newWorld(program{members: s.members, seed: 1, vacates: true}, s.mutant)
 	done := make(chan struct{})
 	w.background.Go(func() { w.gossip(done) })
 	defer w.end()
@@ -241,9 +229,6 @@ func (s absence) purge(w *world) error {
 	}
 	if n := len(a.ledger.Roster().Members()); n != s.members {
 		return fmt.Errorf("N is %d, want %d", n, s.members)
-	}
-	if s.downgraded {
-		w.oldRelease += s.restarted
 	}
 	for _, name := range s.restarted {
 		w.toggle(w.machines[string(name)], (*process).crash)

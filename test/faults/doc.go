@@ -78,9 +78,8 @@
 //     once.
 //   - While a fault hits at most one node, the others serve every default-level request before its
 //     client times out.
-//   - At the default level or quorum, the operations of each key are linearizable. Only in a
-//     cluster with a member of release 1.1.0 may a plain write take effect twice; the results count
-//     such keys as "twice". Keys for which Porcupine times out are counted as undecided.
+//   - At the default level or quorum, the operations of each key are linearizable. The results count
+//     repeated writes as "twice". Keys for which Porcupine times out are counted as undecided.
 //
 // TestCollectionsUnderFaults has a separate workload, whose properties history.CheckCollections
 // lists.

@@ -49,7 +49,7 @@ func TestCheckFindsNothingWrongWithMessages(t *testing.T) {
 
 func TestCheckFindsNothingWrongWithMessagesInARollingUpgrade(t *testing.T) {
 	t.Parallel()
-	earlier, _, err := release.Build(t.Context(), "1.2.0", t.TempDir())
+	earlier, _, err := release.Build(t.Context(), release.Previous().Version, t.TempDir())
 	if errors.Is(err, release.ErrNoHistory) {
 		cluster.SkipMissing(t, "%v", err)
 	}
@@ -73,13 +73,12 @@ func TestCheckFindsNothingWrongWithMessagesInARollingUpgrade(t *testing.T) {
 	for _, step := range []struct {
 		node   int
 		binary string
-		status int // of a publish through node 0
 	}{
-		{0, current, http.StatusNotImplemented},
-		{1, current, http.StatusNotImplemented},
-		{2, current, http.StatusOK},
-		{2, earlier, http.StatusNotImplemented},
-		{2, current, http.StatusOK},
+		{0, current},
+		{1, current},
+		{2, current},
+		{2, earlier},
+		{2, current},
 	} {
 		n := s.Node(step.node)
 		n.Stop()
@@ -87,9 +86,9 @@ func TestCheckFindsNothingWrongWithMessagesInARollingUpgrade(t *testing.T) {
 		n.Start()
 		s.AwaitMembers(settleLimit)
 		publish := func() error {
-			return s.Node(0).Do(http.MethodPost, "/-/publish?channel=probe", "").Expect(step.status)
+			return s.Node(0).Do(http.MethodPost, "/-/publish?channel=probe", "").Expect(http.StatusOK)
 		}
-		s.Await(time.Minute, "pub/sub is available exactly if all nodes are upgraded", publish)
+		s.Await(time.Minute, "pub/sub is available", publish)
 		time.Sleep(checkRound) // the clients run against this mix of releases
 	}
 	cancel()

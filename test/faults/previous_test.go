@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/test/release"
 )
 
-// From 1.2.0 on, a cluster in the middle of a rolling upgrade gives the full guarantees, so the
+// A cluster in the middle of a rolling upgrade gives the full guarantees, so the
 // checker makes no exceptions for it.
 func TestMixingWithThePreviousReleaseKeepsAllGuarantees(t *testing.T) {
 	t.Parallel()

@@ -134,7 +134,7 @@ func (s *testbed) runRound(f fault, seed uint64) report {
 		h.MarkUnknown(active.victims, history.Period{From: injecting, To: h.At(healedAt)})
 	}
 	c := history.Circumstances{
-		Victims: active.victims, Minority: map[int]history.Period{}, DiskLost: active.diskLost, Legacy: s.legacy,
+		Victims: active.victims, Minority: map[int]history.Period{}, DiskLost: active.diskLost,
 	}
 	for _, node := range active.minority {
 		c.Minority[node] = history.Period{From: injected, To: healing}
@@ -204,7 +204,7 @@ func (r *report) checkHistory(c history.Circumstances) {
 	for letter, setting := range history.Settings {
 		if setting.Quorate {
 			found := history.OrderOf(r.history.Operations, letter, linearLimit)
-			r.violations = append(r.violations, found.Violations(c.Legacy)...)
+			r.violations = append(r.violations, found.Violations()...)
 			r.twice = append(r.twice, found.Twice...)
 			r.undecided += found.Undecided
 		}

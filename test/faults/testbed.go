@@ -30,7 +30,6 @@ type testbed struct {
 
 	plain, mixed string           // the clients' settings, see history.Clients
 	redis        bool             // 'snakes check' also uses Redis commands
-	legacy       bool             // a node runs a release before 1.2.0
 	load         *history.Clients // the clients of the current round
 	volumes      []*volume.Volume // the nodes' disks, if they have their own
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/protocol7/snakes/test/release"
 )
 
-// Release 1.2.0 knows neither the message nor the journal entry of a renewal.
+// A crash leaves renewals in the journal, in data format 3. Each release must replay those of the other.
 func TestRenewalsSurviveAMixedClusterAndADowngrade(t *testing.T) {
-	earlier, _, err := release.Build(t.Context(), "1.2.0", t.TempDir())
+	earlier, _, err := release.Build(t.Context(), release.Previous().Version, t.TempDir())
 	if errors.Is(err, release.ErrNoHistory) {
 		cluster.SkipMissing(t, "%v", err)
 	}
@@ -27,52 +27,41 @@ func TestRenewalsSurviveAMixedClusterAndADowngrade(t *testing.T) {
 	nodes.Node(2).Binary = earlier
 	nodes.Start()
 	coordinator := nodes.Node(0)
-	switchable := nodes.Node(1)
 	value := strings.Repeat("session ", 2<<10)
 	c := connectTo(t, coordinator)
 	doOrRetry(t, c, "set", "session", value, "ex", "1000")
 
-	nodes.Await(time.Minute, "a renewal in the journal", func() error {
-		doOrRetry(t, c, "getex", "session", "ex", "2000")
-		format, err := os.ReadFile(filepath.Join(switchable.Data, "format"))
-		if string(format) != "snakes data format 3\n" {
-			return fmt.Errorf("the format is %q, %v", format, err)
-		}
-		return nil
-	})
+	for _, n := range nodes.Nodes() {
+		nodes.Await(time.Minute, "a renewal in the journal", func() error {
+			doOrRetry(t, c, "getex", "session", "ex", "200000")
+			format, err := os.ReadFile(filepath.Join(n.Data, "format"))
+			if string(format) != "snakes data format 3\n" {
+				return fmt.Errorf("the format is %q, %v", format, err)
+			}
+			return nil
+		})
+	}
 	nodes.AwaitConverged(time.Minute)
-	checkOwnCopy := func(n *cluster.Node) {
-		nodes.Await(time.Minute, "the value", func() error {
-			return n.Get("session?r=one").Expect(http.StatusOK, value)
+	want := coordinator.Get("session").Header.Get("ETag")
+	for _, n := range nodes.Nodes() {
+		n.Kill()
+	}
+
+	// Each node runs alone, so that it cannot copy the value from another one.
+	for i, binary := range map[int]string{1: earlier, 2: cluster.Binary(t)} {
+		n := nodes.Node(i)
+		n.Binary = binary
+		n.Launch()
+		nodes.Await(time.Minute, "the renewed value", func() error {
+			got := n.Get("session?r=one")
+			if tag := got.Header.Get("ETag"); tag != want {
+				return fmt.Errorf("got %v with the ETag %s, want %s", got, tag, want)
+			}
+			return got.Expect(http.StatusOK, value)
 		})
 		if strings.Contains(n.Log(), "corrupt") {
 			t.Fatalf("%v reports corruption:\n%s", n, n.Log())
 		}
+		n.Stop()
 	}
-	for _, n := range nodes.Nodes() {
-		checkOwnCopy(n)
-	}
-
-	switchable.Kill()
-	switchable.Binary = earlier
-	switchable.Launch()
-	const rejection = `has format "snakes data format 3"`
-	if code := switchable.AwaitExit(time.Minute); code == 0 || !strings.Contains(switchable.Log(), rejection) {
-		t.Fatalf("1.2.0 exited with code %d, want an error about the format:\n%s", code, switchable.Log())
-	}
-	switchable.Binary = cluster.Binary(t)
-	switchable.Start()
-	checkOwnCopy(switchable)
-	switchable.Stop()
-
-	// Without snapshots, 1.2.0 replays all segments.
-	for _, snapshot := range []string{"index-a", "index-b"} {
-		cluster.Must(t, os.Remove(filepath.Join(switchable.Data, snapshot)))
-	}
-	switchable.Binary = earlier
-	switchable.Start()
-	checkOwnCopy(switchable)
-	doOrRetry(t, c, "getex", "session", "ex", "3000")
-	nodes.AwaitConverged(time.Minute)
-	checkOwnCopy(switchable)
 }

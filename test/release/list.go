@@ -2,8 +2,6 @@ package release
 
 import (
 	_ "embed"
-	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -33,15 +31,4 @@ func All() []Release {
 func Previous() Release {
 	releases := All()
 	return releases[len(releases)-1]
-}
-
-// Since returns the release with the given version and all later ones. It panics if the version is
-// unknown, so that a test cannot pass by looping over no releases.
-func Since(version string) []Release {
-	releases := All()
-	i := slices.IndexFunc(releases, func(r Release) bool { return r.Version == version })
-	if i < 0 {
-		panic(fmt.Sprintf("releases.txt has no release %q", version))
-	}
-	return releases[i:]
 }

@@ -15,9 +15,7 @@
 // and send GETDEL, SET NX, pipelines and WATCH transactions to the mixed keys. They also take a
 // lock with SET NX, which they renew and release with scripts.
 //
-// A round is checked for strict linearizability if all members ran release 1.2.0 or later
-// throughout. Otherwise a plain write may take effect twice and mixed keys are not checked, see
-// Counts.LegacyRounds.
+// Each round is checked for strict linearizability.
 //
 // After each round and at the end, the keys that each server stores locally are compared. They must
 // be equal once all members have been available for a while, because a missing or outdated copy

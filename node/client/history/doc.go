@@ -28,11 +28,6 @@
 // [Collections] is a separate workload of HSET, SADD, ZINCRBY, RPUSH and LPOP. Every member is
 // added once, so [CheckCollections] can find members that are lost or popped twice.
 //
-// # Earlier releases
-//
-// While a member runs a release before 1.2.0, a plain write may take effect twice. [Order] reports
-// such keys separately, and [Order.Violations] counts them unless the cluster has such a member.
-//
 // 'snakes check' uses this package on its users' clusters, test/faults under injected faults, and
 // test/power on a node whose disk loses power. The documentation of test/faults lists the
 // properties.

@@ -76,8 +76,8 @@ func TestMixedHistories(t *testing.T) {
 		if got != row.want {
 			t.Errorf("%s: got %s, want %s: %+v", name, got, row.want, found)
 		}
-		if strict, legacy := found.Violations(false), found.Violations(true); (len(strict) > 0) != (got != fine) || (len(legacy) > 0) != (got == wrong) {
-			t.Errorf("%s: got the violations %q, and %q with an earlier release", name, strict, legacy)
+		if violations := found.Violations(); (len(violations) > 0) != (got != fine) {
+			t.Errorf("%s: got the violations %q", name, violations)
 		}
 	}
 }
@@ -122,7 +122,7 @@ func simulate(random *rand.Rand, length int) (past []Operation) {
 func TestSimulatedMixedHistories(t *testing.T) {
 	for seed := range seed.Series(30) {
 		past := simulate(rand.New(rand.NewPCG(seed, 0)), 120)
-		if found := OrderOf(past, "m", time.Minute); len(found.Violations(false))+found.Undecided > 0 {
+		if found := OrderOf(past, "m", time.Minute); len(found.Violations())+found.Undecided > 0 {
 			t.Fatalf("seed %d: a correct history gives %+v", seed, found)
 		}
 		early := slices.IndexFunc(past, func(o Operation) bool { return o.Kind == Put && o.Outcome == Done })

@@ -56,13 +56,7 @@ type backendReader interface {
 }
 
 type backendWriter interface {
-	Put(ctx context.Context, key string, value []byte, contentType string, l level) (receipt, error)
-	PutIf(ctx context.Context, key string, value []byte, contentType string, l level, c Condition) (receipt, error)
-	PutWithTTL(
-		ctx context.Context, ttl time.Duration, key string, value []byte, contentType string, l level, c Condition,
-	) (receipt, error)
-	Delete(ctx context.Context, key string, l level) (receipt, error)
-	DeleteIf(ctx context.Context, key string, l level, c Condition) (receipt, error)
+	Write(ctx context.Context, w Write) (receipt, error)
 	WriteAll(ctx context.Context, records []record, l level) []replication.Result
 	Update(ctx context.Context, key string, l level, change Change) (receipt, error)
 	UpdateUnbatched(ctx context.Context, key string, l level, change Change) (receipt, error)

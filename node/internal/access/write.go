@@ -3,7 +3,6 @@ package access
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/protocol7/snakes/replication"
 	"github.com/protocol7/snakes/replication/version"
@@ -18,19 +17,7 @@ type Condition = func(current replication.Meta) bool
 type Change = func(current replication.Record) (next replication.Record, write bool)
 
 // Write describes a write whose result does not depend on the current value.
-type Write struct {
-	Key string
-	// Delete stores a tombstone. Value, ContentType and TTL are then ignored.
-	Delete bool
-	// Value must not be modified afterwards.
-	Value       []byte
-	ContentType string
-	// TTL is 0 for a value that does not expire. It may be replication.KeepTTL.
-	TTL time.Duration
-	// If makes the write conditional, unless it is nil.
-	If    Condition
-	Level replication.Level
-}
+type Write = replication.Write
 
 // Write stores or deletes one key. It fails with [errkind.ErrQuota] if the value exceeds the size
 // limit.
@@ -40,17 +27,7 @@ func (c *Coordinator) Write(ctx context.Context, w Write) (receipt, error) {
 		return receipt{}, err
 	}
 	defer reserved.release()
-	switch {
-	case w.Delete && w.If != nil:
-		return c.backend.DeleteIf(ctx, w.Key, w.Level, w.If)
-	case w.Delete:
-		return c.backend.Delete(ctx, w.Key, w.Level)
-	case w.TTL != 0:
-		return c.backend.PutWithTTL(ctx, w.TTL, w.Key, w.Value, w.ContentType, w.Level, w.If)
-	case w.If != nil:
-		return c.backend.PutIf(ctx, w.Key, w.Value, w.ContentType, w.Level, w.If)
-	}
-	return c.backend.Put(ctx, w.Key, w.Value, w.ContentType, w.Level)
+	return c.backend.Write(ctx, w)
 }
 
 // WriteAll stores or deletes distinct keys unconditionally in one batch, and returns one result for

@@ -44,8 +44,6 @@
 //     of a survey only if it started before the lease did, or so long ago that an earlier survey
 //     has covered what it forgot.
 //   - Quorums of different rosters need not overlap, so a change of the roster ends the lease.
-//   - Members of releases before 1.3.0 receive no requests. While one of them is live, publishing
-//     and subscribing fail, because release 1.2.0 confirms some subscriptions that it cannot serve.
 //   - No client sees the channels, messages or counts of another scope.
 //   - Each scope has a budget for matching patterns, because matching holds the Hub's lock and
 //     delays writes that cause keyspace notifications. Subscribers that exceed it are closed.

@@ -32,7 +32,6 @@ type world struct {
 	mu       sync.Mutex // guards the fields below
 	hubs     map[string]*Hub
 	roster   []string
-	legacy   string
 	suspect  string // the node that the others do not consider live
 	origins  uint64
 	requests int
@@ -91,7 +90,7 @@ func (w *world) view(self string) *View {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	peers := slices.DeleteFunc(slices.Clone(w.roster), func(id string) bool { return id == self || id == w.suspect })
-	return &View{Rosters: [][]string{w.roster}, Peers: peers, Legacy: w.legacy}
+	return &View{Rosters: [][]string{w.roster}, Peers: peers}
 }
 
 // awaitResume blocks while a node is paused. It ignores timeouts if the paused node is the caller.
@@ -382,17 +381,6 @@ func TestSubscriptionRacingWithAPublishIsNotDisconnected(t *testing.T) {
 			w.want(l, "owed", nil)
 		})
 	}
-}
-
-func TestLiveMemberOfAnEarlierReleaseDisablesPubSub(t *testing.T) {
-	simulate(t, "a b c", func(w *world) {
-		w.change(func() { w.legacy = "c" })
-		_, err := w.hub("a").Publish(Message{Channel: "c"})
-		_, err2 := w.tryListen("a")
-		if !errors.Is(err, errkind.ErrUnsupported) || !errors.Is(err2, errkind.ErrUnsupported) {
-			w.t.Errorf("got %v and %v", err, err2)
-		}
-	})
 }
 
 func TestQuorumNeedsAMajorityOfEveryRoster(t *testing.T) {

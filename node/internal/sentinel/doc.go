@@ -40,8 +40,6 @@
 //     notice.
 //   - No wall clock is used. Seniority only selects a successor, so an error in it cannot make
 //     nodes disagree.
-//   - Members of releases before 1.2.0 receive no messages and are never elected. They count toward
-//     the majority while they are live.
 //
 // Nothing is persisted. Two nodes can elect different masters concurrently. They then agree on one
 // of them in the survey that announces their choices.

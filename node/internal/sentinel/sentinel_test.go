@@ -33,7 +33,6 @@ type node struct {
 	stop             context.CancelFunc // ends Run
 	health           Health
 	isDead, isFrozen bool
-	isLegacy         bool
 	suspects         []int // members that this node considers not live
 }
 
@@ -110,9 +109,9 @@ func (c *cluster) cut(i int, others ...int) {
 func (c *cluster) members(viewer int) (members []Member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i, n := range c.nodes {
+	for i := range c.nodes {
 		id := strconv.Itoa(i)
-		members = append(members, Member{ID: id, Address: id, Live: !slices.Contains(c.nodes[viewer].suspects, i), Legacy: n.isLegacy})
+		members = append(members, Member{ID: id, Address: id, Live: !slices.Contains(c.nodes[viewer].suspects, i)})
 	}
 	return members
 }
@@ -124,8 +123,6 @@ func (c *cluster) send(ctx context.Context, from, to int, message []byte) ([]byt
 	c.messages++
 	c.mu.Unlock()
 	switch {
-	case receiver.isLegacy:
-		c.t.Errorf("node %d sent a message to legacy node %d", from, to)
 	case isCut, receiver.isFrozen:
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -263,15 +260,6 @@ func TestDegradedMemberIsNamedOnlyIfNoneIsReady(t *testing.T) {
 		c.setHealth(1, Unavailable)
 		c.setHealth(2, Unavailable)
 		c.wantError(ErrNoMaster, 0)
-	})
-}
-
-func TestLegacyMembersCountButAreNeverNamed(t *testing.T) {
-	simulate(t, 3, func(c *cluster) {
-		c.change(func() { c.nodes[0].isLegacy, c.nodes[1].isLegacy = true, true })
-		c.wantMaster(2, 2)
-		c.setHealth(2, Unavailable)
-		c.wantError(ErrNoMaster, 2)
 	})
 }
 

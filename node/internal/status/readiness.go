@@ -128,5 +128,10 @@ func (r *Reporter) Remarks() (remarks []string) {
 	for _, problem := range r.FileProblems() {
 		remarks = append(remarks, "this node will fail to start after a restart: "+problem)
 	}
+	for _, m := range r.Cluster.Snapshot().Members {
+		if err := m.CheckRelease(); err != nil && !m.Live {
+			remarks = append(remarks, err.Error())
+		}
+	}
 	return remarks
 }

@@ -18,8 +18,7 @@ func DigestOf(key string, v version.Version) uint64 {
 	return binary.BigEndian.Uint64(hash[:])
 }
 
-// DigestBuckets is the number of buckets in a digest. When digests differ, nodes of release 1.0.0
-// compare the buckets to avoid comparing all keys.
+// DigestBuckets is the number of buckets in a digest. Only the API of package disk uses them.
 const DigestBuckets = 1 << bucketBits
 
 const bucketBits = 12

@@ -187,7 +187,7 @@ func (e *UnseenError) Unwrap() error {
 	return ErrBehind
 }
 
-// ErrClusterTimeUnknown is returned by PutWithTTL if this node does not know the cluster time. Since its machine
+// ErrClusterTimeUnknown is returned by Write if this node does not know the cluster time. Since its machine
 // booted, the node has compared clocks with no other member, or only with one that disagrees.
 var ErrClusterTimeUnknown = errors.New("cluster time is unknown: this node has compared clocks with too few members")
 

@@ -67,8 +67,7 @@ type Peers interface {
 	// Exchange sends this node's status to node id and returns the peer's status.
 	Exchange(ctx context.Context, id string, mine Status) (Status, error)
 	// Reported returns the seen sets that other nodes have reported to node id; see
-	// SyncHistory.Reported. The error wraps ErrUnknownRequest if the peer's release does not support
-	// this request.
+	// SyncHistory.Reported.
 	Reported(ctx context.Context, id string) ([]Reported, error)
 	// Range calls Store.Range on node id. The errors are those of BeginLookup.
 	Range(ctx context.Context, id string, span Span) (RangeResult, error)

@@ -20,7 +20,7 @@ import (
 // rolling downgrade. No increment may be lost or applied twice.
 func TestConcurrentIncrementsCountOnceInMixedClusters(t *testing.T) {
 	t.Parallel()
-	forReleasesSince(t, "1.1.0", incrementInMixedClusters)
+	incrementInMixedClusters(t, buildPrevious(t))
 }
 
 func incrementInMixedClusters(t *testing.T, old string) {
@@ -45,11 +45,10 @@ func incrementInMixedClusters(t *testing.T, old string) {
 	c.AwaitConverged(patience)
 }
 
-// Frequent promises are durable only as a horizon, which release 1.1.0 cannot decode. After a crash it
-// must fall back to a promise for all keys, and after a graceful stop it must find ordinary promises.
+// Frequent promises are durable only as a horizon, which the previous release must decode too.
 func TestADowngradeKeepsThePromisesOfUpdates(t *testing.T) {
 	t.Parallel()
-	old := build(t, "1.1.0")
+	old := buildPrevious(t)
 	for name, isCrash := range map[string]bool{"after a crash": true, "after a graceful stop": false} {
 		t.Run(name, func(t *testing.T) {
 			c := cluster.New(t, cluster.Options{Nodes: 1})
@@ -66,8 +65,8 @@ func TestADowngradeKeepsThePromisesOfUpdates(t *testing.T) {
 			c.AwaitMembers(patience)
 			tally.increment(t, n, 10)
 			tally.check(t, c)
-			if promisesAll := strings.Contains(n.Log(), "journal of promises is damaged"); promisesAll != isCrash {
-				t.Errorf("1.1.0 made a promise for all keys: %t, want %t", promisesAll, isCrash)
+			if strings.Contains(n.Log(), "journal of promises is") {
+				t.Errorf("the previous release cannot read the promises:\n%s", n.Log())
 			}
 		})
 	}

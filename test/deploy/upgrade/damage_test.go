@@ -17,7 +17,7 @@ import (
 // A node of either release replaces a corrupt value with the copy from a node of the other.
 func TestDamagedValuesComeBackBetweenReleases(t *testing.T) {
 	t.Parallel()
-	forReleasesSince(t, "1.1.0", repairBetweenReleases)
+	repairBetweenReleases(t, buildPrevious(t))
 }
 
 func repairBetweenReleases(t *testing.T, old string) {

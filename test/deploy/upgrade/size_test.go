@@ -11,7 +11,7 @@ import (
 // An autoscaling group upgrades by replacing its machines, so at first only the new ones have the flag.
 func TestNewNodesWithAClusterSizeReplaceThoseOfThePreviousRelease(t *testing.T) {
 	t.Parallel()
-	forReleasesSince(t, "1.1.0", replaceOldNodes)
+	replaceOldNodes(t, buildPrevious(t))
 }
 
 func replaceOldNodes(t *testing.T, oldBinary string) {

@@ -1,7 +1,7 @@
 //go:build system
 
-// Package upgrade runs clusters that mix this version with earlier releases, upgrading and
-// downgrading their nodes. It also checks that data and backups of the first preview stay readable.
+// Package upgrade runs clusters that mix this version with the previous release, upgrading and
+// downgrading their nodes. It also checks that data and backups of all releases stay readable.
 package upgrade
 
 import (
@@ -60,15 +60,8 @@ func build(t *testing.T, version string) string {
 	return path
 }
 
-// forReleasesSince runs test as a parallel subtest with the binary of each release from version on.
-func forReleasesSince(t *testing.T, version string, test func(t *testing.T, old string)) {
-	for _, r := range release.Since(version) {
-		t.Run(r.Version, func(t *testing.T) {
-			t.Parallel()
-			test(t, build(t, r.Version))
-		})
-	}
-}
+// buildPrevious returns the binary of the only release that shares a cluster with this one.
+func buildPrevious(t *testing.T) string { return build(t, release.Previous().Version) }
 
 // story is a cluster whose nodes change to other releases while it is used.
 type story struct {
@@ -193,7 +186,7 @@ func (s *story) change(n *cluster.Node, binary, what string) {
 // Each node is upgraded in turn and then downgraded again. The cluster is used after every step.
 func TestReleasesInteroperateOnTheWireAndOnDisk(t *testing.T) {
 	t.Parallel()
-	forReleasesSince(t, "1.0.0", upgradeAndDowngrade)
+	upgradeAndDowngrade(t, buildPrevious(t))
 }
 
 func upgradeAndDowngrade(t *testing.T, old string) {
@@ -215,7 +208,7 @@ func upgradeAndDowngrade(t *testing.T, old string) {
 
 // A node of either release joins a cluster of the other, and receives all its data.
 func TestReleasesJoinEachOther(t *testing.T) {
-	forReleasesSince(t, "1.1.0", joinEachOther)
+	joinEachOther(t, buildPrevious(t))
 }
 
 func joinEachOther(t *testing.T, old string) {
@@ -242,26 +235,37 @@ func joinEachOther(t *testing.T, old string) {
 	}
 }
 
-// Nodes of the first preview are stopped and restarted with this version, and a new cluster
-// restores a backup that the preview made.
-func TestDataAndBackupsOfTheFirstReleaseAreReadWhole(t *testing.T) {
+// All nodes of a release are stopped or killed and then restarted with this version, and a new cluster
+// restores a backup that the release made.
+func TestDataAndBackupsOfAllReleasesAreReadWhole(t *testing.T) {
 	t.Parallel()
-	old, current := build(t, "preview-1"), cluster.Binary(t)
+	for _, r := range release.All() {
+		t.Run(r.Version, func(t *testing.T) {
+			t.Parallel()
+			openDataAndBackup(t, build(t, r.Version))
+		})
+	}
+}
+
+func openDataAndBackup(t *testing.T, old string) {
+	current := cluster.Binary(t)
 	s := newStory(t, old)
 	s.Start()
-	s.use("all are of the first release")
+	s.use("all are of the old release")
 	file := filepath.Join(t.TempDir(), "first.backup")
 	if out, err := s.Node(0).Exec(old, "backup", file); err != nil {
 		t.Fatal(out, err)
 	}
+	s.Node(0).Stop()
+	s.Node(1).Kill()
+	s.Node(2).Kill()
 	for _, n := range s.Nodes() {
-		n.Stop()
 		n.Binary = current
 	}
 	s.StartAll()
 	s.AwaitMembers(patience)
-	s.check("with the data of the first release")
-	s.useMore("on the data of the first release")
+	s.check("with the data of the old release")
+	s.useMore("on the data of the old release")
 
 	restored := newStory(t, current)
 	restored.Start()
@@ -273,5 +277,5 @@ func TestDataAndBackupsOfTheFirstReleaseAreReadWhole(t *testing.T) {
 			restored.want[key] = value
 		}
 	}
-	restored.check("with the backup of the first release")
+	restored.check("with the backup of the old release")
 }

@@ -20,7 +20,7 @@ import (
 // tombstones without it. It must copy all data again, even if they were downgraded in the meantime.
 func TestAMemberOfThePreviousReleaseResynchronizes(t *testing.T) {
 	t.Parallel()
-	forReleasesSince(t, "1.1.0", resynchronizeOldMember)
+	resynchronizeOldMember(t, buildPrevious(t))
 }
 
 func resynchronizeOldMember(t *testing.T, old string) {

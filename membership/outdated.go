@@ -1,0 +1,35 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+)
+
+// MinProtocol is the lowest [Protocol] with which this release shares a cluster. It is that of
+// minRelease. An older node is never live, and its requests are rejected.
+const MinProtocol = 2
+
+const minRelease = "1.3.0"
+
+// ErrOutdated is returned by Admit for a node whose protocol revision is below MinProtocol.
+var ErrOutdated = errors.New("only adjacent releases can share a cluster")
+
+// CheckRelease returns an error that wraps ErrOutdated if the member ran a release below MinProtocol
+// when this node last heard of it.
+func (m Member) CheckRelease() error {
+	if m.Vacant {
+		return nil
+	}
+	return info{Name: m.Name, Address: m.Address, Version: m.Version, Protocol: m.Protocol}.checkRelease()
+}
+
+// isOutdated is false for the placeholder of a node whose info has not arrived yet.
+func (i info) isOutdated() bool { return i.Address != "" && i.Protocol < MinProtocol }
+
+func (i info) checkRelease() error {
+	if !i.isOutdated() {
+		return nil
+	}
+	return fmt.Errorf("%w: %s at %s last reported version %s; upgrade it to %s or later",
+		ErrOutdated, i.Name, i.Address, i.Version, minRelease)
+}
