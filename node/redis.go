@@ -32,6 +32,7 @@ func (n *Node) newRedisServer() *redis.Server {
 		Limits:       n.limits,
 		Budget:       n.budget,
 		Rejections:   n.rejections,
+		OnCollection: n.largeKeys.Record,
 		Applications: n.applications,
 		OnOverload:   n.overloads.Record,
 		PubSub:       n.hub,

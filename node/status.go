@@ -10,6 +10,7 @@ import (
 func (n *Node) createStatus() {
 	n.overloads = &status.Overloads{Log: n.logger.Named("http")}
 	n.rejections = &redis.RejectionLog{Log: n.cfg.Logger.Named("redis")}
+	n.largeKeys = &status.LargeCollections{Limit: n.cfg.MaxValue, Lookup: n.store.Lookup}
 	n.status = &status.Reporter{
 		Self:                n.id,
 		Name:                n.membership.Name,
@@ -40,6 +41,7 @@ func (n *Node) createStatus() {
 		Throttled:           n.index.Throttled,
 		Backups:             n.backups.Status,
 		RedisRejections:     n.rejections.Recent,
+		LargeCollections:    n.largeKeys.List,
 	}
 }
 

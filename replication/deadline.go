@@ -24,3 +24,6 @@ func StartRequest(ctx context.Context, client Client) (context.Context, error) {
 // NextStep returns the context for the next step of a request that may take longer than RequestTimeout,
 // such as a batch. It fails like StartRequest if the client has abandoned the request.
 func NextStep(ctx context.Context) (context.Context, error) { return kv.NextStep(ctx) }
+
+// EarlierRequest returns the context with the earlier deadline, for a write that serves both requests.
+func EarlierRequest(a, b context.Context) context.Context { return kv.EarlierRequest(a, b) }

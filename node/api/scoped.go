@@ -45,10 +45,19 @@ func (a *API) checkScope(key string) error {
 	return a.policy.CheckRead(key)
 }
 
-// RestrictView returns a node's view without the applications that viewer may not see. It does not
-// modify the slices of view. Every field of client.Members that names a token must be
+// RestrictView returns a node's view without the applications and keys that viewer may not see. It
+// does not modify the slices of view. Every field of client.Members that names a token or a key must be
 // filtered here, unless Status.AddTokens adds it for one viewer.
 func RestrictView(view client.Members, viewer token.Grant) client.Members {
+	var large []client.LargeCollection
+	for _, c := range view.LargeCollections {
+		if viewer.Reaches(c.Key) {
+			large = append(large, c)
+		} else if viewer.Prefix == "" { // a monitor gets the warning without the name
+			large = append(large, client.LargeCollection{Size: c.Size, Limit: c.Limit})
+		}
+	}
+	view.LargeCollections = large
 	if viewer.Prefix == "" {
 		return view
 	}

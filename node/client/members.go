@@ -54,6 +54,9 @@ type Members struct {
 	// RedisRejections lists the Redis commands that the responding node has rejected in the last
 	// hour because they are unsupported or too large, newest first.
 	RedisRejections []RedisRejection `json:"redis_rejections,omitempty"`
+	// LargeCollections lists the collections that clients of the responding node have used and that
+	// are close to the maximum value size, largest first.
+	LargeCollections []LargeCollection `json:"large_collections,omitempty"`
 	// Backups describes the backups that the responding node knows of.
 	Backups BackupStatus `json:"backups,omitzero"`
 	// Unready lists the readiness checks that fail on the responding node. It is empty if the node

@@ -78,6 +78,8 @@ type Config struct {
 	PlainKeys bool
 	// Rejections records the commands that snakes does not support. It may be nil.
 	Rejections *RejectionLog
+	// OnCollection receives the sizes of the collections in use that MaxValue limits. It may be nil.
+	OnCollection func(key string, size int64)
 	// Budget sizes the limiters and caches that only this server uses.
 	Budget budget.Budget
 	// Limits are shared with HTTP requests. OnOverload is called whenever they reject a command.
@@ -99,6 +101,7 @@ type Server struct {
 	config     Config
 	views      access.Views[*view]
 	decoding   *backpressure.Limiter // the memory for decoded collections
+	decoded    *executor.Cache
 	readAhead  *backpressure.Limiter // the memory for pipelines whose clients are not reading yet
 	scripts    *script.Engine
 	rejections *RejectionLog
@@ -127,6 +130,7 @@ func New(config Config) *Server {
 		Metrics:    config.Metrics,
 		config:     config,
 		decoding:   backpressure.NewLimiter(config.Budget.Decoding),
+		decoded:    &executor.Cache{Limit: config.Budget.CollectionCache},
 		readAhead:  backpressure.NewLimiter(config.Budget.ReadAhead),
 		scripts:    script.New(scripts),
 		rejections: cmp.Or(config.Rejections, &RejectionLog{Log: config.Log}),
@@ -170,6 +174,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 			Clock: executor.Clock{Now: c.Now, ToWall: c.ToWall},
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
 			IsMemberDown: c.IsMemberDown, Metrics: c.Metrics, OnPanic: s.logPanic, Decoding: limit(s.decoding),
+			Cache: s.decoded, Groups: new(executor.Groups), OnCollection: c.OnCollection,
 		},
 	}
 	if c.KeyEvents != nil {

@@ -68,6 +68,7 @@ const (
 	CodeClockSkew           Code = "clock-skew"
 	CodeClockUnsynchronized Code = "clock-unsynchronized"
 	CodeRedisRejected       Code = "redis-commands-rejected"
+	CodeCollectionLarge     Code = "collection-near-limit"
 )
 
 // Codes for backups.

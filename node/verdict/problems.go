@@ -41,6 +41,7 @@ func (c *cluster) memberProblems() (problems []Problem) {
 		c.releaseProblems(),
 		c.intentProblems(),
 		c.rejectionProblems(),
+		c.collectionProblems(),
 		c.backupProblems(),
 	)
 }

@@ -62,7 +62,9 @@ type Update struct {
 	// Freed is disk space in the scope that the same request releases, as a rename does with its source. The
 	// size limit applies only to growth beyond that.
 	Freed int64
-	Level replication.Level
+	// Others is the number of further requests that Change applies. They count towards the hot keys.
+	Others int
+	Level  replication.Level
 }
 
 // Update changes one key. It fails with [errkind.ErrQuota] if the new record exceeds the size
@@ -70,6 +72,9 @@ type Update struct {
 func (c *Coordinator) Update(ctx context.Context, u Update) (receipt, error) {
 	if err := c.policy.admitWrite(u.Key); err != nil {
 		return receipt{}, err
+	}
+	for range u.Others {
+		c.policy.hotKeys.count(u.Key, true)
 	}
 	change, limited := c.limit(u)
 	defer limited.release()

@@ -80,6 +80,8 @@ type Reporter struct {
 	TokenDigests func() []string
 	// RedisRejections returns the recently rejected Redis commands. It may be nil.
 	RedisRejections func() []client.RedisRejection
+	// LargeCollections returns the collections that are close to their size limit. It may be nil.
+	LargeCollections func() []client.LargeCollection
 	// ClockUnsynchronised reports whether this node stores values with a TTL while its clock is not
 	// synchronised.
 	ClockUnsynchronised func() bool

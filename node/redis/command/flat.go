@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"iter"
+	"maps"
 	"slices"
 	"sort"
 
@@ -25,6 +26,12 @@ type flat struct {
 	size     int64              // of the JSON; 0 until it is needed
 	scores   map[string]float64 // by name; nil until there have been enough lookups
 	searches int
+	// parsed is the size of the JSON that was decoded. It stays in memory while any member refers to it.
+	parsed int64
+
+	// isShared is set while list and scores belong to a Decoded. origin is that Decoded if it is reused.
+	isShared bool
+	origin   *Decoded
 }
 
 // newFlat takes ownership of list.
@@ -35,6 +42,39 @@ func newFlat(kind collection.Type, list []member) *flat {
 		}
 	}
 	return &flat{kind: kind, list: list}
+}
+
+// clone returns a copy that can be changed independently.
+func (f *flat) clone() *flat {
+	clone := *f
+	if !f.isShared {
+		clone.isShared = true
+		clone.own()
+	}
+	return &clone
+}
+
+// own must precede every change. It copies shared members, with space for pushes at both ends.
+func (f *flat) own() {
+	if !f.isShared {
+		return
+	}
+	spare := min(len(f.list), 64)
+	f.backing = make([]member, len(f.list)+2*spare)
+	f.list = append(f.backing[spare:spare], f.list...)
+	f.scores = maps.Clone(f.scores)
+	f.isShared = false
+	f.origin = nil
+}
+
+// detach copies the bytes of new members, which may be in the read buffer of a connection.
+func detach(added []member) {
+	for i := range added {
+		m := &added[i]
+		both := append(append(make([]byte, 0, len(m.Name)+len(m.Value)), m.Name...), m.Value...)
+		m.Value = both[len(m.Name):]
+		m.Name = both[:len(m.Name):len(m.Name)]
+	}
 }
 
 func (f *flat) ContentType() string { return f.kind.ContentType() }
@@ -78,12 +118,15 @@ func (f *flat) Get(name []byte) *member {
 }
 
 func (f *flat) Find(name []byte) int {
-	if f.searches++; f.scores == nil && min(f.searches, len(f.list)) <= linearSearches {
+	f.searches++
+	switch {
+	case f.scores != nil:
+	case f.origin != nil && f.origin.searches.Add(1) > linearSearches:
+		f.scores = f.origin.index()
+	case min(f.searches, len(f.list)) > linearSearches:
+		f.scores = f.newIndex()
+	default:
 		return f.search(name)
-	}
-	if f.scores == nil {
-		f.scores = make(map[string]float64, len(f.list))
-		f.index(f.list)
 	}
 	score, found := f.scores[string(name)]
 	if !found {
@@ -103,6 +146,14 @@ func (f *flat) search(name []byte) int {
 	return -1
 }
 
+func (f *flat) newIndex() map[string]float64 {
+	scores := make(map[string]float64, len(f.list))
+	for _, m := range f.list {
+		scores[string(m.Name)] = m.Score
+	}
+	return scores
+}
+
 func (f *flat) index(added []member) {
 	if f.scores != nil {
 		for _, m := range added {
@@ -116,6 +167,8 @@ func (f *flat) Scan(uint64, int) (list []member, next uint64) { return f.list, 0
 
 // Put takes ownership of batch, in which names must be distinct.
 func (f *flat) Put(batch ...member) {
+	f.own()
+	detach(batch)
 	f.size = f.Size() + collection.Size(f.kind, batch...)
 	sequence := 0.0
 	if len(f.list) > 0 {
@@ -170,16 +223,21 @@ func (f *flat) merge(added []member) {
 }
 
 func (f *flat) Insert(at int, elements ...member) {
+	f.own()
+	detach(elements)
 	f.size = f.Size() + collection.Size(f.kind, elements...)
 	f.insertAt(at, elements...)
 }
 
 func (f *flat) Replace(at int, element member) {
+	f.own()
 	f.size = f.Size() + collection.Size(f.kind, element) - collection.Size(f.kind, f.list[at])
 	f.list[at] = element
+	detach(f.list[at : at+1])
 }
 
 func (f *flat) RemoveAt(positions []int) {
+	f.own()
 	for _, at := range positions {
 		f.forget(f.list[at : at+1])
 	}
@@ -187,6 +245,7 @@ func (f *flat) RemoveAt(positions []int) {
 }
 
 func (f *flat) RemoveRange(from, to int) {
+	f.own()
 	f.forget(f.list[from:to])
 	f.deleteRange(from, to)
 }

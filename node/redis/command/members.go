@@ -98,14 +98,22 @@ func (e *Entry) decode(kind collection.Type) (*members, resp.Reply) {
 		if err != nil {
 			return nil, resp.Errorf("WRONGTYPE the key holds %v. Replace or delete the key.", err)
 		}
-		e.members = &members{newFlat(kind, list), e, kind}
+		f := newFlat(kind, list)
+		f.parsed = int64(len(e.Value))
+		e.members = &members{f, e, kind}
 	}
 	return e.members, resp.Reply{}
 }
 
 // DecodedSize returns the approximate memory that commands need to decode a collection.
 func (e *Entry) DecodedSize() int64 {
-	return int64(len(e.Value)) + int64(collection.MaxMembers(e.Value))*int64(unsafe.Sizeof(member{}))
+	var count int
+	if e.members != nil && e.members.paged() == nil {
+		count = e.members.Len()
+	} else {
+		count = collection.MaxMembers(e.Value)
+	}
+	return int64(len(e.Value)) + int64(count)*int64(unsafe.Sizeof(member{}))
 }
 
 // Encode updates Value after commands have changed a collection.
@@ -131,7 +139,7 @@ func (e *Entry) Clone() Entry {
 		return clone
 	}
 	if f, isFlat := e.members.container.(*flat); isFlat {
-		clone.members = &members{container: &flat{kind: f.kind, list: slices.Clone(f.list), size: f.size}, kind: f.kind}
+		clone.members = &members{container: f.clone(), kind: f.kind}
 	} else {
 		clone.Encode()
 		clone.members = nil

@@ -35,6 +35,7 @@ func (f *flat) deleteRange(from, to int) {
 		return
 	}
 	copy(f.list[to-from:], f.list[:from])
+	clear(f.list[:to-from])
 	f.list = f.list[to-from:]
 }
 
@@ -51,5 +52,5 @@ func (f *flat) deleteAt(positions []int) {
 		}
 		copy(f.list[at-i:], f.list[at+1:next])
 	}
-	f.list = f.list[:len(f.list)-len(positions)]
+	f.list = slices.Delete(f.list, len(f.list)-len(positions), len(f.list))
 }

@@ -122,3 +122,11 @@ func DeadlineOf(ctx context.Context) Deadline {
 	}
 	return Deadline{time.Now().Add(RequestTimeout)}
 }
+
+// EarlierRequest returns the context with the earlier Deadline.
+func EarlierRequest(a, b context.Context) context.Context {
+	if DeadlineOf(b).at.Before(DeadlineOf(a).at) {
+		return b
+	}
+	return a
+}

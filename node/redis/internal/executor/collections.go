@@ -15,22 +15,35 @@ const (
 	lookupShare = 16
 )
 
-// admitDecoding reserves the memory for the members of a collection, which can take twenty times as much as
-// its JSON. The caller passes the result to releaseDecoding.
+// withMembers calls apply, which may decode the entry of key, and encodes the result. For a large
+// collection it uses the cache, and reserves the memory for the members, which can take twenty times as
+// much as the JSON.
 //
 // It may wait even inside an update, because the other holders only need the CPU to finish.
-func (e *Executor) admitDecoding(entry *command.Entry) (held int64, err error) {
-	if entry.Type == collection.String || len(entry.Value) <= smallCollection {
-		return 0, nil
+func (e *Executor) withMembers(key string, entry *command.Entry, apply func() error) error {
+	isLarge := func() bool { return entry.Type != collection.String && len(entry.Value) > smallCollection }
+	var base *command.Decoded
+	if isLarge() {
+		base = e.Cache.reuse(key, entry)
+		held := entry.DecodedSize()
+		if err := e.Decoding.Admit(held); err != nil {
+			return err
+		}
+		defer e.Decoding.Release(held)
 	}
-	held = entry.DecodedSize()
-	return held, e.Decoding.Admit(held)
-}
-
-func (e *Executor) releaseDecoding(held int64) {
-	if held > 0 {
-		e.Decoding.Release(held)
+	if err := apply(); err != nil {
+		return err
 	}
+	entry.Encode()
+	if entry.Type != collection.String && e.OnCollection != nil {
+		e.OnCollection(key, int64(len(entry.Value)))
+	}
+	if isLarge() {
+		if result := entry.Share(); result != nil {
+			e.Cache.put(key, result, base)
+		}
+	}
+	return nil
 }
 
 // estimateReply returns the expected size of a step's reply, before the step is counted in t. size is that

@@ -8,6 +8,7 @@
 //     writes, a plain write if the first step is a blind write, and otherwise an Update that applies the
 //     steps to the current value. A task is therefore atomic.
 //   - A stage is a set of tasks that run concurrently. A stage finishes before the next one starts.
+//   - A group is a set of tasks of several connections that update one large collection. See [Groups].
 //
 // # Ordering
 //

@@ -58,7 +58,12 @@ type Config struct {
 	Reads, Writes, Responses admission.Limit
 	// Decoding limits the memory for decoded collections.
 	Decoding admission.Limit
-	Metrics  *metrics.Commands
+	// Cache belongs to the node, and Groups to the connections that share Coordinator.
+	Cache  *Cache
+	Groups *Groups
+	// OnCollection, unless nil, is called with the size of each collection that commands have used.
+	OnCollection func(key string, size int64)
+	Metrics      *metrics.Commands
 	// OnPanic is called when a command panics. The command fails, and the connection stays open.
 	OnPanic func(value any, stack []byte)
 	// OnRename, unless nil, is called with the key and version of a value before a rename deletes it.

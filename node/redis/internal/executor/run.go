@@ -232,6 +232,9 @@ func (e *Executor) update(ctx context.Context, t *task) {
 		t.rename.run(ctx)
 		return
 	}
+	if t.isGroupable() && e.updateInGroup(ctx, t) {
+		return
+	}
 	receipt, err := e.Coordinator.Update(ctx, access.Update{Key: t.key, Change: e.changeOf(t)})
 	e.finishUpdate(t, receipt, err)
 }

@@ -65,18 +65,21 @@ func (t *task) mayHaveWritten() bool {
 // apply executes all steps of t on entry. It may be called again with a newer entry. It returns an
 // error if the steps take too long or their replies are too large.
 func (e *Executor) apply(t *task, entry *command.Entry, now time.Time) error {
+	if t.decodes {
+		return e.withMembers(t.key, entry, func() error { return e.applySteps(t, entry, now) })
+	}
+	err := e.applySteps(t, entry, now)
+	entry.Encode()
+	return err
+}
+
+// applySteps is apply without the work that the tasks of a group share.
+func (e *Executor) applySteps(t *task, entry *command.Entry, now time.Time) error {
 	refund := func() {
 		e.replies.used.Add(-t.replyBytes)
 		t.replyBytes = 0
 	}
 	refund() // the replies of an earlier call are overwritten
-	if t.decodes {
-		held, err := e.admitDecoding(entry)
-		if err != nil {
-			return err
-		}
-		defer e.releaseDecoding(held)
-	}
 	var cpu cputime.Stopwatch
 	if len(t.steps) > 1 { // a single script has its own limit
 		cpu = cputime.Start()
@@ -97,6 +100,5 @@ func (e *Executor) apply(t *task, entry *command.Entry, now time.Time) error {
 		}
 		t.replyBytes += size
 	}
-	entry.Encode()
 	return nil
 }
