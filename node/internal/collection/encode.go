@@ -81,15 +81,21 @@ func Encode(t Type, members []Member) []byte {
 		if i > 0 {
 			out = append(out, ',')
 		}
-		out = appendString(out, members[i].Name)
-		switch t {
-		case Hash:
-			out = appendString(append(out, ':'), members[i].Value)
-		case SortedSet:
-			out = appendJSONScore(append(out, ':'), members[i].Score)
-		}
+		out = appendJSONMember(out, t, &members[i])
 	}
 	return append(out, closing)
+}
+
+func appendJSONMember(out []byte, t Type, m *Member) []byte {
+	switch t {
+	case Hash:
+		return appendString(append(appendString(out, m.Name), ':'), m.Value)
+	case SortedSet:
+		return appendJSONScore(append(appendString(out, m.Name), ':'), m.Score)
+	case Stream:
+		return appendJSONEntry(out, m)
+	}
+	return appendString(out, m.Name)
 }
 
 // Size returns how many bytes the members take in the JSON of a collection. The JSON of a

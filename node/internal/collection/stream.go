@@ -1,8 +1,10 @@
 package collection
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"math"
 	"strconv"
 )
@@ -22,6 +24,26 @@ type StreamState struct {
 	LastID, MaxDeleted ID
 	// Added is the number of entries that have ever been added.
 	Added uint64
+}
+
+// ParseID parses "time-sequence" or "time", which gets the given sequence number.
+func ParseID(text []byte, sequence uint64) (ID, bool) {
+	first, second, hasSequence := bytes.Cut(text, []byte("-"))
+	ms, err := strconv.ParseUint(string(first), 10, 64)
+	if err == nil && hasSequence {
+		sequence, err = strconv.ParseUint(string(second), 10, 64)
+	}
+	return ID{Time: ms, Sequence: sequence}, err == nil
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (id *ID) UnmarshalText(text []byte) error {
+	parsed, ok := ParseID(text, 0)
+	if !ok {
+		return fmt.Errorf("%.50q is not an ID such as 1700000000000-0", text)
+	}
+	*id = parsed
+	return nil
 }
 
 // Compare returns -1, 0 or 1 if id is below, equal to or above other.

@@ -12,7 +12,7 @@ import (
 )
 
 // This file holds the unions, intersections and differences of sets and sorted sets. Like MGET, they read
-// each key separately, so the result is not a snapshot of all keys.
+// each key in its own step, so the result is a snapshot of all keys only in an atomic database.
 
 // operation is how sets are combined.
 type operation uint8
@@ -39,6 +39,8 @@ type combination struct {
 
 	// invalid is the error in the options. Redis reports a key of the wrong type first.
 	invalid resp.Reply
+	// deferred holds the paged inputs that were not listed.
+	deferred []*members
 }
 
 // readScored returns the members of a set or sorted set, each followed by its score. The members of a set
@@ -62,7 +64,8 @@ func readScored(entry *Entry, args [][]byte, now time.Time) resp.Reply {
 
 // plan reads each key with read, which is SMEMBERS or readScored, and passes the result to reply.
 func (o *combination) plan(keys [][]byte, read ApplyFunc, reply func([]member) resp.Reply) Plan {
-	return Plan{Apply: read, Args: keys, Width: 1, Join: func(parts []resp.Reply) resp.Reply {
+	return Plan{Apply: o.deferPaged(read), Args: keys, Width: 1, Join: func(parts []resp.Reply) (joined resp.Reply) {
+		defer recoverTooMany(&joined)
 		if failure, _ := firstError(parts); failure.Kind == resp.Error {
 			return failure
 		} else if o.invalid.Kind == resp.Error {
@@ -82,7 +85,11 @@ func (o *combination) combine(inputs []resp.Reply) []member {
 	var occurrences []int
 	positions := make(map[string]int)
 	for i, input := range o.inputOrder(inputs) {
-		for _, m := range o.membersOf(inputs[input], input) {
+		list := o.membersOf(inputs[input], input)
+		if inputs[input].Kind == resp.Integer {
+			list = o.probe(o.deferred[inputs[input].Integer], input, i == 0, all)
+		}
+		for _, m := range list {
 			if i == 0 || o.operation == union { // as in Redis, an intersection aggregates the other scores as they are
 				m.Score = zeroIfNaN(m.Score)
 			}
@@ -110,14 +117,15 @@ func (o *combination) combine(inputs []resp.Reply) []member {
 
 // inputOrder returns the indexes of the inputs in the order in which they are combined. Like Redis, it
 // starts with the smallest input when scores are aggregated, because the order affects rounding and ties.
+// It also does so if that saves listing a paged input.
 func (o *combination) inputOrder(inputs []resp.Reply) []int {
 	order := make([]int, len(inputs))
 	for i := range order {
 		order[i] = i
 	}
-	if o.aggregate != nil && o.operation != difference {
+	if (o.aggregate != nil || o.deferred != nil) && o.operation != difference {
 		slices.SortStableFunc(order, func(a, b int) int {
-			return cmp.Compare(len(inputs[a].Items), len(inputs[b].Items))
+			return cmp.Compare(o.lengthOf(inputs[a]), o.lengthOf(inputs[b]))
 		})
 	}
 	return order

@@ -233,3 +233,27 @@ func TestABlockedReadWaitsAfterTheLastID(t *testing.T) {
 		t.Errorf("got %s, then %q for %v", valkeytest.Show(reply), retry, plan.Wait.Timeout)
 	}
 }
+
+func TestIntersectionsAndDifferencesDoNotListALargeInput(t *testing.T) {
+	entries := map[string]*Entry{"large": pagedEntry("sadd k m%d", 5000), "small": {}}
+	applyLine(entries["small"], "sadd k m7 other")
+	pages := entries["large"].Pages.(*pagetest.Pages)
+	for line, want := range map[string]string{
+		"sinter large small":                          `1) "m7"`,
+		"sdiff small large":                           `1) "other"`,
+		"zinter 2 large small weights 5 2 withscores": "1) \"m7\"\n2) \"7\"",
+	} {
+		pages.Evict()
+		pages.Reads = 0
+		args := bytes.Fields([]byte(line))
+		c, _ := Find(args[0])
+		plan := c.Plan(nil, args)
+		var parts []resp.Reply
+		for i := range plan.Steps() {
+			parts = append(parts, plan.Apply(entries[string(plan.Key(i))], plan.StepArgs(args[0], i), time.Now()))
+		}
+		if got := valkeytest.Show(plan.Join(parts)); got != want || pages.Reads > 10 {
+			t.Errorf("%s: got %s after reading %d pages, want %s", line, got, pages.Reads, want)
+		}
+	}
+}

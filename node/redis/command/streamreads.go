@@ -39,7 +39,7 @@ func (c *members) parseIDBound(text []byte, end side) (int, resp.Reply) {
 		sequence = math.MaxUint64
 	}
 	rest, isExclusive := bytes.CutPrefix(text, []byte("("))
-	id, ok := parseID(rest, sequence)
+	id, ok := collection.ParseID(rest, sequence)
 	switch {
 	case string(text) == "-":
 		return 0, resp.Reply{}
@@ -166,7 +166,7 @@ func planStreamRead(_ *Env, args [][]byte) Plan {
 
 // readOne returns the entries after the ID in args[2]. If there are none, it returns the ID to wait for.
 func (r *streamRead) readOne(c *members, args [][]byte) resp.Reply {
-	id, ok := parseID(args[2], 0)
+	id, ok := collection.ParseID(args[2], 0)
 	switch text := string(args[2]); {
 	case text == "+" && c.Len() > 0:
 		return c.entriesReply(0, c.Len(), 1, right)

@@ -3,7 +3,6 @@ package command
 import (
 	"bytes"
 	"math"
-	"strconv"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/collection"
@@ -21,16 +20,6 @@ func onStream(apply collectionFunc) ApplyFunc { return on(collection.Stream, app
 func (c *members) stream() *collection.StreamState { return &c.paged().Stream }
 
 func idReply(id streamID) resp.Reply { return resp.Value(id.Append(nil)) }
-
-// parseID parses "time-sequence" or "time", which gets the given sequence number.
-func parseID(text []byte, sequence uint64) (streamID, bool) {
-	first, second, hasSequence := bytes.Cut(text, []byte("-"))
-	ms, err := strconv.ParseUint(string(first), 10, 64)
-	if err == nil && hasSequence {
-		sequence, err = strconv.ParseUint(string(second), 10, 64)
-	}
-	return streamID{Time: ms, Sequence: sequence}, err == nil
-}
 
 // countBelow returns the number of entries with a lower ID, or optionally the same one.
 func (c *members) countBelow(id streamID, orEqual bool) int {
@@ -88,7 +77,7 @@ func (o *trimOptions) parseThreshold(args [][]byte) (rest [][]byte, problem resp
 	}
 	if o.byLength {
 		o.maxLength, problem = parseTrimCount(args[1], "MAXLEN")
-	} else if o.minID, o.byID = parseID(args[1], 0); !o.byID {
+	} else if o.minID, o.byID = collection.ParseID(args[1], 0); !o.byID {
 		problem = errInvalidID
 	}
 	return args[2:], problem
@@ -191,7 +180,7 @@ func (a *addition) parseID(text []byte, now time.Time) (ok bool) {
 		a.choosesSequence = true
 		text = ms
 	}
-	a.id, ok = parseID(text, 0)
+	a.id, ok = collection.ParseID(text, 0)
 	return ok
 }
 
@@ -248,7 +237,7 @@ func xdel(c *members, args [][]byte) resp.Reply {
 	var positions []int
 	highest := c.stream().MaxDeleted
 	for _, text := range args[2:] {
-		id, ok := parseID(text, 0)
+		id, ok := collection.ParseID(text, 0)
 		if !ok && c.entry.Exists {
 			return errInvalidID
 		}
@@ -287,7 +276,7 @@ func xsetID(c *members, args [][]byte) resp.Reply {
 // parseStreamState applies the arguments of XSETID to state.
 func parseStreamState(state *collection.StreamState, args [][]byte) resp.Reply {
 	var ok bool
-	if state.LastID, ok = parseID(args[0], 0); !ok {
+	if state.LastID, ok = collection.ParseID(args[0], 0); !ok {
 		return errInvalidID
 	}
 	for args = args[1:]; len(args) > 0; args = args[2:] {
@@ -302,7 +291,7 @@ func parseStreamState(state *collection.StreamState, args [][]byte) resp.Reply {
 				state.Added = uint64(added)
 			}
 		case len(args) > 1 && isOption(args[0], "maxdeletedid"):
-			switch id, ok := parseID(args[1], 0); {
+			switch id, ok := collection.ParseID(args[1], 0); {
 			case !ok:
 				return errInvalidID
 			case state.LastID.Compare(id) < 0:
