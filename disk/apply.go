@@ -194,7 +194,8 @@ func (s *Store) planWrites(p *applyPlan) {
 			continue
 		}
 		promised := s.promises.get(r.Key)
-		if !p.ignorePromises && r.Version.Compare(promised.Floor()) < 0 && !(exists && newer == 0) {
+		ignoresPromises := p.ignorePromises || r.Version.IsWriteBack()
+		if !ignoresPromises && r.Version.Compare(promised.Floor()) < 0 && !(exists && newer == 0) {
 			p.outcomes[i].Err = promiseError(promised, current.Meta.Version)
 			if exists && newer < 0 {
 				p.outcomes[i].Current = current.Meta
@@ -242,7 +243,7 @@ func (s *Store) rejectWithoutSpace(writes []*pendingWrite) {
 		size := 2*int64(len(w.record.Value)) + fileOverhead // in the journal and in its file
 		switch {
 		case w.record.Deleted:
-		case !w.record.Meta().AddsData(w.stored.Meta) && size <= left:
+		case !w.record.AddsData(w.stored.Meta) && size <= left:
 			left -= size
 			s.usedHeadroom.Store(true)
 		default:

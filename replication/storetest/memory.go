@@ -103,6 +103,9 @@ func (m *Memory) Adopt(r kv.Record) kv.Outcome {
 }
 
 func (m *Memory) applyRecord(r kv.Record, promised version.Version) kv.Outcome {
+	if r.Version.IsWriteBack() {
+		promised = version.Version{}
+	}
 	if err := kv.ValidKey(r.Key); err != nil {
 		return kv.Outcome{Err: err}
 	}

@@ -47,8 +47,8 @@ func (t Timestamp) Next() Timestamp {
 }
 
 // Later returns the lowest timestamp after t that a [Clock] can issue. It skips the logical values
-// that store a root (see [Version.AsRoot]) or a causal context (see [Version.Over]), by advancing
-// the wall time by a nanosecond.
+// that mark a write-back or store a root (see [Version.AsRoot]) or a causal context (see
+// [Version.Over]), by advancing the wall time by a nanosecond.
 //
 // The logical part of the result is even. Each issued timestamp is therefore followed by an unused
 // one that is lower than all later writes, and that is reserved for the tombstone of an expired
@@ -57,7 +57,7 @@ func (t Timestamp) Later() Timestamp {
 	if t = t.Next(); t.Logical%2 == 1 {
 		t = t.Next()
 	}
-	if t.Logical >= rooted {
+	if t.Logical >= writeBack {
 		return Timestamp{Wall: t.Wall + 1}
 	}
 	return t

@@ -45,6 +45,9 @@ type PrefixDeletion struct {
 	Limit int
 	// Time is the duration after which the call starts no further batch. Zero means no limit.
 	Time time.Duration
+	// DeleteAtomic deletes those of the listed values of atomic databases that have not changed, and returns
+	// their number. If it is nil, such values are kept.
+	DeleteAtomic func(ctx context.Context, entries []kv.Entry) (int, error)
 }
 
 // PrefixDeleted is the result of DeletePrefix.
@@ -104,7 +107,7 @@ func (c *Coordinator) deletePrefix(ctx context.Context, d PrefixDeletion) (Prefi
 	longest := cmp.Or(d.Time, math.MaxInt64)
 	for !done.Done && done.Keys < keys && time.Since(began) < longest {
 		span := kv.Span{Prefix: d.Prefix, After: done.After, Limit: min(deleteBatch, keys-done.Keys)}
-		confirmed, next, err := c.deletePage(ctx, span, &done)
+		confirmed, next, err := c.deletePage(ctx, &d, span, &done)
 		if err != nil && done.Keys == 0 {
 			return done, next, err
 		}
@@ -157,10 +160,13 @@ func (c *Coordinator) resolveBegan(ctx context.Context, from replica.Marker, don
 // It adds them to done.Keys and advances done.After past the page. confirmed is the number of keys on
 // the page that turned out to be deleted already.
 func (c *Coordinator) deletePage(
-	ctx context.Context, span kv.Span, done *PrefixDeleted,
+	ctx context.Context, d *PrefixDeletion, span kv.Span, done *PrefixDeleted,
 ) (confirmed int, _ kv.Receipt, _ error) {
 	page, receipt, err := c.listEverywhere(ctx, span)
 	if err != nil {
+		return 0, receipt, err
+	}
+	if page.Keys, err = d.delegate(ctx, page.Keys, done); err != nil {
 		return 0, receipt, err
 	}
 	live, err := c.confirmDeletes(ctx, page.Keys)
@@ -182,6 +188,24 @@ func (c *Coordinator) deletePage(
 	done.Done = page.Next == ""
 	done.Keys += c.countDeleted(tombstones)
 	return len(page.Keys) - len(live), receipt, nil
+}
+
+// delegate passes the values of atomic databases to DeleteAtomic, and returns the other entries.
+func (d *PrefixDeletion) delegate(ctx context.Context, listed []kv.Entry, done *PrefixDeleted) ([]kv.Entry, error) {
+	var atomic, others []kv.Entry
+	for _, e := range listed {
+		if !e.Version.IsWriteBack() {
+			others = append(others, e)
+		} else if !e.Deleted && done.Began.Has(e.Version.Dot) {
+			atomic = append(atomic, e)
+		}
+	}
+	if len(atomic) == 0 || d.DeleteAtomic == nil {
+		return others, nil
+	}
+	deleted, err := d.DeleteAtomic(ctx, atomic)
+	done.Keys += deleted
+	return others, err
 }
 
 // confirmDeletes returns the entries of the keys that have a value. It reads each key that is listed as

@@ -149,7 +149,7 @@ func (p *proposer) followAccept(ctx context.Context, s *sharedUpdate) (kv.Receip
 	p.next = s.record
 	p.base = s.base.Version
 	p.lastCurrent = s.base.Version
-	p.addsData = s.record.Meta().AddsData(s.base)
+	p.addsData = s.record.AddsData(s.base)
 	promises := p.adopt(s.promises.Snapshot()) // the record was not checked against later promises
 	w := write{Request: p.adopt(s.follow()), c: p.c, record: s.record}
 	defer w.Stop()

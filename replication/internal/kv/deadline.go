@@ -130,3 +130,14 @@ func EarlierRequest(a, b context.Context) context.Context {
 	}
 	return a
 }
+
+// Before reports whether d is earlier than other.
+func (d Deadline) Before(other Deadline) bool { return d.at.Before(other.at) }
+
+// EnsureDeadline returns ctx if it has a Deadline, and otherwise a context whose Deadline counts from now.
+func EnsureDeadline(ctx context.Context) context.Context {
+	if ctx.Value(requestKey{}) == nil {
+		ctx, _ = NextStep(ctx) // cannot fail without a client
+	}
+	return ctx
+}

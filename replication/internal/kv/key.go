@@ -16,6 +16,10 @@ const (
 	InternalPrefix = "-/"
 	// InternalPrefixEnd is the lowest string that sorts after all internal keys.
 	InternalPrefixEnd = "-0"
+	// HeadPrefix and a number form the key of the head of an atomic database.
+	HeadPrefix = InternalPrefix + "db/"
+	// PagePrefix and the start of a client key form the start of the keys of its pages.
+	PagePrefix = InternalPrefix + "page/"
 )
 
 // IsInternalKey reports whether key is an internal key.

@@ -23,6 +23,7 @@ type Store interface {
 	//
 	// A record below a promise for its key is rejected unless it is the current record, whether
 	// intact or corrupt. The dot of a rejected record is marked only if a newer record exists.
+	// Write-backs ignore promises, see version.Timestamp.IsWriteBack.
 	Apply(records []Record) []Outcome
 
 	// Adopt is like Apply, but for a record that a majority has stored. It ignores promises,

@@ -86,7 +86,7 @@ func (e expirer) expireValues(ctx context.Context, areOwn bool) (wasBehind bool)
 	size := 0
 	rest := time.Duration(0)
 	for key, current := range e.cfg.Store.ScanExpiring(by.UnixMilli()) {
-		if e.isResponsible(key) != areOwn {
+		if current.Version.IsWriteBack() || e.isResponsible(key) != areOwn {
 			continue
 		}
 		if len(batch) == 0 { // values come oldest first, so this one shows the backlog

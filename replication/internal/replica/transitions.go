@@ -76,7 +76,7 @@ func (r *Replica) applyObserved(records []kv.Record, source *seen.Set, apply app
 	for i, record := range records {
 		k := t.applying[record.Key]
 		isStored := outcomes[i].Err == nil && outcomes[i].Current.Version == record.Version
-		if isStored && record.Version.Compare(k.last.Version) > 0 {
+		if isStored && record.Version.Compare(k.last.Version) > 0 && !record.Version.IsSameWrite(k.last.Version) {
 			hadExpired := k.last.Ends != 0 && (record.Deleted && IsExpiry(record.Version) || r.IsExpired(k.last.Ends))
 			t.observer.Observe(Transition{Before: k.last, After: record, HadExpired: hadExpired, IsOnlyTTL: onlyTTL[i]})
 			k.last = record.Meta()

@@ -1,0 +1,31 @@
+package replication
+
+import (
+	"context"
+	"time"
+
+	"github.com/protocol7/snakes/replication/internal/kv"
+	"github.com/protocol7/snakes/replication/internal/replica"
+)
+
+// This file exports what the atomic databases of a node need in addition to the Coordinator.
+
+const (
+	// HeadPrefix and a number form the key of the head of an atomic database.
+	HeadPrefix = kv.HeadPrefix
+	// PagePrefix and the start of a client key form the start of the keys of its pages.
+	PagePrefix = kv.PagePrefix
+)
+
+// Instant is one reading of the cluster time.
+type Instant = replica.Instant
+
+// EnsureDeadline returns ctx if it belongs to a request, and otherwise a context whose RequestTimeout starts
+// now.
+func EnsureDeadline(ctx context.Context) context.Context { return kv.EnsureDeadline(ctx) }
+
+// TimeLeft returns the time until the deadline of the request that ctx belongs to.
+func TimeLeft(ctx context.Context) time.Duration { return kv.DeadlineOf(ctx).Left() }
+
+// IsEarlier reports whether the request of a has an earlier deadline than that of b.
+func IsEarlier(a, b context.Context) bool { return kv.DeadlineOf(a).Before(kv.DeadlineOf(b)) }
